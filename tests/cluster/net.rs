@@ -12,7 +12,7 @@ const INSIDE: &str = "RINGWOOD_TEST_HAS_A_NET";
 /// The prefix of addresses. All tests can use the same one, because each has its own namespace.
 const NETWORK: &str = "10.77.0";
 /// The machine that everything but ingesters runs on: the bridge's own end.
-const OUTSIDE: &str = "10.77.0.1";
+pub(crate) const OUTSIDE: &str = "10.77.0.1";
 
 /// Runs a test of this program again in its own network and mount namespaces, where it has all privileges; `true` if this is
 /// already that run.

@@ -189,7 +189,7 @@ fn late_and_repeated_samples_have_the_outcome_of_prometheus() {
         .arg(format!("--storage.path={}", folder.path().join("data").display()))
         .arg(format!("--web.listen-address=127.0.0.1:{port}"))
         .args(["--shards=1", "--log.level=error", "--web.enable-remote-write-receiver"])
-        .args(["--enable-feature=exemplar-storage"])
+        .args(["--enable-feature=exemplar-storage", "--web.enable-lifecycle"])
         .stdout(Stdio::null())
         .spawn();
     let _server = Server(server.unwrap());
@@ -229,4 +229,11 @@ fn late_and_repeated_samples_have_the_outcome_of_prometheus() {
     assert_eq!(exemplars.unwrap()["data"][0]["exemplars"][0]["labels"]["trace_id"], "t");
     let series = get_json(port, "/api/v1/series?match%5B%5D=none").unwrap();
     assert_eq!(series["data"], Value::Array(Vec::new()), "an exemplar makes no series");
+
+    std::fs::write(folder.path().join("prometheus.yml"), "storage: {tsdb: {out_of_order_time_window: 1d}}\n").unwrap();
+    assert_eq!(post_with(port, "/-/reload", &[], b"").unwrap().0, 200);
+    assert_eq!(write(port, a, &[(7.0, at(-23 * 3600)), (7.0, many[7].1), (7.0, at(-60))], &[]), stored);
+    assert_eq!(write(port, a, &[(7.0, at(-25 * 3600))], &[]), refused("too old sample", "a"));
+    assert_eq!(query("count_over_time(a%5B2d%5D)"), 304.0);
+    assert_eq!(query("sum_over_time(a%5B90s%5D)"), 10.0);
 }

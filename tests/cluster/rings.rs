@@ -21,7 +21,7 @@ const KILLED_AFTER: Duration = Duration::from_secs(10);
 const LOST_SECONDS: u64 = 16;
 
 /// Makes a certificate, and returns the flags for it.
-fn certificate(folder: &Path, name: &str, arguments: &[&str]) -> Vec<String> {
+pub(crate) fn certificate(folder: &Path, name: &str, arguments: &[&str]) -> Vec<String> {
     let path = |file: &str| folder.join(file).display().to_string();
     let made = Command::new(binary())
         .args(["tool", "certificate"])

@@ -12,9 +12,9 @@ use crate::queries::Queries;
 
 const TARGETS: usize = 24;
 /// The feature level of the previous binary.
-const PREVIOUS: u64 = 2;
+const PREVIOUS: u64 = 3;
 /// The feature level of the current binary.
-const TODAY: u64 = 3;
+const TODAY: u64 = 4;
 
 /// Starts a cluster of six processes with the previous binary.
 fn start_previous_version(fleet: &Fleet) -> Option<Cluster> {

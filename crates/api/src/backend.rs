@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::Method;
 use model::{Metadata, TenantId};
-use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection, WrittenSeries};
+use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection, Written};
 use series::{Consistency, QueryError, Queryable};
 
 pub use ceilings::QueryCeilings;
@@ -105,7 +105,7 @@ pub trait Backend: Send + Sync + 'static {
     fn write<'a>(
         &'a self,
         _tenant: &'a TenantId,
-        _series: Vec<WrittenSeries>,
+        _written: Written,
     ) -> BoxFuture<'a, Result<Vec<Rejection>, WriteError>> {
         Box::pin(async { Err(WriteError::Invalid("this process does not store samples".to_owned())) })
     }

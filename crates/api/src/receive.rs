@@ -11,7 +11,7 @@ use bytes::{Bytes, BytesMut};
 use http::{StatusCode, header};
 use http_body_util::BodyExt;
 use model::TenantId;
-use receiver::{Counts, Faults, MAX_REQUEST_BYTES, Received, Refusal};
+use receiver::{Counts, Faults, MAX_REQUEST_BYTES, Received, Refusal, Written};
 use series::Charge;
 
 use crate::app::App;
@@ -86,11 +86,11 @@ pub(crate) async fn read_body(app: &App, mut body: Body) -> Result<(Bytes, Charg
 /// # Errors
 /// If it is not known whether everything else is stored.
 pub(crate) async fn store(app: &App, tenant: &TenantId, received: Received) -> Result<(Counts, Faults), Refusal> {
-    let Received { series, mut counts, mut faults, rejected, protocol, .. } = received;
+    let Received { series, metadata, mut counts, mut faults, rejected, protocol, .. } = received;
     let before = counts.samples + counts.histograms;
-    let rejections = match series.is_empty() {
+    let rejections = match series.is_empty() && metadata.is_empty() {
         true => Ok(Vec::new()),
-        false => app.backend.write(tenant, series).await,
+        false => app.backend.write(tenant, Written { series, metadata }).await,
     };
     let rejections = rejections.map_err(|error| match error {
         WriteError::Unavailable(fault) => Refusal::Busy(fault),

@@ -86,8 +86,17 @@ impl BlockMeta {
 
     /// The document, indented.
     pub fn to_json(&self) -> Vec<u8> {
+        indented(&self.to_document())
+    }
+
+    /// The `meta.json` of a pack: the documents of its blocks, in the order in which its file has them.
+    pub fn pack_to_json(blocks: &[Self]) -> Vec<u8> {
+        indented(&PackDocument { version: VERSION, blocks: blocks.iter().map(Self::to_document).collect() })
+    }
+
+    fn to_document(&self) -> Document {
         let Self { id, origin, file, summary } = self;
-        let document = Document {
+        Document {
             version: VERSION,
             id: id.to_string(),
             cluster_id: format!("{:032x}", origin.cluster_id),
@@ -102,10 +111,7 @@ impl BlockMeta {
             series_count: summary.series_count,
             sample_count: summary.sample_count,
             chunk_count: summary.chunk_count,
-        };
-        let mut json = serde_json::to_vec_pretty(&document).expect("numbers and strings always serialize");
-        json.push(b'\n');
-        json
+        }
     }
 
     /// Parses the document. Unknown fields are ignored: later versions may add some.
@@ -113,11 +119,18 @@ impl BlockMeta {
     /// # Errors
     /// If it is invalid, or its version is not supported.
     pub fn from_json(json: &[u8]) -> Result<Self, MetaError> {
-        let Versioned { version } = serde_json::from_slice(json)?;
-        if version != VERSION {
-            return Err(MetaError::Version(version));
-        }
-        let document: Document = serde_json::from_slice(json)?;
+        Self::from_document(parse(json)?)
+    }
+
+    /// Parses the `meta.json` of a pack.
+    ///
+    /// # Errors
+    /// If it is invalid, or its version is not supported.
+    pub fn pack_from_json(json: &[u8]) -> Result<Vec<Self>, MetaError> {
+        parse::<PackDocument>(json)?.blocks.into_iter().map(Self::from_document).collect()
+    }
+
+    fn from_document(document: Document) -> Result<Self, MetaError> {
         let field = |field, value: &str| MetaError::Field { field, value: value.to_owned() };
         if document.file.is_empty() || document.file.contains('/') || document.file.starts_with('.') {
             return Err(field("file", &document.file));
@@ -145,6 +158,26 @@ impl BlockMeta {
             file: document.file,
         })
     }
+}
+
+fn indented(document: &impl Serialize) -> Vec<u8> {
+    let mut json = serde_json::to_vec_pretty(document).expect("numbers and strings always serialize");
+    json.push(b'\n');
+    json
+}
+
+fn parse<'a, D: Deserialize<'a>>(json: &'a [u8]) -> Result<D, MetaError> {
+    let Versioned { version } = serde_json::from_slice(json)?;
+    if version != VERSION {
+        return Err(MetaError::Version(version));
+    }
+    Ok(serde_json::from_slice(json)?)
+}
+
+#[derive(Serialize, Deserialize)]
+struct PackDocument {
+    version: u32,
+    blocks: Vec<Document>,
 }
 
 #[derive(Deserialize)]
@@ -211,6 +244,14 @@ mod tests {
     fn version_1_is_written_and_read() {
         assert_eq!(String::from_utf8(meta().to_json()).unwrap(), DOCUMENT);
         assert_eq!(BlockMeta::from_json(DOCUMENT.as_bytes()).unwrap(), meta());
+    }
+
+    #[test]
+    fn a_pack_lists_the_documents_of_its_blocks() {
+        let document = format!(r#"{{"version": 1, "blocks": [{DOCUMENT}, {DOCUMENT}]}}"#);
+        assert_eq!(BlockMeta::pack_from_json(document.as_bytes()).unwrap(), [meta(), meta()]);
+        let value = |json: &[u8]| serde_json::from_slice::<serde_json::Value>(json).unwrap();
+        assert_eq!(value(&BlockMeta::pack_to_json(&[meta(), meta()])), value(document.as_bytes()));
     }
 
     #[track_caller]

@@ -76,12 +76,12 @@ pub async fn check_bucket(bucket: &Bucket, mut begins: impl FnMut(&Uploaded)) ->
         match block {
             Ok(block) => {
                 if !block.meta.id_fits_origin() {
-                    let key = BlockKeys::of(&block.meta).meta();
+                    let key = block.meta_key();
                     let what =
                         format!("the id of block {} does not match its origin {:?}", block.meta.id, block.meta.origin);
                     check.faults.push(BucketFault { key, offset: None, kind: FaultKind::Meta, what });
                 }
-                named.insert(BlockKeys::of(&block.meta).meta());
+                named.insert(block.meta_key());
                 named.insert(block.key.clone());
                 check.blocks.push(block);
             }
@@ -125,15 +125,16 @@ pub async fn check_bucket(bucket: &Bucket, mut begins: impl FnMut(&Uploaded)) ->
 
 async fn check_block(bucket: &Bucket, block: &Uploaded, size: u64) -> Result<Vec<BucketFault>, BucketError> {
     let expected = block.meta.summary;
-    if size != expected.size_bytes {
-        let what = format!("it has {size} bytes instead of {}", expected.size_bytes);
-        return Ok(vec![fault(block, Some(size.min(expected.size_bytes)), FaultKind::Block, what)]);
+    let end = block.offset_bytes.saturating_add(expected.size_bytes);
+    if size < end || size > end && BlockKeys::pack_of(&block.key).is_none() {
+        let what = format!("it has {size} bytes instead of {end}");
+        return Ok(vec![fault(block, Some(size.min(end)), FaultKind::Block, what)]);
     }
     let source: Arc<dyn ByteRanges> = if size <= WHOLE_BYTES {
-        Arc::new(bucket.read(&block.key, size).await?)
+        Arc::new(bucket.read_range(&block.key, block.offset_bytes..end).await?)
     } else {
         let cache = PageCache::new(CACHE_BYTES, &Registry::new());
-        Arc::new(BlockRanges::new(bucket.clone(), cache, &block.key, size))
+        Arc::new(BlockRanges::new(bucket.clone(), cache, &block.key, expected.size_bytes).at(block.offset_bytes))
     };
     let corrupt = |offset, error: QueryError| fault(block, offset, FaultKind::Block, error.to_string());
     let reader = match BlockReader::open(&block.meta.id.to_string(), source).await {
@@ -145,7 +146,9 @@ async fn check_block(bucket: &Bucket, block: &Uploaded, size: u64) -> Result<Vec
         Err(error) => return Ok(vec![corrupt(None, error)]),
     };
     if !pages.is_empty() {
-        let of = |page: block::PageFault| fault(block, Some(page.range.start), FaultKind::Block, page.what);
+        let of = |page: block::PageFault| {
+            fault(block, Some(block.offset_bytes + page.range.start), FaultKind::Block, page.what)
+        };
         return Ok(pages.into_iter().map(of).collect());
     }
     Ok(match verify(&reader).await {
@@ -159,5 +162,6 @@ async fn check_block(bucket: &Bucket, block: &Uploaded, size: u64) -> Result<Vec
 }
 
 fn fault(block: &Uploaded, offset: Option<u64>, kind: FaultKind, what: impl Into<String>) -> BucketFault {
+    let offset = offset.or((block.offset_bytes > 0).then_some(block.offset_bytes));
     BucketFault { key: block.key.clone(), offset, kind, what: what.into() }
 }

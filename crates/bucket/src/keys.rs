@@ -3,6 +3,7 @@
 //! ```text
 //! blocks/<tenant>/<ULID>/<hash>.rwb      the file of a block, or of a failed upload
 //! blocks/<tenant>/<ULID>/meta.json       refers to the file, and makes it a block
+//! blocks/=packs/<ULID>/…                 the same for a pack: small blocks of several tenants in one file
 //! catalog/<version, 20 digits>.json.zst  a saved version of the catalog
 //! retention/…                            blocks that are being deleted: see the crate `retention`
 //! ```
@@ -12,6 +13,8 @@ use model::{BlockId, TenantId};
 
 /// The prefix of all blocks.
 pub(crate) const BLOCKS: &str = "blocks";
+/// The prefix of all packs. No tenant can have this name.
+const PACKS: &str = "blocks/=packs/";
 /// The prefix of all catalogs.
 pub(crate) const CATALOGS: &str = "catalog";
 /// The prefix of the records of blocks that are being deleted.
@@ -19,7 +22,7 @@ pub const RETENTION_FOLDER: &str = "retention";
 const META: &str = "meta.json";
 const CATALOG_ENDING: &str = ".json.zst";
 
-/// The keys of a block's objects.
+/// The keys of the objects of a block, or of a pack.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BlockKeys {
     folder: String,
@@ -32,6 +35,16 @@ impl BlockKeys {
     /// The keys of a block, whether it exists or not.
     pub fn new(tenant: &TenantId, id: BlockId) -> Self {
         Self { folder: format!("{BLOCKS}/{tenant}/{id}") }
+    }
+
+    /// The keys of a pack, whose id is that of its first block.
+    pub fn pack(id: BlockId) -> Self {
+        Self { folder: format!("{PACKS}{id}") }
+    }
+
+    /// The id of the pack that has the object with this key; `None` for other objects.
+    pub fn pack_of(key: &str) -> Option<BlockId> {
+        BlockId::parse(key.strip_prefix(PACKS)?.split_once('/')?.0)
     }
 
     /// The keys of a block.

@@ -51,4 +51,4 @@ pub use faults::{Fault, Faults, RandomFaults};
 pub use keys::{BlockKeys, RETENTION_FOLDER};
 pub use probe::{BucketProbe, Usability};
 pub use ranges::BlockRanges;
-pub use upload::{Uploaded, delete_block, list_blocks, upload_block};
+pub use upload::{PACK_BLOCKS, Uploaded, delete_block, list_blocks, upload_block, upload_pack};

@@ -25,13 +25,23 @@ pub struct BlockRanges {
     bucket: Bucket,
     cache: PageCache,
     key: Arc<str>,
+    offset_bytes: u64,
     size_bytes: u64,
 }
 
 impl BlockRanges {
     /// The file with this key, whose size is in the catalog.
     pub fn new(bucket: Bucket, cache: PageCache, key: &str, size_bytes: u64) -> Self {
-        Self { bucket, cache, key: key.into(), size_bytes }
+        Self { bucket, cache, key: key.into(), offset_bytes: 0, size_bytes }
+    }
+
+    /// The block begins at this offset of the file, which is a pack.
+    pub fn at(self, offset_bytes: u64) -> Self {
+        Self { offset_bytes, ..self }
+    }
+
+    fn in_file(&self, range: Range<u64>) -> Range<u64> {
+        range.start.saturating_add(self.offset_bytes)..range.end.saturating_add(self.offset_bytes)
     }
 
     async fn read_all(&self, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, BucketError> {
@@ -118,6 +128,7 @@ impl ByteRanges for BlockRanges {
     }
 
     fn read(&self, ranges: Vec<Range<u64>>) -> BoxFuture<'_, Result<Vec<Bytes>, QueryError>> {
+        let ranges: Vec<_> = ranges.into_iter().map(|range| self.in_file(range)).collect();
         if let Some(bytes) = self.bucket.in_memory(&self.key, &ranges) {
             return std::future::ready(Ok(bytes)).boxed();
         }
@@ -128,6 +139,6 @@ impl ByteRanges for BlockRanges {
     }
 
     fn discard(&self, range: Range<u64>) {
-        self.cache.forget(&self.key, &range);
+        self.cache.forget(&self.key, &self.in_file(range));
     }
 }

@@ -8,14 +8,16 @@ use block::{BlockMeta, BlockOrigin, BlockSummary};
 use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use model::BlockId;
-use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
 use crate::error::Failure;
 use crate::keys::BLOCKS;
-use crate::{BlockKeys, Bucket, BucketError, ErrorKind, Operation};
+use crate::{BlockKeys, Bucket, BucketConfig, BucketError, ErrorKind, Operation};
 
-/// The largest `meta.json` that is read: a thousand times the usual size.
-const META_LIMIT_BYTES: u64 = 1 << 20;
+/// The most blocks in a pack.
+pub const PACK_BLOCKS: usize = 1000;
+/// The largest `meta.json` that is read: enough for the largest pack.
+const META_LIMIT_BYTES: u64 = 4 << 20;
 /// The size of the reads that verify the hash of an uploaded file.
 const STEP_BYTES: u64 = 8 << 20;
 /// How many `meta.json` are read concurrently.
@@ -30,12 +32,25 @@ pub struct Uploaded {
     pub meta: BlockMeta,
     /// The key of its file.
     pub key: String,
+    /// Where it begins in the file: 0, unless that is a pack.
+    pub offset_bytes: u64,
 }
 
 impl Uploaded {
-    fn new(meta: BlockMeta) -> Self {
-        let key = BlockKeys::of(&meta).file(&meta.file);
-        Self { meta, key }
+    /// The key of its `meta.json`.
+    pub fn meta_key(&self) -> String {
+        BlockKeys::pack_of(&self.key).map_or_else(|| BlockKeys::of(&self.meta), BlockKeys::pack).meta()
+    }
+
+    /// The blocks of one `meta.json`, which follow each other in their file.
+    fn in_file(keys: &BlockKeys, blocks: Vec<BlockMeta>) -> Vec<Self> {
+        let mut end = 0u64;
+        let placed = |meta: BlockMeta| {
+            let offset_bytes = end;
+            end = end.saturating_add(meta.summary.size_bytes);
+            Self { key: keys.file(&meta.file), meta, offset_bytes }
+        };
+        blocks.into_iter().map(placed).collect()
     }
 }
 
@@ -52,61 +67,103 @@ pub async fn upload_block(
     summary: BlockSummary,
     parts: &[Bytes],
 ) -> Result<Uploaded, BucketError> {
-    let mut meta = BlockMeta::new(id, origin.clone(), summary);
-    let keys = BlockKeys::of(&meta);
-    if let Some(first) = read_meta(bucket, &keys, &meta).await? {
-        return Ok(Uploaded::new(first));
+    let meta = BlockMeta::new(id, origin.clone(), summary);
+    Ok(upload(bucket, &BlockKeys::of(&meta), vec![meta], summary.hash, parts).await?.remove(0))
+}
+
+/// Like [`upload_block`], for up to [`PACK_BLOCKS`] blocks in one file. Returns the blocks of the first upload that began with the
+/// same block, which may be others than these.
+///
+/// # Errors
+/// As [`upload_block`].
+pub async fn upload_pack(bucket: &Bucket, blocks: &[(BlockMeta, Vec<Bytes>)]) -> Result<Vec<Uploaded>, BucketError> {
+    let Some((first, _)) = blocks.first() else { return Ok(Vec::new()) };
+    let parts: Vec<&[u8]> = blocks.iter().flat_map(|(_, parts)| parts).map(AsRef::as_ref).collect();
+    let file = Bytes::from(parts.concat());
+    let parts: Vec<Bytes> = file.chunks(BucketConfig::PART_BYTES).map(|part| file.slice_ref(part)).collect();
+    let metas = blocks.iter().map(|(meta, _)| meta.clone()).collect();
+    upload(bucket, &BlockKeys::pack(first.id), metas, xxh3_128(&file), &parts).await
+}
+
+/// Uploads a file with one or more blocks, and then their `meta.json`.
+async fn upload(
+    bucket: &Bucket,
+    keys: &BlockKeys,
+    mut blocks: Vec<BlockMeta>,
+    hash: u128,
+    parts: &[Bytes],
+) -> Result<Vec<Uploaded>, BucketError> {
+    let key = keys.meta();
+    if let Some(first) = read_first(bucket, &key, &blocks[0]).await? {
+        return Ok(first);
     }
-    let mut name = 1;
-    while let Err(error) = upload_file(bucket, &keys.file(&meta.file), &summary, parts).await {
+    let size_bytes = blocks.iter().map(|block| block.summary.size_bytes).sum();
+    let (mut file, mut name) = (format!("{hash:032x}.rwb"), 1);
+    while let Err(error) = upload_file(bucket, &keys.file(&file), (size_bytes, hash), parts).await {
         if error.kind() != ErrorKind::Corrupt || name == NAMES {
             return Err(error);
         }
         name += 1;
-        meta.file = format!("{:032x}-{name}.rwb", summary.hash);
+        file = format!("{hash:032x}-{name}.rwb");
     }
-    match bucket.create(&keys.meta(), meta.to_json().into()).await {
-        Ok(()) => Ok(Uploaded::new(meta)),
+    blocks.iter_mut().for_each(|block| block.file.clone_from(&file));
+    let json = if BlockKeys::pack_of(&key).is_some() { BlockMeta::pack_to_json(&blocks) } else { blocks[0].to_json() };
+    match bucket.create(&key, json.into()).await {
+        Ok(()) => Ok(Uploaded::in_file(keys, blocks)),
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-            let first = read_meta(bucket, &keys, &meta).await?;
-            first.map(Uploaded::new).ok_or(error)
+            read_first(bucket, &key, &blocks[0]).await?.ok_or(error)
         }
         Err(error) => Err(error),
     }
 }
 
-/// Reads `meta.json`, if it exists. It must have the same id and origin.
-async fn read_meta(bucket: &Bucket, keys: &BlockKeys, ours: &BlockMeta) -> Result<Option<BlockMeta>, BucketError> {
-    let key = keys.meta();
-    let json = match bucket.read(&key, META_LIMIT_BYTES).await {
+/// The blocks of an earlier upload, if there was one. The first of them must have the origin of ours.
+async fn read_first(bucket: &Bucket, key: &str, ours: &BlockMeta) -> Result<Option<Vec<Uploaded>>, BucketError> {
+    let json = match bucket.read(key, META_LIMIT_BYTES).await {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         json => json?,
     };
-    let corrupt = |failure| bucket.error(Operation::Read, &key, failure);
-    let meta = BlockMeta::from_json(&json).map_err(|error| corrupt(error.into()))?;
-    if (meta.id, &meta.origin) != (ours.id, &ours.origin) {
-        return Err(corrupt(Failure::Contents(format!("it is of block {} of another origin", meta.id))));
-    }
-    Ok(Some(meta))
+    let blocks = parse_meta(key, &json).and_then(|blocks| match blocks[0].meta.origin == ours.origin {
+        true => Ok(Some(blocks)),
+        false => Err(Failure::Contents(format!("it is of block {} of another origin", ours.id))),
+    });
+    blocks.map_err(|failure| bucket.error(Operation::Read, key, failure))
 }
 
-async fn upload_file(bucket: &Bucket, key: &str, summary: &BlockSummary, parts: &[Bytes]) -> Result<(), BucketError> {
+/// The blocks in the `meta.json` with this key: at least one.
+fn parse_meta(key: &str, json: &[u8]) -> Result<Vec<Uploaded>, Failure> {
+    let is_pack = BlockKeys::pack_of(key).is_some();
+    let blocks = if is_pack { BlockMeta::pack_from_json(json)? } else { vec![BlockMeta::from_json(json)?] };
+    let first = blocks.first().ok_or_else(|| Failure::Contents("it lists no blocks".to_owned()))?;
+    let keys = if is_pack { BlockKeys::pack(first.id) } else { BlockKeys::of(first) };
+    if keys.meta() != key {
+        return Err(Failure::Contents(format!("it is of block {} of tenant {}", first.id, first.origin.tenant)));
+    }
+    Ok(Uploaded::in_file(&keys, blocks))
+}
+
+async fn upload_file(
+    bucket: &Bucket,
+    key: &str,
+    (size_bytes, expected): (u64, u128),
+    parts: &[Bytes],
+) -> Result<(), BucketError> {
     bucket.upload(key, parts).await?;
     let mut hash = Xxh3::new();
     let mut start = 0;
-    while start < summary.size_bytes {
-        let end = summary.size_bytes.min(start + STEP_BYTES);
+    while start < size_bytes {
+        let end = size_bytes.min(start + STEP_BYTES);
         hash.update(&bucket.read_range(key, start..end).await?);
         start = end;
     }
     let found = hash.digest128();
-    if found != summary.hash {
-        return Err(bucket.error(Operation::Upload, key, Failure::Hash { found, expected: summary.hash }));
+    if found != expected {
+        return Err(bucket.error(Operation::Upload, key, Failure::Hash { found, expected }));
     }
     Ok(())
 }
 
-/// Deletes a block, and the files of its failed uploads. `meta.json` is deleted first.
+/// Deletes a block or a pack, and the files of its failed uploads. `meta.json` is deleted first.
 ///
 /// The caller must make sure that the block is neither being read nor uploaded.
 ///
@@ -129,21 +186,15 @@ pub async fn list_blocks(bucket: &Bucket) -> Result<Vec<Result<Uploaded, BucketE
     let listed = bucket.list(BLOCKS).await?;
     let keys = listed.into_iter().map(|object| object.key).filter(|key| BlockKeys::is_meta(key));
     let read = |key: String| async move {
-        let meta = match bucket.read(&key, META_LIMIT_BYTES).await {
+        let blocks = match bucket.read(&key, META_LIMIT_BYTES).await {
             // It was deleted meanwhile.
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            json => BlockMeta::from_json(&json?),
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+            json => parse_meta(&key, &json?),
         };
-        let meta = meta.map_err(|error| bucket.error(Operation::Read, &key, error.into()));
-        let in_place = |meta: BlockMeta| match BlockKeys::of(&meta).meta() == key {
-            true => Ok(Uploaded::new(meta)),
-            false => {
-                let message = format!("it is of block {} of tenant {}", meta.id, meta.origin.tenant);
-                Err(bucket.error(Operation::Read, &key, Failure::Contents(message)))
-            }
-        };
-        Ok(Some(meta.and_then(in_place)))
+        Ok(match blocks {
+            Ok(blocks) => blocks.into_iter().map(Ok).collect(),
+            Err(failure) => vec![Err(bucket.error(Operation::Read, &key, failure))],
+        })
     };
-    let metas = stream::iter(keys.map(read)).buffered(METAS_AT_ONCE);
-    metas.try_filter_map(|meta| async { Ok(meta) }).try_collect().await
+    stream::iter(keys.map(read)).buffered(METAS_AT_ONCE).try_concat().await
 }

@@ -16,7 +16,6 @@ use api::{
 };
 use bytes::Bytes;
 use cluster_state::ScraperId;
-use distributor::Distributor;
 use futures::future::{BoxFuture, join_all};
 use futures::{FutureExt, TryFutureExt};
 use gateway::Gateway;
@@ -25,10 +24,9 @@ use ingester::Ingester;
 use model::{TenantId, Timestamp};
 use pushgateway::Pushgateway;
 use querier::Querier;
-use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection, WrittenSeries};
+use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection, Written};
 use scraper::PoolTargets;
 use series::{Consistency, QueryError, Queryable};
-use stdx::Clock;
 use telemetry::Registry;
 
 use crate::ctl::ClusterStatus;
@@ -52,10 +50,9 @@ pub(crate) struct Parts {
     pub(crate) querier: Option<Querier>,
     pub(crate) gateway: Option<Gateway>,
     /// Delivers samples that clients write.
-    pub(crate) distributor: Option<Arc<Distributor>>,
+    pub(crate) writer: Option<push_writer::Writer>,
     /// Keeps the metrics of batch jobs.
     pub(crate) pushgateway: Option<Arc<Pushgateway>>,
-    pub(crate) clock: Clock,
     pub(crate) peers: Peers,
     pub(crate) external_url: ExternalUrl,
     pub(crate) active_queries: Option<ActiveQueries>,
@@ -163,9 +160,9 @@ impl Backend for Parts {
     fn write<'a>(
         &'a self,
         tenant: &'a TenantId,
-        series: Vec<WrittenSeries>,
+        written: Written,
     ) -> BoxFuture<'a, Result<Vec<Rejection>, WriteError>> {
-        self.write_series(tenant, series).boxed()
+        self.write_series(tenant, written).boxed()
     }
 
     fn change_group<'a>(

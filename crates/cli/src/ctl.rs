@@ -8,6 +8,7 @@ mod recover;
 mod rings;
 mod slots;
 mod status;
+mod tenants;
 mod verify;
 
 use std::io::IsTerminal;

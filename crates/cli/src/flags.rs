@@ -98,6 +98,13 @@ pub(crate) struct ServerFlags {
     /// Accept Influx line protocol at `/write` and `/api/v2/write`, as Telegraf sends it.
     #[arg(long = "web.enable-influx-receiver", env = "RINGWOOD_WEB_ENABLE_INFLUX_RECEIVER")]
     pub(crate) web_enable_influx_receiver: bool,
+    /// The label that names the replica of an HA pair in pushed series. One replica is stored for each target, without this label.
+    /// Empty: all series are stored as they are.
+    #[arg(long = "receiver.replica-label", env = "RINGWOOD_RECEIVER_REPLICA_LABEL", default_value = "__replica__")]
+    pub(crate) receiver_replica_label: String,
+    /// The label that names the HA pair. Series without it are stored as they are.
+    #[arg(long = "receiver.cluster-label", env = "RINGWOOD_RECEIVER_CLUSTER_LABEL", default_value = "cluster")]
+    pub(crate) receiver_cluster_label: String,
     /// Maximum number of connections.
     #[arg(long = "web.max-connections", env = "RINGWOOD_WEB_MAX_CONNECTIONS", default_value_t = 512)]
     pub(crate) web_max_connections: usize,
@@ -287,6 +294,17 @@ pub(crate) struct ServerFlags {
     /// fewest. 0: only `ctl move-slot` moves slots. All nodes must run a version that supports it.
     #[arg(long = "placement.move-slots-after", env = "RINGWOOD_PLACEMENT_MOVE_SLOTS_AFTER", default_value = "0s", value_parser = duration)]
     pub(crate) placement_move_slots_after: Duration,
+    /// Give a tenant one slot for this many series, so that a small tenant is in few shards. 0: all tenants use all slots, as the
+    /// default tenant always does.
+    #[arg(
+        long = "placement.tenant-series-per-slot",
+        env = "RINGWOOD_PLACEMENT_TENANT_SERIES_PER_SLOT",
+        default_value_t = 100_000
+    )]
+    pub(crate) placement_tenant_series_per_slot: u64,
+    /// Take slots from a tenant that has had too many for this long.
+    #[arg(long = "placement.shrink-tenants-after", env = "RINGWOOD_PLACEMENT_SHRINK_TENANTS_AFTER", default_value = "5m", value_parser = duration)]
+    pub(crate) placement_shrink_tenants_after: Duration,
     /// Maximum bytes per second of copies of shards that an ingester receives. 0: no limit.
     #[arg(
         long = "placement.copy-rate-limit",

@@ -207,15 +207,17 @@ impl Running {
         let interval = settings.current().config.global.scrape_interval;
         let pushgateway = roles::pushgateway(&process, &client, distributor.as_ref(), interval);
         let is_stopping = Arc::new(AtomicBool::new(false));
+        let writer = distributor.as_deref().map(|distributor| {
+            push_writer::Writer::new(distributor.clone(), client.clone(), process.clock.clone(), &process.registry)
+        });
         let parts = Parts {
             settings: settings.clone(),
             client,
             ingester: ingester.clone(),
             querier,
             gateway,
-            distributor: distributor.clone(),
+            writer,
             pushgateway: pushgateway.clone(),
-            clock: process.clock.clone(),
             peers: Peers::new(process.flags.http_config_file.as_deref(), process.clock.clone())?,
             active_queries: active_queries(&process),
             external_url: roles::external_url(&process.flags)?,

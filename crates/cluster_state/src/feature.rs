@@ -10,13 +10,15 @@ use transport::{ErrorKind, RpcError};
 use crate::state::ClusterState;
 
 /// The highest feature level that this binary supports.
-pub const FEATURE_LEVEL: u32 = 3;
+pub const FEATURE_LEVEL: u32 = 4;
 /// Since this level scrapers announce a shutdown, and stay members until others have taken over their targets.
 pub const LEAVING_SCRAPERS: u32 = 2;
 /// Since this level slots move: older binaries would skip the entries that move them, and report refused samples as stored.
 pub const MOVING_SLOTS: u32 = 2;
 /// Since this level scrapers belong to rings with names, and records name their ring.
 pub const NAMED_RINGS: u32 = 3;
+/// Since this level small tenants have few slots, and their blocks share objects in the bucket.
+pub const SMALL_TENANTS: u32 = 4;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

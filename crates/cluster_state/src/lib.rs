@@ -14,7 +14,8 @@ pub mod wire;
 
 pub use client::{Client, ClientConfig};
 pub use feature::{
-    FEATURE_LEVEL, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, check_level, how_to_raise, is_at_birth, level_of,
+    FEATURE_LEVEL, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, SMALL_TENANTS, check_level, how_to_raise, is_at_birth,
+    level_of,
 };
 pub use mend::CatalogMend;
 pub use outside::{GATEWAY, ThroughGateway};

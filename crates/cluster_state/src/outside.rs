@@ -29,6 +29,8 @@ impl ClusterState {
             map.shards.values_mut().for_each(|shard| *shard = Shard::initial(vec![GATEWAY]));
             map.moves.clear();
             map.moved.clear();
+            // The gateway routes the records of resized tenants. Else new records could overtake those of an outage.
+            (map.tenants, map.resizing) = Default::default();
             Arc::new(map)
         });
         let gateway =

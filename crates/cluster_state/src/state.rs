@@ -58,9 +58,11 @@ pub struct Block {
     pub range: TimeRange,
     /// The key of its file in the bucket.
     pub key: String,
-    /// The size of the file.
+    /// Where the block begins in the file: 0, unless that is a pack.
+    pub offset_bytes: u64,
+    /// The size of the block.
     pub size_bytes: u64,
-    /// xxh3 of the file.
+    /// xxh3 of the block.
     pub hash: u128,
     /// The number of series.
     pub series_count: u64,

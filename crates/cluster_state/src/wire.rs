@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use model::{BlockId, NodeId, RingName, SLOT_COUNT, ShardId, Slot, TenantId, TimeRange, Timestamp};
 use proto::meta;
-use ring::{Shard, ShardMap, SlotMove};
+use ring::{Shard, ShardMap, SlotMove, TenantSlots};
 
 use crate::scrapers::{Ring, ScraperMember, Scrapers};
 use crate::state::{Block, Change, ClusterParams, Node, NodeState};
@@ -110,7 +110,19 @@ pub fn shard_map_to_proto(map: &ShardMap) -> meta::ShardMap {
         moves: map.moves.iter().map(|it| slot_move_to_proto(it, 0)).collect(),
         moved: map.moved.values().map(|(it, since_ms)| slot_move_to_proto(it, *since_ms)).collect(),
         last_move: map.last_move,
+        tenants: map.tenants.iter().map(tenant_slots_to_proto).collect(),
+        resizing: map.resizing.as_ref().map(|(tenant, slots)| tenant_slots_to_proto((tenant, slots))),
     }
+}
+
+pub fn tenant_slots_to_proto((tenant, slots): (&TenantId, &TenantSlots)) -> meta::Tenant {
+    meta::Tenant { name: tenant.as_str().to_owned(), resize: slots.resize(), slot_count: slots.count().into() }
+}
+
+pub fn tenant_slots_from_proto(message: &meta::Tenant) -> Result<(TenantId, TenantSlots), WireError> {
+    let meta::Tenant { name, resize, slot_count } = message;
+    let both = TenantId::new(name).zip(TenantSlots::new(*resize, *slot_count));
+    both.ok_or_else(|| malformed(format!("invalid tenant {name:?} with {slot_count} slots")))
 }
 
 fn slot_move_to_proto(it: &SlotMove, since_ms: i64) -> meta::SlotMove {
@@ -135,6 +147,8 @@ pub fn shard_map_from_proto(message: &meta::ShardMap) -> Result<ShardMap, WireEr
     map.moves = message.moves.iter().map(slot_move_from_proto).collect::<Result<_, _>>()?;
     map.moved = moved.collect::<Result<_, _>>()?;
     map.last_move = message.last_move;
+    map.tenants = message.tenants.iter().map(tenant_slots_from_proto).collect::<Result<_, _>>()?;
+    map.resizing = message.resizing.as_ref().map(tenant_slots_from_proto).transpose()?;
     Ok(map)
 }
 
@@ -187,6 +201,7 @@ pub fn block_to_proto(id: BlockId, block: &Block) -> meta::Block {
         min_time_ms: block.range.start().as_ms(),
         max_time_ms: block.range.end().as_ms() - 1,
         key: block.key.clone(),
+        offset_bytes: block.offset_bytes,
         size_bytes: block.size_bytes,
         hash: id_to_proto(block.hash),
         series_count: block.series_count,
@@ -203,6 +218,7 @@ pub fn block_from_proto(message: &meta::Block) -> Result<(BlockId, Block), WireE
         cut: message.cut,
         range: TimeRange::inclusive(Timestamp(message.min_time_ms), Timestamp(message.max_time_ms)),
         key: message.key.clone(),
+        offset_bytes: message.offset_bytes,
         size_bytes: message.size_bytes,
         hash: id_from_proto(&message.hash)?,
         series_count: message.series_count,

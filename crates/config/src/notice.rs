@@ -35,8 +35,6 @@ const INACTIVE: &[&str] = &[
     "alerting.alertmanagers.*_sd_configs",
     "alerting.alertmanagers.sigv4",
     "storage.tsdb.chunk_encoding",
-    "storage.tsdb.out_of_order_time_window",
-    "storage.tsdb.outofordertimewindow",
     "storage.tsdb.retention.percentage",
     "storage.tsdb.stale_series_compaction_threshold",
     "tracing",

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 /// A record to be delivered.
 #[derive(Clone, Debug)]
 pub struct Outgoing {
-    /// The slot of the record.
+    /// The slot of the record if its tenant has all slots.
     pub slot: Slot,
     /// The record.
     pub record: Record,

@@ -1,6 +1,5 @@
 //! The distributor.
 
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -22,7 +21,7 @@ use crate::delivery::Shared;
 use crate::link::Links;
 use crate::metrics::Metrics;
 use crate::moved::start_lanes;
-use crate::pushed::{self, PushedSeries};
+use crate::pushed::{self, Envelope, PushedSeries};
 use crate::route::Routes;
 
 /// Delivers records to the leaders of their shards. Cheap to clone; clones share one buffer.
@@ -84,10 +83,11 @@ impl Distributor {
     /// with the missing data.
     pub fn append(&self, records: Vec<Outgoing>) -> Appended {
         let map = self.shared.routes.shard_map();
-        let shard_of = |slot| map.as_ref().map(|map| map.shard_of(slot));
         let by = map.as_ref().map_or(0, |map| map.epoch);
-        let routed =
-            |Outgoing { slot, record, samples }| (shard_of(slot), Routed { slot: Some(slot), by }, (record, samples));
+        let routed = |Outgoing { slot, mut record, samples }| {
+            let shard = map.as_ref().map(|map| record::route(&mut record, slot, map));
+            (shard, Routed { slot: Some(slot), by }, (record, samples))
+        };
         self.deliver(records.into_iter().map(routed))
     }
 
@@ -97,19 +97,33 @@ impl Distributor {
     /// # Errors
     /// If a histogram is inconsistent. Nothing is queued then.
     pub fn push(&self, tenant: &TenantId, ring: &RingName, series: &[PushedSeries]) -> Result<Appended, EncodeError> {
+        self.push_out_of_order(tenant, ring, series, Duration::ZERO)
+    }
+
+    /// Like [`Self::push`], for samples that may be out of order within `window`. That needs the feature level
+    /// [`record::PUSH_OPTIONS`].
+    ///
+    /// # Errors
+    /// If a histogram is inconsistent. Nothing is queued then.
+    pub fn push_out_of_order(
+        &self,
+        tenant: &TenantId,
+        ring: &RingName,
+        series: &[PushedSeries],
+        window: Duration,
+    ) -> Result<Appended, EncodeError> {
+        let out_of_order_ms = i64::try_from(window.as_millis()).unwrap_or(i64::MAX);
+        let envelope = Envelope { tenant, ring: ring.as_str(), out_of_order_ms };
         let map = self.shared.routes.shard_map();
-        let mut by_shard: BTreeMap<Option<ShardId>, Vec<&PushedSeries>> = BTreeMap::new();
-        for series in series {
-            let shard = map.as_ref().map(|map| map.shard_of(ring::slot_of_series(tenant, &series.labels)));
-            by_shard.entry(shard).or_default().push(series);
-        }
         let routed = Routed { slot: None, by: map.as_ref().map_or(0, |map| map.epoch) };
-        let mut records = Vec::with_capacity(by_shard.len());
-        for (shard, series) in by_shard {
-            let encoded = pushed::records(tenant, ring.as_str(), series.into_iter())?;
-            records.extend(encoded.into_iter().map(|counted| (shard, routed, counted)));
-        }
-        Ok(self.deliver(records.into_iter()))
+        Ok(match map {
+            Some(map) => {
+                let records = pushed::routed(envelope, series, &map)?.into_iter();
+                self.deliver(records.map(|(shard, counted)| (Some(shard), routed, counted)))
+            }
+            None => self
+                .deliver(pushed::records(envelope, series.iter())?.into_iter().map(|counted| (None, routed, counted))),
+        })
     }
 
     /// Queues records for their shards. Records without a known shard are dropped.

@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use model::ShardId;
 use proto::entry::RecordAnswer;
-use proto::entry::record::Record as Body;
 use ring::ShardMap;
 use stdx::Rng;
 
-use crate::batch::{Delivery, Dropped, Waiting};
+use crate::batch::{Dropped, Waiting};
 use crate::buffer::Lane;
 use crate::delivery::{Sender, Shared};
 use crate::distributor::Appended;
@@ -33,7 +32,7 @@ pub(crate) async fn follow(shared: Arc<Shared>, rng: Rng, moved: Vec<Waiting>) {
     for mut waiting in moved {
         waiting.routed.by = map.epoch;
         match waiting.routed.slot {
-            Some(slot) => send_again(&shared, &rng, map.shard_of(slot), waiting),
+            Some(slot) => send_again(&shared, &rng, record::route(&mut waiting.record, slot, &map), waiting),
             None => split_by_shard(&shared, &rng, &map, waiting),
         }
     }
@@ -62,18 +61,10 @@ pub(crate) fn start_lanes(shared: &Arc<Shared>, rng: &Rng, shard: ShardId) {
 
 /// Splits a pushed record into records for the current shards of its series.
 fn split_by_shard(shared: &Arc<Shared>, rng: &Rng, map: &ShardMap, waiting: Waiting) {
-    let sorted = match &waiting.record.record {
-        Some(Body::Samples(samples)) => pushed::sorted(&waiting.record.tenant, &waiting.record.ring, samples, map),
-        _ => Err("it has no slot".to_owned()),
-    };
     shared.buffer.replace(&waiting);
-    let parts = match sorted {
+    let parts = match pushed::split(&waiting.record, map) {
         Ok(parts) => parts,
-        Err(reason) => {
-            // The record is invalid, and the shard would have rejected it, too.
-            let outcome = proto::entry::Outcome::Malformed.into();
-            return waiting.finish(Ok(RecordAnswer { outcome, reason, ..RecordAnswer::default() }));
-        }
+        Err(reason) => return waiting.finish(Ok(malformed(reason))),
     };
     let mut pending = Vec::with_capacity(parts.len());
     for (shard, (record, samples)) in parts {
@@ -87,7 +78,7 @@ fn split_by_shard(shared: &Arc<Shared>, rng: &Rng, map: &ShardMap, waiting: Wait
     shared.tasks.spawn("append-sorted", async move {
         tokio::select! {
             deliveries = Appended::of(pending) => {
-                let all = deliveries.into_iter().reduce(merge);
+                let all = deliveries.into_iter().reduce(|one, other| Ok(merge(one?, other?)));
                 waiting.finish(all.unwrap_or_else(|| Ok(RecordAnswer::default())));
             }
             // The buffer drops the parts only after all tasks have stopped, which would wait for this one.
@@ -97,10 +88,9 @@ fn split_by_shard(shared: &Arc<Shared>, rng: &Rng, map: &ShardMap, waiting: Wait
 }
 
 /// Merges the outcomes of a record that was split: the worst outcome, and the sums of all counts.
-fn merge(one: Delivery, other: Delivery) -> Delivery {
-    let (one, other) = (one?, other?);
+pub(crate) fn merge(one: RecordAnswer, other: RecordAnswer) -> RecordAnswer {
     let outcome = if one.outcome() == proto::entry::Outcome::Stored { other.outcome } else { one.outcome };
-    Ok(RecordAnswer {
+    RecordAnswer {
         outcome,
         stored: one.stored + other.stored,
         new_series: one.new_series + other.new_series,
@@ -112,5 +102,10 @@ fn merge(one: Delivery, other: Delivery) -> Delivery {
         reason: if one.reason.is_empty() { other.reason } else { one.reason },
         rejected: one.rejected.into_iter().chain(other.rejected).collect(),
         ..RecordAnswer::default()
-    })
+    }
+}
+
+/// The answer to an invalid record, which its shard would have rejected, too.
+pub(crate) fn malformed(reason: String) -> RecordAnswer {
+    RecordAnswer { outcome: proto::entry::Outcome::Malformed.into(), reason, ..RecordAnswer::default() }
 }

@@ -7,6 +7,7 @@ use chunk::histograms::MAX_CELLS;
 use chunk::{MAX_ROWS, floats, histograms, times};
 use model::{Exemplar, Histogram, Labels, Sample, ShardId, TenantId, Timestamp, Value};
 use proto::entry;
+use proto::entry::record::Record as Body;
 use record::{LayoutDefinition, TimedValue};
 use ring::ShardMap;
 use series::Samples;
@@ -28,25 +29,57 @@ const TEXT_BYTES: usize = 4 << 20;
 /// A record and the number of its samples.
 pub(crate) type Counted = (entry::Record, u32);
 
+/// What all records of a push have in common.
+#[derive(Clone, Copy)]
+pub(crate) struct Envelope<'a> {
+    pub(crate) tenant: &'a TenantId,
+    pub(crate) ring: &'a str,
+    pub(crate) out_of_order_ms: i64,
+}
+
+/// Encodes series as records for their shards.
+///
+/// # Errors
+/// If a histogram is inconsistent.
+pub(crate) fn routed(
+    envelope: Envelope<'_>,
+    series: &[PushedSeries],
+    map: &ShardMap,
+) -> Result<Vec<(ShardId, Counted)>, EncodeError> {
+    let tenant = envelope.tenant;
+    let slots = map.slots_of(tenant.as_str());
+    let mut by_shard: BTreeMap<ShardId, Vec<&PushedSeries>> = BTreeMap::new();
+    for series in series {
+        let slot = slots.slot(tenant.as_str(), ring::slot_of_series(tenant, &series.labels));
+        by_shard.entry(map.shard_of(slot)).or_default().push(series);
+    }
+    let mut all = Vec::with_capacity(by_shard.len());
+    for (shard, series) in by_shard {
+        for (record, samples) in records(envelope, series.into_iter())? {
+            all.push((shard, (entry::Record { slots: record::encode_slots(slots), ..record }, samples)));
+        }
+    }
+    Ok(all)
+}
+
 /// Encodes the series of one shard: in one record if they fit, else in several, with the samples of each series in order.
 ///
 /// # Errors
 /// If a histogram is inconsistent.
 pub(crate) fn records<'a>(
-    tenant: &TenantId,
-    ring: &str,
+    envelope: Envelope<'_>,
     series: impl Iterator<Item = &'a PushedSeries>,
 ) -> Result<Vec<Counted>, EncodeError> {
     let mut records = Vec::new();
     let mut gathering = Gathering::default();
     for PushedSeries { labels, samples, exemplars } in series {
         if gathering.text_bytes >= TEXT_BYTES {
-            records.push(std::mem::take(&mut gathering).record(tenant, ring)?);
+            records.push(std::mem::take(&mut gathering).record(envelope)?);
         }
         gathering.begin(labels);
         for (sample, start_ms) in samples.iter_with_starts() {
             if !gathering.has_room_for(&sample.value) {
-                records.push(std::mem::take(&mut gathering).record(tenant, ring)?);
+                records.push(std::mem::take(&mut gathering).record(envelope)?);
                 gathering.begin(labels);
             }
             gathering.samples.push(&sample, start_ms);
@@ -56,7 +89,7 @@ pub(crate) fn records<'a>(
         gathering.add_exemplars(exemplars);
     }
     if !gathering.samples.is_empty() || !gathering.exemplars.is_empty() {
-        records.push(gathering.record(tenant, ring)?);
+        records.push(gathering.record(envelope)?);
     }
     Ok(records)
 }
@@ -65,24 +98,13 @@ pub(crate) fn records<'a>(
 ///
 /// # Errors
 /// If the record is invalid.
-pub(crate) fn sorted(
-    tenant: &str,
-    ring: &str,
-    samples: &entry::Samples,
-    map: &ShardMap,
-) -> Result<Vec<(ShardId, Counted)>, String> {
-    let tenant = TenantId::new(tenant).ok_or_else(|| format!("{tenant:?} is not a valid tenant name"))?;
-    let mut by_shard: BTreeMap<ShardId, Vec<PushedSeries>> = BTreeMap::new();
-    for series in record::decode_samples(samples)? {
-        let shard = map.shard_of(ring::slot_of_series(&tenant, &series.labels));
-        by_shard.entry(shard).or_default().push(series_of(series));
-    }
-    let mut all = Vec::new();
-    for (shard, series) in by_shard {
-        let encoded = records(&tenant, ring, series.iter()).map_err(|error| error.to_string())?;
-        all.extend(encoded.into_iter().map(|counted| (shard, counted)));
-    }
-    Ok(all)
+pub(crate) fn split(record: &entry::Record, map: &ShardMap) -> Result<Vec<(ShardId, Counted)>, String> {
+    let Some(Body::Samples(samples)) = &record.record else { return Err("the record has no slot".to_owned()) };
+    let tenant =
+        TenantId::new(&record.tenant).ok_or_else(|| format!("{:?} is not a valid tenant name", record.tenant))?;
+    let envelope = Envelope { tenant: &tenant, ring: &record.ring, out_of_order_ms: samples.out_of_order_window_ms };
+    let series: Vec<PushedSeries> = record::decode_samples(samples)?.into_iter().map(series_of).collect();
+    routed(envelope, &series, map).map_err(|error| error.to_string())
 }
 
 /// Converts a decoded series.
@@ -159,7 +181,7 @@ impl Gathering {
         *counts.last_mut().expect("a series began before its samples") += 1;
     }
 
-    fn record(self, tenant: &TenantId, ring: &str) -> Result<Counted, EncodeError> {
+    fn record(self, envelope: Envelope<'_>) -> Result<Counted, EncodeError> {
         let Self { series, float_counts, histogram_counts, samples, exemplars, .. } = self;
         let definition = LayoutDefinition { common: Labels::default(), series, families: Vec::new() };
         let mut values = Vec::new();
@@ -177,11 +199,12 @@ impl Gathering {
             histograms: histogram_column.into(),
             exemplars,
             start_times: starts(&samples),
+            out_of_order_window_ms: envelope.out_of_order_ms,
         };
         let count = samples.len() as u32;
-        let record = Some(entry::record::Record::Samples(record));
-        let (tenant, ring) = (tenant.as_str().to_owned(), ring.to_owned());
-        Ok((entry::Record { tenant, record, ring, verdict: None, feature_level: 0 }, count))
+        let record = Some(Body::Samples(record));
+        let (tenant, ring) = (envelope.tenant.as_str().to_owned(), envelope.ring.to_owned());
+        Ok((entry::Record { tenant, record, ring, slots: None, verdict: None, feature_level: 0 }, count))
     }
 }
 

@@ -1,18 +1,23 @@
 //! Passes batches of other processes on to the leaders of their shards.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use model::ShardId;
 use prost::Message;
-use proto::entry::{Answer, Record};
+use proto::entry::{Answer, Outcome, Record, RecordAnswer};
 use proto::ingest::append_reply::Reply;
 use proto::ingest::{Busy, Unknown};
+use ring::ShardMap;
 use stdx::{Backoff, Clock, Rng, Tasks};
 use transport::Nodes;
 
 use crate::config::Config;
 use crate::link::{Failure, Links};
+use crate::moved::{malformed, merge};
+use crate::pushed;
 use crate::route::{Round, Routes};
 
 /// How long the leader of a shard is looked for. Shorter than the deadline of the sender, which then repeats the batch.
@@ -37,6 +42,42 @@ impl Relay {
     /// Passes a batch on to the leader of its shard, and returns the answer. [`Reply::Unknown`] if no leader answered in time: the
     /// batch may be stored nevertheless.
     pub async fn append(&self, shard: ShardId, map_epoch: u64, records: Vec<Record>) -> Reply {
+        let has_resized = |map: &Arc<ShardMap>| records.iter().any(|record| is_resized(map, &record.tenant));
+        match self.routes.shard_map().filter(has_resized) {
+            Some(map) => self.route(&map, records).await,
+            None => self.append_to(shard, map_epoch, records).await,
+        }
+    }
+
+    /// Passes each record on to its own shard: senders do not know the slots of tenants.
+    async fn route(&self, map: &ShardMap, records: Vec<Record>) -> Reply {
+        let mut answers: Vec<Option<RecordAnswer>> = vec![None; records.len()];
+        // The records for each shard, with their positions in the batch.
+        let mut by_shard: BTreeMap<ShardId, (Vec<usize>, Vec<Record>)> = BTreeMap::new();
+        for (at, record) in records.into_iter().enumerate() {
+            match parts_of(record, map) {
+                Ok(parts) => {
+                    parts.into_iter().for_each(|(shard, part)| by_shard.entry(shard).or_default().extend([(at, part)]))
+                }
+                Err(reason) => answers[at] = Some(malformed(reason)),
+            }
+        }
+        let append =
+            |(shard, (positions, records))| async move { (positions, self.append_to(shard, map.epoch, records).await) };
+        for (positions, reply) in join_all(by_shard.into_iter().map(append)).await {
+            let Reply::Answer(Answer { records }) = reply else { return reply };
+            if records.len() != positions.len() || records.iter().any(|answer| answer.outcome() == Outcome::Moved) {
+                // The sender repeats the whole batch, which keeps its order.
+                return Reply::Unknown(Unknown {});
+            }
+            for (at, answer) in positions.into_iter().zip(records) {
+                answers[at] = answers[at].take().into_iter().chain([answer]).reduce(merge);
+            }
+        }
+        Reply::Answer(Answer { records: answers.into_iter().map(Option::unwrap_or_default).collect() })
+    }
+
+    async fn append_to(&self, shard: ShardId, map_epoch: u64, records: Vec<Record>) -> Reply {
         let bytes = records.iter().map(Message::encoded_len).sum();
         let until = self.clock.now() + LIMIT;
         let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(200), self.rng.fork());
@@ -64,4 +105,16 @@ impl Relay {
         }
         Reply::Unknown(Unknown {})
     }
+}
+
+fn is_resized(map: &ShardMap, tenant: &str) -> bool {
+    map.tenants.contains_key(tenant) || map.resizing.as_ref().is_some_and(|(resizing, _)| resizing.as_str() == tenant)
+}
+
+/// The record with its shard, or its parts if it has pushed series.
+fn parts_of(mut record: Record, map: &ShardMap) -> Result<Vec<(ShardId, Record)>, String> {
+    Ok(match record::key_slot(&record) {
+        Some(key) => vec![(record::route(&mut record, key, map), record)],
+        None => pushed::split(&record, map)?.into_iter().map(|(shard, (part, _))| (shard, part)).collect(),
+    })
 }

@@ -54,6 +54,8 @@ impl Ingest for AppendService {
         transfer_leader: ingest::TransferLeaderRequest => ingest::TransferLeaderReply;
         give_slot: ingest::GiveSlotRequest => ingest::GiveSlotReply;
         adopt_slot: ingest::AdoptSlotRequest => ingest::AdoptSlotReply;
+        give_tenant: ingest::GiveTenantRequest => ingest::GiveTenantReply;
+        adopt_tenant: ingest::AdoptTenantRequest => ingest::AdoptTenantReply;
     }
 }
 

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use proto::entry::Shipped;
+
 use crate::head::{CutGroups, Head, HeadLimits};
 use crate::members::NONE;
 use crate::tenant::{Owned, Owner, Place, TenantHead};
@@ -37,6 +39,7 @@ impl Head {
             let mut closed = Vec::new();
             let head = Arc::make_mut(self.tenants.get_mut(&tenant).expect("it is one of the keys"));
             head.close_before(end_ms, &limits, &mut closed);
+            head.pushed_families.expire(end_ms);
             head.uncut.extend(closed.iter().cloned());
             let (groups, later) = std::mem::take(&mut head.uncut)
                 .into_iter()
@@ -58,7 +61,8 @@ impl Head {
 
     /// Marks a cut as shipped: its blocks are in the bucket, and in the catalog from `catalog_version` on. Drops the data of
     /// shipped cuts that end before `drop_before_ms`. Cuts are shipped in order; repeating a shipped one only drops data.
-    pub fn shipped(&mut self, cut: u64, catalog_version: u64, drop_before_ms: i64) -> bool {
+    pub fn shipped(&mut self, shipped: &Shipped) -> bool {
+        let Shipped { cut, catalog_version, drop_before_ms, keep_uncut } = *shipped;
         if cut > self.last_shipped + 1 || cut > self.last_cut {
             return false;
         }
@@ -70,17 +74,17 @@ impl Head {
         let first_needed = unshipped.chain(uncut).map(|owned| owned.group.range().start().as_ms()).min();
         let drop_before = drop_before_ms.min(first_needed.unwrap_or(i64::MAX));
         if drop_before > self.held_from_ms {
-            self.drop_before(drop_before);
+            self.drop_before(drop_before, keep_uncut);
             self.held_from_ms = drop_before;
             self.held_version = catalog_version;
         }
         true
     }
 
-    fn drop_before(&mut self, end_ms: i64) {
+    fn drop_before(&mut self, end_ms: i64, keep_uncut: bool) {
         for tenant in self.tenants.keys().cloned().collect::<Vec<_>>() {
             let head = Arc::make_mut(self.tenants.get_mut(&tenant).expect("it is one of the keys"));
-            head.drop_before(end_ms);
+            head.drop_before(end_ms, keep_uncut);
             if head.is_empty() {
                 self.tenants.remove(&tenant);
             }
@@ -129,13 +133,15 @@ impl TenantHead {
     }
 
     /// Drops groups that end before `end_ms`, and series and targets that are empty then.
-    fn drop_before(&mut self, end_ms: i64) {
+    fn drop_before(&mut self, end_ms: i64, keep_uncut: bool) {
         for at in 0..self.standalone.len() as u32 {
-            self.drop_standalone_before(at, end_ms);
+            self.drop_standalone_before(at, end_ms, keep_uncut);
         }
         for at in 0..self.targets.len() as u32 {
-            self.drop_target_before(at, end_ms);
+            self.drop_target_before(at, end_ms, keep_uncut);
         }
+        self.elections =
+            std::mem::take(&mut self.elections).into_iter().filter(|(_, it)| it.newest_ms() >= end_ms).collect();
         let used: BTreeSet<_> = self
             .targets
             .iter()
@@ -151,14 +157,13 @@ impl TenantHead {
     }
 
     /// Drops the old groups of a standalone series, and the series itself if it was pushed and is empty then.
-    fn drop_standalone_before(&mut self, at: u32, end_ms: i64) {
+    fn drop_standalone_before(&mut self, at: u32, end_ms: i64, keep_uncut: bool) {
         let Some(place) = self.standalone.get_mut(at as usize).and_then(Option::as_mut) else { return };
         if place.groups.iter().any(|group| group.range().end().as_ms() <= end_ms) {
             Arc::make_mut(place).groups.retain(|group| group.range().end().as_ms() > end_ms);
         }
         let is_pushed = !place.pairs.is_empty();
-        let is_over = place.groups.is_empty() && place.newest().is_none_or(|newest| newest < end_ms);
-        if !is_pushed || !is_over {
+        if !is_pushed || !place.is_over(end_ms, keep_uncut) {
             return;
         }
         let standalone = place.clone();
@@ -182,11 +187,11 @@ impl TenantHead {
     }
 
     /// Drops the old groups of a target, its members without samples, and the target if it is empty then.
-    fn drop_target_before(&mut self, at: u32, end_ms: i64) {
+    fn drop_target_before(&mut self, at: u32, end_ms: i64, keep_uncut: bool) {
         let Some(mut place) = self.targets.get_mut(at as usize).and_then(Option::take) else { return };
         let target = Arc::make_mut(&mut place);
         target.groups.retain(|group| group.range().end().as_ms() > end_ms);
-        self.make_timed_dormant(target, end_ms);
+        self.make_timed_dormant(target, end_ms, keep_uncut);
         // A group that is kept has all its series, including those that ended before `end_ms`.
         let first = target.first_time().unwrap_or(i64::MAX);
         let over: Vec<u32> =
@@ -223,16 +228,14 @@ impl TenantHead {
     }
 
     /// Makes members with their own timestamps dormant if they have no samples left.
-    fn make_timed_dormant(&mut self, target: &mut crate::target::Target, end_ms: i64) {
+    fn make_timed_dormant(&mut self, target: &mut crate::target::Target, end_ms: i64, keep_uncut: bool) {
         let over: Vec<(u32, u32)> = target
             .members
             .timed
             .iter()
             .filter(|(_, at)| {
                 let standalone = self.standalone[**at as usize].as_ref();
-                standalone.is_none_or(|standalone| {
-                    standalone.groups.is_empty() && standalone.newest().is_none_or(|newest| newest < end_ms)
-                })
+                standalone.is_none_or(|standalone| standalone.is_over(end_ms, keep_uncut))
             })
             .map(|(member, at)| (*member, *at))
             .collect();
@@ -283,6 +286,11 @@ impl TenantHead {
     }
 
     fn is_empty(&self) -> bool {
-        self.by_target.is_empty() && self.pushed.is_empty() && self.index.is_empty() && self.uncut.is_empty()
+        self.by_target.is_empty()
+            && self.pushed.is_empty()
+            && self.index.is_empty()
+            && self.uncut.is_empty()
+            && self.elections.is_empty()
+            && self.pushed_families.size_bytes() == 0
     }
 }

@@ -7,15 +7,18 @@ use model::{Labels, Slot, TenantId};
 
 use crate::exemplars::Exemplars;
 use crate::memory::MemoryUse;
+use crate::resizes::Resize;
 use crate::segment::{Entry, Segment};
 use crate::slots::SlotState;
 use crate::standalone::Bounds;
 use crate::tenant::{Owned, TenantHead};
 use crate::view::HeadView;
-use record::{Outcome, PushedSeries, RecordResult, Rejected, ScrapeRow, SentExemplar};
+use record::{Outcome, PushOptions, PushedSeries, RecordResult, Rejected, ScrapeRow, SentExemplar};
 
 /// The size of a segment's groups at which it is sealed.
 const SEGMENT_BYTES: usize = 4 << 20;
+/// The approximate memory for the elections of one target.
+const ELECTION_BYTES: usize = 256;
 
 /// The limits of a head. Part of the replicated state, so that all replicas decide alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,6 +107,8 @@ pub struct Head {
     pub(crate) exemplars: Exemplars,
     /// Slots that were ever moved away from or to this head.
     pub(crate) slots: OrdMap<Slot, SlotState>,
+    /// Tenants in whose resizes this head has taken part.
+    pub(crate) resizes: OrdMap<TenantId, Resize>,
 }
 
 /// The contents of a cut: the groups of each tenant, and the end of the cut.
@@ -135,7 +140,7 @@ impl Head {
         if !row.parts.is_power_of_two() || row.part >= row.parts {
             return RecordResult::malformed(format!("part {} of {}", row.part, row.parts));
         }
-        if self.moved_target_away(row) {
+        if !self.admit(tenant, row.slots, std::iter::once_with(|| ring::slot_of_target(row.target, row.part))) {
             return RecordResult::of(Outcome::Moved);
         }
         let rules = self.rules();
@@ -148,18 +153,18 @@ impl Head {
         answer
     }
 
-    /// Appends pushed samples. If `refuse_new` is given, new series are refused for that reason. Nothing is appended if one of
-    /// the series belongs to a slot that was moved away: the sender has to route the series again.
-    pub fn append_pushed(
-        &mut self,
-        tenant: &TenantId,
-        pushed: &[PushedSeries],
-        refuse_new: Option<&Arc<str>>,
-    ) -> RecordResult {
-        if self.moved_any_away(tenant, pushed) {
+    /// Appends pushed samples. Nothing is appended if one of the series belongs to another head: the sender has to route the
+    /// series again.
+    pub fn append_pushed(&mut self, tenant: &TenantId, pushed: &[PushedSeries], options: &PushOptions) -> RecordResult {
+        if !self.admit(tenant, options.slots, pushed.iter().map(|one| ring::slot_of_series(tenant, &one.labels))) {
             return RecordResult::of(Outcome::Moved);
         }
-        let rules = self.rules();
+        let mut rules = self.rules();
+        if options.out_of_order_ms > 0 {
+            // Queries read the head at all times, and prefer the sample of a block to one that came later.
+            (rules.out_of_order_ms, rules.oldest_ms) = (options.out_of_order_ms, i64::MIN);
+        }
+        let refuse_new = options.refuse_new_series.as_ref();
         let mut answer = self.with_tenant(tenant, |head, closed| {
             let mut answer = RecordResult { outcome: Outcome::Stored, ..RecordResult::default() };
             for series in pushed {
@@ -288,6 +293,7 @@ impl Head {
             let postings = tenant.index.labels().flat_map(|(_, values)| values.map(|(_, series)| series.size_bytes()));
             used.index += tenant.index.text_bytes() + postings.sum::<usize>();
             used.index += tenant.series.len() * size_of::<crate::tenant::Place>();
+            used.targets += tenant.pushed_families.size_bytes() + tenant.elections.len() * ELECTION_BYTES;
             for target in tenant.targets.iter().flatten() {
                 used.targets += target.meta_bytes();
                 used.samples +=

@@ -10,12 +10,15 @@
 
 mod bits;
 mod cut;
+mod election;
 mod exemplars;
 mod group;
 mod head;
 mod members;
 mod memory;
 mod piece;
+mod pushed_families;
+mod resizes;
 mod row;
 mod save;
 mod segment;

@@ -22,9 +22,9 @@ use crate::exemplars::{Exemplars, Saved};
 use crate::group::{Group, range_of};
 use crate::head::{CutGroups, Head, HeadLimits};
 use crate::segment::{Entry, Segment, SegmentError, SegmentFile};
-use crate::slots;
 use crate::tenant::{Owned, Owner, TenantHead};
 use crate::view::HeadView;
+use crate::{resizes, slots};
 use record::SentExemplar;
 
 /// The zstd level of the file: low, because it is written once and read at most once.
@@ -137,6 +137,7 @@ fn to_proto(head: &Head, file: impl Fn(&Segment) -> String) -> head::Head {
         held_version: head.held_version,
         exemplars: Some(exemplars_to_proto(&head.exemplars)),
         slots: head.slots.iter().map(slots::to_proto).collect(),
+        resizes: head.resizes.iter().map(resizes::to_proto).collect(),
     }
 }
 
@@ -179,6 +180,7 @@ fn from_proto(saved: head::Head, segments: imbl::Vector<Arc<Segment>>) -> Result
         held_version: saved.held_version,
         exemplars: exemplars_from_proto(saved.exemplars.unwrap_or_default())?,
         slots: saved.slots.iter().map(slots::from_proto).collect::<Result<_, _>>()?,
+        resizes: saved.resizes.iter().map(resizes::from_proto).collect::<Result<_, _>>()?,
     })
 }
 

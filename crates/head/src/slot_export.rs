@@ -1,18 +1,20 @@
 //! The export of a slot's state to its next owner.
 //!
 //! Samples are not exported. The export has the state by which the new owner decides as the old one would have: which ticks are
-//! stored, the series in the newest row of each target (those missing from the next row get a staleness marker), and the newest
-//! sample of each series with its own timestamps. Layouts and reference rows are not exported: senders are asked for them
-//! again.
+//! stored, the series in the newest row of each target (those missing from the next row get a staleness marker), the newest
+//! sample of each series with its own timestamps, and the elections of HA pairs. Layouts and reference rows are not
+//! exported: senders are asked for them again.
 
 mod adopt;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{Labels, Slot, TargetId, TenantId};
 use prost::Message;
 use proto::head;
 
+use crate::election::Election;
 use crate::save::{ticks_from_proto, ticks_to_proto, timed_from_proto, timed_to_proto};
 use crate::segment::SegmentError;
 use crate::standalone::{StandaloneSeries, Timed};
@@ -36,6 +38,7 @@ pub(crate) fn damaged(what: impl Into<String>) -> SegmentError {
 pub(crate) struct SlotExportPiece {
     pub(crate) targets: Vec<ExportedTarget>,
     pub(crate) pushed: Vec<ExportedSeries>,
+    pub(crate) elections: Vec<(TenantId, TargetId, Election)>,
 }
 
 /// The state of a target when its slot was fenced.
@@ -65,29 +68,40 @@ pub(crate) struct ExportedSeries {
     is_alive: bool,
 }
 
-/// The encoded state of a slot, over all tenants.
-pub(crate) fn pieces<'a>(tenants: impl Iterator<Item = (&'a TenantId, &'a TenantHead)>, slot: Slot) -> Vec<Vec<u8>> {
-    let mut packing = Packing::default();
+/// The encoded state of tenants for each destination that gets any. `destination` gets the slot that a target or series has among
+/// all slots, and returns `None` if it is not exported.
+pub(crate) fn pieces<'a, D: Ord>(
+    tenants: impl Iterator<Item = (&'a TenantId, &'a TenantHead)>,
+    destination: impl Fn(&TenantId, Slot) -> Option<D>,
+) -> BTreeMap<D, Vec<Vec<u8>>> {
+    let mut packings: BTreeMap<D, Packing> = BTreeMap::new();
     for (name, tenant) in tenants {
-        let targets = tenant.targets.iter().flatten();
-        for target in targets.filter(|target| ring::slot_of_target(target.id, target.part) == slot) {
-            let target = target_to_proto(name, tenant, target);
-            let bytes = target.encoded_len();
-            packing.piece.targets.push(target);
-            packing.add(bytes);
+        for target in tenant.targets.iter().flatten() {
+            if let Some(to) = destination(name, ring::slot_of_target(target.id, target.part)) {
+                packings.entry(to).or_default().add(target_to_proto(name, tenant, target), |piece| &mut piece.targets);
+            }
         }
         // The standalone series of a target's member has no pairs, and is exported with the target.
         for standalone in tenant.standalone.iter().flatten().filter(|standalone| !standalone.pairs.is_empty()) {
             let labels = labels_of(&tenant.index, standalone.pairs.iter().copied());
-            if ring::slot_of_series(name, &labels) == slot {
+            if let Some(to) = destination(name, ring::slot_of_series(name, &labels)) {
                 let series = series_to_proto(name.as_str(), &labels, standalone, false);
-                let bytes = series.encoded_len();
-                packing.piece.pushed.push(series);
-                packing.add(bytes);
+                packings.entry(to).or_default().add(series, |piece| &mut piece.pushed);
+            }
+        }
+        for (target, election) in &tenant.elections {
+            if let Some(to) = destination(name, ring::slot_of_target(*target, 0)) {
+                let election = election.to_proto(name.as_str(), *target);
+                packings.entry(to).or_default().add(election, |piece| &mut piece.elections);
             }
         }
     }
-    packing.finish()
+    packings.into_iter().map(|(to, packing)| (to, packing.finish())).collect()
+}
+
+/// The pieces of an export without any state.
+pub(crate) fn empty() -> Vec<Vec<u8>> {
+    Packing::default().finish()
 }
 
 #[derive(Default)]
@@ -98,8 +112,9 @@ struct Packing {
 }
 
 impl Packing {
-    fn add(&mut self, bytes: usize) {
-        self.bytes += bytes;
+    fn add<M: Message>(&mut self, message: M, list: impl FnOnce(&mut head::SlotExportPiece) -> &mut Vec<M>) {
+        self.bytes += message.encoded_len();
+        list(&mut self.piece).push(message);
         if self.bytes >= PIECE_BYTES {
             self.close();
         }
@@ -159,8 +174,8 @@ fn series_to_proto(
 }
 
 impl SlotExportPiece {
-    /// Decodes and validates a piece, so that adopting it can't fail.
-    pub(crate) fn decode(bytes: &[u8], slot: Slot) -> Result<Self, SegmentError> {
+    /// Decodes and validates a piece, so that adopting it can't fail. `belongs` checks the tenant and slot of each item.
+    pub(crate) fn decode(bytes: &[u8], belongs: impl Fn(&TenantId, Slot) -> bool) -> Result<Self, SegmentError> {
         let size =
             zstd::zstd_safe::get_frame_content_size(bytes).map_err(|_| damaged("a slot export is not a zstd frame"))?;
         let length = size.and_then(|size| usize::try_from(size).ok()).filter(|length| *length <= MAX_PIECE_BYTES);
@@ -168,29 +183,41 @@ impl SlotExportPiece {
             length.ok_or_else(|| damaged(format!("a slot export has no length, or one above {MAX_PIECE_BYTES}")))?;
         let bytes = zstd::bulk::decompress(bytes, length).map_err(|error| damaged(error.to_string()))?;
         let message = head::SlotExportPiece::decode(&bytes[..]).map_err(|error| damaged(error.to_string()))?;
-        let targets = message.targets.into_iter().map(|target| target_from_proto(target, slot));
-        let pushed = message.pushed.into_iter().map(|series| {
+        let check = |tenant: &TenantId, key| match belongs(tenant, key) {
+            true => Ok(()),
+            false => Err(damaged(format!("slot {key} of tenant {tenant} does not belong to the export"))),
+        };
+        let mut piece = Self::default();
+        for target in message.targets {
+            let target = target_from_proto(target)?;
+            check(&target.tenant, ring::slot_of_target(target.id, target.part))?;
+            piece.targets.push(target);
+        }
+        for series in message.pushed {
             let tenant = crate::save::tenant_id(&series.tenant)?;
             let series = series_from_proto(series, tenant)?;
-            match ring::slot_of_series(&series.tenant, &series.labels) == slot && !series.labels.is_empty() {
-                true => Ok(series),
-                false => Err(damaged(format!("the export of slot {slot} has a series of another slot"))),
+            if series.labels.is_empty() {
+                return Err(damaged("a pushed series has no labels"));
             }
-        });
-        Ok(Self { targets: targets.collect::<Result<_, _>>()?, pushed: pushed.collect::<Result<_, _>>()? })
+            check(&series.tenant, ring::slot_of_series(&series.tenant, &series.labels))?;
+            piece.pushed.push(series);
+        }
+        for election in message.elections {
+            let tenant = crate::save::tenant_id(&election.tenant)?;
+            let (target, election) = Election::from_proto(election)?;
+            check(&tenant, ring::slot_of_target(target, 0))?;
+            piece.elections.push((tenant, target, election));
+        }
+        Ok(piece)
     }
 }
 
-fn target_from_proto(message: head::ExportedTarget, slot: Slot) -> Result<ExportedTarget, SegmentError> {
+fn target_from_proto(message: head::ExportedTarget) -> Result<ExportedTarget, SegmentError> {
     let tenant = crate::save::tenant_id(&message.tenant)?;
     let id = message.id[..].try_into().map_err(|_| damaged("an id is not of 16 bytes"))?;
     let id = TargetId(u128::from_be_bytes(id));
-    let is_of_slot = ring::slot_of_target(id, message.part) == slot;
-    if !message.parts.is_power_of_two() || message.part >= message.parts || !is_of_slot {
-        return Err(damaged(format!(
-            "part {} of {} of a target does not belong to slot {slot}",
-            message.part, message.parts
-        )));
+    if !message.parts.is_power_of_two() || message.part >= message.parts {
+        return Err(damaged(format!("a target has no part {} of {}", message.part, message.parts)));
     }
     let timed = message.timed.into_iter().map(|series| series_from_proto(series, tenant.clone()));
     let target = ExportedTarget {

@@ -4,15 +4,17 @@
 //! exported ([`crate::slot_export`]) to the new owner, which adopts it and is the owner from then on. Both store the last move
 //! that they took part in permanently, so that a repeated or late step changes nothing.
 
+use std::collections::BTreeMap;
+
 use model::{Slot, TenantId};
 use proto::head;
+use ring::TenantSlots;
 
 use crate::head::Head;
 use crate::segment::SegmentError;
-use crate::slot_export::{SlotExportPiece, damaged};
+use crate::slot_export::{self, SlotExportPiece, damaged};
 use crate::tenant::TenantHead;
 use crate::view::HeadView;
-use record::{PushedSeries, ScrapeRow};
 
 /// The state of a slot that was ever moved away from or to a head.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -86,13 +88,9 @@ impl Head {
         if piece.piece >= piece.pieces {
             return Err(damaged(format!("piece {} of {}", piece.piece, piece.pieces)));
         }
-        let exported = SlotExportPiece::decode(piece.exported, piece.slot)?;
-        for target in exported.targets {
-            self.with_tenant(&target.tenant.clone(), |head, closed| head.adopt_target(target, closed));
-        }
-        for series in exported.pushed {
-            self.with_tenant(&series.tenant.clone(), |head, _| head.adopt_pushed(series));
-        }
+        // Only the default tenant is known to have all slots.
+        let belongs = |tenant: &TenantId, key| key == piece.slot || tenant.as_str() != TenantId::DEFAULT;
+        self.adopt_piece(SlotExportPiece::decode(piece.exported, belongs)?);
         let next = piece.piece + 1;
         let state = if next == piece.pieces {
             SlotState { last_move: piece.by, is_gone: false, adopting: None }
@@ -103,14 +101,9 @@ impl Head {
         Ok(true)
     }
 
-    /// Whether a scrape belongs to a slot that was moved away.
-    pub(crate) fn moved_target_away(&self, row: &ScrapeRow<'_>) -> bool {
-        !self.slots.is_empty() && self.moved_away(ring::slot_of_target(row.target, row.part))
-    }
-
-    /// Whether one of these series belongs to a slot that was moved away.
-    pub(crate) fn moved_any_away(&self, tenant: &TenantId, pushed: &[PushedSeries]) -> bool {
-        !self.slots.is_empty() && pushed.iter().any(|one| self.moved_away(ring::slot_of_series(tenant, &one.labels)))
+    /// Whether this head has taken part in a move with a higher number.
+    pub(crate) fn has_moves_after(&self, number: u64) -> bool {
+        self.slots.values().any(|state| state.last_move > number || state.adopting.is_some_and(|it| it.by > number))
     }
 
     pub(crate) fn moved_away(&self, slot: Slot) -> bool {
@@ -126,10 +119,14 @@ impl HeadView {
     }
 
     /// Exports the state of a slot for its next owner. The slot must be fenced before, or later records would be missing from
-    /// the export. Walks over all targets and series.
-    pub fn export_slot(&self, slot: Slot) -> SlotExport {
+    /// the export. Tenants that are not in `resized` have all slots. Walks over all targets and series.
+    pub fn export_slot(&self, slot: Slot, resized: &BTreeMap<TenantId, TenantSlots>) -> SlotExport {
         let tenants = self.0.tenants.iter().map(|(name, tenant): (_, &std::sync::Arc<TenantHead>)| (name, &**tenant));
-        let pieces = crate::slot_export::pieces(tenants, slot);
+        let of_slot = |tenant: &TenantId, key| {
+            let slots = resized.get(tenant).copied().unwrap_or_default();
+            (slots.slot(tenant.as_str(), key) == slot).then_some(())
+        };
+        let pieces = slot_export::pieces(tenants, of_slot).remove(&()).unwrap_or_else(slot_export::empty);
         let mut hash = xxhash_rust::xxh3::Xxh3::new();
         for piece in &pieces {
             hash.update(&(piece.len() as u64).to_le_bytes());

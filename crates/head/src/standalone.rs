@@ -119,63 +119,66 @@ impl StandaloneSeries {
         Self { series, pairs, last: None, open, frames, late, groups, sample_bytes: 0 }
     }
 
-    /// Appends a sample by the rules of Prometheus (PROMETHEUS.md E2), and returns the groups that were closed for it.
-    pub(crate) fn append(&mut self, sample: Timed, bounds: &Bounds) -> (Appended, Option<Arc<Group>>) {
-        let Some(last) = &self.last else {
-            let oldest = bounds.oldest_in_order.min(bounds.oldest_out_of_order);
-            return if sample.time < oldest {
-                (Appended::TooOld, None)
-            } else {
-                (Appended::Stored, self.push(sample, bounds))
-            };
+    /// Appends a sample by the rules of Prometheus. That may close groups.
+    pub(crate) fn append(&mut self, sample: Timed, bounds: &Bounds) -> Appended {
+        let repeated =
+            |other: &Timed| if sample.same_value(other) { Appended::Known } else { Appended::DuplicateTimestamp };
+        let Some(last) = self.last.as_ref().filter(|last| sample.time <= last.time) else {
+            if sample.time < bounds.oldest_in_order.min(bounds.oldest_out_of_order) {
+                return Appended::TooOld;
+            }
+            self.push(sample, bounds.window_ms);
+            return Appended::Stored;
         };
-        if sample.time > last.time {
-            return if sample.time < bounds.oldest_in_order.min(bounds.oldest_out_of_order) {
-                (Appended::TooOld, None)
-            } else {
-                (Appended::Stored, self.push(sample, bounds))
-            };
-        }
         if sample.time == last.time {
-            let known = sample.same_value(last);
-            return (if known { Appended::Known } else { Appended::DuplicateTimestamp }, None);
+            return repeated(last);
         }
         if !bounds.takes_out_of_order {
-            let old = sample.time < bounds.oldest_in_order;
-            return (if old { Appended::TooOld } else { Appended::OutOfOrder }, None);
+            return if sample.time < bounds.oldest_in_order { Appended::TooOld } else { Appended::OutOfOrder };
         }
         if sample.time < bounds.oldest_out_of_order {
-            return (Appended::TooOld, None);
+            return Appended::TooOld;
         }
-        // The first sample with a timestamp wins; one that is in a frame or a group takes precedence when it is read.
+        // The first sample with a timestamp wins; one that came in order takes precedence when it is read.
         if let Some(other) = self.late.iter().find(|other| other.time == sample.time) {
-            let known = sample.same_value(other);
-            return (if known { Appended::Known } else { Appended::DuplicateTimestamp }, None);
+            return repeated(other);
         }
-        self.sample_bytes += sample.size_bytes();
-        self.late.push(sample);
-        (Appended::Stored, None)
+        self.push_late(sample, bounds.window_ms);
+        Appended::Stored
     }
 
-    fn push(&mut self, sample: Timed, bounds: &Bounds) -> Option<Arc<Group>> {
-        let window = |time: i64| time.div_euclid(bounds.window_ms);
-        let closed = match self.open_start() {
-            Some(start) if window(start) != window(sample.time) => self.close_group(),
-            _ => None,
-        };
+    fn push(&mut self, sample: Timed, window_ms: i64) {
+        let window = |time: i64| time.div_euclid(window_ms);
+        if self.open_start().is_some_and(|start| window(start) != window(sample.time)) {
+            self.close_group();
+        }
         self.sample_bytes += sample.size_bytes();
         self.open.push(sample.clone());
         self.last = Some(sample);
-        closed.or_else(|| self.encode_due())
+        if self.open.len() >= FRAME_ROWS {
+            self.close_frame();
+            if self.frames.iter().map(|frame| frame.rows).sum::<u32>() >= GROUP_ROWS {
+                self.close_group();
+            }
+        }
     }
 
-    fn encode_due(&mut self) -> Option<Arc<Group>> {
-        if self.open.len() < FRAME_ROWS {
-            return None;
+    fn push_late(&mut self, sample: Timed, window_ms: i64) {
+        self.sample_bytes += sample.size_bytes();
+        self.late.push(sample);
+        if self.late.len() < GROUP_ROWS as usize {
+            return;
         }
-        self.close_frame();
-        let rows: u32 = self.frames.iter().map(|frame| frame.rows).sum();
-        if rows < GROUP_ROWS { None } else { self.close_group() }
+        // Earlier groups take precedence, and no group spans the end of a window.
+        self.close_group();
+        while let Some(oldest) = self.late.iter().map(|sample| sample.time).min() {
+            self.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)));
+        }
+    }
+
+    /// The time of the oldest sample that is not in a group.
+    pub(crate) fn oldest_open(&self) -> Option<i64> {
+        self.late.iter().map(|sample| sample.time).chain(self.open_start()).min()
     }
 
     /// The time of the first in-order sample that is not in a group.
@@ -240,10 +243,10 @@ impl StandaloneSeries {
         Ok(samples)
     }
 
-    /// The time of the newest sample, including late ones.
-    pub(crate) fn newest(&self) -> Option<i64> {
-        let late = self.late.iter().map(|sample| sample.time).max();
-        self.last.as_ref().map(|last| last.time).max(late)
+    /// Whether the series can be dropped with all data before `end_ms`.
+    pub(crate) fn is_over(&self, end_ms: i64, keep_uncut: bool) -> bool {
+        let is_old = self.last.as_ref().is_none_or(|last| last.time < end_ms);
+        is_old && self.groups.is_empty() && !(keep_uncut && self.oldest_open().is_some())
     }
 }
 

@@ -10,9 +10,11 @@ use index::{Index, PairId};
 use model::{Labels, TargetId};
 use stdx::PagedVec;
 
+use crate::election::Election;
 use crate::group::Group;
 use crate::head::Rules;
 use crate::members::NONE;
+use crate::pushed_families::PushedFamilies;
 use crate::row;
 use crate::standalone::{Appended, StandaloneSeries, Timed};
 use crate::target::{Families, Target};
@@ -40,6 +42,9 @@ pub(crate) struct TenantHead {
     pub(crate) newest: Option<i64>,
     /// Groups that are in no cut yet, in the order in which they were closed.
     pub(crate) uncut: imbl::Vector<Owned>,
+    /// The elections of HA pairs, by target.
+    pub(crate) elections: OrdMap<TargetId, Election>,
+    pub(crate) pushed_families: PushedFamilies,
 }
 
 /// The place of a series' data.
@@ -196,8 +201,11 @@ impl TenantHead {
         let time = sample.time;
         let place =
             self.standalone.get_mut(at as usize).and_then(Option::as_mut).expect("a standalone series has a place");
-        let (appended, group) = Arc::make_mut(place).append(sample, &bounds);
-        closed.extend(group.map(|group| Owned { owner: Owner::Standalone(at), group }));
+        let series = Arc::make_mut(place);
+        let groups_before = series.groups.len();
+        let appended = series.append(sample, &bounds);
+        let owned = |group: &Arc<Group>| Owned { owner: Owner::Standalone(at), group: group.clone() };
+        closed.extend(series.groups[groups_before..].iter().map(owned));
         if appended == Appended::Stored {
             self.newest = self.newest.max(Some(time));
         }

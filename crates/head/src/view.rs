@@ -10,6 +10,7 @@ use crate::head::{Head, HeadLimits, HeadStats};
 use crate::memory::MemoryUse;
 use crate::segment::{Segment, SegmentError};
 use crate::select::Selected;
+use crate::target::Target;
 
 /// An immutable view of a head at one moment. Later appends do not change it.
 #[derive(Clone, Debug)]
@@ -47,6 +48,11 @@ impl HeadView {
         self.0.memory()
     }
 
+    /// The number of series of each tenant. Cheap.
+    pub fn series_by_tenant(&self) -> impl Iterator<Item = (&TenantId, u64)> {
+        self.0.tenants.iter().map(|(name, tenant)| (name, tenant.index.len()))
+    }
+
     /// The tenants that have data.
     pub fn tenants(&self) -> impl Iterator<Item = &TenantId> {
         self.0.tenants.keys()
@@ -80,7 +86,7 @@ impl HeadView {
             let standalone = tenant.standalone.iter().flatten();
             targets
                 .filter_map(|target| target.open_start())
-                .chain(standalone.filter_map(|standalone| standalone.open_start()))
+                .chain(standalone.filter_map(|standalone| standalone.oldest_open()))
                 .any(|start| start < end_ms)
                 || tenant.uncut.iter().any(|owned| owned.group.range().start().as_ms() < end_ms)
         })
@@ -116,22 +122,20 @@ impl HeadView {
         contents.collect()
     }
 
-    /// The distinct metadata of each metric family in the newest scrapes of a tenant's targets.
+    /// The distinct metadata of each metric family in the newest scrapes of a tenant's targets, and of its pushed series.
     pub fn metadata(&self, tenant: &TenantId, metric: Option<&str>) -> BTreeMap<Box<str>, BTreeSet<Metadata>> {
         let mut found: BTreeMap<Box<str>, BTreeSet<Metadata>> = BTreeMap::new();
         let Some(head) = self.0.tenants.get(tenant) else { return found };
+        // The new owner of a moved slot reports its metadata. The slots of a resized tenant are not known here.
+        let has_all_slots = tenant.as_str() == TenantId::DEFAULT;
+        let has_moved =
+            |target: &Target| has_all_slots && self.0.moved_away(ring::slot_of_target(target.id, target.part));
+        let targets = head.targets.iter().flatten().filter(|target| !target.ended && !has_moved(target));
         let mut seen = BTreeSet::new();
-        for target in head.targets.iter().flatten() {
-            // The new owner of a moved slot reports its metadata.
-            if target.ended || self.0.moved_away(ring::slot_of_target(target.id, target.part)) {
-                continue;
-            }
-            let Some(layout) = target.layouts.last() else { continue };
-            if !seen.insert(Arc::as_ptr(&layout.families).cast::<()>() as usize) {
-                continue;
-            }
-            let wanted = layout.families.iter().filter(|(name, _)| metric.is_none_or(|metric| metric == &**name));
-            for (name, metadata) in wanted {
+        let scraped = targets.filter_map(|target| Some(&target.layouts.last()?.families));
+        let scraped = scraped.filter(|families| seen.insert(families.as_ptr())).flat_map(|families| families.iter());
+        for (name, metadata) in scraped.chain(head.pushed_families.iter()) {
+            if metric.is_none_or(|metric| metric == &**name) {
                 found.entry(name.clone()).or_default().insert(metadata.clone());
             }
         }

@@ -10,12 +10,15 @@ use bytes::Bytes;
 use chunk::{Chunk, Markers};
 use head::{Head, HeadLimits, SegmentFile};
 use model::{Histogram, Labels, Metadata, MetricType, STALE_NAN, TargetId, TenantId, TimeRange};
+use proto::entry::Claim;
 use record::{
-    LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PushedSeries, ScrapeKind, ScrapeRow, TimedValue,
+    LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PushOptions, PushedSeries, ScrapeKind, ScrapeRow,
+    TimedValue,
 };
 
 const SEGMENT: &str = "v1.seg";
 const OPEN: &str = "level-2.head";
+const OPEN_OF_LEVEL_4: &str = "level-4.head";
 const WINDOW_MS: i64 = 1_000;
 
 fn file(name: &str) -> PathBuf {
@@ -63,6 +66,9 @@ fn scrape(head: &mut Head, target: u128, tick: i64, is_gone: bool) {
         exemplars: vec![],
         refuse_new_series: None,
         feature_level: PARTS_ARE_KEPT,
+        slots: ring::TenantSlots::default(),
+        is_remote: false,
+        failed_without_lease: false,
     };
     assert_eq!(head.append_scrape(&TenantId::default(), &row).outcome, Outcome::Stored);
 }
@@ -80,13 +86,26 @@ fn golden() -> Head {
         starts: vec![7],
         exemplars: vec![],
     };
-    head.append_pushed(&TenantId::default(), &[pushed(100)], None);
+    head.append_pushed(&TenantId::default(), &[pushed(100)], &PushOptions::default());
     assert!(head.cut(1, WINDOW_MS));
     for at in 0..3 {
         scrape(&mut head, 1, WINDOW_MS + 10 * at, at == 2);
     }
-    head.append_pushed(&TenantId::default(), &[pushed(WINDOW_MS)], None);
+    head.append_pushed(&TenantId::default(), &[pushed(WINDOW_MS)], &PushOptions::default());
     assert!(head.fence(model::Slot(9), 1));
+    head
+}
+
+/// The same with an election, pushed metadata and a resize.
+fn golden_of_level_4() -> Head {
+    let (mut head, tenant) = (golden(), TenantId::new("team-a").unwrap());
+    for (replica, newest_ms) in [(1, 10), (1, 20), (2, 50)] {
+        let claim = Claim { replica, newest_ms, probe: 3, probe_times_ms: vec![newest_ms], ..Claim::default() };
+        assert!(head.claim(&tenant, ring::TenantSlots::default(), TargetId(4), &claim).is_some());
+    }
+    let metadata = Metadata { metric_type: MetricType::Gauge, help: "Help.".into(), unit: "bytes".into() };
+    head.put_metadata(&tenant, vec![("pushed".into(), metadata)], 60);
+    assert!(head.resize_tenant(&tenant, 2, &[]).unwrap());
     head
 }
 
@@ -126,16 +145,20 @@ fn samples(head: &Head) -> Vec<String> {
 }
 
 #[test]
-fn snapshots_of_level_2_can_be_read() {
+fn snapshots_of_all_levels_can_be_read() {
+    check_loaded(OPEN, golden());
+    check_loaded(OPEN_OF_LEVEL_4, golden_of_level_4());
+}
+
+fn check_loaded(open: &str, head: Head) {
     let segment = Bytes::from(fs::read(file(SEGMENT)).unwrap());
     let described = SegmentFile { name: SEGMENT.to_owned(), size_bytes: segment.len() as u64, hash: 7 };
-    let loaded = Head::load(&fs::read(file(OPEN)).unwrap(), |name| {
+    let loaded = Head::load(&fs::read(file(open)).unwrap(), |name| {
         assert_eq!(name, SEGMENT);
         Ok((described.clone(), segment.clone()))
     });
     let loaded = loaded.unwrap();
     loaded.view().segments().for_each(|segment| segment.verify().unwrap());
-    let head = golden();
     let expected = samples(&head);
     assert!(expected.len() > 200, "it has {} samples", expected.len());
     assert_eq!(samples(&loaded), expected);
@@ -148,7 +171,7 @@ fn snapshots_of_level_2_can_be_read() {
 #[test]
 fn written_snapshots_match_the_golden_files() {
     let (segment, open) = save(&golden());
-    for (name, bytes) in [(SEGMENT, segment), (OPEN, open)] {
+    for (name, bytes) in [(SEGMENT, segment), (OPEN, open), (OPEN_OF_LEVEL_4, save(&golden_of_level_4()).1)] {
         if std::env::var_os("UPDATE_EXPECT").is_some() {
             fs::write(file(name), &bytes).unwrap();
         }

@@ -8,7 +8,9 @@ use chunk::{Chunk, Markers};
 use head::{Head, HeadLimits, SegmentFile, Selected, SlotPiece};
 use model::{Labels, STALE_NAN, Slot, TargetId, TenantId, TimeRange};
 use proptest::prelude::*;
-use record::{LayoutChange, LayoutDefinition, Outcome, PushedSeries, RecordResult, ScrapeKind, ScrapeRow, TimedValue};
+use record::{
+    LayoutChange, LayoutDefinition, Outcome, PushOptions, PushedSeries, RecordResult, ScrapeKind, ScrapeRow, TimedValue,
+};
 
 const LIMITS: HeadLimits = HeadLimits { window_ms: 100, tick_window_ms: 30, out_of_order_ms: 0, max_exemplars: 0 };
 
@@ -158,6 +160,9 @@ impl World {
             exemplars: vec![],
             refuse_new_series: None,
             feature_level: record::PARTS_ARE_KEPT,
+            slots: ring::TenantSlots::default(),
+            is_remote: false,
+            failed_without_lease: false,
         };
         let expected = self.whole.append_scrape(&tenant(), &row);
         let owner = self.owner(slot_of(target));
@@ -177,12 +182,12 @@ impl World {
         let slot = ring::slot_of_series(&tenant(), &labels);
         let samples = vec![(time, TimedValue::Float(value))];
         let pushed = [PushedSeries { labels, samples, starts: vec![], exemplars: vec![] }];
-        let expected = self.whole.append_pushed(&tenant(), &pushed, None);
+        let expected = self.whole.append_pushed(&tenant(), &pushed, &PushOptions::default());
         let owner = self.owner(slot);
-        let answer = self.shared[owner].append_pushed(&tenant(), &pushed, None);
+        let answer = self.shared[owner].append_pushed(&tenant(), &pushed, &PushOptions::default());
         assert_eq!((answer.stored, answer.outcome), (expected.stored, expected.outcome), "series {series} at {time}");
         if self.owners.contains_key(&slot) {
-            let refused = self.shared[1 - owner].append_pushed(&tenant(), &pushed, None);
+            let refused = self.shared[1 - owner].append_pushed(&tenant(), &pushed, &PushOptions::default());
             assert_eq!(refused.outcome, Outcome::Moved);
         }
     }
@@ -191,7 +196,7 @@ impl World {
         let from = self.owner(slot);
         self.moves += 1;
         assert!(self.shared[from].fence(slot, self.moves));
-        let pieces = self.shared[from].view().export_slot(slot).pieces;
+        let pieces = self.shared[from].view().export_slot(slot, &BTreeMap::new()).pieces;
         assert!(adopt(&mut self.shared[1 - from], slot, self.moves, &pieces).into_iter().all(|done| done));
         self.owners.insert(slot, 1 - from);
         assert_eq!(self.shared[from].view().last_move(slot), Some((self.moves, true)));
@@ -317,11 +322,32 @@ fn the_new_owner_writes_the_staleness_markers() {
 }
 
 #[test]
+fn a_resize_moves_elections_and_its_late_steps_change_nothing() {
+    let (team, slots) = (TenantId::new("team").unwrap(), ring::TenantSlots::new(7, 1).unwrap());
+    let (mut old, mut new) = (Head::new(LIMITS), Head::new(LIMITS));
+    let terms = |head: &mut Head, slots, replica, newest_ms| {
+        let claim = proto::entry::Claim { replica, newest_ms, ..Default::default() };
+        head.claim(&team, slots, TargetId(1), &claim).map(|terms| terms.len())
+    };
+    assert_eq!(terms(&mut old, Default::default(), 1, 10), Some(1));
+    assert!(old.resize_tenant(&team, 7, &[]).unwrap());
+    reload(&mut old);
+    assert_eq!(terms(&mut old, Default::default(), 1, 20), None, "the tenant is fenced");
+    let (_, pieces) = old.view().export_tenant(&team, 7, |_| Some(model::ShardId(2))).pop_first().unwrap();
+    assert!(new.resize_tenant(&tenant(), 7, &pieces[0]).is_err(), "the piece is of another tenant");
+    assert!(new.resize_tenant(&team, 7, &pieces[0]).unwrap());
+    assert_eq!([2, 1].map(|replica| terms(&mut new, slots, replica, 20)), [Some(0), Some(1)]);
+    let before = new.view().digest();
+    assert!(!new.resize_tenant(&team, 7, &pieces[0]).unwrap());
+    assert_eq!(new.view().digest(), before);
+}
+
+#[test]
 fn pieces_of_two_exports_are_not_mixed() {
     let mut from = World::new();
     from.scrape(0, 110, ScrapeKind::Row, ([1].into(), BTreeSet::new()));
     let slot = slot_of(0);
-    let piece = &from.shared[0].view().export_slot(slot).pieces[0];
+    let piece = &from.shared[0].view().export_slot(slot, &BTreeMap::new()).pieces[0];
     let mut head = Head::new(LIMITS);
     let mut adopt =
         |export, at| head.adopt(&SlotPiece { by: 1, slot, export, piece: at, pieces: 3, exported: piece }).unwrap();

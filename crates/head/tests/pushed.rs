@@ -1,19 +1,40 @@
-//! Pushed samples that are repeated or rejected.
+//! Pushed samples that are repeated, late or rejected.
+
+#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
 use head::{Head, HeadLimits};
-use model::{Exemplar, Labels, TenantId, Timestamp};
-use record::{PushedSeries, RecordResult, Rejected, SentExemplar, TimedValue};
+use model::{Exemplar, Labels, TenantId, TimeRange, Timestamp};
+use proto::entry::Shipped;
+use record::{PushOptions, PushedSeries, RecordResult, Rejected, SentExemplar, TimedValue};
 
 const MINUTE: i64 = 60_000;
 
 fn push(head: &mut Head, name: &str, samples: impl IntoIterator<Item = (i64, f64)>) -> RecordResult {
+    push_within(head, name, samples, 0)
+}
+
+fn push_within(
+    head: &mut Head,
+    name: &str,
+    samples: impl IntoIterator<Item = (i64, f64)>,
+    out_of_order_ms: i64,
+) -> RecordResult {
     let series = PushedSeries {
         labels: Labels::from_pairs([("__name__", name)]),
         samples: samples.into_iter().map(|(time, value)| (time, TimedValue::Float(value))).collect(),
         starts: vec![],
         exemplars: vec![],
     };
-    head.append_pushed(&TenantId::default(), &[series], None)
+    head.append_pushed(&TenantId::default(), &[series], &PushOptions { out_of_order_ms, ..PushOptions::default() })
+}
+
+fn read(head: &Head, name: &str) -> Vec<(i64, f64)> {
+    let matchers = [model::Matcher::equal("__name__", name)];
+    let mut samples = series::Samples::new();
+    if let Some(series) = head.view().select(&TenantId::default(), &matchers, TimeRange::ALL).next_series() {
+        series.unwrap().read(TimeRange::ALL, &mut samples).unwrap();
+    }
+    samples.float_times.into_iter().zip(samples.floats).collect()
 }
 
 /// The reasons and counts of rejected floats.
@@ -55,13 +76,49 @@ fn rejected_samples_are_named() {
         starts: vec![],
         exemplars,
     };
-    head.append_pushed(&TenantId::default(), &[series("a", vec![exemplar(5)])], None);
-    let refuse = "full".into();
+    head.append_pushed(&TenantId::default(), &[series("a", vec![exemplar(5)])], &PushOptions::default());
+    let refuse = PushOptions { refuse_new_series: Some("full".into()), ..PushOptions::default() };
     let both = [series("a", vec![exemplar(4)]), series("new", vec![exemplar(4)])];
-    let answer = head.append_pushed(&TenantId::default(), &both, Some(&refuse));
+    let answer = head.append_pushed(&TenantId::default(), &both, &refuse);
     let of = |name: &str, reason: &'static str| {
         let series = Labels::from_pairs([("__name__", name)]).series_hash();
         Rejected { exemplars: 1, ..Rejected::new(series, reason) }
     };
     assert_eq!(answer.rejected, [of("a", "out of order exemplar"), of("new", "exemplar of an unknown series")]);
+}
+
+#[test]
+fn samples_within_the_window_may_come_in_any_order_and_the_first_value_wins() {
+    let mut head = Head::new(HeadLimits::default());
+    let window = 1000 * MINUTE;
+    push(&mut head, "a", [(999 * MINUTE, 1.0), (window, 1.0)]);
+    let answer = push_within(&mut head, "a", (-1..1000).rev().map(|minute| (minute * MINUTE, 2.0)), window);
+    assert_eq!(rejected(&answer), [("too old sample", 1)]);
+    let expected = (0..=1000).map(|minute| (minute * MINUTE, if minute < 999 { 2.0 } else { 1.0 }));
+    assert_eq!(read(&head, "a"), expected.collect::<Vec<_>>());
+    assert!(head.cut(1, 240 * MINUTE));
+    assert!(!head.view().has_open_before(240 * MINUTE), "no group spans the end of a window");
+}
+
+#[test]
+fn samples_of_shipped_windows_are_kept_until_their_own_cut_is_shipped() {
+    let mut head = Head::new(HeadLimits::default());
+    let ship = |head: &mut Head, cut, minutes| {
+        assert!(head.shipped(&Shipped {
+            cut,
+            catalog_version: cut,
+            drop_before_ms: minutes * MINUTE,
+            keep_uncut: true
+        }));
+    };
+    push(&mut head, "a", [(0, 1.0), (500 * MINUTE, 1.0)]);
+    assert!(head.cut(1, 480 * MINUTE));
+    ship(&mut head, 1, 120);
+    assert_eq!(push_within(&mut head, "late", [(MINUTE, 2.0)], 600 * MINUTE).stored, 1);
+    ship(&mut head, 1, 240);
+    assert_eq!(read(&head, "late"), [(MINUTE, 2.0)]);
+    assert!(head.cut(2, 480 * MINUTE));
+    assert_eq!(head.view().cut_contents(2).unwrap()[0].series[0].labels.metric(), "late");
+    ship(&mut head, 2, 360);
+    assert_eq!(read(&head, "late"), []);
 }

@@ -162,7 +162,7 @@ impl Batching {
             return;
         }
         let slots: Vec<Option<Slot>> = batch.iter().flat_map(|request| &request.records).map(slot_of).collect();
-        let (mut counted, command, room) = self.entry(batch);
+        let (mut counted, command, mut room) = self.entry(batch);
         if stdx::bug_injected("acknowledge before the commit") {
             for (count, reply) in std::mem::take(&mut counted) {
                 drop(reply.send(Outcome::Answered(vec![entry::RecordAnswer::default(); count])));
@@ -172,16 +172,19 @@ impl Batching {
         self.metrics.entry_bytes.inc_by(command.len() as u64);
         match self.group.submit(command).await {
             Ok(outcome) => {
-                let (measuring, admitted) = ((self.loads.clone(), slots), self.admitted.clone());
+                let (loads, admitted) = (self.loads.clone(), self.admitted.clone());
                 self.tasks.spawn("shard-entry", async move {
-                    let outcome = outcome.await;
-                    if let Ok(done) = &outcome {
+                    let answers = outcome.await.map(|done| {
+                        let answers = decode_answers(done.answer);
+                        room.shrink_to(answers.iter().map(|answer| u64::from(answer.new_series)).sum());
                         admitted.committed(done.log_index, room);
-                    }
-                    answer(counted, outcome.map(|done| done.answer), Some(&measuring));
+                        loads.count(&slots, &answers);
+                        answers
+                    });
+                    answer(counted, answers);
                 });
             }
-            Err(error) => answer(counted, Err(error), None),
+            Err(error) => answer(counted, Err(error)),
         }
     }
 
@@ -242,23 +245,19 @@ fn answer_all(batch: Vec<Request>, outcome: impl Fn() -> Outcome) {
     }
 }
 
-/// Sends each request its part of an entry's answer, and counts the stored samples.
-fn answer(
-    counted: Vec<(usize, oneshot::Sender<Outcome>)>,
-    outcome: Result<Bytes, ProposeError>,
-    measuring: Option<&(Arc<Loads>, Vec<Option<Slot>>)>,
-) {
-    let mut records = match outcome.map(entry::Answer::decode) {
-        Ok(Ok(answer)) => {
-            if let Some((loads, slots)) = measuring {
-                loads.count(slots, &answer.records);
-            }
-            answer.records.into_iter()
-        }
-        Ok(Err(error)) => {
-            tracing::error!(%error, "the answer of a shard does not decode");
-            Vec::new().into_iter()
-        }
+/// The answers to the records of an entry; none if they are invalid, which makes all outcomes unknown.
+fn decode_answers(bytes: Bytes) -> Vec<entry::RecordAnswer> {
+    let answer = entry::Answer::decode(bytes);
+    answer
+        .inspect_err(|error| tracing::error!(%error, "the answer of a shard does not decode"))
+        .unwrap_or_default()
+        .records
+}
+
+/// Sends each request its part of an entry's answer.
+fn answer(counted: Vec<(usize, oneshot::Sender<Outcome>)>, outcome: Result<Vec<entry::RecordAnswer>, ProposeError>) {
+    let mut records = match outcome {
+        Ok(answers) => answers.into_iter(),
         Err(ProposeError::NotLeader(_, leader)) => {
             counted.into_iter().for_each(|(_, reply)| drop(reply.send(Outcome::NotLeader(leader))));
             return;

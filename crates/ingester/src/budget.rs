@@ -49,6 +49,14 @@ impl Drop for Reservation {
 }
 
 impl Reservation {
+    /// Releases what `new_series` series do not need. Pushed records define all their series, most of which are not new.
+    pub(crate) fn shrink_to(&mut self, new_series: u64) {
+        let mut state = self.budget.0.lock();
+        let unused = self.bytes.saturating_sub(new_series * SERIES_BYTES * state.copies);
+        state.reserved_bytes -= unused;
+        self.bytes -= unused;
+    }
+
     /// Merges another reservation into this one.
     pub(crate) fn add(&mut self, mut other: Self) {
         self.bytes += mem::take(&mut other.bytes);

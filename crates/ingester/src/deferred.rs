@@ -99,6 +99,20 @@ impl Ingest for DeferredService<IngestService> {
     ) -> Result<Response<ingest::AdoptSlotReply>, Status> {
         self.get()?.adopt_slot(request).await
     }
+
+    async fn give_tenant(
+        &self,
+        request: Request<ingest::GiveTenantRequest>,
+    ) -> Result<Response<ingest::GiveTenantReply>, Status> {
+        self.get()?.give_tenant(request).await
+    }
+
+    async fn adopt_tenant(
+        &self,
+        request: Request<ingest::AdoptTenantRequest>,
+    ) -> Result<Response<ingest::AdoptTenantReply>, Status> {
+        self.get()?.adopt_tenant(request).await
+    }
 }
 
 #[tonic::async_trait]

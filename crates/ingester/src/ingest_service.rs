@@ -19,7 +19,7 @@ use transport::{ErrorKind, RpcError, check_writer};
 
 use crate::batch::Outcome;
 use crate::replicas::Replicas;
-use crate::slots;
+use crate::{resizes, slots};
 
 /// How many bytes a client may have unacknowledged on one stream.
 const WINDOW_BYTES: u64 = 16 << 20;
@@ -105,6 +105,22 @@ impl Ingest for IngestService {
     ) -> Result<Response<ingest::AdoptSlotReply>, Status> {
         let taken = slots::adopt(&self.0, request.into_inner()).await?;
         Ok(Response::new(ingest::AdoptSlotReply { taken }))
+    }
+
+    async fn give_tenant(
+        &self,
+        request: Request<ingest::GiveTenantRequest>,
+    ) -> Result<Response<ingest::GiveTenantReply>, Status> {
+        resizes::give(&self.0, request.into_inner()).await?;
+        Ok(Response::new(ingest::GiveTenantReply {}))
+    }
+
+    async fn adopt_tenant(
+        &self,
+        request: Request<ingest::AdoptTenantRequest>,
+    ) -> Result<Response<ingest::AdoptTenantReply>, Status> {
+        resizes::adopt(&self.0, request.into_inner()).await?;
+        Ok(Response::new(ingest::AdoptTenantReply {}))
     }
 }
 

@@ -18,9 +18,11 @@ mod metrics;
 mod node;
 mod replica;
 mod replicas;
+mod resizes;
 mod retained;
 mod scrub;
 mod select_service;
+mod shard_steps;
 mod ship;
 mod slots;
 mod snapshots;
@@ -28,5 +30,6 @@ mod time;
 
 pub use fatal::FatalError;
 pub use limits::limits_of;
+pub use meta::TenantSizing;
 pub use node::{Ingester, IngesterConfig, IngesterEnv, IngesterError};
 pub use ship::build_block;

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::{Slot, TargetId};
+use model::Slot;
 use parking_lot::Mutex;
 use proto::entry;
-use proto::entry::record::Record as Body;
 use proto::meta as wire;
 use tokio::time::Instant;
 
@@ -33,9 +32,7 @@ struct Measured {
 
 /// The slot of a record; `None` if it has several.
 pub(crate) fn slot_of(record: &entry::Record) -> Option<Slot> {
-    let Some(Body::Scrape(scrape)) = &record.record else { return None };
-    let id = scrape.target_id[..].try_into().ok()?;
-    Some(ring::slot_of_target(TargetId(u128::from_be_bytes(id)).in_ring(&record.ring), scrape.part))
+    Some(record::decode_slots(record).ok()?.slot(&record.tenant, record::key_slot(record)?))
 }
 
 impl Loads {

@@ -7,26 +7,24 @@ use std::time::Duration;
 
 use bucket::Bucket;
 use cluster_state::{Client, ClientConfig, ClusterParams};
-use consensus::{Group, GroupEnv, GroupError, GroupStatus, Groups, RaftRole, Step, Timing};
+use consensus::{Group, GroupEnv, GroupError, GroupStatus, Groups, RaftRole, Timing};
 use consensus::{RaftNetwork, RaftService};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use meta::{
-    Bootstrap, BootstrapError, ChangeReplicas, GiveSlot, Identity, IdentityFile, Leader, MetaMachine, MetaService,
-    PlacementDelays, ShardSteps,
+    Bootstrap, BootstrapError, Identity, IdentityFile, Leader, MetaMachine, MetaService, PlacementDelays, TenantSizing,
 };
 use model::{NodeId, ShardId};
-use proto::ingest::ingest_client::IngestClient;
 use proto::ingest::ingest_server::IngestServer;
+use proto::meta as wire;
 use proto::select::select_server::SelectServer;
-use proto::{ingest, meta as wire};
 use raftlog::LogDevice;
 use retention::{Limits, Retention};
 use stdx::{Clock, CpuPool, Disk, Rng, Tasks, Throttle};
 use telemetry::Registry;
 use tokio::sync::{mpsc, watch};
 use tonic::service::Routes;
-use transport::{Listener, Nodes, RpcError, deadline, serve};
+use transport::{Listener, Nodes, serve};
 
 use crate::bucket_status::BucketStatus;
 use crate::budget::MemoryBudget;
@@ -39,16 +37,13 @@ use crate::metrics::Metrics;
 use crate::replicas::{Replicas, ReplicasEnv};
 use crate::retained::RetainedCatalog;
 use crate::select_service::SelectService;
+use crate::shard_steps::shard_steps;
 use crate::ship::Shipper;
 use crate::snapshots::{ReplayLimit, take_snapshots};
 use crate::time::ClusterTime;
 
 /// The timeout of a registration with meta, before it is retried.
 const REGISTER_LIMIT: Duration = Duration::from_secs(10);
-/// The timeout of one step of a replica change.
-const STEP_LIMIT: Duration = Duration::from_secs(5);
-/// The timeout of a slot's move to another shard, which may copy its data.
-const GIVE_LIMIT: Duration = Duration::from_secs(30);
 /// Meta takes a snapshot at least this often. Its commands are short, and to apply one costs more than to read it.
 const META_SNAPSHOT_BYTES: u64 = 4 << 20;
 /// The largest message: a batch of records, or a frame of series.
@@ -92,6 +87,8 @@ pub struct IngesterConfig {
     /// Slots of a shard that ingests far more than others for this long move to other shards; `None`: only operators move
     /// slots.
     pub move_slots_after: Option<Duration>,
+    /// How many slots tenants get. The value of the leader of meta applies.
+    pub tenants: TenantSizing,
     /// How long all processes must have supported the next feature level before the cluster is raised to it.
     pub finalize_after: Duration,
     /// The rate limit for received snapshots, in bytes per second over all shards of the node; `None`: unlimited.
@@ -211,6 +208,7 @@ impl Ingester {
             replace_after: config.replace_after,
             move_slots_after: config.move_slots_after,
             finalize_after: config.finalize_after,
+            tenants: config.tenants,
         };
         let leader = Arc::new(Leader::new(meta_group.clone(), env.clock.clone(), steps, delays));
         service.serve(meta_group.clone(), leader.clone());
@@ -465,43 +463,6 @@ async fn register(
         }
         env.clock.sleep(Duration::from_millis(200)).await;
     }
-}
-
-/// How the leader of meta reaches the leaders of shards.
-fn shard_steps(nodes: &Nodes, clock: &Clock) -> ShardSteps {
-    ShardSteps {
-        change_replicas: change_replicas(nodes.clone(), clock.clone()),
-        give_slot: give_slot(nodes.clone(), clock.clone()),
-    }
-}
-
-fn client_of(nodes: &Nodes, node: NodeId) -> Result<transport::Client, RpcError> {
-    let unknown = || RpcError::new(transport::ErrorKind::Unavailable, format!("the address of node {node} is unknown"));
-    nodes.client(node).ok_or_else(unknown)
-}
-
-fn give_slot(nodes: Nodes, clock: Clock) -> GiveSlot {
-    Arc::new(move |leader, it, to_leader| {
-        let (client, clock) = (client_of(&nodes, leader), clock.clone());
-        let (slot, to_leader) = (u32::from(it.slot.0), to_leader.0);
-        let request = ingest::GiveSlotRequest { r#move: it.id, slot, from: it.from.0, to: it.to.0, to_leader };
-        async move { deadline(&clock, GIVE_LIMIT, IngestClient::new(client?).give_slot(request)).await.map(drop) }
-            .boxed()
-    })
-}
-
-fn change_replicas(nodes: Nodes, clock: Clock) -> ChangeReplicas {
-    Arc::new(move |leader, shard, wanted, map_epoch| {
-        let (client, clock) = (client_of(&nodes, leader), clock.clone());
-        async move {
-            let client = client?;
-            let replicas = wanted.iter().map(|node| node.0).collect();
-            let request = ingest::ChangeReplicasRequest { shard: shard.0, replicas, map_epoch };
-            let reply = deadline(&clock, STEP_LIMIT, IngestClient::new(client).change_replicas(request)).await?;
-            Ok(if reply.done { Step::Done } else { Step::Waiting(reply.progress) })
-        }
-        .boxed()
-    })
 }
 
 /// Starts elections in the groups that were led by a node whose connection broke.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consensus::{Group, GroupStatus, RaftRole};
-use model::ShardId;
+use model::{ShardId, TenantId};
 use parking_lot::Mutex;
 use proto::ingest::ingest_client::IngestClient;
 use proto::{ingest, meta};
@@ -116,7 +116,12 @@ impl Replica {
         let (_, view) = self.group.view().await;
         let digest = *self.digest.lock();
         let (samples_per_second, hottest_slots) = self.load();
+        let leads = self.leads();
+        let tenants = view.series_by_tenant().filter(|(tenant, _)| leads && tenant.as_str() != TenantId::DEFAULT);
+        let tenants =
+            tenants.map(|(tenant, series_count)| meta::TenantSeries { tenant: tenant.to_string(), series_count });
         meta::ReplicaStatus {
+            tenants: tenants.collect(),
             samples_per_second,
             hottest_slots,
             series_count: view.series_count(),

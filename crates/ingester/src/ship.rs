@@ -4,22 +4,25 @@
 //! derive from it, the store keeps the first upload of an id, the catalog accepts a cut once, and `Shipped` drops only data
 //! that are in both.
 
+mod uploads;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use block::{BlockMeta, BlockOrigin, BlockSummary, BlockWriter, ChunkRef, Parts, TimesRef, WriteError};
-use bucket::{Bucket, BucketConfig, BucketError, Uploaded, upload_block};
+use bucket::{Bucket, BucketConfig, BucketError, Uploaded};
 use bytes::Bytes;
-use cluster_state::Client;
+use cluster_state::{Client, SMALL_TENANTS};
 use head::CutContents;
 use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::{entry, meta as wire};
 use shard::ShardView;
-use stdx::{Clock, CpuPool, Rng};
+use stdx::{Clock, CpuPool, Instant, Rng};
 use transport::RpcError;
 
+use self::uploads::Uploads;
 use crate::metrics::Metrics;
 use crate::replica::Replica;
 use crate::time::ClusterTime;
@@ -32,6 +35,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 const CATALOG_LIMIT: Duration = Duration::from_secs(30);
 /// Blocks are built in parts of the size in which they are uploaded.
 const PART_BYTES: usize = BucketConfig::PART_BYTES;
+/// The most cuts during one window. Without a limit, a stream of late samples would become a block every second.
+const CUTS_PER_WINDOW: u32 = 4;
 /// How many past windows one check searches for open data.
 const WINDOWS_PER_CHECK: i64 = 1024;
 
@@ -74,12 +79,13 @@ impl Shipper {
     /// Cuts and ships blocks when they are due and this node leads. Never returns.
     pub(crate) async fn run(self, replica: Arc<Replica>) {
         let mut backoff = stdx::Backoff::new(CHECK_INTERVAL, LONGEST_PAUSE, self.rng.fork());
+        let mut late_cut_due = self.clock.now();
         loop {
             self.clock.sleep_about(self.rng.duration(CHECK_INTERVAL / 2, CHECK_INTERVAL)).await;
             if !replica.leads() {
                 continue;
             }
-            match self.step(&replica).await {
+            match self.step(&replica, &mut late_cut_due).await {
                 Ok(()) => backoff.reset(),
                 Err(error) => {
                     if let ShipError::Segment(damaged) = &error {
@@ -94,15 +100,19 @@ impl Shipper {
         }
     }
 
-    /// Takes all steps that are due now.
-    async fn step(&self, replica: &Replica) -> Result<(), ShipError> {
+    /// Takes all steps that are due now. A cut that has only late samples waits until `late_cut_due`.
+    async fn step(&self, replica: &Replica, late_cut_due: &mut Instant) -> Result<(), ShipError> {
         // A window that is cut too early can't be reopened.
         if self.time.known_ms().is_none() {
             return Ok(());
         }
         let (_, view) = replica.group.view().await;
-        if let Some(cut) = due_cut(&view, self.clock.wall_ms()) {
+        if let Some(cut) = due_cut(&view, self.clock.wall_ms())
+            && (view.cut_end_ms() != Some(cut.end_ms) || self.clock.now() >= *late_cut_due)
+        {
             propose(replica, Command::Cut(cut)).await?;
+            let window = Duration::from_millis(view.limits().window_ms.unsigned_abs());
+            *late_cut_due = self.clock.now() + window / CUTS_PER_WINDOW;
             self.metrics.cuts.inc();
         }
         let (_, view) = replica.group.view().await;
@@ -128,32 +138,36 @@ impl Shipper {
         let ends = earlier.map(|block| block.range.end().as_ms());
         let Some(drop_before_ms) = ends.chain(state.adopted_before_ms).max() else { return Ok(()) };
         let catalog_version = state.version;
-        propose(replica, Command::Shipped(entry::Shipped { cut, catalog_version, drop_before_ms })).await
+        propose(replica, self.shipped(cut, catalog_version, drop_before_ms)).await
     }
 
     async fn ship(&self, replica: &Replica, view: &ShardView, cut: u64, end_ms: i64) -> Result<(), ShipError> {
         let reading = view.clone();
         let contents = self.building.run(move || reading.cut_contents(cut)).await?;
-        let mut blocks = Vec::new();
+        let mut uploads = Uploads::new(&self.bucket, self.client.state().feature_level >= SMALL_TENANTS);
         for contents in contents {
             let origin =
                 BlockOrigin { cluster_id: self.cluster_id, tenant: contents.tenant.clone(), shard: replica.shard, cut };
             let id = origin.block_id(contents.end_ms);
             let (parts, summary) = self.building.run(move || build_block(&contents)).await?;
-            let uploaded = upload_block(&self.bucket, id, &origin, summary, &parts).await?;
+            uploads.add(BlockMeta::new(id, origin, summary), parts).await?;
+        }
+        let mut blocks = Vec::new();
+        for uploaded in uploads.finish().await? {
+            let bytes = uploaded.meta.summary.size_bytes;
             self.metrics.shipped_blocks.inc();
-            self.metrics.shipped_bytes.inc_by(uploaded.meta.summary.size_bytes);
-            tracing::info!(shard = %replica.shard, cut, block = %id, bytes = summary.size_bytes, "block shipped");
+            self.metrics.shipped_bytes.inc_by(bytes);
+            tracing::info!(shard = %replica.shard, cut, block = %uploaded.meta.id, bytes, "block shipped");
             blocks.push(catalog_entry(&uploaded));
         }
         if stdx::bug_injected("drop before the catalog knows") {
             let (catalog_version, drop_before_ms) = (self.client.state().version, self.drop_before(view).min(end_ms));
-            propose(replica, Command::Shipped(entry::Shipped { cut, catalog_version, drop_before_ms })).await?;
+            propose(replica, self.shipped(cut, catalog_version, drop_before_ms)).await?;
         }
         let request = wire::AddBlocksRequest { shard: replica.shard.0, cut, blocks };
         let catalog_version = self.client.add_blocks(request, CATALOG_LIMIT).await?;
         let drop_before_ms = self.drop_before(view).min(end_ms);
-        propose(replica, Command::Shipped(entry::Shipped { cut, catalog_version, drop_before_ms })).await?;
+        propose(replica, self.shipped(cut, catalog_version, drop_before_ms)).await?;
         Ok(())
     }
 
@@ -177,7 +191,12 @@ impl Shipper {
             true => self.client.state().version,
             false => self.client.add_blocks(known, CATALOG_LIMIT).await?,
         };
-        propose(replica, Command::Shipped(entry::Shipped { cut: last_shipped, catalog_version, drop_before_ms })).await
+        propose(replica, self.shipped(last_shipped, catalog_version, drop_before_ms)).await
+    }
+
+    fn shipped(&self, cut: u64, catalog_version: u64, drop_before_ms: i64) -> Command {
+        let keep_uncut = self.client.state().feature_level >= record::PUSH_OPTIONS;
+        Command::Shipped(entry::Shipped { cut, catalog_version, drop_before_ms, keep_uncut })
     }
 
     /// The time in ms before which data are dropped from this node once they are in the bucket: the start of a window.
@@ -220,6 +239,7 @@ fn catalog_entry(uploaded: &Uploaded) -> wire::Block {
         min_time_ms: summary.range.start().as_ms(),
         max_time_ms: summary.range.end().as_ms() - 1,
         key: uploaded.key.clone(),
+        offset_bytes: uploaded.offset_bytes,
         size_bytes: summary.size_bytes,
         hash: Bytes::copy_from_slice(&summary.hash.to_be_bytes()),
         series_count: summary.series_count,

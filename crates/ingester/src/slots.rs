@@ -11,15 +11,15 @@ use head::SlotExport;
 use model::{NodeId, ShardId, Slot};
 use prost::Message;
 use proto::entry::entry::Entry as Command;
-use proto::ingest::ingest_client::IngestClient;
 use proto::{entry, ingest};
 use transport::{ErrorKind, RpcError, deadline};
 
 use crate::replica::Replica;
 use crate::replicas::Replicas;
+use crate::shard_steps::client_of;
 
 /// The timeout for one piece of an export.
-const PIECE_LIMIT: Duration = Duration::from_secs(5);
+pub(crate) const PIECE_LIMIT: Duration = Duration::from_secs(5);
 
 /// Moves a slot to another shard, whose leader the request names. Returns when that shard has it.
 ///
@@ -44,16 +44,15 @@ pub(crate) async fn give(replicas: &Replicas, request: ingest::GiveSlotRequest) 
     if stdx::bug_injected("give before the adoption") {
         return Ok(());
     }
-    let export = replicas.reading().run(move || view.export_slot(slot)).await;
+    let resized: Result<_, _> = request.tenants.iter().map(cluster_state::wire::tenant_slots_from_proto).collect();
+    let resized = resized.map_err(|error| rejected(error.to_string()))?;
+    let export = replicas.reading().run(move || view.export_slot(slot, &resized)).await;
     send(replicas, &request, export).await
 }
 
 /// Sends all pieces to the new owner, one after another.
 async fn send(replicas: &Replicas, request: &ingest::GiveSlotRequest, export: SlotExport) -> Result<(), RpcError> {
-    let leader = NodeId(request.to_leader);
-    let client = replicas.nodes().client(leader);
-    let mut client =
-        IngestClient::new(client.ok_or_else(|| unavailable(format!("the address of node {leader} is unknown")))?);
+    let mut client = client_of(replicas.nodes(), NodeId(request.to_leader))?;
     let pieces = export.pieces.len() as u32;
     for (piece, exported) in (0..).zip(export.pieces) {
         let adopt = entry::Adopt {
@@ -96,7 +95,7 @@ pub(crate) async fn adopt(replicas: &Replicas, request: ingest::AdoptSlotRequest
     }
 }
 
-fn led(replicas: &Replicas, shard: ShardId) -> Result<std::sync::Arc<Replica>, RpcError> {
+pub(crate) fn led(replicas: &Replicas, shard: ShardId) -> Result<std::sync::Arc<Replica>, RpcError> {
     let replica = replicas.require(shard)?;
     match replica.leads() {
         true => Ok(replica),
@@ -107,7 +106,7 @@ fn led(replicas: &Replicas, shard: ShardId) -> Result<std::sync::Arc<Replica>, R
     }
 }
 
-async fn propose(replica: &Replica, command: Command) -> Result<entry::RecordAnswer, RpcError> {
+pub(crate) async fn propose(replica: &Replica, command: Command) -> Result<entry::RecordAnswer, RpcError> {
     let bytes = Bytes::from(entry::Entry { entry: Some(command) }.encode_to_vec());
     let proposed = replica.group.propose(bytes).await?;
     let answer = entry::Answer::decode(proposed.answer).ok().and_then(|mut answer| answer.records.pop());
@@ -124,10 +123,10 @@ fn slot_of(number: u32) -> Result<Slot, RpcError> {
     slot.map(Slot).ok_or_else(|| rejected(format!("there is no slot {number}")))
 }
 
-fn rejected(why: String) -> RpcError {
+pub(crate) fn rejected(why: String) -> RpcError {
     RpcError::new(ErrorKind::Rejected, why)
 }
 
-fn unavailable(why: String) -> RpcError {
+pub(crate) fn unavailable(why: String) -> RpcError {
     RpcError::new(ErrorKind::Unavailable, why)
 }

@@ -6,6 +6,7 @@ mod quarantine;
 mod scrapers;
 mod slots;
 mod stand_ins;
+mod tenants;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use bytes::Bytes;
 use cluster_state::{CatalogMend, ClusterState, Node, NodeState, ScraperId, wire};
 use consensus::{Group, RaftRole, Step};
 use futures::future::BoxFuture;
-use model::{BlockId, NodeId, RingName, ShardId};
+use model::{BlockId, NodeId, RingName, ShardId, TenantId};
 use parking_lot::Mutex;
 use prost::Message;
 use proto::meta;
@@ -29,6 +30,7 @@ use crate::machine::MetaMachine;
 use crate::{placement, time};
 
 pub use slots::GiveSlot;
+pub use tenants::{GiveTenant, TenantSizing};
 
 /// How long a scraper's lease lasts after its last renewal. Its targets then get other owners.
 pub const LEASE: Duration = Duration::from_secs(2);
@@ -47,6 +49,8 @@ pub struct ShardSteps {
     pub change_replicas: ChangeReplicas,
     /// Moves slots.
     pub give_slot: GiveSlot,
+    /// Resizes tenants.
+    pub give_tenant: GiveTenant,
 }
 
 /// How long a condition must last before the leader acts on it.
@@ -58,6 +62,8 @@ pub struct PlacementDelays {
     pub move_slots_after: Option<Duration>,
     /// The feature level is raised once all processes have supported the next one for this long, but for at least some seconds.
     pub finalize_after: Duration,
+    /// When tenants are resized.
+    pub tenants: TenantSizing,
 }
 
 /// The leader's unreplicated observations: heartbeats and leases. Every metadata node has this object, but only the leader uses
@@ -80,6 +86,8 @@ struct LeaderObservations {
     led_since: Option<Instant>,
     /// The overloaded shards, and since when they are.
     hot_since: BTreeMap<ShardId, Instant>,
+    /// The tenants that have too many slots, and since when.
+    small_since: BTreeMap<TenantId, Instant>,
     heartbeats: BTreeMap<NodeId, Heartbeat>,
     /// When this node, as the leader, first saw each ingester.
     known_since: BTreeMap<NodeId, Instant>,
@@ -126,6 +134,7 @@ impl Leader {
             if self.group.status().role == RaftRole::Leader {
                 let state = self.group.view().await.1.into_state();
                 self.send_hot_slots(&state).await;
+                self.begin_resize(&state).await;
                 self.step_slots(&state).await;
             }
         }

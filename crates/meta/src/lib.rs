@@ -14,6 +14,6 @@ mod time;
 
 pub use bootstrap::{Bootstrap, BootstrapError};
 pub use identity::{Identity, IdentityError, IdentityFile};
-pub use leader::{ChangeReplicas, GiveSlot, LEASE, Leader, PlacementDelays, ShardSteps};
+pub use leader::{ChangeReplicas, GiveSlot, GiveTenant, LEASE, Leader, PlacementDelays, ShardSteps, TenantSizing};
 pub use machine::{MetaMachine, MetaView};
 pub use service::{FirstMembers, MetaService};

@@ -143,7 +143,12 @@ impl MetaMachine {
             Command::MendCatalog(request) => self.mend_catalog(&request),
             Command::RaiseFeatureLevel(level) => Ok((self.raise_feature_level(level), None)),
             Command::MoveSlot(request) => self.move_slot(&request),
-            Command::SlotMoved(moved) => Ok((self.slot_moved(&moved), None)),
+            Command::SlotMoved(moved) => Ok(self.with_map(|map| map.end_move(moved.r#move, moved.at_ms))),
+            Command::ResizeTenant(request) => {
+                let (tenant, slots) = wire::tenant_slots_from_proto(&request).map_err(|error| error.to_string())?;
+                Ok(self.with_map(|map| map.begin_resize(tenant, slots.count().into())))
+            }
+            Command::TenantResized(id) => Ok(self.with_map(|map| map.end_resize(id))),
         }
     }
 
@@ -257,13 +262,13 @@ impl MetaMachine {
         Ok((map.map(|map| Change::ShardMap(Arc::new(map))).into_iter().collect(), None))
     }
 
-    /// Makes the new owner of a slot its owner in the map.
-    fn slot_moved(&self, moved: &meta::SlotMoved) -> Vec<Change> {
+    /// Changes the shard map, if `change` returns true.
+    fn with_map(&self, change: impl FnOnce(&mut ShardMap) -> bool) -> (Vec<Change>, Option<NodeId>) {
         let map = self.state.shard_map.as_ref().and_then(|map| {
             let mut map = ShardMap::clone(map);
-            map.end_move(moved.r#move, moved.at_ms).then(|| Change::ShardMap(Arc::new(map)))
+            change(&mut map).then(|| Change::ShardMap(Arc::new(map)))
         });
-        map.into_iter().collect()
+        (map.into_iter().collect(), None)
     }
 
     /// The change of one shard in the map.

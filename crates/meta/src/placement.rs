@@ -2,6 +2,7 @@
 
 mod by_hand;
 mod slots;
+mod tenants;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +12,7 @@ use ring::{Phase, Shard};
 
 pub(crate) use by_hand::ordered;
 pub(crate) use slots::{ShardLoad, hot_shards, ordered as slot_ordered, settled, slot_to_move};
+pub(crate) use tenants::slot_count;
 
 /// The number of metadata voters, if there are enough nodes.
 pub(crate) const META_VOTERS: usize = 3;

@@ -64,7 +64,7 @@ impl Blocks {
             return Ok(reader);
         }
         let ranges = BlockRanges::new(self.bucket.clone(), self.pages.clone(), &block.key, block.size_bytes);
-        let source: Arc<dyn ByteRanges> = Arc::new(ranges);
+        let source: Arc<dyn ByteRanges> = Arc::new(ranges.at(block.offset_bytes));
         let reader = BlockReader::open(&block.key, source).await?;
         self.open.lock().keep(id, reader.clone(), self.index_bytes);
         Ok(reader)

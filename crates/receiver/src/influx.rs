@@ -98,7 +98,7 @@ pub fn read_influx(
             received.reject(1, format!("line {number}: {fault}: {}", quote_bytes(&line[..line.len().min(100)])));
         }
     }
-    Ok(())
+    charge_memory(charge, received.text_bytes)
 }
 
 fn read_line(
@@ -137,6 +137,9 @@ fn read_line(
         values.push((unescape(name), number(value)?));
     }
     for (field, value) in values {
+        if received.is_too_large() {
+            break;
+        }
         let metric = if measurement.is_empty() { field.into_owned() } else { format!("{measurement}_{field}") };
         let mut pairs: Vec<(&str, &str)> = labels.iter().map(|(name, value)| (&**name, &**value)).collect();
         pairs.push((METRIC_NAME, &metric));

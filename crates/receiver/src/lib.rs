@@ -31,6 +31,6 @@ pub use influx::{Precision, read_influx};
 pub use otlp::{OtlpEncoding, OtlpSettings, Promoted, read_otlp};
 pub use prompb::{FloatSample, HistogramSample};
 pub use pushgateway::{GroupChange, GroupLabels, PushedFamily, PushedGroup, read_group, read_pushed};
-pub use received::{Counts, Protocol, RECEIVERS, Received, Rejection, WrittenSeries};
+pub use received::{Counts, Protocol, RECEIVERS, Received, Rejection, Written, WrittenSeries};
 pub use refusal::{MAX_REQUEST_BYTES, Refusal, decompress_gzip};
 pub use remote_write::read_remote_write;

@@ -97,7 +97,7 @@ pub fn read_otlp(
         }
     };
     Converter::new(settings, received).convert(&request);
-    Ok(())
+    charge_memory(charge, received.text_bytes)
 }
 
 impl OtlpSettings {

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use model::{Exemplar, Histogram, Labels, METRIC_NAME, NORMAL_NAN, Sample, Timestamp, Value, is_stale};
+use model::{Exemplar, Histogram, Labels, METRIC_NAME, Metadata, NORMAL_NAN, Sample, Timestamp, Value, is_stale};
 use series::Samples;
 
 use crate::Faults;
+use crate::refusal::MAX_MEMORY_BYTES;
 
 /// The ring of all processes that receive samples, which scrapers can't join.
 pub const RECEIVERS: &str = "_receivers";
@@ -22,6 +23,15 @@ pub struct WrittenSeries {
     pub samples: Samples,
     /// Its exemplars.
     pub exemplars: Vec<Exemplar>,
+}
+
+/// What a request stores.
+#[derive(Clone, Debug, Default)]
+pub struct Written {
+    /// The series, each once or several times.
+    pub series: Vec<WrittenSeries>,
+    /// The names and metadata of metric families, each once or several times.
+    pub metadata: Vec<(Box<str>, Metadata)>,
 }
 
 /// Samples and exemplars of one series that storage has rejected for one reason.
@@ -74,6 +84,8 @@ impl Protocol {
 pub struct Received {
     /// The series, each once or several times.
     pub series: Vec<WrittenSeries>,
+    /// The names and metadata of metric families, each once or several times.
+    pub metadata: Vec<(Box<str>, Metadata)>,
     /// What the series have.
     pub counts: Counts,
     /// Why the rest of the request is left out.
@@ -86,6 +98,8 @@ pub struct Received {
     keeps_starts: bool,
     /// The newest accepted time, in ms.
     latest_ms: i64,
+    /// The size of all labels and messages. It can exceed that of the request by far, because series share texts there.
+    pub(crate) text_bytes: u64,
 }
 
 /// Numbers of floats, histograms and exemplars.
@@ -121,6 +135,8 @@ impl Received {
     pub fn new(protocol: Protocol, now: Timestamp, keeps_starts: bool) -> Self {
         Self {
             series: Vec::new(),
+            metadata: Vec::new(),
+            text_bytes: 0,
             counts: Counts::default(),
             faults: Faults::default(),
             protocol,
@@ -135,9 +151,23 @@ impl Received {
         time > self.latest_ms
     }
 
+    /// Whether the request will be refused for its size, so that the rest need not be converted.
+    pub(crate) fn is_too_large(&self) -> bool {
+        self.text_bytes > MAX_MEMORY_BYTES
+    }
+
+    /// Adds the metadata of a metric family, unless they are empty.
+    pub(crate) fn describe(&mut self, name: &str, metadata: Metadata) {
+        if !name.is_empty() && metadata != Metadata::default() {
+            self.text_bytes += (name.len() + metadata.help.len() + metadata.unit.len()) as u64;
+            self.metadata.push((name.into(), metadata));
+        }
+    }
+
     /// Leaves out samples.
     pub(crate) fn reject(&mut self, samples: usize, fault: String) {
         self.rejected += samples as u64;
+        self.text_bytes += fault.len() as u64;
         self.faults.add(fault);
     }
 
@@ -150,11 +180,13 @@ impl Received {
         histograms: impl Iterator<Item = Timed<Result<Histogram, String>>>,
         mut exemplars: Vec<Exemplar>,
     ) {
+        self.text_bytes += labels.size_bytes() as u64;
         let mut floats: Vec<Timed<f64>> = floats.collect();
         let mut valid: Vec<Timed<Arc<Histogram>>> = Vec::new();
         for Timed { time, value, start } in histograms {
             match value {
                 Ok(histogram) => valid.push(Timed { time, value: Arc::new(histogram), start }),
+                Err(_) if self.is_too_large() => return,
                 Err(fault) => self.reject(1, format!("{fault} for series {labels}")),
             }
         }

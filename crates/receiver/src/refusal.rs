@@ -11,7 +11,7 @@ use crate::footprint::{Shape, footprint};
 /// The maximum size of a request, before and after decompression.
 pub const MAX_REQUEST_BYTES: usize = 32 << 20;
 /// The maximum memory that a request may take once it is decoded.
-const MAX_MEMORY_BYTES: u64 = 256 << 20;
+pub(crate) const MAX_MEMORY_BYTES: u64 = 256 << 20;
 
 /// Why a request was not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

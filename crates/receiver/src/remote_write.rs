@@ -6,7 +6,7 @@ mod messages;
 use bytes::Bytes;
 use series::Charge;
 
-use crate::refusal::charge_message;
+use crate::refusal::{charge_memory, charge_message};
 use crate::{MAX_REQUEST_BYTES, Protocol, Received, Refusal};
 
 /// Reads a request, which is a Snappy block, and adds its series to `received`, whose protocol is the version. With `adds_types`,
@@ -28,7 +28,8 @@ pub fn read_remote_write(
         charge_message(charge, &message, &messages::SYMBOLS)?;
         decode::v2(message, adds_types, received)
     };
-    decoded.map_err(Refusal::Invalid)
+    decoded.map_err(Refusal::Invalid)?;
+    charge_memory(charge, received.text_bytes)
 }
 
 fn decompress(body: &[u8]) -> Result<Bytes, Refusal> {
@@ -46,6 +47,19 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn a_small_request_whose_labels_would_take_gigabytes_is_refused() {
+        let symbols = ["", "__name__", &"x".repeat(1 << 20)].map(|symbol| Bytes::copy_from_slice(symbol.as_bytes()));
+        let series =
+            messages::SymbolSeries { labels: vec![1, 2], samples: vec![Default::default()], ..Default::default() };
+        let request = messages::SymbolRequest { symbols: symbols.to_vec(), series: vec![series; 10_000] };
+        let body = snap::raw::Encoder::new().compress_vec(&prost::Message::encode_to_vec(&request)).unwrap();
+        let mut received = Received::new(Protocol::RemoteWrite2, Timestamp(0), false);
+        let mut charge = series::Budget::unlimited().charge(0, String::new).unwrap();
+        let read = read_remote_write(&body, false, &mut received, &mut charge);
+        assert!(matches!(read, Err(Refusal::TooLarge(_))) && received.series.is_empty(), "{read:?}");
+    }
 
     proptest! {
         #[test]

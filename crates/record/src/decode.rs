@@ -6,18 +6,19 @@ use model::{Exemplar, Histogram, Labels, LabelsBuilder, LayoutHash, TargetId, Ti
 use proto::entry;
 
 use crate::definition::decode_definition;
-use crate::row::{LayoutChange, PushedSeries, ScrapeKind, ScrapeRow, SentExemplar, TimedValue};
+use crate::routing::decode_slots;
+use crate::row::{LayoutChange, OUTAGES, PushedSeries, ScrapeKind, ScrapeRow, SentExemplar, TimedValue};
 
 /// A message that describes why a record is malformed.
 pub type Malformed = String;
 
-/// Decodes a scrape that a scraper of `ring` has sent.
+/// Decodes the scrape of a record.
 ///
 /// # Errors
 /// If the record is malformed.
 pub fn decode_scrape<'a>(
     scrape: &'a entry::Scrape,
-    ring: &str,
+    record: &entry::Record,
     refuse_new_series: Option<Arc<str>>,
     feature_level: u32,
 ) -> Result<ScrapeRow<'a>, Malformed> {
@@ -26,7 +27,7 @@ pub fn decode_scrape<'a>(
         entry::ScrapeKind::Final => ScrapeKind::Final,
     };
     Ok(ScrapeRow {
-        target: TargetId(id(&scrape.target_id, "the target's id")?).in_ring(ring),
+        target: decode_target(&scrape.target_id, &record.ring)?,
         part: scrape.part,
         parts: scrape.parts,
         owner_epoch: scrape.owner_epoch,
@@ -51,7 +52,19 @@ pub fn decode_scrape<'a>(
         exemplars: exemplars(&scrape.exemplars)?,
         refuse_new_series,
         feature_level,
+        slots: decode_slots(record)?,
+        // Only scrapers behind gateways name their level.
+        is_remote: record.feature_level > 0 && feature_level >= OUTAGES,
+        failed_without_lease: scrape.failed_without_lease && feature_level >= OUTAGES,
     })
+}
+
+/// The id in the whole cluster of a target of `ring`.
+///
+/// # Errors
+/// If the id has the wrong length.
+pub fn decode_target(target_id: &[u8], ring: &str) -> Result<TargetId, Malformed> {
+    Ok(TargetId(id(target_id, "the target's id")?).in_ring(ring))
 }
 
 fn change(scrape: &entry::Scrape) -> Result<LayoutChange, Malformed> {

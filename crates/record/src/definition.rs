@@ -29,12 +29,7 @@ pub fn encode_definition(definition: &LayoutDefinition) -> entry::LayoutDefiniti
         series.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
         series.extend_from_slice(bytes);
     }
-    let family = |(name, metadata): &(Box<str>, Metadata)| entry::Family {
-        name: name.to_string(),
-        metric_type: metadata.metric_type.as_str().to_owned(),
-        help: metadata.help.to_string(),
-        unit: metadata.unit.to_string(),
-    };
+    let family = |(name, metadata): &(Box<str>, Metadata)| encode_family(name, metadata);
     let families = entry::Families { families: definition.families.iter().map(family).collect() }.encode_to_vec();
     entry::LayoutDefinition {
         common_labels: Bytes::copy_from_slice(definition.common.canonical_bytes()),
@@ -75,7 +70,21 @@ pub fn decode_definition(message: &entry::LayoutDefinition) -> Result<LayoutDefi
     Ok(LayoutDefinition { common, series, families })
 }
 
-fn decode_family(family: entry::Family) -> Result<(Box<str>, Metadata), DefinitionError> {
+/// Encodes the metadata of a metric family.
+pub fn encode_family(name: &str, metadata: &Metadata) -> entry::Family {
+    entry::Family {
+        name: name.to_owned(),
+        metric_type: metadata.metric_type.as_str().to_owned(),
+        help: metadata.help.to_string(),
+        unit: metadata.unit.to_string(),
+    }
+}
+
+/// Decodes the name and the metadata of a metric family.
+///
+/// # Errors
+/// If the type is unknown.
+pub fn decode_family(family: entry::Family) -> Result<(Box<str>, Metadata), DefinitionError> {
     let metric_type = family.metric_type.parse();
     let metric_type = metric_type.map_err(|()| wrong(format!("{:?} is not a metric type", family.metric_type)))?;
     let metadata = Metadata { metric_type, help: family.help.into(), unit: family.unit.into() };

@@ -6,11 +6,13 @@
 
 mod decode;
 mod definition;
+mod routing;
 mod row;
 
-pub use decode::{Malformed, decode_samples, decode_scrape};
-pub use definition::{DefinitionError, decode_definition, encode_definition};
+pub use decode::{Malformed, decode_samples, decode_scrape, decode_target};
+pub use definition::{DefinitionError, decode_definition, decode_family, encode_definition, encode_family};
+pub use routing::{METADATA_SLOT, decode_slots, encode_slots, key_slot, route};
 pub use row::{
-    LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PushedSeries, REFUSED_ARE_ASKED_FOR, RecordResult,
-    Rejected, ScrapeKind, ScrapeRow, SentExemplar, TimedValue, reference_hash,
+    LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PUSH_OPTIONS, PushOptions, PushedSeries,
+    REFUSED_ARE_ASKED_FOR, RecordResult, Rejected, ScrapeKind, ScrapeRow, SentExemplar, TimedValue, reference_hash,
 };

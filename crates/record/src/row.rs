@@ -4,11 +4,16 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use model::{Exemplar, Histogram, Labels, LayoutHash, Metadata, SeriesHash, TargetId};
+use ring::TenantSlots;
 
 /// From this feature level on, a target stays split: a scrape in fewer parts is rejected with [`Outcome::Split`].
 pub const PARTS_ARE_KEPT: u32 = 2;
 /// From this feature level on, layouts with refused series are requested again when the series may be accepted.
 pub const REFUSED_ARE_ASKED_FOR: u32 = 2;
+/// From this feature level on, [`ScrapeRow::is_remote`] and [`ScrapeRow::failed_without_lease`] have an effect.
+pub(crate) const OUTAGES: u32 = 4;
+/// From this feature level on, receivers may send an out-of-order window, claims of HA pairs, and metadata.
+pub const PUSH_OPTIONS: u32 = 4;
 
 /// The kind of a scrape record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +68,12 @@ pub struct ScrapeRow<'a> {
     pub refuse_new_series: Option<Arc<str>>,
     /// The feature level that applies: see [`PARTS_ARE_KEPT`] and [`REFUSED_ARE_ASKED_FOR`].
     pub feature_level: u32,
+    /// The slots of the tenant by which the record was routed.
+    pub slots: TenantSlots,
+    /// Whether the scraper is behind a gateway, so that the row may have waited for hours.
+    pub is_remote: bool,
+    /// Whether the scrape failed while its scraper had no lease.
+    pub failed_without_lease: bool,
 }
 
 /// How a record refers to its layout.
@@ -145,6 +156,17 @@ pub struct PushedSeries {
     pub exemplars: Vec<SentExemplar>,
 }
 
+/// How the pushed series of a record are appended.
+#[derive(Clone, Debug, Default)]
+pub struct PushOptions {
+    /// Why new series are refused; `None` if they are accepted.
+    pub refuse_new_series: Option<Arc<str>>,
+    /// The slots of the tenant by which the record was routed.
+    pub slots: TenantSlots,
+    /// How much older than the tenant's newest sample the samples may be, in ms; 0: the limit of the shard applies.
+    pub out_of_order_ms: i64,
+}
+
 /// An exemplar as it was sent.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SentExemplar {
@@ -173,7 +195,7 @@ pub enum Outcome {
     UnknownReference,
     /// The record is invalid.
     Malformed,
-    /// A final record from a former owner of the target.
+    /// A final record, or a scrape that failed without a lease, from a former owner of the target.
     Superseded,
     /// The slot was moved to another shard: nothing was stored.
     Moved,

@@ -1,4 +1,4 @@
-//! Entries of a data shard, as feature levels 2 and 3 write them, stay readable.
+//! Entries of a data shard, as feature levels 2 to 4 write them, stay readable.
 
 use std::fs;
 
@@ -12,8 +12,11 @@ use record::{
 };
 
 /// The feature levels with an entry of their own, its file, and the ring of its records.
-const LEVELS: [(u32, &str, &str); 2] =
-    [(2, "tests/data/level-2.entry", ""), (3, "tests/data/level-3.entry", "eu-west-1")];
+const LEVELS: [(u32, &str, &str); 3] = [
+    (2, "tests/data/level-2.entry", ""),
+    (3, "tests/data/level-3.entry", "eu-west-1"),
+    (4, "tests/data/level-4.entry", "eu-west-1"),
+];
 const VALUES: [f64; 2] = [1.5, 7.0];
 
 fn definition() -> LayoutDefinition {
@@ -26,6 +29,7 @@ fn definition() -> LayoutDefinition {
 }
 
 fn golden(feature_level: u32, ring: &str) -> entry::Entry {
+    let has_level_4 = feature_level >= 4;
     let (layout, mut row) = (definition(), Vec::new());
     chunk::row::encode(&VALUES, None, None, &mut row);
     let scrape = entry::Scrape {
@@ -42,6 +46,7 @@ fn golden(feature_level: u32, ring: &str) -> entry::Entry {
         becomes_reference: true,
         start_slots: vec![1],
         start_ages: vec![60_001],
+        failed_without_lease: has_level_4,
         ..entry::Scrape::default()
     };
     let (mut times, mut values) = (Vec::new(), Vec::new());
@@ -55,15 +60,24 @@ fn golden(feature_level: u32, ring: &str) -> entry::Entry {
         float_counts: vec![2],
         float_times: times.into(),
         float_values: values.into(),
+        out_of_order_window_ms: if has_level_4 { 600_000 } else { 0 },
         ..entry::Samples::default()
     };
     let record = |body| entry::Record {
         tenant: "team-a".to_owned(),
         record: Some(body),
         ring: ring.to_owned(),
+        slots: has_level_4.then_some(entry::TenantSlots { resize: 5, count: 2 }),
         ..entry::Record::default()
     };
-    let records = vec![record(Body::Scrape(scrape)), record(Body::Samples(samples))];
+    let mut records = vec![record(Body::Scrape(scrape)), record(Body::Samples(samples))];
+    if has_level_4 {
+        let target_id = Bytes::copy_from_slice(&8u128.to_be_bytes());
+        let claim =
+            entry::Claim { target_id, replica: 1, newest_ms: 30_000, probe: 2, probe_times_ms: vec![15_000, 30_000] };
+        let families = layout.families.iter().map(|(name, metadata)| record::encode_family(name, metadata)).collect();
+        records.extend([Body::Claim(claim), Body::Metadata(entry::Families { families })].map(record));
+    }
     let batch = entry::Batch { map_epoch: 4, wall_ms: 1_700_000_000_500, records, feature_level };
     entry::Entry { entry: Some(Command::Batch(batch)) }
 }
@@ -83,13 +97,14 @@ fn the_entries_of_all_levels_are_written() {
 
 #[test]
 fn the_entries_of_all_levels_are_read() {
-    for (_, file, ring) in LEVELS {
+    for (level, file, ring) in LEVELS {
         let entry = entry::Entry::decode(&*fs::read(file).unwrap()).unwrap();
         let Some(Command::Batch(batch)) = entry.entry else { panic!("it is a batch") };
-        let [first, second] = &batch.records[..] else { panic!("it has two records") };
+        let [first, second, ..] = &batch.records[..] else { panic!("it has two records") };
         let Some(Body::Scrape(scrape)) = &first.record else { panic!("the first one is a scrape") };
-        let row = decode_scrape(scrape, &first.ring, None, batch.feature_level).unwrap();
+        let row = decode_scrape(scrape, first, None, batch.feature_level).unwrap();
         assert_eq!((row.target, row.part, row.parts, row.kind), (TargetId(7).in_ring(ring), 1, 2, ScrapeKind::Row));
+        assert_eq!((row.slots.count(), row.failed_without_lease), if level < 4 { (4096, false) } else { (2, true) });
         assert_eq!((row.layout, row.starts), (definition().hash(), vec![(1, 1_699_999_940_000)]));
         assert!(matches!(row.change, LayoutChange::Defined(found) if found == definition()));
         let mut values = vec![0.0; 2];

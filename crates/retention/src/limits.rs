@@ -85,6 +85,7 @@ mod tests {
                 cut: 1,
                 range: TimeRange::new(Timestamp(start), Timestamp(start + HOUR_MS)),
                 key: String::new(),
+                offset_bytes: 0,
                 size_bytes: 10,
                 hash: 0,
                 series_count: 1,

@@ -1,16 +1,18 @@
 //! Records in the bucket about blocks that were removed from the catalog, and whose files still exist.
 //!
 //! ```text
-//! retention/<cluster>/confirmed                          blocks may be deleted
-//! retention/<cluster>/removed/<time in ms>/<tenant>/<ULID>  a removed block
+//! retention/<cluster>/confirmed                                    blocks may be deleted
+//! retention/<cluster>/removed/<time in ms>/<tenant>/<ULID>         a removed block
+//! retention/<cluster>/removed/<time in ms>/<tenant>/<ULID>/<ULID>  the same, and the pack that has it
 //! ```
 //!
 //! The records are empty: everything is in their keys, so that one list request reads them all.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bucket::{Bucket, BucketError, ErrorKind, RETENTION_FOLDER};
+use bucket::{BlockKeys, Bucket, BucketError, ErrorKind, RETENTION_FOLDER};
 use bytes::Bytes;
+use cluster_state::Block;
 use model::{BlockId, TenantId};
 
 const CONFIRMED: &str = "confirmed";
@@ -29,6 +31,8 @@ pub(crate) struct Records {
 #[derive(Debug)]
 pub(crate) struct Removed {
     pub(crate) tenant: TenantId,
+    /// The pack that has it.
+    pub(crate) pack: Option<BlockId>,
     /// When it was removed, the last time if there are several records.
     pub(crate) at_ms: i64,
     /// The keys of its records.
@@ -44,8 +48,9 @@ impl Records {
             let Some(name) = object.key.strip_prefix(&folder).and_then(|rest| rest.strip_prefix('/')) else { continue };
             if name == CONFIRMED {
                 records.is_confirmed = true;
-            } else if let Some((at_ms, tenant, id)) = parse(name) {
-                let removed = records.removed.entry(id).or_insert_with(|| Removed { tenant, at_ms, keys: Vec::new() });
+            } else if let Some((id, parsed)) = parse(name) {
+                let at_ms = parsed.at_ms;
+                let removed = records.removed.entry(id).or_insert(parsed);
                 removed.at_ms = removed.at_ms.max(at_ms);
                 removed.keys.push(object.key);
             }
@@ -58,9 +63,10 @@ impl Records {
 pub(crate) async fn record(
     bucket: &Bucket,
     cluster_id: u128,
-    (at_ms, tenant, id): (i64, &TenantId, BlockId),
+    (at_ms, id, block): (i64, BlockId, &Block),
 ) -> Result<(), BucketError> {
-    create(bucket, &format!("{}/{REMOVED}/{at_ms:020}/{tenant}/{id}", folder(cluster_id))).await
+    let pack = BlockKeys::pack_of(&block.key).map(|pack| format!("/{pack}")).unwrap_or_default();
+    create(bucket, &format!("{}/{REMOVED}/{at_ms:020}/{}/{id}{pack}", folder(cluster_id), block.tenant)).await
 }
 
 /// Allows the cluster with this id to delete blocks.
@@ -77,7 +83,7 @@ pub async fn confirm(bucket: &Bucket, cluster_id: u128) -> Result<(), BucketErro
 /// If the store can't be asked.
 pub async fn removed_blocks(bucket: &Bucket) -> Result<BTreeSet<BlockId>, BucketError> {
     let listed = bucket.list(RETENTION_FOLDER).await?;
-    let id_of = |key: &str| parse(key.splitn(3, '/').nth(2)?).map(|(_, _, id)| id);
+    let id_of = |key: &str| parse(key.splitn(3, '/').nth(2)?).map(|(id, _)| id);
     Ok(listed.iter().filter_map(|object| id_of(&object.key)).collect())
 }
 
@@ -93,8 +99,13 @@ fn folder(cluster_id: u128) -> String {
 }
 
 /// The contents of a record's name.
-fn parse(name: &str) -> Option<(i64, TenantId, BlockId)> {
+fn parse(name: &str) -> Option<(BlockId, Removed)> {
     let mut parts = name.strip_prefix(REMOVED)?.strip_prefix('/')?.split('/');
-    let parsed = (parts.next()?.parse().ok()?, TenantId::new(parts.next()?)?, BlockId::parse(parts.next()?)?);
-    parts.next().is_none().then_some(parsed)
+    let (at_ms, tenant, id) =
+        (parts.next()?.parse().ok()?, TenantId::new(parts.next()?)?, BlockId::parse(parts.next()?)?);
+    let pack = match parts.next() {
+        Some(pack) => Some(BlockId::parse(pack)?),
+        None => None,
+    };
+    parts.next().is_none().then_some((id, Removed { tenant, pack, at_ms, keys: Vec::new() }))
 }

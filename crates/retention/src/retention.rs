@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -147,7 +147,7 @@ impl Retention {
             // The record comes first: without it, the files would stay if this process ended now.
             let record = |(id, block): &(BlockId, Arc<Block>)| {
                 let (bucket, id, block) = (self.bucket.clone(), *id, block.clone());
-                async move { records::record(&bucket, cluster_id, (now_ms, &block.tenant, id)).await }
+                async move { records::record(&bucket, cluster_id, (now_ms, id, &block)).await }
             };
             for some in part.chunks(REQUESTS) {
                 try_join_all(some.iter().map(record)).await?;
@@ -167,7 +167,10 @@ impl Retention {
     async fn delete_removed(&self, records: &Records, state: &ClusterState, now_ms: i64) -> Result<(), RetentionError> {
         let is_due = |at_ms: i64| now_ms.saturating_sub(at_ms) >= KEPT.as_millis() as i64;
         let delete = |(id, removed): (&BlockId, &records::Removed)| {
-            let (bucket, keys) = (self.bucket.clone(), BlockKeys::new(&removed.tenant, *id));
+            let (bucket, keys) = (
+                self.bucket.clone(),
+                removed.pack.map_or_else(|| BlockKeys::new(&removed.tenant, *id), BlockKeys::pack),
+            );
             let records = removed.keys.clone();
             // The block may have been added again, or its removal may have failed.
             let is_listed = state.blocks.contains_key(id);
@@ -181,7 +184,15 @@ impl Retention {
                 Ok::<_, BucketError>(u64::from(!is_listed))
             }
         };
-        let due: Vec<_> = records.removed.iter().filter(|(_, removed)| is_due(removed.at_ms)).collect();
+        // A pack is deleted with its last block. Until then, records keep its other blocks out of a rebuilt catalog.
+        let recent = records.removed.values().filter(|removed| !is_due(removed.at_ms)).map(|removed| removed.pack);
+        let listed = state.blocks.values().map(|block| BlockKeys::pack_of(&block.key));
+        let needed: BTreeSet<BlockId> = listed.chain(recent).flatten().collect();
+        let waits = |id, pack: Option<BlockId>| {
+            !state.blocks.contains_key(id) && pack.is_some_and(|pack| needed.contains(&pack))
+        };
+        let due = records.removed.iter().filter(|(id, removed)| is_due(removed.at_ms) && !waits(*id, removed.pack));
+        let due: Vec<_> = due.collect();
         for some in due.chunks(REQUESTS) {
             let deleted = try_join_all(some.iter().copied().map(delete)).await?;
             self.metrics.deleted_blocks.inc_by(deleted.iter().sum());

@@ -1,5 +1,6 @@
 //! Finds files of interrupted uploads.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bucket::{BlockKeys, Listed};
@@ -24,6 +25,7 @@ impl Sweep {
     /// Compares the objects of all blocks, in order of their keys, with the catalog.
     pub(crate) fn of(listed: &[Listed], state: &ClusterState, records: &Records, now_ms: i64) -> Self {
         let mut sweep = Self::default();
+        let files: BTreeSet<&str> = state.blocks.values().map(|block| &*block.key).collect();
         let folder_of = |object: &Listed| object.key.rsplit_once('/').map(|(folder, _)| folder.to_owned());
         for objects in listed.chunk_by(|a, b| folder_of(a) == folder_of(b)) {
             let folder = folder_of(&objects[0]).unwrap_or_default();
@@ -32,12 +34,11 @@ impl Sweep {
                 continue;
             }
             let is_block = objects.iter().any(|object| BlockKeys::is_meta(&object.key));
-            let known = state.blocks.get(&id);
-            if is_block && known.is_none() {
+            if is_block && !objects.iter().any(|object| files.contains(&*object.key)) {
                 sweep.unknown_blocks += 1;
                 continue;
             }
-            let belongs = |key: &str| BlockKeys::is_meta(key) || known.is_some_and(|block| block.key == key);
+            let belongs = |key: &str| BlockKeys::is_meta(key) || files.contains(key);
             let is_old = |object: &Listed| now_ms - object.modified_ms > ABANDONED_AFTER.as_millis() as i64;
             let abandoned = objects.iter().filter(|object| is_old(object) && !belongs(&object.key));
             sweep.abandoned.extend(abandoned.map(|object| object.key.clone()));

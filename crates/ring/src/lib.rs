@@ -7,7 +7,9 @@
 mod place;
 mod scrapers;
 mod shard_map;
+mod tenant_slots;
 
 pub use place::{Host, place};
 pub use scrapers::ScraperRing;
 pub use shard_map::{Phase, Shard, ShardMap, ShardMapError, SlotMove, part_of, slot_of_series, slot_of_target};
+pub use tenant_slots::TenantSlots;

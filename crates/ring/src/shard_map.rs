@@ -1,11 +1,13 @@
 //! Key → slot → shard → replicas.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{BUCKET_LABEL, Labels, METRIC_NAME, NodeId, SLOT_COUNT, ShardId, Slot, TargetId, TenantId};
-use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+use xxhash_rust::xxh3::xxh3_64;
 
-/// The slot of one part of a target.
+use crate::TenantSlots;
+
+/// The slot of one part of a target, if its tenant has all slots: see [`TenantSlots::slot`].
 pub fn slot_of_target(target: TargetId, part: u32) -> Slot {
     let mut bytes = [0; 20];
     bytes[..16].copy_from_slice(&target.0.to_le_bytes());
@@ -16,16 +18,16 @@ pub fn slot_of_target(target: TargetId, part: u32) -> Slot {
 /// The slot of a pushed series. Depends on all labels except for the metric name, so that different metrics of one source share
 /// a slot.
 pub fn slot_of_series(tenant: &TenantId, labels: &Labels) -> Slot {
-    let mut hash = Xxh3::new();
-    hash.update(tenant.as_str().as_bytes());
+    let mut key = Vec::with_capacity(tenant.as_str().len() + labels.size_bytes());
+    key.extend_from_slice(tenant.as_str().as_bytes());
     for (name, value) in labels.iter().filter(|(name, _)| *name != METRIC_NAME) {
         // 0xff is not valid UTF-8, so it separates ("a", "bc") from ("ab", "c").
         for text in [name, value] {
-            hash.update(text.as_bytes());
-            hash.update(&[0xff]);
+            key.extend_from_slice(text.as_bytes());
+            key.push(0xff);
         }
     }
-    slot_of_key(hash.digest())
+    slot_of_key(xxh3_64(&key))
 }
 
 /// The part of its target that a series belongs to, when the target has `parts` parts, a power of two.
@@ -144,8 +146,12 @@ pub struct ShardMap {
     pub moves: Vec<SlotMove>,
     /// The last move of each slot that was ever moved, and its time, in ms by the clock of the metadata group's leader.
     pub moved: BTreeMap<Slot, (SlotMove, i64)>,
-    /// The number of the last move; 0 if there was none.
+    /// The number of the last move or resize; 0 if there was none.
     pub last_move: u64,
+    /// The slots of the tenants that were ever resized. Other tenants have all slots.
+    pub tenants: BTreeMap<TenantId, TenantSlots>,
+    /// The tenant that is being resized, and its new slots. Moves that were ordered meanwhile wait for its end.
+    pub resizing: Option<(TenantId, TenantSlots)>,
 }
 
 /// Why a map is invalid.
@@ -168,7 +174,12 @@ impl ShardMap {
         assert!(shards.keys().any(|id| *id != ShardId::META), "a cluster has at least one data shard");
         let owners = shards.keys().copied().filter(|id| *id != ShardId::META).cycle();
         let slots = owners.take(SLOT_COUNT.into()).collect();
-        Self { epoch: 1, slots, shards, moves: Vec::new(), moved: BTreeMap::new(), last_move: 0 }
+        Self::unmoved(1, slots, shards)
+    }
+
+    fn unmoved(epoch: u64, slots: Vec<ShardId>, shards: BTreeMap<ShardId, Shard>) -> Self {
+        let (moves, moved, tenants) = Default::default();
+        Self { epoch, slots, shards, moves, moved, last_move: 0, tenants, resizing: None }
     }
 
     /// A map from its parts.
@@ -186,7 +197,7 @@ impl ShardMap {
         let owns = |shard: &ShardId| *shard != ShardId::META && shards.contains_key(shard);
         match (0u16..).zip(&slots).find(|(_, shard)| !owns(shard)) {
             Some((slot, shard)) => Err(ShardMapError::Unowned(Slot(slot), *shard)),
-            None => Ok(Self { epoch, slots, shards, moves: Vec::new(), moved: BTreeMap::new(), last_move: 0 }),
+            None => Ok(Self::unmoved(epoch, slots, shards)),
         }
     }
 
@@ -203,6 +214,34 @@ impl ShardMap {
     /// The shard that owns a slot.
     pub fn shard_of(&self, slot: Slot) -> ShardId {
         self.slots[usize::from(slot.0)]
+    }
+
+    /// The slots of a tenant.
+    pub fn slots_of(&self, tenant: &str) -> TenantSlots {
+        self.tenants.get(tenant).copied().unwrap_or_default()
+    }
+
+    /// The shards that own these slots of a tenant.
+    pub fn shards_of(&self, tenant: &TenantId, slots: TenantSlots) -> BTreeSet<ShardId> {
+        slots.iter(tenant).map(|slot| self.shard_of(slot)).collect()
+    }
+
+    /// Begins to give a tenant `count` slots. `false` if the count is invalid, or a move or a resize is under way.
+    pub fn begin_resize(&mut self, tenant: TenantId, count: u32) -> bool {
+        let is_idle = self.moves.is_empty() && self.resizing.is_none();
+        let Some(slots) = TenantSlots::new(self.last_move + 1, count).filter(|_| is_idle) else { return false };
+        self.epoch += 1;
+        self.last_move += 1;
+        self.resizing = Some((tenant, slots));
+        true
+    }
+
+    /// Gives the tenant that is being resized its new slots. `false` if that was done already.
+    pub fn end_resize(&mut self, id: u64) -> bool {
+        let Some((tenant, slots)) = self.resizing.take_if(|(_, slots)| slots.resize() == id) else { return false };
+        self.epoch += 1;
+        self.tenants.insert(tenant, slots);
+        true
     }
 
     /// Begins to move a slot to another shard. The move gets the next number.

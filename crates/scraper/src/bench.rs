@@ -63,6 +63,7 @@ impl Pipeline {
             target: self.target.id,
             owner_epoch: 1,
             interval_ms: 15_000,
+            failed_without_lease: false,
             stamp,
         };
         let shipments = Shipment::rows(&header, rows);

@@ -93,6 +93,7 @@ impl ComputedSeries {
             target: self.target,
             owner_epoch: at.owner_epoch,
             interval_ms: at.interval_ms,
+            failed_without_lease: false,
             stamp,
         };
         let (shipments, order) = if series.is_empty() {

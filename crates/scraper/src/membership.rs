@@ -1,5 +1,7 @@
 //! Ownership of targets: the scraper's position on the hash ring, while it holds its lease.
 
+mod ownership;
+
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::Arc;
@@ -20,6 +22,8 @@ use transport::RpcError;
 
 use crate::acting::Acting;
 use crate::metrics::Metrics;
+
+pub(crate) use ownership::Ownership;
 
 /// How often the lease is renewed.
 const RENEWAL: Duration = Duration::from_millis(500);
@@ -83,87 +87,6 @@ pub(crate) struct Member {
     /// Whether it keeps its targets while it can't renew its lease: the other members of its ring have most likely lost the connection,
     /// too.
     pub(crate) keeps_targets: bool,
-}
-
-/// The targets that this scraper owns.
-#[derive(Clone)]
-pub(crate) struct Ownership {
-    me: Arc<str>,
-    /// `None` if this scraper holds no lease and owns nothing.
-    ring: Option<ScraperRing>,
-    /// The last ring that all scrapers have applied.
-    before: ScraperRing,
-    /// All scrapers with a lease, including leaving ones that are not on the ring.
-    live: Arc<BTreeSet<String>>,
-    /// Up to this membership version, all moved targets are scraped by their new owners.
-    settled: u64,
-    /// Targets that this scraper scrapes in place of their owners, which have not discovered them.
-    stand_in: Arc<BTreeSet<TargetId>>,
-}
-
-impl Ownership {
-    pub(crate) fn nothing(me: &str) -> Self {
-        Self {
-            me: me.into(),
-            ring: None,
-            before: ScraperRing::new(0, []),
-            live: Arc::default(),
-            settled: 0,
-            stand_in: Arc::default(),
-        }
-    }
-
-    /// The membership version that this ownership is based on.
-    pub(crate) fn epoch(&self) -> u64 {
-        self.ring.as_ref().map_or(0, ScraperRing::epoch)
-    }
-
-    /// The membership version, and the scrapers on the ring; `None` without a lease.
-    pub(crate) fn members(&self) -> Option<(u64, Vec<String>)> {
-        self.ring.as_ref().map(|ring| (ring.epoch(), ring.members().map(str::to_owned).collect()))
-    }
-
-    /// Whether this scraper may scrape.
-    pub(crate) fn is_member(&self) -> bool {
-        self.ring.is_some()
-    }
-
-    pub(crate) fn owns(&self, target: TargetId) -> bool {
-        let is_owner = |ring: &ScraperRing| ring.owner(target) == Some(&*self.me);
-        self.ring.as_ref().is_some_and(|ring| is_owner(ring) || self.stand_in.contains(&target))
-    }
-
-    /// Whether a target was just taken over from a live scraper that may still scrape it.
-    pub(crate) fn has_live_predecessor(&self, target: TargetId) -> bool {
-        let before = self.before.owner(target).filter(|owner| *owner != &*self.me);
-        let is_member = self.is_member() && !self.stand_in.contains(&target);
-        is_member && before.is_some_and(|owner| self.live.contains(owner))
-    }
-
-    /// Whether all targets that this scraper lost in this membership version are scraped by their new owners.
-    pub(crate) fn is_settled(&self, epoch: u64) -> bool {
-        self.settled >= epoch
-    }
-
-    /// Releases all targets.
-    fn release_all(&mut self) {
-        self.stand_in = Arc::default();
-        self.ring = self.ring.as_ref().map(|ring| without(ring, &self.me));
-        // The loss of these targets is not settled, even if the current membership version is.
-        self.settled = self.settled.min(self.epoch().saturating_sub(1));
-    }
-
-    /// Records that all scrapers have applied this membership version. Returns whether that is new.
-    fn settle(&mut self, epoch: u64) -> bool {
-        if epoch <= self.settled {
-            return false;
-        }
-        self.settled = epoch;
-        if let Some(ring) = self.ring.as_ref().filter(|ring| ring.epoch() <= epoch) {
-            self.before = ring.clone();
-        }
-        true
-    }
 }
 
 /// Renews the lease and publishes the ownership that follows from it.
@@ -508,6 +431,9 @@ impl Membership {
         let keeps = self.member.keeps_targets
             && self.ownership.borrow().is_member()
             && (lease.is_none() || self.returns_until.is_some_and(|until| now < until));
+        let is_cut_off = keeps && lease.is_none();
+        self.ownership
+            .send_if_modified(|ownership| std::mem::replace(&mut ownership.is_cut_off, is_cut_off) != is_cut_off);
         if keeps && self.skew != Skew::Excessive {
             return;
         }
@@ -584,6 +510,7 @@ mod tests {
     fn targets_are_taken_over_from_live_and_dead_scrapers() {
         let before = ring(1, &["a", "c"]);
         let mut ownership = Ownership {
+            is_cut_off: false,
             me: "b".into(),
             ring: Some(ring(2, &["a", "b"])),
             before: before.clone(),

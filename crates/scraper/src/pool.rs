@@ -248,7 +248,13 @@ impl Pool {
                 entry.orders = None;
             }
             let (owner_epoch, is_shared) = (ownership.epoch(), ownership.has_live_predecessor(*id));
-            let order = Order { work, owner_epoch, is_shared, settings: entry.settings.clone() };
+            let order = Order {
+                work,
+                owner_epoch,
+                is_shared,
+                is_cut_off: ownership.is_cut_off(),
+                settings: entry.settings.clone(),
+            };
             match &entry.orders {
                 Some(orders) => send_order(orders, order),
                 None if work == Work::Scrape => entry.orders = Some(self.start_loop(order, entry.status.clone())),

@@ -58,13 +58,16 @@ pub(crate) struct Order {
     pub(crate) owner_epoch: u64,
     /// Whether the target's former owner is alive and may still scrape it.
     pub(crate) is_shared: bool,
+    /// Whether this scraper keeps the target without a lease.
+    pub(crate) is_cut_off: bool,
     pub(crate) settings: Arc<Settings>,
 }
 
 impl Order {
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        let Self { work, owner_epoch, is_shared, settings } = self;
-        (*work, *owner_epoch, *is_shared) == (other.work, other.owner_epoch, other.is_shared)
+        let Self { work, owner_epoch, is_shared, is_cut_off, settings } = self;
+        (*work, *owner_epoch, *is_shared, *is_cut_off)
+            == (other.work, other.owner_epoch, other.is_shared, other.is_cut_off)
             && Arc::ptr_eq(settings, &other.settings)
     }
 }
@@ -221,7 +224,9 @@ impl ScrapeLoop {
         if !separate.is_empty() {
             self.push(&order.settings.target.tenant, separate);
         }
-        let header = self.header(order, schedule, stamp);
+        // The lease may have expired during the scrape.
+        let failed_without_lease = error.is_some() && (order.is_cut_off || self.orders.borrow().is_cut_off);
+        let header = Header { failed_without_lease, ..self.header(order, schedule, stamp) };
         let shipments = Shipment::rows(&header, rows);
         let part_order =
             if self.pages.parts_are_confirmed(tick_ms) { PartOrder::Together } else { PartOrder::AfterParents };
@@ -266,6 +271,7 @@ impl ScrapeLoop {
             target: order.settings.target.id,
             owner_epoch: order.owner_epoch,
             interval_ms: schedule.interval_ms(),
+            failed_without_lease: false,
             stamp,
         }
     }

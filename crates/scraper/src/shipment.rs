@@ -56,6 +56,7 @@ pub(crate) struct Header {
     pub(crate) target: TargetId,
     pub(crate) owner_epoch: u64,
     pub(crate) interval_ms: i64,
+    pub(crate) failed_without_lease: bool,
     pub(crate) stamp: Stamp,
 }
 
@@ -255,6 +256,7 @@ fn outgoing(header: &Header, scrape: entry::Scrape, samples: u32) -> Outgoing {
         tenant,
         record: Some(record::Record::Scrape(scrape)),
         ring,
+        slots: None,
         verdict: None,
         feature_level: header.feature_level,
     };
@@ -267,6 +269,7 @@ fn scrape(header: &Header, part: u32, parts: u32) -> entry::Scrape {
         part,
         parts,
         owner_epoch: header.owner_epoch,
+        failed_without_lease: header.failed_without_lease,
         tick_ms: header.stamp.tick_ms,
         timestamp_ms: header.stamp.timestamp_ms,
         interval_ms: header.interval_ms,

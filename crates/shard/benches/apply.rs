@@ -71,6 +71,7 @@ fn entries(additional: Additional) -> Vec<Bytes> {
             tenant: TenantId::DEFAULT.to_owned(),
             record,
             ring: String::new(),
+            slots: None,
             verdict: None,
             feature_level: 0,
         };

@@ -13,7 +13,7 @@ use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::entry::record::Record as Body;
 use proto::{entry, raft};
-use record::{Outcome, RecordResult, Rejected};
+use record::{Outcome, PushOptions, RecordResult, Rejected};
 
 /// The stems and extensions of a snapshot's files.
 const SEGMENT: (&str, &str) = ("segment", "seg");
@@ -74,31 +74,49 @@ impl ShardMachine {
         let answer = |record: &entry::Record| {
             // An outcome that was introduced after the sender's level must not be returned to it: it would read "stored".
             let level = if record.feature_level == 0 { u32::MAX } else { record.feature_level };
-            self.record(record, batch.feature_level.min(level)).unwrap_or_else(RecordResult::malformed)
+            let answer = self.record(record, batch.feature_level.min(level), batch.wall_ms);
+            answer.unwrap_or_else(|why| answer_to_proto(RecordResult::malformed(why)))
         };
-        batch.records.iter().map(answer).map(answer_to_proto).collect()
+        batch.records.iter().map(answer).collect()
     }
 
-    fn record(&mut self, record: &entry::Record, feature_level: u32) -> Result<RecordResult, String> {
-        let tenant = TenantId::new(&record.tenant);
-        let tenant = tenant.ok_or_else(|| format!("{:?} is not a valid tenant name", record.tenant))?;
+    fn record(
+        &mut self,
+        record: &entry::Record,
+        feature_level: u32,
+        wall_ms: i64,
+    ) -> Result<entry::RecordAnswer, String> {
+        let tenant = tenant_of(&record.tenant)?;
         let verdict = record.verdict.as_ref();
         if verdict.is_some_and(|verdict| verdict.too_new) {
-            return Ok(RecordResult { outcome: Outcome::TooNew, ..RecordResult::default() });
+            return Ok(answer_to_proto(RecordResult::of(Outcome::TooNew)));
         }
         let refuse_new = verdict.map(|verdict| verdict.refuse_new_series.as_str()).filter(|why| !why.is_empty());
-        let refuse_new: Option<Arc<str>> = refuse_new.map(Into::into);
-        match &record.record {
+        let refuse_new_series: Option<Arc<str>> = refuse_new.map(Into::into);
+        let result = match &record.record {
             Some(Body::Scrape(scrape)) => {
-                let row = record::decode_scrape(scrape, &record.ring, refuse_new, feature_level)?;
-                Ok(self.head.append_scrape(&tenant, &row))
+                let row = record::decode_scrape(scrape, record, refuse_new_series, feature_level)?;
+                self.head.append_scrape(&tenant, &row)
             }
             Some(Body::Samples(samples)) => {
-                let pushed = record::decode_samples(samples)?;
-                Ok(self.head.append_pushed(&tenant, &pushed, refuse_new.as_ref()))
+                let (slots, out_of_order_ms) = (record::decode_slots(record)?, samples.out_of_order_window_ms);
+                let options = PushOptions { refuse_new_series, slots, out_of_order_ms };
+                self.head.append_pushed(&tenant, &record::decode_samples(samples)?, &options)
             }
-            None => Err("this version does not support the kind of record".to_owned()),
-        }
+            Some(Body::Claim(claim)) => {
+                let target = record::decode_target(&claim.target_id, &record.ring)?;
+                match self.head.claim(&tenant, record::decode_slots(record)?, target, claim) {
+                    Some(terms) => return Ok(entry::RecordAnswer { terms, ..entry::RecordAnswer::default() }),
+                    None => RecordResult::of(Outcome::Moved),
+                }
+            }
+            Some(Body::Metadata(metadata)) => {
+                let families: Result<_, _> = metadata.families.iter().cloned().map(record::decode_family).collect();
+                self.head.put_metadata(&tenant, families.map_err(|error| error.to_string())?, wall_ms)
+            }
+            None => return Err("this version does not support the kind of record".to_owned()),
+        };
+        Ok(answer_to_proto(result))
     }
 
     fn command(&mut self, log_index: u64, command: &Command) -> Vec<entry::RecordAnswer> {
@@ -112,10 +130,12 @@ impl ShardMachine {
                 Ok(changed) => changed,
                 Err(why) => return vec![answer_to_proto(RecordResult::malformed(why))],
             },
+            Command::ResizeTenant(step) => match self.resize_tenant(step) {
+                Ok(changed) => changed,
+                Err(why) => return vec![answer_to_proto(RecordResult::malformed(why))],
+            },
             Command::Cut(cut) => self.head.cut(cut.cut, cut.end_ms),
-            Command::Shipped(shipped) => {
-                self.head.shipped(shipped.cut, shipped.catalog_version, shipped.drop_before_ms)
-            }
+            Command::Shipped(shipped) => self.head.shipped(shipped),
             Command::Limits(limits) => {
                 self.head.set_limits(HeadLimits {
                     window_ms: limits.block_window_ms.max(1),
@@ -134,6 +154,12 @@ impl ShardMachine {
         vec![answer_to_proto(RecordResult { outcome, ..RecordResult::default() })]
     }
 
+    fn resize_tenant(&mut self, step: &entry::ResizeTenant) -> Result<bool, String> {
+        self.head
+            .resize_tenant(&tenant_of(&step.tenant)?, step.resize, &step.exported)
+            .map_err(|error| error.to_string())
+    }
+
     fn adopt(&mut self, adopt: &entry::Adopt) -> Result<bool, String> {
         let piece = SlotPiece {
             by: adopt.r#move,
@@ -145,6 +171,10 @@ impl ShardMachine {
         };
         self.head.adopt(&piece).map_err(|error| error.to_string())
     }
+}
+
+fn tenant_of(name: &str) -> Result<TenantId, String> {
+    TenantId::new(name).ok_or_else(|| format!("{name:?} is not a valid tenant name"))
 }
 
 fn slot_of(number: u32) -> Result<Slot, String> {
@@ -246,5 +276,6 @@ fn answer_to_proto(answer: RecordResult) -> entry::RecordAnswer {
         parts: answer.parts,
         parts_since_ms: answer.parts_since_ms,
         rejected: answer.rejected.into_iter().map(rejected_to_proto).collect(),
+        terms: Vec::new(),
     }
 }

@@ -33,7 +33,14 @@ fn scrape(target: u8, tick: i64, values: &[f64], with_definition: bool) -> entry
         ..Default::default()
     };
     let record = Some(entry::record::Record::Scrape(scrape));
-    entry::Record { tenant: TenantId::DEFAULT.to_owned(), record, ring: String::new(), verdict: None, feature_level: 0 }
+    entry::Record {
+        tenant: TenantId::DEFAULT.to_owned(),
+        record,
+        ring: String::new(),
+        slots: None,
+        verdict: None,
+        feature_level: 0,
+    }
 }
 
 fn batch(records: Vec<entry::Record>) -> Bytes {
@@ -153,7 +160,7 @@ fn a_moved_slot_is_rejected_by_the_old_owner_and_continued_by_the_new_one() {
     assert_eq!(outcomes, [entry::Outcome::Stored, entry::Outcome::Duplicate, entry::Outcome::Malformed]);
     assert_eq!([1000, 2000].map(|tick| outcome(&mut old, &at(tick))), [entry::Outcome::Moved; 2]);
 
-    let export = old.view().export_slot(slot);
+    let export = old.view().export_slot(slot, &Default::default());
     let adopt = |exported: &[u8]| {
         let exported = Bytes::copy_from_slice(exported);
         let slot = slot.0.into();
@@ -230,4 +237,24 @@ proptest! {
         let stored = answer.records.iter().map(|answer| answer.stored).sum::<u32>();
         prop_assert_eq!(u64::from(stored > 0), machine.view().series_count().min(1));
     }
+}
+
+#[test]
+fn a_scraper_that_was_cut_off_fills_gaps_but_its_failures_are_ignored() {
+    let mut shard = ShardMachine::new(HeadLimits::default());
+    let mut append = |minute: i64, owner_epoch, failed_without_lease, feature_level| {
+        let mut record = entry::Record { feature_level, ..scrape(1, minute * 60_000, &[1.0], true) };
+        let Some(entry::record::Record::Scrape(row)) = &mut record.record else { unreachable!("it is a scrape") };
+        (row.owner_epoch, row.failed_without_lease) = (owner_epoch, failed_without_lease);
+        let batch = entry::Batch { records: vec![record], feature_level: 4, ..Default::default() };
+        let entry = entry::Entry { entry: Some(entry::entry::Entry::Batch(batch)) };
+        entry::Answer::decode(shard.apply(1, entry.encode_to_vec().into()).unwrap()).unwrap().records[0].outcome()
+    };
+    assert_eq!(append(10, 1, true, 4), entry::Outcome::Stored, "no other scraper has the target");
+    assert_eq!(append(140, 2, false, 4), entry::Outcome::Stored);
+    assert_eq!(append(10, 1, false, 4), entry::Outcome::Duplicate);
+    assert_eq!(append(11, 1, true, 4), entry::Outcome::Superseded);
+    assert_eq!(append(12, 1, false, 4), entry::Outcome::Stored);
+    assert_eq!(append(4, 1, false, 4), entry::Outcome::TooOld);
+    assert_eq!(append(13, 1, false, 0), entry::Outcome::TooOld, "the scraper is not behind a gateway");
 }

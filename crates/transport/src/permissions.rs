@@ -6,7 +6,7 @@ use crate::peer::{Peer, Role};
 use Role::{Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 30] = [
+pub const METHODS: [(&str, &[Role]); 32] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -29,6 +29,8 @@ pub const METHODS: [(&str, &[Role]); 30] = [
     ("ringwood.ingest.v1.Ingest/TransferLeader", &[Ingester, Operator]),
     ("ringwood.ingest.v1.Ingest/GiveSlot", &[Ingester]),
     ("ringwood.ingest.v1.Ingest/AdoptSlot", &[Ingester]),
+    ("ringwood.ingest.v1.Ingest/GiveTenant", &[Ingester]),
+    ("ringwood.ingest.v1.Ingest/AdoptTenant", &[Ingester]),
     ("ringwood.select.v1.Select/Select", &[Ingester, Querier]),
     ("ringwood.select.v1.Select/LabelNames", &[Ingester, Querier]),
     ("ringwood.select.v1.Select/LabelValues", &[Ingester, Querier]),

@@ -29,18 +29,32 @@ pub async fn remote_write(client: &HttpClient, url: &str, fleet: &Fleet) -> anyh
     for from in (0..fleet.times.count()).step_by(TICKS_AT_ONCE as usize) {
         let ticks = from..(from + TICKS_AT_ONCE).min(fleet.times.count());
         for target in &fleet.targets {
-            let body = write_request(target, fleet, ticks.clone()).encode_to_vec();
-            let compressed = snap::raw::Encoder::new().compress_vec(&body)?;
-            let mut request = Request::get(url.parse()?, LIMIT);
-            request.method = http::Method::POST;
-            request.headers.insert("content-type", http::HeaderValue::from_static("application/x-protobuf"));
-            request.headers.insert("content-encoding", http::HeaderValue::from_static("snappy"));
-            request.body = compressed.into();
-            let response = client.send(request).await.with_context(|| format!("write to {url}"))?;
-            if !response.status.is_success() {
-                bail!("{url}: {}: {}", response.status, String::from_utf8_lossy(&response.body));
-            }
+            post(client, url, encode(std::slice::from_ref(target), fleet, ticks.clone())?).await?;
         }
+    }
+    Ok(())
+}
+
+/// A request of remote write 1.0 with some ticks of some of a fleet's targets.
+///
+/// # Errors
+/// If it is too large.
+pub fn encode(targets: &[Target], fleet: &Fleet, ticks: std::ops::Range<u64>) -> anyhow::Result<Bytes> {
+    let series = targets.iter().flat_map(|target| write_request(target, fleet, ticks.clone()).series).collect();
+    Ok(snap::raw::Encoder::new().compress_vec(&WriteRequest { series }.encode_to_vec())?.into())
+}
+
+/// Sends a request of remote write 1.0.
+///
+/// # Errors
+/// The server's response if it rejects the request.
+pub async fn post(client: &HttpClient, url: &str, body: Bytes) -> anyhow::Result<()> {
+    let mut request = Request { method: http::Method::POST, body, ..Request::get(url.parse()?, LIMIT) };
+    request.headers.insert("content-type", http::HeaderValue::from_static("application/x-protobuf"));
+    request.headers.insert("content-encoding", http::HeaderValue::from_static("snappy"));
+    let response = client.send(request).await.with_context(|| format!("write to {url}"))?;
+    if !response.status.is_success() {
+        bail!("{url}: {}: {}", response.status, String::from_utf8_lossy(&response.body));
     }
     Ok(())
 }
@@ -209,6 +223,7 @@ fn scrape(layout: &LayoutDefinition, times: Times, tick: u64, values: &[f64]) ->
         tenant: TenantId::DEFAULT.to_owned(),
         record,
         ring: String::new(),
+        slots: None,
         verdict: None,
         feature_level: 0,
     };

@@ -41,6 +41,7 @@ const CODE: &[&str] = &[
     "read without a quorum",
     "read without the index",
     "refuse before the bootstrap",
+    "resize without a fence",
     "save all files but the last",
     "skip entries on followers",
     "take a late heartbeat for a young one",

@@ -52,6 +52,14 @@ pub enum Event {
     SlotSent,
     /// A slot was moved to another shard.
     SlotMoved,
+    /// A tenant was resized.
+    TenantResized,
+    /// The link of a ring to its gateway was cut.
+    RingCut,
+    /// A gateway was killed.
+    GatewayKilled,
+    /// A scrape of a ring behind a gateway was found in the cluster.
+    RemoteScrapeRead,
     /// A write was acknowledged.
     Acknowledged,
     /// The outcome of a write is unknown.

@@ -16,6 +16,7 @@ mod nemesis;
 mod oracle;
 mod outsider;
 mod plan;
+mod remote_ring;
 mod scrape;
 mod scrapers;
 mod simulation;

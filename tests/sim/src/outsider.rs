@@ -94,19 +94,19 @@ impl Outsider {
     /// Appends a record at the leader of its shard. Retries until there is an answer or the time is over.
     pub async fn append_within(&self, slot: model::Slot, record: &entry::Record, limit: Duration) -> Appended {
         let until = self.clock.now() + limit;
-        let mut is_first = true;
+        let (mut record, mut is_first) = (record.clone(), true);
         while self.clock.now() < until {
             let state = self.client.state();
             let Some(map) = &state.shard_map else {
                 self.clock.sleep(PAUSE).await;
                 continue;
             };
-            let shard = map.shard_of(slot);
+            let shard = record::route(&mut record, slot, map);
             let mut replicas = map.replicas(shard).to_vec();
             let leader = self.client.leader_hint(shard);
             replicas.sort_by_key(|node| Some(*node) != leader);
             for node in replicas {
-                match self.try_append(node, shard, record).await {
+                match self.try_append(node, shard, &record).await {
                     Some(answer) if is_first => return Appended::Answer(answer),
                     Some(answer) => return Appended::Later(answer),
                     None => is_first = false,
@@ -152,8 +152,22 @@ impl Outsider {
         range: TimeRange,
         consistency: Consistency,
     ) -> Result<Vec<(Labels, Vec<(i64, f64)>)>, QueryError> {
+        self.read_tenant(&TenantId::default(), matcher, range, consistency).await
+    }
+
+    /// Like [`Self::read`], for another tenant than the default one.
+    ///
+    /// # Errors
+    /// If the read fails.
+    pub async fn read_tenant(
+        &self,
+        tenant: &TenantId,
+        matcher: Matcher,
+        range: TimeRange,
+        consistency: Consistency,
+    ) -> Result<Vec<(Labels, Vec<(i64, f64)>)>, QueryError> {
         let select = Select { matchers: Arc::new([matcher]), range, hints: Hints::default() };
-        let stream = self.storage(consistency).select(select, &Budget::unlimited()).await?;
+        let stream = self.querier.storage(tenant, consistency).select(select, &Budget::unlimited()).await?;
         let batches: Vec<_> = stream.try_collect().await?;
         let read = |series: &series::Series| {
             let mut samples = Samples::default();

@@ -83,6 +83,9 @@ pub struct Plan {
     /// How long shards keep data that are in the bucket.
     #[serde(with = "seconds")]
     pub local_retention: Duration,
+    /// Whether a ring in another network scrapes, too.
+    #[serde(default)]
+    pub has_remote_ring: bool,
     /// The faults.
     pub faults: Vec<Planned>,
 }
@@ -160,7 +163,20 @@ impl Plan {
         faults.sort_by_key(|planned| planned.at);
         let local_retention = Duration::from_secs([0, 1, 3, 10, 20][rng.below(5) as usize]);
         let step_latency = Duration::from_micros([100, 2_000, 20_000, 200_000][rng.below(4) as usize]);
-        Self { seed, machines, lasts, sync_latency, net_latency, step_latency, local_retention, faults }
+        let has_remote_ring = rng.below(4) == 0;
+        // Shards refuse scrapes that are older than their local retention.
+        let local_retention = if has_remote_ring { Duration::from_secs(3600) } else { local_retention };
+        Self {
+            seed,
+            machines,
+            lasts,
+            sync_latency,
+            net_latency,
+            step_latency,
+            local_retention,
+            has_remote_ring,
+            faults,
+        }
     }
 
     /// For some seeds: replicas move while some machines do not receive the new maps.

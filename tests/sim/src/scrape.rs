@@ -56,6 +56,7 @@ impl FakeTarget {
             tenant: model::TenantId::DEFAULT.to_owned(),
             record,
             ring: String::new(),
+            slots: None,
             verdict: None,
             feature_level: 0,
         }

@@ -151,7 +151,7 @@ impl World {
         self.run_scraper(&Place::default(), name, job, groups, journal, pages)
     }
 
-    fn run_scraper(
+    pub(crate) fn run_scraper(
         &self,
         place: &Place,
         name: &str,

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cluster_state::ClusterParams;
-use futures::future::{join, join_all};
+use futures::future::{OptionFuture, join, join_all, join3};
 use model::{Matcher, NodeId, Slot, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use proto::entry::{Outcome, Record};
@@ -19,6 +19,7 @@ use crate::nemesis::Nemesis;
 use crate::oracle::{Fate, SERIES};
 use crate::outsider::Appended;
 use crate::plan::{SHARDS, TARGETS};
+use crate::remote_ring::RemoteRing;
 use crate::{Bug, Coverage, Event, FakeTarget, Oracle, Outsider, Plan, Trace, World, virtual_clock};
 
 /// The wall time at which simulations begin: some time in 2026.
@@ -73,7 +74,7 @@ impl Shared {
         }
     }
 
-    fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         self.is_over.load(Ordering::Relaxed)
     }
 }
@@ -138,11 +139,15 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     tasks.spawn_until_stopped("reader", async move { read_continuously(readers).await });
     let (writing, nemesis) = (Writers::new(shared.clone()), Nemesis::new(shared.clone(), cluster.clone()));
     let until = shared.clock.now() + plan.lasts;
-    join(writing.run_until(until), nemesis.run(&plan)).await;
+    let remote = OptionFuture::from(plan.has_remote_ring.then(|| RemoteRing::run_until(shared, until)));
+    let ((), (), remote) = join3(writing.run_until(until), nemesis.run(&plan), remote).await;
     shared.trace.note("all faults are over");
     join_all((0..plan.machines).map(|machine| cluster.heal(machine))).await;
     if !shared.is_over() {
         recover(shared, &writing).await;
+    }
+    if let Some(remote) = remote {
+        remote.finish().await;
     }
     if !shared.is_over() {
         writing.run_until(shared.clock.now() + FINAL_WRITES).await;

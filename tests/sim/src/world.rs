@@ -1,13 +1,14 @@
 //! Nodes with their network and disks.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use bucket::Bucket;
 use cluster_state::ClusterParams;
 use consensus::Timing;
-use ingester::{Ingester, IngesterConfig, IngesterEnv, IngesterError};
+use ingester::{Ingester, IngesterConfig, IngesterEnv, IngesterError, TenantSizing};
 use parking_lot::Mutex;
 use retention::Limits;
 use stdx::{Clock, Rng, Tasks};
@@ -29,6 +30,10 @@ const SNAPSHOT_BYTES: u64 = 2 << 10;
 
 /// How often replicas hash their state.
 const DIGEST_EVERY: Duration = Duration::from_secs(4);
+
+/// Small, so that tenants are resized several times in a run.
+const TENANT_SIZING: TenantSizing =
+    TenantSizing { series_per_slot: NonZeroU64::new(30), shrink_after: Duration::from_secs(2) };
 
 /// The parts of a cluster that survive its processes: the network, the disks and the bucket.
 pub struct World {
@@ -140,6 +145,7 @@ impl World {
             retention: self.retention.subscribe(),
             replace_after: Some(REPLACE_AFTER),
             move_slots_after: None,
+            tenants: TENANT_SIZING,
             finalize_after: Duration::ZERO,
             move_bytes_per_second: None,
             timing: Timing::default(),

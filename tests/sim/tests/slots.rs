@@ -1,4 +1,4 @@
-//! Moves slots between shards while their targets are scraped and read.
+//! Moves slots between shards, and resizes tenants, while their targets are scraped and read.
 
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
@@ -9,7 +9,7 @@ use cluster_state::ClusterParams;
 use distributor::{Config, Distributor, PushedSeries};
 use engine::{Engine, EngineOptions, PushDown, QueryRequest, Value};
 use model::{Labels, Matcher, RingName, Sample, ShardId, Slot, TenantId, TimeRange, Timestamp};
-use proto::entry::Outcome;
+use proto::entry::{Outcome, Record};
 use series::{Consistency, Samples};
 use sim::{FakeTarget, Outsider, World, is_stored, virtual_clock};
 use stdx::{Clock, CpuPool, Rng, Tasks};
@@ -155,6 +155,57 @@ async fn pushed_samples_follow_their_slots() {
     }
     distributor.drain(LIMIT).await;
     tasks.stop();
+    for node in nodes {
+        node.kill().await;
+    }
+    outsider.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn tenants_shrink_and_grow_and_their_blocks_share_objects() {
+    let clock = virtual_clock(START_MS);
+    let params = ClusterParams { shards: SHARDS, replication: 1, block_window_ms: 60_000 };
+    let world = World::new(&["a"], params, clock.clone());
+    let nodes = world.start_all().await;
+    let outsider = world.outsider();
+    let tenants: Vec<_> = (0..8).map(|number| TenantId::new(&format!("team-{number}")).unwrap()).collect();
+    let slots = || outsider.client.state().shard_map.as_ref().unwrap().slots_of("team-0");
+    let (mut sizes, mut last, mut sent) = (Vec::new(), Vec::new(), vec![0; tenants.len()]);
+    for round in 0..16 {
+        for (slot, record) in std::mem::take(&mut last) {
+            assert_eq!(outsider.append(slot, &record).await.outcome(), Outcome::Duplicate, "round {round}");
+        }
+        for (at, tenant) in tenants.iter().enumerate() {
+            // The first tenant grows.
+            for target in (0..if at == 0 { 1 + round } else { 2 }).map(|number| FakeTarget::new(number, 4)) {
+                let record = Record { tenant: tenant.to_string(), ..target.scrape(clock.wall_ms(), &[at as f64; 4]) };
+                assert_eq!(outsider.append(target.slot(), &record).await.outcome(), Outcome::Stored);
+                last.push((target.slot(), record));
+                sent[at] += 4;
+            }
+        }
+        if round % 4 == 3 {
+            move_on(&outsider, slots().slot("team-0", Slot(0))).await;
+        }
+        clock.sleep(Duration::from_secs(6)).await;
+        sizes.push(slots().count());
+    }
+    sizes.dedup();
+    assert!(sizes.ends_with(&[1, 2, 4096]), "{sizes:?}");
+    clock.sleep(Duration::from_secs(180)).await;
+    for (at, tenant) in tenants.iter().enumerate() {
+        let read =
+            outsider.read_tenant(tenant, Matcher::equal("job", "fake"), TimeRange::ALL, Consistency::Strong).await;
+        let values: Vec<f64> =
+            read.unwrap().into_iter().flat_map(|(_, samples)| samples).map(|(_, value)| value).collect();
+        assert_eq!(values, vec![at as f64; sent[at]], "{tenant}");
+    }
+    let state = outsider.client.state();
+    let cuts: std::collections::BTreeSet<_> = state.blocks.values().map(|block| (block.shard, block.cut)).collect();
+    let check = bucket::check_bucket(&world.bucket, |_| {}).await.unwrap();
+    assert_eq!((check.faults, check.blocks.len()), (Vec::new(), state.blocks.len()));
+    assert_eq!(world.bucket.list("blocks").await.unwrap().len(), 2 * cuts.len(), "one file and one meta.json per cut");
+    assert!(state.blocks.len() > 2 * cuts.len());
     for node in nodes {
         node.kill().await;
     }

@@ -271,7 +271,7 @@ impl Backend for Process {
     fn write<'a>(
         &'a self,
         tenant: &'a TenantId,
-        series: Vec<WrittenSeries>,
+        receiver::Written { series, .. }: receiver::Written,
     ) -> BoxFuture<'a, Result<Vec<Rejection>, WriteError>> {
         let writes = self.writes.as_ref().unwrap();
         writes.series.lock().unwrap().extend(series.into_iter().map(|series| (tenant.clone(), series)));

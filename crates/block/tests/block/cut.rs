@@ -6,7 +6,7 @@ use block::{BlockSummary, BlockWriter, ChunkRef, Parts, WriteError};
 use bytes::Bytes;
 use head::{CutContents, Head, HeadLimits};
 use model::{Labels, TenantId, TimeRange};
-use record::{PushedSeries, TimedValue};
+use record::{PushOptions, PushedSeries, TimedValue};
 use series::Hints;
 
 use crate::source::open;
@@ -52,7 +52,7 @@ fn cuts_become_blocks() {
             starts: vec![start(series, row)],
             exemplars: Vec::new(),
         });
-        head.append_pushed(&tenant, &pushed.collect::<Vec<_>>(), None);
+        head.append_pushed(&tenant, &pushed.collect::<Vec<_>>(), &PushOptions::default());
     }
     assert!(head.cut(1, 7_200_000));
     let contents = head.view().cut_contents(1).unwrap();

@@ -1,21 +1,14 @@
 //! Samples that clients write.
 
-use std::collections::{BTreeSet, HashMap};
-use std::time::Duration;
+use std::collections::BTreeSet;
 
 use api::WriteError;
-use distributor::{Dropped, PushedSeries};
-use model::{Labels, RingName, TenantId};
-use proto::entry::{Outcome, RecordAnswer};
+use model::TenantId;
+use push_writer::{PairLabels, WriteOptions};
 use pushgateway::PushError;
-use receiver::{GroupChange, GroupLabels, OtlpSettings, Promoted, RECEIVERS, Rejection, WrittenSeries};
+use receiver::{GroupChange, GroupLabels, OtlpSettings, Promoted, Rejection, Written};
 
 use super::Parts;
-
-/// How long a client waits for the cluster: Prometheus gives up after thirty seconds.
-const LIMIT: Duration = Duration::from_secs(20);
-/// From this share of the buffer on, requests are refused, because a full buffer would drop scrapes.
-const FULL: f64 = 0.5;
 
 impl Parts {
     /// Changes a group of pushed metrics.
@@ -59,76 +52,16 @@ impl Parts {
     }
 
     /// Stores samples, and returns what the shards have rejected.
-    pub(super) async fn write_series(
-        &self,
-        tenant: &TenantId,
-        series: Vec<WrittenSeries>,
-    ) -> Result<Vec<Rejection>, WriteError> {
-        let unavailable = |why: &str| WriteError::Unavailable(why.to_owned());
-        let distributor =
-            self.distributor.as_ref().ok_or_else(|| unavailable("this process does not store samples"))?;
-        if distributor.fill_ratio() >= FULL {
-            return Err(unavailable("too many samples wait for their shards"));
-        }
-        let pushed: Vec<PushedSeries> = series.into_iter().map(pushed).collect();
-        let ring = RingName::new(RECEIVERS).expect("the name is valid");
-        let sent = distributor.push(tenant, &ring, &pushed);
-        let sent = sent.map_err(|error| WriteError::Invalid(error.to_string()))?;
-        // After the limit the samples are still delivered. The client repeats them, which has no effect.
-        let answers = self.clock.timeout(LIMIT, sent).await;
-        let answers = answers.ok_or_else(|| unavailable("the shards did not answer in time"))?;
-        let mut rejections = Vec::new();
-        let mut by_hash = HashMap::new();
-        for answer in answers {
-            let answer = answer.map_err(|dropped| match dropped {
-                Dropped::TooLarge => WriteError::Invalid("a series is too large".to_owned()),
-                other => unavailable(&format!("samples are not delivered: {other}")),
-            })?;
-            if has_rejected(&answer) && by_hash.is_empty() {
-                by_hash = pushed.iter().map(|series| (series.labels.series_hash().0, &series.labels)).collect();
-            }
-            add_rejections(&answer, &by_hash, &mut rejections)?;
-        }
-        Ok(rejections)
+    pub(super) async fn write_series(&self, tenant: &TenantId, written: Written) -> Result<Vec<Rejection>, WriteError> {
+        let absent = || WriteError::Unavailable("this process does not store samples".to_owned());
+        let writer = self.writer.as_ref().ok_or_else(absent)?;
+        let window = self.settings.current().config.storage.tsdb.as_ref().map(|tsdb| tsdb.out_of_order_time_window);
+        let pairs =
+            PairLabels { cluster: &self.flags.receiver_cluster_label, replica: &self.flags.receiver_replica_label };
+        let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs };
+        writer.write(tenant, written, options).await.map_err(|error| match error {
+            push_writer::WriteError::Unavailable(fault) => WriteError::Unavailable(fault),
+            push_writer::WriteError::Invalid(fault) => WriteError::Invalid(fault),
+        })
     }
-}
-
-fn pushed(series: WrittenSeries) -> PushedSeries {
-    let WrittenSeries { labels, samples, exemplars } = series;
-    PushedSeries { labels, samples, exemplars }
-}
-
-fn has_rejected(answer: &RecordAnswer) -> bool {
-    let counts = [answer.out_of_order, answer.duplicate_timestamp, answer.too_old, answer.refused_series];
-    counts.iter().any(|count| *count > 0) || answer.refused_exemplars > 0
-}
-
-fn add_rejections(
-    answer: &RecordAnswer,
-    series: &HashMap<u64, &Labels>,
-    rejections: &mut Vec<Rejection>,
-) -> Result<(), WriteError> {
-    if answer.outcome() != Outcome::Stored {
-        let outcome = answer.outcome().as_str_name();
-        return Err(WriteError::Invalid(format!("a shard refused samples: {outcome} {}", answer.reason)));
-    }
-    if answer.rejected.is_empty() && has_rejected(answer) {
-        // An ingester of an older version does not name the series.
-        let floats = answer.out_of_order + answer.duplicate_timestamp + answer.too_old + answer.refused_series;
-        rejections.push(Rejection {
-            series: None,
-            reason: format!("{floats} samples were rejected {}", answer.reason).trim_end().to_owned(),
-            floats: floats.into(),
-            histograms: 0,
-            exemplars: answer.refused_exemplars.into(),
-        });
-    }
-    rejections.extend(answer.rejected.iter().map(|rejected| Rejection {
-        series: series.get(&rejected.series_hash).map(|labels| (*labels).clone()),
-        reason: rejected.reason.clone(),
-        floats: rejected.floats.into(),
-        histograms: rejected.histograms.into(),
-        exemplars: rejected.exemplars.into(),
-    }));
-    Ok(())
 }

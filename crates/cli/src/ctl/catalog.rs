@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bucket::{Bucket, BucketConfig, Uploaded, list_blocks};
+use bucket::{BlockKeys, Bucket, BucketConfig, Uploaded, list_blocks};
 use cluster_state::{Block, CatalogMend, ClusterState};
 use model::BlockId;
 use serde_json::{Value, json};
@@ -42,6 +42,7 @@ pub(crate) fn entry_of(block: &Uploaded) -> (BlockId, Block) {
         cut: origin.cut,
         range: summary.range,
         key: block.key.clone(),
+        offset_bytes: block.offset_bytes,
         size_bytes: summary.size_bytes,
         hash: summary.hash,
         series_count: summary.series_count,
@@ -72,6 +73,8 @@ impl Difference {
             let (id, entry) = entry_of(block);
             match state.blocks.get(&id) {
                 Some(known) if **known == entry => {}
+                // A second upload of the block: one leader has put it into a pack, and another one has not.
+                Some(known) if BlockKeys::pack_of(&known.key) != BlockKeys::pack_of(&entry.key) && has_file(known) => {}
                 Some(_) => difference.changed.push((id, entry)),
                 None if block.meta.origin.cluster_id == state.cluster_id => difference.unknown.push((id, entry)),
                 None => difference.foreign.push((id, entry)),
@@ -206,7 +209,11 @@ mod tests {
         let origin = BlockOrigin { cluster_id, tenant: TenantId::default(), shard: ShardId(1), cut };
         let range = TimeRange::new(Timestamp(0), Timestamp(10));
         let summary = BlockSummary { range, series_count: 1, sample_count: 2, chunk_count: 1, size_bytes: 3, hash: 4 };
-        Uploaded { meta: BlockMeta::new(origin.block_id(10), origin, summary), key: format!("{cluster_id}/{cut}") }
+        Uploaded {
+            meta: BlockMeta::new(origin.block_id(10), origin, summary),
+            key: format!("{cluster_id}/{cut}"),
+            offset_bytes: 0,
+        }
     }
 
     fn ids(blocks: &[(BlockId, Block)]) -> Vec<BlockId> {

@@ -13,6 +13,7 @@ use serde_json::Value;
 use crate::flags::is_reserved;
 
 use super::rings::{RingStatus, rings_of, warnings_of};
+use super::tenants::{TenantStatus, tenants_of};
 
 /// Lists whose objects have a field that was renamed: the list, the name and the former name, which stays as an alias.
 const RENAMED: [(&str, &str, &str); 4] = [
@@ -40,8 +41,10 @@ pub(crate) struct ClusterStatus {
     pub(crate) nodes: Vec<NodeStatus>,
     pub(crate) shards: Vec<ShardStatus>,
     pub(crate) slot_moves: Vec<SlotMove>,
-    /// How many moves of slots were ever ordered.
+    /// How many moves of slots and resizes of tenants were ever ordered.
     pub(crate) slot_moves_ordered: u64,
+    /// The tenants that were ever resized. Others have all slots.
+    pub(crate) tenants: Vec<TenantStatus>,
     pub(crate) rings: Vec<RingStatus>,
     pub(crate) scrapers: Vec<ScraperStatus>,
     /// The rulers, whose targets are rule groups.
@@ -183,6 +186,7 @@ impl From<&StatusReply> for ClusterStatus {
             nodes: reply.nodes.iter().filter_map(node_of).collect(),
             shards: shards.collect(),
             slot_moves: moves.map(|it| SlotMove { slot: it.slot, from: it.from, to: it.to }).collect(),
+            tenants: map.map(tenants_of).unwrap_or_default(),
             slot_moves_ordered: map.map_or(0, |map| map.last_move),
             rings,
             scrapers,

@@ -238,7 +238,11 @@ mod tests {
         let origin = BlockOrigin { cluster_id: 9, tenant: TenantId::default(), shard: ShardId(shard), cut };
         let range = TimeRange::new(Timestamp(start_ms), Timestamp(end_ms - 5));
         let summary = BlockSummary { range, series_count: 1, sample_count: 2, chunk_count: 1, size_bytes: 3, hash: 4 };
-        Uploaded { meta: BlockMeta::new(origin.block_id(end_ms), origin, summary), key: format!("{shard}/{cut}") }
+        Uploaded {
+            offset_bytes: 0,
+            meta: BlockMeta::new(origin.block_id(end_ms), origin, summary),
+            key: format!("{shard}/{cut}"),
+        }
     }
 
     #[test]

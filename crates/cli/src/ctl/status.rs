@@ -36,7 +36,7 @@ pub(super) fn text_of(status: &ClusterStatus) -> String {
         nodes_text(status),
         bucket_text(status),
         summary_of_shards(status),
-        rings_text(status),
+        super::tenants::tenants_text(&status.tenants) + &rings_text(status),
         scrapers_text(status),
         rulers_text(status),
         status.blocks.count,

@@ -75,6 +75,10 @@ pub(super) async fn ingester(process: &Process, scaling: Option<&Scaling>) -> Re
         retention: process.retention.subscribe(),
         replace_after: Some(flags.placement_replace_after).filter(|after| !after.is_zero()),
         move_slots_after: Some(flags.placement_move_slots_after).filter(|after| !after.is_zero()),
+        tenants: ingester::TenantSizing {
+            series_per_slot: NonZeroU64::new(flags.placement_tenant_series_per_slot),
+            shrink_after: flags.placement_shrink_tenants_after,
+        },
         move_bytes_per_second: NonZeroU64::new(flags.placement_copy_rate_limit.bytes()),
         finalize_after: flags.cluster_finalize_after,
         timing: Timing::default(),

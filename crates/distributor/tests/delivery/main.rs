@@ -27,6 +27,7 @@ fn outgoing(slot: u16, tick_ms: i64) -> Outgoing {
         tenant: "a".to_owned(),
         record: Some(record::Record::Scrape(scrape)),
         ring: String::new(),
+        slots: None,
         verdict: None,
         feature_level: 0,
     };

@@ -215,6 +215,20 @@ impl Ingest for FakeNode {
         Err(Status::unimplemented("not needed here"))
     }
 
+    async fn give_tenant(
+        &self,
+        _: Request<ingest::GiveTenantRequest>,
+    ) -> Result<Response<ingest::GiveTenantReply>, Status> {
+        Err(Status::unimplemented("not needed here"))
+    }
+
+    async fn adopt_tenant(
+        &self,
+        _: Request<ingest::AdoptTenantRequest>,
+    ) -> Result<Response<ingest::AdoptTenantReply>, Status> {
+        Err(Status::unimplemented("not needed here"))
+    }
+
     async fn adopt_slot(
         &self,
         _: Request<ingest::AdoptSlotRequest>,

@@ -9,7 +9,9 @@ use proto::{entry, head};
 use stdx::PagedVec;
 
 use super::{Groups, Numbers, damaged, target, tenant_id};
+use crate::election::Election;
 use crate::members::NONE;
+use crate::pushed_families::PushedFamilies;
 use crate::segment::SegmentError;
 use crate::target::Families;
 use crate::tenant::{Place, TenantHead, labels_of};
@@ -71,6 +73,8 @@ pub(super) fn to_proto(name: &TenantId, tenant: &TenantHead, numbers: &Numbers) 
             .collect(),
         newest_ms: tenant.newest,
         uncut: numbers.get(tenant.uncut.iter().map(|owned| &owned.group)),
+        elections: tenant.elections.iter().map(|(target, election)| election.to_proto("", *target)).collect(),
+        pushed_families: tenant.pushed_families.to_proto(),
     }
 }
 
@@ -97,6 +101,8 @@ pub(super) fn from_proto(saved: head::Tenant, groups: &Groups) -> Result<(Tenant
         free_standalone: saved.free_standalone.into_iter().collect(),
         newest: saved.newest_ms,
         uncut: groups.get(&saved.uncut)?.into_iter().collect(),
+        elections: saved.elections.into_iter().map(Election::from_proto).collect::<Result<_, _>>()?,
+        pushed_families: PushedFamilies::from_proto(saved.pushed_families)?,
         ..TenantHead::default()
     };
     let index = &mut tenant.index;
@@ -172,22 +178,12 @@ fn filled<T: Clone>(count: u32, element: T) -> PagedVec<T> {
 }
 
 fn families_to_proto(families: &Families) -> entry::Families {
-    let family = |(name, metadata): &(Box<str>, Metadata)| entry::Family {
-        name: name.to_string(),
-        metric_type: metadata.metric_type.as_str().to_owned(),
-        help: metadata.help.to_string(),
-        unit: metadata.unit.to_string(),
-    };
-    entry::Families { families: families.iter().map(family).collect() }
+    entry::Families {
+        families: families.iter().map(|(name, metadata)| record::encode_family(name, metadata)).collect(),
+    }
 }
 
 fn families_from_proto(saved: entry::Families) -> Result<Vec<(Box<str>, Metadata)>, SegmentError> {
-    let family = |family: entry::Family| {
-        let metric_type = family.metric_type.parse();
-        let metric_type =
-            metric_type.map_err(|()| damaged(format!("{:?} is not a metric type", family.metric_type)))?;
-        let metadata = Metadata { metric_type, help: family.help.into(), unit: family.unit.into() };
-        Ok((family.name.into(), metadata))
-    };
-    saved.families.into_iter().map(family).collect()
+    let families: Result<_, _> = saved.families.into_iter().map(record::decode_family).collect();
+    families.map_err(|error| damaged(error.to_string()))
 }

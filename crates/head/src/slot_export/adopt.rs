@@ -6,15 +6,30 @@ use std::sync::Arc;
 use index::PairId;
 use model::Labels;
 
-use super::{ExportedSeries, ExportedTarget};
+use super::{ExportedSeries, ExportedTarget, SlotExportPiece};
+use crate::head::Head;
 use crate::starts::Starts;
 use crate::target::Target;
 use crate::tenant::{Owned, Owner, TenantHead};
 
+impl Head {
+    pub(crate) fn adopt_piece(&mut self, piece: SlotExportPiece) {
+        for target in piece.targets {
+            self.with_tenant(&target.tenant.clone(), |head, closed| head.adopt_target(target, closed));
+        }
+        for series in piece.pushed {
+            self.with_tenant(&series.tenant.clone(), |head, _| head.adopt_pushed(series));
+        }
+        for (tenant, target, election) in piece.elections {
+            self.with_tenant(&tenant, |head, _| head.elections.insert(target, election));
+        }
+    }
+}
+
 impl TenantHead {
     /// Takes over a target in the state of its last owner. Samples from an earlier ownership of this head stay readable, but
     /// have no effect on appends.
-    pub(crate) fn adopt_target(&mut self, incoming: ExportedTarget, closed: &mut Vec<Owned>) {
+    fn adopt_target(&mut self, incoming: ExportedTarget, closed: &mut Vec<Owned>) {
         let key = (incoming.id, incoming.part);
         let known = self.by_target.get(&key).copied();
         let taken = known.and_then(|at| self.targets.get_mut(at as usize)).and_then(Option::take);
@@ -77,7 +92,7 @@ impl TenantHead {
     }
 
     /// Takes over a pushed series in the state of its last owner.
-    pub(crate) fn adopt_pushed(&mut self, series: ExportedSeries) {
+    fn adopt_pushed(&mut self, series: ExportedSeries) {
         let at = self.find_pushed(&series.labels).unwrap_or_else(|| self.add_pushed(&series.labels));
         self.adopt_last(at, &series);
     }

@@ -22,6 +22,8 @@ use record::{
 /// target whose series are refused costs little.
 const REQUEST_AGAIN_MS: i64 = 60_000;
 const REQUEST_AGAIN_INTERVALS: i64 = 4;
+/// How late a row from another network may be: an outage of two hours, and the time to deliver its scrapes.
+const REMOTE_TICK_WINDOW_MS: i64 = 135 * 60_000;
 
 /// A scrape that is being appended.
 pub(super) struct Scrape<'a, 'r> {
@@ -99,6 +101,15 @@ impl Scrape<'_, '_> {
         starts
     }
 
+    /// How much older than the target's newest tick this one may be.
+    fn tick_window_ms(&self) -> i64 {
+        if self.row.is_remote {
+            self.rules.tick_window_ms.max(REMOTE_TICK_WINDOW_MS)
+        } else {
+            self.rules.tick_window_ms
+        }
+    }
+
     fn check_tick(&self) -> Result<(), RecordResult> {
         let ticks = &self.target.ticks;
         let is_before = |tick: i64| stdx::bug_injected("mistake a tick for the one before") && ticks.contains(tick);
@@ -107,7 +118,10 @@ impl Scrape<'_, '_> {
         {
             return Err(RecordResult::of(Outcome::Duplicate));
         }
-        let oldest = ticks.newest().map(|newest| newest - self.rules.tick_window_ms);
+        if self.row.failed_without_lease && self.row.owner_epoch < self.target.owner_epoch {
+            return Err(RecordResult::of(Outcome::Superseded));
+        }
+        let oldest = ticks.newest().map(|newest| newest - self.tick_window_ms());
         if oldest.is_some_and(|oldest| self.row.tick_ms < oldest) || self.row.timestamp_ms < self.rules.oldest_ms {
             return Err(RecordResult::of(Outcome::TooOld));
         }
@@ -122,10 +136,11 @@ impl Scrape<'_, '_> {
     }
 
     fn claim_tick(&mut self) {
+        let window_ms = self.tick_window_ms();
         let (row, target) = (self.row, &mut *self.target);
         target.ticks.insert(row.tick_ms);
         let newest = target.ticks.newest().unwrap_or(row.tick_ms);
-        target.ticks.forget_before(newest - self.rules.tick_window_ms);
+        target.ticks.forget_before(newest - window_ms);
         target.owner_epoch = target.owner_epoch.max(row.owner_epoch);
         target.interval_ms = row.interval_ms;
         if newest == row.tick_ms {

@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use head::{CutContents, Head, HeadLimits, SegmentFile};
 use model::{CounterReset, Histogram, Labels, LayoutHash, STALE_NAN, Span, TargetId, TenantId, is_stale};
-use record::{LayoutChange, LayoutDefinition, Outcome, PushedSeries, RecordResult, ScrapeKind, ScrapeRow, TimedValue};
+use record::{
+    LayoutChange, LayoutDefinition, Outcome, PushOptions, PushedSeries, RecordResult, ScrapeKind, ScrapeRow, TimedValue,
+};
 
 use crate::plain::{Plain, PlainSample, read_chunks};
 
@@ -270,6 +272,9 @@ impl World {
                 exemplars: vec![],
                 refuse_new_series: None,
                 feature_level: record::PARTS_ARE_KEPT,
+                slots: ring::TenantSlots::default(),
+                is_remote: false,
+                failed_without_lease: false,
             },
         );
         assert_ne!(answer.outcome, Outcome::Malformed, "{answer:?}");
@@ -417,6 +422,9 @@ impl World {
                 exemplars: vec![],
                 refuse_new_series: None,
                 feature_level: record::PARTS_ARE_KEPT,
+                slots: ring::TenantSlots::default(),
+                is_remote: false,
+                failed_without_lease: false,
             },
         );
         if answer.outcome == Outcome::Stored {
@@ -436,7 +444,7 @@ impl World {
         // Some series have a start timestamp, and for some of these it differs with every sample.
         let start = [0, 5, time][usize::from(series % 3)];
         let series_pushed = PushedSeries { labels: pushed(series), samples, starts: vec![start], exemplars: vec![] };
-        self.head.append_pushed(&self.tenant, &[series_pushed], None);
+        self.head.append_pushed(&self.tenant, &[series_pushed], &PushOptions::default());
         self.apply_timed(pushed(series), None, time, (false, value.to_bits(), start));
     }
 
@@ -497,7 +505,9 @@ impl World {
     }
 
     pub(crate) fn shipped(&mut self, cut: u64, version: u64, drop_before: i64) {
-        assert!(self.head.shipped(cut, version, drop_before));
+        let shipped =
+            proto::entry::Shipped { cut, catalog_version: version, drop_before_ms: drop_before, keep_uncut: true };
+        assert!(self.head.shipped(&shipped));
         self.shipped = cut;
         self.may_drop_before = self.may_drop_before.max(drop_before);
         for target in self.targets.values_mut() {

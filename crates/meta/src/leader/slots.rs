@@ -6,9 +6,10 @@ use std::sync::Arc;
 use cluster_state::{ClusterState, MOVING_SLOTS, how_to_raise, level_of, wire};
 use futures::future::{BoxFuture, join_all};
 use model::{NodeId, ShardId};
+use proto::ingest::GiveSlotRequest;
 use proto::meta;
 use proto::meta::command::Command;
-use ring::SlotMove;
+use ring::{ShardMap, SlotMove};
 use transport::{ErrorKind, RpcError};
 
 use super::{LEASE, Leader};
@@ -18,8 +19,8 @@ use crate::placement::ShardLoad;
 /// How many slots move at once. A copy takes only a few entries, but the slot's writers wait for it.
 const SLOT_MOVES: usize = 4;
 
-/// Asks the leader of a slot's old owner to hand the slot to its new owner, whose leader is the other node.
-pub type GiveSlot = Arc<dyn Fn(NodeId, SlotMove, NodeId) -> BoxFuture<'static, Result<(), RpcError>> + Send + Sync>;
+/// Asks the leader of a slot's old owner to hand the slot to its new owner.
+pub type GiveSlot = Arc<dyn Fn(NodeId, GiveSlotRequest) -> BoxFuture<'static, Result<(), RpcError>> + Send + Sync>;
 
 impl Leader {
     /// Accepts an order to move a slot.
@@ -93,17 +94,28 @@ impl Leader {
         led.map(|replica| (ShardId(replica.shard), ShardLoad::reported(replica))).collect()
     }
 
-    /// Takes the next step of each move whose shards have leaders.
+    /// Takes the next step of the resize that is under way, or else of each move whose shards have leaders.
     pub(super) async fn step_slots(&self, state: &ClusterState) {
         let Some(map) = &state.shard_map else { return };
+        if let Some((tenant, slots)) = &map.resizing {
+            return self.step_resize(map, tenant, *slots).await;
+        }
         let leaders = self.shard_leaders();
         let can_go = map.moves.iter().filter_map(|it| Some((*it, *leaders.get(&it.from)?, *leaders.get(&it.to)?)));
-        join_all(can_go.take(SLOT_MOVES).map(|(it, from, to)| self.step_slot(it, from, to))).await;
+        join_all(can_go.take(SLOT_MOVES).map(|(it, from, to)| self.step_slot(map, it, from, to))).await;
     }
 
-    async fn step_slot(&self, it: SlotMove, from: NodeId, to: NodeId) {
+    async fn step_slot(&self, map: &ShardMap, it: SlotMove, from: NodeId, to: NodeId) {
         let SlotMove { id, slot, .. } = it;
-        match (self.steps.give_slot)(from, it, to).await {
+        let request = GiveSlotRequest {
+            r#move: id,
+            slot: slot.0.into(),
+            from: it.from.0,
+            to: it.to.0,
+            to_leader: to.0,
+            tenants: map.tenants.iter().map(wire::tenant_slots_to_proto).collect(),
+        };
+        match (self.steps.give_slot)(from, request).await {
             Ok(()) => {
                 let moved = meta::SlotMoved { r#move: id, at_ms: self.wall_ms() };
                 if self.try_propose(Command::SlotMoved(moved)).await {

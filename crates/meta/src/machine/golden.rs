@@ -5,7 +5,8 @@ use std::fs;
 use super::*;
 
 const LEVEL_2: &str = "tests/data/level-2.state";
-const FILE: &str = "tests/data/level-3.state";
+const LEVEL_3: &str = "tests/data/level-3.state";
+const FILE: &str = "tests/data/level-4.state";
 
 /// A state with a value in every field. All fields are named, so that a new field must be added here.
 fn golden() -> meta::State {
@@ -37,6 +38,8 @@ fn golden() -> meta::State {
         moves: vec![under_way],
         moved: vec![meta::SlotMove { r#move: 5, slot: 0, from: 2, to: 1, since_ms: 1_700_000_000_000 }],
         last_move: 6,
+        tenants: vec![meta::Tenant { name: "team-a".to_owned(), resize: 3, slot_count: 2 }],
+        resizing: Some(meta::Tenant { name: "team-b".to_owned(), resize: 4, slot_count: 1 }),
     };
     let scraper = |ring: &str| meta::Scraper {
         name: "scraper-1".to_owned(),
@@ -58,6 +61,7 @@ fn golden() -> meta::State {
         hash: wire::id_to_proto(13),
         series_count: 1000,
         sample_count: 480_000,
+        offset_bytes: 654,
     };
     meta::State {
         version: 42,
@@ -78,13 +82,24 @@ fn golden() -> meta::State {
         blocks: vec![block],
         shipped: vec![meta::ShippedCut { shard: 1, cut: 3, version: 40 }],
         adopted_before_ms: Some(1_600_000_000_000),
-        feature_level: 3,
+        feature_level: 4,
     }
+}
+
+/// The same state as level 3 had it: without slots of tenants and packs.
+fn golden_of_level_3() -> meta::State {
+    let mut state = golden();
+    state.feature_level = 3;
+    state.blocks[0].offset_bytes = 0;
+    if let Some(map) = &mut state.shard_map {
+        (map.tenants, map.resizing) = Default::default();
+    }
+    state
 }
 
 /// The same state as level 2 had it: without rings.
 fn golden_of_level_2() -> meta::State {
-    let mut state = golden();
+    let mut state = golden_of_level_3();
     state.feature_level = 2;
     if let Some(scrapers) = &mut state.scrapers {
         scrapers.scrapers.truncate(1);
@@ -95,7 +110,7 @@ fn golden_of_level_2() -> meta::State {
 
 #[test]
 fn states_of_all_levels_stay_readable() {
-    for (file, state) in [(LEVEL_2, golden_of_level_2()), (FILE, golden())] {
+    for (file, state) in [(LEVEL_2, golden_of_level_2()), (LEVEL_3, golden_of_level_3()), (FILE, golden())] {
         let machine = MetaMachine::from_bytes(&fs::read(file).unwrap()).unwrap();
         assert_eq!(machine.to_proto(), state, "{file}");
     }
@@ -104,7 +119,7 @@ fn states_of_all_levels_stay_readable() {
 /// Another version of zstd may produce other bytes, which is harmless: then `UPDATE_EXPECT=1` rewrites the file, but keep the
 /// old one beside it and read both.
 #[test]
-fn the_state_is_written_as_level_3() {
+fn the_state_is_written_as_level_4() {
     let bytes = MetaMachine::from_proto(golden()).unwrap().to_bytes().unwrap();
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         fs::write(FILE, &bytes).unwrap();

@@ -114,7 +114,8 @@ impl World {
             change_replicas: Arc::new(|_, _, _, _| {
                 async { Ok(Step::Waiting("nothing to wait for".to_owned())) }.boxed()
             }),
-            give_slot: Arc::new(|_, _, _| async { Ok(()) }.boxed()),
+            give_slot: Arc::new(|_, _| async { Ok(()) }.boxed()),
+            give_tenant: Arc::new(|_, _| async { Ok(()) }.boxed()),
         };
         let leader = Arc::new(Leader::new(group.clone(), clock.clone(), steps, PlacementDelays::default()));
         service.serve(group.clone(), leader.clone());

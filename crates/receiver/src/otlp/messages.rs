@@ -66,6 +66,8 @@ pub(super) struct Scope {
 pub(super) struct Metric {
     #[prost(string, tag = "1")]
     pub(super) name: String,
+    #[prost(string, tag = "2")]
+    pub(super) description: String,
     #[prost(string, tag = "3")]
     pub(super) unit: String,
     #[prost(message, optional, tag = "5")]

@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 
 use model::{
-    BUCKET_LABEL, Exemplar, Histogram, Labels, LabelsBuilder, METRIC_NAME, MetricType, QUANTILE_LABEL, STALE_NAN,
-    Timestamp, format_float, quote,
+    BUCKET_LABEL, Exemplar, Histogram, Labels, LabelsBuilder, METRIC_NAME, Metadata, MetricType, QUANTILE_LABEL,
+    STALE_NAN, Timestamp, format_float, quote,
 };
 
 use super::OtlpSettings;
@@ -81,6 +81,12 @@ impl<'a> Converter<'a> {
         let name = naming.metric(&metric.name, &metric.unit, metric.suffix())?;
         // As in Prometheus, the unit is translated twice if it becomes a label.
         let unit = super::names::Naming { allows_utf8: false, ..naming }.unit(&metric.unit);
+        let metadata = Metadata {
+            metric_type: metric.metric_type(),
+            help: metric.description.as_str().into(),
+            unit: unit.as_str().into(),
+        };
+        self.received.describe(&name, metadata);
         let named = Named { metric, name, family: Family { metric_type: metric.metric_type(), unit } };
         match metric {
             Metric { gauge: Some(gauge), .. } => self.numbers(&named, &gauge.data_points),
@@ -172,6 +178,9 @@ impl<'a> Converter<'a> {
 
     /// The labels of a data point; `None` if they are invalid, which is reported.
     fn labels_of(&mut self, named: &Named<'_>, attributes: &[super::messages::Attribute]) -> Option<LabelsBuilder> {
+        if self.received.is_too_large() {
+            return None;
+        }
         match self.labels.of_point(attributes, &named.family) {
             Ok(labels) => Some(labels),
             Err(fault) => {
@@ -191,6 +200,9 @@ impl<'a> Converter<'a> {
         value: f64,
         exemplars: Vec<Exemplar>,
     ) {
+        if self.received.is_too_large() {
+            return;
+        }
         let value = if is_end { STALE_NAN } else { value };
         let float = Timed { time, value, start };
         self.received.add(finished(labels, name, more), std::iter::once(float), std::iter::empty(), exemplars);

@@ -1,13 +1,15 @@
 //! Converts the messages of both versions to series.
 
 use bytes::Bytes;
-use model::{Exemplar, Labels, MetricType, Timestamp};
+use foldhash::HashSet;
+use model::{Exemplar, Labels, METRIC_NAME, Metadata, MetricType, Timestamp};
 use prost::Message;
 
 use super::messages::{
     PlainExemplar, PlainLabel, PlainSeries, SymbolMetadata, SymbolRequest, SymbolSeries, WriteRequest,
 };
 use crate::received::{Timed, normal, series_labels};
+use crate::refusal::MAX_MEMORY_BYTES;
 use crate::{FloatSample, HistogramSample, Received};
 
 /// The names of the labels for type and unit.
@@ -38,6 +40,13 @@ pub(super) fn v1(message: Bytes, received: &mut Received) -> Result<(), String> 
         }
         pairs = emptied(pairs);
     }
+    for sent in &request.metadata {
+        let [name, help, unit] = [&sent.family, &sent.help, &sent.unit].map(|text| String::from_utf8_lossy(text));
+        received.describe(
+            &name,
+            Metadata { metric_type: metric_type(sent.metric_type), help: help.into(), unit: unit.into() },
+        );
+    }
     Ok(())
 }
 
@@ -65,14 +74,28 @@ fn plain_exemplar(exemplar: &PlainExemplar) -> Option<Exemplar> {
 pub(super) fn v2(message: Bytes, adds_types: bool, received: &mut Received) -> Result<(), String> {
     let request = SymbolRequest::decode(message).map_err(|error| error.to_string())?;
     let symbols: Vec<Option<&str>> = request.symbols.iter().map(|symbol| std::str::from_utf8(symbol).ok()).collect();
-    let mut pairs = Vec::new();
+    let size_of = |at: &u32| request.symbols.get(*at as usize).map_or(0, |symbol| symbol.len() as u64);
+    let exemplars = request.series.iter().flat_map(|series| &series.exemplars);
+    received.text_bytes += exemplars.flat_map(|exemplar| &exemplar.labels).map(size_of).sum::<u64>();
+    let label_bytes: u64 = request.series.iter().flat_map(|series| &series.labels).map(size_of).sum();
+    if label_bytes > MAX_MEMORY_BYTES {
+        received.text_bytes += label_bytes;
+    }
+    let (mut pairs, mut described) = (Vec::new(), HashSet::default());
     for series in &request.series {
+        if received.is_too_large() {
+            break;
+        }
         let count = series.samples.len() + series.histograms.len();
         match symbol_labels(&symbols, series, adds_types, &mut pairs) {
             // Prometheus sends exemplars in series of their own, although its receiver refuses these.
             Ok(labels) if count == 0 && series.exemplars.is_empty() => received
                 .reject(0, format!("TimeSeries must contain at least one sample or histogram for series {labels}")),
             Ok(labels) => {
+                let metric = pairs.iter().find(|(name, _)| *name == METRIC_NAME).map(|(_, metric)| *metric);
+                if let Some((metric, metadata)) = metric.zip(series.metadata).filter(|both| described.insert(*both)) {
+                    describe(&symbols, metric, metadata, received);
+                }
                 let exemplars = symbol_exemplars(&symbols, series, &labels, received);
                 add(received, labels, &series.samples, &series.histograms, exemplars);
             }
@@ -92,7 +115,8 @@ fn symbol_labels<'a>(
     let in_series = |fault: String| format!("parsing labels for series {:?}: {fault}", series.labels);
     add_pairs(symbols, &series.labels, pairs).map_err(in_series)?;
     if let Some(metadata) = series.metadata.as_ref().filter(|_| adds_types) {
-        let (metric_type, unit) = type_and_unit(symbols, metadata).map_err(in_series)?;
+        let (metric_type, unit) =
+            (metric_type(metadata.metric_type), symbol(symbols, metadata.unit).map_err(in_series)?);
         if metric_type != MetricType::Unknown || !unit.is_empty() {
             pairs.retain(|(name, _)| *name != TYPE_LABEL && *name != UNIT_LABEL);
             let has_type = metric_type != MetricType::Unknown;
@@ -103,8 +127,27 @@ fn symbol_labels<'a>(
     series_labels(pairs)
 }
 
-fn type_and_unit<'a>(symbols: &[Option<&'a str>], metadata: &SymbolMetadata) -> Result<(MetricType, &'a str), String> {
-    let metric_type = match metadata.metric_type {
+/// Adds the metadata of a series for its family.
+fn describe(symbols: &[Option<&str>], metric: &str, sent: SymbolMetadata, received: &mut Received) {
+    let metric_type = metric_type(sent.metric_type);
+    let suffixes: &[&str] = match metric_type {
+        MetricType::Histogram | MetricType::Summary => &["_bucket", "_count", "_sum"],
+        MetricType::GaugeHistogram => &["_bucket", "_gcount", "_gsum"],
+        _ => &[],
+    };
+    let family = suffixes.iter().find_map(|suffix| metric.strip_suffix(suffix)).unwrap_or(metric);
+    match (symbol(symbols, sent.help), symbol(symbols, sent.unit)) {
+        (Ok(help), Ok(unit)) => {
+            received.describe(family, Metadata { metric_type, help: help.into(), unit: unit.into() })
+        }
+        (Err(fault), _) | (_, Err(fault)) => {
+            received.reject(0, format!("parsing metadata for metric {metric}: {fault}"))
+        }
+    }
+}
+
+fn metric_type(number: i32) -> MetricType {
+    match number {
         1 => MetricType::Counter,
         2 => MetricType::Gauge,
         3 => MetricType::Histogram,
@@ -113,8 +156,7 @@ fn type_and_unit<'a>(symbols: &[Option<&'a str>], metadata: &SymbolMetadata) -> 
         6 => MetricType::Info,
         7 => MetricType::StateSet,
         _ => MetricType::Unknown,
-    };
-    Ok((metric_type, symbol(symbols, metadata.unit)?))
+    }
 }
 
 /// The exemplars of a series, without invalid ones.
@@ -129,6 +171,7 @@ fn symbol_exemplars(
         let mut pairs = Vec::new();
         match add_pairs(symbols, &exemplar.labels, &mut pairs) {
             Ok(()) => exemplars.push(exemplar_of(Labels::from_pairs(pairs), exemplar.value, exemplar.timestamp)),
+            Err(_) if received.is_too_large() => break,
             Err(fault) => received.reject(0, format!("parsing exemplar for series {labels}: {fault}")),
         }
     }

@@ -8,11 +8,26 @@ use prost::Message;
 use crate::footprint::{Part, Shape};
 use crate::prompb::{FloatSample, HISTOGRAM, HistogramSample};
 
-/// Version 1, without its metadata.
+/// Version 1.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct WriteRequest {
     #[prost(message, repeated, tag = "1")]
     pub(super) series: Vec<PlainSeries>,
+    #[prost(message, repeated, tag = "3")]
+    pub(super) metadata: Vec<PlainMetadata>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct PlainMetadata {
+    /// The number of a metric type.
+    #[prost(int32, tag = "1")]
+    pub(super) metric_type: i32,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(super) family: Bytes,
+    #[prost(bytes = "bytes", tag = "4")]
+    pub(super) help: Bytes,
+    #[prost(bytes = "bytes", tag = "5")]
+    pub(super) unit: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -78,17 +93,22 @@ pub(super) struct SymbolExemplar {
     pub(super) timestamp: i64,
 }
 
-#[derive(Clone, Copy, PartialEq, Message)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Message)]
 pub(super) struct SymbolMetadata {
     /// The number of a metric type.
     #[prost(int32, tag = "1")]
     pub(super) metric_type: i32,
+    #[prost(uint32, tag = "3")]
+    pub(super) help: u32,
     #[prost(uint32, tag = "4")]
     pub(super) unit: u32,
 }
 
 /// The memory of a request of version 1.
-pub(super) const PLAIN: Shape = Shape(&[(1, Part::Messages(size_of::<PlainSeries>(), &PLAIN_SERIES))]);
+pub(super) const PLAIN: Shape = Shape(&[
+    (1, Part::Messages(size_of::<PlainSeries>(), &PLAIN_SERIES)),
+    (3, Part::Messages(size_of::<PlainMetadata>(), &NOTHING)),
+]);
 const PLAIN_SERIES: Shape = Shape(&[
     (1, Part::Messages(size_of::<PlainLabel>(), &NOTHING)),
     (2, Part::Messages(size_of::<FloatSample>(), &NOTHING)),

@@ -1,7 +1,7 @@
 //! Tests with a bucket in memory.
 
-use block::{BlockOrigin, BlockSummary};
-use bucket::{BucketConfig, upload_block};
+use block::{BlockMeta, BlockOrigin, BlockSummary};
+use bucket::{BucketConfig, Uploaded, upload_block, upload_pack};
 use bytes::Bytes;
 use cluster_state::Change;
 use futures::FutureExt;
@@ -70,8 +70,13 @@ impl Fixture {
 }
 
 async fn upload(bucket: &Bucket, hour: i64) -> (BlockId, Block) {
-    let text = format!("hour {hour}");
-    let origin = BlockOrigin { cluster_id: CLUSTER, tenant: TenantId::default(), shard: ShardId(1), cut: hour as u64 };
+    let (meta, parts) = block(TenantId::DEFAULT, hour);
+    entry(upload_block(bucket, meta.id, &meta.origin, meta.summary, &parts).await.unwrap())
+}
+
+fn block(tenant: &str, hour: i64) -> (BlockMeta, Vec<Bytes>) {
+    let (tenant, text) = (TenantId::new(tenant).unwrap(), format!("hour {hour}"));
+    let origin = BlockOrigin { cluster_id: CLUSTER, tenant, shard: ShardId(1), cut: hour as u64 };
     let summary = BlockSummary {
         range: TimeRange::new(Timestamp(hour * HOUR_MS), Timestamp((hour + 1) * HOUR_MS)),
         series_count: 1,
@@ -81,13 +86,18 @@ async fn upload(bucket: &Bucket, hour: i64) -> (BlockId, Block) {
         hash: xxh3_128(text.as_bytes()),
     };
     let id = origin.block_id((hour + 1) * HOUR_MS);
-    let uploaded = upload_block(bucket, id, &origin, summary, &[Bytes::from(text)]).await.unwrap();
+    (BlockMeta::new(id, origin, summary), vec![Bytes::from(text)])
+}
+
+fn entry(uploaded: Uploaded) -> (BlockId, Block) {
+    let BlockMeta { id, origin, summary, .. } = uploaded.meta;
     let block = Block {
         tenant: origin.tenant,
         shard: origin.shard,
         cut: origin.cut,
         range: summary.range,
         key: uploaded.key,
+        offset_bytes: uploaded.offset_bytes,
         size_bytes: summary.size_bytes,
         hash: summary.hash,
         series_count: 1,
@@ -138,8 +148,8 @@ async fn a_cluster_without_old_blocks_needs_no_confirmation() {
 #[tokio::test]
 async fn a_block_that_is_back_in_the_catalog_keeps_its_files() {
     let mut fixture = Fixture::new(1).await;
-    let (id, tenant) = (*fixture.catalog.0.lock().blocks.keys().next().unwrap(), TenantId::default());
-    records::record(&fixture.bucket, CLUSTER, (HOUR_MS, &tenant, id)).await.unwrap();
+    let (id, entry) = fixture.catalog.0.lock().blocks.get_min().cloned().unwrap();
+    records::record(&fixture.bucket, CLUSTER, (HOUR_MS, id, &entry)).await.unwrap();
     fixture.check(3 * HOUR_MS).await;
     assert_eq!(fixture.blocks().await, (1, 1));
     assert!(crate::removed_blocks(&fixture.bucket).await.unwrap().is_empty());
@@ -165,4 +175,20 @@ async fn files_of_interrupted_uploads_are_deleted() {
     assert!(left.len() == 4 && !left.contains(&second_file) && !left.contains(&without_meta), "{left:?}");
     assert!(left.contains(&foreign.1.key), "a block that the catalog does not have is reported only");
     assert_eq!(fixture.retention.metrics.unknown_blocks.get(), 1);
+}
+
+#[tokio::test]
+async fn a_pack_is_deleted_an_hour_after_its_last_block_was_removed() {
+    let mut fixture = Fixture::new(1).await;
+    let packed = upload_pack(&fixture.bucket, &[block("a", 0), block("b", 5)]).await.unwrap();
+    let again = upload_pack(&fixture.bucket, &[block("a", 0), block("c", 5)]).await.unwrap();
+    assert_eq!((&again, packed[1].offset_bytes), (&packed, 6), "the first upload is the pack");
+    fixture.catalog.0.lock().apply(2, packed.into_iter().map(entry).map(|(id, block)| Change::Block(id, block.into())));
+    crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+    fixture.limits.send_replace(hours(3));
+    for (hour, blocks, records) in [(5, (1, 3), 2), (7, (1, 2), 1), (10, (0, 2), 2), (10, (0, 2), 2), (11, (0, 0), 0)] {
+        fixture.check(hour * HOUR_MS).await;
+        assert_eq!(fixture.blocks().await, blocks, "hour {hour}");
+        assert_eq!(crate::removed_blocks(&fixture.bucket).await.unwrap().len(), records, "hour {hour}");
+    }
 }

@@ -268,6 +268,7 @@ mod tests {
             tenant: "a".to_owned(),
             ring: "east".to_owned(),
             record: Some(record::Record::Scrape(scrape)),
+            slots: None,
             verdict: None,
             feature_level: 3,
         };

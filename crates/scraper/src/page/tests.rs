@@ -95,6 +95,7 @@ impl Bench {
             target: self.target.id,
             owner_epoch: 1,
             interval_ms: INTERVAL_MS,
+            failed_without_lease: false,
             stamp,
         };
         let part_order =

@@ -72,6 +72,7 @@ impl Shipment {
             target: TargetId(number(&scrape.target_id, "target")?),
             owner_epoch: scrape.owner_epoch,
             interval_ms: scrape.interval_ms,
+            failed_without_lease: scrape.failed_without_lease,
             stamp,
         };
         let starts = scrape.start_slots.iter().zip(&scrape.start_ages);

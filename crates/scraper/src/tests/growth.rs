@@ -123,6 +123,7 @@ impl Scraper {
             target: target.id,
             owner_epoch: 1,
             interval_ms: INTERVAL_MS,
+            failed_without_lease: false,
             stamp,
         };
         let part_order =

@@ -143,6 +143,7 @@ impl Scraper {
                 target: target.id,
                 owner_epoch: 1,
                 interval_ms: INTERVAL.as_millis() as i64,
+                failed_without_lease: false,
                 stamp,
             };
             sent.push(self.outbox.send(Shipment::rows(&header, rows.parts), PartOrder::AfterParents));

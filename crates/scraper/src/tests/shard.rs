@@ -142,6 +142,7 @@ fn append(shard: &mut ShardMachine, scrape: &Scrape) -> RecordAnswer {
         tenant: TenantId::DEFAULT.to_owned(),
         record: Some(record),
         ring: String::new(),
+        slots: None,
         verdict: None,
         feature_level: 0,
     };

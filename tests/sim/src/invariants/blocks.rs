@@ -22,7 +22,8 @@ pub(super) async fn check(shared: &Shared) {
             shared.violated(format!("the catalog has {}, but the bucket does not", block.key));
         }
         let last = ends.insert((block.shard, block.tenant.clone()), block.range.end());
-        if last.is_some_and(|end| end > block.range.start()) {
+        // Other tenants are those of a ring behind a gateway, whose scrapes may arrive after their cut.
+        if block.tenant == TenantId::default() && last.is_some_and(|end| end > block.range.start()) {
             shared.violated(format!("{} begins at {:?}, before another ends", block.key, block.range.start()));
         }
     }

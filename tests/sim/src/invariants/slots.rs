@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proto::entry::Outcome;
+use proto::entry::{Outcome, Record};
 use ring::ShardMap;
 
 use crate::oracle::SERIES;
@@ -18,12 +18,14 @@ pub(super) async fn check(shared: &Shared) {
     loop {
         let state = shared.outsider.client.state();
         let map = state.shard_map.as_ref().expect("a cluster that was written to has a map");
-        if map.moves.is_empty() {
-            shared.world.coverage.add(Event::SlotMoved, map.last_move);
+        if map.moves.is_empty() && map.resizing.is_none() {
+            shared.world.coverage.add(Event::SlotMoved, map.moved.len() as u64);
+            shared.world.coverage.add(Event::TenantResized, map.tenants.len() as u64);
+            are_fenced(shared, map).await;
             return are_of_one_shard(shared, map).await;
         }
         if shared.clock.now() > until {
-            return shared.violated(format!("slots are still moving: {:?}", map.moves));
+            return shared.violated(format!("slots are still moving: {:?}, {:?}", map.moves, map.resizing));
         }
         shared.clock.sleep(Duration::from_millis(100)).await;
     }
@@ -45,6 +47,22 @@ async fn are_of_one_shard(shared: &Shared, map: &ShardMap) {
                     "shard {} answered {outcome:?} for target {number}, whose slot it gave away",
                     last.from
                 ));
+            }
+        }
+    }
+}
+
+/// No shard accepts a record of a resized tenant from a client that still assumes all slots.
+async fn are_fenced(shared: &Shared, map: &ShardMap) {
+    let target = FakeTarget::new(0, 1);
+    let shard = map.shard_of(target.slot());
+    for tenant in map.tenants.keys() {
+        let record = Record { tenant: tenant.to_string(), ..target.scrape(shared.clock.wall_ms(), &[0.0]) };
+        for node in map.replicas(shard) {
+            let answer = shared.outsider.append_to(*node, shard, &record).await;
+            if answer.is_some_and(|answer| crate::is_stored(&answer)) {
+                shared
+                    .violated(format!("shard {shard} stored a record of tenant {tenant} that was routed by old slots"));
             }
         }
     }

@@ -20,7 +20,9 @@ pub(super) fn report(check: BucketCheck, state: Option<&ClusterState>) -> Report
     ];
     let mut report = Report { counts, ..Report::default() };
     for fault in &check.faults {
-        let block = check.blocks.iter().find(|block| block.key == fault.key);
+        // A pack has several blocks, in the order of their offsets.
+        let mut of_file = check.blocks.iter().filter(|block| block.key == fault.key);
+        let block = of_file.rfind(|block| block.offset_bytes <= fault.offset.unwrap_or(0));
         let range = block.map(|block| (block.meta.origin.tenant.to_string(), block.meta.summary.range));
         let range = range.map(|(tenant, range)| format!("of tenant {tenant} {}", times(range)));
         report.faults.push(of_object(fault, &range.unwrap_or_else(|| "of a block".to_owned())));

@@ -1,0 +1,87 @@
+//! Changes the number of a tenant's slots: docs/adr/0007-small-tenants.md.
+//!
+//! Each shard that has slots of the tenant is fenced, and exports what belongs to other shards afterwards. No record of the tenant
+//! is accepted until the shard map has the new slots, so pieces may be adopted in any order and repeatedly. The first record that
+//! was routed by the new slots shows that the resize is over, and later steps of it are ignored.
+
+use std::collections::BTreeMap;
+
+use model::{ShardId, Slot, TenantId};
+use proto::head;
+use ring::TenantSlots;
+
+use crate::head::Head;
+use crate::segment::SegmentError;
+use crate::slot_export::{self, SlotExportPiece};
+use crate::view::HeadView;
+
+/// The last resize of a tenant that a head took part in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Resize {
+    id: u64,
+    is_over: bool,
+}
+
+impl Head {
+    /// Fences a tenant for a resize, and adopts a piece of another head's export unless `exported` is empty. Returns false, and
+    /// changes nothing, if the resize is over.
+    ///
+    /// # Errors
+    /// If the piece is invalid. The head is unchanged then.
+    pub fn resize_tenant(&mut self, tenant: &TenantId, id: u64, exported: &[u8]) -> Result<bool, SegmentError> {
+        if self.resize_is_over(tenant, id) {
+            return Ok(false);
+        }
+        if !exported.is_empty() {
+            self.adopt_piece(SlotExportPiece::decode(exported, |of, _| of == tenant)?);
+        }
+        self.resizes.insert(tenant.clone(), Resize { id, is_over: false });
+        Ok(true)
+    }
+
+    fn resize_is_over(&self, tenant: &TenantId, id: u64) -> bool {
+        let is_over = |last: &Resize| last.id > id || last.id == id && last.is_over;
+        // A move that was ordered after a resize begins when that is over.
+        self.resizes.get(tenant).is_some_and(is_over) || self.has_moves_after(id)
+    }
+
+    /// Whether this head owns all `keys` of a record that was routed by `slots`.
+    pub(crate) fn admit(
+        &mut self,
+        tenant: &TenantId,
+        slots: TenantSlots,
+        mut keys: impl Iterator<Item = Slot>,
+    ) -> bool {
+        if let Some(last) = self.resizes.get(tenant).copied() {
+            if slots.resize() < last.id && !stdx::bug_injected("resize without a fence") {
+                return false;
+            }
+            if !last.is_over && slots.resize() >= last.id {
+                self.resizes.insert(tenant.clone(), Resize { is_over: true, ..last });
+            }
+        }
+        self.slots.is_empty() || !keys.any(|key| self.moved_away(slots.slot(tenant.as_str(), key)))
+    }
+}
+
+impl HeadView {
+    /// Exports a tenant that was fenced for a resize: the pieces for each new owner; none if the resize is over. `new_owner` gets
+    /// the slot that a target or series has among all slots, and returns `None` unless it leaves this head.
+    pub fn export_tenant(
+        &self,
+        tenant: &TenantId,
+        id: u64,
+        new_owner: impl Fn(Slot) -> Option<ShardId>,
+    ) -> BTreeMap<ShardId, Vec<Vec<u8>>> {
+        let head = self.0.tenants.get(tenant).filter(|_| !self.0.resize_is_over(tenant, id));
+        slot_export::pieces(head.map(|head| (tenant, &**head)).into_iter(), |_, key| new_owner(key))
+    }
+}
+
+pub(crate) fn to_proto((tenant, resize): (&TenantId, &Resize)) -> head::Resize {
+    head::Resize { tenant: tenant.as_str().to_owned(), resize: resize.id, over: resize.is_over }
+}
+
+pub(crate) fn from_proto(saved: &head::Resize) -> Result<(TenantId, Resize), SegmentError> {
+    Ok((crate::save::tenant_id(&saved.tenant)?, Resize { id: saved.resize, is_over: saved.over }))
+}

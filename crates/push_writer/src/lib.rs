@@ -1,0 +1,12 @@
+//! Stores the series and metadata that clients push.
+//!
+//! A [`Writer`] asks the shards which replica of an HA pair is elected, sends the samples of that one and all other series to their
+//! shards, and returns what these have rejected.
+
+mod metadata;
+mod pairs;
+mod rejections;
+mod writer;
+
+pub use pairs::PairLabels;
+pub use writer::{WriteError, WriteOptions, Writer};

@@ -1,0 +1,50 @@
+//! Remembers which metadata were stored recently. Most clients send them with every request.
+
+use std::hash::BuildHasher;
+use std::time::Duration;
+
+use foldhash::HashSet;
+use foldhash::quality::FixedState;
+use model::{Metadata, TenantId};
+use parking_lot::Mutex;
+use stdx::{Clock, Instant};
+
+/// How often metadata are stored again. Shards keep them for at least an hour.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(600);
+/// With more families than this, they are stored again earlier.
+const MAX_FAMILIES: usize = 1 << 20;
+
+type Family = (Box<str>, Metadata);
+
+pub(crate) struct StoredMetadata {
+    clock: Clock,
+    /// The hashes of the families that were stored since a time.
+    stored: Mutex<(Instant, HashSet<u64>)>,
+}
+
+impl StoredMetadata {
+    pub(crate) fn new(clock: Clock) -> Self {
+        Self { stored: Mutex::new((clock.now(), HashSet::default())), clock }
+    }
+
+    /// Removes the families that were stored recently, and repeated ones.
+    pub(crate) fn keep_new(&self, tenant: &TenantId, families: &mut Vec<Family>) {
+        let (now, mut seen) = (self.clock.now(), HashSet::default());
+        let (since, stored) = &mut *self.stored.lock();
+        if now.duration_since(*since) >= REPEAT_INTERVAL || stored.len() > MAX_FAMILIES {
+            (*since, *stored) = (now, HashSet::default());
+        }
+        families.retain(|family| {
+            let hash = hash(tenant, family);
+            !stored.contains(&hash) && seen.insert(hash)
+        });
+    }
+
+    pub(crate) fn add(&self, tenant: &TenantId, families: &[Family]) {
+        self.stored.lock().1.extend(families.iter().map(|family| hash(tenant, family)));
+    }
+}
+
+fn hash(tenant: &TenantId, family: &Family) -> u64 {
+    FixedState::default().hash_one((tenant, family))
+}

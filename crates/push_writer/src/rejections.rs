@@ -1,0 +1,44 @@
+//! What shards have rejected of pushed series.
+
+use std::collections::HashMap;
+
+use distributor::PushedSeries;
+use model::Labels;
+use proto::entry::RecordAnswer;
+use receiver::Rejection;
+
+/// The rejections in the answers to the records of `pushed`.
+pub(crate) fn rejections(answers: &[RecordAnswer], pushed: &[PushedSeries]) -> Vec<Rejection> {
+    let mut rejections = Vec::new();
+    if answers.iter().any(has_rejected) {
+        let by_hash = pushed.iter().map(|series| (series.labels.series_hash().0, &series.labels)).collect();
+        answers.iter().for_each(|answer| add_rejections(answer, &by_hash, &mut rejections));
+    }
+    rejections
+}
+
+fn has_rejected(answer: &RecordAnswer) -> bool {
+    let counts = [answer.out_of_order, answer.duplicate_timestamp, answer.too_old, answer.refused_series];
+    counts.iter().any(|count| *count > 0) || answer.refused_exemplars > 0
+}
+
+fn add_rejections(answer: &RecordAnswer, series: &HashMap<u64, &Labels>, rejections: &mut Vec<Rejection>) {
+    if answer.rejected.is_empty() && has_rejected(answer) {
+        // An ingester of an older version does not name the series.
+        let floats = answer.out_of_order + answer.duplicate_timestamp + answer.too_old + answer.refused_series;
+        rejections.push(Rejection {
+            series: None,
+            reason: format!("{floats} samples were rejected {}", answer.reason).trim_end().to_owned(),
+            floats: floats.into(),
+            histograms: 0,
+            exemplars: answer.refused_exemplars.into(),
+        });
+    }
+    rejections.extend(answer.rejected.iter().map(|rejected| Rejection {
+        series: series.get(&rejected.series_hash).map(|labels| (*labels).clone()),
+        reason: rejected.reason.clone(),
+        floats: rejected.floats.into(),
+        histograms: rejected.histograms.into(),
+        exemplars: rejected.exemplars.into(),
+    }));
+}

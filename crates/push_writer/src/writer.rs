@@ -1,0 +1,165 @@
+//! The writer.
+
+use std::time::Duration;
+
+use cluster_state::{Client, how_to_raise};
+use distributor::{Appended, Distributor, Dropped, Outgoing, PushedSeries};
+use futures::future::try_join;
+use model::{Metadata, RingName, TenantId};
+use proto::entry::record::Record as Body;
+use proto::entry::{Families, Outcome, Record, RecordAnswer};
+use receiver::{RECEIVERS, Rejection, Written, WrittenSeries};
+use record::PUSH_OPTIONS;
+use stdx::Clock;
+use telemetry::{Counter, Registry};
+
+use crate::metadata::StoredMetadata;
+use crate::pairs::{PairLabels, Paired};
+use crate::rejections::rejections;
+
+/// How long a client waits for the cluster: Prometheus gives up after thirty seconds.
+const LIMIT: Duration = Duration::from_secs(20);
+/// From this share of the buffer on, requests are refused, because a full buffer would drop scrapes.
+const FULL: f64 = 0.5;
+/// The most metric families in one record.
+const FAMILIES_PER_RECORD: usize = 1000;
+
+/// Stores what clients push.
+pub struct Writer {
+    distributor: Distributor,
+    client: Client,
+    clock: Clock,
+    stored_metadata: StoredMetadata,
+    deduplicated_samples: Counter,
+}
+
+/// The settings for a request.
+#[derive(Clone, Copy, Debug)]
+pub struct WriteOptions<'a> {
+    /// Prometheus' `out_of_order_time_window`.
+    pub out_of_order_window: Duration,
+    /// The labels of HA pairs.
+    pub pairs: PairLabels<'a>,
+}
+
+/// Why it is not known whether a request is stored.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum WriteError {
+    /// The same request may succeed later.
+    #[error("{0}")]
+    Unavailable(String),
+    /// Repeating the request can't help.
+    #[error("{0}")]
+    Invalid(String),
+}
+
+impl Writer {
+    /// A writer for the cluster that the client follows.
+    pub fn new(distributor: Distributor, client: Client, clock: Clock, registry: &Registry) -> Self {
+        let help = "Pushed samples that were dropped because the other replica of their HA pair is elected.";
+        let deduplicated_samples = registry.register("receiver_deduplicated_samples", help, Counter::default());
+        Self { distributor, client, stored_metadata: StoredMetadata::new(clock.clone()), clock, deduplicated_samples }
+    }
+
+    /// Stores a request, and returns what the shards have rejected.
+    ///
+    /// # Errors
+    /// If it is not known whether everything else is stored. Writing it again has no effect on what is.
+    pub async fn write(
+        &self,
+        tenant: &TenantId,
+        written: Written,
+        options: WriteOptions<'_>,
+    ) -> Result<Vec<Rejection>, WriteError> {
+        let unavailable = |why: &str| WriteError::Unavailable(why.to_owned());
+        if self.distributor.fill_ratio() >= FULL {
+            return Err(unavailable("too many samples wait for their shards"));
+        }
+        // After the limit the samples are still delivered. The client repeats them.
+        let stored = self.clock.timeout(LIMIT, self.store(tenant, written, options)).await;
+        stored.ok_or_else(|| unavailable("the shards did not answer in time"))?
+    }
+
+    async fn store(
+        &self,
+        tenant: &TenantId,
+        written: Written,
+        options: WriteOptions<'_>,
+    ) -> Result<Vec<Rejection>, WriteError> {
+        let Written { mut series, metadata } = written;
+        let state = self.client.state();
+        if state.feature_level < PUSH_OPTIONS {
+            let mut rejections = self.store_series(tenant, series, Duration::ZERO).await?;
+            if let Some(first) = rejections.first_mut().filter(|_| !options.out_of_order_window.is_zero()) {
+                first.reason += &format!(" (out_of_order_time_window: {})", how_to_raise(&state, PUSH_OPTIONS));
+            }
+            return Ok(rejections);
+        }
+        let paired = Paired::take_from(&mut series, options.pairs);
+        let elected = self.append(tenant, paired.claims()).await?;
+        let dropped = paired.keep_elected(&elected, &mut series);
+        let storing = self.store_series(tenant, series, options.out_of_order_window);
+        let (rejections, ()) = try_join(storing, self.store_metadata(tenant, metadata)).await?;
+        self.deduplicated_samples.inc_by(dropped);
+        Ok(rejections)
+    }
+
+    async fn store_series(
+        &self,
+        tenant: &TenantId,
+        series: Vec<WrittenSeries>,
+        window: Duration,
+    ) -> Result<Vec<Rejection>, WriteError> {
+        let pushed = |WrittenSeries { labels, samples, exemplars }| PushedSeries { labels, samples, exemplars };
+        let pushed: Vec<PushedSeries> = series.into_iter().map(pushed).collect();
+        let ring = RingName::new(RECEIVERS).expect("the name is valid");
+        let sent = self.distributor.push_out_of_order(tenant, &ring, &pushed, window);
+        let answers = answers(sent.map_err(|error| WriteError::Invalid(error.to_string()))?).await?;
+        Ok(rejections(&answers, &pushed))
+    }
+
+    async fn store_metadata(
+        &self,
+        tenant: &TenantId,
+        mut families: Vec<(Box<str>, Metadata)>,
+    ) -> Result<(), WriteError> {
+        self.stored_metadata.keep_new(tenant, &mut families);
+        let records: Vec<Body> = families.chunks(FAMILIES_PER_RECORD).map(metadata_record).collect();
+        for answer in self.append(tenant, records).await? {
+            if answer.refused_series > 0 {
+                tracing::warn!(%tenant, families = answer.refused_series, answer.reason, "pushed metadata are not stored");
+            }
+        }
+        self.stored_metadata.add(tenant, &families);
+        Ok(())
+    }
+
+    /// Appends records without samples.
+    async fn append(&self, tenant: &TenantId, bodies: Vec<Body>) -> Result<Vec<RecordAnswer>, WriteError> {
+        let outgoing = |body| {
+            let (tenant, ring) = (tenant.as_str().to_owned(), RECEIVERS.to_owned());
+            let record = Record { tenant, ring, record: Some(body), ..Record::default() };
+            Outgoing { slot: record::key_slot(&record).expect("claims and metadata have a slot"), record, samples: 0 }
+        };
+        answers(self.distributor.append(bodies.into_iter().map(outgoing).collect())).await
+    }
+}
+
+fn metadata_record(families: &[(Box<str>, Metadata)]) -> Body {
+    let families = families.iter().map(|(name, metadata)| record::encode_family(name, metadata)).collect();
+    Body::Metadata(Families { families })
+}
+
+/// The answers to records, if all of them are stored.
+async fn answers(appended: Appended) -> Result<Vec<RecordAnswer>, WriteError> {
+    let stored = |delivery: distributor::Delivery| match delivery {
+        Ok(answer) if answer.outcome() == Outcome::Stored => Ok(answer),
+        Ok(answer) => {
+            let outcome = answer.outcome().as_str_name();
+            Err(WriteError::Invalid(format!("a shard refused samples: {outcome} {}", answer.reason)))
+        }
+        Err(Dropped::TooLarge) => Err(WriteError::Invalid("a series is too large".to_owned())),
+        Err(dropped) => Err(WriteError::Unavailable(format!("samples are not delivered: {dropped}"))),
+    };
+    appended.await.into_iter().map(stored).collect()
+}
