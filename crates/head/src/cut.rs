@@ -172,18 +172,7 @@ impl TenantHead {
         self.free_id(standalone.series);
         *self.standalone.get_mut(at as usize).expect("it was there just now") = None;
         self.free_standalone.push_back(at);
-        let others: Arc<[u32]> = self
-            .pushed
-            .get(&hash)
-            .into_iter()
-            .flat_map(|all| all.iter().copied())
-            .filter(|other| *other != at)
-            .collect();
-        if others.is_empty() {
-            self.pushed.remove(&hash)
-        } else {
-            self.pushed.insert(hash, others)
-        };
+        self.pushed.remove(hash, at);
     }
 
     /// Drops the old groups of a target, its members without samples, and the target if it is empty then.

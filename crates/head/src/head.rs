@@ -301,8 +301,8 @@ impl Head {
             }
             for standalone in tenant.standalone.iter().flatten() {
                 used.targets += size_of::<crate::standalone::StandaloneSeries>() + standalone.pairs.len() * 4;
-                used.samples +=
-                    standalone.sample_bytes + standalone.groups.iter().map(|group| group.memory_bytes()).sum::<usize>();
+                used.samples += standalone.sample_bytes()
+                    + standalone.groups.iter().map(|group| group.memory_bytes()).sum::<usize>();
             }
         }
         used

@@ -382,7 +382,8 @@ impl StandaloneSeries {
     fn has_samples_in(&self, range: TimeRange) -> bool {
         self.groups.iter().any(|group| group.range().overlaps(range))
             || self.frames.iter().any(|frame| frame.range().overlaps(range))
-            || self.open.iter().chain(&self.late).any(|sample| range.contains(model::Timestamp(sample.time)))
+            || self.open.bounds().is_some_and(|(first, last)| crate::group::range_of(first, last).overlaps(range))
+            || self.late.iter().any(|sample| range.contains(model::Timestamp(sample.time)))
     }
 }
 

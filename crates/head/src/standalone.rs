@@ -1,7 +1,10 @@
 //! Standalone series, whose samples have their own timestamps.
 
+mod open;
+
 use std::sync::Arc;
 
+use chunk::{Presence, State};
 use index::PairId;
 use model::{Histogram, Labels, TimeRange, is_stale};
 use series::{Chunk, QueryError, Samples, Series, Times};
@@ -9,10 +12,11 @@ use series::{Chunk, QueryError, Samples, Series, Times};
 use crate::group::Group;
 use crate::head::Rules;
 use crate::piece::{self, OpenPiece, SectionWriter};
-use crate::row::{Row, encode_histograms, histogram_bytes};
-use crate::starts::Starts;
+use crate::row::histogram_bytes;
 use crate::target::{FRAME_ROWS, Frame, GROUP_ROWS, group_of};
 use record::{RecordResult, TimedValue};
+
+pub(crate) use open::Open;
 
 /// A series that does not share the timestamps of a target's rows: it is pushed, or scraped with explicit timestamps.
 #[derive(Clone, Debug)]
@@ -24,13 +28,12 @@ pub(crate) struct StandaloneSeries {
     /// The newest sample.
     pub(crate) last: Option<Timed>,
     /// Samples that are not encoded yet, ascending, all of one window.
-    pub(crate) open: Vec<Timed>,
+    pub(crate) open: Open,
     /// Encoded samples before those, of the same window.
     pub(crate) frames: Vec<Frame>,
     /// Out-of-order samples, in the order in which they were appended.
     pub(crate) late: Vec<Timed>,
     pub(crate) groups: Vec<Arc<Group>>,
-    pub(crate) sample_bytes: usize,
 }
 
 /// A sample with its time in ms.
@@ -115,8 +118,8 @@ impl Appended {
 
 impl StandaloneSeries {
     pub(crate) fn new(series: u32, pairs: Arc<[PairId]>) -> Self {
-        let (open, frames, late, groups) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-        Self { series, pairs, last: None, open, frames, late, groups, sample_bytes: 0 }
+        let (open, frames, late, groups) = Default::default();
+        Self { series, pairs, last: None, open, frames, late, groups }
     }
 
     /// Appends a sample by the rules of Prometheus. That may close groups.
@@ -152,8 +155,7 @@ impl StandaloneSeries {
         if self.open_start().is_some_and(|start| window(start) != window(sample.time)) {
             self.close_group();
         }
-        self.sample_bytes += sample.size_bytes();
-        self.open.push(sample.clone());
+        self.open.push(&sample);
         self.last = Some(sample);
         if self.open.len() >= FRAME_ROWS {
             self.close_frame();
@@ -164,7 +166,6 @@ impl StandaloneSeries {
     }
 
     fn push_late(&mut self, sample: Timed, window_ms: i64) {
-        self.sample_bytes += sample.size_bytes();
         self.late.push(sample);
         if self.late.len() < GROUP_ROWS as usize {
             return;
@@ -176,6 +177,12 @@ impl StandaloneSeries {
         }
     }
 
+    /// The memory of the samples that are not in a group.
+    pub(crate) fn sample_bytes(&self) -> usize {
+        let frames = self.frames.iter().map(|frame| frame.bytes.len());
+        self.open.size_bytes() + frames.chain(self.late.iter().map(Timed::size_bytes)).sum::<usize>()
+    }
+
     /// The time of the oldest sample that is not in a group.
     pub(crate) fn oldest_open(&self) -> Option<i64> {
         self.late.iter().map(|sample| sample.time).chain(self.open_start()).min()
@@ -183,14 +190,13 @@ impl StandaloneSeries {
 
     /// The time of the first in-order sample that is not in a group.
     pub(crate) fn open_start(&self) -> Option<i64> {
-        self.frames.first().map(|frame| frame.first).or_else(|| self.open.first().map(|sample| sample.time))
+        self.frames.first().map(|frame| frame.first).or_else(|| self.open.bounds().map(|(first, _)| first))
     }
 
     /// Makes a group of all open samples.
     pub(crate) fn close_group(&mut self) -> Option<Arc<Group>> {
         self.close_frame();
         let frames = std::mem::take(&mut self.frames);
-        self.sample_bytes -= frames.iter().map(|frame| frame.bytes.len()).sum::<usize>();
         let group = group_of(&frames)?;
         self.groups.push(group.clone());
         Some(group)
@@ -201,7 +207,6 @@ impl StandaloneSeries {
         let mut late = std::mem::take(&mut self.late);
         late.sort_by_key(|sample| sample.time);
         self.late = late.split_off(late.partition_point(|sample| sample.time < end));
-        self.sample_bytes -= late.iter().map(Timed::size_bytes).sum::<usize>();
         let group = group_of(&[encode(self.series, &late)?])?;
         self.groups.push(group.clone());
         Some(group)
@@ -209,9 +214,7 @@ impl StandaloneSeries {
 
     fn close_frame(&mut self) {
         let open = std::mem::take(&mut self.open);
-        self.sample_bytes -= open.iter().map(Timed::size_bytes).sum::<usize>();
-        if let Some(frame) = encode(self.series, &open) {
-            self.sample_bytes += frame.bytes.len();
+        if let Some(frame) = encode(self.series, &open.samples()) {
             self.frames.push(frame);
         }
     }
@@ -230,7 +233,9 @@ impl StandaloneSeries {
             .extend(self.frames.iter().filter(|frame| frame.range().overlaps(range)).map(|frame| frame.bytes.clone()));
         let mut late = self.late.clone();
         late.sort_by_key(|sample| sample.time);
-        pieces.extend([&self.open, &late].into_iter().filter_map(|samples| Some(encode(self.series, samples)?.bytes)));
+        pieces.extend(
+            [&*self.open.samples(), &late].into_iter().filter_map(|samples| Some(encode(self.series, samples)?.bytes)),
+        );
         let mut chunks = Vec::new();
         for piece in pieces {
             let piece = OpenPiece::open(&piece).map_err(|error| corrupt(&error))?;
@@ -253,35 +258,44 @@ impl StandaloneSeries {
 /// Encodes samples of one series, which must ascend in time; `None` if there are none.
 pub(crate) fn encode(series: u32, samples: &[Timed]) -> Option<Frame> {
     let (first, last) = (samples.first()?, samples.last()?);
-    let mut rows: Vec<Arc<Row>> = Vec::with_capacity(samples.len());
-    for sample in samples {
-        let same = rows.last().map(|row| row.starts.clone()).filter(|starts| starts.of(series) == sample.start);
-        let starts = same.unwrap_or_else(|| Starts::new([(series, sample.start)]));
-        rows.push(Arc::new(row_of(sample, starts)));
-    }
     let (mut floats, mut histograms) = (SectionWriter::default(), SectionWriter::default());
-    let (mut values, mut chunk) = (Vec::new(), Vec::new());
-    if crate::row::encode_column(&rows, (series, 0), &mut values, &mut chunk) {
-        floats.add(series, |out| out.extend_from_slice(&chunk));
+    let is_float = |sample: &Timed| matches!(sample.value, TimedValue::Float(_));
+    if samples.iter().any(is_float) {
+        floats.add(series, |out| encode_floats(samples, out));
     }
-    chunk.clear();
-    if encode_histograms(&rows, (series, 0), &mut chunk).expect("a histogram that was accepted is valid") {
-        histograms.add(series, |out| out.extend_from_slice(&chunk));
+    if !samples.iter().all(is_float) {
+        histograms.add(series, |out| encode_histograms(samples, out));
     }
     let times: Vec<i64> = samples.iter().map(|sample| sample.time).collect();
     let bytes = piece::write(&times, &floats, &histograms);
     Some(Frame { bytes, rows: samples.len() as u32, first: first.time, last: last.time })
 }
 
-/// Converts a sample to a row with one float column, or with one histogram.
-fn row_of(sample: &Timed, starts: Starts) -> Row {
-    let row = Row { time: sample.time, values: Box::default(), states: None, histograms: Box::default(), starts };
-    match &sample.value {
-        TimedValue::Float(value) if is_stale(*value) => {
-            let stale = crate::row::States { present: Default::default(), stale: [0].into_iter().collect() };
-            Row { values: Box::new([*value]), states: Some(Box::new(stale)), ..row }
+fn encode_floats(samples: &[Timed], out: &mut Vec<u8>) {
+    let (mut presence, mut starts) = (Presence::default(), chunk::Starts::default());
+    let mut values = Vec::with_capacity(samples.len());
+    for sample in samples {
+        match sample.value {
+            TimedValue::Histogram(_) => presence.push(State::Absent, 1),
+            TimedValue::Float(value) if is_stale(value) => presence.push(State::Stale, 1),
+            TimedValue::Float(value) => {
+                presence.push(State::Present, 1);
+                starts.push(sample.start, 1);
+                values.push(value);
+            }
         }
-        TimedValue::Float(value) => Row { values: Box::new([*value]), ..row },
-        TimedValue::Histogram(histogram) => Row { histograms: Box::new([(0, histogram.clone())]), ..row },
     }
+    chunk::encode_started_floats(&presence, &starts, &values, out);
+}
+
+fn encode_histograms(samples: &[Timed], out: &mut Vec<u8>) {
+    let mut column = chunk::Samples::<Histogram>::default();
+    for sample in samples {
+        let histogram = match &sample.value {
+            TimedValue::Histogram(histogram) => Some(Histogram::clone(histogram)),
+            TimedValue::Float(_) => None,
+        };
+        column.push_started(histogram, sample.start);
+    }
+    column.encode(out).expect("a histogram that was accepted is valid");
 }

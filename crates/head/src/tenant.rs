@@ -14,6 +14,7 @@ use crate::election::Election;
 use crate::group::Group;
 use crate::head::Rules;
 use crate::members::NONE;
+use crate::places_by_hash::PlacesByHash;
 use crate::pushed_families::PushedFamilies;
 use crate::row;
 use crate::standalone::{Appended, StandaloneSeries, Timed};
@@ -35,7 +36,7 @@ pub(crate) struct TenantHead {
     pub(crate) standalone: PagedVec<Option<Arc<StandaloneSeries>>>,
     pub(crate) free_standalone: imbl::Vector<u32>,
     /// Pushed series by the hash of their labels.
-    pub(crate) pushed: OrdMap<u64, Arc<[u32]>>,
+    pub(crate) pushed: PlacesByHash,
     /// The distinct metadata of metric families, by hash.
     pub(crate) families: OrdMap<u64, Families>,
     /// The newest time of any sample, in ms.
@@ -174,24 +175,22 @@ impl TenantHead {
     }
 
     pub(crate) fn find_pushed(&self, labels: &Labels) -> Option<u32> {
-        let candidates = self.pushed.get(&labels.series_hash().0)?;
-        candidates.iter().copied().find(|at| {
-            let standalone = self.standalone[*at as usize].as_ref();
-            standalone.is_some_and(|standalone| labels_of(&self.index, standalone.pairs.iter().copied()) == *labels)
-        })
+        // The pairs of a pushed series are in the order of its labels.
+        let has_labels = |series: &Arc<StandaloneSeries>| {
+            series.pairs.iter().map(|id| self.index.pair(*id)).map(|pair| (&*pair.name, &*pair.value)).eq(labels)
+        };
+        self.pushed
+            .candidates(labels.series_hash().0)
+            .find(|at| self.standalone[*at as usize].as_ref().is_some_and(has_labels))
     }
 
     pub(crate) fn add_pushed(&mut self, labels: &Labels) -> u32 {
-        let pairs: Arc<[PairId]> = labels.iter().map(|(name, value)| self.index.intern(name, value)).collect();
         let at = self.standalone_place();
         let series = self.new_series(Place::Standalone(at));
-        self.index.add(series, pairs.iter().copied());
+        let pairs = self.index.add_labels(series, labels).into();
         *self.standalone.get_mut(at as usize).expect("the place exists") =
             Some(Arc::new(StandaloneSeries::new(series, pairs)));
-        let hash = labels.series_hash().0;
-        let others = self.pushed.get(&hash).into_iter().flat_map(|others| others.iter().copied());
-        let all: Arc<[u32]> = others.chain([at]).collect();
-        self.pushed.insert(hash, all);
+        self.pushed.insert(labels.series_hash().0, at);
         at
     }
 

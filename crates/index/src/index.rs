@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use model::Labels;
 use stdx::PagedVec;
 
 use crate::Postings;
@@ -58,15 +59,16 @@ impl Index {
     /// The caller must add a series to a new pair soon: a pair without series is not found by queries, and is never
     /// removed.
     pub fn intern(&mut self, name: &str, value: &str) -> PairId {
-        if let Some(known) = self.find(name, value) {
-            return known;
-        }
+        self.find(name, value).unwrap_or_else(|| self.add_pair(name, value, Postings::None))
+    }
+
+    fn add_pair(&mut self, name: &str, value: &str, series: Postings) -> PairId {
         let name: Arc<str> = self.labels.get_key_value(name).map_or_else(|| name.into(), |(name, _)| name.clone());
         let value: Arc<str> = value.into();
         let id = self.new_id(Pair { name: name.clone(), value: value.clone() });
         self.text_bytes += value.len();
         let values = &mut self.labels.entry(name).or_default().values;
-        values.insert(value, Value { id, series: Postings::None });
+        values.insert(value, Value { id, series });
         id
     }
 
@@ -89,6 +91,19 @@ impl Index {
         for id in pairs {
             self.with_value(id, |value| value.series.insert(series));
         }
+    }
+
+    /// Like [`Self::intern`] for each label and [`Self::add`], with half of their lookups. Returns the pairs in order.
+    pub fn add_labels(&mut self, series: u32, labels: &Labels) -> Vec<PairId> {
+        self.all.insert(series);
+        let add = |(name, value): (&str, &str)| {
+            if let Some(known) = self.labels.get_mut(name).and_then(|values| values.values.get_mut(value)) {
+                known.series.insert(series);
+                return known.id;
+            }
+            self.add_pair(name, value, Postings::One(series))
+        };
+        labels.iter().map(add).collect()
     }
 
     /// Removes a series, which must have exactly these pairs. Pairs without any other series are removed too.

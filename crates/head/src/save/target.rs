@@ -12,7 +12,7 @@ use crate::group::Group;
 use crate::members::Members;
 use crate::row::{Row, States};
 use crate::segment::SegmentError;
-use crate::standalone::{StandaloneSeries, Timed};
+use crate::standalone::{Open, StandaloneSeries, Timed};
 use crate::starts::Starts;
 use crate::target::{Frame, Layout, Reference, Target};
 use crate::ticks::{Run, Ticks};
@@ -112,7 +112,7 @@ pub(super) fn standalone_to_proto(
         series: standalone.series,
         pairs: standalone.pairs.iter().map(|pair| names.pair(*pair)).collect(),
         last: Some(timed_to_proto(standalone.last.as_slice())),
-        open: Some(timed_to_proto(&standalone.open)),
+        open: Some(timed_to_proto(&standalone.open.samples())),
         frames: standalone.frames.iter().map(frame_to_proto).collect(),
         late: Some(timed_to_proto(&standalone.late)),
         groups: numbers.get(&standalone.groups),
@@ -123,18 +123,16 @@ pub(super) fn standalone_from_proto(
     saved: head::StandaloneSeries,
     loaded: &Loaded<'_>,
 ) -> Result<StandaloneSeries, SegmentError> {
-    let open = timed_from_proto(saved.open)?;
+    let mut open = Open::default();
+    timed_from_proto(saved.open)?.iter().for_each(|sample| open.push(sample));
     let late = timed_from_proto(saved.late)?;
     let frames: Vec<Frame> = saved.frames.into_iter().map(frame_from_proto).collect();
-    let raw: usize = open.iter().chain(&late).map(Timed::size_bytes).sum();
-    let encoded: usize = frames.iter().map(|frame| frame.bytes.len()).sum();
     Ok(StandaloneSeries {
         last: timed_from_proto(saved.last)?.pop(),
         open,
         frames,
         late,
         groups: groups_of(&saved.groups, loaded)?,
-        sample_bytes: raw + encoded,
         ..StandaloneSeries::new(saved.series, saved.pairs.iter().map(|at| loaded.pair(*at)).collect())
     })
 }

@@ -143,9 +143,7 @@ fn load_standalone(
         take_id(tenant, standalone.series, Place::Standalone(at))?;
         add_to_index(&mut tenant.index, standalone.series, standalone.pairs.iter().copied())?;
         let hash = labels_of(&tenant.index, standalone.pairs.iter().copied()).series_hash().0;
-        let others = tenant.pushed.get(&hash).into_iter().flat_map(|others| others.iter().copied());
-        let all = others.chain([at]).collect();
-        tenant.pushed.insert(hash, all);
+        tenant.pushed.insert(hash, at);
     }
     *tenant.standalone.get_mut(at as usize).ok_or_else(|| damaged("a series without a place"))? =
         Some(Arc::new(standalone));

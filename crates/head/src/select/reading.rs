@@ -251,7 +251,7 @@ impl Reading {
         }
         let mut late = standalone.late.clone();
         late.sort_by_key(|sample| sample.time);
-        for samples in [&standalone.open, &late] {
+        for samples in [&*standalone.open.samples(), &late] {
             let here = samples.iter().any(|sample| range.contains(Timestamp(sample.time)));
             if let Some(frame) = here.then(|| encode(series, samples)).flatten() {
                 push(&frame.bytes)?;
