@@ -3,6 +3,8 @@
 //! An empty message takes two bytes in its encoding and hundreds of bytes in memory, so that a small request could otherwise
 //! need gigabytes.
 
+use crate::wire::take_field;
+
 /// The fields of a message that take more memory than their encoding, by number.
 pub(crate) struct Shape(pub(crate) &'static [(u32, Part)]);
 
@@ -35,7 +37,9 @@ fn sum(mut rest: &[u8], shape: &Shape, depth: usize) -> u64 {
     while let Some((field, content)) = take_field(&mut rest) {
         let Some(content) = content else { continue };
         total += match shape.0.iter().find(|(number, _)| *number == field) {
-            Some((_, Part::Messages(size, shape))) if depth > 0 => *size as u64 + sum(content, shape, depth - 1),
+            Some((_, Part::Messages(size, shape))) if depth > 0 && !shape.0.is_empty() => {
+                *size as u64 + sum(content, shape, depth - 1)
+            }
             Some((_, Part::Messages(size, _))) => *size as u64,
             Some((_, Part::Texts)) => TEXT_BYTES as u64,
             Some((_, Part::Numbers)) => (content.len() * NUMBER_BYTES) as u64,
@@ -43,37 +47,6 @@ fn sum(mut rest: &[u8], shape: &Shape, depth: usize) -> u64 {
         };
     }
     total
-}
-
-/// Removes the next field. Returns its number, and its content if that has a length.
-fn take_field<'a>(rest: &mut &'a [u8]) -> Option<(u32, Option<&'a [u8]>)> {
-    let key = take_varint(rest)?;
-    let field = u32::try_from(key >> 3).ok()?;
-    let length = match key & 7 {
-        0 => {
-            take_varint(rest)?;
-            return Some((field, None));
-        }
-        1 => 8,
-        2 => usize::try_from(take_varint(rest)?).ok()?,
-        5 => 4,
-        _ => return None,
-    };
-    let (content, after) = rest.split_at_checked(length)?;
-    *rest = after;
-    Some((field, (key & 7 == 2).then_some(content)))
-}
-
-fn take_varint(rest: &mut &[u8]) -> Option<u64> {
-    let mut value = 0;
-    for (at, byte) in rest.iter().enumerate().take(10) {
-        value |= u64::from(byte & 0x7f) << (7 * at);
-        if *byte < 0x80 {
-            *rest = &rest[at + 1..];
-            return Some(value);
-        }
-    }
-    None
 }
 
 #[cfg(test)]

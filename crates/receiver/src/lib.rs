@@ -25,6 +25,7 @@ mod pushgateway;
 mod received;
 mod refusal;
 mod remote_write;
+mod wire;
 
 pub use faults::Faults;
 pub use influx::{Precision, read_influx};

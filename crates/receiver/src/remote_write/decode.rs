@@ -6,10 +6,12 @@ use model::{Exemplar, Labels, METRIC_NAME, Metadata, MetricType, Timestamp};
 use prost::Message;
 
 use super::messages::{
-    PlainExemplar, PlainLabel, PlainSeries, SymbolMetadata, SymbolRequest, SymbolSeries, WriteRequest,
+    METADATA_FIELD, PlainExemplar, PlainLabel, PlainMetadata, PlainSeries, SERIES_FIELD, SymbolMetadata, SymbolRequest,
+    SymbolSeries, decode,
 };
 use crate::received::{Timed, normal, series_labels};
 use crate::refusal::MAX_MEMORY_BYTES;
+use crate::wire::read_fields;
 use crate::{FloatSample, HistogramSample, Received};
 
 /// The names of the labels for type and unit.
@@ -24,35 +26,38 @@ type Pairs<'a> = Vec<(&'a str, &'a str)>;
 /// # Errors
 /// If it is no such message.
 pub(super) fn v1(message: Bytes, received: &mut Received) -> Result<(), String> {
-    let request = WriteRequest::decode(message).map_err(|error| error.to_string())?;
-    let mut pairs = Vec::new();
-    for series in &request.series {
-        let count = series.samples.len() + series.histograms.len();
-        match plain_labels(series, &mut pairs) {
-            Ok(labels) => {
-                let exemplars = series.exemplars.iter().filter_map(plain_exemplar).collect();
-                add(received, labels, &series.samples, &series.histograms, exemplars);
-            }
-            Err(fault) => {
-                tracing::debug!(fault, "a series of a remote write request is left out");
-                received.rejected += count as u64;
-            }
-        }
-        pairs = emptied(pairs);
-    }
-    for sent in &request.metadata {
-        let [name, help, unit] = [&sent.family, &sent.help, &sent.unit].map(|text| String::from_utf8_lossy(text));
-        received.describe(
-            &name,
-            Metadata { metric_type: metric_type(sent.metric_type), help: help.into(), unit: unit.into() },
-        );
-    }
-    Ok(())
+    let (mut series, mut pairs) = (PlainSeries::default(), Vec::new());
+    read_fields(&message, |number, content| match number {
+        SERIES_FIELD => series.read(content).map(|()| add_plain(&series, &mut pairs, received)),
+        METADATA_FIELD => decode(content).map(|metadata| describe_plain(&metadata, received)),
+        _ => Ok(()),
+    })
 }
 
-fn plain_labels<'a>(series: &'a PlainSeries, pairs: &mut Pairs<'a>) -> Result<Labels, String> {
-    for label in &series.labels {
-        pairs.push(plain_pair(label).ok_or("the labels of a series are not valid UTF-8")?);
+fn add_plain<'a>(series: &PlainSeries<'a>, pairs: &mut Pairs<'a>, received: &mut Received) {
+    match plain_labels(series, pairs) {
+        Ok(labels) => {
+            let exemplars = series.exemplars.iter().filter_map(plain_exemplar).collect();
+            add(received, labels, &series.samples, &series.histograms, exemplars);
+        }
+        Err(fault) => {
+            tracing::debug!(fault, "a series of a remote write request is left out");
+            received.rejected += (series.samples.len() + series.histograms.len()) as u64;
+        }
+    }
+}
+
+fn describe_plain(sent: &PlainMetadata, received: &mut Received) {
+    let [name, help, unit] = [&sent.family, &sent.help, &sent.unit].map(|text| String::from_utf8_lossy(text));
+    let metric_type = metric_type(sent.metric_type);
+    received.describe(&name, Metadata { metric_type, help: help.into(), unit: unit.into() });
+}
+
+fn plain_labels<'a>(series: &PlainSeries<'a>, pairs: &mut Pairs<'a>) -> Result<Labels, String> {
+    let text = |bytes| std::str::from_utf8(bytes).map_err(|_| "the labels of a series are not valid UTF-8");
+    pairs.clear();
+    for [name, value] in &series.labels {
+        pairs.push((text(name)?, text(value)?));
     }
     series_labels(pairs)
 }
@@ -101,7 +106,7 @@ pub(super) fn v2(message: Bytes, adds_types: bool, received: &mut Received) -> R
             }
             Err(fault) => received.reject(count, fault),
         }
-        pairs = emptied(pairs);
+        pairs.clear();
     }
     Ok(())
 }
@@ -226,10 +231,4 @@ fn add(
 
 fn exemplar_of(labels: Labels, value: f64, timestamp_ms: i64) -> Exemplar {
     Exemplar { labels, value: normal(value), timestamp: Timestamp(timestamp_ms) }
-}
-
-/// The vector without its elements, so that it can hold those of another lifetime. The compiler keeps its allocation.
-fn emptied<'b>(mut pairs: Pairs<'_>) -> Pairs<'b> {
-    pairs.clear();
-    pairs.into_iter().map(|_| ("", "")).collect()
 }

@@ -7,15 +7,11 @@ use prost::Message;
 
 use crate::footprint::{Part, Shape};
 use crate::prompb::{FloatSample, HISTOGRAM, HistogramSample};
+use crate::wire::read_fields;
 
-/// Version 1.
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct WriteRequest {
-    #[prost(message, repeated, tag = "1")]
-    pub(super) series: Vec<PlainSeries>,
-    #[prost(message, repeated, tag = "3")]
-    pub(super) metadata: Vec<PlainMetadata>,
-}
+/// The fields of a request of version 1. It is read series by series, because most of it are the texts of labels.
+pub(super) const SERIES_FIELD: u32 = 1;
+pub(super) const METADATA_FIELD: u32 = 3;
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct PlainMetadata {
@@ -30,16 +26,48 @@ pub(super) struct PlainMetadata {
     pub(super) unit: Bytes,
 }
 
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct PlainSeries {
-    #[prost(message, repeated, tag = "1")]
-    pub(super) labels: Vec<PlainLabel>,
-    #[prost(message, repeated, tag = "2")]
+#[derive(Default)]
+pub(super) struct PlainSeries<'a> {
+    /// Names and values.
+    pub(super) labels: Vec<[&'a [u8]; 2]>,
     pub(super) samples: Vec<FloatSample>,
-    #[prost(message, repeated, tag = "3")]
     pub(super) exemplars: Vec<PlainExemplar>,
-    #[prost(message, repeated, tag = "4")]
     pub(super) histograms: Vec<HistogramSample>,
+}
+
+impl<'a> PlainSeries<'a> {
+    /// Replaces the contents by those of a message, and keeps the allocations.
+    pub(super) fn read(&mut self, message: &'a [u8]) -> Result<(), String> {
+        self.labels.clear();
+        self.samples.clear();
+        self.exemplars.clear();
+        self.histograms.clear();
+        read_fields(message, |number, content| {
+            match number {
+                1 => self.labels.push(read_label(content)?),
+                2 => self.samples.push(decode(content)?),
+                3 => self.exemplars.push(decode(content)?),
+                4 => self.histograms.push(decode(content)?),
+                _ => {}
+            }
+            Ok(())
+        })
+    }
+}
+
+fn read_label(message: &[u8]) -> Result<[&[u8]; 2], String> {
+    let mut label: [&[u8]; 2] = Default::default();
+    read_fields(message, |number, content| {
+        if let Some(text) = label.get_mut(number as usize - 1) {
+            *text = content;
+        }
+        Ok(())
+    })?;
+    Ok(label)
+}
+
+pub(super) fn decode<M: Message + Default>(message: &[u8]) -> Result<M, String> {
+    M::decode(message).map_err(|error| error.to_string())
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -106,7 +134,7 @@ pub(super) struct SymbolMetadata {
 
 /// The memory of a request of version 1.
 pub(super) const PLAIN: Shape = Shape(&[
-    (1, Part::Messages(size_of::<PlainSeries>(), &PLAIN_SERIES)),
+    (1, Part::Messages(size_of::<PlainSeries<'_>>(), &PLAIN_SERIES)),
     (3, Part::Messages(size_of::<PlainMetadata>(), &NOTHING)),
 ]);
 const PLAIN_SERIES: Shape = Shape(&[

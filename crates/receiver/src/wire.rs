@@ -1,0 +1,57 @@
+//! Reads the fields of protobuf messages in place.
+
+/// Calls `read` with the number and the content of each field that has a length.
+///
+/// # Errors
+/// If the message is invalid, or `read` fails.
+pub(crate) fn read_fields<'a>(
+    mut message: &'a [u8],
+    mut read: impl FnMut(u32, &'a [u8]) -> Result<(), String>,
+) -> Result<(), String> {
+    while !message.is_empty() {
+        let field = take_field(&mut message).filter(|(number, _)| *number > 0);
+        if let (number, Some(content)) =
+            field.ok_or("failed to decode Protobuf message: a field is invalid or incomplete")?
+        {
+            read(number, content)?;
+        }
+    }
+    Ok(())
+}
+
+/// Removes the next field. Returns its number, and its content if that has a length.
+#[inline]
+pub(crate) fn take_field<'a>(rest: &mut &'a [u8]) -> Option<(u32, Option<&'a [u8]>)> {
+    let key = take_varint(rest)?;
+    let field = u32::try_from(key >> 3).ok()?;
+    let length = match key & 7 {
+        0 => {
+            take_varint(rest)?;
+            return Some((field, None));
+        }
+        1 => 8,
+        2 => usize::try_from(take_varint(rest)?).ok()?,
+        5 => 4,
+        _ => return None,
+    };
+    let (content, after) = rest.split_at_checked(length)?;
+    *rest = after;
+    Some((field, (key & 7 == 2).then_some(content)))
+}
+
+#[inline]
+fn take_varint(rest: &mut &[u8]) -> Option<u64> {
+    if let [byte @ ..0x80, after @ ..] = *rest {
+        *rest = after;
+        return Some((*byte).into());
+    }
+    let mut value = 0;
+    for (at, byte) in rest.iter().enumerate().take(10) {
+        value |= u64::from(byte & 0x7f) << (7 * at);
+        if *byte < 0x80 {
+            *rest = &rest[at + 1..];
+            return Some(value);
+        }
+    }
+    None
+}
