@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, Span, StructureStyle, Tag, options};
@@ -41,7 +42,7 @@ pub fn parse(text: &str) -> Result<Option<Arc<Node>>, SyntaxError> {
     if text.chars().any(|c| !is_allowed(c)) {
         return Err(SyntaxError { line: 0, column: 0, message: "control characters are not allowed".to_owned() });
     }
-    let mut text = Cow::Borrowed(text);
+    let mut text = with_line_feeds(text);
     let mut read_bytes = 0;
     let mut last_tab: Option<ScanError> = None;
     loop {
@@ -66,6 +67,27 @@ pub fn parse(text: &str) -> Result<Option<Arc<Node>>, SyntaxError> {
             _ => return Err(syntax_error(&error)),
         }
     }
+}
+
+/// Replaces the Unicode line breaks of YAML 1.1 by line feeds, except inside quotes. If the text is not valid with these as line
+/// breaks, they are ordinary characters, as in YAML 1.2.
+fn with_line_feeds(text: &str) -> Cow<'_, str> {
+    if !text.contains(['\u{85}', '\u{2028}', '\u{2029}']) {
+        return text.into();
+    }
+    // The blanks keep all byte offsets.
+    let broken = text.replace('\u{85}', " \n").replace(['\u{2028}', '\u{2029}'], "  \n");
+    let mut composer = Composer::default();
+    if composer.read(&broken).is_err() {
+        return text.into();
+    }
+    let mut result = String::with_capacity(text.len());
+    for quoted in composer.quoted {
+        result.push_str(&broken[result.len()..quoted.start]);
+        result.push_str(&text[quoted]);
+    }
+    result.push_str(&broken[result.len()..]);
+    result.into()
 }
 
 /// Reads what `libyaml` reads, of which Go's library is a port. It ignores indentation inside brackets and quotes.
@@ -109,6 +131,8 @@ struct Composer {
     written: u64,
     /// The first and last lines of values in brackets that have several lines.
     brackets: Vec<(usize, usize)>,
+    /// The bytes of the scalars in quotes.
+    quoted: Vec<Range<usize>>,
 }
 
 /// A sequence or mapping that is not closed yet. A mapping's keys and values alternate.
@@ -117,6 +141,8 @@ struct Open {
     node: Node,
     is_mapping: bool,
     is_in_brackets: bool,
+    /// Whether it is a text that ends with a colon, as in `[host:]`. Only YAML 1.2 reads that as a mapping.
+    is_text: bool,
     children: Vec<Arc<Node>>,
     weight: u64,
 }
@@ -130,9 +156,31 @@ impl Composer {
             if matches!(event, Event::DocumentEnd { .. }) {
                 break;
             }
+            if let Event::Scalar { style, .. } = &event {
+                self.note_scalar(text, matches!(style, ScalarStyle::Plain { .. }), span);
+            }
             self.take(event, span)?;
         }
         Ok(())
+    }
+
+    /// Notes what depends on how a scalar is written.
+    fn note_scalar(&mut self, text: &str, is_plain: bool, span: Span) {
+        let Some((start, end)) = span.start.byte_offset().zip(span.end.byte_offset()) else { return };
+        let (Some(written), Some(rest)) = (text.get(start..end), text.get(end..)) else { return };
+        if let Some(quote) = written.chars().next().filter(|first| matches!(first, '"' | '\'')) {
+            self.quoted.extend(written.rfind(quote).map(|last| start..start + last + 1));
+        }
+        if let [.., list, pair] = &mut self.open[..]
+            && is_plain
+            && list.is_in_brackets
+            && !list.is_mapping
+            && pair.is_mapping
+            && pair.children.is_empty()
+        {
+            let has_braces = text[..start].trim_end().ends_with('{');
+            pair.is_text = !has_braces && (rest.starts_with(":,") || rest.starts_with(":]"));
+        }
     }
 
     /// Whether the beginning of a line is inside brackets, as far as the text was read.
@@ -174,7 +222,10 @@ impl Composer {
                 if open.is_in_brackets && open.node.line < span.start.line() {
                     self.brackets.push((open.node.line, span.start.line()));
                 }
-                let content = if open.is_mapping {
+                let key = open.children.first().filter(|_| open.is_text).and_then(|key| key.text());
+                let content = if let Some(key) = key {
+                    Content::Scalar { text: format!("{key}:").into(), is_plain: true }
+                } else if open.is_mapping {
                     Content::Mapping(pairs(open.children))
                 } else {
                     Content::Sequence(open.children)
@@ -188,7 +239,15 @@ impl Composer {
     fn open(&mut self, anchor: usize, node: Node, style: StructureStyle) {
         let is_mapping = matches!(node.content, Content::Mapping(_));
         let is_in_brackets = style == StructureStyle::Flow;
-        self.open.push(Open { anchor, node, is_mapping, is_in_brackets, children: Vec::new(), weight: 1 });
+        self.open.push(Open {
+            anchor,
+            node,
+            is_mapping,
+            is_in_brackets,
+            is_text: false,
+            children: Vec::new(),
+            weight: 1,
+        });
     }
 
     /// Adds a complete node.
@@ -291,6 +350,10 @@ mod tests {
         assert_eq!(text("a: |\n  x", &["a"]), "x");
         assert_eq!(text("a:\n  b: [\n\tx,\n\t\ty,\n\t]\n  c: {\n\td: e,\n\t}\n", &["a", "b", "1"]), "y");
         assert_eq!(text("a: [\"x\"#c\n]#d\nb: {}# e\nc: 'y'#f\n", &["c"]), "y");
+        assert_eq!(["0", "1", "2"].map(|at| text("[a:80,b:, c:]", &[at])), ["a:80", "b:", "c:"]);
+        assert_eq!(text("[{a:, b: c}]", &["0", "b"]), "c");
+        let breaks = "a:\u{2028}  b: 1m\u{85}  c: 'x\u{2029}y'\u{2029}";
+        assert_eq!(["b", "c"].map(|key| text(breaks, &["a", key])), ["1m", "x\u{2029}y"]);
     }
 
     #[test]
@@ -319,7 +382,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn arbitrary_text_does_not_panic(text in "[-a:\\[\\]{}\"'&*!|>#%?, \\n\\t\\\\x0~<]{0,60}") {
+        fn arbitrary_text_does_not_panic(text in "[-a:\\[\\]{}\"'&*!|>#%?, \\n\\t\\\\x0~<\u{85}\u{2028}]{0,60}") {
             let _ = parse(&text);
         }
     }
