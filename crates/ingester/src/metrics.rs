@@ -99,7 +99,8 @@ impl Metrics {
     pub(crate) fn show_rings(&self, scrapers: &Scrapers) {
         // A ring that was removed has no metric.
         self.ring_scrapers.clear();
-        for (name, ring) in scrapers.rings() {
+        // The ring of senders is empty whenever no `remote_write` is configured, which is no reason for an alert.
+        for (name, ring) in scrapers.rings().filter(|(name, _)| name.as_str() != transport::SENDERS) {
             let label = [("ring", name.as_str().to_owned())];
             self.ring_scrapers.get_or_create(&label).set(ring.members.len() as i64);
         }

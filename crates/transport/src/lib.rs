@@ -15,7 +15,7 @@ mod tls;
 pub use book::{Client, Nodes};
 pub use error::{ErrorKind, RpcError, deadline};
 pub use net::{Io, Listener, MemoryNet, Net, TcpNet};
-pub use peer::{Certified, Peer, Role, check_writer};
+pub use peer::{Certified, Peer, Role, SENDERS, check_writer};
 pub use permissions::METHODS;
 pub use request_identity::{RequestIdentity, sender_of};
 pub use server::serve;

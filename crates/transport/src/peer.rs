@@ -9,6 +9,8 @@ use tonic::Status;
 
 /// The scheme of the URIs in certificates that say what a process may be, such as `ringwood:scraper?ring=eu-west-1`.
 const SCHEME: &str = "ringwood:";
+/// The ring of the queriers that send samples by remote write. A certificate for the ring of receivers is valid for it, too.
+pub const SENDERS: &str = "_senders";
 
 /// What a process may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -114,7 +116,8 @@ impl Certified {
     /// anything.
     fn may_write(&self, ring: &str, tenant: &str) -> bool {
         let allows = |writes: &Writes| {
-            writes.ring == ring && (writes.tenants.is_empty() || tenant.is_empty() || writes.tenants.contains(tenant))
+            let is_ring = writes.ring == ring || ring == SENDERS && writes.ring == "_receivers";
+            is_ring && (writes.tenants.is_empty() || tenant.is_empty() || writes.tenants.contains(tenant))
         };
         self.is_any(&[Role::Gateway, Role::Ingester]) || self.writes.iter().any(allows)
     }
@@ -170,6 +173,8 @@ mod tests {
         assert!(!scraper.may_write("west", "a") && !scraper.may_write("", "a"));
         let ruler = Certified::from_uris([uri.as_str(), "ringwood:scraper?ring=rules"].into_iter()).unwrap();
         assert!(ruler.may_write("east", "a") && ruler.may_write("rules", "c") && !ruler.may_write("east", "c"));
+        let receiver = Certified::from_uris(["ringwood:scraper?ring=_receivers"].into_iter()).unwrap();
+        assert!(receiver.may_write(SENDERS, "a") && !ruler.may_write(SENDERS, "a"));
         let gateway = Certified::from_uris(["ringwood:gateway"].into_iter()).unwrap();
         assert!(gateway.may_write("west", "c"));
         for (uri, why) in [
