@@ -29,7 +29,7 @@ mod remote_write;
 pub use faults::Faults;
 pub use influx::{Precision, read_influx};
 pub use otlp::{OtlpEncoding, OtlpSettings, Promoted, read_otlp};
-pub use prompb::{FloatSample, HistogramSample};
+pub use prompb::{CLUSTER_HEADER, FloatSample, HistogramSample};
 pub use pushgateway::{GroupChange, GroupLabels, PushedFamily, PushedGroup, read_group, read_pushed};
 pub use received::{Counts, Protocol, RECEIVERS, Received, Rejection, WrittenSeries};
 pub use refusal::{MAX_REQUEST_BYTES, Refusal, decompress_gzip};

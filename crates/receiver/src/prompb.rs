@@ -7,6 +7,9 @@ use prost::{Message, Oneof};
 
 use crate::footprint::{Part, Shape};
 
+/// The header of remote write requests that has the id of the cluster which sends them.
+pub const CLUSTER_HEADER: &str = "x-ringwood-cluster";
+
 /// A float.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub struct FloatSample {
@@ -146,7 +149,7 @@ impl HistogramSample {
     ///
     /// # Errors
     /// If it is invalid.
-    pub(crate) fn to_histogram(&self) -> Result<Histogram, String> {
+    pub fn to_histogram(&self) -> Result<Histogram, String> {
         let cells = self.positive_spans.len()
             + self.negative_spans.len()
             + self.positive_deltas.len().max(self.positive_counts.len())
