@@ -14,6 +14,7 @@ mod push_down;
 mod shard_stream;
 mod shards;
 mod storage;
+mod timer;
 
 pub use blocks::CacheLimits;
 pub use storage::{NO_SHARD, Querier, QuerierEnv};

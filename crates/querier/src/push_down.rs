@@ -10,12 +10,13 @@ use proto::select::select_client::SelectClient;
 use proto::select::select_frame::Frame;
 use series::{
     Charge, NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
-    PushDownRequest, QueryError,
+    PushDownRequest, QueryError, Source,
 };
 use tonic::Streaming;
 
 use crate::shard_stream::{FRAME_BYTES, MESSAGE_TIMEOUT, ShardSelection};
 use crate::shards::{ReplicaError, Shards};
+use crate::timer::Timer;
 
 /// The number of attempts per shard, if replicas fail in the middle of a response.
 const ATTEMPTS: usize = 3;
@@ -29,7 +30,10 @@ pub(crate) async fn push_down(
     request: &PushDownRequest,
 ) -> Result<Option<PartialAggregates>, QueryError> {
     let Some(budget) = selections.first().map(|selection| selection.budget.clone()) else { return Ok(None) };
-    let responses = selections.into_iter().map(|selection| one(shards, selection, &request.query));
+    let responses = selections.into_iter().map(|selection| {
+        let timer = Timer::new(&shards.clock, &budget, Source::PushDown(selection.shard));
+        async move { timer.wait(one(shards, selection, &request.query)).await }
+    });
     let (mut parts, mut charge) = (Vec::new(), budget.charge(0, String::new)?);
     match try_join_all(responses).await {
         Ok(all) => {

@@ -8,11 +8,12 @@ use model::{Labels, Matcher, ShardId, TenantId, TimeRange};
 use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use proto::select::select_frame::Frame;
-use series::{Budget, Consistency, QueryError, Series, SeriesStream};
+use series::{Budget, Consistency, QueryError, Series, SeriesStream, Source};
 use tonic::Streaming;
 
 use crate::batches::{self, Batches};
 use crate::shards::{ReplicaError, Shards, to_wire};
+use crate::timer::Timer;
 
 /// The timeout for the next message of a response.
 pub(crate) const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -64,19 +65,21 @@ impl ShardStream {
         let started = shards.clock.now();
         let (held, frames) = begin(&shards, &selection).await?;
         shards.metrics.header_seconds.observe((shards.clock.now() - started).as_secs_f64());
+        selection.budget.trace().add_read(&Source::Shard(selection.shard), shards.clock.now() - started, 0);
         Ok((held, Self { shards, selection, held, frames, batches: Batches::default(), last: None }))
     }
 
     /// The series, sorted by labels.
     pub(crate) fn into_series(self) -> SeriesStream {
-        futures::stream::try_unfold((self, None), |(mut stream, charge)| async move {
+        let timer = Timer::new(&self.shards.clock, &self.selection.budget, Source::Shard(self.selection.shard));
+        let series = futures::stream::try_unfold((self, None), |(mut stream, charge)| async move {
             // The charge for a batch is released when the next one is requested.
             drop(charge);
             let Some((batch, bytes)) = stream.next().await? else { return Ok(None) };
             let charge = stream.selection.budget.charge(bytes, || stream.selection.to_string())?;
             Ok(Some((batch, (stream, Some(charge)))))
-        })
-        .boxed()
+        });
+        timer.stream(series.boxed())
     }
 
     async fn next(&mut self) -> Result<Option<(Vec<Series>, u64)>, QueryError> {

@@ -13,7 +13,7 @@ use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use series::{
     Budget, Consistency, ExemplarQuery, LabelQuery, PartialAggregates, PushDownRequest, QueryError, Queryable, Select,
-    SeriesExemplars, SeriesStream, Texts, merge,
+    SeriesExemplars, SeriesStream, Source, Texts, merge,
 };
 use stdx::{Clock, Rng};
 use telemetry::Registry;
@@ -25,6 +25,7 @@ use crate::labels::{self, LabelSource};
 use crate::metrics::Metrics;
 use crate::shard_stream::{Held, ShardSelection, ShardStream};
 use crate::shards::{ReplicaError, Shards};
+use crate::timer::Timer;
 
 /// How long a query waits for the version of the catalog that a shard requires.
 const CATALOG_LIMIT: Duration = Duration::from_secs(5);
@@ -211,9 +212,17 @@ impl Storage {
         });
         let opened = try_join_all(opening).await?;
         let held: Vec<(ShardId, Held)> = opened.iter().map(|(shard, held, _)| (*shard, *held)).collect();
+        let clock = &self.querier.shards.clock;
+        let started = clock.now();
         let blocks = self.querier.open_blocks(&self.tenant, select.range, &held).await?;
-        let selecting =
-            blocks.iter().map(|block| async { block.beside(blocks.len()).select(select.clone(), &budget).await });
+        if !blocks.is_empty() {
+            budget.trace().add_read(&Source::BlockIndexes, clock.now() - started, 0);
+        }
+        let selecting = blocks.iter().map(|block| async {
+            let timer = Timer::of_block(clock, &budget, block);
+            let series = timer.wait(block.beside(blocks.len()).select(select.clone(), &budget)).await;
+            series.map(|series| timer.stream(series))
+        });
         let mut streams = try_join_all(selecting).await?;
         streams.extend(opened.into_iter().map(|(_, _, stream)| stream.into_series()));
         Ok(merge(streams))

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use crate::QueryError;
+use crate::{QueryError, Trace};
 
 /// The memory limit of one query in bytes, for labels, chunks, matrices and histograms on every node. Clones share it.
 ///
@@ -16,12 +16,23 @@ struct Account {
     limit: u64,
     used: AtomicU64,
     peak: AtomicU64,
+    trace: Trace,
 }
 
 impl Budget {
     /// Creates a budget of `limit` bytes.
     pub fn new(limit_bytes: u64) -> Self {
-        Self(Arc::new(Account { limit: limit_bytes, used: AtomicU64::new(0), peak: AtomicU64::new(0) }))
+        Self::traced(limit_bytes, Trace::default())
+    }
+
+    /// Creates a budget that takes a trace to all storage that the query reads.
+    pub fn traced(limit_bytes: u64, trace: Trace) -> Self {
+        Self(Arc::new(Account { limit: limit_bytes, used: AtomicU64::new(0), peak: AtomicU64::new(0), trace }))
+    }
+
+    /// The trace of the query.
+    pub fn trace(&self) -> &Trace {
+        &self.0.trace
     }
 
     /// Creates a budget that is never exceeded, for tests and tools.

@@ -15,6 +15,7 @@ mod samples;
 mod series;
 mod texts;
 mod times;
+mod trace;
 
 pub use budget::{Budget, Cancel, Charge};
 pub use consistency::Consistency;
@@ -29,3 +30,4 @@ pub use samples::Samples;
 pub use series::{Chunk, Series};
 pub use texts::Texts;
 pub use times::Times;
+pub use trace::{Reads, Source, Trace};
