@@ -71,3 +71,9 @@ pub(crate) fn get_json(port: u16, path: &str) -> Option<Value> {
     let (status, body) = get(port, path)?;
     if status == 200 { serde_json::from_str(&body).ok() } else { None }
 }
+
+/// The response to an instant query; `null` without a successful one.
+pub(crate) fn query(port: u16, expression: &str) -> Value {
+    let encoded: String = expression.bytes().map(|byte| format!("%{byte:02X}")).collect();
+    get_json(port, &format!("/api/v1/query?query={encoded}")).unwrap_or_default()
+}

@@ -33,6 +33,7 @@ mod pages;
 mod pushgateway;
 mod queries;
 mod receiver;
+mod remote_storage;
 mod remote_write;
 mod rings;
 mod rule_objects;

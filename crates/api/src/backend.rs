@@ -35,6 +35,16 @@ pub trait Backend: Send + Sync + 'static {
     /// The storage of a tenant.
     fn queryable(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable>;
 
+    /// The same with the series of `remote_read` endpoints. Their failures are warnings in the trace of the query.
+    fn queryable_with_remote(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
+        self.queryable(tenant, consistency)
+    }
+
+    /// The id of the cluster, once it is known.
+    fn cluster_id(&self) -> Option<u128> {
+        None
+    }
+
     /// Whether requests can be served.
     ///
     /// # Errors

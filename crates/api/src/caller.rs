@@ -72,11 +72,19 @@ impl Caller {
 
     /// The storage to query.
     pub(crate) fn storage(&self, app: &App) -> Arc<dyn Queryable> {
+        self.combine(|tenant| app.backend.queryable(tenant, self.consistency))
+    }
+
+    /// The same with the series of `remote_read` endpoints.
+    pub(crate) fn storage_with_remote(&self, app: &App) -> Arc<dyn Queryable> {
+        self.combine(|tenant| app.backend.queryable_with_remote(tenant, self.consistency))
+    }
+
+    fn combine(&self, storage: impl Fn(&TenantId) -> Arc<dyn Queryable>) -> Arc<dyn Queryable> {
         if self.others.is_empty() {
-            return app.backend.queryable(&self.tenant, self.consistency);
+            return storage(&self.tenant);
         }
-        let storage = |tenant: &TenantId| (tenant.clone(), app.backend.queryable(tenant, self.consistency));
-        Arc::new(ManyTenants(self.tenants().map(storage).collect()))
+        Arc::new(ManyTenants(self.tenants().map(|tenant| (tenant.clone(), storage(tenant))).collect()))
     }
 }
 

@@ -65,10 +65,11 @@ pub(crate) async fn series(State(app): State<Arc<App>>, caller: Caller, params: 
     let limit = params.limit()?;
     let range = params.range()?;
     let selectors = params.selectors(app.syntax()).map_err(|fault| ApiError::parameter("match[]", fault))?;
-    let storage = caller.storage(&app);
+    let storage = caller.storage_with_remote(&app);
     let budget = Budget::new(app.config.query_memory.bytes());
     let found = app.in_time(select_labels(storage, selectors, range, limit, &budget)).await?;
     let mut annotations = Annotations::default();
+    budget.trace().warnings().into_iter().for_each(|warning| annotations.warn(warning));
     if found.is_truncated {
         annotations.warn_truncated();
     }

@@ -56,6 +56,7 @@ mod metadata;
 mod methods;
 mod metrics;
 mod openapi;
+mod other_cluster;
 mod otlp;
 mod own_origin;
 mod page;

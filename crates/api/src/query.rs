@@ -130,6 +130,7 @@ async fn answer(
         (true, true) => PushDown::Counted,
     };
     let logged = LoggedQuery { text: request.text.clone(), times };
+    let trace = request.budget.trace().clone();
     let query = app.engine.prepare(request)?;
     app.usage.count(query.expr(), &caller.tenant, app.now());
     let start = app.clock.now();
@@ -137,6 +138,7 @@ async fn answer(
     let left = longest.saturating_sub(app.clock.now().saturating_duration_since(start));
     let mut result = evaluate(app, caller, logged, query, left).await?;
     let mut annotations = Annotations::new(std::mem::take(&mut result.annotations));
+    trace.warnings().into_iter().for_each(|warning| annotations.warn(warning));
     if limit > 0 && truncate(&mut result.value, limit) {
         annotations.warn_truncated();
     }
@@ -200,7 +202,7 @@ async fn evaluate(
     let (turn, waited) = app.gate.enter(&caller.tenant, &app.clock, limit, &app.metrics).await?;
     let running = app.backend.query_began(&logged.text, &caller.tenant);
     let mut listed = app.queries.add(&logged.text, &caller.tenant, &app.clock);
-    let storage = caller.storage(app);
+    let storage = caller.storage_with_remote(app);
     let left = limit.saturating_sub(waited);
     let result = tokio::select! {
         result = app.clock.timeout(left, app.engine.run(query, storage)) => result,

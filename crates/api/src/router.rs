@@ -24,6 +24,7 @@ use crate::federate::federate;
 use crate::lifecycle::{method_not_allowed, not_found, without_cors};
 use crate::methods::methods;
 use crate::metrics::Metrics;
+use crate::other_cluster::other_cluster;
 use crate::own_origin::own_origin;
 use crate::query::{Gate, Queries, Usage};
 use crate::ready::when_ready;
@@ -95,6 +96,7 @@ fn below(prefix: &str, routes: Router<Arc<App>>) -> Router<Arc<App>> {
 
 /// The routes below `/api/v1`.
 fn api(app: &Arc<App>) -> Router<Arc<App>> {
+    let write = post(remote_write::write).layer(from_fn_with_state(app.clone(), other_cluster));
     let ready = Router::new()
         .route("/query", get(query::instant).post(query::instant))
         .route("/query_range", get(query::range).post(query::range))
@@ -114,7 +116,7 @@ fn api(app: &Arc<App>) -> Router<Arc<App>> {
         .route("/scrape_pools", get(targets::pools))
         .route("/scrape_pools/config", get(targets::pool_config))
         .route("/read", post(remote_read::read).layer(map_response(without_cors)))
-        .route("/write", post(remote_write::write).layer(map_response(without_cors)).layer(from_fn(own_origin)))
+        .route("/write", write.layer(map_response(without_cors)).layer(from_fn(own_origin)))
         .route("/otlp/v1/metrics", post(otlp::write).layer(map_response(without_cors)).layer(from_fn(own_origin)))
         .route("/rules", get(rules::groups))
         .route("/alerts", get(rules::alerts))

@@ -72,6 +72,18 @@ impl Backend for Parts {
         self.querier.as_ref().map_or_else(no_storage, |querier| querier.storage(tenant, consistency))
     }
 
+    fn queryable_with_remote(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
+        let local = self.queryable(tenant, consistency);
+        match self.settings.remote() {
+            Some(remote) => remote.beside(tenant, local),
+            None => local,
+        }
+    }
+
+    fn cluster_id(&self) -> Option<u128> {
+        Some(self.client.state().cluster_id).filter(|id| *id != 0)
+    }
+
     fn readiness(&self) -> Result<(), NotReady> {
         if self.is_stopping.load(Ordering::Relaxed) {
             return Err(NotReady::Stopping);

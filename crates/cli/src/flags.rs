@@ -181,6 +181,9 @@ pub(crate) struct ServerFlags {
         default_value_t = 1 << 20
     )]
     pub(crate) storage_remote_read_max_bytes_in_frame: usize,
+    /// How long after its timestamp a sample may be stored, and still be sent by `remote_write`. Outages of the endpoint may be longer.
+    #[arg(long = "storage.remote.write-late-window", env = "RINGWOOD_STORAGE_REMOTE_WRITE_LATE_WINDOW", default_value = "6h", value_parser = duration)]
+    pub(crate) storage_remote_write_late_window: Duration,
     /// Maximum memory of a single query.
     #[arg(long = "query.memory-limit", env = "RINGWOOD_QUERY_MEMORY_LIMIT", default_value = "512MiB")]
     pub(crate) query_memory_limit: ByteSize,
@@ -370,7 +373,7 @@ pub(crate) enum Role {
     Scraper,
     /// Stores shards.
     Ingester,
-    /// Answers queries.
+    /// Answers queries, and sends its share of `remote_write`.
     Querier,
     /// Evaluates its share of the rule groups, and sends alerts.
     Ruler,
@@ -395,12 +398,15 @@ fn scrape_ring(text: &str) -> Result<RingName, String> {
     if text == receiver::RECEIVERS {
         return Err("this is the ring of receivers".to_owned());
     }
+    if text == transport::SENDERS {
+        return Err("this is the ring of the senders of remote write".to_owned());
+    }
     ring(text)
 }
 
 /// Whether a ring is one of other processes than scrapers.
 pub(crate) fn is_reserved(ring: &str) -> bool {
-    [ruler::RULERS, receiver::RECEIVERS].contains(&ring)
+    [ruler::RULERS, receiver::RECEIVERS, transport::SENDERS].contains(&ring)
 }
 
 pub(crate) fn tenant(text: &str) -> Result<TenantId, String> {

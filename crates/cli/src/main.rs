@@ -15,6 +15,7 @@ mod monitors;
 mod peers;
 mod queries;
 mod reload;
+mod remote;
 mod rule_files;
 mod rule_objects;
 mod ruling;

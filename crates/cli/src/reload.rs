@@ -19,6 +19,7 @@ use tokio::sync::watch;
 use crate::jobs::{ScrapeFeatures, job_of, stored_external_labels};
 use crate::monitors;
 use crate::queries::QueryLogFile;
+use crate::remote::Remote;
 use crate::ruling::Ruling;
 use crate::settings::{self, OwnAddress};
 
@@ -58,6 +59,8 @@ impl ExemplarStorage {
 pub(crate) struct StorageSettings {
     pub(crate) exemplars: ExemplarStorage,
     pub(crate) retention: RetentionSettings,
+    /// `None`: this process is no querier.
+    pub(crate) remote: Option<Remote>,
 }
 
 /// How long blocks are kept.
@@ -173,6 +176,10 @@ impl Settings {
         self.ruling.as_ref()
     }
 
+    pub(crate) fn remote(&self) -> Option<&Remote> {
+        self.storage.remote.as_ref()
+    }
+
     /// The connection to Kubernetes; `None` if this process does not scrape.
     pub(crate) fn kubernetes(&self) -> Option<&Kubernetes> {
         self.scraping.as_ref().map(|scraping| &scraping.context.kubernetes)
@@ -255,10 +262,14 @@ impl Settings {
         let query_log = self.open_query_log(loaded.config.global.query_log_file.as_str())?;
         // A mistake in a rule file keeps the active configuration as a whole.
         self.ruling.as_ref().map(|ruling| ruling.load(&loaded)).transpose()?;
+        let endpoints = self.remote().map(|remote| remote.prepare(&loaded.config)).transpose()?;
         let loaded = Arc::new(loaded);
         self.activate(loaded.clone())?;
         if let Some(ruling) = &self.ruling {
             ruling.reload(&loaded)?;
+        }
+        if let Some((remote, endpoints)) = self.remote().zip(endpoints) {
+            remote.apply(endpoints);
         }
         self.state.lock().query_log = query_log;
         Ok(())

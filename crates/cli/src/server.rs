@@ -198,7 +198,8 @@ impl Running {
         let exemplars =
             ExemplarStorage { is_on: process.flags.enables("exemplar-storage"), limit: process.max_exemplars.clone() };
         let retention = RetentionSettings { of_flags: process.flags.retention(), limits: process.retention.clone() };
-        let storage = StorageSettings { exemplars, retention };
+        let remote = roles::remote(&process, &client, querier.as_ref());
+        let storage = StorageSettings { exemplars, retention, remote };
         let clock = process.clock.clone();
         let settings =
             Arc::new(Settings::load(file, own_address, scraping, ruling, storage, clock, &process.registry)?);

@@ -40,8 +40,7 @@ const INACTIVE: &[&str] = &[
     "storage.tsdb.retention.percentage",
     "storage.tsdb.stale_series_compaction_threshold",
     "tracing",
-    "remote_write",
-    "remote_read",
+    "remote_write.azuread.certificate",
     "scrape_configs.*_sd_configs",
     // References to secrets in a secret manager.
     "**_ref",

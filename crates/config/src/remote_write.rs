@@ -47,6 +47,8 @@ record! {
         pub azuread: Option<AzureAd>,
         /// Google authentication.
         pub google_iam: Option<GoogleIam>,
+        /// Whether native histograms with custom buckets are sent as classic histograms.
+        pub convert_nhcb_to_classic: bool,
     }
 }
 
@@ -98,6 +100,11 @@ const WRITE_V1: &str = "prometheus.WriteRequest";
 const WRITE_V2: &str = "io.prometheus.write.v2.Request";
 
 impl RemoteWrite {
+    /// Whether the protocol is remote write 2.0.
+    pub fn is_version_2(&self) -> bool {
+        self.protobuf_message == WRITE_V2
+    }
+
     fn check_own(&mut self, at: &mut At<'_>) {
         if self.url.is_none() {
             at.invalid_key("url", "url for remote_write is empty");

@@ -16,6 +16,8 @@ pub struct HttpClientConfig {
     pub follow_redirects: bool,
     /// Whether HTTP/2 may be negotiated.
     pub enable_http2: bool,
+    /// Whether new connections use the addresses of a host in turn.
+    pub round_robin_dns: bool,
     /// The proxy to use.
     pub proxy: Proxy,
     /// Headers added to each request, with their values.
@@ -29,6 +31,7 @@ impl Default for HttpClientConfig {
             tls: TlsConfig::default(),
             follow_redirects: true,
             enable_http2: true,
+            round_robin_dns: false,
             proxy: Proxy::None,
             headers: Vec::new(),
         }

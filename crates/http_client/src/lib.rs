@@ -34,7 +34,7 @@ pub use client::HttpClient;
 pub use config::{Authentication, HttpClientConfig, OAuth2Config, Proxy, TlsConfig, TlsVersion};
 pub use error::HttpError;
 pub use http::{HeaderMap, Method, StatusCode, Uri};
-pub use request::{Request, Response};
+pub use request::{Request, Response, parse_headers};
 pub use source::Source;
 pub use transport::{Body, Outgoing, Transport};
 pub use url::parse_url;

@@ -5,6 +5,7 @@ mod connect;
 mod exceptions;
 mod proxy;
 mod repeat;
+mod resolve;
 mod socket;
 
 use std::fmt;
@@ -31,6 +32,7 @@ use crate::transport::{Body, Outgoing, Transport};
 use address::without_zone;
 use connect::{Connector, Route, Security};
 use proxy::Proxies;
+pub(crate) use resolve::Rotation;
 
 /// How long an idle connection is kept: as in Prometheus, longer than most scrape intervals.
 const IDLE_TIME: Duration = Duration::from_secs(5 * 60);
@@ -50,6 +52,7 @@ pub(crate) struct Network {
     tls: TlsConfig,
     enable_http2: bool,
     proxies: Arc<Proxies>,
+    route: Route,
     /// The plain connections, which do not need the TLS settings.
     plain: Pool,
     secure: Mutex<Option<Arc<Secure>>>,
@@ -64,14 +67,20 @@ struct Secure {
 
 impl Network {
     /// The network. Settings are checked unless they are in files.
-    pub(crate) fn new(tls: &TlsConfig, proxy: &config::Proxy, enable_http2: bool) -> Result<Self, HttpError> {
+    pub(crate) fn new(
+        tls: &TlsConfig,
+        proxy: &config::Proxy,
+        enable_http2: bool,
+        rotation: Rotation,
+    ) -> Result<Self, HttpError> {
         let proxies = Arc::new(Proxies::new(proxy)?);
-        let plain = pool(Connector { route: Route::Network(proxies.clone()), security: None });
-        let network = Self { tls: tls.clone(), enable_http2, proxies, plain, secure: Mutex::new(None) };
+        let route = Route::Network(proxies.clone(), rotation);
+        let plain = pool(Connector { route: route.clone(), security: None });
+        let network = Self { tls: tls.clone(), enable_http2, proxies, route, plain, secure: Mutex::new(None) };
         versions(tls)?;
         // Only what can be built without files, the system's among them, which a client for plain requests never reads.
         if (tls.ca.is_some() || tls.insecure_skip_verify) && !has_files(tls) {
-            let secure = Secure::new(tls, Pem::read(tls)?, enable_http2, network.proxies.clone())?;
+            let secure = Secure::new(tls, Pem::read(tls)?, enable_http2, network.route.clone())?;
             *network.secure.lock() = Some(Arc::new(secure));
         }
         Ok(network)
@@ -86,12 +95,12 @@ impl Network {
             return Ok(current.clone());
         }
         // Off the runtime: files are read here, and the first time the system's authorities.
-        let (tls, enable_http2, proxies) = (self.tls.clone(), self.enable_http2, self.proxies.clone());
+        let (tls, enable_http2, route) = (self.tls.clone(), self.enable_http2, self.route.clone());
         let build = move || {
             let pem = Pem::read(&tls)?;
             match current.filter(|current| current.pem == pem) {
                 Some(current) => Ok(current),
-                None => Secure::new(&tls, pem, enable_http2, proxies).map(Arc::new),
+                None => Secure::new(&tls, pem, enable_http2, route).map(Arc::new),
             }
         };
         let built = tokio::task::spawn_blocking(build)
@@ -133,11 +142,11 @@ impl Network {
 }
 
 impl Secure {
-    fn new(tls: &TlsConfig, pem: Pem, enable_http2: bool, proxies: Arc<Proxies>) -> Result<Self, HttpError> {
+    fn new(tls: &TlsConfig, pem: Pem, enable_http2: bool, route: Route) -> Result<Self, HttpError> {
         let config = Arc::new(client_config(tls, &pem, enable_http2)?);
         let (server_name, trusts_all) = (tls.server_name.clone(), tls.insecure_skip_verify);
         let security = Security { config, server_name, trusts_all };
-        let pool = pool(Connector { route: Route::Network(proxies), security: Some(security.clone()) });
+        let pool = pool(Connector { route, security: Some(security.clone()) });
         Ok(Self { pem, security, pool })
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use flate2::bufread::MultiGzDecoder;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
-use http::{HeaderMap, Method, StatusCode, Uri};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri};
 
 use crate::error::HttpError;
 
@@ -40,6 +40,18 @@ impl Request {
         let headers = HeaderMap::new();
         Self { method: Method::GET, uri, headers, body: Bytes::new(), unix_socket: None, timeout, max_bytes: u64::MAX }
     }
+}
+
+/// Converts the headers of a configuration.
+///
+/// # Errors
+/// [`HttpError::Header`] if a name or a value is invalid.
+pub fn parse_headers<'a>(headers: impl IntoIterator<Item = (&'a String, &'a String)>) -> Result<HeaderMap, HttpError> {
+    let parse = |(name, value): (&String, &String)| {
+        let parsed = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());
+        parsed.ok_or_else(|| HttpError::Header(name.clone()))
+    };
+    headers.into_iter().map(parse).collect()
 }
 
 /// A response, whatever its status.
@@ -95,7 +107,7 @@ impl Response {
         }
     }
 
-    fn text_header(&self, name: http::HeaderName) -> &str {
+    fn text_header(&self, name: HeaderName) -> &str {
         let value = self.headers.get(name).map(http::HeaderValue::as_bytes);
         value.and_then(|value| std::str::from_utf8(value).ok()).unwrap_or_default()
     }

@@ -20,6 +20,7 @@ impl Parts {
             // The text of Prometheus, which clients may look for.
             problems.push("Configuration reload has failed.".to_owned());
         }
+        problems.extend(self.settings.remote().into_iter().flat_map(|remote| remote.sender.problems()));
         match self.client.status(STATUS_LIMIT).await {
             Ok(status) => problems.extend(problems_of(&ClusterStatus::from(&status))),
             Err(error) => problems.push(format!("The state of the cluster is not known: {error}.")),

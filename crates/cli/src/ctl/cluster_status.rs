@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use cluster_state::NAMED_RINGS;
 use model::{NodeId, ShardId};
 use proto::meta::{self as wire, NodeState, StatusReply};
-use receiver::RECEIVERS;
 use ruler::RULERS;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -167,7 +166,7 @@ impl From<&StatusReply> for ClusterStatus {
         let moves = map.into_iter().flat_map(|map| &map.moves);
         let (rulers, scrapers): (Vec<_>, Vec<_>) = scrapers_of(reply)
             .into_iter()
-            .filter(|member| member.ring != RECEIVERS)
+            .filter(|member| member.ring == RULERS || !is_reserved(&member.ring))
             .partition(|member| member.ring == RULERS);
         let named = reply.scrapers.iter().flat_map(|scrapers| &scrapers.rings).map(|ring| ring.name.clone());
         let named = named.filter(|name| !is_reserved(name));

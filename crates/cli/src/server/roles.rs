@@ -30,6 +30,7 @@ use crate::external_url::ExternalUrl;
 use crate::flags::{Role, RuleFlags, ServerFlags};
 use crate::jobs::ScrapeFeatures;
 use crate::reload::Scraping;
+use crate::remote::Remote;
 use crate::ruling::Ruling;
 
 /// The default number of shards, and that of a single-process cluster.
@@ -198,6 +199,18 @@ pub(super) fn querier(process: &Process, client: &Client) -> Option<Querier> {
             registry: process.registry.clone(),
         })
     })
+}
+
+/// Remote write and remote read, if the process has the role querier.
+pub(super) fn remote(process: &Process, client: &Client, querier: Option<&Querier>) -> Option<Remote> {
+    let (querier, flags) = (querier.filter(|_| process.has(Role::Querier))?, &process.flags);
+    let config = remote_write::Config {
+        name: scraper_name(flags),
+        address: http_address(flags),
+        tenant: flags.scrape_tenant.clone(),
+        late_window: flags.storage_remote_write_late_window,
+    };
+    Some(Remote::start(process, client, querier, config))
 }
 
 /// The distributor, if the process scrapes, evaluates rules or receives samples.

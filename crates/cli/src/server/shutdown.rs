@@ -82,7 +82,7 @@ impl Running {
         }
     }
 
-    /// Stops each part before the parts that it depends on: rulers, scrapers and receivers, distributor, ingester, connections.
+    /// Stops each part before the parts that it depends on: producers and senders of samples, distributor, ingester, connections.
     async fn stop_parts(&self) {
         let limit = self.process.flags.shutdown_deadline / 3;
         let ruler = async {
@@ -100,7 +100,12 @@ impl Running {
                 pushgateway.drain(limit).await;
             }
         };
-        tokio::join!(ruler, scraper, receiver);
+        let sender = async {
+            if let Some(remote) = self.settings.remote() {
+                remote.sender.drain(limit).await;
+            }
+        };
+        tokio::join!(ruler, scraper, receiver, sender);
         if let Some(distributor) = &self.distributor {
             distributor.drain(limit).await;
         }

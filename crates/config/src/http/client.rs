@@ -17,6 +17,7 @@ impl HttpSettings {
             tls: self.tls_config.client(),
             follow_redirects: self.follow_redirects,
             enable_http2: self.enable_http2,
+            round_robin_dns: false,
             proxy: self.proxy.client(),
             headers: self
                 .http_headers

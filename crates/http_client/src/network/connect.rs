@@ -12,7 +12,6 @@ use futures::future::BoxFuture;
 use http::Uri;
 use http::uri::Scheme;
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::client::legacy::connect::dns::{GaiAddrs, GaiFuture, GaiResolver, Name};
 use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
 use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::TokioIo;
@@ -21,8 +20,9 @@ use rustls::pki_types::ServerName;
 use tokio_rustls::TlsConnector;
 use tower_service::Service;
 
-use super::address::{ZONE, address, default_port, with_port, without_zone};
+use super::address::{address, default_port, with_port, without_zone};
 use super::proxy::Proxies;
+use super::resolve::{Resolver, Rotation};
 use super::socket::Socket;
 use crate::error::HttpError;
 use crate::tls::{explain, server_name};
@@ -42,7 +42,7 @@ pub(super) struct Connector {
 #[derive(Clone)]
 pub(super) enum Route {
     /// To the URL's host, possibly through a proxy.
-    Network(Arc<Proxies>),
+    Network(Arc<Proxies>, Rotation),
     /// To a Unix socket.
     Unix(Arc<Path>),
 }
@@ -76,8 +76,8 @@ impl Connector {
     async fn connect(self, uri: Uri) -> Result<Socket, HttpError> {
         let socket = match &self.route {
             Route::Unix(path) => Socket::new(unix(path).await?),
-            Route::Network(proxies) => match proxies.intercept(&uri) {
-                None => dial(&uri).await?,
+            Route::Network(proxies, rotation) => match proxies.intercept(&uri) {
+                None => dial(&uri, rotation.clone()).await?,
                 Some(proxy) => self.connect_through(proxies, proxy, &uri).await?,
             },
         };
@@ -135,7 +135,7 @@ struct Dial(Connector);
 
 impl Dial {
     async fn connect(&self, proxy: &Uri) -> Result<Socket, HttpError> {
-        let socket = dial(proxy).await?;
+        let socket = dial(proxy, Rotation::default()).await?;
         if proxy.scheme() != Some(&Scheme::HTTPS) {
             return Ok(socket);
         }
@@ -165,8 +165,8 @@ impl Service<Uri> for Dial {
 }
 
 /// A connection to a URL's host; of its IPv4 and IPv6 addresses, the first that accepts.
-async fn dial(uri: &Uri) -> Result<Socket, HttpError> {
-    let mut connector = HttpConnector::new_with_resolver(Resolver(GaiResolver::new()));
+async fn dial(uri: &Uri, rotation: Rotation) -> Result<Socket, HttpError> {
+    let mut connector = HttpConnector::new_with_resolver(Resolver(rotation));
     connector.enforce_http(false);
     connector.set_nodelay(true);
     connector.set_keepalive(Some(KEEP_ALIVE));
@@ -174,24 +174,6 @@ async fn dial(uri: &Uri) -> Result<Socket, HttpError> {
     match connector.call(uri.clone()).await {
         Ok(stream) => Ok(Socket::new(stream.into_inner())),
         Err(error) => Err(HttpError::dial(format!("tcp {}", address(&uri)), error)),
-    }
-}
-
-/// Resolves hosts. In the URL of an IPv6 address with a zone, the zone follows `%25`; the system's resolver expects `%`.
-#[derive(Clone)]
-struct Resolver(GaiResolver);
-
-impl Service<Name> for Resolver {
-    type Response = GaiAddrs;
-    type Error = io::Error;
-    type Future = GaiFuture;
-
-    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.0.poll_ready(cx)
-    }
-
-    fn call(&mut self, name: Name) -> GaiFuture {
-        self.0.call(name.as_str().replacen(ZONE, "%", 1).parse().unwrap_or(name))
     }
 }
 

@@ -1,0 +1,103 @@
+//! `remote_write` and `remote_read` of the active configuration.
+
+use std::sync::Arc;
+
+use cluster_state::Client;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use model::{Labels, TenantId, TimeRange, Timestamp};
+use parking_lot::Mutex;
+use querier::{NO_SHARD, Querier};
+use remote_read::Reader;
+use remote_write::{Families, Sender};
+use series::{Consistency, QueryError, Queryable};
+use stdx::{Clock, CpuPool};
+
+use crate::server::Process;
+
+/// The remote storage of a querier, for the tenant of its configuration.
+pub(crate) struct Remote {
+    pub(crate) sender: Sender,
+    reader: Reader,
+    sources: Mutex<remote_read::Endpoints>,
+    local: Arc<Local>,
+    /// A ring with a name stores its external labels with the series, and they are not those of other rings' series.
+    adds_external_labels: bool,
+    clock: Clock,
+}
+
+/// The endpoints of a configuration that is not active yet.
+pub(crate) struct Prepared(remote_write::Endpoints, remote_read::Endpoints);
+
+/// The data of the tenant in this cluster.
+struct Local {
+    querier: Querier,
+    client: Client,
+    tenant: TenantId,
+}
+
+impl Remote {
+    pub(crate) fn start(process: &Process, client: &Client, querier: &Querier, config: remote_write::Config) -> Self {
+        let local = Arc::new(Local { querier: querier.clone(), client: client.clone(), tenant: config.tenant.clone() });
+        let (clock, cores) =
+            (process.clock.clone(), std::thread::available_parallelism().map_or(1, std::num::NonZero::get));
+        let environment = remote_write::Environment {
+            storage: local.clone(),
+            bucket: process.bucket.clone(),
+            // Catching up after an outage leaves cores for queries.
+            cpu: CpuPool::new(cores.div_ceil(2)),
+            clock: clock.clone(),
+            rng: process.rng.fork(),
+        };
+        Self {
+            sender: Sender::start(config, environment, Arc::new(client.clone()), &process.registry, &process.tasks),
+            reader: Reader::new(clock.clone(), CpuPool::new(cores), &process.registry),
+            sources: Mutex::default(),
+            local,
+            adds_external_labels: !process.flags.scrape_ring.is_named(),
+            clock,
+        }
+    }
+
+    /// # Errors
+    /// If the settings of an endpoint can't be used.
+    pub(crate) fn prepare(&self, config: &config::Config) -> Result<Prepared, String> {
+        let labels = if self.adds_external_labels { config.global.external_labels() } else { Labels::empty() };
+        let sources = self.reader.endpoints(&config.remote_read, &labels)?;
+        Ok(Prepared(self.sender.prepare(config, &labels)?, sources))
+    }
+
+    pub(crate) fn apply(&self, Prepared(destinations, sources): Prepared) {
+        self.sender.apply(destinations);
+        *self.sources.lock() = sources;
+    }
+
+    /// Adds the series of `remote_read` to the storage of a tenant.
+    pub(crate) fn beside(&self, tenant: &TenantId, local: Arc<dyn Queryable>) -> Arc<dyn Queryable> {
+        if *tenant != self.local.tenant {
+            return local;
+        }
+        let sources = self.sources.lock().clone();
+        sources.beside(local, || {
+            // Prometheus' rule: two block durations after the start of the oldest block, or after now.
+            let state = self.local.client.state();
+            let oldest = state.blocks_in(tenant, TimeRange::ALL).find(|(_, block)| block.shard != NO_SHARD);
+            let start_ms = oldest.map_or(self.clock.wall_ms(), |(_, block)| block.range.start().as_ms());
+            Timestamp(start_ms + 2 * state.params.as_ref().map_or(0, |params| params.block_window_ms))
+        })
+    }
+}
+
+impl remote_write::Storage for Local {
+    fn series(&self) -> Arc<dyn Queryable> {
+        self.querier.storage(&self.tenant, Consistency::Strong)
+    }
+
+    fn metadata(&self) -> BoxFuture<'_, Result<Families, QueryError>> {
+        self.querier.metadata(&self.tenant, None).boxed()
+    }
+
+    fn cluster_id(&self) -> Option<u128> {
+        Some(self.client.state().cluster_id).filter(|id| *id != 0)
+    }
+}

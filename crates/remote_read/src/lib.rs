@@ -1,0 +1,12 @@
+//! Adds the series of `remote_read` endpoints to those of queries.
+//!
+//! As in Prometheus, an endpoint that fails does not fail the query: the result lacks its series, and has a warning.
+
+mod endpoint;
+mod messages;
+mod response;
+mod storage;
+#[cfg(test)]
+mod tests;
+
+pub use storage::{Endpoints, Reader};

@@ -1,0 +1,137 @@
+//! Decodes responses: samples in one message, or chunks in frames.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::{Buf, Bytes};
+use futures::StreamExt;
+use model::{Labels, Sample, Timestamp, Value};
+use promchunk::Encoding;
+use prost::Message;
+use series::{Charge, Chunk, QueryError, Samples, Select, Series, SeriesStream};
+
+use crate::messages::{ChunkedSeries, Label, List, TimeSeries};
+
+/// How many series are passed on at once.
+const BATCH_SERIES: usize = 512;
+
+/// Why an endpoint has returned no series.
+pub(crate) enum ReadError {
+    /// The query goes on without the endpoint.
+    Endpoint(String),
+    /// The query fails.
+    Query(QueryError),
+}
+
+fn invalid(error: impl std::fmt::Display) -> ReadError {
+    ReadError::Endpoint(format!("invalid response: {error}"))
+}
+
+/// The series of a response. They are sorted here: servers need not sort them, and the removal of labels changes their order.
+pub(crate) struct Found {
+    select: Select,
+    /// The external labels that were added to the request.
+    removed: Labels,
+    series: BTreeMap<Labels, Vec<Chunk>>,
+    charge: Charge,
+}
+
+impl Found {
+    pub(crate) fn new(select: Select, removed: Labels, charge: Charge) -> Self {
+        Self { select, removed, series: BTreeMap::new(), charge }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.series.len()
+    }
+
+    /// Charges memory to the query.
+    pub(crate) fn charge(&mut self, bytes: usize) -> Result<(), ReadError> {
+        self.charge.grow(bytes as u64, || "the response of a remote read".to_owned()).map_err(ReadError::Query)
+    }
+
+    /// Reads a compressed `ReadResponse`.
+    pub(crate) fn read_samples(&mut self, body: &[u8]) -> Result<(), ReadError> {
+        let size = snap::raw::decompress_len(body).map_err(invalid)?;
+        self.charge(size)?;
+        let message = Bytes::from(snap::raw::Decoder::new().decompress_vec(body).map_err(invalid)?);
+        let [result] = <[Bytes; 1]>::try_from(List::decode(message).map_err(invalid)?.items)
+            .map_err(|results| invalid(format!("{} results for one query", results.len())))?;
+        for series in List::decode(result).map_err(invalid)?.items {
+            let TimeSeries { labels, samples, histograms } = TimeSeries::decode(series).map_err(invalid)?;
+            let sample = |time_ms, value| Sample { timestamp: Timestamp(time_ms), value };
+            let mut all: Vec<Sample> =
+                samples.iter().map(|float| sample(float.timestamp, Value::Float(float.value))).collect();
+            for histogram in histograms {
+                all.push(sample(
+                    histogram.timestamp,
+                    Value::Histogram(Arc::new(histogram.to_histogram().map_err(invalid)?)),
+                ));
+            }
+            self.add(&labels, all)?;
+        }
+        self.charge.shrink(size as u64);
+        Ok(())
+    }
+
+    /// Reads frames: a length as a varint, a CRC-32C in big endian, and a `ChunkedReadResponse`.
+    pub(crate) fn read_frames(&mut self, mut body: Bytes, max_frame_bytes: u64) -> Result<(), ReadError> {
+        while !body.is_empty() {
+            let size = prost::encoding::decode_varint(&mut body).map_err(invalid)?;
+            if size > max_frame_bytes {
+                return Err(invalid(format!("a frame of {size} bytes exceeds chunked_read_limit")));
+            }
+            let checksum = body.try_get_u32().ok().filter(|_| size <= body.len() as u64);
+            let checksum = checksum.ok_or_else(|| invalid("it ends within a frame"))?;
+            let frame = body.split_to(size as usize);
+            if crc32c::crc32c(&frame) != checksum {
+                return Err(invalid("the checksum of a frame is wrong"));
+            }
+            for series in List::decode(frame).map_err(invalid)?.items {
+                let ChunkedSeries { labels, chunks } = ChunkedSeries::decode(series).map_err(invalid)?;
+                for chunk in chunks {
+                    let known = [Encoding::Xor, Encoding::Histogram, Encoding::FloatHistogram];
+                    let encoding = known.into_iter().find(|known| *known as i32 == chunk.encoding);
+                    let encoding =
+                        encoding.ok_or_else(|| invalid(format!("unknown chunk encoding {}", chunk.encoding)))?;
+                    self.add(&labels, promchunk::decode(encoding, &chunk.bytes).map_err(invalid)?)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, labels: &[Label], mut all: Vec<Sample>) -> Result<(), ReadError> {
+        all.retain(|sample| self.select.range.contains(sample.timestamp));
+        if all.is_empty() {
+            return Ok(());
+        }
+        let kept = labels.iter().filter(|label| self.removed.get(&label.name).is_none());
+        let labels = Labels::from_pairs(kept.map(|label| (label.name.as_str(), label.value.as_str())));
+        if !self.series.contains_key(&labels) {
+            self.charge(labels.size_bytes() + size_of::<Series>())?;
+        }
+        let chunks = self.series.entry(labels).or_default();
+        if self.select.hints.labels_only {
+            return Ok(());
+        }
+        all.sort_by_key(|sample| sample.timestamp);
+        all.dedup_by_key(|sample| sample.timestamp);
+        let mut samples = Samples::new();
+        all.iter().for_each(|sample| samples.push(sample, 0));
+        let size = samples.size_bytes() + size_of::<Samples>();
+        chunks.push(Chunk::Samples(Arc::new(samples)));
+        self.charge(size)
+    }
+
+    /// The series. Their memory is charged until the stream ends.
+    pub(crate) fn into_stream(self) -> SeriesStream {
+        futures::stream::unfold((self.series.into_iter(), self.charge), |(mut rest, charge)| async move {
+            let batch: Vec<Series> =
+                rest.by_ref().take(BATCH_SERIES).map(|(labels, chunks)| Series { labels, chunks }).collect();
+            (!batch.is_empty()).then_some((Ok(batch), (rest, charge)))
+        })
+        .fuse()
+        .boxed()
+    }
+}

@@ -1,0 +1,232 @@
+//! Sends requests until the endpoint accepts or rejects them.
+
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use bytes::Bytes;
+use futures::future::join_all;
+use http::HeaderValue;
+use http_client::{Request, Response, StatusCode};
+use model::Timestamp;
+use receiver::CLUSTER_HEADER;
+use stdx::Backoff;
+
+use crate::batch::{Batch, Counts, Outgoing, convert, divide, divide_by_time, retain};
+use crate::endpoint::Endpoint;
+use crate::messages::{encode_v1, encode_v2};
+use crate::metadata::Families;
+
+/// How much of a response is shown in an error.
+const SHOWN_BYTES: usize = 1024;
+/// The longest pause that `Retry-After` can ask for.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
+
+/// Which samples the endpoint may have already.
+#[derive(Clone, Copy)]
+pub(crate) enum Repeats {
+    /// Those before this time in ms.
+    Before(i64),
+    /// All but some that are out of order.
+    Most,
+}
+
+/// A request that must not be repeated.
+pub(crate) struct Rejected {
+    status: StatusCode,
+    message: String,
+    /// What the endpoint has not stored.
+    counts: Counts,
+}
+
+/// Sends series. Returns when the endpoint has accepted or rejected everything, however long that takes.
+pub(crate) async fn deliver(endpoint: &Arc<Endpoint>, series: Vec<Outgoing>, repeats: Repeats) {
+    if series.is_empty() {
+        return;
+    }
+    let families = &endpoint.metadata.for_series(endpoint, &series).await;
+    let (own, max_samples) = (endpoint.clone(), endpoint.remote().queue_config.max_samples_per_send as usize);
+    let lists = endpoint.shared.env.cpu.run(move || divide(convert(&own, series), max_samples)).await;
+    join_all(lists.into_iter().map(|list| async move {
+        let _permit = endpoint.permits.acquire().await.expect("the semaphore is never closed");
+        for batch in list {
+            deliver_batch(endpoint, batch, families, repeats).await;
+        }
+    }))
+    .await;
+}
+
+async fn deliver_batch(endpoint: &Endpoint, mut batch: Batch, families: &Arc<Families>, repeats: Repeats) {
+    let Err(rejected) = send(endpoint, &mut batch, families).await else { return };
+    match repeats {
+        Repeats::Before(ms) if batch.iter().all(|series| series.samples[0].0.timestamp.as_ms() >= ms) => {
+            rejected.report(endpoint);
+        }
+        // With version 1, Prometheus stores nothing of a request that has one sample out of order.
+        Repeats::Before(_) if rejected.may_be_for_repeats() && !endpoint.remote().is_version_2() => {
+            for mut part in divide_by_time(batch) {
+                if let Err(rejected) = send(endpoint, &mut part, families).await {
+                    rejected.report_repeat(endpoint);
+                }
+            }
+        }
+        Repeats::Before(_) => rejected.report_repeat(endpoint),
+        Repeats::Most => {
+            endpoint.warn(format!("samples that were stored out of order were rejected: {}", rejected.message));
+            rejected.report_repeat(endpoint);
+        }
+    }
+}
+
+/// Sends one request, without the samples that are or become too old.
+async fn send(endpoint: &Endpoint, batch: &mut Batch, families: &Arc<Families>) -> Result<(), Rejected> {
+    let (remote, mut attempts, mut body) = (endpoint.remote(), Attempts::new(endpoint), Bytes::new());
+    loop {
+        if !remote.queue_config.sample_age_limit.is_zero() {
+            let oldest = Timestamp(endpoint.clock().wall_ms()).saturating_sub(remote.queue_config.sample_age_limit);
+            let dropped = retain(batch, |sample| sample.timestamp >= oldest);
+            if dropped != Counts::default() {
+                endpoint.metrics.too_old.add(dropped);
+                body.clear();
+            }
+        }
+        if batch.is_empty() {
+            return Ok(());
+        }
+        if body.is_empty() {
+            let (series, families, is_version_2) = (std::mem::take(batch), families.clone(), remote.is_version_2());
+            let encode =
+                move || (if is_version_2 { encode_v2(&series, &families) } else { encode_v1(&series) }, series);
+            (body, *batch) = endpoint.shared.env.cpu.run(encode).await;
+        }
+        let outcome = attempts.next(&body, Counts::of(&*batch)).await;
+        if remote.failed_request_logging && !matches!(outcome, Some(Ok(()))) {
+            tracing::debug!(remote_name = remote.name, ?batch, "a remote write request failed");
+        }
+        if let Some(outcome) = outcome {
+            return outcome;
+        }
+    }
+}
+
+impl Rejected {
+    pub(crate) fn report(self, endpoint: &Endpoint) {
+        endpoint.metrics.failed.add(self.counts);
+        endpoint.warn(format!("a request was rejected, and is not repeated: {}", self.message));
+    }
+
+    /// Whether the status is one for samples that are out of order. Thanos uses 409.
+    fn may_be_for_repeats(&self) -> bool {
+        matches!(self.status, StatusCode::BAD_REQUEST | StatusCode::CONFLICT)
+    }
+
+    fn report_repeat(self, endpoint: &Endpoint) {
+        if !self.may_be_for_repeats() {
+            return self.report(endpoint);
+        }
+        endpoint.metrics.rejected_repeats.inc_by(self.counts.samples + self.counts.histograms);
+        tracing::debug!(error = self.message, "samples that may have been sent before were rejected");
+    }
+}
+
+/// The attempts to send one request.
+pub(crate) struct Attempts<'a> {
+    endpoint: &'a Endpoint,
+    failures: u64,
+    backoff: Backoff,
+}
+
+impl<'a> Attempts<'a> {
+    pub(crate) fn new(endpoint: &'a Endpoint) -> Self {
+        let queue = &endpoint.remote().queue_config;
+        // A pause of zero would never grow.
+        let [shortest, longest] =
+            [queue.min_backoff, queue.max_backoff].map(|pause| pause.max(Duration::from_millis(1)));
+        Self { endpoint, failures: 0, backoff: Backoff::new(shortest, longest, endpoint.shared.env.rng.fork()) }
+    }
+
+    /// Makes an attempt. Returns `None`, after a pause, if another one is needed.
+    pub(crate) async fn next(&mut self, body: &Bytes, counts: Counts) -> Option<Result<(), Rejected>> {
+        let endpoint = self.endpoint;
+        let started = endpoint.clock().now();
+        endpoint.metrics.sent.add(counts);
+        let response = self.post(body.clone()).await;
+        endpoint.metrics.duration.observe((endpoint.clock().now() - started).as_secs_f64());
+        let is_temporary = |status: StatusCode| {
+            status.is_server_error()
+                || status == StatusCode::TOO_MANY_REQUESTS && endpoint.remote().queue_config.retry_on_http_429
+        };
+        let (error, pause) = match response {
+            Err(error) => (error, None),
+            Ok(response) if is_temporary(response.status) => {
+                (message_of(&response), retry_after(&response, endpoint.clock().wall_ms()))
+            }
+            Ok(response) => {
+                endpoint.metrics.bytes.inc_by(body.len() as u64);
+                return Some(self.outcome(&response, counts));
+            }
+        };
+        endpoint.warn(error);
+        endpoint.metrics.retried.add(counts);
+        self.failures += 1;
+        endpoint.clock().sleep(pause.unwrap_or_else(|| self.backoff.next_pause())).await;
+        None
+    }
+
+    async fn post(&self, body: Bytes) -> Result<Response, String> {
+        let endpoint = self.endpoint;
+        let mut request = Request { body, ..endpoint.request.clone() };
+        let cluster = endpoint.shared.env.storage.cluster_id().ok_or("the cluster is not known yet")?;
+        let cluster = HeaderValue::try_from(format!("{cluster:032x}")).expect("digits are valid in a header");
+        request.headers.insert(CLUSTER_HEADER, cluster);
+        if self.failures > 0 {
+            request.headers.insert("retry-attempt", self.failures.into());
+        }
+        if let Some(cloud) = &endpoint.cloud {
+            cloud.authorize(&mut request).await?;
+        }
+        endpoint.client.send(request).await.map_err(|error| error.message())
+    }
+
+    fn outcome(&self, response: &Response, sent: Counts) -> Result<(), Rejected> {
+        let count = |kind: &str| {
+            let value = response.headers.get(format!("x-prometheus-remote-write-{kind}-written"));
+            value.and_then(|value| value.to_str().ok()?.parse().ok()).unwrap_or(0)
+        };
+        let written = Counts {
+            samples: count("samples"),
+            histograms: count("histograms"),
+            exemplars: count("exemplars"),
+            metadata: 0,
+        };
+        let (status, counts) = (response.status, sent.without(written));
+        if !status.is_success() {
+            return Err(Rejected { status, message: message_of(response), counts });
+        }
+        if self.endpoint.remote().is_version_2() {
+            if written == Counts::default() {
+                let message = "the response confirms no samples: the endpoint may support only prometheus.WriteRequest";
+                return Err(Rejected { status, message: message.to_owned(), counts });
+            }
+            self.endpoint.metrics.failed.add(counts);
+        }
+        Ok(())
+    }
+}
+
+/// The status of a response, and the beginning of its body.
+pub(crate) fn message_of(response: &Response) -> String {
+    let body = String::from_utf8_lossy(&response.body[..response.body.len().min(SHOWN_BYTES)]);
+    format!("server returned HTTP status {}: {}", response.status_line(), body.trim_end())
+}
+
+fn retry_after(response: &Response, now_ms: i64) -> Option<Duration> {
+    let text = response.headers.get("retry-after")?.to_str().ok()?;
+    let pause = match text.parse() {
+        Ok(seconds) => Duration::from_secs(seconds),
+        Err(_) => {
+            let now = UNIX_EPOCH + Duration::from_millis(now_ms.try_into().ok()?);
+            httpdate::parse_http_date(text).ok()?.duration_since(now).ok()?
+        }
+    };
+    (!pause.is_zero()).then_some(pause.min(MAX_RETRY_AFTER))
+}

@@ -1,0 +1,26 @@
+//! Sends stored samples to the `remote_write` endpoints of the configuration.
+//!
+//! There is no queue: samples are read from storage when the endpoint can take them. The series of an endpoint are divided into
+//! partitions, which all senders share like scrapers share targets. The progress of a partition is kept in the bucket.
+//! `docs/remote-storage.md` describes the guarantees.
+
+mod batch;
+mod checkpoint;
+mod classic;
+mod cloud;
+mod delivery;
+mod endpoint;
+mod messages;
+mod metadata;
+mod metrics;
+mod partition;
+mod progress;
+mod reader;
+mod scan;
+mod selection;
+mod sender;
+#[cfg(test)]
+mod tests;
+
+pub use metadata::Families;
+pub use sender::{Config, Endpoints, Environment, Sender, Storage};

@@ -1,0 +1,136 @@
+//! Metrics, named like those of Prometheus.
+
+use telemetry::{Counter, Family, FloatGauge, Histogram, Registry, latency_histogram};
+
+use crate::batch::Counts;
+
+/// `remote_name` and `url`.
+pub(crate) type EndpointLabels = [(&'static str, String); 2];
+/// The same with one more label.
+type DetailLabels = [(&'static str, String); 3];
+
+/// The kinds of data, in the order of [`Counts`].
+const KINDS: [&str; 4] = ["samples", "histograms", "exemplars", "metadata"];
+/// Why data are not sent.
+const REASONS: [&str; 4] = ["dropped_series", "too_old", "native_histograms_disabled", "nhcb_in_rw1_not_supported"];
+
+/// The metrics of a sender.
+pub(crate) struct Metrics {
+    sent: [Family<EndpointLabels, Counter>; 4],
+    failed: [Family<EndpointLabels, Counter>; 4],
+    retried: [Family<EndpointLabels, Counter>; 4],
+    dropped: [Family<DetailLabels, Counter>; 4],
+    rejected_repeats: Family<EndpointLabels, Counter>,
+    bytes: Family<EndpointLabels, Counter>,
+    duration: Family<EndpointLabels, Histogram, fn() -> Histogram>,
+    position: Family<DetailLabels, FloatGauge>,
+}
+
+/// The metrics of one endpoint.
+pub(crate) struct EndpointMetrics {
+    pub(crate) sent: Counters,
+    pub(crate) failed: Counters,
+    pub(crate) retried: Counters,
+    pub(crate) dropped_series: Counters,
+    pub(crate) too_old: Counters,
+    pub(crate) histograms_disabled: Counters,
+    pub(crate) custom_buckets: Counters,
+    pub(crate) rejected_repeats: Counter,
+    pub(crate) bytes: Counter,
+    pub(crate) duration: Histogram,
+}
+
+/// A counter for each kind of data.
+pub(crate) struct Counters([Counter; 4]);
+
+impl Counters {
+    pub(crate) fn add(&self, Counts { samples, histograms, exemplars, metadata }: Counts) {
+        for (counter, count) in self.0.iter().zip([samples, histograms, exemplars, metadata]) {
+            counter.inc_by(count);
+        }
+    }
+}
+
+impl Metrics {
+    pub(crate) fn register(registry: &Registry) -> Self {
+        let counters =
+            |name: &str, help: &str| registry.register(&format!("remote_storage_{name}"), help, Family::default());
+        let by_kind = |suffix: &str, what: &str| {
+            KINDS.map(|kind| counters(&format!("{kind}{suffix}"), &format!("Total number of {kind} {what}")))
+        };
+        Self {
+            sent: by_kind("", "in remote write requests"),
+            failed: by_kind("_failed", "that the endpoint has rejected"),
+            retried: by_kind("_retried", "in requests that were repeated"),
+            dropped: KINDS.map(|kind| {
+                let help = format!("Total number of {kind} that were not sent because of settings");
+                registry.register(&format!("remote_storage_{kind}_dropped"), &help, Family::default())
+            }),
+            rejected_repeats: counters(
+                "repeats_rejected",
+                "Total number of rejected samples that may have been sent before",
+            ),
+            bytes: counters("bytes", "Total size of remote write requests after compression"),
+            duration: registry.register(
+                "remote_storage_sent_batch_duration_seconds",
+                "Duration of remote write requests",
+                Family::new_with_constructor(latency_histogram as fn() -> Histogram),
+            ),
+            position: registry.register(
+                "remote_storage_queue_highest_sent_timestamp_seconds",
+                "Time up to which the samples of a partition are sent",
+                Family::default(),
+            ),
+        }
+    }
+
+    /// The metrics of an endpoint, which are exposed from then on.
+    pub(crate) fn of(&self, labels: &EndpointLabels) -> EndpointMetrics {
+        let counter = |family: &Family<EndpointLabels, Counter>| family.get_or_create(labels).clone();
+        let [dropped_series, too_old, histograms_disabled, custom_buckets] = REASONS.map(|reason| {
+            let labels = with(labels, "reason", reason);
+            Counters(self.dropped.each_ref().map(|family| family.get_or_create(&labels).clone()))
+        });
+        EndpointMetrics {
+            sent: Counters(self.sent.each_ref().map(counter)),
+            failed: Counters(self.failed.each_ref().map(counter)),
+            retried: Counters(self.retried.each_ref().map(counter)),
+            dropped_series,
+            too_old,
+            histograms_disabled,
+            custom_buckets,
+            rejected_repeats: counter(&self.rejected_repeats),
+            bytes: counter(&self.bytes),
+            duration: self.duration.get_or_create(labels).clone(),
+        }
+    }
+
+    /// Sets the position of a partition; `None` if this process does not send it.
+    pub(crate) fn set_position(&self, labels: &EndpointLabels, partition: u32, position_ms: Option<i64>) {
+        let labels = with(labels, "partition", partition);
+        if let Some(ms) = position_ms {
+            self.position.get_or_create(&labels).set(ms as f64 / 1000.0);
+        } else {
+            self.position.remove(&labels);
+        }
+    }
+
+    /// Stops exposing the metrics of an endpoint.
+    pub(crate) fn remove(&self, labels: &EndpointLabels) {
+        let by_kind = [&self.sent, &self.failed, &self.retried].into_iter().flatten();
+        for family in by_kind.chain([&self.rejected_repeats, &self.bytes]) {
+            family.remove(labels);
+        }
+        for family in &self.dropped {
+            for reason in REASONS {
+                family.remove(&with(labels, "reason", reason));
+            }
+        }
+        self.duration.remove(labels);
+    }
+}
+
+fn with(labels: &EndpointLabels, name: &'static str, value: impl ToString) -> DetailLabels {
+    let [remote_name, url] = labels.clone();
+    [remote_name, url, (name, value.to_string())]
+}

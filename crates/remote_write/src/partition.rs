@@ -1,0 +1,219 @@
+//! The task of one partition: decides what is read when, and saves the progress.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bucket::ErrorKind;
+use parking_lot::Mutex;
+use series::QueryError;
+use stdx::{Instant, Tasks};
+
+use crate::checkpoint::{Checkpoints, Claim, encode};
+use crate::endpoint::Endpoint;
+use crate::metadata::send_periodically;
+use crate::progress::{Progress, SLICE_MS, slice_of};
+use crate::reader::Reader;
+use crate::selection::of_partition;
+
+/// How long a sender that loses a partition may take to finish its requests, and how long the next one waits for that.
+pub(crate) const RELEASE_LIMIT: Duration = Duration::from_secs(5);
+/// The shortest time between two reads, and between two looks at the bucket.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause after a failed read. It also lets scrapers deliver their backlog, which they do after their newest samples.
+const FAILURE_PAUSE: Duration = Duration::from_secs(5);
+/// How often the past is searched for late samples.
+const AUDIT_INTERVAL: Duration = Duration::from_secs(60);
+/// The age from which samples are read. Younger ones may have overtaken others.
+const SETTLE_MS: i64 = 2_000;
+/// How far before the position a read begins: more than usual scrape intervals, so that it sees the last sent sample of a series.
+const OVERLAP_MS: i64 = 90_000;
+/// The most that the position advances at once.
+const STEP_MS: i64 = 5 * 60_000;
+/// How far a checkpoint claims ahead, which decides how often one is saved.
+const CLAIM_MS: i64 = 8_000;
+/// How far a partition may be ahead of the others after an outage. Receivers reject samples that are an hour older than their newest.
+const MAX_LEAD_MS: i64 = 20 * 60_000;
+
+/// Sends a partition until `stop` is stopped.
+pub(crate) async fn run(endpoint: Arc<Endpoint>, number: u32, stop: Tasks) {
+    let shared = &endpoint.shared;
+    // A partition without a checkpoint is new, or was removed by a sender with a newer configuration.
+    let start_ms = endpoint.created_ms.max(endpoint.clock().wall_ms() - STEP_MS);
+    let sending = async {
+        while let Some(partition) = Partition::take_over(&endpoint, number, start_ms, &stop).await {
+            partition.send(&stop).await;
+        }
+    };
+    let overdue = async {
+        stop.stopped().await;
+        endpoint.clock().sleep(RELEASE_LIMIT).await;
+    };
+    let sends_metadata = number == 0 && endpoint.remote().metadata_config.send && !endpoint.remote().is_version_2();
+    tokio::select! {
+        () = sending => {}
+        () = overdue => {}
+        () = send_periodically(&endpoint), if sends_metadata => {}
+    }
+    shared.metrics.set_position(&endpoint.labels, number, None);
+    if endpoint.is_removed()
+        && let Some(cluster) = shared.env.storage.cluster_id()
+        && let Err(error) = Checkpoints::new(&endpoint, cluster, number).delete().await
+    {
+        endpoint.warn(format!("delete the progress: {}", stdx::error_chain(&error)));
+    }
+}
+
+async fn pause(endpoint: &Endpoint, duration: Duration, stop: &Tasks) {
+    endpoint.clock().timeout(duration, stop.stopped()).await;
+}
+
+struct Partition {
+    endpoint: Arc<Endpoint>,
+    number: u32,
+    reader: Reader,
+    checkpoints: Checkpoints,
+    /// No later sample is sent before the next checkpoint.
+    claimed_until_ms: i64,
+    /// Whether the last checkpoint reached the bucket.
+    is_saved: bool,
+    last_audit: Instant,
+    audited_slice: i64,
+}
+
+impl Partition {
+    /// Loads the progress. `None` once the task is stopped.
+    async fn take_over(endpoint: &Arc<Endpoint>, number: u32, start_ms: i64, stop: &Tasks) -> Option<Self> {
+        let deadline = endpoint.clock().now() + RELEASE_LIMIT;
+        while !stop.is_stopped() {
+            if let Some(cluster) = endpoint.shared.env.storage.cluster_id() {
+                let mut checkpoints = Checkpoints::new(endpoint, cluster, number);
+                match checkpoints.load().await {
+                    Ok(None) => {
+                        return Some(Self::new(endpoint, number, checkpoints, Progress::starting_at(start_ms), 0));
+                    }
+                    Ok(Some((progress, claim))) if claim.is_released || endpoint.clock().now() > deadline => {
+                        return Some(Self::new(endpoint, number, checkpoints, progress, claim.until_ms));
+                    }
+                    Err(error) if endpoint.clock().now() > deadline => endpoint.warn(error),
+                    // The former owner is still at work, and may have replaced the version that was listed.
+                    Ok(Some(_)) | Err(_) => {}
+                }
+            }
+            pause(endpoint, POLL_INTERVAL, stop).await;
+        }
+        None
+    }
+
+    fn new(
+        endpoint: &Arc<Endpoint>,
+        number: u32,
+        checkpoints: Checkpoints,
+        progress: Progress,
+        uncertain_until_ms: i64,
+    ) -> Self {
+        let reader = Reader {
+            endpoint: endpoint.clone(),
+            storage: endpoint.shared.env.storage.series(),
+            matchers: of_partition(number).into(),
+            progress: Arc::new(Mutex::new(progress)),
+            uncertain_until_ms,
+        };
+        Self {
+            endpoint: endpoint.clone(),
+            number,
+            reader,
+            checkpoints,
+            claimed_until_ms: i64::MIN,
+            is_saved: true,
+            last_audit: endpoint.clock().now(),
+            audited_slice: i64::MIN,
+        }
+    }
+
+    /// Sends until the task is stopped, or another sender has saved a checkpoint.
+    async fn send(mut self, stop: &Tasks) {
+        let (endpoint, uncertain_until_ms) = (self.endpoint.clone(), self.reader.uncertain_until_ms);
+        let interval = endpoint.remote().queue_config.batch_send_deadline.max(POLL_INTERVAL);
+        while !stop.is_stopped() {
+            let (started, now_ms) = (endpoint.clock().now(), endpoint.clock().wall_ms());
+            let position_ms = self.reader.progress.lock().position_ms;
+            endpoint.shared.metrics.set_position(&endpoint.labels, self.number, Some(position_ms));
+            if now_ms - position_ms > MAX_LEAD_MS && self.is_far_ahead(position_ms).await {
+                pause(&endpoint, POLL_INTERVAL, stop).await;
+                continue;
+            }
+            let settled_ms = (now_ms - SETTLE_MS).max(position_ms);
+            let mut end_ms = settled_ms.min(position_ms + STEP_MS);
+            if position_ms < uncertain_until_ms {
+                // What may be repeated is kept apart from what is new.
+                end_ms = end_ms.min(uncertain_until_ms);
+            }
+            let is_behind = end_ms < settled_ms;
+            if end_ms > self.claimed_until_ms {
+                self.claimed_until_ms = if is_behind { end_ms } else { end_ms + CLAIM_MS };
+                let until_ms = self.claimed_until_ms.max(uncertain_until_ms);
+                if !self.save(Claim { until_ms, is_released: false }).await {
+                    return;
+                }
+            }
+            // The position is in the future if the clock was set back.
+            if let Err(error) = self.advance(position_ms.min(now_ms), end_ms.min(now_ms)).await {
+                endpoint.warn(format!("read samples: {error}"));
+                pause(&endpoint, FAILURE_PAUSE, stop).await;
+            } else if !is_behind {
+                pause(&endpoint, interval.saturating_sub(endpoint.clock().now() - started), stop).await;
+            }
+        }
+        self.save(Claim { until_ms: uncertain_until_ms, is_released: true }).await;
+    }
+
+    /// Sends the samples up to `end_ms`, and from time to time looks for late ones: in the recent past, and in one slice after another.
+    async fn advance(&mut self, position_ms: i64, end_ms: i64) -> Result<(), QueryError> {
+        self.reader.send_new(position_ms - OVERLAP_MS, end_ms).await?;
+        let late_window = self.endpoint.shared.config.late_window.max(Duration::from_millis(OVERLAP_MS as u64));
+        self.reader.progress.lock().advance(end_ms, late_window);
+        let now = self.endpoint.clock().now();
+        if now - self.last_audit < AUDIT_INTERVAL {
+            return Ok(());
+        }
+        self.last_audit = now;
+        self.reader.send_new(end_ms - SLICE_MS, end_ms).await?;
+        let complete = slice_of(self.reader.progress.lock().floor_ms)..slice_of(end_ms);
+        if complete.is_empty() {
+            return Ok(());
+        }
+        let next = self.audited_slice + 1;
+        self.audited_slice = if complete.contains(&next) { next } else { complete.start };
+        self.reader.audit(self.audited_slice).await
+    }
+
+    async fn is_far_ahead(&self, position_ms: i64) -> bool {
+        // While the bucket can't be written, the positions in it are out of date.
+        if !self.is_saved {
+            return false;
+        }
+        match self.checkpoints.slowest_other_ms().await {
+            Ok(slowest_ms) => position_ms - MAX_LEAD_MS > slowest_ms,
+            // A checkpoint was replaced after it was listed.
+            Err(error) if error.kind() == ErrorKind::NotFound => true,
+            Err(error) => {
+                self.endpoint.warn(format!("read the progress: {}", stdx::error_chain(&error)));
+                false
+            }
+        }
+    }
+
+    /// Returns false if another sender has the partition. A failure of the bucket does not stop the sending.
+    async fn save(&mut self, claim: Claim) -> bool {
+        let progress = self.reader.progress.clone();
+        let bytes = self.endpoint.shared.env.cpu.run(move || encode(&progress.lock(), claim)).await;
+        let saved = self.checkpoints.save(bytes).await;
+        self.is_saved = saved.is_ok();
+        match saved {
+            Ok(()) => {}
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => return false,
+            Err(error) => self.endpoint.warn(format!("save the progress: {}", stdx::error_chain(&error))),
+        }
+        true
+    }
+}

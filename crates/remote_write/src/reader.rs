@@ -1,0 +1,148 @@
+//! Reads the samples of a partition that are not sent yet, and sends them.
+//!
+//! Storage is ordered by the timestamps of samples, not by their arrival. So time ranges are read several times, and the newest sent
+//! sample of each series tells what is new.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::TryStreamExt;
+use model::{Matcher, TimeRange};
+use parking_lot::Mutex;
+use series::{Budget, ExemplarQuery, Hints, QueryError, Queryable, Select};
+
+use crate::delivery::{Repeats, deliver};
+use crate::endpoint::Endpoint;
+use crate::progress::{Progress, SLICE_MS, Tally};
+use crate::scan::{Scan, Wanted};
+use crate::selection::SeriesSet;
+
+/// How much is collected before it is sent. No response of a shard stays open meanwhile: it would hold memory of the ingester, and a
+/// share of the connection that queries use, for as long as the endpoint is down.
+const MAX_COLLECTED_BYTES: usize = if cfg!(test) { 16 << 10 } else { 64 << 20 };
+/// How much older than the samples that are read an exemplar may be: it has the time of its event, not that of the scrape.
+const EXEMPLAR_AGE_MS: i64 = 5 * 60_000;
+
+/// Reads and sends the series of one partition. The progress is right whenever a method returns, also with an error.
+pub(crate) struct Reader {
+    pub(crate) endpoint: Arc<Endpoint>,
+    pub(crate) storage: Arc<dyn Queryable>,
+    pub(crate) matchers: Arc<[Matcher]>,
+    pub(crate) progress: Arc<Mutex<Progress>>,
+    /// A former owner may have sent samples before this time without saving its progress.
+    pub(crate) uncertain_until_ms: i64,
+}
+
+impl Reader {
+    /// Sends the samples of a time range that are newer than the sent ones of their series, after all earlier ones of these series.
+    /// Returns how many others there are.
+    pub(crate) async fn send_new(&self, start_ms: i64, end_ms: i64) -> Result<Tally, QueryError> {
+        let range = self.range(start_ms, end_ms);
+        let scan = self.pass(&self.matchers, Scan::new(range, Wanted::Unsent)).await?;
+        let before = self.range(i64::MIN, range.start().as_ms());
+        let new_from = if self.has_samples(&scan.new, before).await? { before.start() } else { range.start() };
+        self.send_deferred(scan.resumed, scan.resumed_from_ms, end_ms).await?;
+        self.send_deferred(scan.new, new_from.as_ms(), end_ms).await?;
+        Ok(scan.seen)
+    }
+
+    /// Sends everything of a slice that is not sent yet. A metric with samples that were stored out of order is sent again as a
+    /// whole, because only their number is known.
+    pub(crate) async fn audit(&self, slice: i64) -> Result<(), QueryError> {
+        let (start_ms, end_ms) = (slice * SLICE_MS, (slice + 1) * SLICE_MS);
+        let sent: Tally =
+            self.progress.lock().tally.range((slice, 0)..(slice + 1, 0)).map(|(key, count)| (*key, *count)).collect();
+        let seen = self.send_new(start_ms, end_ms).await?;
+        let incomplete = seen.iter().filter(|(key, count)| Some(*count) > sent.get(key));
+        let metrics: BTreeSet<u32> = incomplete.map(|((_, metric), _)| *metric).collect();
+        if !metrics.is_empty() {
+            let scan = Scan::new(self.range(start_ms, end_ms), Wanted::SentOf(metrics));
+            let repeated = self.pass(&self.matchers, scan).await?.seen;
+            self.progress.lock().tally.extend(repeated);
+        }
+        Ok(())
+    }
+
+    async fn has_samples(&self, series: &SeriesSet, range: TimeRange) -> Result<bool, QueryError> {
+        if series.hashes.is_empty() {
+            return Ok(false);
+        }
+        let hints = Hints { labels_only: true, ..Hints::default() };
+        let select = Select { matchers: self.matchers_of(series), range, hints };
+        let mut found = self.storage.select(select, &Budget::unlimited()).await?;
+        while let Some(batch) = found.try_next().await? {
+            if batch.iter().any(|found| series.hashes.contains(&found.labels.series_hash().0)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    async fn send_deferred(&self, series: SeriesSet, start_ms: i64, end_ms: i64) -> Result<(), QueryError> {
+        if series.hashes.is_empty() {
+            return Ok(());
+        }
+        let matchers = self.matchers_of(&series);
+        let mut wanted = Wanted::UnsentOf(series.hashes);
+        for from_ms in (start_ms..end_ms).step_by(SLICE_MS as usize) {
+            let range = self.range(from_ms, end_ms.min(from_ms + SLICE_MS));
+            wanted = self.pass(&matchers, Scan::new(range, wanted)).await?.wanted;
+        }
+        Ok(())
+    }
+
+    /// Scans all matching series, and sends what is collected.
+    async fn pass(&self, matchers: &Arc<[Matcher]>, mut scan: Scan) -> Result<Scan, QueryError> {
+        if scan.range.is_empty() {
+            return Ok(scan);
+        }
+        let repeats = match scan.wanted {
+            Wanted::SentOf(_) => Repeats::Most,
+            _ => Repeats::Before(self.uncertain_until_ms),
+        };
+        if self.endpoint.remote().send_exemplars {
+            let range = self.range(scan.range.start().as_ms() - EXEMPLAR_AGE_MS, scan.range.end().as_ms());
+            let query = ExemplarQuery { selectors: [matchers.to_vec()].into(), start: range.start(), end: range.end() };
+            let found = self.storage.exemplars(query, &Budget::unlimited()).await?;
+            scan.exemplars = found.into_iter().map(|found| (found.labels.series_hash().0, found.exemplars)).collect();
+        }
+        loop {
+            let outcome;
+            (scan, outcome) = self.fill(matchers, scan).await;
+            let is_interrupted = scan.bytes >= MAX_COLLECTED_BYTES;
+            deliver(&self.endpoint, scan.take(), repeats).await;
+            outcome?;
+            if !is_interrupted {
+                return Ok(scan);
+            }
+        }
+    }
+
+    /// Scans until all series are seen, enough is collected, or storage fails.
+    async fn fill(&self, matchers: &Arc<[Matcher]>, mut scan: Scan) -> (Scan, Result<(), QueryError>) {
+        let select = Select { matchers: matchers.clone(), range: scan.range, hints: Hints::default() };
+        let mut found = match self.storage.select(select, &Budget::unlimited()).await {
+            Ok(found) => found,
+            Err(error) => return (scan, Err(error)),
+        };
+        let mut outcome = Ok(());
+        while outcome.is_ok() && scan.bytes < MAX_COLLECTED_BYTES {
+            let batch = match found.try_next().await {
+                Ok(Some(batch)) => batch,
+                ended => return (scan, ended.map(drop)),
+            };
+            let progress = self.progress.clone();
+            let add = move || (scan.add(batch, &mut progress.lock()), scan);
+            (outcome, scan) = self.endpoint.shared.env.cpu.run(add).await;
+        }
+        (scan, outcome)
+    }
+
+    fn matchers_of(&self, series: &SeriesSet) -> Arc<[Matcher]> {
+        self.matchers.iter().cloned().chain(series.matchers()).collect()
+    }
+
+    fn range(&self, start_ms: i64, end_ms: i64) -> TimeRange {
+        self.progress.lock().range(start_ms, end_ms)
+    }
+}

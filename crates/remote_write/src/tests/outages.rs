@@ -1,0 +1,103 @@
+//! Outages of the receiver, of storage, of scrapers and of the sender.
+
+use super::World;
+
+/// Fewer reads, for tests that last hours.
+const SELDOM: &str = "queue_config: {batch_send_deadline: 30s, max_samples_per_send: 7, max_shards: 3}";
+
+#[track_caller]
+fn assert_sent_once(world: &World) {
+    world.assert_complete();
+    let stored: usize = world.stored.0.lock().series.values().map(|samples| samples.len()).sum();
+    assert_eq!(world.counter("samples") - world.counter("samples_retried"), stored as u64);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_of_the_receiver_may_be_longer_than_the_window_for_late_samples() {
+    let world = World::new();
+    // One partition takes far longer to catch up than the other.
+    (0..30).for_each(|number| world.stored.add(&format!("large/{number}"), (number..4 * 3600).step_by(30)));
+    world.stored.add("up", (0..4 * 3600).step_by(60));
+    let _process = world.start(SELDOM);
+    world.wait(100).await;
+    world.server.state.lock().is_down = true;
+    world.wait(4 * 3600).await;
+    world.server.state.lock().is_down = false;
+    world.wait(200).await;
+    assert_sent_once(&world);
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_samples_are_sent_once_and_in_order_also_by_the_next_owner() {
+    let world = World::new();
+    world.stored.add("up/near", (0..3000).step_by(15));
+    world.stored.add("up/seldom", (0..3000).step_by(600));
+    world.stored.add("up/far", (0..100).step_by(15));
+    let process = world.start(SELDOM);
+    world.wait(2400).await;
+    process.stop().await;
+    let _process = world.start(SELDOM);
+    // A ring returns, with series that go on, began, and began and ended during its outage.
+    world.stored.add("up/far", (105..3000).step_by(15));
+    world.stored.add("up/began", (500..3000).step_by(15));
+    world.stored.add("up/ended", (700..1100).step_by(15));
+    world.wait(700).await;
+    assert_sent_once(&world);
+}
+
+#[tokio::test(start_paused = true)]
+async fn samples_that_are_stored_out_of_order_repeat_only_their_metric_and_only_once() {
+    let world = World::new();
+    world.server.state.lock().takes_late = true;
+    world.stored.add("a", [10, 30, 950]);
+    world.stored.add("b", [10, 30]);
+    let _process = world.start(SELDOM);
+    world.wait(1000).await;
+    world.stored.add("a", [20]);
+    world.wait(600).await;
+    world.assert_complete();
+    assert_eq!(world.counter("samples"), 5 + 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_killed_sender_loses_nothing_although_repeats_are_rejected() {
+    let world = World::new();
+    for (name, interval) in [("up/a", 1), ("up/b", 3), ("up/c", 15)] {
+        world.stored.add(name, (0..400).step_by(interval));
+    }
+    for seconds in 7..25 {
+        let process = world.start("");
+        world.wait(seconds).await;
+        drop(process);
+    }
+    let _process = world.start("");
+    world.wait(200).await;
+    world.assert_complete();
+    assert!(world.counter("repeats_rejected") > 0 && world.counter("samples_failed") == 0);
+    assert_eq!(world.shared.env.bucket.list("remote-write").await.unwrap().len(), 8, "old checkpoints are deleted");
+}
+
+#[tokio::test(start_paused = true)]
+async fn reads_that_break_off_are_continued() {
+    let world = World::new();
+    ["up/a", "up/b"].iter().for_each(|name| world.stored.add(name, (0..500).step_by(15)));
+    let _process = world.start("");
+    for is_failing in [false, true, false] {
+        world.stored.0.lock().is_failing = is_failing;
+        world.wait(200).await;
+    }
+    assert_sent_once(&world);
+}
+
+#[tokio::test(start_paused = true)]
+async fn samples_before_the_start_and_beyond_the_age_limit_are_not_sent() {
+    let world = World::new();
+    world.stored.add("up", [-5, 1, 100, 290]);
+    world.server.state.lock().is_down = true;
+    let _process = world.start("queue_config: {sample_age_limit: 2m}");
+    world.wait(300).await;
+    world.server.state.lock().is_down = false;
+    world.wait(60).await;
+    assert_eq!(world.server.state.lock().accepted[0].samples.floats, [290.0]);
+    assert_eq!(world.counter("samples_dropped"), 2);
+}

@@ -1,0 +1,94 @@
+//! A storage that takes samples in any order.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures::future::{BoxFuture, ready};
+use futures::{FutureExt, StreamExt};
+use model::{Labels, Metadata, MetricType, Sample, Timestamp, Value};
+use parking_lot::Mutex;
+use series::{
+    Budget, Chunk, ExemplarQuery, LabelQuery, QueryError, Queryable, Samples, Select, Series, SeriesExemplars,
+    SeriesStream, Texts,
+};
+
+use super::START_MS;
+use crate::{Families, Storage};
+
+#[derive(Clone, Default)]
+pub(super) struct Stored(pub(super) Arc<Mutex<State>>);
+
+#[derive(Default)]
+pub(super) struct State {
+    pub(super) series: BTreeMap<Labels, BTreeMap<i64, Value>>,
+    pub(super) exemplars: Vec<SeriesExemplars>,
+    /// Whether responses break after their first series.
+    pub(super) is_failing: bool,
+}
+
+/// The labels of `metric` or `metric/instance`.
+pub(super) fn labels(name: &str) -> Labels {
+    let (metric, instance) = name.split_once('/').unwrap_or((name, ""));
+    Labels::from_pairs([("__name__", metric), ("instance", instance)])
+}
+
+impl Stored {
+    /// Adds samples at these seconds after the start.
+    pub(super) fn add(&self, name: &str, seconds: impl IntoIterator<Item = i64>) {
+        seconds.into_iter().for_each(|second| self.put(name, second, Value::Float(second as f64)));
+    }
+
+    pub(super) fn put(&self, name: &str, second: i64, value: Value) {
+        self.0.lock().series.entry(labels(name)).or_default().insert(START_MS + second * 1000, value);
+    }
+}
+
+impl Storage for Stored {
+    fn series(&self) -> Arc<dyn Queryable> {
+        Arc::new(self.clone())
+    }
+
+    fn metadata(&self) -> BoxFuture<'_, Result<Families, QueryError>> {
+        let metadata =
+            Metadata { metric_type: MetricType::Counter, help: "Time spent.".into(), unit: "seconds".into() };
+        ready(Ok([("busy".into(), [metadata].into())].into())).boxed()
+    }
+
+    fn cluster_id(&self) -> Option<u128> {
+        Some(1)
+    }
+}
+
+impl Queryable for Stored {
+    fn select(&self, select: Select, _: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+        let (state, mut batches) = (self.0.lock(), Vec::new());
+        let matches = |labels| select.matchers.iter().all(|matcher| matcher.matches_labels(labels));
+        for (labels, all) in state.series.iter().filter(|(labels, _)| matches(labels)) {
+            let mut samples = Samples::new();
+            for (time, value) in all.range(select.range.start().as_ms()..select.range.end().as_ms()) {
+                samples.push(&Sample { timestamp: Timestamp(*time), value: value.clone() }, START_MS - 1);
+            }
+            if !samples.is_empty() {
+                batches
+                    .push(Ok(vec![Series { labels: labels.clone(), chunks: vec![Chunk::Samples(Arc::new(samples))] }]));
+            }
+        }
+        if state.is_failing {
+            batches.truncate(1);
+            batches.push(Err(QueryError::Unavailable("no replica answers".to_owned())));
+        }
+        ready(Ok(futures::stream::iter(batches).boxed())).boxed()
+    }
+
+    fn exemplars(&self, _: ExemplarQuery, _: &Budget) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
+        ready(Ok(self.0.lock().exemplars.clone())).boxed()
+    }
+
+    fn label_names(&self, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+        unreachable!("senders read no label names")
+    }
+
+    fn label_values(&self, _: &str, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+        unreachable!("senders read no label values")
+    }
+}
