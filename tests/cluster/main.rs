@@ -29,6 +29,7 @@ mod net;
 mod notified;
 mod operators;
 mod otlp;
+mod otlp_grpc;
 mod pages;
 mod pushgateway;
 mod queries;

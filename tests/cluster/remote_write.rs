@@ -96,7 +96,7 @@ fn a_real_sender_loses_nothing_while_processes_are_killed() {
     let (own, fleet) = (Fleet::start(1), Fleet::start(TARGETS));
     let mut cluster = Cluster::start(&own, Options::default());
     let [receiver, sender] = free_ports(2)[..] else { unreachable!("two ports were requested") };
-    let flags = ["--role=querier", "--web.enable-remote-write-receiver"];
+    let flags = ["--role=receiver"];
     cluster.add("receiver", receiver, flags.map(str::to_owned).to_vec());
     cluster.wait_until_ready("receiver");
     let folder = tempfile::tempdir().unwrap();

@@ -13,7 +13,7 @@ use crate::json::{Json, ToJson, to_bytes};
 #[error("{message}")]
 pub(crate) struct ApiError {
     kind: ErrorKind,
-    message: String,
+    pub(crate) message: String,
 }
 
 /// The error types that clients distinguish.

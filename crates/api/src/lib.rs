@@ -85,5 +85,5 @@ pub use config::{ApiConfig, ServeConfig};
 pub use gateway::answer_to;
 pub use page::Asset;
 pub use params::{parse_time, rfc3339};
-pub use router::{InvalidApiConfig, router};
+pub use router::{InvalidApiConfig, Routers, router, routers};
 pub use serve::serve;

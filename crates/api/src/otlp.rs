@@ -1,12 +1,16 @@
 //! `/api/v1/otlp/v1/metrics`: the receiver of OTLP over HTTP.
 
+pub(crate) mod grpc;
+
 use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
 use http::{HeaderMap, HeaderName, StatusCode, header};
 use receiver::{Faults, OtlpEncoding, Protocol, Received, Refusal, read_otlp};
+use series::Charge;
 
 use crate::app::App;
 use crate::caller::Caller;
@@ -28,18 +32,26 @@ pub(crate) async fn write(State(app): State<Arc<App>>, caller: Caller, headers: 
 /// Stores what is valid of a request.
 async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Faults, Refusal> {
     let tenant = tenant_of(caller)?;
-    let (encoding, is_gzip) = encoding_of(headers).map_err(Refusal::Invalid)?;
-    let (body, mut charge) = read_body(app, body).await?;
+    let encoding = encoding_of(headers).map_err(Refusal::Invalid)?;
+    let (body, charge) = read_body(app, body).await?;
+    let (received, _charge) = convert(app, body, encoding, charge).await?;
+    store(app, tenant, received).await.map(|(_, faults)| faults)
+}
+
+/// The series of a request, and the charge for their memory.
+async fn convert(
+    app: &App,
+    body: Bytes,
+    (encoding, is_gzip): (OtlpEncoding, bool),
+    mut charge: Charge,
+) -> Result<(Received, Charge), Refusal> {
     let settings = app.backend.otlp_settings();
     let mut received = Received::new(Protocol::Otlp, app.now(), app.config.start_timestamps_are_stored);
     let decoding = app.pool.run(move || {
         read_otlp(body, encoding, is_gzip, &settings, &mut received, &mut charge)?;
         Ok::<_, Refusal>((received, charge))
     });
-    let (received, charge) = decoding.await?;
-    let stored = store(app, tenant, received).await;
-    drop(charge);
-    stored.map(|(_, faults)| faults)
+    decoding.await
 }
 
 /// The encoding that the headers announce, and whether the body is compressed. Errors have the words of Prometheus.

@@ -44,6 +44,14 @@ pub enum InvalidApiConfig {
     RoutePrefix(String),
 }
 
+/// The servers of a process. They share limits and metrics.
+pub struct Routers {
+    /// The HTTP API and the web pages.
+    pub http: Router,
+    /// The receiver of OTLP over gRPC, for a port of its own.
+    pub otlp_grpc: Router,
+}
+
 /// Creates the API of a process.
 ///
 /// CPU-bound work other than the evaluation of queries runs in `pool`.
@@ -58,6 +66,21 @@ pub fn router(
     pool: CpuPool,
     registry: &Registry,
 ) -> Result<Router, InvalidApiConfig> {
+    routers(config, backend, engine, clock, pool, registry).map(|routers| routers.http)
+}
+
+/// Like [`router`], with the servers for other ports.
+///
+/// # Errors
+/// If the configuration is invalid.
+pub fn routers(
+    config: ApiConfig,
+    backend: Arc<dyn Backend>,
+    engine: Engine,
+    clock: Clock,
+    pool: CpuPool,
+    registry: &Registry,
+) -> Result<Routers, InvalidApiConfig> {
     let origins = AllowedOrigins::new(&config.cors_origin)?;
     let gate = Gate::new(config.max_concurrent_queries);
     let read_gate = Gate::new(config.max_concurrent_remote_reads);
@@ -70,6 +93,7 @@ pub fn router(
     let receiving = Budget::new(receive::RECEIVING_BYTES);
     let app = App { config, backend, engine, clock, pool, gate, read_gate, receiving, queries, usage, metrics };
     let app = Arc::new(app);
+    let otlp_grpc = otlp::grpc::routes().layer(from_fn_with_state(app.clone(), count)).with_state(app.clone());
     let api = api(&app).layer(from_fn_with_state(origins, cors));
     let all = below(&prefix, pages(&app).nest("/api/v1", api))
         .fallback(not_found)
@@ -80,7 +104,7 @@ pub fn router(
     // The supported methods are known only outside of the inner router's layers.
     let api_root: Arc<str> = if prefix.is_empty() { "/api/v1".into() } else { format!("/{prefix}/api/v1").into() };
     let by_methods = Router::new().fallback_service(all.with_state(app)).layer(from_fn(methods));
-    Ok(by_methods.layer(from_fn_with_state(api_root, clean_path)))
+    Ok(Routers { http: by_methods.layer(from_fn_with_state(api_root, clean_path)), otlp_grpc })
 }
 
 /// Nests all routes below the prefix, if there is one.

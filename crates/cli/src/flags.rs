@@ -92,6 +92,15 @@ pub(crate) struct ServerFlags {
     /// Accept metrics of OpenTelemetry (OTLP over HTTP) at `/api/v1/otlp/v1/metrics`.
     #[arg(long = "web.enable-otlp-receiver", env = "RINGWOOD_WEB_ENABLE_OTLP_RECEIVER")]
     pub(crate) web_enable_otlp_receiver: bool,
+    /// Accept metrics of OpenTelemetry by gRPC at this address, with the TLS settings and users of `--web.config.file`. Without a value:
+    /// 0.0.0.0:4317.
+    #[arg(
+        long = "otlp.grpc.listen-address",
+        env = "RINGWOOD_OTLP_GRPC_LISTEN_ADDRESS",
+        num_args = 0..=1,
+        default_missing_value = "0.0.0.0:4317"
+    )]
+    pub(crate) otlp_grpc_listen_address: Option<SocketAddr>,
     /// Accept metrics of batch jobs at `/metrics/job/…`, as Pushgateway does, and store their last values in every scrape interval.
     #[arg(long = "web.enable-pushgateway", env = "RINGWOOD_WEB_ENABLE_PUSHGATEWAY")]
     pub(crate) web_enable_pushgateway: bool,
@@ -198,7 +207,7 @@ pub(crate) struct ServerFlags {
     /// openmetrics2 and zstd-scrape (scrapers), otlp-native-delta-ingestion.
     #[arg(long = "enable-feature", env = "RINGWOOD_ENABLE_FEATURE", value_delimiter = ',')]
     pub(crate) enable_feature: Vec<String>,
-    /// Comma separated roles of this process: scraper, ingester, querier, ruler, gateway, or all but gateway.
+    /// Comma separated roles of this process: scraper, ingester, querier, ruler, receiver, gateway, or all but gateway.
     #[arg(long = "role", env = "RINGWOOD_ROLE", default_value = "all", value_delimiter = ',')]
     pub(crate) role: Vec<Role>,
     /// gRPC addresses of ingesters to join the cluster through, separated by commas.
@@ -367,7 +376,7 @@ impl ClusterTlsFlags {
 /// The role of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Role {
-    /// All roles except for gateway.
+    /// All roles except for gateway. Samples are received only by protocols whose flag is set.
     All,
     /// Scrapes its share of the targets.
     Scraper,
@@ -377,6 +386,8 @@ pub(crate) enum Role {
     Querier,
     /// Evaluates its share of the rule groups, and sends alerts.
     Ruler,
+    /// Receives samples by remote write, OTLP over HTTP and Influx line protocol, and by other protocols whose flag is set.
+    Receiver,
     /// Connects scrapers of other networks to the cluster.
     Gateway,
 }
@@ -435,6 +446,7 @@ impl ServerFlags {
     pub(crate) fn receives(&self) -> bool {
         self.web_enable_remote_write_receiver
             || self.web_enable_otlp_receiver
+            || self.otlp_grpc_listen_address.is_some()
             || self.web_enable_pushgateway
             || self.web_enable_influx_receiver
     }

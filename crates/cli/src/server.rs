@@ -226,7 +226,7 @@ impl Running {
             is_stopping: is_stopping.clone(),
             flags: process.flags.clone(),
         };
-        serve_http(&process, http, parts, security, (&settings, engine))?;
+        serve_http(&process, http, parts, security, (&settings, engine)).await?;
         Ok(Self { process, settings, ingester, distributor, pushgateway, is_stopping, scaling })
     }
 }
@@ -286,7 +286,7 @@ fn engine(process: &Process) -> Result<Engine, String> {
     Ok(Engine::new(options, process.clock.clone(), process.pools.evaluating.clone()))
 }
 
-fn serve_http(
+async fn serve_http(
     process: &Process,
     http: Box<dyn Listener>,
     parts: Parts,
@@ -321,8 +321,8 @@ fn serve_http(
         build: BuildInfo::default(),
     };
     let (clock, working) = (process.clock.clone(), process.pools.evaluating.clone());
-    let router = api::router(config, Arc::new(parts), engine, clock, working, &process.registry);
-    let router = router.map_err(|error| error.to_string())?;
+    let routers = api::routers(config, Arc::new(parts), engine, clock, working, &process.registry);
+    let api::Routers { http: router, otlp_grpc } = routers.map_err(|error| error.to_string())?;
     if flags.cluster_gateway.is_some() {
         let pages = router.clone();
         let answer: AnswerPage = Arc::new(move |path| {
@@ -338,15 +338,25 @@ fn serve_http(
         stall_timeout: flags.query_timeout,
         ..ServeConfig::default()
     };
-    match security {
-        None => api::serve(connections(http), router, serving, &process.clock, &process.tasks),
-        Some(security) => {
-            let router = router.layer(Authenticate::new(security.clone()));
-            let connections = connections(http).map(move |connection| security.accept(connection));
-            api::serve(connections, router, serving, &process.clock, &process.tasks);
+    let otlp = otlp_listener(flags).await?.map(|listener| (listener, otlp_grpc));
+    for (listener, router) in otlp.into_iter().chain([(http, router)]) {
+        match security.clone() {
+            None => api::serve(connections(listener), router, serving, &process.clock, &process.tasks),
+            Some(security) => {
+                let router = router.layer(Authenticate::new(security.clone()));
+                let connections = connections(listener).map(move |connection| security.accept(connection));
+                api::serve(connections, router, serving, &process.clock, &process.tasks);
+            }
         }
     }
     Ok(())
+}
+
+/// The listener for OTLP over gRPC, if that is enabled.
+async fn otlp_listener(flags: &ServerFlags) -> Result<Option<Box<dyn Listener>>, String> {
+    let Some(address) = flags.otlp_grpc_listen_address else { return Ok(None) };
+    let listener = TcpNet.listen(&address.to_string()).await;
+    listener.map(Some).map_err(|error| format!("--otlp.grpc.listen-address: listen on {address}: {error}"))
 }
 
 /// The connections that a listener accepts.

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody};
 use axum::response::Response;
-use futures::StreamExt;
+use http_body_util::{BodyExt, StreamBody};
+use hyper::body::Frame;
 use stdx::{Clock, Tasks};
 use tokio::sync::mpsc;
 
@@ -28,11 +29,11 @@ pub(super) fn end_stalled(response: Response, limit: Duration, clock: &Clock, ta
             None => Some((Err(axum::Error::new(Stalled)), sent)),
         }
     });
-    Response::from_parts(parts, Body::from_stream(body))
+    Response::from_parts(parts, Body::new(StreamBody::new(body)))
 }
 
 enum Piece {
-    Of(Result<Bytes, axum::Error>),
+    Of(Result<Frame<Bytes>, axum::Error>),
     /// Without an error, an aborted response would look complete.
     Last,
 }
@@ -41,11 +42,10 @@ enum Piece {
 #[error("the client stopped reading")]
 struct Stalled;
 
-async fn send(body: Body, pieces: mpsc::Sender<Piece>, limit: Duration, clock: Clock) {
-    let mut body = body.into_data_stream();
+async fn send(mut body: Body, pieces: mpsc::Sender<Piece>, limit: Duration, clock: Clock) {
     loop {
         let piece = tokio::select! {
-            piece = body.next() => piece,
+            piece = body.frame() => piece,
             () = pieces.closed() => return,
         };
         let is_last = piece.is_none();
@@ -62,6 +62,8 @@ async fn send(body: Body, pieces: mpsc::Sender<Piece>, limit: Duration, clock: C
 mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicBool, Ordering};
+
+    use futures::StreamExt;
 
     use super::*;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::{ArgMatches, Command, CommandFactory, FromArgMatches};
 use stdx::ByteSize;
 
-use super::{Cli, span};
+use super::{Cli, Role, ServerFlags, span};
 
 /// Flags whose environment variable was renamed with them: the argument, its variable, and the former variable.
 const FORMER_VARIABLES: [(&str, &str, &str); 4] = [
@@ -29,7 +29,22 @@ impl Cli {
         let matches = command.clone().try_get_matches_from(arguments)?;
         let mut cli = Self::from_arg_matches(&matches)?;
         cli.server.shown = shown(&command, &matches);
+        if cli.server.role.contains(&Role::Receiver) {
+            enable_receivers(&mut cli.server);
+        }
         Ok(cli)
+    }
+}
+
+/// Sets the flags that the role `receiver` implies: those of the protocols that need neither the bucket nor another port.
+fn enable_receivers(flags: &mut ServerFlags) {
+    for (name, flag) in [
+        ("web.enable-remote-write-receiver", &mut flags.web_enable_remote_write_receiver),
+        ("web.enable-otlp-receiver", &mut flags.web_enable_otlp_receiver),
+        ("web.enable-influx-receiver", &mut flags.web_enable_influx_receiver),
+    ] {
+        *flag = true;
+        flags.shown.insert(name.to_owned(), true.to_string());
     }
 }
 
