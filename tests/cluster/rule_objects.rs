@@ -4,8 +4,9 @@ use fake_kubernetes::FakeKubernetes;
 use processes::free_ports;
 use serde_json::{Value, json};
 
-use crate::cluster::{TIMEOUT, wait_until};
-use crate::http::get_json;
+use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
+use crate::fleet::Fleet;
+use crate::http::{get_json, query};
 use crate::running::Running;
 
 const RESOURCE: &str = "/apis/monitoring.coreos.com/v1/prometheusrules";
@@ -29,6 +30,14 @@ fn rules(port: u16) -> Option<(Vec<String>, Vec<String>)> {
     Some((rules.collect::<Option<_>>()?, warnings.filter_map(|text| text.as_str().map(str::to_owned)).collect()))
 }
 
+fn kubeconfig(server: &FakeKubernetes) -> String {
+    format!(
+        "apiVersion: v1\nkind: Config\ncurrent-context: test\nclusters: [{{name: test, cluster: {{server: '{}'}}}}]\n\
+         users: [{{name: test, user: {{}}}}]\ncontexts: [{{name: test, context: {{cluster: test, user: test}}}}]\n",
+        server.url()
+    )
+}
+
 #[test]
 fn rules_follow_objects_in_kubernetes() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -36,12 +45,7 @@ fn rules_follow_objects_in_kubernetes() {
     server.put(RESOURCE, object("valid", "x", "vector(1)"));
     server.put(RESOURCE, object("other", "y", "vector(2)"));
     let folder = tempfile::tempdir().unwrap();
-    let kubeconfig = format!(
-        "apiVersion: v1\nkind: Config\ncurrent-context: test\nclusters: [{{name: test, cluster: {{server: '{}'}}}}]\n\
-         users: [{{name: test, user: {{}}}}]\ncontexts: [{{name: test, context: {{cluster: test, user: test}}}}]\n",
-        server.url()
-    );
-    std::fs::write(folder.path().join("kubeconfig"), kubeconfig).unwrap();
+    std::fs::write(folder.path().join("kubeconfig"), kubeconfig(&server)).unwrap();
     let port = free_ports(1)[0];
     let flags = ["--storage.path=data", "--kubernetes.kubeconfig=kubeconfig", "--kubernetes.rules=release=x"];
     let flags = flags.map(str::to_owned).into_iter().chain([format!("--web.listen-address=127.0.0.1:{port}")]);
@@ -79,4 +83,53 @@ fn rules_follow_objects_in_kubernetes() {
         let answer = get_json(port, "/api/v1/query?query=of_object")?;
         answer["data"]["result"].as_array()?.is_empty().then_some(())
     });
+}
+
+#[test]
+fn objects_come_with_the_scrapers_of_a_ring_and_see_only_its_series() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let server = runtime.block_on(FakeKubernetes::start()).unwrap();
+    let count = "count(up{job='fleet'})";
+    let (mut local, mut global) = (object("local", "x", count), object("global", "x", count));
+    global["metadata"]["annotations"] = json!({"ringwood/scope": "global"});
+    // The sides match only if neither has the external label.
+    let labels = json!({"seen": "{{ $externalLabels.cluster }} {{ query `up{job='fleet'}` | len }}", "cluster": "x"});
+    let alert = json!({"alert": "A", "expr": format!("{count} == of_object"), "labels": labels});
+    local["spec"]["groups"][0]["rules"].as_array_mut().unwrap().push(alert);
+    server.put(RESOURCE, local);
+    server.put(RESOURCE, global);
+    let (fleet, folder) = (Fleet::start(2), tempfile::tempdir().unwrap());
+    let path = folder.path().join("kubeconfig");
+    std::fs::write(&path, kubeconfig(&server)).unwrap();
+    let mut cluster = Cluster::start(&fleet, Options::default());
+    let [link, gateway, east, west, ruler] = free_ports(5)[..] else { unreachable!("five ports were requested") };
+    cluster.add("gateway", gateway, vec!["--role=gateway".into(), format!("--grpc.listen-address=127.0.0.1:{link}")]);
+    for (ring, port, flag) in
+        [("east", east, format!("--cluster.gateway=127.0.0.1:{link}")), ("west", west, "--scrape.tenant=other".into())]
+    {
+        let mut flags = vec!["--role=scraper".into(), format!("--scrape.ring={ring}"), flag];
+        flags.extend(["--kubernetes.rules".into(), format!("--kubernetes.kubeconfig={}", path.display())]);
+        cluster.add(ring, port, flags);
+    }
+    cluster.add("ruler", ruler, vec!["--role=ruler".into()]);
+    let querier = cluster.querier_port;
+    for expression in
+        ["of_object{cluster='east'} == 2", "of_object{cluster=''} == 4", "ALERTS{cluster='east',seen='east 2'}"]
+    {
+        wait_until(expression, TIMEOUT, || query(querier, expression)["data"]["result"][0].is_object().then_some(()));
+    }
+    wait_until("the ring of another tenant is reported", TIMEOUT, || {
+        rules(querier)?.1.into_iter().find(|warning| warning.contains("ring west: they are not evaluated"))
+    });
+
+    server.delete(RESOURCE, "shop", "global");
+    let only_local = || {
+        rules(ruler)
+            .filter(|(rules, _)| rules == &[r#"PrometheusRule shop/local of ring east: count(up{job="fleet"})"#])
+    };
+    wait_until("the object is deleted", TIMEOUT, only_local);
+    cluster.kill("east");
+    cluster.kill("ruler");
+    cluster.restart("ruler");
+    wait_until("a ruler that starts has the rules of a silent ring", TIMEOUT, only_local);
 }

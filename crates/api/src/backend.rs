@@ -86,6 +86,11 @@ pub trait Backend: Send + Sync + 'static {
         Box::pin(async { Ok(RuleGroups::default()) })
     }
 
+    /// The PrometheusRule objects that this process offers to rulers, as JSON. `known` is the hash of those that the ruler has.
+    fn rule_objects(&self, _known: &str) -> String {
+        r#"{"state":"off"}"#.to_owned()
+    }
+
     /// The Alertmanagers that this process sends alerts to.
     fn alertmanagers(&self) -> Alertmanagers {
         Alertmanagers::default()

@@ -16,7 +16,7 @@ use crate::lifecycle::not_found;
 /// The largest page: the targets of a large scraper.
 const PAGE_BYTES: usize = 64 << 20;
 /// The pages that may be read: those that processes of a cluster ask each other for.
-const PAGES: [&str; 2] = ["api/v1/targets", "api/v1/targets/metadata"];
+const PAGES: [&str; 3] = ["api/v1/rules/objects", "api/v1/targets", "api/v1/targets/metadata"];
 
 /// `/gateway/{scraper}/{path}`
 pub(crate) async fn page(

@@ -143,6 +143,7 @@ fn api(app: &Arc<App>) -> Router<Arc<App>> {
         .route("/write", write.layer(map_response(without_cors)).layer(from_fn(own_origin)))
         .route("/otlp/v1/metrics", post(otlp::write).layer(map_response(without_cors)).layer(from_fn(own_origin)))
         .route("/rules", get(rules::groups))
+        .route("/rules/objects", get(rules::objects))
         .route("/alerts", get(rules::alerts))
         .route("/alertmanagers", get(rules::alertmanagers))
         .route("/alertmanagers/alerts", get(alertmanager::alerts))

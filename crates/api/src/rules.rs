@@ -14,7 +14,7 @@ use crate::app::App;
 use crate::backend::{Alert, AlertingRule, Alertmanagers, Rule, RuleGroup, RuleGroups};
 use crate::caller::Caller;
 use crate::error::ApiError;
-use crate::json::{Json, ToJson};
+use crate::json::{Json, Raw, ToJson};
 use crate::params::{Params, rfc3339};
 use crate::targets::{NO_TIME, scope};
 use filter::{Filter, Page};
@@ -33,6 +33,11 @@ pub(crate) async fn alerts(State(app): State<Arc<App>>, caller: Caller, params: 
     let rules = groups.into_iter().flat_map(|group| group.rules);
     let alerts = rules.filter_map(|rule| rule.alerting).filter_map(|alerting| alerting.alerts).flatten();
     Ok(success_with(Alerts(alerts.collect()), &annotations))
+}
+
+/// `/rules/objects`: an extension of Prometheus' API.
+pub(crate) async fn objects(State(app): State<Arc<App>>, params: Params) -> Response {
+    success(Raw(&app.backend.rule_objects(params.first("known"))))
 }
 
 /// `/alertmanagers`

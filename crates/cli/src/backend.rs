@@ -152,6 +152,10 @@ impl Backend for Parts {
         self.all_rule_groups(tenant, scope).map(Ok).boxed()
     }
 
+    fn rule_objects(&self, known: &str) -> String {
+        self.settings.offering.answer(known)
+    }
+
     fn alertmanagers(&self) -> Alertmanagers {
         let found = self.settings.ruling().map(|ruling| ruling.notifier.alertmanagers());
         found

@@ -16,6 +16,7 @@ mod peers;
 mod queries;
 mod reload;
 mod remote;
+mod ring_rules;
 mod rule_files;
 mod rule_objects;
 mod ruling;

@@ -5,13 +5,15 @@ mod rules;
 use std::path::Path;
 use std::time::Duration;
 
-use api::{ActiveTarget, DroppedTarget, Health, RuleGroup, TargetMetadata, TargetStates, Targets};
+use api::{ActiveTarget, DroppedTarget, Health, RuleGroups, TargetMetadata, TargetStates, Targets};
 use config::RealFiles;
-use http::HeaderValue;
+use http::{HeaderValue, StatusCode};
 use http_client::{HttpClient, HttpClientConfig, Request};
 use model::{Labels, Metadata, TenantId, Timestamp};
 use serde_json::Value;
 use stdx::Clock;
+
+use crate::ring_rules::Offer;
 
 /// The timeout of a request.
 const LIMIT: Duration = Duration::from_secs(5);
@@ -49,9 +51,8 @@ impl Peers {
         };
         let answer =
             self.ask(&format!("{}/api/v1/targets?scope=process&state={state}", url_of(address)), Some(tenant)).await?;
-        let warnings = answer["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let targets = targets_of(&answer["data"]).ok_or("invalid response")?;
-        Ok(Targets { warnings: warnings.map(str::to_owned).collect(), ..targets })
+        Ok(Targets { warnings: warnings_of(&answer), ..targets })
     }
 
     /// The metadata of one metric or of all, from the targets of another scraper.
@@ -77,9 +78,26 @@ impl Peers {
     ///
     /// # Errors
     /// If the request fails, or the response is invalid.
-    pub(crate) async fn rule_groups(&self, address: &str, tenant: &TenantId) -> Result<Vec<RuleGroup>, String> {
+    pub(crate) async fn rule_groups(&self, address: &str, tenant: &TenantId) -> Result<RuleGroups, String> {
         let answer = self.ask(&format!("{}/api/v1/rules?scope=process", url_of(address)), Some(tenant)).await?;
-        rules::groups_of(&answer["data"]).ok_or_else(|| "invalid response".to_owned())
+        Ok(RuleGroups {
+            groups: rules::groups_of(&answer["data"]).ok_or("invalid response")?,
+            warnings: warnings_of(&answer),
+        })
+    }
+
+    /// The PrometheusRule objects that a scraper offers, unless they have the hash `known`.
+    ///
+    /// # Errors
+    /// If the request fails, or the response is invalid.
+    pub(crate) async fn rule_objects(&self, address: &str, known: &str) -> Result<Offer, String> {
+        match self.ask(&format!("{}/api/v1/rules/objects?known={known}", url_of(address)), None).await {
+            Ok(mut answer) => serde_json::from_value(answer.get_mut("data").map(Value::take).unwrap_or_default())
+                .map_err(|error| error.to_string()),
+            // The scraper or its gateway has an older version.
+            Err(why) if why.starts_with(StatusCode::NOT_FOUND.as_str()) => Ok(Offer::Off),
+            Err(why) => Err(why),
+        }
     }
 
     /// A JSON document at a URL.
@@ -118,6 +136,10 @@ pub(crate) fn http_settings(file: Option<&Path>) -> Result<HttpClientConfig, Str
 /// The URL of a process with this address, which has a scheme if its server speaks TLS.
 fn url_of(address: &str) -> String {
     if address.contains("://") { address.to_owned() } else { format!("http://{address}") }
+}
+
+fn warnings_of(answer: &Value) -> Vec<String> {
+    answer["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
 fn targets_of(data: &Value) -> Option<Targets> {

@@ -20,6 +20,7 @@ use crate::jobs::{ScrapeFeatures, job_of, stored_external_labels};
 use crate::monitors;
 use crate::queries::QueryLogFile;
 use crate::remote::Remote;
+use crate::ring_rules::{Offering, RingRules};
 use crate::ruling::Ruling;
 use crate::settings::{self, OwnAddress};
 
@@ -36,6 +37,8 @@ pub(crate) struct Settings {
     scraping: Option<Scraping>,
     /// `None`: this process does not evaluate rules.
     ruling: Option<Ruling>,
+    /// The PrometheusRule objects for the rulers of other processes.
+    pub(crate) offering: Offering,
     storage: StorageSettings,
     last_success: FloatGauge,
     last_success_time: FloatGauge,
@@ -139,6 +142,7 @@ impl Settings {
             activating: Mutex::default(),
             scraping,
             ruling,
+            offering: Offering::default(),
             storage,
             last_success,
             last_success_time,
@@ -201,7 +205,9 @@ impl Settings {
             state.monitored = monitored;
             state.from_file.clone()
         };
-        self.activate(from_file)
+        self.activate(from_file)?;
+        *self.offering.has_final_labels.lock() = true;
+        Ok(())
     }
 
     /// Replaces the PrometheusRule objects: rule files by name. Invalid ones are left out.
@@ -212,6 +218,19 @@ impl Settings {
         let Some(ruling) = &self.ruling else { return Ok(()) };
         ruling.set_objects(objects);
         ruling.reload(&self.current())
+    }
+
+    /// Replaces the PrometheusRule objects of rings.
+    ///
+    /// # Errors
+    /// If the rules can't be applied.
+    pub(crate) fn set_ring_rules(
+        &self,
+        rings: BTreeMap<RingName, Arc<RingRules>>,
+        warnings: Vec<String>,
+    ) -> Result<(), String> {
+        let Some(ruling) = &self.ruling else { return Ok(()) };
+        if ruling.set_rings(rings, warnings) { ruling.reload(&self.current()) } else { Ok(()) }
     }
 
     /// Whether the process has a configuration file.
@@ -261,11 +280,12 @@ impl Settings {
         }
         let query_log = self.open_query_log(loaded.config.global.query_log_file.as_str())?;
         // A mistake in a rule file keeps the active configuration as a whole.
-        self.ruling.as_ref().map(|ruling| ruling.load(&loaded)).transpose()?;
+        let groups = self.ruling.as_ref().map(|ruling| ruling.load(&loaded)).transpose()?;
         let endpoints = self.remote().map(|remote| remote.prepare(&loaded.config)).transpose()?;
         let loaded = Arc::new(loaded);
         self.activate(loaded.clone())?;
         if let Some(ruling) = &self.ruling {
+            ruling.set_files(groups.unwrap_or_default());
             ruling.reload(&loaded)?;
         }
         if let Some((remote, endpoints)) = self.remote().zip(endpoints) {
@@ -283,7 +303,9 @@ impl Settings {
         monitors::add(&monitored, &mut loaded);
         if let Some(scraping) = &self.scraping {
             let configured = loaded.config.global.external_labels();
-            scraping.apply(&loaded, &monitors::external_labels(&monitored, configured, &scraping.ring))?;
+            let labels = monitors::external_labels(&monitored, configured, &scraping.ring);
+            scraping.apply(&loaded, &labels)?;
+            *self.offering.labels.lock() = stored_external_labels(&scraping.ring, &labels);
         }
         self.storage.exemplars.apply(&loaded);
         self.storage.retention.apply(&loaded);

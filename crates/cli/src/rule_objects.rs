@@ -1,6 +1,5 @@
 //! The PrometheusRule objects of a Kubernetes cluster.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,10 +8,13 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::reload::Settings;
+use crate::ring_rules::{Offer, RingRules};
 use crate::server::Process;
 
 /// How long to wait for further changes after the first.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
+/// The annotation of an object of a ring whose rules see the series of all rings, with the value `global`.
+const SCOPE: &str = "ringwood/scope";
 
 #[derive(Deserialize)]
 struct PrometheusRule {
@@ -32,34 +34,57 @@ impl Kind for PrometheusRule {
     }
 }
 
-/// Follows the objects that the flags select, and evaluates their rules.
+/// Follows the objects that the flags select. A ruler evaluates their rules; a scraper without one offers them to all rulers.
 ///
 /// # Errors
 /// If the settings for the API server can't work.
 pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), String> {
     let Some(label) = process.flags.kubernetes.rules() else { return Ok(()) };
-    let Some(ruling) = settings.ruling() else { return Ok(()) };
+    let kubernetes = match (settings.ruling(), settings.kubernetes()) {
+        (Some(ruling), _) => &ruling.context.kubernetes,
+        (None, Some(kubernetes)) if process.flags.scrape_ring.is_named() => {
+            *settings.offering.offer.lock() = Offer::Loading;
+            *settings.offering.has_final_labels.lock() |= process.flags.kubernetes.monitors()?.is_none();
+            kubernetes
+        }
+        _ => {
+            tracing::warn!("--kubernetes.rules has no effect: it is for rulers, and for scrapers with --scrape.ring");
+            return Ok(());
+        }
+    };
     let selectors = Selectors { label, ..Selectors::default() };
-    let objects = ruling.context.kubernetes.watch::<PrometheusRule>(&ApiServer::InCluster, None, &selectors);
+    let objects = kubernetes.watch::<PrometheusRule>(&ApiServer::InCluster, None, &selectors);
     let objects = objects.map_err(|error| format!("--kubernetes.rules: {error}"))?;
     let (settings, clock, cpu) = (settings.clone(), process.clock.clone(), process.pools.evaluating.clone());
     process.tasks.spawn_until_stopped("rule-objects", async move {
         loop {
-            if objects.status().is_settled() {
+            // A scraper that may not list the objects must not make rulers drop those that they have.
+            let status = objects.status();
+            if status.is_complete || status.is_settled() && settings.ruling().is_some() {
                 objects.take_changes();
-                let file = |object: Arc<PrometheusRule>| (object.metadata.key().to_string(), object.spec.to_string());
-                let files: BTreeMap<String, String> = objects.objects().into_iter().map(file).collect();
-                let (count, settings) = (files.len(), settings.clone());
-                match cpu.run(move || settings.set_rule_objects(files)).await {
-                    Ok(()) => tracing::info!(count, "applied the PrometheusRule objects of the Kubernetes cluster"),
-                    Err(why) => {
-                        tracing::error!(why, "can't apply the PrometheusRule objects of the Kubernetes cluster")
-                    }
-                }
+                let (found, settings) = (objects.objects(), settings.clone());
+                cpu.run(move || apply(&found, &settings)).await;
             }
             objects.changed().await;
             clock.sleep(SETTLE_TIME).await;
         }
     });
     Ok(())
+}
+
+fn apply(objects: &[Arc<PrometheusRule>], settings: &Settings) {
+    let name = |object: &Arc<PrometheusRule>| object.metadata.key().to_string();
+    let files = objects.iter().map(|object| (name(object), object.spec.to_string())).collect();
+    if settings.ruling().is_none() {
+        let global = objects
+            .iter()
+            .filter(|object| object.metadata.annotations.get(SCOPE).is_some_and(|scope| scope == "global"));
+        let rules = RingRules { files, global: global.map(name).collect(), ..RingRules::default() };
+        *settings.offering.offer.lock() = Offer::Loaded(rules);
+        return;
+    }
+    match settings.set_rule_objects(files) {
+        Ok(()) => tracing::info!(count = objects.len(), "applied the PrometheusRule objects of the Kubernetes cluster"),
+        Err(why) => tracing::error!(why, "can't apply the PrometheusRule objects of the Kubernetes cluster"),
+    }
 }

@@ -7,7 +7,7 @@ use config::Loaded;
 use config::alerting::Alertmanager;
 use config::relabel::compile;
 use discovery::{Context, Discovered, Discoverer};
-use model::{Labels, LabelsBuilder, NameScheme};
+use model::{Labels, LabelsBuilder, NameScheme, RingName};
 use notifier::Notifier;
 use parking_lot::Mutex;
 use promql::ParseOptions;
@@ -16,6 +16,7 @@ use rules::{Defaults, Group};
 use stdx::Tasks;
 use tokio::sync::watch;
 
+use crate::ring_rules::RingRules;
 use crate::rule_files;
 
 /// The parts that rules and Alertmanagers are applied to.
@@ -34,10 +35,16 @@ pub(crate) struct Ruling {
     pub(crate) objects: Mutex<RuleObjects>,
 }
 
-/// The PrometheusRule objects of a Kubernetes cluster.
+/// The PrometheusRule objects of Kubernetes clusters.
 #[derive(Default)]
 pub(crate) struct RuleObjects {
-    /// Their rule files, by name.
+    /// The groups of `rule_files` as of the last reload, beside which the objects are evaluated.
+    of_files: Vec<Group>,
+    /// The objects that come with the scrapers of rings.
+    rings: BTreeMap<RingName, Arc<RingRules>>,
+    /// Why these may be out of date.
+    ring_warnings: Vec<String>,
+    /// The rule files of the objects beside this ruler, by name.
     files: BTreeMap<String, String>,
     /// The mistakes in those that are left out.
     rejected: Vec<String>,
@@ -56,24 +63,41 @@ impl Ruling {
         self.objects.lock().files = files;
     }
 
-    /// Why PrometheusRule objects are left out.
-    pub(crate) fn rejected(&self) -> Vec<String> {
-        self.objects.lock().rejected.clone()
+    /// Replaces the groups of `rule_files`.
+    pub(crate) fn set_files(&self, groups: Vec<Group>) {
+        self.objects.lock().of_files = groups;
+    }
+
+    /// Replaces the objects of rings. Returns whether they have changed.
+    pub(crate) fn set_rings(&self, rings: BTreeMap<RingName, Arc<RingRules>>, warnings: Vec<String>) -> bool {
+        let mut objects = self.objects.lock();
+        objects.ring_warnings = warnings;
+        std::mem::replace(&mut objects.rings, rings) != objects.rings
+    }
+
+    /// Why rules are left out or out of date.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let objects = self.objects.lock();
+        [objects.rejected.clone(), objects.ring_warnings.clone()].concat()
     }
 
     /// Applies a configuration with its rule files and the PrometheusRule objects.
     ///
     /// # Errors
-    /// The mistakes in rule files, and settings of Alertmanagers that can't be used.
+    /// Settings of Alertmanagers that can't be used.
     pub(crate) fn reload(&self, loaded: &Loaded) -> Result<(), String> {
         let mut objects = self.objects.lock();
-        let mut groups = self.load(loaded)?;
+        let mut groups = objects.of_files.clone();
         let defaults = self.defaults(loaded);
         let before = std::mem::take(&mut objects.rejected);
         let mut rejected = Vec::new();
-        for (name, text) in &objects.files {
+        let own = objects.files.iter().map(|(name, text)| (name.clone(), text, Labels::empty()));
+        let of_rings = objects.rings.iter().flat_map(|(ring, rules)| {
+            rules.files.iter().map(move |(name, text)| (format!("{name} of ring {ring}"), text, rules.scope_of(name)))
+        });
+        for (name, text, scope) in own.chain(of_rings) {
             match rule_files::parse(&format!("PrometheusRule {name}"), text, &defaults) {
-                Ok(found) => groups.extend(found),
+                Ok(found) => groups.extend(found.into_iter().map(|group| group.within(&scope))),
                 Err(mistakes) => rejected.extend(mistakes),
             }
         }

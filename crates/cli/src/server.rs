@@ -33,6 +33,7 @@ use crate::monitors;
 use crate::peers::Peers;
 use crate::queries::ActiveQueries;
 use crate::reload::{ExemplarStorage, RetentionSettings, Settings, StorageSettings};
+use crate::ring_rules;
 use crate::rule_objects;
 use crate::settings::{self, OwnAddress};
 
@@ -205,6 +206,7 @@ impl Running {
             Arc::new(Settings::load(file, own_address, scraping, ruling, storage, clock, &process.registry)?);
         monitors::follow(&process, &settings)?;
         rule_objects::follow(&process, &settings)?;
+        ring_rules::follow(&process, &client, &settings)?;
         let interval = settings.current().config.global.scrape_interval;
         let pushgateway = roles::pushgateway(&process, &client, distributor.as_ref(), interval);
         let is_stopping = Arc::new(AtomicBool::new(false));

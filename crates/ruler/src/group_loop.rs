@@ -21,6 +21,7 @@ use crate::progress::Progress;
 use crate::rule_state::{RuleState, Tick, group_id, ids_of};
 use crate::ruler::Storage;
 use crate::schedule::Schedule;
+use crate::scope::with_scope;
 use crate::status::GroupStatus;
 
 /// What the groups of a ruler share.
@@ -45,6 +46,14 @@ pub(crate) struct Shared {
     pub(crate) outage_tolerance: Duration,
     pub(crate) grace_period: Duration,
     pub(crate) context: Mutex<Context>,
+}
+
+impl Shared {
+    /// What the templates of a group can use.
+    pub(crate) fn context_of(&self, group: &Group) -> Context {
+        let context = self.context.lock().clone();
+        Context { external_labels: with_scope(context.external_labels, &group.scope), ..context }
+    }
 }
 
 /// An order of the ruler to the loop of a group.

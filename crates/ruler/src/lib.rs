@@ -16,6 +16,7 @@ mod queries;
 mod rule_state;
 mod ruler;
 mod schedule;
+mod scope;
 mod status;
 
 pub use links::graph_link;

@@ -15,6 +15,7 @@ use template::Sample;
 
 use crate::failure::Failure;
 use crate::outage::Outage;
+use crate::scope::{Scoped, with_scope};
 
 /// The engine over the storage of one tenant.
 #[derive(Clone)]
@@ -80,13 +81,19 @@ impl EngineQueries {
 
 /// The queries of one evaluation of a rule.
 pub(crate) struct RuleQueries<'a> {
-    queries: &'a EngineQueries,
+    queries: EngineQueries,
+    scope: &'a Labels,
     storage_failed: AtomicBool,
 }
 
 impl<'a> RuleQueries<'a> {
-    pub(crate) fn new(queries: &'a EngineQueries) -> Self {
-        Self { queries, storage_failed: AtomicBool::new(false) }
+    /// The queries see only series with the labels in `scope`, and their results have them.
+    pub(crate) fn new(queries: &EngineQueries, scope: &'a Labels) -> Self {
+        let mut queries = queries.clone();
+        if !scope.is_empty() {
+            queries.storage = Arc::new(Scoped { all: queries.storage, scope: scope.clone() });
+        }
+        Self { queries, scope, storage_failed: AtomicBool::new(false) }
     }
 
     /// Whether a query failed because storage was unavailable.
@@ -98,10 +105,14 @@ impl<'a> RuleQueries<'a> {
 impl Queries for RuleQueries<'_> {
     fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, String>> {
         async move {
-            self.queries.evaluate(expression, time_ms, None).await.map_err(|failure| {
+            let found = self.queries.evaluate(expression, time_ms, None).await.map_err(|failure| {
                 self.storage_failed.fetch_or(failure.is_temporary, Ordering::Relaxed);
                 failure.to_string()
-            })
+            })?;
+            Ok(found
+                .into_iter()
+                .map(|sample| Sample { labels: with_scope(sample.labels, self.scope), ..sample })
+                .collect())
         }
         .boxed()
     }

@@ -202,7 +202,7 @@ impl RuleState {
         shared: &Shared,
         queries: &EngineQueries,
     ) -> Result<Vec<(Labels, Value)>, Failure> {
-        let (context, queries) = (shared.context.lock().clone(), RuleQueries::new(queries));
+        let (context, queries) = (shared.context_of(group), RuleQueries::new(queries, &group.scope));
         let evaluated = rule.evaluate(at, group.limit, &mut self.alerts, &context, &queries).await;
         evaluated.map_err(|error| match queries.storage_failed() {
             true => Failure::temporary(error.to_string()),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::Engine;
-use model::{RingName, TargetId, TenantId};
+use model::{Labels, RingName, TargetId, TenantId};
 use notifier::Notifier;
 use parking_lot::Mutex;
 use rules::{Context, Group};
@@ -216,12 +216,16 @@ impl Ruler {
     }
 }
 
-/// The names that several alerting rules have.
+/// The names that several alerting rules have whose stored alerts can't be told apart by their scope.
 fn repeated_alerts(groups: &[Group]) -> BTreeSet<String> {
-    let (mut seen, mut repeated) = (BTreeSet::new(), BTreeSet::new());
-    for rule in groups.iter().flat_map(|group| &group.rules).filter(|rule| rule.alerting().is_some()) {
-        if !seen.insert(&rule.name) {
-            repeated.insert(rule.name.clone());
+    let (mut seen, mut repeated) = (BTreeMap::<&str, Vec<&Labels>>::new(), BTreeSet::new());
+    for Group { rules, scope, .. } in groups {
+        for rule in rules.iter().filter(|rule| rule.alerting().is_some()) {
+            let scopes = seen.entry(&rule.name).or_default();
+            if scopes.iter().any(|other| *other == scope || other.is_empty() || scope.is_empty()) {
+                repeated.insert(rule.name.clone());
+            }
+            scopes.push(scope);
         }
     }
     repeated

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use model::{NameScheme, prometheus_hash};
+use model::{Labels, NameScheme, prometheus_hash};
 use promql::{Expr, ParseOptions};
 use template::Template;
 
@@ -40,6 +40,8 @@ pub struct Group {
     pub limit: usize,
     /// Its rules.
     pub rules: Vec<Rule>,
+    /// The labels of the series that its rules see and write; empty for all series.
+    pub scope: Labels,
 }
 
 /// A rule.
@@ -93,7 +95,20 @@ impl Group {
             query_offset: spec.query_offset.unwrap_or(defaults.query_offset),
             limit: usize::try_from(spec.limit).unwrap_or(0),
             rules,
+            scope: Labels::empty(),
         })
+    }
+
+    /// Limits the group to series with these labels. Its results get them, whatever labels its rules set.
+    pub fn within(mut self, scope: &Labels) -> Self {
+        for rule in &mut self.rules {
+            rule.labels.extend(scope.iter().map(|(name, value)| (name.to_owned(), value.to_owned())));
+            if let RuleKind::Alerting(alerting) = &mut rule.kind {
+                // The results of its queries have these labels.
+                alerting.label_templates.retain(|(name, _)| scope.get(name).is_none());
+            }
+        }
+        Self { scope: scope.clone(), ..self }
     }
 
     /// The offset of its evaluations from multiples of the interval, the same as in Prometheus.

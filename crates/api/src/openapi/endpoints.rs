@@ -335,6 +335,12 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
         &[],
         "The state of the cluster.",
     ),
+    get(
+        "/rules/objects",
+        "Get the PrometheusRule objects that this scraper offers to rulers.",
+        &[may("known", Text, "The hash of the objects that the client has.")],
+        "The objects, unless they are unchanged.",
+    ),
     get("/status/queries", "List the queries of this process.", &[], "Those that run, and the slowest ones."),
     get(
         "/status/metric_usage",

@@ -22,7 +22,7 @@ impl Parts {
         let mut groups: BTreeMap<(String, String), RuleGroup> =
             own.map(|group| ((group.file.clone(), group.name.clone()), group)).collect();
         if scope == Scope::Process {
-            let warnings = ruling.map_or_else(Vec::new, Ruling::rejected);
+            let warnings = ruling.map_or_else(Vec::new, Ruling::warnings);
             return RuleGroups { groups: groups.into_values().collect(), warnings };
         }
         let is_other = |id: &ScraperId| {
@@ -30,8 +30,9 @@ impl Parts {
         };
         let ask = |address: String| async move { self.peers.rule_groups(&address, tenant).await };
         let (answers, mut warnings) = self.ask_others(is_other, ask).await;
-        warnings.extend(ruling.into_iter().flat_map(Ruling::rejected));
-        for group in answers.into_iter().flatten() {
+        warnings.extend(ruling.into_iter().flat_map(Ruling::warnings));
+        warnings.extend(answers.iter().flat_map(|answer| answer.warnings.clone()));
+        for group in answers.into_iter().flat_map(|answer| answer.groups) {
             let known = groups.entry((group.file.clone(), group.name.clone())).or_default();
             if known.name.is_empty() || group.last_evaluation > known.last_evaluation {
                 *known = group;

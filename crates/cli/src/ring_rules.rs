@@ -1,0 +1,100 @@
+//! The PrometheusRule objects of rings: scrapers offer them, and rulers fetch them. See `docs/formats/ring-rules.md`.
+
+mod fetch;
+mod store;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::Labels;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_128;
+
+pub(crate) use self::fetch::follow;
+
+/// The PrometheusRule objects of a ring.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RingRules {
+    /// The external labels that are stored with the ring's series.
+    pub(crate) labels: BTreeMap<String, String>,
+    /// The rule file of each object, by namespace and name.
+    pub(crate) files: BTreeMap<String, String>,
+    /// The objects whose rules see all series.
+    pub(crate) global: BTreeSet<String>,
+}
+
+impl RingRules {
+    /// The labels of the series that the rules of an object see.
+    pub(crate) fn scope_of(&self, object: &str) -> Labels {
+        let labels = self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        if self.global.contains(object) { Labels::empty() } else { Labels::from_pairs(labels) }
+    }
+
+    fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("maps of strings are valid JSON")
+    }
+
+    fn hash(&self) -> String {
+        format!("{:032x}", xxh3_128(self.to_json().as_bytes()))
+    }
+}
+
+/// The answer of a scraper to a ruler.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(tag = "state", rename_all = "lowercase")]
+pub(crate) enum Offer {
+    /// It does not follow PrometheusRule objects.
+    #[default]
+    Off,
+    /// It has not read them yet.
+    Loading,
+    /// They are those that the ruler has.
+    Unchanged,
+    Loaded(RingRules),
+}
+
+/// What a scraper offers.
+#[derive(Default)]
+pub(crate) struct Offering {
+    pub(crate) offer: Mutex<Offer>,
+    /// The external labels of its ring.
+    pub(crate) labels: Mutex<Labels>,
+    /// False until a Prometheus resource, which may change the labels, is read.
+    pub(crate) has_final_labels: Mutex<bool>,
+}
+
+impl Offering {
+    /// The offer as JSON, for a ruler that has the rules with the hash `known`.
+    pub(crate) fn answer(&self, known: &str) -> String {
+        let labels = self.has_final_labels.lock().then(|| self.labels.lock().clone());
+        let offer = match (self.offer.lock().clone(), labels) {
+            (Offer::Loaded(_), None) => Offer::Loading,
+            (Offer::Loaded(mut rules), Some(labels)) => {
+                rules.labels = labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+                if rules.hash() == known { Offer::Unchanged } else { Offer::Loaded(rules) }
+            }
+            (other, _) => other,
+        };
+        serde_json::to_string(&offer).expect("maps of strings are valid JSON")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_format_is_stable_and_known_rules_are_not_sent_again() {
+        let golden = r#"{"labels":{"cluster":"east"},"files":{"shop/a":"{}"},"global":["shop/a"]}"#;
+        let rules: RingRules = serde_json::from_str(golden).unwrap();
+        assert_eq!(rules.to_json(), golden);
+        let offering = Offering::default();
+        assert_eq!(offering.answer(""), r#"{"state":"off"}"#);
+        *offering.offer.lock() = Offer::Loaded(rules.clone());
+        assert_eq!(offering.answer(""), r#"{"state":"loading"}"#);
+        *offering.labels.lock() = rules.scope_of("shop/b");
+        *offering.has_final_labels.lock() = true;
+        assert_eq!(offering.answer(""), golden.replacen('{', r#"{"state":"loaded","#, 1));
+        assert_eq!(offering.answer(&rules.hash()), r#"{"state":"unchanged"}"#);
+    }
+}
