@@ -25,7 +25,7 @@ fn slack_hears_once_that_a_target_is_down_and_once_that_it_is_up() {
     }
     let (slack, folders) = (Receiver::start(), [(); 3].map(|()| tempfile::tempdir().unwrap()));
     let own = folders[0].path();
-    let [port, alerting, target] = free_ports(3)[..] else { unreachable!("three ports") };
+    let [port, alerting, target, absent] = free_ports(4)[..] else { unreachable!("four ports") };
     let config = format!(
         "route: {{receiver: slack, group_by: [alertname], group_wait: 1s, group_interval: 1s, repeat_interval: 1h}}\n\
          receivers:\n- name: slack\n  slack_configs:\n  \
@@ -39,14 +39,19 @@ fn slack_hears_once_that_a_target_is_down_and_once_that_it_is_up() {
 
     let config = format!(
         "global: {{scrape_interval: 1s, evaluation_interval: 1s}}\nrule_files: [rules.yml]\n\
-         alerting: {{alertmanagers: [{{static_configs: [{{targets: ['127.0.0.1:{alerting}']}}]}}]}}\n\
+         alerting: {{alertmanagers: [{{static_configs: [{{targets: ['127.0.0.1:{alerting}', '127.0.0.1:{absent}']}}]}}]}}\n\
          scrape_configs:\n- {{job_name: shop, static_configs: [{{targets: ['127.0.0.1:{target}']}}]}}\n"
     );
     fs::write(own.join("prometheus.yml"), config).unwrap();
     let rule = "{alert: ShopDown, expr: 'up{job=\"shop\"} == 0', for: 3s}";
     fs::write(own.join("rules.yml"), format!("groups: [{{name: shop, rules: [{rule}]}}]\n")).unwrap();
     let listening = format!("--web.listen-address=127.0.0.1:{port}");
-    let flags = ["--config.file=prometheus.yml", "--storage.path=data", "--rules.alert.resend-delay=1s"];
+    let flags = [
+        "--config.file=prometheus.yml",
+        "--storage.path=data",
+        "--rules.alert.resend-delay=1s",
+        "--alertmanager.renew-silences",
+    ];
     let flags: Vec<String> = flags.map(str::to_owned).into_iter().chain([listening]).collect();
     let _ringwood = Running::ringwood(own, &flags);
 
@@ -58,9 +63,14 @@ fn slack_hears_once_that_a_target_is_down_and_once_that_it_is_up() {
 
     let of_alertmanager = || Some(get_json(alerting, "/api/v2/alerts")?[0].clone());
     let sent_first = of_alertmanager().unwrap();
+    wait_until("the absent Alertmanager is reported", TIMEOUT, || {
+        let warning = format!("{absent}/api/v2/alerts did not accept alerts");
+        get_json(port, "/api/v1/rules")?["warnings"].to_string().contains(&warning).then_some(())
+    });
+    let in_minutes = |minutes: i64| api::rfc3339(model::Timestamp(stdx::Clock::system().wall_ms() + minutes * 60_000));
     let silence = json!({
         "matchers": [{"name": "alertname", "value": "ShopDown", "isRegex": false}],
-        "startsAt": sent_first["startsAt"], "endsAt": "2999-01-01T00:00:00Z", "createdBy": "me", "comment": "known",
+        "startsAt": sent_first["startsAt"], "endsAt": in_minutes(4), "createdBy": "me", "comment": "[until resolved]",
     });
     assert_eq!(post(alerting, "/api/v2/silences", &silence).unwrap().0, 200);
     wait_until("the alert is sent again, and silenced", TIMEOUT, || {
@@ -68,7 +78,9 @@ fn slack_hears_once_that_a_target_is_down_and_once_that_it_is_up() {
         let is_newer = alert["updatedAt"].as_str()? > sent_first["updatedAt"].as_str()?;
         (is_newer && alert["status"]["state"] == "suppressed").then_some(())
     });
-    let silences = get_json(alerting, "/api/v2/silences").unwrap();
+    let silences = wait_until("the silence is renewed", TIMEOUT, || {
+        get_json(alerting, "/api/v2/silences").filter(|silences| silences[0]["endsAt"].as_str() > Some(&in_minutes(5)))
+    });
     let silence = silences[0]["id"].as_str().unwrap();
     assert_eq!(delete(alerting, &format!("/api/v2/silence/{silence}")).unwrap().0, 200);
 

@@ -48,6 +48,14 @@ impl Params {
         named.map_or("", |(_, value)| value)
     }
 
+    /// A boolean that is false if it is missing.
+    pub(crate) fn is_set(&self, name: &'static str) -> Result<bool, ApiError> {
+        match self.first(name) {
+            "" => Ok(false),
+            text => parse_bool(text).map_err(|fault| ApiError::parameter(name, fault)),
+        }
+    }
+
     /// All values with this name.
     pub(crate) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.pairs.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())

@@ -23,7 +23,10 @@ use filter::{Filter, Page};
 pub(crate) async fn groups(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     params.check()?;
     let filter = Filter::new(&params, app.syntax())?;
-    let (RuleGroups { groups, .. }, annotations) = all(&app, &caller, &params).await?;
+    let (RuleGroups { mut groups, .. }, annotations) = all(&app, &caller, &params).await?;
+    if !params.is_set("lint")? {
+        groups.iter_mut().flat_map(|group| &mut group.rules).for_each(|rule| rule.warnings.clear());
+    }
     Ok(success_with(filter.page(groups)?, &annotations))
 }
 
@@ -131,6 +134,9 @@ impl ToJson for Rule {
                 }
             }
             json.member("health", &self.health);
+            if !self.warnings.is_empty() {
+                json.member("warnings", &self.warnings);
+            }
             if !self.last_error.is_empty() {
                 json.member("lastError", &self.last_error);
             }

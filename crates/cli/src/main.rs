@@ -22,6 +22,7 @@ mod rule_objects;
 mod ruling;
 mod server;
 mod settings;
+mod silences;
 mod sources;
 mod table;
 mod tool;

@@ -79,7 +79,8 @@ impl Peers {
     /// # Errors
     /// If the request fails, or the response is invalid.
     pub(crate) async fn rule_groups(&self, address: &str, tenant: &TenantId) -> Result<RuleGroups, String> {
-        let answer = self.ask(&format!("{}/api/v1/rules?scope=process", url_of(address)), Some(tenant)).await?;
+        let answer =
+            self.ask(&format!("{}/api/v1/rules?scope=process&lint=true", url_of(address)), Some(tenant)).await?;
         Ok(RuleGroups {
             groups: rules::groups_of(&answer["data"]).ok_or("invalid response")?,
             warnings: warnings_of(&answer),

@@ -75,10 +75,10 @@ impl Ruling {
         std::mem::replace(&mut objects.rings, rings) != objects.rings
     }
 
-    /// Why rules are left out or out of date.
+    /// Why rules are left out or out of date, and why alerts do not arrive.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let objects = self.objects.lock();
-        [objects.rejected.clone(), objects.ring_warnings.clone()].concat()
+        [objects.rejected.clone(), objects.ring_warnings.clone(), self.notifier.problems()].concat()
     }
 
     /// Applies a configuration with its rule files and the PrometheusRule objects.

@@ -134,6 +134,18 @@ impl Notifier {
         all
     }
 
+    /// Why Alertmanagers did not accept the last alerts that were sent to them.
+    pub fn problems(&self) -> Vec<String> {
+        self.0
+            .state
+            .lock()
+            .groups
+            .iter()
+            .flat_map(|group| &group.senders)
+            .filter_map(|sender| sender.problem())
+            .collect()
+    }
+
     /// Delivers what is queued, for at most `limit`, and stops. Remaining alerts are dropped and counted.
     ///
     /// All that send alerts must have stopped before.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use http::header::{CONTENT_TYPE, HeaderValue, USER_AGENT};
 use http_client::{HeaderMap, HttpClient, HttpError, Method, Request, parse_url};
 use parking_lot::Mutex;
-use stdx::Clock;
+use stdx::{Clock, Instant};
 
 use crate::alert::Alert;
 use crate::json;
@@ -18,6 +18,8 @@ use crate::warnings::Warnings;
 const MAX_ANSWER_BYTES: u64 = 64 << 10;
 /// How much of an answer is logged.
 const LOGGED_CHARACTERS: usize = 200;
+/// How long a failure is shown to users if no request follows it.
+const PROBLEM_LIFETIME: Duration = Duration::from_secs(900);
 
 /// Posts alerts to one Alertmanager, in the order in which they were queued.
 #[derive(Debug)]
@@ -29,6 +31,8 @@ pub(crate) struct Sender {
     connection: Mutex<Connection>,
     failures: Warnings,
     overflows: Warnings,
+    /// When and why the last request failed; `None` if it succeeded.
+    last_failure: Mutex<Option<(Instant, String)>>,
 }
 
 /// The settings of requests, which a reload may change.
@@ -43,7 +47,16 @@ impl Sender {
     pub(crate) fn new(url: String, connection: Connection, clock: Clock, metrics: AlertmanagerMetrics) -> Self {
         let (failures, overflows) = (Warnings::default(), Warnings::default());
         let queue = Queue::new(metrics.queue_length.clone());
-        Self { url, clock, metrics, queue, connection: Mutex::new(connection), failures, overflows }
+        Self {
+            url,
+            clock,
+            metrics,
+            queue,
+            connection: Mutex::new(connection),
+            failures,
+            overflows,
+            last_failure: Mutex::default(),
+        }
     }
 
     /// Applies new settings from the next request on, and accepts alerts again if it was closed.
@@ -87,9 +100,18 @@ impl Sender {
         abandoned
     }
 
+    /// Why the last request failed, unless that was long ago.
+    pub(crate) fn problem(&self) -> Option<String> {
+        let (at, error) = self.last_failure.lock().clone()?;
+        (self.clock.now() - at < PROBLEM_LIFETIME)
+            .then(|| format!("Alertmanager {} did not accept alerts: {error}", self.url))
+    }
+
     async fn deliver(&self, alerts: &[Arc<Alert>], connection: Connection) {
         let began = self.clock.now();
-        match self.post(json::body(alerts), connection).await {
+        let outcome = self.post(json::body(alerts), connection).await;
+        *self.last_failure.lock() = outcome.clone().err().map(|error| (began, error));
+        match outcome {
             Ok(()) => {
                 self.metrics.latency.observe((self.clock.now() - began).as_secs_f64());
                 self.metrics.sent.inc_by(alerts.len() as u64);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use model::{RingName, TargetId, TenantId};
+use model::{Matcher, RingName, TargetId, TenantId};
 use notifier::Notifier;
 use parking_lot::Mutex;
 use rules::{Context, Group, Restoring, Rule};
@@ -15,6 +15,7 @@ use stdx::Clock;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::catch_up::{self, CaughtUp, Request, at};
+use crate::lint;
 use crate::metrics::{Metrics, of_group};
 use crate::outage::Outage;
 use crate::progress::Progress;
@@ -45,6 +46,7 @@ pub(crate) struct Shared {
     pub(crate) resend_delay: Duration,
     pub(crate) outage_tolerance: Duration,
     pub(crate) grace_period: Duration,
+    pub(crate) optional_metrics: Option<Matcher>,
     pub(crate) context: Mutex<Context>,
 }
 
@@ -111,9 +113,11 @@ impl GroupLoop {
         let (requests, requested) = watch::channel(None);
         let (sender, caught_up) = mpsc::channel(1);
         let catching_up = catch_up::run(self.shared.clone(), requested, sender);
+        let linting = lint::run(self.shared.clone(), self.orders.clone(), self.status.clone());
         tokio::select! {
             () = self.evaluate_ticks(requests, caught_up) => {}
             () = catching_up => {}
+            () = linting => {}
         }
     }
 
@@ -274,7 +278,9 @@ impl GroupLoop {
         shared.metrics.failures.get_or_create(&labels).inc_by(failures as u64);
         let took = shared.clock.now().duration_since(started);
         shared.metrics.last_duration.get_or_create(&labels).set(took.as_secs_f64());
-        *self.status.lock() = GroupStatus {
+        let mut status = self.status.lock();
+        *status = GroupStatus {
+            findings: status.findings.clone(),
             group: group.clone(),
             evaluation_time: took,
             last_evaluation_ms: Some(started_ms),

@@ -9,6 +9,7 @@ mod catch_up;
 mod failure;
 mod group_loop;
 mod links;
+mod lint;
 mod metrics;
 mod outage;
 mod progress;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::Engine;
-use model::{Labels, RingName, TargetId, TenantId};
+use model::{Labels, Matcher, RingName, TargetId, TenantId};
 use notifier::Notifier;
 use parking_lot::Mutex;
 use rules::{Context, Group};
@@ -49,6 +49,8 @@ pub struct Config {
     pub outage_tolerance: Duration,
     /// How long restored alerts are pending at least after an outage, if their `for` is longer.
     pub grace_period: Duration,
+    /// Matches the names of metrics that rules may select although they have no series.
+    pub optional_metrics: Option<Matcher>,
 }
 
 /// The storage that rules read.
@@ -150,6 +152,7 @@ impl Ruler {
             resend_delay: config.resend_delay,
             outage_tolerance: config.outage_tolerance,
             grace_period: config.grace_period,
+            optional_metrics: config.optional_metrics,
             context: Mutex::default(),
             clock,
         });

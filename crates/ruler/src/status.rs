@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rules::{Alert, AlertState, Group};
+use rules::{Alert, AlertState, Group, Rule};
+
+use crate::lint::{Findings, key};
 
 /// The health of a rule.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,11 +47,17 @@ pub struct GroupStatus {
     pub last_evaluation_ms: Option<i64>,
     /// The status of each rule.
     pub rules: Vec<RuleStatus>,
+    pub(crate) findings: Arc<Findings>,
 }
 
 impl GroupStatus {
     pub(crate) fn new(group: Arc<Group>) -> Self {
         let rules = vec![RuleStatus::default(); group.rules.len()];
-        Self { group, evaluation_time: Duration::ZERO, last_evaluation_ms: None, rules }
+        Self { group, evaluation_time: Duration::ZERO, last_evaluation_ms: None, rules, findings: Arc::default() }
+    }
+
+    /// The likely mistakes in a rule of the group, by its last check against the stored series.
+    pub fn findings_of(&self, rule: &Rule) -> &[String] {
+        self.findings.get(&key(rule)).map_or(&[], Vec::as_slice)
     }
 }

@@ -8,6 +8,7 @@ use model::{Labels, LabelsBuilder, METRIC_NAME, Value};
 use crate::evaluate::{At, RuleError};
 use crate::group::{AlertingRule, Rule};
 
+mod missing;
 mod restore;
 #[cfg(test)]
 mod tests;
@@ -72,6 +73,8 @@ pub struct Alert {
     /// Whether it was restored from a series that may be of another rule with the same name. It only counts once the expression has
     /// a result for it.
     pub(crate) is_assumed: bool,
+    /// Since when the left side of its comparison has had no sample, if the rule looks at that.
+    pub(crate) no_data_since_ms: Option<i64>,
 }
 
 /// The alerts of a rule: active ones, and those that were resolved recently.
@@ -184,6 +187,7 @@ impl Alert {
             last_sent_ms: None,
             valid_until_ms: 0,
             is_assumed: false,
+            no_data_since_ms: None,
         }
     }
 

@@ -6,6 +6,7 @@ use model::{METRIC_NAME, quote};
 use template::Template;
 use yaml::Node;
 
+use crate::comparison::Comparison;
 use crate::file::{FileOptions, GroupSpec, RuleFile, RuleSpec};
 use crate::mistake::Mistake;
 
@@ -54,8 +55,11 @@ fn mistakes_in(rule: &RuleSpec, options: &FileOptions) -> Vec<(&'static str, Str
     }
     if rule.expr.is_empty() {
         found.push(("expr", "field 'expr' must be set in rule".to_owned()));
-    } else if let Err(error) = promql::parse(&rule.expr, &options.syntax) {
-        found.push(("expr", format!("could not parse expression: {error}")));
+    } else {
+        match promql::parse(&rule.expr, &options.syntax) {
+            Ok(expr) => found.extend(Comparison::of(&expr, &rule.annotations).err().map(|why| ("annotations", why))),
+            Err(error) => found.push(("expr", format!("could not parse expression: {error}"))),
+        }
     }
     if !rule.record.is_empty() {
         check_record(rule, options, &mut found);

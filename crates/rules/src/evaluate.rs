@@ -1,6 +1,6 @@
 //! Evaluates rules.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::BoxFuture;
 use model::{Labels, LabelsBuilder, METRIC_NAME, Value};
@@ -83,7 +83,18 @@ impl Rule {
         match &self.kind {
             RuleKind::Recording => self.record(results, limit),
             RuleKind::Alerting(alerting) => {
-                let found = self.found(alerting, results, at, context, queries).await?;
+                let mut expander = Expander::new(at, context, queries);
+                let mut found = self.found(alerting, results, &mut expander).await?;
+                if let Some(comparison) = &alerting.comparison
+                    && let missing = alerts.missing(&found)
+                    && !missing.is_empty()
+                {
+                    let mut values = BTreeMap::new();
+                    for sample in queries.query(&comparison.query, at.time_ms).await.map_err(RuleError::Query)? {
+                        values.insert(self.labels_of(alerting, &sample, &mut expander).await, number(&sample));
+                    }
+                    found.extend(alerts.explain(missing, &values, comparison, at.tick_ms));
+                }
                 alerts.update(self, alerting, found, at, limit)
             }
         }
@@ -115,64 +126,78 @@ impl Rule {
         &self,
         alerting: &AlertingRule,
         results: Vec<Sample>,
-        at: At,
-        context: &Context,
-        queries: &dyn Queries,
+        expander: &mut Expander<'_>,
     ) -> Result<Vec<Found>, RuleError> {
-        let environment =
-            Environment { now_ms: at.tick_ms, external_url: context.external_url.clone(), ..Environment::default() };
-        let mut expander = Expander { environment, answers: Answers::new(), queries, at };
         let mut found = Vec::with_capacity(results.len());
-        for Sample { labels, value } in results {
-            let data = template::Value::alert(
-                labels.clone(),
-                context.external_labels.clone(),
-                context.external_url.as_str(),
-                value.clone(),
-            );
-            let mut own = LabelsBuilder::from(labels);
-            own.remove(METRIC_NAME);
-            for (name, template) in &alerting.label_templates {
-                own.set(name, &expander.expand(template, &data).await);
-            }
-            own.set(ALERTNAME, &self.name);
-            let mut annotations = Vec::with_capacity(alerting.annotation_templates.len());
+        for sample in results {
+            let labels = self.labels_of(alerting, &sample, expander).await;
+            let mut annotations = BTreeMap::new();
             for (name, template) in &alerting.annotation_templates {
-                annotations.push((name.clone(), expander.expand(template, &data).await));
+                annotations.insert(name.clone(), expander.expand(template, &sample).await);
             }
-            let value = match value {
-                Value::Float(value) => value,
-                Value::Histogram(_) => 0.0,
-            };
-            found.push(Found { labels: own.build(), annotations: annotations.into_iter().collect(), value });
+            found.push(Found { labels, annotations, value: number(&sample) });
         }
         let different: BTreeSet<&Labels> = found.iter().map(|alert| &alert.labels).collect();
         if different.len() < found.len() { Err(RuleError::RepeatedAlert) } else { Ok(found) }
     }
+
+    /// The labels of the alert for a result.
+    async fn labels_of(&self, alerting: &AlertingRule, sample: &Sample, expander: &mut Expander<'_>) -> Labels {
+        let mut labels = LabelsBuilder::from(&sample.labels);
+        labels.remove(METRIC_NAME);
+        for (name, template) in &alerting.label_templates {
+            labels.set(name, &expander.expand(template, sample).await);
+        }
+        labels.set(ALERTNAME, &self.name).build()
+    }
+}
+
+fn number(sample: &Sample) -> f64 {
+    match sample.value {
+        Value::Float(value) => value,
+        Value::Histogram(_) => 0.0,
+    }
 }
 
 /// Expands the templates of one evaluation. They share the answers to their queries.
-struct Expander<'a> {
+pub(crate) struct Expander<'a> {
     environment: Environment,
     answers: Answers,
+    context: &'a Context,
     queries: &'a dyn Queries,
     at: At,
 }
 
-impl Expander<'_> {
-    async fn expand(&mut self, template: &Template, data: &template::Value) -> String {
+impl<'a> Expander<'a> {
+    pub(crate) fn new(at: At, context: &'a Context, queries: &'a dyn Queries) -> Self {
+        let environment =
+            Environment { now_ms: at.tick_ms, external_url: context.external_url.clone(), ..Environment::default() };
+        Self { environment, answers: Answers::new(), context, queries, at }
+    }
+
+    pub(crate) async fn try_expand(&mut self, template: &Template, sample: &Sample) -> Result<String, template::Error> {
+        let Context { external_labels, external_url } = self.context;
+        let data = template::Value::alert(
+            sample.labels.clone(),
+            external_labels.clone(),
+            external_url.as_str(),
+            sample.value.clone(),
+        );
         loop {
-            match template.expand(data, &self.environment, &self.answers) {
-                Ok(Expansion::Text(text)) => return text,
-                Ok(Expansion::Query(expression)) => {
+            match template.expand(&data, &self.environment, &self.answers)? {
+                Expansion::Text(text) => return Ok(text),
+                Expansion::Query(expression) => {
                     let answer = self.queries.query(&expression, self.at.tick_ms).await;
                     self.answers.insert(expression, answer);
                 }
-                Err(error) => {
-                    tracing::warn!(%error, "can't expand the template of an alert");
-                    return format!("<error expanding template: {error}>");
-                }
             }
         }
+    }
+
+    async fn expand(&mut self, template: &Template, sample: &Sample) -> String {
+        self.try_expand(template, sample).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "can't expand the template of an alert");
+            format!("<error expanding template: {error}>")
+        })
     }
 }

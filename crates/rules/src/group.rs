@@ -8,6 +8,7 @@ use model::{Labels, NameScheme, prometheus_hash};
 use promql::{Expr, ParseOptions};
 use template::Template;
 
+use crate::comparison::{Comparison, is_setting};
 use crate::dependencies::stages;
 use crate::file::{GroupSpec, RuleSpec};
 use crate::mistake::Mistake;
@@ -77,6 +78,7 @@ pub struct AlertingRule {
     pub keep_firing_for: Duration,
     /// The annotations, before templates are expanded.
     pub annotations: BTreeMap<String, String>,
+    pub(crate) comparison: Option<Comparison>,
     pub(crate) label_templates: Vec<(String, Template)>,
     pub(crate) annotation_templates: Vec<(String, Template)>,
 }
@@ -136,12 +138,15 @@ impl Rule {
         let kind = if spec.alert.is_empty() {
             RuleKind::Recording
         } else {
+            let mut sent = spec.annotations.clone();
+            sent.retain(|name, _| !is_setting(name));
             RuleKind::Alerting(Box::new(AlertingRule {
+                comparison: Comparison::of(&expr, &spec.annotations).map_err(mistake)?,
                 hold: spec.hold,
                 keep_firing_for: spec.keep_firing_for,
                 annotations: spec.annotations.clone(),
                 label_templates: parse(&labels).map_err(|error| mistake(error.to_string()))?,
-                annotation_templates: parse(&spec.annotations).map_err(|error| mistake(error.to_string()))?,
+                annotation_templates: parse(&sent).map_err(|error| mistake(error.to_string()))?,
             }))
         };
         let name = if spec.alert.is_empty() { &spec.record } else { &spec.alert };

@@ -17,10 +17,12 @@
 
 mod alerts;
 mod check;
+mod comparison;
 mod dependencies;
 mod evaluate;
 mod file;
 mod group;
+mod lint;
 mod mistake;
 
 pub use alerts::{ALERTNAME, Alert, AlertState, Alerts, Restoring};

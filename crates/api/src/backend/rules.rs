@@ -46,6 +46,8 @@ pub struct Rule {
     pub health: String,
     /// The error of the last evaluation; empty if it succeeded.
     pub last_error: String,
+    /// Likely mistakes that make no evaluation fail.
+    pub warnings: Vec<String>,
     /// How long the last evaluation took.
     pub evaluation_time: Duration,
     /// When the last evaluation began; `None` before the first.

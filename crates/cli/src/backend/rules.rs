@@ -47,7 +47,12 @@ fn group_of(status: &GroupStatus) -> RuleGroup {
     RuleGroup {
         name: group.name.clone(),
         file: group.file.clone(),
-        rules: group.rules.iter().zip(&status.rules).map(|(rule, status)| rule_of(rule, status)).collect(),
+        rules: group
+            .rules
+            .iter()
+            .zip(&status.rules)
+            .map(|(rule, own)| rule_of(rule, own, status.findings_of(rule)))
+            .collect(),
         interval: group.interval,
         limit: group.limit as u64,
         evaluation_time: status.evaluation_time,
@@ -55,7 +60,7 @@ fn group_of(status: &GroupStatus) -> RuleGroup {
     }
 }
 
-fn rule_of(rule: &rules::Rule, status: &RuleStatus) -> Rule {
+fn rule_of(rule: &rules::Rule, status: &RuleStatus, findings: &[String]) -> Rule {
     let alerting = rule.alerting().map(|alerting| AlertingRule {
         state: status.state.map_or("unknown", rules::AlertState::as_str).to_owned(),
         hold: alerting.hold,
@@ -73,6 +78,7 @@ fn rule_of(rule: &rules::Rule, status: &RuleStatus) -> Rule {
         query: rule.query.clone(),
         labels: rule.labels.clone(),
         health: health.to_owned(),
+        warnings: findings.to_vec(),
         last_error: status.last_error.clone(),
         evaluation_time: status.evaluation_time,
         last_evaluation: status.last_evaluation_ms.map(Timestamp),

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use model::{METRIC_NAME, MatchOp, Matcher};
 
 use super::duration;
 
@@ -58,4 +59,14 @@ pub(crate) struct RuleFlags {
         default_value_t = 256
     )]
     pub(crate) batch_size: usize,
+    /// Regular expression for the names of metrics that may have no series. Rules that select others without series get a warning.
+    #[arg(long = "rules.optional-metrics", env = "RINGWOOD_RULES_OPTIONAL_METRICS", value_parser = metric_names)]
+    pub(crate) optional_metrics: Option<Matcher>,
+    /// Extend silences whose comment begins with `[until resolved]` for as long as they mute an alert.
+    #[arg(long = "alertmanager.renew-silences", env = "RINGWOOD_ALERTMANAGER_RENEW_SILENCES")]
+    pub(crate) renews_silences: bool,
+}
+
+fn metric_names(pattern: &str) -> Result<Matcher, String> {
+    Matcher::new(MatchOp::Regex, METRIC_NAME, pattern).map_err(|error| error.to_string())
 }

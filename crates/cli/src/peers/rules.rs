@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::{Alert, AlertingRule, Rule, RuleGroup};
 use serde_json::Value;
 
-use super::{labels_of, timestamp_of};
+use super::{labels_of, timestamp_of, warnings_of};
 
 /// The groups in the answer of `/api/v1/rules`.
 pub(super) fn groups_of(data: &Value) -> Option<Vec<RuleGroup>> {
@@ -41,6 +41,7 @@ fn rule_of(value: &Value) -> Option<Rule> {
         query: text(value, "query")?,
         labels: texts(&value["labels"])?,
         health: text(value, "health")?,
+        warnings: warnings_of(value),
         last_error: text(value, "lastError").unwrap_or_default(),
         evaluation_time: seconds(value, "evaluationTime")?,
         last_evaluation: timestamp_of(value["lastEvaluation"].as_str()?),

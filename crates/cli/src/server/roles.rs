@@ -32,6 +32,7 @@ use crate::jobs::ScrapeFeatures;
 use crate::reload::Scraping;
 use crate::remote::Remote;
 use crate::ruling::Ruling;
+use crate::silences;
 
 /// The default number of shards, and that of a single-process cluster.
 const SHARDS: u32 = 64;
@@ -264,6 +265,8 @@ pub(super) fn ruler(
         max_catch_up,
         queue_capacity,
         batch_size,
+        optional_metrics,
+        renews_silences,
     } = flags.rules.clone();
     let config = ruler::Config {
         name: scraper_name(flags),
@@ -275,8 +278,12 @@ pub(super) fn ruler(
         resend_delay,
         outage_tolerance,
         grace_period,
+        optional_metrics,
     };
     let notifier = Notifier::new(clock.clone(), registry, tasks);
+    if renews_silences {
+        tasks.spawn_until_stopped("silences", silences::renew(notifier.clone(), clock.clone(), resend_delay));
+    }
     let (querier, tenant) = (querier.clone(), flags.scrape_tenant.clone());
     let environment = ruler::Environment {
         cluster: Arc::new(client.clone()),

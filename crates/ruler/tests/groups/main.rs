@@ -5,6 +5,7 @@
 mod alertmanager;
 mod catch_up;
 mod cluster;
+mod on_call;
 mod outage;
 mod storage;
 
@@ -100,6 +101,7 @@ impl World {
             resend_delay: Duration::from_secs(60),
             outage_tolerance: Duration::from_secs(3600),
             grace_period: Duration::from_secs(600),
+            optional_metrics: Some(model::Matcher::equal("__name__", "optional_errors")),
         };
         let storage = self.storage.clone();
         let environment = Environment {

@@ -1,0 +1,175 @@
+//! Checks rules against the stored series, for mistakes that make no evaluation fail.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::TryStreamExt;
+use model::{Labels, METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp, format_duration};
+use parking_lot::Mutex;
+use rules::{Group, Rule};
+use series::{Budget, Consistency, Hints, QueryError, Samples, Select, Series};
+use stdx::Instant;
+use tokio::sync::watch;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::catch_up::at;
+use crate::group_loop::{Order, Shared};
+use crate::queries::{EngineQueries, RuleQueries};
+use crate::scope::narrow;
+use crate::status::GroupStatus;
+
+/// How many evaluations pass before a new rule is checked, so that the series of other new rules exist.
+const EVALUATIONS: u32 = 4;
+/// The time until a rule is checked again: without findings, and with some.
+const INTERVAL: Duration = Duration::from_secs(3600);
+const INTERVAL_WITH_FINDINGS: Duration = Duration::from_secs(600);
+/// How far back a selector is tried first, and how far back it must match.
+const RECENT_MS: i64 = 15 * 60_000;
+const DAY_MS: i64 = 24 * 3_600_000;
+/// Samples that are less late are not reported: a scrape may take this long.
+const USUAL_DELAY_MS: i64 = 15_000;
+
+/// What the checks have found, by the [`key`] of the rule.
+pub(crate) type Findings = HashMap<u64, Vec<String>>;
+
+/// Changes whenever a rule has to be checked again.
+pub(crate) fn key(rule: &Rule) -> u64 {
+    let annotations = rule.alerting().map(|alerting| &alerting.annotations);
+    xxh3_64(format!("{} {} {:?} {annotations:?}", rule.name, rule.query, rule.labels).as_bytes())
+}
+
+/// A series of a selector as an evaluation would have seen it. Samples that appear in `empty` afterwards were too late.
+struct Probe {
+    labels: Labels,
+    empty: TimeRange,
+    read_at_ms: i64,
+}
+
+struct Checked {
+    at: Instant,
+    findings: Vec<String>,
+    probes: Vec<Probe>,
+    /// The result of the last probes.
+    delay: Option<String>,
+}
+
+/// Checks the rules of a group from time to time. Never returns.
+pub(crate) async fn run(shared: Arc<Shared>, orders: watch::Receiver<Order>, status: Arc<Mutex<GroupStatus>>) {
+    let mut checked: HashMap<u64, Checked> = HashMap::new();
+    loop {
+        let group = orders.borrow().group.clone();
+        shared.clock.sleep(group.interval * EVALUATIONS).await;
+        let keys: HashSet<u64> = group.rules.iter().map(key).collect();
+        checked.retain(|key, _| keys.contains(key));
+        let linter = Linter { shared: &shared, group: &group, queries: shared.storage.queries(Consistency::Bounded) };
+        for rule in group.rules.iter().take_while(|_| shared.outage.cause().is_none()) {
+            let _permit = shared.late_permits.acquire().await.expect("the semaphore is never closed");
+            let before = checked.remove(&key(rule));
+            checked.insert(key(rule), linter.update(rule, before).await);
+        }
+        let findings = checked
+            .iter()
+            .map(|(key, rule)| (*key, rule.findings.iter().chain(&rule.delay).cloned().collect::<Vec<_>>()));
+        status.lock().findings = Arc::new(findings.filter(|(_, findings)| !findings.is_empty()).collect());
+    }
+}
+
+struct Linter<'a> {
+    shared: &'a Shared,
+    group: &'a Group,
+    queries: EngineQueries,
+}
+
+impl Linter<'_> {
+    async fn update(&self, rule: &Rule, before: Option<Checked>) -> Checked {
+        let mut checked =
+            Checked { at: self.shared.clock.now(), findings: Vec::new(), probes: Vec::new(), delay: None };
+        if let Some(mut before) = before {
+            if !before.probes.is_empty() {
+                before.delay =
+                    self.delay(std::mem::take(&mut before.probes)).await.unwrap_or_else(|error| Some(failed(error)));
+            }
+            let is_clean = before.findings.is_empty() && before.delay.is_none();
+            if checked.at - before.at < if is_clean { INTERVAL } else { INTERVAL_WITH_FINDINGS } {
+                return before;
+            }
+            checked.delay = before.delay;
+        }
+        if let Err(error) = self.check_selectors(rule, &mut checked).await {
+            checked.findings.push(failed(error));
+        }
+        checked.delay.take_if(|_| checked.probes.is_empty());
+        let (context, queries) =
+            (self.shared.context_of(self.group), RuleQueries::new(&self.queries, &self.group.scope));
+        let found = rule.lint_templates(at(self.group, self.shared.clock.wall_ms()), &context, &queries).await;
+        checked.findings.extend(found.unwrap_or_else(|error| vec![failed(error)]));
+        checked
+    }
+
+    async fn check_selectors(&self, rule: &Rule, checked: &mut Checked) -> Result<(), QueryError> {
+        for selector in rule.expected_selectors() {
+            let (matchers, read_at_ms) = (narrow(selector, &self.group.scope), self.shared.clock.wall_ms());
+            let time_ms = at(self.group, read_at_ms).time_ms;
+            let last = |ms: i64| TimeRange::inclusive(Timestamp(time_ms - ms), Timestamp(time_ms));
+            let (newest, any) =
+                (Hints { newest_only: true, ..Hints::default() }, Hints { labels_only: true, ..Hints::default() });
+            if let Some(series) = self.some_series(&matchers, last(RECENT_MS), newest).await?.pop() {
+                let newest_ms = times(&series, last(RECENT_MS))?.pop().unwrap_or(time_ms);
+                if newest_ms < time_ms - USUAL_DELAY_MS {
+                    let empty = TimeRange::new(Timestamp(newest_ms + 1), Timestamp(time_ms - USUAL_DELAY_MS));
+                    checked.probes.push(Probe { labels: series.labels, empty, read_at_ms });
+                }
+                continue;
+            }
+            let (names, others): (Vec<&Matcher>, Vec<&Matcher>) =
+                selector.iter().partition(|matcher| matcher.name() == METRIC_NAME && matcher.op() == MatchOp::Equal);
+            let metric = names.first().map_or("", |name| name.value());
+            let is_optional = self.shared.optional_metrics.as_ref().is_some_and(|optional| optional.matches(metric));
+            if !is_optional && self.some_series(&matchers, last(DAY_MS), any).await?.is_empty() {
+                let others: Vec<String> = others.iter().map(ToString::to_string).collect();
+                let braces = if others.is_empty() { String::new() } else { format!("{{{}}}", others.join(",")) };
+                checked.findings.push(format!("{metric}{braces} matches no series of the last day"));
+            }
+        }
+        Ok(())
+    }
+
+    async fn delay(&self, probes: Vec<Probe>) -> Result<Option<String>, QueryError> {
+        for Probe { labels, empty, read_at_ms } in probes {
+            let found = self.some_series(&narrow(&[], &labels), empty, Hints::default()).await?;
+            if let Some(series) = found.iter().find(|series| series.labels == labels)
+                && let Some(time_ms) = times(series, empty)?.first()
+            {
+                let delay = format_duration((read_at_ms - time_ms) / 1000 * 1000);
+                return Ok(Some(format!(
+                    "a sample of {labels} arrived at least {delay} late, which the query_offset does not cover"
+                )));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The first batch of the matching series.
+    async fn some_series(
+        &self,
+        matchers: &Arc<[Matcher]>,
+        range: TimeRange,
+        hints: Hints,
+    ) -> Result<Vec<Series>, QueryError> {
+        let (select, budget) =
+            (Select { matchers: matchers.clone(), range, hints }, Budget::new(self.queries.memory.bytes()));
+        let batches = self.queries.storage.select(select, &budget).await?;
+        Ok(batches.try_filter(|batch| std::future::ready(!batch.is_empty())).try_next().await?.unwrap_or_default())
+    }
+}
+
+fn times(series: &Series, range: TimeRange) -> Result<Vec<i64>, QueryError> {
+    let mut samples = Samples::new();
+    series.read(range, &mut samples)?;
+    Ok(samples.iter().map(|sample| sample.timestamp.as_ms()).collect())
+}
+
+fn failed(error: impl std::fmt::Display) -> String {
+    format!("the rule could not be checked: {error}")
+}
