@@ -18,7 +18,7 @@ use series::{Consistency, QueryError, Queryable};
 
 pub use ceilings::QueryCeilings;
 pub use rules::{Alert, AlertingRule, Alertmanagers, Rule, RuleGroup, RuleGroups};
-pub use status::{BuildInfo, HeadStats, Notice, RuntimeInfo};
+pub use status::{BlockSize, BuildInfo, HeadStats, Notice, RuntimeInfo};
 pub use targets::{ActiveTarget, DroppedTarget, Health, TargetMetadata, TargetStates, Targets};
 pub use written::WriteError;
 
@@ -173,6 +173,21 @@ pub trait Backend: Send + Sync + 'static {
 
     /// The combined size of the heads.
     fn head_stats<'a>(&'a self, _tenant: &'a TenantId) -> BoxFuture<'a, Result<Option<HeadStats>, QueryError>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// The blocks of a tenant, in any order.
+    fn blocks(&self, _tenant: &TenantId) -> Vec<BlockSize> {
+        Vec::new()
+    }
+
+    /// Keeps what a short link leads to, for all processes.
+    fn save_link<'a>(&'a self, _id: &'a str, _target: &'a str) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async { Err("this process keeps no links".to_owned()) })
+    }
+
+    /// What a short link leads to; `None` if there is no such link.
+    fn link<'a>(&'a self, _id: &'a str) -> BoxFuture<'a, Result<Option<String>, String>> {
         Box::pin(async { Ok(None) })
     }
 

@@ -36,6 +36,7 @@ mod alertmanager;
 mod answer;
 mod app;
 mod backend;
+mod blocks;
 mod caller;
 mod cardinality;
 mod clean_path;
@@ -52,6 +53,7 @@ mod influx;
 mod json;
 mod labels;
 mod lifecycle;
+mod links;
 mod metadata;
 mod methods;
 mod metrics;
@@ -77,12 +79,13 @@ mod targets;
 mod tenants;
 
 pub use backend::{
-    ActiveTarget, Alert, AlertingRule, Alertmanagers, Backend, BuildInfo, DroppedTarget, Features, HeadStats, Health,
-    MetadataByMetric, NotReady, Notice, QueryCeilings, QueryLog, Rule, RuleGroup, RuleGroups, RuntimeInfo, Scope,
-    TargetMetadata, TargetStates, Targets, WriteError,
+    ActiveTarget, Alert, AlertingRule, Alertmanagers, Backend, BlockSize, BuildInfo, DroppedTarget, Features,
+    HeadStats, Health, MetadataByMetric, NotReady, Notice, QueryCeilings, QueryLog, Rule, RuleGroup, RuleGroups,
+    RuntimeInfo, Scope, TargetMetadata, TargetStates, Targets, WriteError,
 };
 pub use config::{ApiConfig, ServeConfig};
 pub use gateway::answer_to;
+pub use links::MAX_LINK_BYTES;
 pub use page::Asset;
 pub use params::{parse_time, rfc3339};
 pub use router::{InvalidApiConfig, Routers, router, routers};

@@ -15,7 +15,7 @@ use crate::app::App;
 pub use assets::Asset;
 
 /// The paths of the application's pages.
-const PAGES: [&str; 16] = [
+pub(crate) const PAGES: [&str; 16] = [
     "query",
     "explore",
     "alerts",

@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use engine::{PushDown, Query, QueryRequest, QueryResult, Value};
 use http::StatusCode;
 use model::quote;
-use series::{Budget, QueryError};
+use series::{Budget, QueryError, Trace};
 
 pub(crate) use gate::{Gate, Turn};
 pub(crate) use running::Queries;
@@ -160,7 +160,7 @@ async fn answer(
             None
         }
     };
-    Ok(success_in_pieces(QueryData::new(result, times, shown, comparison), annotations))
+    Ok(success_in_pieces(QueryData::new(result, times, shown, comparison, trace), annotations))
 }
 
 /// Sets the options from the parameters and headers, and returns the timeout.
@@ -181,7 +181,8 @@ fn set_options(app: &App, caller: &Caller, params: &Params, request: &mut QueryR
     };
     let limits = cost::read_limits(app, params)?;
     request.cost_limits = limits.map(|(limits, _)| limits);
-    request.budget = Budget::new(app.config.query_memory.bytes());
+    let trace = if params.is_set("reads")? { Trace::timed() } else { Trace::default() };
+    request.budget = Budget::traced(app.config.query_memory.bytes(), trace);
     let longest = limits.map_or(app.engine.options().timeout, |(_, longest)| longest);
     let limit = timeout.map(nanoseconds).map_or(longest, |timeout| timeout.min(longest));
     request.timeout = Some(limit);

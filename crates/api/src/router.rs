@@ -29,8 +29,9 @@ use crate::own_origin::own_origin;
 use crate::query::{Gate, Queries, Usage};
 use crate::ready::when_ready;
 use crate::{
-    alertmanager, cardinality, exemplars, expression, features, gateway, labels, lifecycle, metadata, openapi, otlp,
-    page, pushgateway, query, receive, remote_read, remote_write, rules, search, self_metrics, status, targets,
+    alertmanager, blocks, cardinality, exemplars, expression, features, gateway, labels, lifecycle, links, metadata,
+    openapi, otlp, page, pushgateway, query, receive, remote_read, remote_write, rules, search, self_metrics, status,
+    targets,
 };
 
 /// Why the configuration of the API is invalid.
@@ -152,6 +153,7 @@ fn api(app: &Arc<App>) -> Router<Arc<App>> {
         .route("/status/flags", get(status::flags))
         .route("/status/runtimeinfo", get(status::runtime_info))
         .route("/status/buildinfo", get(status::build_info))
+        .route("/status/blocks", get(blocks::over_time))
         .route("/status/cluster", get(status::cluster))
         .route("/status/queries", get(query::list))
         .route("/status/metric_usage", get(query::metric_usage))
@@ -186,6 +188,7 @@ fn changing() -> Router<Arc<App>> {
     Router::new()
         .route("/alertmanagers/silences", get(alertmanager::silences).post(alertmanager::create_silence))
         .route("/alertmanagers/silences/{id}", delete(alertmanager::end_silence))
+        .route("/links", post(links::create))
         .route("/status/queries/{id}", delete(query::cancel))
         .route("/admin/tsdb/delete_series", post(status::admin).put(status::admin))
         .route("/admin/tsdb/clean_tombstones", post(status::admin).put(status::admin))
@@ -209,6 +212,7 @@ fn pages(app: &Arc<App>) -> Router<Arc<App>> {
         .route_layer(from_fn_with_state(app.clone(), when_ready));
     ready
         .merge(page::routes())
+        .route("/s/{id}", get(links::follow))
         .route("/version", get(status::version))
         .route("/metrics", get(lifecycle::metrics))
         .route("/gateway/{scraper}/{*path}", get(gateway::page))

@@ -39,6 +39,9 @@ pub(crate) async fn list(State(app): State<Arc<App>>, caller: Caller, params: Pa
         targets.dropped_counts.extend(found.dropped_counts);
         targets.warnings.extend(found.warnings);
     }
+    if !params.is_set("owners")? {
+        targets.active.iter_mut().for_each(|target| target.owner = None);
+    }
     targets.warnings.sort_unstable();
     targets.warnings.dedup();
     let mut annotations = Annotations::default();
@@ -130,6 +133,10 @@ impl ToJson for ActiveTarget {
             json.member("health", self.health.as_str());
             json.member("scrapeInterval", &self.scrape_interval);
             json.member("scrapeTimeout", &self.scrape_timeout);
+            if let Some((ring, scraper)) = &self.owner {
+                json.member("ring", ring);
+                json.member("scraper", scraper);
+            }
         });
     }
 }

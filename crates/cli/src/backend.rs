@@ -1,6 +1,7 @@
 //! The backend of the HTTP API.
 
 mod alertmanager;
+mod links;
 mod notices;
 mod rules;
 mod write;
@@ -11,9 +12,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::{
-    ActiveTarget, Alertmanagers, Backend, DroppedTarget, Features, HeadStats, Health, MetadataByMetric, NotReady,
-    Notice, QueryCeilings, QueryLog, RuleGroups, RuntimeInfo, Scope, TargetMetadata, TargetStates, Targets, WriteError,
+    ActiveTarget, Alertmanagers, Backend, BlockSize, DroppedTarget, Features, HeadStats, Health, MetadataByMetric,
+    NotReady, Notice, QueryCeilings, QueryLog, RuleGroups, RuntimeInfo, Scope, TargetMetadata, TargetStates, Targets,
+    WriteError,
 };
+use bucket::Bucket;
 use bytes::Bytes;
 use cluster_state::ScraperId;
 use distributor::Distributor;
@@ -22,7 +25,7 @@ use futures::{FutureExt, TryFutureExt};
 use gateway::Gateway;
 use http::Method;
 use ingester::Ingester;
-use model::{TenantId, Timestamp};
+use model::{TenantId, TimeRange, Timestamp};
 use pushgateway::Pushgateway;
 use querier::Querier;
 use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection, WrittenSeries};
@@ -56,6 +59,7 @@ pub(crate) struct Parts {
     /// Keeps the metrics of batch jobs.
     pub(crate) pushgateway: Option<Arc<Pushgateway>>,
     pub(crate) clock: Clock,
+    pub(crate) bucket: Bucket,
     pub(crate) peers: Peers,
     pub(crate) external_url: ExternalUrl,
     pub(crate) active_queries: Option<ActiveQueries>,
@@ -258,6 +262,24 @@ impl Backend for Parts {
         .boxed()
     }
 
+    fn blocks(&self, tenant: &TenantId) -> Vec<BlockSize> {
+        let state = self.client.state();
+        let sizes = state.blocks_in(tenant, TimeRange::ALL).map(|(_, block)| BlockSize {
+            last_ms: block.range.end().as_ms() - 1,
+            bytes: block.size_bytes,
+            samples: block.sample_count,
+        });
+        sizes.collect()
+    }
+
+    fn save_link<'a>(&'a self, id: &'a str, target: &'a str) -> BoxFuture<'a, Result<(), String>> {
+        links::save(&self.bucket, id, target).boxed()
+    }
+
+    fn link<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Option<String>, String>> {
+        links::load(&self.bucket, id).boxed()
+    }
+
     fn config_yaml(&self) -> String {
         self.settings.current().config.to_yaml()
     }
@@ -335,7 +357,7 @@ impl Parts {
         let Some(scraper) = self.settings.scraper() else { return targets };
         for pool in scraper.targets() {
             if states.has_active() {
-                targets.active.extend(active_of(&pool, tenant, &self.external_url));
+                targets.active.extend(active_of(&pool, tenant, &self.external_url, &self.scraper));
             }
             // Relabelling was not finished for dropped targets, so they belong to the tenant of the scraper.
             if states.has_dropped() && *tenant == self.flags.scrape_tenant {
@@ -403,6 +425,7 @@ fn active_of<'a>(
     pool: &'a PoolTargets,
     tenant: &'a TenantId,
     external_url: &'a ExternalUrl,
+    owner: &'a ScraperId,
 ) -> impl Iterator<Item = ActiveTarget> + 'a {
     pool.active.iter().filter(|active| active.is_owned && active.target.tenant == *tenant).map(move |active| {
         let (target, status) = (&active.target, &active.status);
@@ -422,6 +445,7 @@ fn active_of<'a>(
             },
             scrape_interval: span(target.interval),
             scrape_timeout: span(target.timeout),
+            owner: Some((owner.ring.to_string(), owner.name.clone())),
         }
     })
 }

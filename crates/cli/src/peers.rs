@@ -49,8 +49,9 @@ impl Peers {
             TargetStates::Dropped => "dropped",
             TargetStates::Any => "any",
         };
-        let answer =
-            self.ask(&format!("{}/api/v1/targets?scope=process&state={state}", url_of(address)), Some(tenant)).await?;
+        let answer = self
+            .ask(&format!("{}/api/v1/targets?scope=process&owners=true&state={state}", url_of(address)), Some(tenant))
+            .await?;
         let targets = targets_of(&answer["data"]).ok_or("invalid response")?;
         Ok(Targets { warnings: warnings_of(&answer), ..targets })
     }
@@ -169,6 +170,7 @@ fn active_of(value: &Value) -> Option<ActiveTarget> {
         },
         scrape_interval: text("scrapeInterval")?,
         scrape_timeout: text("scrapeTimeout")?,
+        owner: text("ring").zip(text("scraper")),
     })
 }
 

@@ -219,6 +219,7 @@ impl Running {
             distributor: distributor.clone(),
             pushgateway: pushgateway.clone(),
             clock: process.clock.clone(),
+            bucket: process.bucket.clone(),
             peers: Peers::new(process.flags.http_config_file.as_deref(), process.clock.clone())?,
             active_queries: active_queries(&process),
             external_url: roles::external_url(&process.flags)?,

@@ -81,3 +81,14 @@ impl Default for BuildInfo {
         }
     }
 }
+
+/// The size of a block in the bucket.
+#[derive(Clone, Copy, Debug)]
+pub struct BlockSize {
+    /// The time of its last sample, in ms.
+    pub last_ms: i64,
+    /// Its size.
+    pub bytes: u64,
+    /// The number of its samples.
+    pub samples: u64,
+}

@@ -54,6 +54,8 @@ pub struct ActiveTarget {
     pub scrape_interval: String,
     /// The scrape timeout, such as `10s`.
     pub scrape_timeout: String,
+    /// The ring and the name of its scraper; `None` if that has an older version.
+    pub owner: Option<(String, String)>,
 }
 
 /// A target dropped by relabelling.

@@ -341,6 +341,7 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
         &[may("known", Text, "The hash of the objects that the client has.")],
         "The objects, unless they are unchanged.",
     ),
+    get("/status/blocks", "Sum up the blocks in the bucket.", &[], "Blocks, bytes and samples by period of time."),
     get("/status/queries", "List the queries of this process.", &[], "Those that run, and the slowest ones."),
     get(
         "/status/metric_usage",
@@ -427,6 +428,14 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
         answer: Body::Json("The answer of the first Alertmanager that can be reached."),
     },
     delete("/alertmanagers/silences/{id}", "End a silence.", "The silence has expired."),
+    Endpoint {
+        path: "/links",
+        methods: &[Post],
+        summary: "Create a short link.",
+        parameters: &[must("target", Text, "A web page with its parameters.")],
+        shared: &[],
+        answer: Body::Json("The path of the link."),
+    },
     delete("/status/queries/{id}", "Cancel a query.", "The query is canceled."),
     admin(
         "/admin/tsdb/delete_series",

@@ -2,9 +2,10 @@
 
 use engine::{MatrixSeries, QueryResult, QueryTimes, Value, VectorSample};
 use model::{Timestamp, format_float};
+use series::Trace;
 
 use super::cost::Comparison;
-use super::statistics::{Shown, write_statistics};
+use super::statistics::{Shown, write_reads, write_statistics};
 use crate::answer::Pieces;
 use crate::json::{Json, ToJson};
 
@@ -17,6 +18,7 @@ pub(crate) struct QueryData {
     times: QueryTimes,
     shown: Shown,
     comparison: Option<Comparison>,
+    trace: Trace,
     is_open: bool,
     /// The number of series written.
     series: usize,
@@ -35,9 +37,15 @@ struct StepTexts {
 }
 
 impl QueryData {
-    pub(crate) fn new(result: QueryResult, times: QueryTimes, shown: Shown, comparison: Option<Comparison>) -> Self {
+    pub(crate) fn new(
+        result: QueryResult,
+        times: QueryTimes,
+        shown: Shown,
+        comparison: Option<Comparison>,
+        trace: Trace,
+    ) -> Self {
         let steps = StepTexts::new(times);
-        Self { result, times, shown, comparison, is_open: false, series: 0, current: None, values: 0, steps }
+        Self { result, times, shown, comparison, trace, is_open: false, series: 0, current: None, values: 0, steps }
     }
 
     /// Writes some values; returns whether there are more.
@@ -87,6 +95,7 @@ impl QueryData {
             json.close_array();
         }
         write_statistics(json, &self.result.statistics, self.shown);
+        write_reads(json, &self.trace);
         if let Some(comparison) = &self.comparison {
             json.member("cost", comparison);
         }

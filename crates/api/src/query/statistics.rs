@@ -2,8 +2,10 @@
 
 use engine::Statistics;
 use model::Timestamp;
+use series::{Source, Trace};
 
 use crate::json::Json;
+use crate::params::rfc3339;
 
 /// The level of detail of query statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +40,30 @@ pub(crate) fn write_statistics(json: &mut Json, statistics: &Statistics, shown: 
             json.member("peakSamples", statistics.peak_samples);
         });
     });
+}
+
+/// Writes the member `reads`, if they were measured: an extension of Prometheus' API.
+pub(crate) fn write_reads(json: &mut Json, trace: &Trace) {
+    if !trace.is_timed() {
+        return;
+    }
+    json.key("reads").open_array();
+    for (source, reads) in trace.reads() {
+        let (kind, name) = match source {
+            Source::Shard(shard) => ("shard", shard.to_string()),
+            Source::PushDown(shard) => ("pushDown", shard.to_string()),
+            Source::BlockIndexes => ("blockIndexes", String::new()),
+            Source::Blocks(hour_ms) => ("blocks", rfc3339(Timestamp(hour_ms))),
+            Source::Remote(name) => ("remote", name),
+        };
+        json.object(|json| {
+            json.member("kind", kind);
+            json.member("name", &name);
+            json.member("seconds", reads.waited.as_secs_f64());
+            json.member("series", reads.series);
+        });
+    }
+    json.close_array();
 }
 
 fn write_steps(json: &mut Json, key: &'static str, steps: &[(i64, u64)], shown: Shown) {
