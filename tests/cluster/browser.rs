@@ -24,6 +24,7 @@ groups:
 - name: wrong
   rules:
   - {record: 'broken:rule', expr: sum(up) by (job) * on (team) up}
+  - {record: 'mistyped:rule', expr: node_laod1}
 "#;
 
 #[test]
@@ -66,7 +67,13 @@ scrape_configs:
     );
     fs::write(own.join("prometheus.yml"), config).unwrap();
     fs::write(own.join("rules.yml"), RULES).unwrap();
-    let flags = ["--config.file=prometheus.yml", "--storage.path=data", "--web.route-prefix=/below"];
+    let flags = [
+        "--config.file=prometheus.yml",
+        "--storage.path=data",
+        "--web.route-prefix=/below",
+        "--scrape.name=first-scraper",
+        "--alertmanager.renew-silences",
+    ];
     let listening = format!("--web.listen-address=127.0.0.1:{port}");
     let flags: Vec<String> = flags.map(str::to_owned).into_iter().chain([listening]).collect();
     let _ringwood = Running::ringwood(own, &flags);

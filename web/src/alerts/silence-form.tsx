@@ -6,6 +6,7 @@ import { tell } from "../api/client.ts";
 import type { Alert, Labels } from "../api/types.ts";
 import { Failure, LabelList } from "../parts/basics.tsx";
 import { TimeInput } from "../parts/time-input.tsx";
+import { useAnswer } from "../state/answer.ts";
 import { recall, remember, useSettings } from "../state/settings.ts";
 import { formatDuration, parseDuration } from "../text/duration.ts";
 import { count } from "../text/number.ts";
@@ -13,6 +14,8 @@ import { formatTime } from "../text/time.ts";
 import { fault, fromOperator, muted, operator, type SilenceMatcher } from "./silence.ts";
 
 const LENGTHS = ["30m", "2h", "8h", "1d", "7d"];
+/** The comment by which rulers know a silence that they renew, and its first length. */
+const RENEWED = { mark: "[until resolved]", length: "10m" };
 
 export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: Alert[]; done: () => void }) {
   useSettings();
@@ -23,6 +26,8 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
   const [author, setAuthor] = useState(recall("author", ""));
   const [comment, setComment] = useState("");
   const [error, setError] = useState<Error>();
+  const canRenew = useAnswer<Record<string, string>>("status/flags").answer?.data["alertmanager.renew-silences"] === "true";
+  const [isRenewed, setRenewed] = useState(false);
   const seconds = parseDuration(length);
   const wrong = fault(matchers) || (seconds ? "" : `${length || "Nothing"} is no duration, such as 2h.`);
   const found = muted(matchers, alerts);
@@ -34,7 +39,8 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
     remember("author", author);
     try {
       const time = (at: number) => new Date(at * 1000).toISOString();
-      await tell("alertmanagers/silences", "POST", { matchers, startsAt: time(from), endsAt: time(from + (seconds ?? 0)), createdBy: author, comment });
+      const text = isRenewed ? `${RENEWED.mark} ${comment}` : comment;
+      await tell("alertmanagers/silences", "POST", { matchers, startsAt: time(from), endsAt: time(from + (seconds ?? 0)), createdBy: author, comment: text });
       done();
     } catch (fault) {
       setError(fault as Error);
@@ -73,6 +79,12 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
           ))}
         </datalist>
         {seconds && <span class="quiet">{`until ${formatTime(Math.round(from + seconds))} (${formatDuration(seconds)})`}</span>}
+        {canRenew && (
+          <label>
+            <input type="checkbox" checked={isRenewed} onChange={() => (setRenewed(!isRenewed), isRenewed || setLength(RENEWED.length))} /> I am on it: renew it
+            until the alerts end
+          </label>
+        )}
       </div>
       <div class="controls">
         <label>

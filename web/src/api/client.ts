@@ -70,6 +70,11 @@ export async function tell<T>(path: string, method: "POST" | "DELETE", body?: un
   return (await read<T>(response)).data;
 }
 
+/** Sends a form to an endpoint. */
+export async function submit<T>(path: string, parameters: Parameters): Promise<T> {
+  return (await read<T>(await send(address(path), { method: "POST", body: toQuery(parameters) }))).data;
+}
+
 async function send(url: string, init: RequestInit): Promise<Response> {
   const headers = new Headers(init.headers);
   const { tenant } = currentSettings();

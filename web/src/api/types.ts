@@ -51,12 +51,19 @@ export interface Statistics {
   samples: { totalQueryableSamples: number; samplesRead?: number; seriesTouched?: number; peakSamples: number };
 }
 
+export interface Read {
+  kind: "shard" | "pushDown" | "blockIndexes" | "blocks" | "remote";
+  name: string;
+  seconds: number;
+  series: number;
+}
+
 export type QueryResult = (
   | { resultType: "vector"; result: InstantSeries[] }
   | { resultType: "matrix"; result: RangeSeries[] }
   | { resultType: "scalar"; result: Point }
   | { resultType: "string"; result: Point }
-) & { stats?: Statistics };
+) & { stats?: Statistics; reads?: Read[] };
 
 export interface Metadata {
   type: string;
@@ -76,6 +83,8 @@ export interface ActiveTarget {
   health: "up" | "down" | "unknown";
   scrapeInterval: string;
   scrapeTimeout: string;
+  ring?: string;
+  scraper?: string;
 }
 
 export interface DroppedTarget {
@@ -110,6 +119,7 @@ interface AnyRule {
   labels: Labels;
   health: "ok" | "err" | "unknown";
   lastError?: string;
+  warnings?: string[];
   evaluationTime: number;
   lastEvaluation: string;
 }

@@ -10,6 +10,7 @@ import { short } from "../text/number.ts";
 import { formatTime } from "../text/time.ts";
 import { themeColour } from "./colours.ts";
 import { isolated, type Line, type Plot, stack } from "./plot.ts";
+import { drawRaster } from "./raster.ts";
 
 export interface ChartOptions {
   isStacked?: boolean;
@@ -44,8 +45,10 @@ const TICKS: uPlot.Axis.Values = [
 
 /** With more lines than this, they are one pixel wide. */
 const MAX_WIDE_LINES = 50;
-/** With more points than this, a line is not emphasized while the pointer moves. */
+/** With more points than this, a line is not emphasized while the pointer moves, and lines are drawn as pixels. */
 const MAX_FOCUSED_POINTS = 100_000;
+/** A series that only counts for the scale. */
+const UNDRAWN: uPlot.Series = { paths: () => null, points: { show: false } };
 
 export function LineChart(props: Props) {
   const { plot, chosen, isStacked = false, isLogarithmic = false, fromZero = false, periods, exemplars, height = 320 } = props;
@@ -64,6 +67,8 @@ export function LineChart(props: Props) {
     const token = (name: string) => themeColour(element, name);
     const axis = { stroke: token("--quiet"), grid: { stroke: token("--line"), width: 1 }, ticks: { stroke: token("--line"), width: 1 } };
     const isSmall = plot.times.length * lines.length < MAX_FOCUSED_POINTS;
+    const isRaster = !isSmall && !isStacked && lines.length > MAX_WIDE_LINES;
+    const drawn = isLogarithmic ? columns.map((column) => column.map((value) => (value != null && value > 0 ? value : null))) : columns;
 
     const look = (chart: uPlot) => {
       const { left = -1, top = -1, idx } = chart.cursor;
@@ -90,7 +95,7 @@ export function LineChart(props: Props) {
         legend: { show: false },
         focus: { alpha: isSmall ? 0.35 : 1 },
         cursor: {
-          points: { one: true, size: 7 },
+          points: isRaster ? { show: false } : { one: true, size: 7 },
           focus: { prox: isSmall ? 40 : -1 },
           drag: { x: true, y: false, setScale: false },
           // A double click zooms out, which is not the chart's own business.
@@ -104,11 +109,11 @@ export function LineChart(props: Props) {
           },
         },
         axes: [{ ...axis, values: TICKS }, { ...axis, size: 64, values: (_, ticks) => ticks.map((tick) => (tick == null ? "" : short(tick))) }],
-        series: [{}, ...lines.map((line, index) => seriesOptions(line, columns[index] ?? [], isStacked, lines.length))],
+        series: [{}, ...lines.map((line, index) => (isRaster ? UNDRAWN : seriesOptions(line, columns[index] ?? [], isStacked, lines.length)))],
         bands: isStacked ? lines.slice(1).map((_, index) => ({ series: [index + 2, index + 1] as [number, number] })) : [],
         hooks: {
           drawClear: [(chart) => drawPeriods(chart, periods ?? [], token("--bad"))],
-          draw: [(chart) => drawExemplars(chart, exemplars ?? [], token("--text"))],
+          draw: [(chart) => drawRaster(chart, isRaster ? lines : [], isLogarithmic), (chart) => drawExemplars(chart, exemplars ?? [], token("--text"))],
           setCursor: [look],
           setSelect: [
             (chart) => {
@@ -119,7 +124,7 @@ export function LineChart(props: Props) {
           ],
         },
       },
-      [plot.times, ...columns.map((column) => (isLogarithmic ? column.map((value) => (value != null && value > 0 ? value : null)) : column))],
+      [plot.times, ...drawn],
       place.current,
     );
     return () => {

@@ -3,6 +3,7 @@
 import { useMemo, useState } from "preact/hooks";
 
 import type { Alert, AlertingRule, Labels, RuleGroup } from "../api/types.ts";
+import { AlertFrequency } from "../alerts/frequency.tsx";
 import { AlertHistory } from "../alerts/history.tsx";
 import { type ManagedAlert, type Muting, mutingOf } from "../alerts/muting.ts";
 import { Ago, Failure, Filter, LabelList, LinkedText, matcher, PageLink, queryParameters, Remarks, State } from "../parts/basics.tsx";
@@ -22,10 +23,11 @@ interface Row {
 }
 
 export default function AlertsPage() {
-  const { answer, error, again } = useAnswer<{ groups: RuleGroup[] }>("rules", { type: "alert" }, 15);
+  const { answer, error, again } = useAnswer<{ groups: RuleGroup[] }>("rules", { type: "alert", lint: true }, 15);
   const managed = useAnswer<ManagedAlert[]>("alertmanagers/alerts", {}, 30);
   const [filter, setFilter] = useParameter("search");
   const [state, setState] = useParameter("state");
+  const [week, setWeek] = useParameter("week");
   const rows = useMemo(() => {
     const all = (answer?.data.groups ?? []).flatMap((group) => group.rules.map((rule): Row => ({ rule: rule as AlertingRule, group })));
     return all.sort((a, b) => STATES.indexOf(a.rule.state) - STATES.indexOf(b.rule.state));
@@ -51,10 +53,14 @@ export default function AlertsPage() {
             </button>
           ))}
         </span>
+        <button type="button" aria-pressed={week !== ""} onClick={() => setWeek(week ? "" : "1")}>
+          Last week
+        </button>
         <PageLink page="silences">Silences</PageLink>
       </div>
       <Failure error={error} again={again} />
       <Remarks warnings={answer?.warnings} infos={answer?.infos} />
+      {week && <AlertFrequency />}
       {shown.map((row) => (
         <RuleView key={`${row.group.file};${row.group.name};${row.rule.name};${selector(row.rule.labels)};${row.rule.query}`} {...row} managed={managed.answer?.data ?? []} />
       ))}
@@ -95,6 +101,7 @@ function RuleView({ rule, group, managed }: Row & { managed: ManagedAlert[] }) {
             </button>
           </p>
           <Failure error={rule.lastError ? new Error(rule.lastError) : undefined} />
+          <Remarks warnings={rule.warnings} />
           {hasHistory && <AlertHistory rule={rule} />}
           {alerts.length > 0 ? <AlertTable rule={rule} alerts={alerts} mutings={mutings} /> : <Annotations annotations={rule.annotations} />}
         </div>

@@ -1,6 +1,7 @@
 /** Rings, nodes and shards, and what is wrong with them. */
 
 import { Failure, State } from "../parts/basics.tsx";
+import { Blocks } from "../parts/blocks.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { roughDuration } from "../text/duration.ts";
@@ -114,6 +115,8 @@ function Overview({ status }: { status: Status }) {
           { title: "Bucket", cell: (node) => node.bucket },
         ]}
       />
+      <h2>Blocks</h2>
+      <Blocks />
       <h2>Shards</h2>
       <GrowingTable
         label="Shards"

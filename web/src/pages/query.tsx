@@ -2,6 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 
+import { ShortLink } from "../parts/short-link.tsx";
 import { Panel } from "../query/panel.tsx";
 import { NEW_PANEL, type PanelState, readPanels, writePanels } from "../query/panel-state.ts";
 import { pageAddress, useLocation, visit } from "../state/location.ts";
@@ -51,6 +52,7 @@ export default function QueryPage() {
         <button type="button" onClick={() => show([...panels, NEW_PANEL])}>
           Add query
         </button>
+        <ShortLink target={`query?${parameters}`} />
       </div>
       {panels.map((panel, index) => (
         <Panel

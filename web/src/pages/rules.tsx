@@ -14,29 +14,32 @@ const KINDS = { ok: "good", err: "bad", unknown: "quiet" } as const;
 const WORDS = { ok: "ok", err: "error", unknown: "not evaluated yet" } as const;
 
 export default function RulesPage() {
-  const { answer, error, again } = useAnswer<{ groups: RuleGroup[] }>("rules", { exclude_alerts: true }, 15);
+  const { answer, error, again } = useAnswer<{ groups: RuleGroup[] }>("rules", { exclude_alerts: true, lint: true }, 15);
   const [filter, setFilter] = useParameter("search");
   const [health, setHealth] = useParameter("health", "all");
   const groups = answer?.data.groups ?? [];
   const found = useMemo(() => {
     const matches = matcher(filter);
     const isWanted = (group: RuleGroup, rule: Rule) =>
-      (health === "all" || rule.health === "err") && matches([group.file, group.name, rule.name, rule.query, rule.lastError ?? ""].join(" "));
+      (health === "all" || (health === "warning" ? rule.warnings : rule.health === "err")) &&
+      matches([group.file, group.name, rule.name, rule.query, rule.lastError ?? ""].join(" "));
     return groups.map((group) => ({ ...group, rules: group.rules.filter((rule) => isWanted(group, rule)) })).filter((group) => group.rules.length > 0);
   }, [answer, filter, health]);
-  const { shown, end } = useGrowing(found, filter + health, 25);
+  const { shown, end } = useGrowing(found.flatMap((group) => group.rules), filter + health, 200);
+  const visible = new Set(shown);
+  const warned = groups.flatMap((group) => group.rules).filter((rule) => rule.warnings).length;
   const failed = groups.flatMap((group) => group.rules).filter((rule) => rule.health === "err").length;
   return (
     <>
       <div class="controls">
         <h1>Rules</h1>
         <Filter value={filter} change={setFilter} placeholder="Name, expression, group, error" />
-        <Choice label="Health" value={health} options={[["all", "All"], ["err", `${failed} failed`]]} change={setHealth} />
+        <Choice label="Health" value={health} options={[["all", "All"], ["err", `${failed} failed`], ["warning", `${warned} with warnings`]]} change={setHealth} />
       </div>
       <Failure error={error} again={again} />
       <Remarks warnings={answer?.warnings} infos={answer?.infos} />
-      {shown.map((group) => (
-        <GroupView key={`${group.file};${group.name}`} group={group} />
+      {found.filter((group) => group.rules.some((rule) => visible.has(rule))).map((group) => (
+        <GroupView key={`${group.file};${group.name}`} group={group} shown={group.rules.filter((rule) => visible.has(rule))} />
       ))}
       {end}
       {answer && found.length === 0 && <p class="quiet">{groups.length ? "No rule matches." : "There are no rules. The configuration names them in rule_files."}</p>}
@@ -44,7 +47,7 @@ export default function RulesPage() {
   );
 }
 
-function GroupView({ group }: { group: RuleGroup }) {
+function GroupView({ group, shown }: { group: RuleGroup; shown: Rule[] }) {
   const isSlow = group.evaluationTime > group.interval;
   return (
     <details class="rule" open>
@@ -68,7 +71,7 @@ function GroupView({ group }: { group: RuleGroup }) {
             </tr>
           </thead>
           <tbody>
-            {group.rules.map((rule, index) => (
+            {shown.map((rule, index) => (
               <tr key={index}>
                 <td>
                   {rule.type === "alerting" ? <PageLink page="alerts" parameters={{ search: rule.name }}>{rule.name}</PageLink> : <code>{rule.name}</code>}{" "}
@@ -78,6 +81,7 @@ function GroupView({ group }: { group: RuleGroup }) {
                   <PageLink page="query" parameters={queryParameters(rule.query, "table")}>
                     <code>{rule.query}</code>
                   </PageLink>
+                  <Remarks warnings={rule.warnings} />
                 </td>
                 <td>
                   <State kind={KINDS[rule.health]}>{WORDS[rule.health]}</State>

@@ -18,7 +18,7 @@ export default function TargetsPage() {
   const [filter, setFilter] = useParameter("search");
   const [health, setHealth] = useParameter("health", "all");
   const pools = useAnswer<{ scrapePools: string[] }>("scrape_pools");
-  const { answer, error, again } = useAnswer<Targets>("targets", { state: "active", scrapePool: pool || undefined }, 10);
+  const { answer, error, again } = useAnswer<Targets>("targets", { state: "active", owners: true, scrapePool: pool || undefined }, 10);
   const targets = answer?.data.activeTargets ?? [];
   const byPool = useMemo(() => {
     const matches = matcher(filter);
@@ -29,7 +29,7 @@ export default function TargetsPage() {
       entry.all++;
       if (target.health === "up") entry.up++;
       const isWanted = health === "all" || target.health === health;
-      if (isWanted && (!filter || matches([target.scrapePool, target.scrapeUrl, target.lastError, ...Object.values(target.labels)].join(" ")))) entry.shown.push(target);
+      if (isWanted && (!filter || matches([target.scrapePool, target.scrapeUrl, target.lastError, target.ring, target.scraper, ...Object.values(target.labels)].join(" ")))) entry.shown.push(target);
     }
     return [...found].filter(([, entry]) => entry.shown.length > 0).sort(([a, x], [b, y]) => Number(x.up === x.all) - Number(y.up === y.all) || a.localeCompare(b));
   }, [answer, filter, health]);
@@ -46,7 +46,7 @@ export default function TargetsPage() {
             {pools.answer?.data.scrapePools.map((name) => <option key={name}>{name}</option>)}
           </select>
         </label>
-        <Filter value={filter} change={setFilter} placeholder="Address, label, error" />
+        <Filter value={filter} change={setFilter} placeholder="Address, label, error, ring, scraper" />
         <Choice
           label="State"
           value={health}
@@ -86,7 +86,7 @@ function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: 
         label={`Targets of ${name}`}
         rows={shown}
         reset={reset}
-        name={(target) => `${target.scrapeUrl} ${JSON.stringify(target.labels)}`}
+        name={(target) => `${target.ring} ${target.scrapeUrl} ${JSON.stringify(target.labels)}`}
         columns={[
           {
             title: "Endpoint",
@@ -105,6 +105,15 @@ function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: 
               <>
                 <State kind={KINDS[target.health]}>{target.health === "unknown" ? "not scraped yet" : target.health}</State>
                 {target.lastError && <div class="bad">{target.lastError}</div>}
+              </>
+            ),
+          },
+          {
+            title: "Scraper",
+            order: (target) => `${target.ring} ${target.scraper}`,
+            cell: (target) => (
+              <>
+                {target.scraper} {target.ring && <span class="quiet">of ring {target.ring}</span>}
               </>
             ),
           },

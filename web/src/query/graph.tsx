@@ -3,7 +3,7 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 
 import type { Parameters } from "../api/client.ts";
-import type { ExemplarSeries, QueryResult, RangeSeries, Statistics } from "../api/types.ts";
+import type { ExemplarSeries, QueryResult, RangeSeries } from "../api/types.ts";
 import { toBuckets } from "../chart/buckets.ts";
 import { HeatMap } from "../chart/heat-map.tsx";
 import { Legend } from "../chart/legend.tsx";
@@ -23,7 +23,7 @@ export function rangeOf(state: PanelState, now: number): Range {
 }
 
 export function rangeParameters(query: string, range: Range): Parameters {
-  return { query, ...range, stats: "all" };
+  return { query, ...range, stats: "all", reads: true };
 }
 
 /** The lines of a range query. */
@@ -44,7 +44,7 @@ export function Graph(props: {
   now: number;
   change: (change: Partial<PanelState>) => void;
   /** Shows how the answer came about. */
-  report: (took: number, series: number, stats?: Statistics) => void;
+  report: (took: number, data: QueryResult) => void;
 }) {
   const { state, now, change } = props;
   const range = rangeOf(state, now);
@@ -59,7 +59,7 @@ export function Graph(props: {
 
   const { answer, plot } = main;
   useEffect(() => {
-    if (answer) props.report(main.took, answer.data.result.length, answer.data.stats);
+    if (answer) props.report(main.took, answer.data);
   }, [answer]);
   const all = useMemo(() => plot && { ...plot, lines: [...plot.lines, ...named(bound.plot, "limit"), ...named(earlier.plot, "")] }, [plot, bound.plot, earlier.plot]);
   const buckets = useMemo(

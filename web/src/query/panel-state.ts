@@ -5,7 +5,7 @@ import { fromParameter, toParameter } from "../text/time.ts";
 
 export interface PanelState {
   expression: string;
-  tab: "table" | "graph" | "explain";
+  tab: "table" | "graph" | "explain" | "raw" | "alert";
   /** Seconds. */
   range: number;
   /** The end of the range and the time of instant queries, in seconds; `null`: now. */
@@ -21,6 +21,9 @@ export interface PanelState {
   compare: number;
   /** Draws the left side of a comparison with its limit, instead of only what is beyond it. */
   hasThreshold: boolean;
+  /** `for` and `keep_firing_for` of the expression as an alert, in seconds. */
+  hold: number;
+  keep: number;
 }
 
 export const NEW_PANEL: PanelState = {
@@ -36,6 +39,8 @@ export const NEW_PANEL: PanelState = {
   hasExemplars: false,
   compare: 0,
   hasThreshold: false,
+  hold: 0,
+  keep: 0,
 };
 
 /** The number of points of a chart. */
@@ -65,7 +70,7 @@ function readPanel(value: (name: string) => string | null): PanelState {
   const isFixed = value("step_input") !== null || ["fixed", "custom"].includes(value("res_type") ?? "");
   return {
     expression: value("expr") ?? "",
-    tab: tab === "0" || tab === "graph" ? "graph" : tab === "explain" ? "explain" : "table",
+    tab: tab === "0" || tab === "graph" ? "graph" : tab === "explain" || tab === "raw" || tab === "alert" ? tab : "table",
     range: parseDuration(value("range_input") ?? "") || NEW_PANEL.range,
     end: fromParameter(value("end_input") ?? value("moment_input") ?? ""),
     density: density === "low" || density === "high" ? density : "medium",
@@ -76,6 +81,8 @@ function readPanel(value: (name: string) => string | null): PanelState {
     hasExemplars: value("show_exemplars") === "1",
     compare: parseDuration(value("compare") ?? "") ?? 0,
     hasThreshold: value("threshold") === "1",
+    hold: parseDuration(value("for") ?? "") ?? 0,
+    keep: parseDuration(value("keep_firing_for") ?? "") ?? 0,
   };
 }
 
@@ -97,6 +104,8 @@ export function writePanels(panels: PanelState[]): URLSearchParams {
     put("show_exemplars", panel.hasExemplars && "1");
     put("compare", panel.compare > 0 && formatDuration(panel.compare));
     put("threshold", panel.hasThreshold && "1");
+    put("for", panel.hold > 0 && formatDuration(panel.hold));
+    put("keep_firing_for", panel.keep > 0 && formatDuration(panel.keep));
   });
   return parameters;
 }

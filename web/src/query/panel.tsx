@@ -3,12 +3,14 @@
 import { useEffect, useState } from "preact/hooks";
 
 import { address, ask, type Parameters } from "../api/client.ts";
-import type { QueryResult, Statistics } from "../api/types.ts";
+import type { QueryResult } from "../api/types.ts";
 import { Choice, CopyButton, Failure, Loading, Remarks } from "../parts/basics.tsx";
+import { DurationInput } from "../parts/duration-input.tsx";
 import { TimeInput } from "../parts/time-input.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { formatDuration, parseDuration, roughDuration } from "../text/duration.ts";
 import { count } from "../text/number.ts";
+import { AsAlert } from "./as-alert.tsx";
 import { save, toCsv, toCurl } from "./download.ts";
 import { Editor } from "./editor.tsx";
 import { EmptyResult } from "./empty-result.tsx";
@@ -18,12 +20,13 @@ import { Graph, rangeOf, rangeParameters } from "./graph.tsx";
 import { PastQueriesMenu } from "./past-queries-menu.tsx";
 import { addRecent } from "./past-queries.ts";
 import { type PanelState, stepOf, writePanels } from "./panel-state.ts";
+import { RawSamples } from "./raw-samples.tsx";
+import { Reads } from "./reads.tsx";
 import { ResultTable } from "./result-table.tsx";
 
 interface Cost {
   took: number;
-  series: number;
-  stats?: Statistics;
+  data: QueryResult;
 }
 
 export function Panel(props: {
@@ -68,6 +71,7 @@ export function Panel(props: {
       (fault) => setError(fault),
     );
   const isEmpty = !state.expression.trim();
+  const hasResult = !isEmpty && (state.tab === "table" || state.tab === "graph");
   return (
     <section class="panel" aria-label={state.expression || "New query"}>
       <div class="expression">
@@ -80,7 +84,7 @@ export function Panel(props: {
         <Choice
           label="Show as"
           value={state.tab}
-          options={[["table", "Table"], ["graph", "Graph"], ["explain", "Explain"]]}
+          options={[["table", "Table"], ["graph", "Graph"], ["explain", "Explain"], ["raw", "Raw samples"], ["alert", "As an alert"]]}
           change={(tab) => change({ tab })}
         />
         <button type="button" onClick={() => explore(true)}>
@@ -98,20 +102,27 @@ export function Panel(props: {
             Remove
           </button>
         )}
-        {!isEmpty && state.tab !== "explain" && <Export state={state} now={now} />}
-        {cost && !isEmpty && state.tab !== "explain" && <CostText {...cost} />}
+        {hasResult && <Export state={state} now={now} />}
+        {cost && hasResult && <CostText {...cost} />}
       </div>
       <Failure error={error} />
       {state.tab === "graph" && <GraphControls state={state} now={now} change={change} />}
       {state.tab !== "graph" && (
         <div class="controls">
           <TimeInput label="At" value={state.end} change={(end) => change({ end })} />
+          {(state.tab === "raw" || state.tab === "alert") && <DurationInput label="Range" value={state.range} change={(range) => change({ range })} />}
+          {state.tab === "alert" && <DurationInput label="for" value={state.hold} change={(hold) => change({ hold })} />}
+          {state.tab === "alert" && <DurationInput label="keep_firing_for" value={state.keep} change={(keep) => change({ keep })} />}
         </div>
       )}
       {isEmpty ? (
         <p class="quiet">Enter an expression, or look for one among the metrics.</p>
       ) : state.tab === "graph" ? (
-        <Graph state={state} now={now} change={change} report={(took, series, stats) => setCost({ took, series, stats })} />
+        <Graph state={state} now={now} change={change} report={(took, data) => setCost({ took, data })} />
+      ) : state.tab === "raw" ? (
+        <RawSamples expression={state.expression} time={state.end ?? now} range={state.range} />
+      ) : state.tab === "alert" ? (
+        <AsAlert state={state} now={now} />
       ) : state.tab === "explain" ? (
         <Explanation expression={state.expression} time={state.end ?? now} />
       ) : (
@@ -124,9 +135,9 @@ export function Panel(props: {
 
 function Table(props: { state: PanelState; now: number; change: (change: Partial<PanelState>) => void; report: (cost: Cost) => void }) {
   const time = props.state.end ?? props.now;
-  const { answer, error, took, again, cancel, isLoading } = useAnswer<QueryResult>("query", { query: props.state.expression, time, stats: "all" });
+  const { answer, error, took, again, cancel, isLoading } = useAnswer<QueryResult>("query", { query: props.state.expression, time, stats: "all", reads: true });
   useEffect(() => {
-    if (answer) props.report({ took, series: answer.data.result.length, stats: answer.data.stats });
+    if (answer) props.report({ took, data: answer.data });
   }, [answer]);
   if (error) return <Failure error={error} again={again} />;
   if (!answer) return <Loading cancel={cancel} />;
@@ -144,12 +155,12 @@ function Table(props: { state: PanelState; now: number; change: (change: Partial
 }
 
 /** What the query cost. The details say where the time went. */
-function CostText({ took, series, stats }: Cost) {
-  const { timings, samples } = stats ?? {};
+function CostText({ took, data }: Cost) {
+  const { timings, samples } = data.stats ?? {};
   return (
     <details class="cost">
       <summary>
-        {roughDuration(took)}, {count(series, "series", "series")}
+        {roughDuration(took)}, {count(data.result.length, "series", "series")}
         {samples && `, ${count(samples.totalQueryableSamples, "sample")}`}
       </summary>
       {timings && samples && (
@@ -174,6 +185,7 @@ function CostText({ took, series, stats }: Cost) {
           <dd>{count(samples.peakSamples, "sample")}</dd>
         </dl>
       )}
+      {data.reads && <Reads reads={data.reads} />}
     </details>
   );
 }

@@ -10,8 +10,9 @@ test("a firing alert is silenced, and the silence is ended", () =>
     await sees(page, "Mutes 1 alert of now");
     await page.getByLabel("Your name").fill("Jo");
     await page.getByLabel("Comment").fill("maintenance");
+    await page.getByLabel("I am on it").check();
     await page.getByRole("button", { name: "Create silence" }).click();
-    await page.getByRole("table", { name: "Silences" }).getByText("maintenance").waitFor();
+    await page.getByRole("table", { name: "Silences" }).getByText("[until resolved] maintenance").waitFor();
     await page.getByRole("link", { name: "Alerts" }).click();
     await page.locator("details.rule", { hasText: "TargetDown" }).getByText("silenced").waitFor();
     await page.getByRole("link", { name: "Silences" }).first().click();

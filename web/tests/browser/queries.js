@@ -92,3 +92,13 @@ test("results are saved with their labels", () =>
     const text = await readFile(await download.path(), "utf8");
     assert.match(text, /^__name__,instance,job,time,value\r\nup,node-127\.0\.0\.1,node,[\d.]+,1\r\n$/);
   }));
+
+test("a short link shows the same query, whose cost names the shards", () =>
+  open("query?g0.expr=up", async (page) => {
+    await page.getByRole("button", { name: "Short link" }).click();
+    const link = await page.getByRole("link", { name: /\/s\/[0-9a-f]{16}$/ }).textContent();
+    assert.equal((await page.request.get(link.replace(/\w{16}$/, "0".repeat(16)))).status(), 404);
+    await page.goto(link);
+    await page.locator(".cost summary", { hasText: "3 series" }).click();
+    await page.getByRole("table", { name: "Reads" }).getByText("shard 1").waitFor();
+  }));

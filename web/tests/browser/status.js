@@ -6,6 +6,7 @@ import { open, sees } from "./open.js";
 test("a target that is down has its error, and its pool a configuration", () =>
   open("targets?health=down", async (page) => {
     await sees(page, "connection refused");
+    await page.getByRole("cell", { name: "first-scraper" }).waitFor();
     await page.getByRole("button", { name: "Configuration" }).click();
     await page.getByRole("dialog").getByText("job_name: broken").waitFor();
   }));
@@ -77,4 +78,20 @@ test("100,000 targets can be filtered", () =>
     await page.getByRole("searchbox").fill("host-99999:");
     await sees(page, "http://host-99999:9100/metrics");
     assert.ok((await page.locator("tr").count()) < 10);
+  }));
+
+test("5,000 rules can be filtered, also in one group", () =>
+  open("queries", async (page) => {
+    const common = { health: "ok", evaluationTime: 0.01, lastEvaluation: "2026-12-22T12:00:00Z" };
+    const rule = { ...common, type: "alerting", state: "inactive", query: "up == 0", labels: {}, annotations: {}, alerts: [] };
+    const rules = Array.from({ length: 5000 }, (_, number) => ({ ...rule, name: `Rule${number}` }));
+    const groups = [{ ...common, name: "g", file: "f", interval: 30, rules }];
+    await page.route("**/api/v1/rules?*", (route) => route.fulfill({ json: { status: "success", data: { groups } } }));
+    for (const [name, text] of [["Rules", "5,000 rules"], ["Alerts", "5000 inactive"]]) {
+      await page.getByRole("navigation").getByRole("link", { name }).click();
+      await sees(page, text);
+      assert.ok((await page.locator("tr, details").count()) < 500);
+      await page.getByRole("searchbox").fill("Rule4999");
+      await sees(page, "Rule4999");
+    }
   }));

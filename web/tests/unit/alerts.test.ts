@@ -3,6 +3,7 @@ import { test } from "node:test";
 
 import { periodsOf } from "../../src/alerts/history.tsx";
 import { mutingOf } from "../../src/alerts/muting.ts";
+import { replay } from "../../src/alerts/replay.ts";
 import { fault, mutes, type SilenceMatcher } from "../../src/alerts/silence.ts";
 import { toBuckets } from "../../src/chart/buckets.ts";
 
@@ -42,4 +43,12 @@ test("cumulative buckets become counts of each", () => {
     { name: "1 to 5", counts: [5] },
     { name: "5 to +Inf", counts: [1] },
   ]);
+});
+
+test("a replay waits for `for`, and bridges gaps with `keep_firing_for`", () => {
+  const result = [{ metric: {}, values: [0, 20, 30, 40, 60, 100].map((time): [number, string] => [time, "1"]) }];
+  const fired = (hold: number, keep: number) => replay(result, { start: 0, end: 100, step: 10 }, hold, keep).map(({ start, end }) => [start, end]);
+  assert.deepEqual(fired(0, 0), [[0, 10], [20, 50], [60, 70], [100, null]]);
+  assert.deepEqual(fired(20, 0), [[40, 50]]);
+  assert.deepEqual(fired(20, 10), [[40, 80]]);
 });

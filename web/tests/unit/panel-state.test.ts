@@ -29,6 +29,8 @@ test("panels come back from their URL", () => {
       hasExemplars: true,
       compare: 604800,
       hasThreshold: true,
+      hold: 300,
+      keep: 60,
     },
   ];
   assert.deepEqual(read(writePanels(panels).toString()), panels);
