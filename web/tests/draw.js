@@ -16,7 +16,7 @@ if (!existsSync(dist)) throw new Error("run `npm run build` first");
 const start = 1_797_940_000;
 const result = Array.from({ length: SERIES }, (_, series) => ({
   metric: { __name__: "x", series: String(series) },
-  values: Array.from({ length: STEPS }, (_, step) => [start + step, String(Math.sin(step / 50 + series) * series)]),
+  column: Array.from({ length: STEPS }, (_, step) => Math.sin(step / 50 + series) * series),
 }));
 const answers = {
   query_range: JSON.stringify({ status: "success", data: { resultType: "matrix", result } }),

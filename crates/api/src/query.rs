@@ -121,6 +121,7 @@ async fn answer(
 ) -> Result<Response, ApiError> {
     let times = request.times;
     let longest = set_options(app, caller, params, &mut request)?;
+    let has_columns = params.is_set("columns")?;
     let compares_costs = cost::is_wanted(app, params)?;
     let is_counted = compares_costs || !params.first("stats").is_empty() || app.backend.query_log().is_some();
     request.push_down = match (caller.push_down, is_counted) {
@@ -160,7 +161,7 @@ async fn answer(
             None
         }
     };
-    Ok(success_in_pieces(QueryData::new(result, times, shown, comparison, trace), annotations))
+    Ok(success_in_pieces(QueryData::new(result, times, shown, comparison, trace, has_columns), annotations))
 }
 
 /// Sets the options from the parameters and headers, and returns the timeout.

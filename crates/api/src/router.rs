@@ -121,7 +121,7 @@ fn below(prefix: &str, routes: Router<Arc<App>>) -> Router<Arc<App>> {
 
 /// The routes below `/api/v1`.
 fn api(app: &Arc<App>) -> Router<Arc<App>> {
-    let write = post(remote_write::write).layer(from_fn_with_state(app.clone(), other_cluster));
+    let checks = (from_fn(own_origin), map_response(without_cors), from_fn_with_state(app.clone(), other_cluster));
     let ready = Router::new()
         .route("/query", get(query::instant).post(query::instant))
         .route("/query_range", get(query::range).post(query::range))
@@ -141,7 +141,7 @@ fn api(app: &Arc<App>) -> Router<Arc<App>> {
         .route("/scrape_pools", get(targets::pools))
         .route("/scrape_pools/config", get(targets::pool_config))
         .route("/read", post(remote_read::read).layer(map_response(without_cors)))
-        .route("/write", write.layer(map_response(without_cors)).layer(from_fn(own_origin)))
+        .route("/write", post(remote_write::write).layer(checks))
         .route("/otlp/v1/metrics", post(otlp::write).layer(map_response(without_cors)).layer(from_fn(own_origin)))
         .route("/rules", get(rules::groups))
         .route("/rules/objects", get(rules::objects))
@@ -153,8 +153,8 @@ fn api(app: &Arc<App>) -> Router<Arc<App>> {
         .route("/status/flags", get(status::flags))
         .route("/status/runtimeinfo", get(status::runtime_info))
         .route("/status/buildinfo", get(status::build_info))
-        .route("/status/blocks", get(blocks::over_time))
         .route("/status/cluster", get(status::cluster))
+        .route("/status/blocks", get(blocks::over_time))
         .route("/status/queries", get(query::list))
         .route("/status/metric_usage", get(query::metric_usage))
         .route("/status/self_metrics", get(self_metrics::list))

@@ -25,6 +25,8 @@ export interface InstantSeries {
 export interface RangeSeries {
   metric: Labels;
   values?: Point[];
+  /** In place of `values`, if the request allows it: the value at each step. */
+  column?: (number | null)[];
   histograms?: HistogramPoint[];
 }
 

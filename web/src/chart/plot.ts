@@ -44,8 +44,8 @@ export function timesOf({ start, end, step }: Range): number[] {
 
 export function toPlot(result: RangeSeries[], range: Range, isDashed = false): Plot {
   const times = timesOf(range);
-  const lines = result.map(({ metric, values = [], histograms = [] }, index) => {
-    const row: (number | null)[] = new Array(times.length).fill(null);
+  const lines = result.map(({ metric, column, values = [], histograms = [] }, index) => {
+    const row: (number | null)[] = column ?? new Array(times.length).fill(null);
     const put = (time: number, value: number) => {
       const at = Math.round((time - range.start) / range.step);
       if (at >= 0 && at < row.length) row[at] = Number.isFinite(value) ? value : null;

@@ -27,9 +27,9 @@ export function rangeParameters(query: string, range: Range): Parameters {
 }
 
 /** The lines of a range query. */
-function useLines(query: string | null, range: Range, now: number, isDashed = false, shift = 0): Loaded<QueryResult> & { plot: Plot | null } {
+function useLines(query: string | null, range: Range, now: number, { isDashed = false, shift = 0, columns = true }): Loaded<QueryResult> & { plot: Plot | null } {
   const shifted = { ...range, start: range.start - shift, end: range.end - shift };
-  const loaded = useAnswer<QueryResult>(query === null ? null : "query_range", query === null ? {} : rangeParameters(query, shifted), 0, now);
+  const loaded = useAnswer<QueryResult>(query === null ? null : "query_range", query === null ? {} : { ...rangeParameters(query, shifted), columns }, 0, now);
   const result = loaded.answer?.data.result as RangeSeries[] | undefined;
   const plot = useMemo(() => {
     if (!result || query === null) return null;
@@ -51,9 +51,9 @@ export function Graph(props: {
   const tree = useAnswer<Node>("parse_query", { query: state.expression }).answer?.data;
   const limit = tree && threshold(tree);
   const hasLimit = state.hasThreshold && limit != null;
-  const main = useLines(hasLimit ? toText(limit.lhs) : state.expression, range, now);
-  const bound = useLines(hasLimit ? toText(limit.rhs) : null, range, now, true);
-  const earlier = useLines(state.compare ? state.expression : null, range, now, true, state.compare);
+  const main = useLines(hasLimit ? toText(limit.lhs) : state.expression, range, now, { columns: state.mode !== "heatmap" });
+  const bound = useLines(hasLimit ? toText(limit.rhs) : null, range, now, { isDashed: true });
+  const earlier = useLines(state.compare ? state.expression : null, range, now, { isDashed: true, shift: state.compare });
   const exemplars = useAnswer<ExemplarSeries[]>(state.hasExemplars ? "query_exemplars" : null, { query: state.expression, start: range.start, end: range.end });
   const [chosen, choose] = useState(NOTHING);
 
@@ -84,7 +84,7 @@ export function Graph(props: {
       {all.lines.length === 0 ? (
         <EmptyResult expression={state.expression} time={range.end} replace={(expression) => change({ expression })} />
       ) : state.mode === "heatmap" && !buckets ? (
-        <p class="remark">A heat map needs histograms, or series with the label le.</p>
+        !main.isLoading && <p class="remark">A heat map needs histograms, or series with the label le.</p>
       ) : buckets ? (
         <HeatMap buckets={buckets} />
       ) : (

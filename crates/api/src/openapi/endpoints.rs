@@ -133,6 +133,8 @@ const QUERY: Parameter = must("query", Text, "A PromQL expression.");
 const TIMEOUT: Parameter = may("timeout", Duration, "The evaluation timeout, which is capped by the server's flag.");
 const LOOKBACK: Parameter = may("lookback_delta", Duration, "The lookback delta: the maximum age of samples.");
 const STATS: Parameter = may("stats", Text, "Whether to include query statistics: true or all.");
+const READS: Parameter = may("reads", Bool, "Whether to include the time waited for each shard and for blocks.");
+const COLUMNS: Parameter = may("columns", Bool, "Whether series may have a column with a number for each step.");
 const FIRST_STEP: Parameter = must("start", Time, "The start of the range, inclusive.");
 const LAST_STEP: Parameter = must("end", Time, "The end of the range, inclusive.");
 const STEP: Parameter = must("step", Duration, "The query resolution step width.");
@@ -187,7 +189,7 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
         ..get_or_post(
             "/query_range",
             "Evaluate a range query.",
-            &[QUERY, FIRST_STEP, LAST_STEP, STEP, TIMEOUT, LIMIT, LOOKBACK, STATS],
+            &[QUERY, FIRST_STEP, LAST_STEP, STEP, TIMEOUT, LIMIT, LOOKBACK, STATS, READS],
             "The result type, which is matrix, and the result.",
         )
     },
@@ -245,6 +247,7 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
             may("state", Text, "The target state: active, dropped or any."),
             may("scrapePool", Text, "The name of a scrape pool."),
             may("scope", Text, "process: only targets scraped by this process."),
+            may("owners", Bool, "Whether to include the ring and the scraper of each target."),
         ],
         "Active and dropped targets.",
     ),
@@ -306,10 +309,17 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
             may("file[]", Texts, "Rule file names."),
             MATCH,
             may("exclude_alerts", Bool, "Whether to omit active alerts."),
+            may("lint", Bool, "Whether to include warnings about rules."),
             may("group_limit", Integer, "The maximum number of groups per page."),
             may("group_next_token", Text, "The token for the next page."),
         ],
         "The rule groups with their rules.",
+    ),
+    get(
+        "/rules/objects",
+        "Get the PrometheusRule objects that this scraper offers to rulers.",
+        &[may("known", Text, "The hash of the objects that the client has.")],
+        "The objects, unless they are unchanged.",
     ),
     get("/alerts", "Active alerts.", &[], "The alerts."),
     get("/alertmanagers", "List the Alertmanagers that receive alerts.", &[], "Active and dropped Alertmanagers."),
@@ -334,12 +344,6 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
         "Get the state of the cluster: nodes, shards and leaders.",
         &[],
         "The state of the cluster.",
-    ),
-    get(
-        "/rules/objects",
-        "Get the PrometheusRule objects that this scraper offers to rulers.",
-        &[may("known", Text, "The hash of the objects that the client has.")],
-        "The objects, unless they are unchanged.",
     ),
     get("/status/blocks", "Sum up the blocks in the bucket.", &[], "Blocks, bytes and samples by period of time."),
     get("/status/queries", "List the queries of this process.", &[], "Those that run, and the slowest ones."),
@@ -415,7 +419,7 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
         ..get_or_post(
             "/query_range_cost",
             "Estimate the cost of a range query, if the server has this enabled.",
-            &[QUERY, FIRST_STEP, LAST_STEP, STEP, TIMEOUT, LIMIT, LOOKBACK, STATS],
+            &[QUERY, FIRST_STEP, LAST_STEP, STEP, TIMEOUT, LIMIT, LOOKBACK, STATS, READS, COLUMNS],
             "The estimated numbers of series and samples read.",
         )
     },

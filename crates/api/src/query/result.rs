@@ -19,6 +19,8 @@ pub(crate) struct QueryData {
     shown: Shown,
     comparison: Option<Comparison>,
     trace: Trace,
+    /// Whether the client takes columns.
+    has_columns: bool,
     is_open: bool,
     /// The number of series written.
     series: usize,
@@ -33,6 +35,8 @@ struct StepTexts {
     start_ms: i64,
     /// 0 if there is a single step.
     step_ms: i64,
+    /// The number of steps of a range query.
+    count: Option<usize>,
     texts: Vec<Option<Box<str>>>,
 }
 
@@ -43,9 +47,22 @@ impl QueryData {
         shown: Shown,
         comparison: Option<Comparison>,
         trace: Trace,
+        has_columns: bool,
     ) -> Self {
         let steps = StepTexts::new(times);
-        Self { result, times, shown, comparison, trace, is_open: false, series: 0, current: None, values: 0, steps }
+        Self {
+            result,
+            times,
+            shown,
+            comparison,
+            trace,
+            has_columns,
+            is_open: false,
+            series: 0,
+            current: None,
+            values: 0,
+            steps,
+        }
     }
 
     /// Writes some values; returns whether there are more.
@@ -62,7 +79,15 @@ impl QueryData {
             }
             Value::Matrix(all) => {
                 let Some(series) = self.current.take().or_else(|| all.get(self.series)) else { return false };
-                self.values = write_series_part(json, &series, self.values, &mut self.steps);
+                self.values = match self.steps.count {
+                    // Mostly empty columns would be larger than the pairs.
+                    Some(steps)
+                        if self.has_columns && series.histograms.is_empty() && series.floats.len() * 4 >= steps =>
+                    {
+                        write_column(json, &series, steps, &self.steps)
+                    }
+                    _ => write_series_part(json, &series, self.values, &mut self.steps),
+                };
                 if self.values == value_count(&series) {
                     json.close_object();
                     (self.series, self.values) = (self.series + 1, 0);
@@ -105,7 +130,9 @@ impl QueryData {
 
 impl StepTexts {
     fn new(times: QueryTimes) -> Self {
-        Self { start_ms: times.bounds().0, step_ms: times.step_ms(), texts: Vec::new() }
+        let ((start_ms, end_ms), step_ms) = (times.bounds(), times.step_ms());
+        let count = end_ms.abs_diff(start_ms).checked_div(step_ms.unsigned_abs()).map(|last| last as usize + 1);
+        Self { start_ms, step_ms, count, texts: Vec::new() }
     }
 
     fn write_sample(&mut self, json: &mut Json, time_ms: i64, value: f64) {
@@ -195,6 +222,20 @@ fn write_series_part(json: &mut Json, series: &MatrixSeries, written: usize, ste
         }
     }
     end
+}
+
+/// Writes all floats of a series as a number or `null` for each step, which browsers parse several times faster than pairs of time
+/// and text. Returns the number of floats. The object is left open.
+fn write_column(json: &mut Json, series: &MatrixSeries, count: usize, steps: &StepTexts) -> usize {
+    json.open_object();
+    json.member("metric", &series.labels);
+    json.key("column").open_array();
+    let mut floats = series.floats.iter().peekable();
+    for step in 0..count {
+        floats.next_if(|(time_ms, _)| steps.step_at(*time_ms) == Some(step)).map(|(_, value)| *value).write(json);
+    }
+    json.close_array();
+    series.floats.len()
 }
 
 fn write_histogram(json: &mut Json, time: &str, histogram: &impl ToJson) {

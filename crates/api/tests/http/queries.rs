@@ -32,6 +32,18 @@ fn instant_queries_return_the_type_of_the_expression() {
 }
 
 #[test]
+fn columns_have_a_number_or_null_for_each_step() {
+    let server = Server::with_series(1);
+    for (query, values) in
+        [("1/(x!=2)", r#""column":[null,1,null,0.3333333333333333,0.25]"#), ("-x==-2", r#""values":[[120,"-2"]]"#)]
+    {
+        let expected = format!(r#"{{"resultType":"matrix","result":[{{"metric":{{"i":"0"}},{values}}}]}}"#);
+        server
+            .check_data(&format!("/api/v1/query_range?query={query}&start=0&end=250&step=60&columns=true"), &expected);
+    }
+}
+
+#[test]
 fn range_queries_return_a_matrix() {
     let server = Server::with_series(2);
     for (path, expected) in [
