@@ -445,7 +445,7 @@ fn active_of<'a>(
             },
             scrape_interval: span(target.interval),
             scrape_timeout: span(target.timeout),
-            owner: Some((owner.ring.to_string(), owner.name.clone())),
+            owner: Some((owner.ring.as_str().to_owned(), owner.name.clone())),
         }
     })
 }

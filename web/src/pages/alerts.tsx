@@ -53,9 +53,11 @@ export default function AlertsPage() {
             </button>
           ))}
         </span>
-        <button type="button" aria-pressed={week !== ""} onClick={() => setWeek(week ? "" : "1")}>
-          Last week
-        </button>
+        <span class="choice">
+          <button type="button" aria-pressed={week !== ""} onClick={() => setWeek(week ? "" : "1")}>
+            Last week
+          </button>
+        </span>
         <PageLink page="silences">Silences</PageLink>
       </div>
       <Failure error={error} again={again} />

@@ -81,11 +81,11 @@ function GroupView({ group, shown }: { group: RuleGroup; shown: Rule[] }) {
                   <PageLink page="query" parameters={queryParameters(rule.query, "table")}>
                     <code>{rule.query}</code>
                   </PageLink>
-                  <Remarks warnings={rule.warnings} />
                 </td>
                 <td>
                   <State kind={KINDS[rule.health]}>{WORDS[rule.health]}</State>
                   {rule.lastError && <div class="bad">{rule.lastError}</div>}
+                  <Remarks warnings={rule.warnings} />
                 </td>
                 <td class="number">{roughDuration(rule.evaluationTime)}</td>
               </tr>

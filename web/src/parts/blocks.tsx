@@ -15,6 +15,9 @@ interface Period {
   samples: number;
 }
 
+/** The chart has room for at least this many periods, so that the first ones are not too wide. */
+const MIN_BARS = 36;
+
 export function Blocks() {
   const { answer, error, again } = useAnswer<Period[]>("status/blocks", {}, 60);
   const retention = useAnswer<{ storageRetention: string }>("status/runtimeinfo").answer?.data.storageRetention;
@@ -26,7 +29,7 @@ export function Blocks() {
   const most = Math.max(1, ...periods.map((period) => period.bytes));
   return (
     <>
-      <svg class="bars" role="img" aria-label="Size of blocks over time" viewBox={`0 0 ${(last.endMs - first.startMs) / length} 100`} preserveAspectRatio="none">
+      <svg class="bars" role="img" aria-label="Size of blocks over time" viewBox={`0 0 ${Math.max(MIN_BARS, (last.endMs - first.startMs) / length)} 100`} preserveAspectRatio="none">
         {periods.map((period) => {
           const height = Math.max(1, (100 * period.bytes) / most);
           return (

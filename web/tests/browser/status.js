@@ -6,7 +6,7 @@ import { open, sees } from "./open.js";
 test("a target that is down has its error, and its pool a configuration", () =>
   open("targets?health=down", async (page) => {
     await sees(page, "connection refused");
-    await page.getByRole("cell", { name: "first-scraper" }).waitFor();
+    await page.getByRole("cell", { name: "first-scraper", exact: true }).waitFor();
     await page.getByRole("button", { name: "Configuration" }).click();
     await page.getByRole("dialog").getByText("job_name: broken").waitFor();
   }));
