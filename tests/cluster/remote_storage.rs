@@ -68,7 +68,7 @@ fn queriers_share_the_sending_and_outages_lose_nothing() {
     let (fleet, folder) = (Fleet::start(1), tempfile::tempdir().unwrap());
     let mut cluster = Cluster::start(&fleet, Options::default());
     let [receiver, first, second] = free_ports(3)[..] else { unreachable!("three ports were requested") };
-    // On a busy machine, scrapes may be stored out of order.
+    // Prometheus then accepts repeated samples. The unit tests of the sender have a receiver that rejects them.
     let settings = "storage: {tsdb: {out_of_order_time_window: 1h}}";
     let running = start(&program, folder.path(), receiver, settings);
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -19,8 +19,8 @@ use crate::selection::of_partition;
 pub(crate) const RELEASE_LIMIT: Duration = Duration::from_secs(5);
 /// The shortest time between two reads, and between two looks at the bucket.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The pause after a failed read. It also lets scrapers deliver their backlog, which they do after their newest samples.
-const FAILURE_PAUSE: Duration = Duration::from_secs(5);
+/// The pause after storage has returned. Scrapers deliver their backlog after their newest samples, which must not be sent first.
+const RECOVERY_PAUSE: Duration = Duration::from_secs(15);
 /// How often the past is searched for late samples.
 const AUDIT_INTERVAL: Duration = Duration::from_secs(60);
 /// The age from which samples are read. Younger ones may have overtaken others.
@@ -159,7 +159,7 @@ impl Partition {
             // The position is in the future if the clock was set back.
             if let Err(error) = self.advance(position_ms.min(now_ms), end_ms.min(now_ms)).await {
                 endpoint.warn(format!("read samples: {error}"));
-                pause(&endpoint, FAILURE_PAUSE, stop).await;
+                self.wait_for_storage(position_ms, stop).await;
             } else if !is_behind {
                 pause(&endpoint, interval.saturating_sub(endpoint.clock().now() - started), stop).await;
             }
@@ -185,6 +185,16 @@ impl Partition {
         let next = self.audited_slice + 1;
         self.audited_slice = if complete.contains(&next) { next } else { complete.start };
         self.reader.audit(self.audited_slice).await
+    }
+
+    async fn wait_for_storage(&self, position_ms: i64, stop: &Tasks) {
+        while !stop.is_stopped()
+            && let Err(error) = self.reader.probe(position_ms).await
+        {
+            self.endpoint.warn(format!("read samples: {error}"));
+            pause(&self.endpoint, POLL_INTERVAL, stop).await;
+        }
+        pause(&self.endpoint, RECOVERY_PAUSE, stop).await;
     }
 
     async fn is_far_ahead(&self, position_ms: i64) -> bool {

@@ -63,6 +63,16 @@ impl Reader {
         Ok(())
     }
 
+    /// Checks that storage can be read at a time.
+    pub(crate) async fn probe(&self, time_ms: i64) -> Result<(), QueryError> {
+        let select = Select {
+            matchers: self.matchers.clone(),
+            range: self.range(time_ms, time_ms + 1),
+            hints: Hints::default(),
+        };
+        self.storage.select(select, &Budget::unlimited()).await?.try_for_each(|_| async { Ok(()) }).await
+    }
+
     async fn has_samples(&self, series: &SeriesSet, range: TimeRange) -> Result<bool, QueryError> {
         if series.hashes.is_empty() {
             return Ok(false);

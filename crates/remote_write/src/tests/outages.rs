@@ -90,6 +90,20 @@ async fn reads_that_break_off_are_continued() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_backlog_that_arrives_after_newer_samples_is_sent_before_them() {
+    let world = World::new();
+    world.stored.0.lock().is_failing = true;
+    let _process = world.start("");
+    world.wait(100).await;
+    world.stored.0.lock().is_failing = false;
+    world.stored.add("up", [90]);
+    world.wait(10).await;
+    world.stored.add("up", [30, 60]);
+    world.wait(20).await;
+    assert_sent_once(&world);
+}
+
+#[tokio::test(start_paused = true)]
 async fn samples_before_the_start_and_beyond_the_age_limit_are_not_sent() {
     let world = World::new();
     world.stored.add("up", [-5, 1, 100, 290]);
