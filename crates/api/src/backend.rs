@@ -18,7 +18,7 @@ use series::{Consistency, QueryError, Queryable};
 
 pub use ceilings::QueryCeilings;
 pub use rules::{Alert, AlertingRule, Alertmanagers, Rule, RuleGroup, RuleGroups};
-pub use status::{BuildInfo, HeadStats, Notice, RuntimeInfo};
+pub use status::{BlockSize, BuildInfo, HeadStats, Notice, RuntimeInfo};
 pub use targets::{ActiveTarget, DroppedTarget, Health, TargetMetadata, TargetStates, Targets};
 pub use written::WriteError;
 
@@ -34,6 +34,16 @@ pub type Features = BTreeMap<String, BTreeMap<String, bool>>;
 pub trait Backend: Send + Sync + 'static {
     /// The storage of a tenant.
     fn queryable(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable>;
+
+    /// The same with the series of `remote_read` endpoints. Their failures are warnings in the trace of the query.
+    fn queryable_with_remote(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
+        self.queryable(tenant, consistency)
+    }
+
+    /// The id of the cluster, once it is known.
+    fn cluster_id(&self) -> Option<u128> {
+        None
+    }
 
     /// Whether requests can be served.
     ///
@@ -74,6 +84,11 @@ pub trait Backend: Send + Sync + 'static {
         _scope: Scope,
     ) -> BoxFuture<'a, Result<RuleGroups, QueryError>> {
         Box::pin(async { Ok(RuleGroups::default()) })
+    }
+
+    /// The PrometheusRule objects that this process offers to rulers, as JSON. `known` is the hash of those that the ruler has.
+    fn rule_objects(&self, _known: &str) -> String {
+        r#"{"state":"off"}"#.to_owned()
     }
 
     /// The Alertmanagers that this process sends alerts to.
@@ -158,6 +173,21 @@ pub trait Backend: Send + Sync + 'static {
 
     /// The combined size of the heads.
     fn head_stats<'a>(&'a self, _tenant: &'a TenantId) -> BoxFuture<'a, Result<Option<HeadStats>, QueryError>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// The blocks of a tenant, in any order.
+    fn blocks(&self, _tenant: &TenantId) -> Vec<BlockSize> {
+        Vec::new()
+    }
+
+    /// Keeps what a short link leads to, for all processes.
+    fn save_link<'a>(&'a self, _id: &'a str, _target: &'a str) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async { Err("this process keeps no links".to_owned()) })
+    }
+
+    /// What a short link leads to; `None` if there is no such link.
+    fn link<'a>(&'a self, _id: &'a str) -> BoxFuture<'a, Result<Option<String>, String>> {
         Box::pin(async { Ok(None) })
     }
 

@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use engine::{PushDown, Query, QueryRequest, QueryResult, Value};
 use http::StatusCode;
 use model::quote;
-use series::{Budget, QueryError};
+use series::{Budget, QueryError, Trace};
 
 pub(crate) use gate::{Gate, Turn};
 pub(crate) use running::Queries;
@@ -121,6 +121,7 @@ async fn answer(
 ) -> Result<Response, ApiError> {
     let times = request.times;
     let longest = set_options(app, caller, params, &mut request)?;
+    let has_columns = params.is_set("columns")?;
     let compares_costs = cost::is_wanted(app, params)?;
     let is_counted = compares_costs || !params.first("stats").is_empty() || app.backend.query_log().is_some();
     request.push_down = match (caller.push_down, is_counted) {
@@ -130,6 +131,7 @@ async fn answer(
         (true, true) => PushDown::Counted,
     };
     let logged = LoggedQuery { text: request.text.clone(), times };
+    let trace = request.budget.trace().clone();
     let query = app.engine.prepare(request)?;
     app.usage.count(query.expr(), &caller.tenant, app.now());
     let start = app.clock.now();
@@ -137,6 +139,7 @@ async fn answer(
     let left = longest.saturating_sub(app.clock.now().saturating_duration_since(start));
     let mut result = evaluate(app, caller, logged, query, left).await?;
     let mut annotations = Annotations::new(std::mem::take(&mut result.annotations));
+    trace.warnings().into_iter().for_each(|warning| annotations.warn(warning));
     if limit > 0 && truncate(&mut result.value, limit) {
         annotations.warn_truncated();
     }
@@ -158,7 +161,7 @@ async fn answer(
             None
         }
     };
-    Ok(success_in_pieces(QueryData::new(result, times, shown, comparison), annotations))
+    Ok(success_in_pieces(QueryData::new(result, times, shown, comparison, trace, has_columns), annotations))
 }
 
 /// Sets the options from the parameters and headers, and returns the timeout.
@@ -179,7 +182,8 @@ fn set_options(app: &App, caller: &Caller, params: &Params, request: &mut QueryR
     };
     let limits = cost::read_limits(app, params)?;
     request.cost_limits = limits.map(|(limits, _)| limits);
-    request.budget = Budget::new(app.config.query_memory.bytes());
+    let trace = if params.is_set("reads")? { Trace::timed() } else { Trace::default() };
+    request.budget = Budget::traced(app.config.query_memory.bytes(), trace);
     let longest = limits.map_or(app.engine.options().timeout, |(_, longest)| longest);
     let limit = timeout.map(nanoseconds).map_or(longest, |timeout| timeout.min(longest));
     request.timeout = Some(limit);
@@ -200,7 +204,7 @@ async fn evaluate(
     let (turn, waited) = app.gate.enter(&caller.tenant, &app.clock, limit, &app.metrics).await?;
     let running = app.backend.query_began(&logged.text, &caller.tenant);
     let mut listed = app.queries.add(&logged.text, &caller.tenant, &app.clock);
-    let storage = caller.storage(app);
+    let storage = caller.storage_with_remote(app);
     let left = limit.saturating_sub(waited);
     let result = tokio::select! {
         result = app.clock.timeout(left, app.engine.run(query, storage)) => result,

@@ -24,12 +24,14 @@ use crate::federate::federate;
 use crate::lifecycle::{method_not_allowed, not_found, without_cors};
 use crate::methods::methods;
 use crate::metrics::Metrics;
+use crate::other_cluster::other_cluster;
 use crate::own_origin::own_origin;
 use crate::query::{Gate, Queries, Usage};
 use crate::ready::when_ready;
 use crate::{
-    alertmanager, cardinality, exemplars, expression, features, gateway, labels, lifecycle, metadata, openapi, otlp,
-    page, pushgateway, query, receive, remote_read, remote_write, rules, search, self_metrics, status, targets,
+    alertmanager, blocks, cardinality, exemplars, expression, features, gateway, labels, lifecycle, links, metadata,
+    openapi, otlp, page, pushgateway, query, receive, remote_read, remote_write, rules, search, self_metrics, status,
+    targets,
 };
 
 /// Why the configuration of the API is invalid.
@@ -41,6 +43,14 @@ pub enum InvalidApiConfig {
     /// [`ApiConfig::route_prefix`] has characters that are invalid in paths.
     #[error("\"{0}\" is not a valid route prefix")]
     RoutePrefix(String),
+}
+
+/// The servers of a process. They share limits and metrics.
+pub struct Routers {
+    /// The HTTP API and the web pages.
+    pub http: Router,
+    /// The receiver of OTLP over gRPC, for a port of its own.
+    pub otlp_grpc: Router,
 }
 
 /// Creates the API of a process.
@@ -57,6 +67,21 @@ pub fn router(
     pool: CpuPool,
     registry: &Registry,
 ) -> Result<Router, InvalidApiConfig> {
+    routers(config, backend, engine, clock, pool, registry).map(|routers| routers.http)
+}
+
+/// Like [`router`], with the servers for other ports.
+///
+/// # Errors
+/// If the configuration is invalid.
+pub fn routers(
+    config: ApiConfig,
+    backend: Arc<dyn Backend>,
+    engine: Engine,
+    clock: Clock,
+    pool: CpuPool,
+    registry: &Registry,
+) -> Result<Routers, InvalidApiConfig> {
     let origins = AllowedOrigins::new(&config.cors_origin)?;
     let gate = Gate::new(config.max_concurrent_queries);
     let read_gate = Gate::new(config.max_concurrent_remote_reads);
@@ -69,6 +94,7 @@ pub fn router(
     let receiving = Budget::new(receive::RECEIVING_BYTES);
     let app = App { config, backend, engine, clock, pool, gate, read_gate, receiving, queries, usage, metrics };
     let app = Arc::new(app);
+    let otlp_grpc = otlp::grpc::routes().layer(from_fn_with_state(app.clone(), count)).with_state(app.clone());
     let api = api(&app).layer(from_fn_with_state(origins, cors));
     let all = below(&prefix, pages(&app).nest("/api/v1", api))
         .fallback(not_found)
@@ -79,7 +105,7 @@ pub fn router(
     // The supported methods are known only outside of the inner router's layers.
     let api_root: Arc<str> = if prefix.is_empty() { "/api/v1".into() } else { format!("/{prefix}/api/v1").into() };
     let by_methods = Router::new().fallback_service(all.with_state(app)).layer(from_fn(methods));
-    Ok(by_methods.layer(from_fn_with_state(api_root, clean_path)))
+    Ok(Routers { http: by_methods.layer(from_fn_with_state(api_root, clean_path)), otlp_grpc })
 }
 
 /// Nests all routes below the prefix, if there is one.
@@ -95,6 +121,7 @@ fn below(prefix: &str, routes: Router<Arc<App>>) -> Router<Arc<App>> {
 
 /// The routes below `/api/v1`.
 fn api(app: &Arc<App>) -> Router<Arc<App>> {
+    let checks = (from_fn(own_origin), map_response(without_cors), from_fn_with_state(app.clone(), other_cluster));
     let ready = Router::new()
         .route("/query", get(query::instant).post(query::instant))
         .route("/query_range", get(query::range).post(query::range))
@@ -114,9 +141,10 @@ fn api(app: &Arc<App>) -> Router<Arc<App>> {
         .route("/scrape_pools", get(targets::pools))
         .route("/scrape_pools/config", get(targets::pool_config))
         .route("/read", post(remote_read::read).layer(map_response(without_cors)))
-        .route("/write", post(remote_write::write).layer(map_response(without_cors)).layer(from_fn(own_origin)))
+        .route("/write", post(remote_write::write).layer(checks))
         .route("/otlp/v1/metrics", post(otlp::write).layer(map_response(without_cors)).layer(from_fn(own_origin)))
         .route("/rules", get(rules::groups))
+        .route("/rules/objects", get(rules::objects))
         .route("/alerts", get(rules::alerts))
         .route("/alertmanagers", get(rules::alertmanagers))
         .route("/alertmanagers/alerts", get(alertmanager::alerts))
@@ -126,6 +154,7 @@ fn api(app: &Arc<App>) -> Router<Arc<App>> {
         .route("/status/runtimeinfo", get(status::runtime_info))
         .route("/status/buildinfo", get(status::build_info))
         .route("/status/cluster", get(status::cluster))
+        .route("/status/blocks", get(blocks::over_time))
         .route("/status/queries", get(query::list))
         .route("/status/metric_usage", get(query::metric_usage))
         .route("/status/self_metrics", get(self_metrics::list))
@@ -159,6 +188,7 @@ fn changing() -> Router<Arc<App>> {
     Router::new()
         .route("/alertmanagers/silences", get(alertmanager::silences).post(alertmanager::create_silence))
         .route("/alertmanagers/silences/{id}", delete(alertmanager::end_silence))
+        .route("/links", post(links::create))
         .route("/status/queries/{id}", delete(query::cancel))
         .route("/admin/tsdb/delete_series", post(status::admin).put(status::admin))
         .route("/admin/tsdb/clean_tombstones", post(status::admin).put(status::admin))
@@ -182,6 +212,7 @@ fn pages(app: &Arc<App>) -> Router<Arc<App>> {
         .route_layer(from_fn_with_state(app.clone(), when_ready));
     ready
         .merge(page::routes())
+        .route("/s/{id}", get(links::follow))
         .route("/version", get(status::version))
         .route("/metrics", get(lifecycle::metrics))
         .route("/gateway/{scraper}/{*path}", get(gateway::page))

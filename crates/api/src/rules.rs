@@ -14,7 +14,7 @@ use crate::app::App;
 use crate::backend::{Alert, AlertingRule, Alertmanagers, Rule, RuleGroup, RuleGroups};
 use crate::caller::Caller;
 use crate::error::ApiError;
-use crate::json::{Json, ToJson};
+use crate::json::{Json, Raw, ToJson};
 use crate::params::{Params, rfc3339};
 use crate::targets::{NO_TIME, scope};
 use filter::{Filter, Page};
@@ -23,7 +23,10 @@ use filter::{Filter, Page};
 pub(crate) async fn groups(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     params.check()?;
     let filter = Filter::new(&params, app.syntax())?;
-    let (RuleGroups { groups, .. }, annotations) = all(&app, &caller, &params).await?;
+    let (RuleGroups { mut groups, .. }, annotations) = all(&app, &caller, &params).await?;
+    if !params.is_set("lint")? {
+        groups.iter_mut().flat_map(|group| &mut group.rules).for_each(|rule| rule.warnings.clear());
+    }
     Ok(success_with(filter.page(groups)?, &annotations))
 }
 
@@ -33,6 +36,11 @@ pub(crate) async fn alerts(State(app): State<Arc<App>>, caller: Caller, params: 
     let rules = groups.into_iter().flat_map(|group| group.rules);
     let alerts = rules.filter_map(|rule| rule.alerting).filter_map(|alerting| alerting.alerts).flatten();
     Ok(success_with(Alerts(alerts.collect()), &annotations))
+}
+
+/// `/rules/objects`: an extension of Prometheus' API.
+pub(crate) async fn objects(State(app): State<Arc<App>>, params: Params) -> Response {
+    success(Raw(&app.backend.rule_objects(params.first("known"))))
 }
 
 /// `/alertmanagers`
@@ -126,6 +134,9 @@ impl ToJson for Rule {
                 }
             }
             json.member("health", &self.health);
+            if !self.warnings.is_empty() {
+                json.member("warnings", &self.warnings);
+            }
             if !self.last_error.is_empty() {
                 json.member("lastError", &self.last_error);
             }

@@ -1,6 +1,7 @@
 //! The backend of the HTTP API.
 
 mod alertmanager;
+mod links;
 mod notices;
 mod rules;
 mod write;
@@ -11,9 +12,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::{
-    ActiveTarget, Alertmanagers, Backend, DroppedTarget, Features, HeadStats, Health, MetadataByMetric, NotReady,
-    Notice, QueryCeilings, QueryLog, RuleGroups, RuntimeInfo, Scope, TargetMetadata, TargetStates, Targets, WriteError,
+    ActiveTarget, Alertmanagers, Backend, BlockSize, DroppedTarget, Features, HeadStats, Health, MetadataByMetric,
+    NotReady, Notice, QueryCeilings, QueryLog, RuleGroups, RuntimeInfo, Scope, TargetMetadata, TargetStates, Targets,
+    WriteError,
 };
+use bucket::Bucket;
 use bytes::Bytes;
 use cluster_state::ScraperId;
 use futures::future::{BoxFuture, join_all};
@@ -21,7 +24,7 @@ use futures::{FutureExt, TryFutureExt};
 use gateway::Gateway;
 use http::Method;
 use ingester::Ingester;
-use model::{TenantId, Timestamp};
+use model::{TenantId, TimeRange, Timestamp};
 use pushgateway::Pushgateway;
 use querier::Querier;
 use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection, Written};
@@ -53,6 +56,7 @@ pub(crate) struct Parts {
     pub(crate) writer: Option<push_writer::Writer>,
     /// Keeps the metrics of batch jobs.
     pub(crate) pushgateway: Option<Arc<Pushgateway>>,
+    pub(crate) bucket: Bucket,
     pub(crate) peers: Peers,
     pub(crate) external_url: ExternalUrl,
     pub(crate) active_queries: Option<ActiveQueries>,
@@ -67,6 +71,18 @@ pub(crate) struct Parts {
 impl Backend for Parts {
     fn queryable(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
         self.querier.as_ref().map_or_else(no_storage, |querier| querier.storage(tenant, consistency))
+    }
+
+    fn queryable_with_remote(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
+        let local = self.queryable(tenant, consistency);
+        match self.settings.remote() {
+            Some(remote) => remote.beside(tenant, local),
+            None => local,
+        }
+    }
+
+    fn cluster_id(&self) -> Option<u128> {
+        Some(self.client.state().cluster_id).filter(|id| *id != 0)
     }
 
     fn readiness(&self) -> Result<(), NotReady> {
@@ -135,6 +151,10 @@ impl Backend for Parts {
 
     fn rule_groups<'a>(&'a self, tenant: &'a TenantId, scope: Scope) -> BoxFuture<'a, Result<RuleGroups, QueryError>> {
         self.all_rule_groups(tenant, scope).map(Ok).boxed()
+    }
+
+    fn rule_objects(&self, known: &str) -> String {
+        self.settings.offering.answer(known)
     }
 
     fn alertmanagers(&self) -> Alertmanagers {
@@ -239,6 +259,24 @@ impl Backend for Parts {
         .boxed()
     }
 
+    fn blocks(&self, tenant: &TenantId) -> Vec<BlockSize> {
+        let state = self.client.state();
+        let sizes = state.blocks_in(tenant, TimeRange::ALL).map(|(_, block)| BlockSize {
+            last_ms: block.range.end().as_ms() - 1,
+            bytes: block.size_bytes,
+            samples: block.sample_count,
+        });
+        sizes.collect()
+    }
+
+    fn save_link<'a>(&'a self, id: &'a str, target: &'a str) -> BoxFuture<'a, Result<(), String>> {
+        links::save(&self.bucket, id, target).boxed()
+    }
+
+    fn link<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Option<String>, String>> {
+        links::load(&self.bucket, id).boxed()
+    }
+
     fn config_yaml(&self) -> String {
         self.settings.current().config.to_yaml()
     }
@@ -316,7 +354,7 @@ impl Parts {
         let Some(scraper) = self.settings.scraper() else { return targets };
         for pool in scraper.targets() {
             if states.has_active() {
-                targets.active.extend(active_of(&pool, tenant, &self.external_url));
+                targets.active.extend(active_of(&pool, tenant, &self.external_url, &self.scraper));
             }
             // Relabelling was not finished for dropped targets, so they belong to the tenant of the scraper.
             if states.has_dropped() && *tenant == self.flags.scrape_tenant {
@@ -384,6 +422,7 @@ fn active_of<'a>(
     pool: &'a PoolTargets,
     tenant: &'a TenantId,
     external_url: &'a ExternalUrl,
+    owner: &'a ScraperId,
 ) -> impl Iterator<Item = ActiveTarget> + 'a {
     pool.active.iter().filter(|active| active.is_owned && active.target.tenant == *tenant).map(move |active| {
         let (target, status) = (&active.target, &active.status);
@@ -403,6 +442,7 @@ fn active_of<'a>(
             },
             scrape_interval: span(target.interval),
             scrape_timeout: span(target.timeout),
+            owner: Some((owner.ring.as_str().to_owned(), owner.name.clone())),
         }
     })
 }

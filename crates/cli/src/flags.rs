@@ -92,6 +92,15 @@ pub(crate) struct ServerFlags {
     /// Accept metrics of OpenTelemetry (OTLP over HTTP) at `/api/v1/otlp/v1/metrics`.
     #[arg(long = "web.enable-otlp-receiver", env = "RINGWOOD_WEB_ENABLE_OTLP_RECEIVER")]
     pub(crate) web_enable_otlp_receiver: bool,
+    /// Accept metrics of OpenTelemetry by gRPC at this address, with the TLS settings and users of `--web.config.file`. Without a value:
+    /// 0.0.0.0:4317.
+    #[arg(
+        long = "otlp.grpc.listen-address",
+        env = "RINGWOOD_OTLP_GRPC_LISTEN_ADDRESS",
+        num_args = 0..=1,
+        default_missing_value = "0.0.0.0:4317"
+    )]
+    pub(crate) otlp_grpc_listen_address: Option<SocketAddr>,
     /// Accept metrics of batch jobs at `/metrics/job/…`, as Pushgateway does, and store their last values in every scrape interval.
     #[arg(long = "web.enable-pushgateway", env = "RINGWOOD_WEB_ENABLE_PUSHGATEWAY")]
     pub(crate) web_enable_pushgateway: bool,
@@ -188,6 +197,9 @@ pub(crate) struct ServerFlags {
         default_value_t = 1 << 20
     )]
     pub(crate) storage_remote_read_max_bytes_in_frame: usize,
+    /// How long after its timestamp a sample may be stored, and still be sent by `remote_write`. Outages of the endpoint may be longer.
+    #[arg(long = "storage.remote.write-late-window", env = "RINGWOOD_STORAGE_REMOTE_WRITE_LATE_WINDOW", default_value = "6h", value_parser = duration)]
+    pub(crate) storage_remote_write_late_window: Duration,
     /// Maximum memory of a single query.
     #[arg(long = "query.memory-limit", env = "RINGWOOD_QUERY_MEMORY_LIMIT", default_value = "512MiB")]
     pub(crate) query_memory_limit: ByteSize,
@@ -202,7 +214,7 @@ pub(crate) struct ServerFlags {
     /// openmetrics2 and zstd-scrape (scrapers), otlp-native-delta-ingestion.
     #[arg(long = "enable-feature", env = "RINGWOOD_ENABLE_FEATURE", value_delimiter = ',')]
     pub(crate) enable_feature: Vec<String>,
-    /// Comma separated roles of this process: scraper, ingester, querier, ruler, gateway, or all but gateway.
+    /// Comma separated roles of this process: scraper, ingester, querier, ruler, receiver, gateway, or all but gateway.
     #[arg(long = "role", env = "RINGWOOD_ROLE", default_value = "all", value_delimiter = ',')]
     pub(crate) role: Vec<Role>,
     /// gRPC addresses of ingesters to join the cluster through, separated by commas.
@@ -382,16 +394,18 @@ impl ClusterTlsFlags {
 /// The role of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Role {
-    /// All roles except for gateway.
+    /// All roles except for gateway. Samples are received only by protocols whose flag is set.
     All,
     /// Scrapes its share of the targets.
     Scraper,
     /// Stores shards.
     Ingester,
-    /// Answers queries.
+    /// Answers queries, and sends its share of `remote_write`.
     Querier,
     /// Evaluates its share of the rule groups, and sends alerts.
     Ruler,
+    /// Receives samples by remote write, OTLP over HTTP and Influx line protocol, and by other protocols whose flag is set.
+    Receiver,
     /// Connects scrapers of other networks to the cluster.
     Gateway,
 }
@@ -413,12 +427,15 @@ fn scrape_ring(text: &str) -> Result<RingName, String> {
     if text == receiver::RECEIVERS {
         return Err("this is the ring of receivers".to_owned());
     }
+    if text == transport::SENDERS {
+        return Err("this is the ring of the senders of remote write".to_owned());
+    }
     ring(text)
 }
 
 /// Whether a ring is one of other processes than scrapers.
 pub(crate) fn is_reserved(ring: &str) -> bool {
-    [ruler::RULERS, receiver::RECEIVERS].contains(&ring)
+    [ruler::RULERS, receiver::RECEIVERS, transport::SENDERS].contains(&ring)
 }
 
 pub(crate) fn tenant(text: &str) -> Result<TenantId, String> {
@@ -447,6 +464,7 @@ impl ServerFlags {
     pub(crate) fn receives(&self) -> bool {
         self.web_enable_remote_write_receiver
             || self.web_enable_otlp_receiver
+            || self.otlp_grpc_listen_address.is_some()
             || self.web_enable_pushgateway
             || self.web_enable_influx_receiver
     }

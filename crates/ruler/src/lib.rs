@@ -9,6 +9,7 @@ mod catch_up;
 mod failure;
 mod group_loop;
 mod links;
+mod lint;
 mod metrics;
 mod outage;
 mod progress;
@@ -16,6 +17,7 @@ mod queries;
 mod rule_state;
 mod ruler;
 mod schedule;
+mod scope;
 mod status;
 
 pub use links::graph_link;

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use model::{NameScheme, prometheus_hash};
+use model::{Labels, NameScheme, prometheus_hash};
 use promql::{Expr, ParseOptions};
 use template::Template;
 
+use crate::comparison::{Comparison, is_setting};
 use crate::dependencies::stages;
 use crate::file::{GroupSpec, RuleSpec};
 use crate::mistake::Mistake;
@@ -40,6 +41,8 @@ pub struct Group {
     pub limit: usize,
     /// Its rules.
     pub rules: Vec<Rule>,
+    /// The labels of the series that its rules see and write; empty for all series.
+    pub scope: Labels,
 }
 
 /// A rule.
@@ -75,6 +78,7 @@ pub struct AlertingRule {
     pub keep_firing_for: Duration,
     /// The annotations, before templates are expanded.
     pub annotations: BTreeMap<String, String>,
+    pub(crate) comparison: Option<Comparison>,
     pub(crate) label_templates: Vec<(String, Template)>,
     pub(crate) annotation_templates: Vec<(String, Template)>,
 }
@@ -93,7 +97,20 @@ impl Group {
             query_offset: spec.query_offset.unwrap_or(defaults.query_offset),
             limit: usize::try_from(spec.limit).unwrap_or(0),
             rules,
+            scope: Labels::empty(),
         })
+    }
+
+    /// Limits the group to series with these labels. Its results get them, whatever labels its rules set.
+    pub fn within(mut self, scope: &Labels) -> Self {
+        for rule in &mut self.rules {
+            rule.labels.extend(scope.iter().map(|(name, value)| (name.to_owned(), value.to_owned())));
+            if let RuleKind::Alerting(alerting) = &mut rule.kind {
+                // The results of its queries have these labels.
+                alerting.label_templates.retain(|(name, _)| scope.get(name).is_none());
+            }
+        }
+        Self { scope: scope.clone(), ..self }
     }
 
     /// The offset of its evaluations from multiples of the interval, the same as in Prometheus.
@@ -121,12 +138,15 @@ impl Rule {
         let kind = if spec.alert.is_empty() {
             RuleKind::Recording
         } else {
+            let mut sent = spec.annotations.clone();
+            sent.retain(|name, _| !is_setting(name));
             RuleKind::Alerting(Box::new(AlertingRule {
+                comparison: Comparison::of(&expr, &spec.annotations).map_err(mistake)?,
                 hold: spec.hold,
                 keep_firing_for: spec.keep_firing_for,
                 annotations: spec.annotations.clone(),
                 label_templates: parse(&labels).map_err(|error| mistake(error.to_string()))?,
-                annotation_templates: parse(&spec.annotations).map_err(|error| mistake(error.to_string()))?,
+                annotation_templates: parse(&sent).map_err(|error| mistake(error.to_string()))?,
             }))
         };
         let name = if spec.alert.is_empty() { &spec.record } else { &spec.alert };

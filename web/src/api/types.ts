@@ -25,6 +25,8 @@ export interface InstantSeries {
 export interface RangeSeries {
   metric: Labels;
   values?: Point[];
+  /** In place of `values`, if the request allows it: the value at each step. */
+  column?: (number | null)[];
   histograms?: HistogramPoint[];
 }
 
@@ -51,12 +53,19 @@ export interface Statistics {
   samples: { totalQueryableSamples: number; samplesRead?: number; seriesTouched?: number; peakSamples: number };
 }
 
+export interface Read {
+  kind: "shard" | "pushDown" | "blockIndexes" | "blocks" | "remote";
+  name: string;
+  seconds: number;
+  series: number;
+}
+
 export type QueryResult = (
   | { resultType: "vector"; result: InstantSeries[] }
   | { resultType: "matrix"; result: RangeSeries[] }
   | { resultType: "scalar"; result: Point }
   | { resultType: "string"; result: Point }
-) & { stats?: Statistics };
+) & { stats?: Statistics; reads?: Read[] };
 
 export interface Metadata {
   type: string;
@@ -76,6 +85,8 @@ export interface ActiveTarget {
   health: "up" | "down" | "unknown";
   scrapeInterval: string;
   scrapeTimeout: string;
+  ring?: string;
+  scraper?: string;
 }
 
 export interface DroppedTarget {
@@ -110,6 +121,7 @@ interface AnyRule {
   labels: Labels;
   health: "ok" | "err" | "unknown";
   lastError?: string;
+  warnings?: string[];
   evaluationTime: number;
   lastEvaluation: string;
 }

@@ -22,7 +22,7 @@ impl Parts {
         let mut groups: BTreeMap<(String, String), RuleGroup> =
             own.map(|group| ((group.file.clone(), group.name.clone()), group)).collect();
         if scope == Scope::Process {
-            let warnings = ruling.map_or_else(Vec::new, Ruling::rejected);
+            let warnings = ruling.map_or_else(Vec::new, Ruling::warnings);
             return RuleGroups { groups: groups.into_values().collect(), warnings };
         }
         let is_other = |id: &ScraperId| {
@@ -30,8 +30,9 @@ impl Parts {
         };
         let ask = |address: String| async move { self.peers.rule_groups(&address, tenant).await };
         let (answers, mut warnings) = self.ask_others(is_other, ask).await;
-        warnings.extend(ruling.into_iter().flat_map(Ruling::rejected));
-        for group in answers.into_iter().flatten() {
+        warnings.extend(ruling.into_iter().flat_map(Ruling::warnings));
+        warnings.extend(answers.iter().flat_map(|answer| answer.warnings.clone()));
+        for group in answers.into_iter().flat_map(|answer| answer.groups) {
             let known = groups.entry((group.file.clone(), group.name.clone())).or_default();
             if known.name.is_empty() || group.last_evaluation > known.last_evaluation {
                 *known = group;
@@ -46,7 +47,12 @@ fn group_of(status: &GroupStatus) -> RuleGroup {
     RuleGroup {
         name: group.name.clone(),
         file: group.file.clone(),
-        rules: group.rules.iter().zip(&status.rules).map(|(rule, status)| rule_of(rule, status)).collect(),
+        rules: group
+            .rules
+            .iter()
+            .zip(&status.rules)
+            .map(|(rule, own)| rule_of(rule, own, status.findings_of(rule)))
+            .collect(),
         interval: group.interval,
         limit: group.limit as u64,
         evaluation_time: status.evaluation_time,
@@ -54,7 +60,7 @@ fn group_of(status: &GroupStatus) -> RuleGroup {
     }
 }
 
-fn rule_of(rule: &rules::Rule, status: &RuleStatus) -> Rule {
+fn rule_of(rule: &rules::Rule, status: &RuleStatus, findings: &[String]) -> Rule {
     let alerting = rule.alerting().map(|alerting| AlertingRule {
         state: status.state.map_or("unknown", rules::AlertState::as_str).to_owned(),
         hold: alerting.hold,
@@ -72,6 +78,7 @@ fn rule_of(rule: &rules::Rule, status: &RuleStatus) -> Rule {
         query: rule.query.clone(),
         labels: rule.labels.clone(),
         health: health.to_owned(),
+        warnings: findings.to_vec(),
         last_error: status.last_error.clone(),
         evaluation_time: status.evaluation_time,
         last_evaluation: status.last_evaluation_ms.map(Timestamp),

@@ -30,7 +30,9 @@ use crate::external_url::ExternalUrl;
 use crate::flags::{Role, RuleFlags, ServerFlags};
 use crate::jobs::ScrapeFeatures;
 use crate::reload::Scraping;
+use crate::remote::Remote;
 use crate::ruling::Ruling;
+use crate::silences;
 
 /// The default number of shards, and that of a single-process cluster.
 const SHARDS: u32 = 64;
@@ -204,6 +206,18 @@ pub(super) fn querier(process: &Process, client: &Client) -> Option<Querier> {
     })
 }
 
+/// Remote write and remote read, if the process has the role querier.
+pub(super) fn remote(process: &Process, client: &Client, querier: Option<&Querier>) -> Option<Remote> {
+    let (querier, flags) = (querier.filter(|_| process.has(Role::Querier))?, &process.flags);
+    let config = remote_write::Config {
+        name: scraper_name(flags),
+        address: http_address(flags),
+        tenant: flags.scrape_tenant.clone(),
+        late_window: flags.storage_remote_write_late_window,
+    };
+    Some(Remote::start(process, client, querier, config))
+}
+
 /// The distributor, if the process scrapes, evaluates rules or receives samples.
 pub(super) fn distributor(process: &Process, client: &Client) -> Option<Arc<Distributor>> {
     if !process.has(Role::Scraper) && !process.has(Role::Ruler) && !process.flags.receives() {
@@ -255,6 +269,8 @@ pub(super) fn ruler(
         max_catch_up,
         queue_capacity,
         batch_size,
+        optional_metrics,
+        renews_silences,
     } = flags.rules.clone();
     let config = ruler::Config {
         name: scraper_name(flags),
@@ -266,8 +282,12 @@ pub(super) fn ruler(
         resend_delay,
         outage_tolerance,
         grace_period,
+        optional_metrics,
     };
     let notifier = Notifier::new(clock.clone(), registry, tasks);
+    if renews_silences {
+        tasks.spawn_until_stopped("silences", silences::renew(notifier.clone(), clock.clone(), resend_delay));
+    }
     let (querier, tenant) = (querier.clone(), flags.scrape_tenant.clone());
     let environment = ruler::Environment {
         cluster: Arc::new(client.clone()),
