@@ -48,7 +48,7 @@ pub(crate) struct LabelSource<'a> {
 }
 
 impl LabelSource<'_> {
-    async fn one(&self, shard: ShardId, query: &LabelQuery) -> Result<(Texts, (ShardId, Held)), QueryError> {
+    pub(crate) async fn one(&self, shard: ShardId, query: &LabelQuery) -> Result<(Texts, (ShardId, Held)), QueryError> {
         let request = wire::LabelsRequest {
             shards: vec![shard.0],
             tenant: self.tenant.as_str().to_owned(),

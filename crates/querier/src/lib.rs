@@ -9,6 +9,7 @@ mod batches;
 mod blocks;
 mod exemplars;
 mod labels;
+mod metric_locations;
 mod metrics;
 mod push_down;
 mod shard_stream;

@@ -8,7 +8,7 @@ use block::BlockReader;
 use bucket::Bucket;
 use cluster_state::{Block, Client, ClusterState};
 use futures::future::{BoxFuture, try_join_all};
-use model::{BlockId, Metadata, ShardId, TenantId, TimeRange, Timestamp};
+use model::{BlockId, METRIC_NAME, Metadata, ShardId, TenantId, TimeRange, Timestamp};
 use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use series::{
@@ -22,6 +22,7 @@ use transport::Nodes;
 use crate::blocks::{Blocks, CacheLimits};
 use crate::exemplars::exemplars;
 use crate::labels::{self, LabelSource};
+use crate::metric_locations::MetricLocations;
 use crate::metrics::Metrics;
 use crate::shard_stream::{Held, ShardSelection, ShardStream};
 use crate::shards::{ReplicaError, Shards};
@@ -69,7 +70,19 @@ impl Querier {
 
     /// The storage of a tenant.
     pub fn storage(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
-        Arc::new(Storage { querier: self.clone(), tenant: tenant.clone(), consistency })
+        self.storage_for(tenant, consistency, BTreeSet::new())
+    }
+
+    /// The same for a batch of queries that select these metrics, among others. A shard that does not have a metric at the first
+    /// query is not asked for it, so the storage must not be kept for later queries.
+    pub fn storage_for(
+        &self,
+        tenant: &TenantId,
+        consistency: Consistency,
+        metrics: BTreeSet<String>,
+    ) -> Arc<dyn Queryable> {
+        let locations = MetricLocations::new(metrics);
+        Arc::new(Storage { querier: self.clone(), tenant: tenant.clone(), consistency, locations })
     }
 
     /// The metadata of metric families from the scrapes of a tenant's targets; of one family, if `metric` names it.
@@ -182,6 +195,7 @@ struct Storage {
     querier: Querier,
     tenant: TenantId,
     consistency: Consistency,
+    locations: MetricLocations,
 }
 
 impl Storage {
@@ -189,8 +203,15 @@ impl Storage {
         LabelSource { shards: &self.querier.shards, tenant: &self.tenant, consistency: self.consistency, name }
     }
 
-    /// The request to each shard.
-    fn selections(&self, select: &Select, budget: &Budget) -> Result<Vec<ShardSelection>, QueryError> {
+    /// The request to each shard that may have series, and the other shards.
+    async fn selections(
+        &self,
+        select: &Select,
+        budget: &Budget,
+    ) -> Result<(Vec<ShardSelection>, Vec<(ShardId, Held)>), QueryError> {
+        let mut shards = data_shards(&*self.querier.state()?);
+        let skipped = self.locations.without(&select.matchers, &shards, self.label_source(Some(METRIC_NAME))).await?;
+        shards.retain(|shard| skipped.binary_search_by_key(shard, |(shard, _)| *shard).is_err());
         let selection = |shard| ShardSelection {
             shard,
             tenant: self.tenant.clone(),
@@ -201,17 +222,18 @@ impl Storage {
             consistency: self.consistency,
             budget: budget.clone(),
         };
-        Ok(data_shards(&*self.querier.state()?).into_iter().map(selection).collect())
+        Ok((shards.into_iter().map(selection).collect(), skipped))
     }
 
     async fn select_all(&self, select: Select, budget: Budget) -> Result<SeriesStream, QueryError> {
-        let opening = self.selections(&select, &budget)?.into_iter().map(|selection| {
+        let (selections, mut held) = self.selections(&select, &budget).await?;
+        let opening = selections.into_iter().map(|selection| {
             let shard = selection.shard;
             let shards = self.querier.shards.clone();
             async move { ShardStream::open(shards, selection).await.map(|(held, stream)| (shard, held, stream)) }
         });
         let opened = try_join_all(opening).await?;
-        let held: Vec<(ShardId, Held)> = opened.iter().map(|(shard, held, _)| (*shard, *held)).collect();
+        held.extend(opened.iter().map(|(shard, held, _)| (*shard, *held)));
         let clock = &self.querier.shards.clock;
         let started = clock.now();
         let blocks = self.querier.open_blocks(&self.tenant, select.range, &held).await?;
@@ -240,12 +262,14 @@ impl Queryable for Storage {
         request: PushDownRequest,
         budget: &Budget,
     ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
-        let selections = self.selections(&request.select, budget);
+        let budget = budget.clone();
         Box::pin(async move {
-            if self.querier.has_blocks_beside_shards(&self.tenant, request.select.range)? {
+            let (selections, skipped) = self.selections(&request.select, &budget).await?;
+            let needs_blocks = skipped.iter().any(|(_, held)| held.from_ms > request.select.range.start().as_ms());
+            if needs_blocks || self.querier.has_blocks_beside_shards(&self.tenant, request.select.range)? {
                 return Ok(None);
             }
-            crate::push_down::push_down(&self.querier.shards, selections?, &request).await
+            crate::push_down::push_down(&self.querier.shards, selections, &request).await
         })
     }
 

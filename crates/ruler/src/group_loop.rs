@@ -267,7 +267,7 @@ impl GroupLoop {
         for (index, stage) in group.stages().into_iter().enumerate() {
             // Rules of later stages need the results of earlier ones, which are acknowledged by then.
             let consistency = if index == 0 { Consistency::Bounded } else { Consistency::Strong };
-            let queries = shared.storage.queries(consistency);
+            let queries = shared.storage.queries_for(consistency, rules::selected_metrics(&group.rules[stage.clone()]));
             let work = current[stage.clone()].iter_mut().zip(&group.rules[stage]);
             let work = work.map(|(state, rule)| state.evaluate(rule, group, tick, shared, &queries));
             is_complete &= join_all(work).await.into_iter().all(|is_complete| is_complete);

@@ -56,7 +56,12 @@ pub struct Config {
 /// The storage that rules read.
 pub(crate) trait Storage: Send + Sync + 'static {
     /// The engine over the series of the tenant.
-    fn queries(&self, consistency: Consistency) -> EngineQueries;
+    fn queries(&self, consistency: Consistency) -> EngineQueries {
+        self.queries_for(consistency, BTreeSet::new())
+    }
+
+    /// The same for one evaluation of rules that select these metrics.
+    fn queries_for(&self, consistency: Consistency, metrics: BTreeSet<String>) -> EngineQueries;
 }
 
 /// An engine, and the series of a tenant.
@@ -67,11 +72,11 @@ struct EngineStorage<F> {
     outage: Arc<Outage>,
 }
 
-impl<F: Fn(Consistency) -> Arc<dyn Queryable> + Send + Sync + 'static> Storage for EngineStorage<F> {
-    fn queries(&self, consistency: Consistency) -> EngineQueries {
+impl<F: Fn(Consistency, BTreeSet<String>) -> Arc<dyn Queryable> + Send + Sync + 'static> Storage for EngineStorage<F> {
+    fn queries_for(&self, consistency: Consistency, metrics: BTreeSet<String>) -> EngineQueries {
         EngineQueries {
             engine: self.engine.clone(),
-            storage: (self.storage)(consistency),
+            storage: (self.storage)(consistency, metrics),
             memory: self.memory,
             outage: self.outage.clone(),
         }
@@ -88,7 +93,7 @@ pub struct Environment<F> {
     pub engine: Engine,
     /// The memory limit of an expression.
     pub query_memory: ByteSize,
-    /// The series of the tenant.
+    /// Returns the series of the tenant for a consistency, and for the metrics that the next queries select, as far as they are known.
     pub storage: F,
     /// Sends alerts.
     pub notifier: Notifier,
@@ -127,7 +132,7 @@ impl Ruler {
     /// A ruler without groups, which joins the cluster at once.
     pub fn start<F>(config: Config, environment: Environment<F>) -> Self
     where
-        F: Fn(Consistency) -> Arc<dyn Queryable> + Send + Sync + 'static,
+        F: Fn(Consistency, BTreeSet<String>) -> Arc<dyn Queryable> + Send + Sync + 'static,
     {
         let Environment { cluster, sink, engine, query_memory, storage, notifier, clock, registry, tasks } =
             environment;

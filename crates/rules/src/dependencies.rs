@@ -1,12 +1,27 @@
-//! Which rules of a group need the results of earlier ones.
+//! What rules read: metrics, and the results of earlier rules of their group.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
-use model::{METRIC_NAME, Matcher};
+use model::{METRIC_NAME, MatchOp, Matcher};
 use promql::Descend;
 
 use crate::alerts::{ALERTNAME, ALERTS, ALERTS_FOR_STATE};
 use crate::group::Rule;
+
+/// The metrics that rules select by their names.
+pub fn selected_metrics(rules: &[Rule]) -> BTreeSet<String> {
+    let mut metrics = BTreeSet::new();
+    for rule in rules {
+        rule.expr.walk(&mut |expr, _| {
+            let matchers = expr.selector().into_iter().flat_map(|selector| selector.matchers.iter());
+            let names = matchers.filter(|matcher| matcher.name() == METRIC_NAME && matcher.op() == MatchOp::Equal);
+            metrics.extend(names.map(|matcher| matcher.value().to_owned()));
+            Descend::Into
+        });
+    }
+    metrics
+}
 
 /// Splits rules into consecutive runs. No rule of a run needs the results of another one in it.
 pub(crate) fn stages(rules: &[Rule]) -> Vec<Range<usize>> {

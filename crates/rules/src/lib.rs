@@ -26,6 +26,7 @@ mod lint;
 mod mistake;
 
 pub use alerts::{ALERTNAME, Alert, AlertState, Alerts, Restoring};
+pub use dependencies::selected_metrics;
 pub use evaluate::{At, Context, Queries, RuleError};
 pub use file::{FileOptions, GroupSpec, RuleFile, RuleSpec, read_file};
 pub use group::{AlertingRule, Defaults, Group, Rule, RuleKind};

@@ -81,6 +81,12 @@ impl Outsider {
         self.querier.storage(&TenantId::default(), consistency)
     }
 
+    /// The same for one batch of queries that select these metrics.
+    pub fn storage_for(&self, consistency: Consistency, metrics: &[&str]) -> Arc<dyn Queryable> {
+        let metrics = metrics.iter().map(|metric| (*metric).to_owned()).collect();
+        self.querier.storage_for(&TenantId::default(), consistency, metrics)
+    }
+
     /// Appends a record at the leader of its shard. Retries until there is an answer.
     pub async fn append(&self, slot: model::Slot, record: &entry::Record) -> entry::RecordAnswer {
         loop {

@@ -47,7 +47,9 @@ async fn ask(
     // The first step is late enough for the counters to fill the longest range.
     let request = QueryRequest::range(query, START_MS + 60_000, clock.wall_ms(), 5_000);
     let request = QueryRequest { push_down: push_down.unwrap_or(request.push_down), ..request };
-    let result = engine.run(engine.prepare(request).unwrap(), outsider.storage(Consistency::Strong)).await.unwrap();
+    // A shard that has given its targets away is not asked once their samples are only in its blocks.
+    let storage = outsider.storage_for(Consistency::Strong, &["m0", "missing"]);
+    let result = engine.run(engine.prepare(request).unwrap(), storage).await.unwrap();
     let Value::Matrix(series) = result.value else { panic!("a range query returns a matrix") };
     series.iter().map(|series| (series.labels, series.floats)).collect()
 }

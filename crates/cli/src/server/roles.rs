@@ -294,7 +294,7 @@ pub(super) fn ruler(
         sink: distributor.clone(),
         engine: engine.clone(),
         query_memory: flags.query_memory_limit,
-        storage: move |consistency| querier.storage(&tenant, consistency),
+        storage: move |consistency, metrics| querier.storage_for(&tenant, consistency, metrics),
         notifier: notifier.clone(),
         clock: clock.clone(),
         registry: registry.clone(),

@@ -109,7 +109,7 @@ impl World {
             sink: self.storage.clone(),
             engine: self.engine(),
             query_memory: ByteSize(64 << 20),
-            storage: move |_| storage.clone() as Arc<dyn Queryable>,
+            storage: move |_, _| storage.clone() as Arc<dyn Queryable>,
             notifier,
             clock,
             registry: registry.clone(),
