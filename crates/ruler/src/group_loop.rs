@@ -25,6 +25,9 @@ use crate::schedule::Schedule;
 use crate::scope::with_scope;
 use crate::status::GroupStatus;
 
+/// After this many slow evaluations in a row, the group itself is too slow. Fewer may have waited for the election of a shard's leader.
+const TOO_SLOW: u32 = 4;
+
 /// What the groups of a ruler share.
 pub(crate) struct Shared {
     /// The name of this ruler.
@@ -103,8 +106,8 @@ pub(crate) struct GroupLoop {
 struct State {
     rules: HashMap<TargetId, RuleState>,
     progress: Progress,
-    /// Whether the last evaluation took longer than an interval.
-    was_slow: bool,
+    /// How many evaluations in a row took longer than an interval.
+    slow_in_a_row: u32,
 }
 
 impl GroupLoop {
@@ -133,7 +136,7 @@ impl GroupLoop {
         // The former owner may have ended before it evaluated the last tick. If it did, the result is a duplicate.
         let mut last_tick = if self.takes_over { last - schedule.interval_ms } else { last };
         let progress = Progress::new(&self.shared, group_id(&order.group));
-        let mut state = State { rules: HashMap::new(), progress, was_slow: false };
+        let mut state = State { rules: HashMap::new(), progress, slow_in_a_row: 0 };
         loop {
             let schedule = Schedule::of(&order.group);
             let (tick_ms, missed) = schedule.next(last_tick, clock.wall_ms());
@@ -181,7 +184,8 @@ impl GroupLoop {
             if self.may_have_gaps(&order.group, &mut state.progress, is_complete, tick).await {
                 requests.send_replace(Some(Request { order: order.clone(), until_ms: tick_ms }));
             }
-            state.was_slow = clock.now().duration_since(started) > order.group.interval;
+            let was_slow = clock.now().duration_since(started) > order.group.interval;
+            state.slow_in_a_row = if was_slow { state.slow_in_a_row.saturating_add(1) } else { 0 };
         }
     }
 
@@ -204,7 +208,7 @@ impl GroupLoop {
         if missed == 0 {
             return;
         }
-        if !state.was_slow && !self.shared.max_catch_up.is_zero() {
+        if state.slow_in_a_row == 0 && !self.shared.max_catch_up.is_zero() {
             // The process was paused. Another ruler may have evaluated the group meanwhile: the states of alerts are restored, and
             // what is missing is made up for.
             tracing::info!(file = group.file, group = group.name, missed, "this process did not run for a while");
@@ -212,7 +216,11 @@ impl GroupLoop {
             state.progress.note_gap();
             return;
         }
-        state.progress.skip(missed);
+        if state.slow_in_a_row < TOO_SLOW {
+            state.progress.note_gap();
+        } else {
+            state.progress.skip(missed);
+        }
         counter.inc_by(missed);
         tracing::warn!(file = group.file, group = group.name, missed, "evaluations of a rule group were missed");
     }
@@ -267,7 +275,12 @@ impl GroupLoop {
         for (index, stage) in group.stages().into_iter().enumerate() {
             // Rules of later stages need the results of earlier ones, which are acknowledged by then.
             let consistency = if index == 0 { Consistency::Bounded } else { Consistency::Strong };
-            let queries = shared.storage.queries_for(consistency, rules::selected_metrics(&group.rules[stage.clone()]));
+            let mut queries =
+                shared.storage.queries_for(consistency, rules::selected_metrics(&group.rules[stage.clone()]));
+            if !is_complete && shared.outage.cause().is_none() {
+                // These rules would store results that are based on those of the previous tick.
+                queries.outage = Arc::new(Outage::because("storage was unavailable for an earlier rule of the group"));
+            }
             let work = current[stage.clone()].iter_mut().zip(&group.rules[stage]);
             let work = work.map(|(state, rule)| state.evaluate(rule, group, tick, shared, &queries));
             is_complete &= join_all(work).await.into_iter().all(|is_complete| is_complete);

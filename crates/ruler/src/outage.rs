@@ -33,6 +33,11 @@ pub(crate) struct Outage {
 }
 
 impl Outage {
+    /// An outage that does not end, for one evaluation.
+    pub(crate) fn because(cause: &str) -> Self {
+        Self { cause: Mutex::new(Some(cause.into())), suspected: Notify::new() }
+    }
+
     /// Why storage is unavailable; `None` if it is not. Evaluations then fail at once, instead of each waiting for the storage.
     pub(crate) fn cause(&self) -> Option<Arc<str>> {
         self.cause.lock().clone()

@@ -58,6 +58,8 @@ pub enum Event {
     RingCut,
     /// A gateway was killed.
     GatewayKilled,
+    /// A ruler was killed.
+    RulerKilled,
     /// A scrape of a ring behind a gateway was found in the cluster.
     RemoteScrapeRead,
     /// A write was acknowledged.

@@ -17,6 +17,7 @@ mod oracle;
 mod outsider;
 mod plan;
 mod remote_ring;
+mod rulers;
 mod scrape;
 mod scrapers;
 mod simulation;

@@ -23,9 +23,9 @@ pub struct Outsider {
     /// Follows the cluster's state.
     pub client: Client,
     nodes: Nodes,
-    querier: Querier,
+    pub(crate) querier: Querier,
     clock: Clock,
-    tasks: Tasks,
+    pub(crate) tasks: Tasks,
 }
 
 /// The timeout of one attempt of a write.

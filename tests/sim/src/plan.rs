@@ -86,6 +86,9 @@ pub struct Plan {
     /// Whether a ring in another network scrapes, too.
     #[serde(default)]
     pub has_remote_ring: bool,
+    /// Whether rulers evaluate rules.
+    #[serde(default)]
+    pub has_rulers: bool,
     /// The faults.
     pub faults: Vec<Planned>,
 }
@@ -164,8 +167,9 @@ impl Plan {
         let local_retention = Duration::from_secs([0, 1, 3, 10, 20][rng.below(5) as usize]);
         let step_latency = Duration::from_micros([100, 2_000, 20_000, 200_000][rng.below(4) as usize]);
         let has_remote_ring = rng.below(4) == 0;
-        // Shards refuse scrapes that are older than their local retention.
-        let local_retention = if has_remote_ring { Duration::from_secs(3600) } else { local_retention };
+        let has_rulers = rng.below(6) == 0;
+        // Shards refuse scrapes and results that are older than their local retention.
+        let local_retention = if has_remote_ring || has_rulers { Duration::from_secs(3600) } else { local_retention };
         Self {
             seed,
             machines,
@@ -175,6 +179,7 @@ impl Plan {
             step_latency,
             local_retention,
             has_remote_ring,
+            has_rulers,
             faults,
         }
     }

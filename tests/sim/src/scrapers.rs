@@ -53,7 +53,7 @@ impl Transport for CounterPages {
     }
 }
 
-fn respond(content_type: &str, page: String) -> BoxFuture<'static, Result<http::Response<Body>, HttpError>> {
+pub(crate) fn respond(content_type: &str, page: String) -> BoxFuture<'static, Result<http::Response<Body>, HttpError>> {
     let body = Full::new(Bytes::from(page)).map_err(|never| match never {}).boxed_unsync();
     let response = http::Response::builder().header("content-type", content_type).body(body);
     async { Ok(response.unwrap()) }.boxed()

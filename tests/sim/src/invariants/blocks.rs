@@ -22,7 +22,7 @@ pub(super) async fn check(shared: &Shared) {
             shared.violated(format!("the catalog has {}, but the bucket does not", block.key));
         }
         let last = ends.insert((block.shard, block.tenant.clone()), block.range.end());
-        // Other tenants are those of a ring behind a gateway, whose scrapes may arrive after their cut.
+        // Other tenants are those of rulers and of a ring behind a gateway, whose rows may arrive after their cut.
         if block.tenant == TenantId::default() && last.is_some_and(|end| end > block.range.start()) {
             shared.violated(format!("{} begins at {:?}, before another ends", block.key, block.range.start()));
         }

@@ -1,0 +1,181 @@
+//! Two rulers and an Alertmanager. The rulers are killed in turn, while the cluster has faults of its own. Afterwards every tick must
+//! be recorded, and an alert that always fires must never have been resolved.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use distributor::Distributor;
+use engine::{Engine, EngineOptions};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use http_body_util::BodyExt;
+use http_client::{Body, HttpClientConfig, HttpError, Outgoing, Transport};
+use model::{Labels, Matcher, NameScheme, TenantId, TimeRange};
+use notifier::Notifier;
+use parking_lot::Mutex;
+use ruler::Ruler;
+use rules::{Context, Defaults, FileOptions, Group};
+use serde_json::Value;
+use series::Consistency;
+use stdx::{ByteSize, CpuPool, Instant};
+use telemetry::Registry;
+
+use crate::simulation::Shared;
+use crate::{Event, Outsider};
+
+/// The second rule reads the result of the first one.
+const RULES: &str = "groups: [{name: g, rules: [
+    {record: first, expr: vector(time())}, {record: second, expr: first or absent_metric}, {alert: Always, expr: vector(1)}]}]";
+const TENANT: &str = "rules";
+const INTERVAL: Duration = Duration::from_secs(5);
+/// The longest time between two kills.
+const LONGEST_LIFE: Duration = Duration::from_secs(20);
+/// How long making up for missed ticks may take in a healthy cluster.
+const CATCH_UP_LIMIT: Duration = Duration::from_secs(60);
+
+pub(crate) struct Rulers {
+    shared: Shared,
+    alertmanager: Arc<Alertmanager>,
+    running: Vec<(Outsider, Ruler)>,
+}
+
+/// Keeps the alerts that it receives.
+#[derive(Debug, Default)]
+struct Alertmanager(Mutex<Vec<Value>>);
+
+impl Transport for Alertmanager {
+    fn round_trip(&self, outgoing: Outgoing) -> BoxFuture<'_, Result<http::Response<Body>, HttpError>> {
+        async move {
+            let body = outgoing.request.into_body().collect().await.unwrap().to_bytes();
+            self.0.lock().extend(serde_json::from_slice::<Vec<Value>>(&body).unwrap());
+            crate::scrapers::respond("text/plain", String::new()).await
+        }
+        .boxed()
+    }
+}
+
+impl Rulers {
+    /// Starts the rulers, and replaces the older one again and again until a time.
+    pub(crate) async fn run_until(shared: &Shared, until: Instant) -> Self {
+        let mut rulers = Self { shared: shared.clone(), alertmanager: Arc::default(), running: Vec::new() };
+        rulers.start(0);
+        for number in 1.. {
+            rulers.start(number);
+            shared.clock.sleep(shared.rng.duration(Duration::ZERO, LONGEST_LIFE)).await;
+            if shared.clock.now() >= until {
+                break;
+            }
+            shared.trace.note(format!("ruler {} is killed", number - 1));
+            shared.world.coverage.note(Event::RulerKilled);
+            rulers.running.remove(0).0.stop().await;
+        }
+        rulers
+    }
+
+    fn start(&mut self, number: u64) {
+        let (process, clock, registry) = (self.shared.world.outsider(), &self.shared.clock, Registry::new());
+        let (client, querier, tasks) = (Arc::new(process.client.clone()), process.querier.clone(), &process.tasks);
+        let (nodes, rng) = (process.nodes().clone(), self.shared.rng.fork());
+        let sink = Distributor::new(Default::default(), nodes, client.clone(), clock.clone(), rng, &registry, tasks);
+        let notifier = Notifier::with_transport(clock.clone(), &registry, tasks, self.alertmanager.clone());
+        add_alertmanager(&notifier);
+        let config = config(number);
+        let tenant = config.tenant.clone();
+        let environment = ruler::Environment {
+            cluster: client,
+            sink: Arc::new(sink),
+            engine: Engine::new(EngineOptions::default(), clock.clone(), CpuPool::inline()),
+            query_memory: ByteSize(64 << 20),
+            storage: move |consistency, metrics| querier.storage_for(&tenant, consistency, metrics),
+            notifier,
+            clock: clock.clone(),
+            registry,
+            tasks: tasks.clone(),
+        };
+        let ruler = Ruler::start(config, environment);
+        let defaults = Defaults {
+            interval: INTERVAL,
+            query_offset: Duration::ZERO,
+            syntax: Default::default(),
+            names: NameScheme::Utf8,
+        };
+        let file = rules::read_file(RULES, &FileOptions::default()).unwrap();
+        ruler.apply(vec![Group::new("rules.yml", &file.groups[0], &defaults).unwrap()], Context::default());
+        self.running.push((process, ruler));
+    }
+
+    /// Checks the results and the alerts, and stops the rulers.
+    pub(crate) async fn finish(self) {
+        let shared = &self.shared;
+        let (until, end_ms) = (shared.clock.now() + CATCH_UP_LIMIT, shared.clock.wall_ms());
+        while !shared.is_over()
+            && let Err(fault) = self.check_results(end_ms).await
+        {
+            if shared.clock.now() > until {
+                shared.violated(fault);
+            }
+            shared.clock.sleep(Duration::from_secs(1)).await;
+        }
+        let mut alerts = std::mem::take(&mut *self.alertmanager.0.lock());
+        alerts.retain(|alert| alert["labels"]["alertname"] == "Always");
+        // A firing alert ends four resend delays ahead, which is on another day.
+        let day = |time: &Value| time.as_str().map(|time| time[..10].to_owned());
+        if alerts.is_empty() || alerts.iter().any(|alert| day(&alert["startsAt"]) == day(&alert["endsAt"])) {
+            shared.violated(format!("an alert that always fires was not sent, or was resolved: {alerts:?}"));
+        }
+        for (process, _ruler) in self.running {
+            process.stop().await;
+        }
+    }
+
+    /// Checks that both recording rules have their time as the result of each tick, from the first finished one up to `end_ms`.
+    async fn check_results(&self, end_ms: i64) -> Result<(), String> {
+        let read = async |metric| {
+            let (tenant, matcher) = (TenantId::new(TENANT).unwrap(), Matcher::equal("__name__", metric));
+            let read = self.shared.outsider.read_tenant(&tenant, matcher, TimeRange::ALL, Consistency::Strong).await;
+            let series = read.map_err(|error| error.to_string())?.pop();
+            series.map(|(_, samples)| samples).ok_or_else(|| format!("{metric} was never recorded"))
+        };
+        let first_ms = read("RULE_GROUP_EVALUATED").await?[0].0;
+        for metric in ["first", "second"] {
+            let samples = read(metric).await?;
+            for time in (first_ms..end_ms).step_by(INTERVAL.as_millis() as usize) {
+                let value = samples.iter().find(|(other, _)| *other == time).map(|(_, value)| *value);
+                if value != Some(time as f64 / 1000.0) {
+                    return Err(format!("the rule {metric} has {value:?} at {time}"));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn config(number: u64) -> ruler::Config {
+    let hour = Duration::from_secs(3600);
+    ruler::Config {
+        name: format!("ruler-{number}"),
+        incarnation: number + 1,
+        address: String::new(),
+        tenant: TenantId::new(TENANT).unwrap(),
+        max_concurrency: 4,
+        max_catch_up: hour,
+        resend_delay: 6 * hour,
+        outage_tolerance: hour,
+        grace_period: Duration::ZERO,
+        optional_metrics: None,
+    }
+}
+
+fn add_alertmanager(notifier: &Notifier) {
+    let group = notifier::Group {
+        name: "simulated".to_owned(),
+        client: HttpClientConfig::default(),
+        timeout: INTERVAL,
+        scheme: "http".to_owned(),
+        path_prefix: "/".to_owned(),
+        relabel: Vec::new(),
+        alert_relabel: Vec::new(),
+    };
+    notifier.apply(notifier::Settings::default(), vec![group]).unwrap();
+    notifier.set_targets("simulated", vec![Labels::from_pairs([("__address__", "alertmanager:9093")])]);
+}
