@@ -123,10 +123,15 @@ fn check_roles(flags: &ServerFlags) -> Result<(), String> {
 async fn serve(flags: ServerFlags) -> Result<ExitCode, String> {
     let http = TcpNet.listen(&flags.web_listen_address.to_string()).await;
     let http = http.map_err(|error| format!("listen on {}: {error}", flags.web_listen_address))?;
-    let running = Running::start(flags, Clock::system(), http).await?;
+    // An ingester can wait long for its cluster, and process 1 of a container gets no signal without a handler.
+    let mut stop = shutdown::StopSignals::listen()?;
+    let running = tokio::select! {
+        running = Running::start(flags, Clock::system(), http) => running?,
+        () = stop.next() => return Ok(ExitCode::SUCCESS),
+    };
     shutdown::watch_node_exporter(&running.process, &running.settings);
     tracing::info!(address = %running.process.flags.web_listen_address, roles = ?running.process.flags.role, "serving");
-    running.run_until_stopped().await
+    running.run_until_stopped(stop).await
 }
 
 /// A running server.

@@ -37,20 +37,18 @@ pub(super) fn watch_node_exporter(process: &Process, settings: &Arc<Settings>) {
 
 impl Running {
     /// Runs until a signal or a fatal error of the ingester, and then shuts down gracefully.
-    pub(super) async fn run_until_stopped(self) -> Result<ExitCode, String> {
-        let on = |kind| signal(kind).map_err(|error| format!("wait for signals: {error}"));
-        let (mut hangup, mut terminate, mut interrupt) =
-            (on(SignalKind::hangup())?, on(SignalKind::terminate())?, on(SignalKind::interrupt())?);
+    pub(super) async fn run_until_stopped(self, mut stop: StopSignals) -> Result<ExitCode, String> {
+        let mut hangup = on(SignalKind::hangup())?;
         let outcome = loop {
             tokio::select! {
                 _ = hangup.recv() => {
                     // `reload` logs errors, and the previous configuration stays active.
                     drop(self.settings.reload());
                 }
-                () = either(&mut terminate, &mut interrupt) => {
+                () = stop.next() => {
                     tokio::select! {
                         () = self.drain_if_removed() => {}
-                        () = either(&mut terminate, &mut interrupt) => {
+                        () = stop.next() => {
                             tracing::warn!("asked to stop again; stopping before all data are moved");
                         }
                     }
@@ -112,11 +110,27 @@ impl Running {
     }
 }
 
-async fn either(first: &mut Signal, second: &mut Signal) {
-    tokio::select! {
-        _ = first.recv() => {}
-        _ = second.recv() => {}
+/// The signals that stop a server.
+pub(super) struct StopSignals {
+    terminate: Signal,
+    interrupt: Signal,
+}
+
+impl StopSignals {
+    pub(super) fn listen() -> Result<Self, String> {
+        Ok(Self { terminate: on(SignalKind::terminate())?, interrupt: on(SignalKind::interrupt())? })
     }
+
+    pub(super) async fn next(&mut self) {
+        tokio::select! {
+            _ = self.terminate.recv() => {}
+            _ = self.interrupt.recv() => {}
+        }
+    }
+}
+
+fn on(kind: SignalKind) -> Result<Signal, String> {
+    signal(kind).map_err(|error| format!("wait for signals: {error}"))
 }
 
 async fn ended(ingester: Option<&Ingester>) -> FatalError {
