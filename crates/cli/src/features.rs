@@ -55,7 +55,8 @@ fn category(name: &str, features: impl IntoIterator<Item = (&'static str, bool)>
 }
 
 /// The supported service discovery mechanisms.
-const OWN_PROVIDERS: [&str; 7] = ["consul", "dns", "docker", "file", "http", "kubernetes", "static"];
+const OWN_PROVIDERS: [&str; 10] =
+    ["consul", "dns", "docker", "ec2", "file", "http", "kubernetes", "nomad", "puppetdb", "static"];
 
 const PROVIDERS: [&str; 37] = [
     "aws",

@@ -60,9 +60,12 @@ const DISCOVERY: &[&str] = &[
     "consul_sd_configs",
     "dns_sd_configs",
     "docker_sd_configs",
+    "ec2_sd_configs",
     "file_sd_configs",
     "http_sd_configs",
     "kubernetes_sd_configs",
+    "nomad_sd_configs",
+    "puppetdb_sd_configs",
 ];
 
 /// A notice for each kind of setting in the document `root` that is not acted on: the first place of each.

@@ -122,15 +122,15 @@ fn notices_name_unsupported_settings_once() {
     let text = "
 global: {scrape_failure_log_file: f, external_labels: {a: $NOTHING}}
 rule_files: [rules.yml]
-alerting: {alertmanagers: [{dns_sd_configs: [{names: [a]}], nomad_sd_configs: [{server: 'http://a'}]}]}
+alerting: {alertmanagers: [{dns_sd_configs: [{names: [a]}], eureka_sd_configs: [{server: 'http://a'}]}]}
 scrape_configs:
 - job_name: a
   file_sd_configs: [{files: [a.yml]}]
   kubernetes_sd_configs: [{role: pod}]
   dns_sd_configs: [{names: [a]}]
-  nomad_sd_configs: [{server: 'http://a'}]
+  eureka_sd_configs: [{server: 'http://a'}]
 - job_name: b
-  nomad_sd_configs: [{server: 'http://b'}]
+  eureka_sd_configs: [{server: 'http://b'}]
   http_sd_configs:
   - {url: 'http://a', basic_auth: {username: u, password_ref: p}}
 ";
@@ -141,8 +141,8 @@ scrape_configs:
         shown,
         [
             format!("{MAIN}:2: global.scrape_failure_log_file: {inactive}"),
-            format!("{MAIN}:4: alerting.alertmanagers[0].nomad_sd_configs: {inactive}"),
-            format!("{MAIN}:10: scrape_configs[0].nomad_sd_configs: {inactive}"),
+            format!("{MAIN}:4: alerting.alertmanagers[0].eureka_sd_configs: {inactive}"),
+            format!("{MAIN}:10: scrape_configs[0].eureka_sd_configs: {inactive}"),
             format!("{MAIN}:14: scrape_configs[1].http_sd_configs[0].basic_auth.password_ref: {inactive}"),
             format!("{MAIN}:2: global.external_labels: the environment has no variable NOTHING"),
         ]

@@ -9,10 +9,13 @@ use crate::consul::{ConsulConfig, Services};
 use crate::discoverer::{Context, Mechanism};
 use crate::dns::{DnsConfig, Lookups};
 use crate::docker::{Containers, DockerConfig};
+use crate::ec2::{Ec2Config, Instances};
 use crate::file::Files;
 use crate::group::TargetGroup;
 use crate::http::Urls;
 use crate::kubernetes::{self, KubernetesConfig};
+use crate::nomad::{NomadConfig, Registrations};
+use crate::puppetdb::{PuppetDbConfig, Resources};
 
 /// The settings of one mechanism. A mechanism with equal settings keeps running when settings are reloaded.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +30,12 @@ pub enum MechanismConfig {
     Consul(Box<ConsulConfig>),
     /// Containers in Docker.
     Docker(Box<DockerConfig>),
+    /// Instances in Amazon EC2.
+    Ec2(Box<Ec2Config>),
+    /// Services in Nomad.
+    Nomad(Box<NomadConfig>),
+    /// Resources in PuppetDB.
+    PuppetDb(Box<PuppetDbConfig>),
     /// Targets in DNS records.
     Dns(DnsConfig),
     /// Targets in Kubernetes.
@@ -63,6 +72,9 @@ impl MechanismConfig {
             Self::Http(_) => "http",
             Self::Consul(_) => "consul",
             Self::Docker(_) => "docker",
+            Self::Ec2(_) => "ec2",
+            Self::Nomad(_) => "nomad",
+            Self::PuppetDb(_) => "puppetdb",
             Self::Dns(_) => "dns",
             Self::Kubernetes(_) => "kubernetes",
         }
@@ -79,6 +91,9 @@ impl MechanismConfig {
             Self::Http(config) => Box::new(Urls::mechanism(config, context)?),
             Self::Consul(config) => Box::new(Services::new(config, context)?),
             Self::Docker(config) => Box::new(Containers::mechanism(config, context)?),
+            Self::Ec2(config) => Box::new(Instances::mechanism(config, context)?),
+            Self::Nomad(config) => Box::new(Registrations::mechanism(config, context)?),
+            Self::PuppetDb(config) => Box::new(Resources::mechanism(config, context)?),
             Self::Dns(config) => Box::new(Lookups::mechanism(config, context)),
             Self::Kubernetes(config) => kubernetes::build(config, context)?,
         })

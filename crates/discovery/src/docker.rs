@@ -6,18 +6,16 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use http_client::{HttpClient, HttpClientConfig, HttpError, Request, StatusCode, parse_url};
+use http_client::{HttpClient, HttpClientConfig, Request, parse_url};
 use model::Labels;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 
 use crate::discoverer::Context;
+use crate::fetch::fetch_json;
 use crate::group::TargetGroup;
 use crate::poller::{Poller, Source};
 use container::{Container, Network, targets};
-
-/// The maximum size of a response.
-const MAX_BYTES: u64 = 256 << 20;
 
 /// Settings of Docker discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,13 +65,7 @@ impl Containers {
         let uri = parse_url(&url).map_err(|error| format!("parse URL {url:?}: {error}"))?;
         let mut request = Request::get(uri, self.config.refresh_interval);
         request.unix_socket.clone_from(&self.unix_socket);
-        request.max_bytes = MAX_BYTES;
-        let response = self.client.send(request).await.map_err(|error: HttpError| error.message())?;
-        if response.status != StatusCode::OK {
-            let message = String::from_utf8_lossy(&response.body);
-            return Err(format!("server returned HTTP status {}: {}", response.status, message.trim()));
-        }
-        serde_json::from_slice(&response.body).map_err(|error| format!("decode response: {error}"))
+        fetch_json(&self.client, request).await
     }
 
     /// The parameter with the filters: a JSON object of objects whose keys are the values.

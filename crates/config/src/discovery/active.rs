@@ -1,8 +1,8 @@
 //! Conversion of settings to the mechanisms of the crate `discovery`.
 
 use ::discovery::{
-    ConsulConfig, DnsConfig, DnsRecordType, DockerConfig, FileConfig, HttpConfig, KubernetesConfig, KubernetesRole,
-    MechanismConfig, TargetGroup,
+    AccessKey, ConsulConfig, DnsConfig, DnsRecordType, DockerConfig, Ec2Config, FileConfig, HttpConfig,
+    KubernetesConfig, KubernetesRole, MechanismConfig, NomadConfig, PuppetDbConfig, TargetGroup,
 };
 use ::kubernetes::{ApiServer, Selectors};
 use http_client::Source;
@@ -101,6 +101,9 @@ impl Entry {
             "consul_sd_configs" => Some(MechanismConfig::Consul(Box::new(self.consul()))),
             "docker_sd_configs" => Some(MechanismConfig::Docker(Box::new(self.docker()))),
             "dns_sd_configs" => Some(MechanismConfig::Dns(self.dns())),
+            "ec2_sd_configs" => Some(MechanismConfig::Ec2(Box::new(self.ec2()))),
+            "nomad_sd_configs" => Some(MechanismConfig::Nomad(Box::new(self.nomad()))),
+            "puppetdb_sd_configs" => Some(MechanismConfig::PuppetDb(Box::new(self.puppetdb()))),
             _ => None,
         }
     }
@@ -141,6 +144,48 @@ impl Entry {
             host_networking_host: self.text("host_networking_host").to_owned(),
             match_first_network: self.flag("match_first_network"),
             filters: filters.collect(),
+            refresh_interval: self.duration("refresh_interval"),
+            client: self.client(),
+        }
+    }
+
+    fn ec2(&self) -> Ec2Config {
+        let text = |key| self.text(key).to_owned();
+        let key = AccessKey { id: text("access_key"), secret: self.secret("secret_key").reveal().to_owned() };
+        let filters = self.filters("filters").iter().map(|filter| (filter.name.clone(), filter.values.clone()));
+        Ec2Config {
+            endpoint: text("endpoint"),
+            region: text("region"),
+            keys: Some(key).filter(|key| !key.id.is_empty() && !key.secret.is_empty()),
+            profile: text("profile"),
+            role_arn: text("role_arn"),
+            external_id: text("external_id"),
+            port: u16::try_from(self.number("port")).unwrap_or_default(),
+            filters: filters.collect(),
+            refresh_interval: self.duration("refresh_interval"),
+            client: self.client(),
+        }
+    }
+
+    fn nomad(&self) -> NomadConfig {
+        let text = |key| self.text(key).to_owned();
+        NomadConfig {
+            server: text("server"),
+            namespace: text("namespace"),
+            region: text("region"),
+            allow_stale: self.flag("allow_stale"),
+            tag_separator: text("tag_separator"),
+            refresh_interval: self.duration("refresh_interval"),
+            client: self.client(),
+        }
+    }
+
+    fn puppetdb(&self) -> PuppetDbConfig {
+        PuppetDbConfig {
+            url: self.text("url").to_owned(),
+            query: self.text("query").to_owned(),
+            include_parameters: self.flag("include_parameters"),
+            port: u16::try_from(self.number("port")).unwrap_or_default(),
             refresh_interval: self.duration("refresh_interval"),
             client: self.client(),
         }

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::path::Path;
 use std::sync::Arc;
 
+use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::header::HeaderValue;
 use hyper::server::conn::http1;
@@ -79,6 +80,9 @@ async fn serve(shared: Arc<Shared>, stream: impl AsyncRead + AsyncWrite + Unpin)
 }
 
 async fn answer(shared: Arc<Shared>, request: Request<Incoming>) -> Result<Response<String>, Infallible> {
+    if request.headers().get("authorization").is_some_and(|value| value.as_bytes().starts_with(b"AWS4-HMAC-SHA256")) {
+        return Ok(answer_form(&shared, request).await);
+    }
     let query = request.uri().query().unwrap_or_default();
     let known = query.split('&').find_map(|pair| pair.strip_prefix("index=")?.parse::<u64>().ok());
     let mut version = shared.version.subscribe();
@@ -96,4 +100,13 @@ async fn answer(shared: Arc<Shared>, request: Request<Incoming>) -> Result<Respo
     headers.insert("api-version", HeaderValue::from_static("1.47"));
     headers.insert("x-consul-index", version.into());
     Ok(response)
+}
+
+/// Answers a request to AWS with a text. The sorted fields of its form take the place of the path.
+async fn answer_form(shared: &Shared, request: Request<Incoming>) -> Response<String> {
+    let form = request.into_body().collect().await.unwrap().to_bytes();
+    let mut fields: Vec<_> = str::from_utf8(&form).unwrap().split('&').collect();
+    fields.sort_unstable();
+    let found = shared.answers.lock().get(&fields.join("&")).cloned();
+    Response::new(found.unwrap_or_else(|| panic!("no answer for {fields:?}")).as_str().unwrap().to_owned())
 }

@@ -6,6 +6,7 @@ mod answers;
 mod consul;
 mod docker;
 mod kubernetes;
+mod lists;
 mod objects;
 mod prometheus;
 

@@ -1,0 +1,155 @@
+//! Credentials for AWS.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use object_store::aws::{AmazonS3Builder, AwsCredential, AwsCredentialProvider};
+use serde::Deserialize;
+use stdx::Clock;
+use tokio::time::Instant;
+
+use super::api::{Api, field};
+use super::{Ec2Config, setting_or};
+
+/// When a session of a role is replaced. It is valid for an hour.
+const RENEWAL: Duration = Duration::from_secs(45 * 60);
+
+/// Finds credentials, and renews them.
+pub(super) struct Credentials {
+    config: Ec2Config,
+    sts: Api,
+    clock: Clock,
+    default_chain: Option<AwsCredentialProvider>,
+    /// The session of the role, and when it was begun.
+    session: Option<(Arc<AwsCredential>, Instant)>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Assumed {
+    assume_role_result: AssumedRole,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct AssumedRole {
+    credentials: Session,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Session {
+    access_key_id: String,
+    secret_access_key: String,
+    session_token: String,
+}
+
+impl Credentials {
+    pub(super) fn new(config: Ec2Config, sts: Api, clock: Clock) -> Self {
+        Self { config, sts, clock, default_chain: None, session: None }
+    }
+
+    pub(super) async fn current(&mut self) -> Result<Arc<AwsCredential>, String> {
+        let now = self.clock.now();
+        if let Some((session, _)) = self.session.as_ref().filter(|(_, begun)| now.duration_since(*begun) < RENEWAL) {
+            return Ok(session.clone());
+        }
+        let own = self.own().await?;
+        if self.config.role_arn.is_empty() {
+            return Ok(own);
+        }
+        let mut form = field("RoleArn", &self.config.role_arn) + &field("RoleSessionName", "ringwood");
+        if !self.config.external_id.is_empty() {
+            form += &field("ExternalId", &self.config.external_id);
+        }
+        let assumed: Assumed = self.sts.call(("AssumeRole", "2011-06-15"), &form, &own).await?;
+        let Session { access_key_id, secret_access_key, session_token } = assumed.assume_role_result.credentials;
+        let session =
+            AwsCredential { key_id: access_key_id, secret_key: secret_access_key, token: Some(session_token) };
+        Ok(self.session.insert((Arc::new(session), now)).0.clone())
+    }
+
+    /// The keys of the settings or of a profile, or else those that the client of a bucket would find.
+    async fn own(&mut self) -> Result<Arc<AwsCredential>, String> {
+        if let Some(keys) = &self.config.keys {
+            return Ok(Arc::new(AwsCredential {
+                key_id: keys.id.clone(),
+                secret_key: keys.secret.clone(),
+                token: None,
+            }));
+        }
+        if let Some(profile) = setting_or(&self.config.profile, &["AWS_PROFILE"]) {
+            let in_home = |_| format!("{}/.aws/credentials", std::env::var("HOME").unwrap_or_default());
+            let path = std::env::var("AWS_SHARED_CREDENTIALS_FILE").unwrap_or_else(in_home);
+            let file = tokio::fs::read_to_string(&path).await.map_err(|error| format!("read {path}: {error}"))?;
+            return of_profile(&file, &profile).ok_or_else(|| format!("{path} has no keys for the profile {profile}"));
+        }
+        let fail = |error| format!("find credentials for AWS: {error}");
+        let chain = match &self.default_chain {
+            Some(chain) => chain,
+            None => {
+                // This fails only if the process has a provider already.
+                let _ = rustls::crypto::ring::default_provider().install_default();
+                let store = AmazonS3Builder::from_env().with_region(&self.sts.region).with_bucket_name("unused");
+                self.default_chain.insert(store.build().map_err(fail)?.credentials().clone())
+            }
+        };
+        chain.get_credential().await.map_err(fail)
+    }
+}
+
+/// The keys of a profile in a shared credentials file.
+fn of_profile(file: &str, profile: &str) -> Option<Arc<AwsCredential>> {
+    let heading = format!("[{profile}]");
+    let value = |name: &str| {
+        let lines = file.lines().map(str::trim).skip_while(|line| *line != heading).skip(1);
+        let mut pairs = lines.take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once('='));
+        pairs.find(|(key, _)| key.trim() == name).map(|(_, value)| value.trim().to_owned())
+    };
+    let (key_id, secret_key) = (value("aws_access_key_id")?, value("aws_secret_access_key")?);
+    Some(Arc::new(AwsCredential { key_id, secret_key, token: value("aws_session_token") }))
+}
+
+#[cfg(test)]
+mod tests {
+    use http_client::{HttpClient, HttpClientConfig};
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::AccessKey;
+
+    #[test]
+    fn a_profile_ends_at_the_next_heading() {
+        let file = "[a]\naws_access_key_id = A\n[b]\naws_access_key_id=B\naws_secret_access_key = s=\n";
+        assert_eq!(of_profile(file, "b").unwrap().secret_key, "s=");
+        assert!(of_profile(file, "a").is_none() && of_profile(file, "c").is_none());
+    }
+
+    #[tokio::test]
+    async fn a_role_is_assumed_once_for_a_session() {
+        let (listener, clock) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Clock::system());
+        let client = HttpClient::new(HttpClientConfig::default(), clock.clone()).unwrap();
+        let sts = Api::new(client, "sts", "north", &format!("http://{}", listener.local_addr().unwrap())).unwrap();
+        let keys = Some(AccessKey { id: "OWN".into(), secret: "secret".into() });
+        let config = Ec2Config { keys, role_arn: "role/a".into(), external_id: "x".into(), ..Ec2Config::default() };
+        let mut credentials = Credentials::new(config, sts, clock);
+        let serve_once = async move {
+            let (mut stream, mut request) = (listener.accept().await.unwrap().0, Vec::new());
+            while !request.ends_with(b"ExternalId=x") {
+                request.push(stream.read_u8().await.unwrap());
+            }
+            let answer = "HTTP/1.0 200 OK\r\n\r\n<AssumeRoleResponse><AssumeRoleResult><Credentials>\
+                <AccessKeyId>ROLE</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken>\
+                </Credentials></AssumeRoleResult></AssumeRoleResponse>";
+            stream.write_all(answer.as_bytes()).await.unwrap();
+            String::from_utf8(request).unwrap()
+        };
+        let (request, first) = tokio::join!(serve_once, credentials.current());
+        for part in ["Credential=OWN/", "/north/sts/aws4_request", "Action=AssumeRole&", "RoleArn=role%2Fa&"] {
+            assert!(request.contains(part), "{part}: {request}");
+        }
+        assert_eq!(first.unwrap().token.as_deref(), Some("t"));
+        assert_eq!(credentials.current().await.unwrap().key_id, "ROLE");
+    }
+}
