@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use http::header::{ACCEPT, HeaderValue, USER_AGENT};
+use http::Method;
+use http::header::{ACCEPT, CONTENT_TYPE, HeaderValue, USER_AGENT};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Limited};
 use http_client::{HttpClient, HttpClientConfig, HttpError, Request, parse_url};
@@ -56,18 +57,36 @@ impl Connection {
 
     /// Requests a path and returns the response if its status is OK. The body is not read.
     pub(crate) async fn open(&self, path: &str, clock: &Clock) -> Result<http::Response<Body>, Failure> {
+        self.send(Method::GET, path, Bytes::new(), clock).await
+    }
+
+    /// The same with any method, and a body of JSON.
+    pub(crate) async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+        clock: &Clock,
+    ) -> Result<http::Response<Body>, Failure> {
         let accept = HeaderValue::from_static("application/json");
         let agent = HeaderValue::from_static(concat!("Ringwood/", env!("CARGO_PKG_VERSION")));
+        let mut headers = vec![(ACCEPT, accept), (USER_AGENT, agent)];
+        if !body.is_empty() {
+            let format =
+                if method == Method::PATCH { "application/strategic-merge-patch+json" } else { "application/json" };
+            headers.push((CONTENT_TYPE, HeaderValue::from_static(format)));
+        }
         let response = match self {
             Self::Http { client, base } => {
                 let uri = parse_url(&format!("{base}{path}")).map_err(|error| Failure::new(error.to_string()))?;
-                let mut request = Request::get(uri, TIMEOUT);
-                request.headers.extend([(ACCEPT, accept), (USER_AGENT, agent)]);
+                let mut request = Request { method, body, ..Request::get(uri, TIMEOUT) };
+                request.headers.extend(headers);
                 client.open(request).await?.map(|body| body.map_err(Failure::from).boxed_unsync())
             }
             Self::Kubeconfig(kubeconfig) => {
-                let mut request = http::Request::get(path).body(()).map_err(|error| Failure::new(error.to_string()))?;
-                request.headers_mut().extend([(ACCEPT, accept), (USER_AGENT, agent)]);
+                let request = http::Request::builder().method(method).uri(path).body(body);
+                let mut request = request.map_err(|error| Failure::new(error.to_string()))?;
+                request.headers_mut().extend(headers);
                 let answer = clock.timeout(TIMEOUT, kubeconfig.send(request)).await;
                 answer.unwrap_or_else(|| Err(HttpError::Timeout.into()))?
             }

@@ -26,6 +26,11 @@ impl Failure {
         matches!(self.status, Some(StatusCode::NOT_FOUND | StatusCode::FORBIDDEN))
     }
 
+    /// Whether a permission is missing.
+    pub fn is_forbidden(&self) -> bool {
+        self.status == Some(StatusCode::FORBIDDEN)
+    }
+
     /// Whether the server cannot continue from the requested version: it is too old, or too new because the server's data were restored
     /// from a backup.
     pub(crate) fn is_expired(&self) -> bool {

@@ -16,6 +16,7 @@ use crate::connection::{ConnectError, Connection};
 use crate::kind::Kind;
 use crate::kubeconfig::Kubeconfig;
 use crate::reflector::Reflector;
+use crate::requests::Requests;
 use crate::store::Store;
 use crate::watch::{Running, Selectors, Watch, path};
 
@@ -101,8 +102,7 @@ impl Kubernetes {
         namespace: Option<&str>,
         selectors: &Selectors,
     ) -> Result<Watch<T>, ConnectError> {
-        let outside = self.0.kubeconfig.clone().filter(|_| *server == ApiServer::InCluster).map(ApiServer::Kubeconfig);
-        let server = outside.as_ref().unwrap_or(server);
+        let server = &self.resolve(server);
         let namespace = namespace.filter(|_| T::IS_NAMESPACED);
         let key =
             WatchKey { kind: TypeId::of::<T>(), namespace: namespace.map(str::to_owned), selectors: selectors.clone() };
@@ -128,23 +128,42 @@ impl Kubernetes {
         Ok(Watch::new(running))
     }
 
+    /// A connection for single requests.
+    ///
+    /// # Errors
+    /// If the settings can never work.
+    pub fn requests(&self, server: &ApiServer) -> Result<Requests, ConnectError> {
+        Ok(Requests { connection: self.connect(&self.resolve(server))?, clock: self.0.environment.clock.clone() })
+    }
+
+    fn resolve(&self, server: &ApiServer) -> ApiServer {
+        match (server, &self.0.kubeconfig) {
+            (ApiServer::InCluster, Some(path)) => ApiServer::Kubeconfig(path.clone()),
+            _ => server.clone(),
+        }
+    }
+
     /// A connection that has room for one more watch.
     fn connection(&self, server: &mut Server) -> Result<Arc<Connection>, ConnectError> {
         let usable = server.connections.iter().filter(|connection| connection.strong_count() < WATCHES_PER_CONNECTION);
         if let Some(connection) = usable.filter_map(Weak::upgrade).next() {
             return Ok(connection);
         }
+        let connection = self.connect(&server.address)?;
+        server.connections.push(Arc::downgrade(&connection));
+        Ok(connection)
+    }
+
+    fn connect(&self, server: &ApiServer) -> Result<Arc<Connection>, ConnectError> {
         let clock = self.0.environment.clock.clone();
-        let connection = Arc::new(match &server.address {
+        Ok(Arc::new(match server {
             ApiServer::InCluster => {
                 let account = self.service_account().ok_or(ConnectError::NotInCluster)?;
                 Connection::http(&account.url(), account.client(), clock)?
             }
             ApiServer::Kubeconfig(path) => Connection::Kubeconfig(Kubeconfig::new(path.clone())),
             ApiServer::Url { url, client } => Connection::http(url, HttpClientConfig::clone(client), clock)?,
-        });
-        server.connections.push(Arc::downgrade(&connection));
-        Ok(connection)
+        }))
     }
 
     fn start<T: Kind>(&self, connection: Arc<Connection>, path: String) -> Running<T> {

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
 use http_body_util::BodyExt;
 use kube::config::{KubeConfigOptions, Kubeconfig as File};
 use kube::{Client, Config};
@@ -28,8 +29,8 @@ impl Kubeconfig {
         Self { path, known: Mutex::new(None) }
     }
 
-    pub(crate) async fn send(&self, request: http::Request<()>) -> Result<http::Response<Body>, Failure> {
-        let request = request.map(|()| kube::client::Body::empty());
+    pub(crate) async fn send(&self, request: http::Request<Bytes>) -> Result<http::Response<Body>, Failure> {
+        let request = request.map(kube::client::Body::from);
         let response = self.client().await?.send(request).await.map_err(|error| Failure::new(error_chain(&error)))?;
         if response.status() == http::StatusCode::UNAUTHORIZED {
             // The certificate or the credentials of a plugin may have been replaced: the next request reads them again.

@@ -42,6 +42,7 @@ mod handle;
 mod kind;
 mod kubeconfig;
 mod reflector;
+mod requests;
 mod store;
 mod watch;
 
@@ -50,5 +51,6 @@ pub use connection::ConnectError;
 pub use failure::Failure;
 pub use handle::{Environment, Kubernetes};
 pub use kind::{Kind, Metadata, Namespace, ObjectKey, OwnerReference, or_default};
+pub use requests::Requests;
 pub use store::{Changes, Status};
 pub use watch::{Selectors, Watch};
