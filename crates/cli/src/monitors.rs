@@ -18,10 +18,14 @@ const CLUSTER: &str = "cluster";
 /// If the flags can't work.
 pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), String> {
     let config = process.flags.kubernetes.monitors()?;
-    let (Some(config), Some(kubernetes)) = (config, settings.kubernetes()) else { return Ok(()) };
+    let (Some(config), Some(kubernetes), Some(scraper)) =
+        (config, settings.kubernetes().cloned(), settings.scraper().cloned())
+    else {
+        return Ok(());
+    };
     let (clock, cpu) = (process.clock.clone(), process.pools.scraping.clone());
     let started =
-        monitor_watch::start(config, kubernetes.clone(), clock, cpu.clone(), &process.registry, &process.tasks);
+        monitor_watch::start(config, kubernetes, scraper, clock, cpu.clone(), &process.registry, &process.tasks);
     let mut monitored = started.map_err(|error| format!("--kubernetes.prometheus: {error}"))?;
     let settings = settings.clone();
     process.tasks.spawn_until_stopped("apply-monitors", async move {

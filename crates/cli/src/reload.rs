@@ -178,10 +178,11 @@ impl Settings {
         self.scraping.as_ref().map(|scraping| &scraping.context.kubernetes)
     }
 
-    /// The objects of prometheus-operator that are invalid, with the reason.
+    /// The objects of prometheus-operator that are invalid or have no targets, with the reason.
     pub(crate) fn rejected_monitors(&self) -> Vec<String> {
         let monitored = self.state.lock().monitored.clone();
-        monitored.rejected.iter().map(|rejected| format!("{}: {}", rejected.object, rejected.reason)).collect()
+        let all = monitored.rejected.iter().chain(&monitored.without_targets);
+        all.map(|rejected| format!("{}: {}", rejected.object, rejected.reason)).collect()
     }
 
     /// Replaces the scrape configurations for monitors. The configuration file is not read again.

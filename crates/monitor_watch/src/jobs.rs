@@ -1,6 +1,6 @@
 //! From translated objects to scrape configurations.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::path::Path;
 
 use config::scrape::ScrapeConfig;
@@ -19,7 +19,8 @@ type Read = Result<Vec<ScrapeConfig>, String>;
 pub(crate) struct Jobs {
     known: HashMap<String, Read>,
     next: HashMap<String, Read>,
-    names: BTreeSet<String>,
+    /// The object that describes each job, by the job's name.
+    pub(crate) objects: HashMap<String, String>,
     pub(crate) configs: Vec<ScrapeConfig>,
     pub(crate) rejected: Vec<Rejected>,
 }
@@ -28,7 +29,7 @@ impl Jobs {
     /// Begins the next translation.
     pub(crate) fn begin(&mut self) {
         self.known = std::mem::take(&mut self.next);
-        self.names.clear();
+        self.objects.clear();
         self.configs.clear();
         self.rejected.clear();
     }
@@ -46,7 +47,8 @@ impl Jobs {
             match &read {
                 Ok(configs) => {
                     for config in configs {
-                        if self.names.insert(config.job_name.clone()) {
+                        if !self.objects.contains_key(&config.job_name) {
+                            self.objects.insert(config.job_name.clone(), object.clone());
                             self.configs.push(config.clone());
                         }
                     }

@@ -2,13 +2,17 @@
 //!
 //! [`start`] watches ServiceMonitors, PodMonitors, Probes and ScrapeConfigs, the namespaces that they are in, and the Secrets and
 //! ConfigMaps that they refer to. After each change, the crate `monitors` translates them. Invalid objects are left out alone, and
-//! reported in [`Monitored::rejected`].
+//! reported in [`Monitored::rejected`] and as Kubernetes events. Objects without targets are reported likewise.
 
+mod definitions;
+mod events;
 mod jobs;
 mod manifests;
 mod metrics;
+mod no_targets;
 mod references;
 mod resources;
 mod source;
+mod watches;
 
 pub use source::{Config, Monitored, PrometheusSource, Rejected, start};

@@ -54,7 +54,10 @@ enum Watched {
 
 /// A watch on each object that is referred to, so that no permission for all Secrets is needed.
 #[derive(Default)]
-pub(crate) struct WatchedReferences(BTreeMap<Reference, Watched>);
+pub(crate) struct WatchedReferences {
+    watches: BTreeMap<Reference, Watched>,
+    were_settled: bool,
+}
 
 impl WatchedReferences {
     /// Watches these objects from now on, and no others.
@@ -64,9 +67,9 @@ impl WatchedReferences {
         kubernetes: &Kubernetes,
         server: &ApiServer,
     ) -> Result<(), ConnectError> {
-        self.0.retain(|reference, _| wanted.contains(reference));
+        self.watches.retain(|reference, _| wanted.contains(reference));
         for reference in wanted {
-            if self.0.contains_key(&reference) {
+            if self.watches.contains_key(&reference) {
                 continue;
             }
             let selectors = Selectors { field: format!("metadata.name={}", reference.name), ..Selectors::default() };
@@ -76,23 +79,30 @@ impl WatchedReferences {
             } else {
                 Watched::ConfigMap(kubernetes.watch(server, namespace, &selectors)?)
             };
-            self.0.insert(reference, watched);
+            self.watches.insert(reference, watched);
+            self.were_settled = false;
         }
         Ok(())
     }
 
+    /// Whether the last result of [`Self::known`] has all watched objects that exist.
+    pub(crate) fn were_settled(&self) -> bool {
+        self.were_settled
+    }
+
     /// Whether each object was read, or is known not to exist.
-    pub(crate) fn are_settled(&self) -> bool {
-        self.0.values().all(|watched| match watched {
+    fn are_settled(&self) -> bool {
+        self.watches.values().all(|watched| match watched {
             Watched::Secret(watch) => watch.status().is_settled(),
             Watched::ConfigMap(watch) => watch.status().is_settled(),
         })
     }
 
     /// The values of all objects.
-    pub(crate) fn known(&self) -> KnownReferences {
+    pub(crate) fn known(&mut self) -> KnownReferences {
+        self.were_settled = self.are_settled();
         let mut known = KnownReferences::default();
-        for (Reference { namespace, name, .. }, watched) in &self.0 {
+        for (Reference { namespace, name, .. }, watched) in &self.watches {
             let added = match watched {
                 Watched::Secret(watch) => {
                     watch.take_changes();
@@ -112,7 +122,7 @@ impl WatchedReferences {
 
     /// Futures that complete when one of the objects changes.
     pub(crate) fn changes(&self) -> impl Iterator<Item = BoxFuture<'_, ()>> {
-        self.0.values().map(|watched| match watched {
+        self.watches.values().map(|watched| match watched {
             Watched::Secret(watch) => watch.changed().boxed(),
             Watched::ConfigMap(watch) => watch.changed().boxed(),
         })

@@ -8,7 +8,10 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-/// A resource of `monitoring.coreos.com`.
+/// The API group of prometheus-operator.
+pub(crate) const GROUP: &str = "monitoring.coreos.com";
+
+/// A resource of that group.
 pub(crate) trait Resource: Sized + Send + Sync + 'static {
     /// Its name in manifests.
     const KIND: &'static str;
@@ -53,7 +56,7 @@ impl<'de, R: Resource> Deserialize<'de> for Found<R> {
 }
 
 impl<R: Resource> Kind for Found<R> {
-    const GROUP: &'static str = "monitoring.coreos.com";
+    const GROUP: &'static str = GROUP;
     const VERSION: &'static str = R::VERSION;
     const PLURAL: &'static str = R::PLURAL;
     const IS_NAMESPACED: bool = true;

@@ -1,30 +1,34 @@
 //! Watches objects, and translates them after each change.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use config::scrape::ScrapeConfig;
 use futures::FutureExt;
-use futures::future::{BoxFuture, select_all};
-use kubernetes::{ApiServer, ConnectError, Kubernetes, Namespace, Selectors, Watch};
+use futures::future::select_all;
+use kubernetes::{ApiServer, ConnectError, Kubernetes};
 use model::Labels;
 use monitors::{Invalid, Objects, Options, PodMonitor, Probe, Prometheus, ServiceMonitor, Translation, translate};
+use scraper::Scraper;
 use serde_json::Value;
 use stdx::{Clock, CpuPool, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
-use tokio::time::Instant;
 
+use crate::events::{self, Event};
 use crate::jobs::{Jobs, external_labels};
-use crate::manifests;
 use crate::metrics::Metrics;
+use crate::no_targets::EmptyJobs;
 use crate::references::{Asked, WatchedReferences};
-use crate::resources::{Found, PrometheusObject, Resource, selecting_all};
+use crate::resources::{Resource, selecting_all};
+use crate::watches::{Watches, add_namespaces};
+use crate::{definitions, manifests};
 
 /// How long to wait for further changes after the first.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
-/// How long to wait at most until all objects are read for the first time.
+/// How long to wait at most until all objects are read for the first time, and likewise new Secrets and ConfigMaps.
 const FIRST_READ_LIMIT: Duration = Duration::from_secs(30);
 /// How often files are read again.
 const FILE_INTERVAL: Duration = Duration::from_secs(30);
@@ -38,6 +42,8 @@ pub struct Config {
     pub prometheus: PrometheusSource,
     /// A folder with further objects, which are selected always.
     pub objects: Option<PathBuf>,
+    /// Whether to create the definitions of the kinds that the cluster lacks.
+    pub creates_definitions: bool,
 }
 
 /// Where the Prometheus resource is.
@@ -63,9 +69,11 @@ pub struct Monitored {
     pub external_labels: Labels,
     /// The objects that are invalid.
     pub rejected: Vec<Rejected>,
+    /// The valid objects with a job that has no targets.
+    pub without_targets: Vec<Rejected>,
 }
 
-/// An invalid object, or one that can't be read.
+/// An object that is invalid, can't be read, or has no targets.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rejected {
     /// Its kind, namespace and name.
@@ -81,24 +89,34 @@ impl Rejected {
 }
 
 /// Follows objects until `tasks` stop, and translates them in `cpu`. The first result comes when all objects are read.
+/// `scraper` is asked which jobs have no targets.
 ///
 /// # Errors
 /// If the settings for the API server can never work.
 pub fn start(
     config: Config,
     kubernetes: Kubernetes,
+    scraper: Arc<Scraper>,
     clock: Clock,
     cpu: CpuPool,
     registry: &Registry,
     tasks: &Tasks,
 ) -> Result<watch::Receiver<Arc<Monitored>>, ConnectError> {
     let (sender, receiver) = watch::channel(Arc::default());
+    let requests = kubernetes.requests(&config.server)?;
+    if config.creates_definitions {
+        tasks.spawn_until_stopped("definitions", definitions::create_missing(requests.clone(), clock.clone()));
+    }
+    let events = watch::Sender::default();
+    tasks.spawn_until_stopped("monitor-events", events::write(events.subscribe(), requests, clock.clone()));
     let source = Source {
         watches: Watches::new(&config, &kubernetes)?,
         references: WatchedReferences::default(),
         jobs: Jobs::default(),
         metrics: Metrics::register(registry),
-        started: clock.now(),
+        empty_jobs: EmptyJobs::default(),
+        scraper,
+        events,
         config,
         kubernetes,
         clock,
@@ -106,107 +124,6 @@ pub fn start(
     };
     tasks.spawn_until_stopped("monitors", source.run(cpu));
     Ok(receiver)
-}
-
-/// The watches on all objects of each kind.
-struct Watches {
-    prometheus: Option<Watch<PrometheusObject>>,
-    namespaces: Watch<Namespace>,
-    service_monitors: Watch<Found<ServiceMonitor>>,
-    pod_monitors: Watch<Found<PodMonitor>>,
-    probes: Watch<Found<Probe>>,
-    scrape_configs: Watch<Found<monitors::ScrapeConfig>>,
-}
-
-impl Watches {
-    fn new(config: &Config, kubernetes: &Kubernetes) -> Result<Self, ConnectError> {
-        let (server, all) = (&config.server, &Selectors::default());
-        let prometheus = match &config.prometheus {
-            PrometheusSource::File(_) => None,
-            PrometheusSource::Api { namespace, name } => {
-                let selectors = Selectors { field: format!("metadata.name={name}"), ..Selectors::default() };
-                Some(kubernetes.watch(server, Some(namespace), &selectors)?)
-            }
-        };
-        Ok(Self {
-            prometheus,
-            namespaces: kubernetes.watch(server, None, all)?,
-            service_monitors: kubernetes.watch(server, None, all)?,
-            pod_monitors: kubernetes.watch(server, None, all)?,
-            probes: kubernetes.watch(server, None, all)?,
-            scrape_configs: kubernetes.watch(server, None, all)?,
-        })
-    }
-
-    fn are_settled(&self) -> bool {
-        self.prometheus.as_ref().is_none_or(|watch| watch.status().is_settled())
-            && self.namespaces.status().is_settled()
-            && self.service_monitors.status().is_settled()
-            && self.pod_monitors.status().is_settled()
-            && self.probes.status().is_settled()
-            && self.scrape_configs.status().is_settled()
-    }
-
-    /// Futures that complete when one of the objects changes.
-    fn changes(&self) -> Vec<BoxFuture<'_, ()>> {
-        let mut changes = vec![
-            self.namespaces.changed().boxed(),
-            self.service_monitors.changed().boxed(),
-            self.pod_monitors.changed().boxed(),
-            self.probes.changed().boxed(),
-            self.scrape_configs.changed().boxed(),
-        ];
-        changes.extend(self.prometheus.as_ref().map(|watch| watch.changed().boxed()));
-        changes
-    }
-
-    /// The current objects. Unreadable ones are added to `rejected`.
-    fn objects(&self, rejected: &mut Vec<Rejected>) -> Objects {
-        self.namespaces.take_changes();
-        let labels = |namespace: Arc<Namespace>| (namespace.metadata.name.clone(), namespace.metadata.labels.clone());
-        let mut objects = Objects {
-            namespaces: self.namespaces.objects().into_iter().map(labels).collect(),
-            service_monitors: readable(&self.service_monitors, rejected),
-            pod_monitors: readable(&self.pod_monitors, rejected),
-            probes: readable(&self.probes, rejected),
-            scrape_configs: readable(&self.scrape_configs, rejected),
-        };
-        if !self.namespaces.status().is_complete {
-            // Without the permission to list namespaces, their labels are unknown.
-            add_namespaces(&mut objects);
-        }
-        objects
-    }
-}
-
-/// The objects of a watch that have the right types.
-fn readable<R: Resource>(watch: &Watch<Found<R>>, rejected: &mut Vec<Rejected>) -> Vec<Arc<R>> {
-    use kubernetes::Kind;
-    watch.take_changes();
-    let mut all = Vec::new();
-    for found in watch.objects() {
-        match &found.resource {
-            Ok(resource) => all.push(resource.clone()),
-            Err(invalid) => {
-                let object = format!("{} {}", R::KIND, found.metadata().key());
-                rejected.push(Rejected::new(object, invalid.to_string()));
-            }
-        }
-    }
-    all
-}
-
-/// Adds the missing namespaces of objects, without labels.
-fn add_namespaces(objects: &mut Objects) {
-    let namespaces = [
-        objects.service_monitors.iter().map(|object| object.metadata.namespace.clone()).collect::<Vec<_>>(),
-        objects.pod_monitors.iter().map(|object| object.metadata.namespace.clone()).collect(),
-        objects.probes.iter().map(|object| object.metadata.namespace.clone()).collect(),
-        objects.scrape_configs.iter().map(|object| object.metadata.namespace.clone()).collect(),
-    ];
-    for namespace in namespaces.into_iter().flatten() {
-        objects.namespaces.entry(namespace).or_default();
-    }
 }
 
 struct Source {
@@ -217,19 +134,25 @@ struct Source {
     references: WatchedReferences,
     jobs: Jobs,
     metrics: Metrics,
-    started: Instant,
+    scraper: Arc<Scraper>,
+    empty_jobs: EmptyJobs,
+    events: watch::Sender<BTreeSet<Event>>,
     sender: watch::Sender<Arc<Monitored>>,
 }
 
 impl Source {
     async fn run(mut self, cpu: CpuPool) {
+        let (started, mut unsettled_since) = (self.clock.now(), None);
         loop {
-            let is_late = self.clock.now().duration_since(self.started) > FIRST_READ_LIMIT;
-            if self.watches.are_settled() || is_late {
+            let now = self.clock.now();
+            let is_late = |since| now.duration_since(since) > FIRST_READ_LIMIT;
+            if self.watches.are_settled() || is_late(started) {
                 let monitored;
                 (self, monitored) = cpu.run(move || self.translated()).await;
                 // With a new reference, an object is invalid until its Secret was read.
-                if self.references.are_settled() || is_late {
+                unsettled_since = (!self.references.were_settled()).then(|| unsettled_since.unwrap_or(now));
+                if unsettled_since.is_none_or(is_late) {
+                    self.events.send_replace(self.events_about(&monitored));
                     self.publish(monitored);
                 }
             }
@@ -252,6 +175,25 @@ impl Source {
         }
         self.metrics.set(monitored.scrape_configs.len(), monitored.rejected.len());
         self.sender.send_replace(Arc::new(monitored));
+    }
+
+    fn events_about(&self, monitored: &Monitored) -> BTreeSet<Event> {
+        let subjects = self.watches.subjects();
+        // The first reason is that of prometheus-operator.
+        let invalid = monitored.rejected.iter().map(|problem| ("InvalidConfiguration", problem));
+        let all = invalid.chain(monitored.without_targets.iter().map(|problem| ("NoTargets", problem)));
+        all.filter_map(|(reason, problem)| {
+            Some(Event { subject: subjects.get(&problem.object)?.clone(), reason, message: problem.reason.clone() })
+        })
+        .collect()
+    }
+
+    fn without_targets(&mut self) -> Vec<Rejected> {
+        self.empty_jobs.check(&self.scraper, self.clock.now());
+        let of_objects = self.empty_jobs.reasons.iter().filter_map(|(job, reason)| {
+            Some(Rejected::new(self.jobs.objects.get(job)?, format!("job {job} has no targets: {reason}")))
+        });
+        of_objects.collect()
     }
 
     fn translated(mut self) -> (Self, Monitored) {
@@ -296,7 +238,8 @@ impl Source {
         rejected.append(&mut self.jobs.rejected);
         rejected.sort();
         rejected.dedup();
-        Monitored { scrape_configs: self.jobs.configs.clone(), external_labels: labels, rejected }
+        let without_targets = self.without_targets();
+        Monitored { scrape_configs: self.jobs.configs.clone(), external_labels: labels, rejected, without_targets }
     }
 
     /// The Prometheus resource.

@@ -24,6 +24,9 @@ pub(crate) struct KubernetesFlags {
     /// Directory with further ServiceMonitors, PodMonitors, Probes and ScrapeConfigs as YAML files.
     #[arg(long = "kubernetes.monitors-path", env = "RINGWOOD_KUBERNETES_MONITORS_PATH")]
     monitors_path: Option<PathBuf>,
+    /// Create the CustomResourceDefinitions of monitors and of PrometheusRule that the cluster lacks. Existing ones are never changed.
+    #[arg(long = "kubernetes.create-definitions", env = "RINGWOOD_KUBERNETES_CREATE_DEFINITIONS")]
+    create_definitions: bool,
     /// Evaluate the rules of PrometheusRule objects with these labels, such as release=x, in addition to `rule_files`. Without a value:
     /// those of all objects.
     #[arg(
@@ -47,6 +50,10 @@ pub(crate) struct KubernetesFlags {
         value_parser = name_in_namespace
     )]
     pub(crate) stateful_set: Option<(String, String)>,
+    /// Label of the pod's node, such as topology.kubernetes.io/zone, whose value replaces `--cluster.zone` if the node has it. The
+    /// environment variable NODE_NAME must have the name of the node.
+    #[arg(long = "kubernetes.zone-label", env = "RINGWOOD_KUBERNETES_ZONE_LABEL", requires = "stateful_set")]
+    pub(crate) zone_label: Option<String>,
 }
 
 impl KubernetesFlags {
@@ -57,16 +64,24 @@ impl KubernetesFlags {
 
     /// What to follow; `None` if nothing.
     pub(crate) fn monitors(&self) -> Result<Option<Config>, String> {
+        let needed = "--kubernetes.prometheus or --kubernetes.prometheus-file";
         let prometheus = match (&self.prometheus, &self.prometheus_file) {
             (Some((namespace, name)), _) => PrometheusSource::Api { namespace: namespace.clone(), name: name.clone() },
             (None, Some(file)) => PrometheusSource::File(file.clone()),
             (None, None) if self.monitors_path.is_some() => {
-                let needed = "--kubernetes.prometheus or --kubernetes.prometheus-file";
                 return Err(format!("--kubernetes.monitors-path needs {needed}, for the settings of all monitors"));
+            }
+            (None, None) if self.create_definitions => {
+                return Err(format!("--kubernetes.create-definitions needs {needed}"));
             }
             (None, None) => return Ok(None),
         };
-        Ok(Some(Config { server: ApiServer::InCluster, prometheus, objects: self.monitors_path.clone() }))
+        Ok(Some(Config {
+            server: ApiServer::InCluster,
+            prometheus,
+            objects: self.monitors_path.clone(),
+            creates_definitions: self.create_definitions,
+        }))
     }
 }
 

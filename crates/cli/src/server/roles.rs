@@ -51,12 +51,17 @@ pub(super) async fn ingester(process: &Process, scaling: Option<&Scaling>) -> Re
     }
     let flags = &process.flags;
     let folder = flags.storage_path.join("node");
+    let mut zone = flags.cluster_zone.clone();
+    if let Some(scaling) = scaling {
+        scaling.forget_drained_node(&folder)?;
+        zone = scaling.zone().await?.unwrap_or(zone);
+    }
     let log = open_log(process, &folder).await?;
     let expect = flags.cluster_bootstrap_expect.unwrap_or(if flags.is_single_process() { 1 } else { 0 });
     let address = if flags.is_single_process() { IN_MEMORY_ADDRESS.to_owned() } else { grpc_address(flags) };
     let config = IngesterConfig {
         address: address.clone(),
-        zone: flags.cluster_zone.clone(),
+        zone,
         peers: if flags.is_single_process() { vec![IN_MEMORY_ADDRESS.to_owned()] } else { flags.cluster_peers.clone() },
         expect: scaling.map_or(expect, |scaling| scaling.founders(expect)),
         params: ClusterParams {
@@ -94,18 +99,22 @@ pub(super) async fn ingester(process: &Process, scaling: Option<&Scaling>) -> Re
     };
     let listen = if flags.is_single_process() { address } else { flags.grpc_listen_address.to_string() };
     let listener = process.nodes.net().listen(&listen).await.map_err(|error| format!("listen on {listen}: {error}"))?;
-    match Ingester::start(config, env, listener).await {
-        Ok(ingester) => Ok(Some(Arc::new(ingester))),
+    let lost = match Ingester::start(config, env, listener).await {
+        Ok(ingester) => return Ok(Some(Arc::new(ingester))),
         Err(IngesterError::Group(GroupError::Damaged(group, what))) => {
-            let lost = format!("the snapshot of group {group} is damaged: {what}");
-            let aside = end_identity(process, &folder, &lost)?;
-            Err(format!(
-                "{lost}. The data were moved to {}: after a restart, this process joins as a new node",
-                aside.display()
-            ))
+            format!("the snapshot of group {group} is damaged: {what}")
         }
-        Err(error) => Err(stdx::error_chain(&error)),
-    }
+        // Nobody can move the data of a pod that fails at each start. Meta also refuses old binaries, whose data are still needed.
+        Err(IngesterError::Ended(why)) if scaling.is_some() && why.contains("has ended") => {
+            "the cluster has removed this node".to_owned()
+        }
+        Err(error) => return Err(stdx::error_chain(&error)),
+    };
+    let aside = end_identity(process, &folder, &lost)?;
+    Err(format!(
+        "{lost}. The data were moved to {}: after a restart, this process joins as a new node",
+        aside.display()
+    ))
 }
 
 /// Opens the Raft log. If synced entries are damaged, the node's identity can't be used any more: its data are moved aside, and

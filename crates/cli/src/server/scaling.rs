@@ -1,16 +1,15 @@
 //! Ingesters in a StatefulSet of Kubernetes: those that are removed by scaling down move their data to the others first.
 
-use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster_state::{Client, NodeState};
 use ingester::Ingester;
-use kubernetes::{ApiServer, Environment, Kind, Kubernetes, Metadata, Selectors, ServiceAccount};
+use kubernetes::Requests;
 use model::NodeId;
-use serde::Deserialize;
+use serde_json::Value;
 use stdx::Clock;
-use telemetry::Registry;
 
 use super::Process;
 
@@ -20,39 +19,23 @@ const READ_LIMIT: Duration = Duration::from_secs(10);
 const ORDER_LIMIT: Duration = Duration::from_secs(5);
 /// The pause before a failed request is repeated.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
-/// The file that exists while the data of this node are being moved, or were.
-const MARK: &str = "removed-by-scaling";
+/// How often a pod that moves its data asks whether it is still removed.
+const CHECK_INTERVAL: Duration = Duration::from_secs(15);
+/// The file that exists while the data of this node are being moved.
+const DRAINING: &str = "removed-by-scaling";
+/// The name of that file when the node has no replicas, and the cluster has removed it.
+const DRAINED: &str = "drained-by-scaling";
+/// The file with the last known zone of the pod's Kubernetes node.
+const ZONE: &str = "kubernetes-zone";
 
 /// The StatefulSet of this process.
 pub(super) struct Scaling {
-    namespace: String,
-    name: String,
+    /// Its path in the API.
+    path: String,
     ordinal: u32,
-    mark: PathBuf,
+    storage: PathBuf,
+    zone_label: Option<String>,
     clock: Clock,
-    environment: Environment,
-}
-
-#[derive(Deserialize)]
-struct StatefulSet {
-    metadata: Metadata,
-    spec: Spec,
-}
-
-#[derive(Deserialize)]
-struct Spec {
-    replicas: Option<u32>,
-}
-
-impl Kind for StatefulSet {
-    const GROUP: &'static str = "apps";
-    const VERSION: &'static str = "v1";
-    const PLURAL: &'static str = "statefulsets";
-    const IS_NAMESPACED: bool = true;
-
-    fn metadata(&self) -> &Metadata {
-        &self.metadata
-    }
 }
 
 /// The number at the end of a pod's name; `None` if the pod is not part of the StatefulSet.
@@ -66,23 +49,17 @@ impl Scaling {
     /// # Errors
     /// If this process is not one of its pods.
     pub(super) fn of(process: &Process) -> Result<Option<Self>, String> {
-        let Some((namespace, name)) = process.flags.kubernetes.stateful_set.clone() else { return Ok(None) };
+        let Some((namespace, name)) = &process.flags.kubernetes.stateful_set else { return Ok(None) };
         let pod = std::env::var("POD_NAME").unwrap_or_default();
-        let ordinal = ordinal_of(&pod, &name).ok_or_else(|| {
+        let ordinal = ordinal_of(&pod, name).ok_or_else(|| {
             format!("--kubernetes.statefulset: the variable POD_NAME is {pod:?}, which is no pod of {name}")
         })?;
         Ok(Some(Self {
-            namespace,
-            name,
+            path: format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}"),
             ordinal,
-            mark: process.flags.storage_path.join(MARK),
+            storage: process.flags.storage_path.clone(),
+            zone_label: process.flags.kubernetes.zone_label.clone(),
             clock: process.clock.clone(),
-            environment: Environment {
-                clock: process.clock.clone(),
-                rng: process.rng.fork(),
-                tasks: process.tasks.clone(),
-                service_account: ServiceAccount::from_environment(),
-            },
         }))
     }
 
@@ -92,9 +69,52 @@ impl Scaling {
         if self.ordinal < expected { expected } else { 0 }
     }
 
-    /// Takes back that the data are moved away, if this pod was removed before, and exists again with the same volume.
+    /// The zone of the pod's Kubernetes node; `None` if it has none. Without the API server, that of the last start is used.
+    pub(super) async fn zone(&self) -> Result<Option<String>, String> {
+        let Some(label) = &self.zone_label else { return Ok(None) };
+        let name = std::env::var("NODE_NAME");
+        let name = name.map_err(|_| "--kubernetes.zone-label: the variable NODE_NAME must name the pod's node")?;
+        let file = self.storage.join(ZONE);
+        let zone = match self.read(&format!("/api/v1/nodes/{name}")).await {
+            Ok(node) => {
+                let zone = node.unwrap_or_default()["metadata"]["labels"][label].as_str().unwrap_or("").to_owned();
+                if let Err(error) = std::fs::write(&file, &zone) {
+                    tracing::warn!(%error, file = %file.display(), "cannot save the zone for the next start");
+                }
+                zone
+            }
+            Err(why) => {
+                let known = std::fs::read_to_string(&file);
+                let zone = known.map_err(|_| format!("--kubernetes.zone-label: read node {name}: {why}"))?;
+                tracing::warn!(why, zone, "cannot read the Kubernetes node; using the zone of the last start");
+                zone
+            }
+        };
+        Ok(Some(zone).filter(|zone| !zone.is_empty()))
+    }
+
+    /// Deletes the `folder` of a node that was drained and removed, so that a pod with its volume joins as a new node.
+    pub(super) fn forget_drained_node(&self, folder: &Path) -> Result<(), String> {
+        let mark = self.storage.join(DRAINED);
+        let forget = || -> io::Result<()> {
+            if !mark.try_exists()? {
+                return Ok(());
+            }
+            tracing::info!("the node on this volume was drained and removed; joining as a new node");
+            if folder.try_exists()? {
+                std::fs::remove_dir_all(folder)?;
+            }
+            std::fs::remove_file(&mark)?;
+            // The mark must not come back after a power loss, when the folder has the data of the new node.
+            std::fs::File::open(&self.storage)?.sync_all()
+        };
+        forget().map_err(|error| format!("remove {} of a drained node: {error}", folder.display()))
+    }
+
+    /// Cancels the drain that the previous pod with this volume did not finish.
     pub(super) async fn return_node(&self, ingester: &Ingester) {
-        if !self.mark.try_exists().unwrap_or(false) {
+        let mark = self.storage.join(DRAINING);
+        if !mark.try_exists().unwrap_or(false) {
             return;
         }
         let (client, node) = (ingester.client(), ingester.identity().node);
@@ -102,56 +122,77 @@ impl Scaling {
             tracing::warn!(%error, "cannot cancel the drain of this node yet");
             self.clock.sleep(RETRY_PAUSE).await;
         }
-        match std::fs::remove_file(&self.mark) {
+        match std::fs::remove_file(&mark) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
-                tracing::error!(%error, file = %self.mark.display(), "cannot remove the file");
+                tracing::error!(%error, file = %mark.display(), "cannot remove the file");
             }
             _ => tracing::info!("the StatefulSet has this pod again, and the node takes replicas"),
         }
     }
 
     /// Moves the data of this node to others, if the StatefulSet was scaled down and no longer has this pod. Returns when the node has
-    /// no replicas.
+    /// left the cluster, or when the StatefulSet is scaled up again, stopped or deleted.
     pub(super) async fn drain_if_removed(&self, ingester: &Ingester) {
-        match self.replicas().await {
-            Ok(Some(replicas)) if replicas > 0 && self.ordinal >= replicas => {
-                tracing::info!(replicas, "the StatefulSet was scaled down; moving the data of this node to the others");
-            }
-            Ok(_) => return,
+        match self.is_removed().await {
+            Ok(true) => tracing::info!("the StatefulSet was scaled down; moving the data of this node to the others"),
+            Ok(false) => return,
             Err(why) => return tracing::warn!(why, "cannot read the StatefulSet; stopping without moving data"),
         }
-        if let Err(error) = std::fs::write(&self.mark, "") {
-            tracing::error!(%error, file = %self.mark.display(), "cannot write the file; stopping without moving data");
-            return;
+        tokio::select! {
+            left = self.leave(ingester.client(), ingester.identity().node) => match left {
+                Ok(()) => tracing::info!("the node is drained, and removed from the cluster"),
+                Err(error) => tracing::error!(%error, folder = %self.storage.display(), "cannot record the drain; stopping"),
+            },
+            () = self.removal_is_cancelled() => {
+                tracing::info!("the StatefulSet has changed again; stopping before all data are moved");
+            }
         }
-        let (client, node) = (ingester.client(), ingester.identity().node);
+    }
+
+    async fn leave(&self, client: &Client, node: NodeId) -> io::Result<()> {
+        std::fs::write(self.storage.join(DRAINING), "")?;
         while let Err(error) = client.drain(node, false, ORDER_LIMIT).await {
             tracing::warn!(%error, "cannot drain this node yet");
             self.clock.sleep(RETRY_PAUSE).await;
         }
         drained(client, node).await;
-        tracing::info!("the node is drained");
+        while let Err(error) = client.remove(node, false, ORDER_LIMIT).await {
+            tracing::warn!(%error, "cannot remove this node from the cluster yet");
+            self.clock.sleep(RETRY_PAUSE).await;
+        }
+        std::fs::rename(self.storage.join(DRAINING), self.storage.join(DRAINED))
     }
 
-    /// The replicas that the StatefulSet should have; `None` if it does not exist.
-    async fn replicas(&self) -> Result<Option<u32>, String> {
-        let kubernetes = Kubernetes::new(self.environment.clone(), &Registry::new());
-        let selectors = Selectors { field: format!("metadata.name={}", self.name), ..Selectors::default() };
-        let sets = kubernetes.watch::<StatefulSet>(&ApiServer::InCluster, Some(&self.namespace), &selectors);
-        let sets = sets.map_err(|error| error.to_string())?;
+    /// One answer is not enough: an upgrade that enlarges volumes deletes the StatefulSet for a moment.
+    async fn removal_is_cancelled(&self) {
+        let mut answers = 0;
+        while answers < 2 {
+            self.clock.sleep(CHECK_INTERVAL).await;
+            answers = if self.is_removed().await == Ok(false) { answers + 1 } else { 0 };
+        }
+    }
+
+    /// Whether the StatefulSet goes on without this pod.
+    async fn is_removed(&self) -> Result<bool, String> {
+        let replicas = self.read(&self.path).await?.and_then(|set| set["spec"]["replicas"].as_u64());
+        Ok(replicas.is_some_and(|replicas| replicas > 0 && u64::from(self.ordinal) >= replicas))
+    }
+
+    /// Reads an object; `None` if it does not exist.
+    async fn read(&self, path: &str) -> Result<Option<Value>, String> {
+        let requests = Requests::in_cluster(&self.clock).map_err(|error| error.to_string())?;
+        let mut why = "no answer in time".to_owned();
         let read = async {
-            while !sets.status().is_settled() {
-                sets.changed().await;
-                sets.take_changes();
+            loop {
+                match requests.get(path).await {
+                    Ok(object) => return object,
+                    Err(failure) => why = failure.to_string(),
+                }
+                self.clock.sleep(RETRY_PAUSE).await;
             }
         };
-        let in_time = self.clock.timeout(READ_LIMIT, read).await.is_some();
-        let status = sets.status();
-        if !in_time || !status.is_complete {
-            return Err(status.failure.map_or_else(|| "no answer in time".to_owned(), |failure| failure.to_string()));
-        }
-        // Kubernetes sets 1 if the manifest has no number.
-        Ok(sets.objects().first().map(|set| set.spec.replicas.unwrap_or(1)))
+        let object = self.clock.timeout(READ_LIMIT, read).await;
+        object.ok_or(why)
     }
 }
 
@@ -179,6 +220,20 @@ async fn drained(client: &Client, node: NodeId) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_files_of_a_drained_node_are_deleted() {
+        assert_eq!([DRAINING, DRAINED, ZONE], ["removed-by-scaling", "drained-by-scaling", "kubernetes-zone"]);
+        let volume = tempfile::tempdir().unwrap();
+        let (storage, node) = (volume.path().to_owned(), volume.path().join("node"));
+        let scaling = Scaling { path: String::new(), ordinal: 3, storage, zone_label: None, clock: Clock::system() };
+        for (file, is_kept) in [(DRAINING, true), (DRAINED, false), (ZONE, true)] {
+            std::fs::create_dir_all(node.join("raft")).unwrap();
+            std::fs::write(volume.path().join(file), "").unwrap();
+            scaling.forget_drained_node(&node).unwrap();
+            assert_eq!(node.try_exists().unwrap(), is_kept, "{file}");
+        }
+    }
 
     #[test]
     fn ordinals_are_at_the_end_of_pod_names() {
