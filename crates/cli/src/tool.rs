@@ -2,9 +2,11 @@
 
 mod backfill_rules;
 mod certificate;
+mod check_cluster;
 mod check_rules;
 mod client;
 mod kubernetes_certificates;
+mod kubernetes_upgrade;
 mod promqltest;
 mod query;
 mod test_rules;
@@ -13,10 +15,11 @@ mod web_config;
 use std::process::ExitCode;
 
 use clap::Subcommand;
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::flags::{Tool, ToolCommand};
 
-/// All commands of `ringwood tool`. Those for rules have their flags beside their code.
+/// All commands of `ringwood tool`. Those listed here have their flags beside their code.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Check if rule files are valid, as `promtool check rules`.
@@ -29,6 +32,10 @@ pub(crate) enum Command {
     BackfillRules(backfill_rules::Options),
     /// Run unit tests for rules, as `promtool test rules`.
     TestRules(test_rules::Options),
+    /// Check that jobs have targets, that queries find samples, and that the bucket works. `helm test` runs this.
+    CheckCluster(check_cluster::Options),
+    /// Prepare a release of the Helm chart for new values: enlarge its volumes, and copy its blocks to a new bucket. Runs in a pod.
+    KubernetesUpgrade(kubernetes_upgrade::Options),
     #[command(flatten)]
     Other(ToolCommand),
 }
@@ -41,12 +48,18 @@ pub(crate) fn run(tool: Tool) -> Result<ExitCode, String> {
         Command::CheckRules(options) => return check_rules::run(&options),
         Command::BackfillRules(options) => return runtime.block_on(backfill_rules::run(&options)),
         Command::TestRules(options) => return runtime.block_on(test_rules::run(&options)),
+        Command::CheckCluster(options) => return runtime.block_on(until_terminated(check_cluster::run(&options))),
+        Command::KubernetesUpgrade(options) => {
+            return runtime.block_on(until_terminated(kubernetes_upgrade::run(&options)));
+        }
         Command::Other(command) => command,
     };
     match command {
         ToolCommand::Promqltest(options) => runtime.block_on(promqltest::run(&options)),
         ToolCommand::Certificate(options) => certificate::run(&options),
-        ToolCommand::KubernetesCertificates(options) => runtime.block_on(kubernetes_certificates::run(&options)),
+        ToolCommand::KubernetesCertificates(options) => {
+            runtime.block_on(until_terminated(kubernetes_certificates::run(&options)))
+        }
         ToolCommand::WebConfig { file } => web_config::run(file.as_deref()),
         ToolCommand::FormatQuery { expression } => {
             let parsed = promql::parse(&expression, &promql::ParseOptions::ALL).map_err(|error| error.to_string())?;
@@ -54,5 +67,14 @@ pub(crate) fn run(tool: Tool) -> Result<ExitCode, String> {
             Ok(ExitCode::SUCCESS)
         }
         question => runtime.block_on(query::run(question)),
+    }
+}
+
+/// Runs a tool that is process 1 of a container. Linux discards the signals for which that process has no handler.
+async fn until_terminated(tool: impl Future<Output = Result<ExitCode, String>>) -> Result<ExitCode, String> {
+    let mut terminate = signal(SignalKind::terminate()).map_err(|error| format!("wait for signals: {error}"))?;
+    tokio::select! {
+        outcome = tool => outcome,
+        _ = terminate.recv() => Err("stopped by SIGTERM".to_owned()),
     }
 }

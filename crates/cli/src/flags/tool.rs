@@ -115,6 +115,10 @@ pub(crate) struct KubernetesCertificates {
     /// Ring of the scrapers.
     #[arg(long, default_value = "", hide_default_value = true, value_parser = super::ring)]
     pub(crate) ring: model::RingName,
+    /// Ring of scrapers in another cluster, whose certificate is kept in the Secret PREFIX-tls-ring-RING. Can be specified multiple
+    /// times.
+    #[arg(long = "edge-ring", value_parser = super::scrape_ring)]
+    pub(crate) edge_rings: Vec<model::RingName>,
     /// Where the Secrets are, as NAMESPACE/PREFIX: PREFIX-authority, and PREFIX-tls-ROLE for each role.
     #[arg(long, value_parser = super::kubernetes::name_in_namespace)]
     pub(crate) secrets: (String, String),

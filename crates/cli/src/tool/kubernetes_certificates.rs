@@ -5,10 +5,7 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use http::header::CONTENT_TYPE;
-use http::{HeaderValue, Method, StatusCode};
-use http_client::{HttpClient, Request, parse_url};
-use kubernetes::ServiceAccount;
+use kubernetes::Requests;
 use receiver::RECEIVERS;
 use ruler::RULERS;
 use serde_json::{Value, json};
@@ -24,17 +21,15 @@ use crate::flags::KubernetesCertificates;
 const INTERVAL: Duration = Duration::from_secs(3600);
 /// The pause after a failure.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
-/// How long a request may take.
-const LIMIT: Duration = Duration::from_secs(30);
-/// The largest response.
-const MAX_BYTES: u64 = 4 << 20;
 
 /// Makes the missing certificates, and renews each when less than a third of its time is left.
 pub(super) async fn run(options: &KubernetesCertificates) -> Result<ExitCode, String> {
-    let account = ServiceAccount::from_environment()
-        .ok_or("this command runs in a pod: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT must be set")?;
-    let clock = Clock::system();
-    let secrets = Secrets::new(&account, &options.secrets, &clock)?;
+    let (clock, (namespace, prefix)) = (Clock::system(), &options.secrets);
+    let secrets = Secrets {
+        requests: Requests::in_cluster(&clock).map_err(|error| error.to_string())?,
+        path: format!("/api/v1/namespaces/{namespace}/secrets"),
+        prefix: prefix.clone(),
+    };
     loop {
         let pause = match keep(options, &secrets, &clock).await {
             Ok(()) if options.once => return Ok(ExitCode::SUCCESS),
@@ -60,11 +55,13 @@ async fn keep(options: &KubernetesCertificates, secrets: &Secrets, clock: &Clock
     }
     let known = known.ok_or_else(|| format!("Secret {name} was removed"))?;
     let issuer = pair_of(&known).ok_or_else(|| format!("Secret {name} has no tls.crt and tls.key"))?;
-    for role in &options.roles {
-        let name = format!("{}-tls-{role}", secrets.prefix);
+    let ring_of = |role| if role == Role::Scraper { options.ring.as_str() } else { "" };
+    let own = options.roles.iter().map(|role| (role.to_string(), *role, ring_of(*role)));
+    let edges = options.edge_rings.iter().map(|ring| (format!("ring-{ring}"), Role::Scraper, ring.as_str()));
+    for (suffix, role, ring) in own.chain(edges) {
+        let name = format!("{}-tls-{suffix}", secrets.prefix);
         let known = secrets.read(&name).await?;
-        let ring = if *role == Role::Scraper { options.ring.as_str() } else { "" };
-        let mut uris = vec![Certified::uri(*role, ring, &[])];
+        let mut uris = vec![Certified::uri(role, ring, &[])];
         match role {
             // For `ringwood ctl` in a pod of the cluster.
             Role::Ingester => uris.push(Certified::uri(Role::Operator, "", &[])),
@@ -108,38 +105,16 @@ fn is_fresh(secret: &Value, issuer: &Pair, uris: &[String], clock: &Clock) -> bo
 
 /// The Secrets of a namespace.
 struct Secrets {
-    client: HttpClient,
-    /// The URL of all Secrets.
-    url: String,
+    requests: Requests,
+    /// The path of all Secrets.
+    path: String,
     prefix: String,
 }
 
 impl Secrets {
-    fn new(account: &ServiceAccount, (namespace, prefix): &(String, String), clock: &Clock) -> Result<Self, String> {
-        let client = HttpClient::new(account.client(), clock.clone()).map_err(|error| error.message())?;
-        let url = format!("{}/api/v1/namespaces/{namespace}/secrets", account.url());
-        Ok(Self { client, url, prefix: prefix.clone() })
-    }
-
-    async fn send(&self, method: Method, path: &str, body: Option<&Value>) -> Result<(StatusCode, Value), String> {
-        let url = format!("{}{path}", self.url);
-        let uri = parse_url(&url).map_err(|error| format!("{url}: {error}"))?;
-        let mut request = Request { method, max_bytes: MAX_BYTES, ..Request::get(uri, LIMIT) };
-        if let Some(body) = body {
-            request.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-            request.body = body.to_string().into();
-        }
-        let response = self.client.send(request).await.map_err(|error| format!("{url}: {}", error.message()))?;
-        let answer = serde_json::from_slice(&response.body).unwrap_or_default();
-        Ok((response.status, answer))
-    }
-
     async fn read(&self, name: &str) -> Result<Option<Value>, String> {
-        match self.send(Method::GET, &format!("/{name}"), None).await? {
-            (StatusCode::OK, secret) => Ok(Some(secret)),
-            (StatusCode::NOT_FOUND, _) => Ok(None),
-            (status, answer) => Err(refused("read", name, status, &answer)),
-        }
+        let secret = self.requests.get(&format!("{}/{name}", self.path)).await;
+        secret.map_err(|failure| format!("read Secret {name}: {failure}"))
     }
 
     /// Creates a Secret, or replaces the `known` one. Does nothing if another process was faster.
@@ -152,18 +127,13 @@ impl Secrets {
             "metadata": {"name": name, "resourceVersion": version, "labels": {"app.kubernetes.io/part-of": "ringwood"}},
             "stringData": {"tls.crt": pair.certificate, "tls.key": pair.key, "ca.crt": issuer},
         });
-        let (method, path) =
-            if known.is_some() { (Method::PUT, format!("/{name}")) } else { (Method::POST, String::new()) };
-        match self.send(method, &path, Some(&secret)).await? {
-            (StatusCode::OK | StatusCode::CREATED, _) => println!("made the certificate in Secret {name}"),
-            (StatusCode::CONFLICT, _) => {}
-            (status, answer) => return Err(refused("write", name, status, &answer)),
+        let written = match known {
+            Some(_) => self.requests.replace(&format!("{}/{name}", self.path), &secret).await,
+            None => self.requests.create(&self.path, &secret).await,
+        };
+        if written.map_err(|failure| format!("write Secret {name}: {failure}"))? {
+            println!("made the certificate in Secret {name}");
         }
         Ok(())
     }
-}
-
-fn refused(what: &str, name: &str, status: StatusCode, answer: &Value) -> String {
-    let why = answer["message"].as_str().map_or_else(|| status.to_string(), str::to_owned);
-    format!("{what} Secret {name}: {why}")
 }
