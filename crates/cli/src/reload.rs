@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use config::Loaded;
 use discovery::{Context, Discoverer};
@@ -85,6 +86,9 @@ pub(crate) struct Scraping {
     pub(crate) scraper: Arc<Scraper>,
     pub(crate) context: Context,
     pub(crate) discoverers: Mutex<BTreeMap<String, Discoverer>>,
+    /// Whether the monitors are not read yet. Until then no job is applied: a scraper with jobs reports that it has taken over its
+    /// targets, and their former owners stop.
+    pub(crate) awaits_monitors: AtomicBool,
 }
 
 struct State {
@@ -195,6 +199,9 @@ impl Settings {
             state.monitored = monitored;
             state.from_file.clone()
         };
+        if let Some(scraping) = &self.scraping {
+            scraping.awaits_monitors.store(false, Ordering::SeqCst);
+        }
         self.activate(from_file)
     }
 
@@ -316,6 +323,9 @@ impl Scraping {
             let found = discoverer.discovered();
             discoverers.insert(job.name.clone(), discoverer);
             discovered.push((job, found));
+        }
+        if self.awaits_monitors.load(Ordering::SeqCst) {
+            return Ok(());
         }
         self.scraper.apply(discovered).map_err(|failed| {
             let each = failed.iter().map(|(job, error)| format!("job {job}: {error}"));

@@ -121,6 +121,7 @@ pub fn start(
         kubernetes,
         clock,
         sender,
+        has_published: false,
     };
     tasks.spawn_until_stopped("monitors", source.run(cpu));
     Ok(receiver)
@@ -138,6 +139,7 @@ struct Source {
     empty_jobs: EmptyJobs,
     events: watch::Sender<BTreeSet<Event>>,
     sender: watch::Sender<Arc<Monitored>>,
+    has_published: bool,
 }
 
 impl Source {
@@ -164,9 +166,9 @@ impl Source {
         }
     }
 
-    fn publish(&self, monitored: Monitored) {
+    fn publish(&mut self, monitored: Monitored) {
         let before = self.sender.borrow().clone();
-        if *before == monitored {
+        if std::mem::replace(&mut self.has_published, true) && *before == monitored {
             return;
         }
         for rejected in monitored.rejected.iter().filter(|rejected| !before.rejected.contains(rejected)) {

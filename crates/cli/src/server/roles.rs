@@ -372,6 +372,7 @@ pub(super) fn scraper(
         scraper: Arc::new(scraper),
         context: context.clone(),
         discoverers: Mutex::default(),
+        awaits_monitors: flags.kubernetes.monitors()?.is_some().into(),
     };
     Ok(Some(scraping))
 }
