@@ -143,6 +143,14 @@ groups:
         annotations:
           summary: "{{ $value | printf \"%.0f\" }} % of the targets of job {{ $labels.job }} do not respond."
           runbook: docs/kubernetes-alerts.md#targetsdown
+      - alert: ObjectsReportedTwice
+        expr: |
+          max by (cluster) (count by (cluster, node) (kube_node_info)) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} instances of kube-state-metrics report the same objects."
+          runbook: docs/kubernetes-alerts.md#objectsreportedtwice
       - alert: NodeNotReady
         expr: |
           max by (cluster, node) (kube_node_status_condition{condition="Ready", status="true"}) == 0

@@ -227,3 +227,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: web, job_name: j, condition: "true"}
             exp_annotations: {summary: "Job web/j has failed.", runbook: "docs/kubernetes-alerts.md#jobfailed"}
+  - interval: 1m
+    input_series:
+      - {series: 'kube_node_info{cluster="a", node="n", instance="1"}', values: 1x20}
+      - {series: 'kube_node_info{cluster="a", node="n", instance="2"}', values: 1x20}
+      - {series: 'kube_node_info{cluster="b", node="n", instance="1"}', values: 1x20}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: ObjectsReportedTwice
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: 2 instances of kube-state-metrics report the same objects.
+              runbook: docs/kubernetes-alerts.md#objectsreportedtwice

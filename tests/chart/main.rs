@@ -1,6 +1,7 @@
 //! The Helm chart: what it makes of values files, and whether Ringwood accepts that.
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -38,10 +39,9 @@ fn check(manifest: &str) -> usize {
         let Some(object) = object.filter(|object| !object.is_null()) else { continue };
         let kind = text(&object, &["kind"]).unwrap();
         let name = text(&object, &["metadata", "name"]).unwrap();
-        if let Some(config) = text(&object, &["data", "prometheus.yml"]) {
-            check_configuration(config);
-        }
-        let pod = object.get("spec").and_then(|spec| spec.get("template")?.get("spec"));
+        let files = ["prometheus.yml", "querier.yml"].map(|file| text(&object, &["data", file]));
+        files.into_iter().flatten().for_each(check_configuration);
+        let pod = object.get("spec").and_then(|spec| spec.get("template").map_or(Some(spec), |pod| pod.get("spec")));
         for container in pod.and_then(|pod| pod.get("containers")).into_iter().flat_map(Node::items) {
             if text(container, &["name"]) == Some("ringwood") {
                 check_arguments(&format!("{kind} {name}"), container);
@@ -70,8 +70,8 @@ fn check_arguments(object: &str, container: &Node) {
 
 #[test]
 fn values_files_are_accepted() {
-    let presets =
-        ["edge", "migrate", "small"].map(|name| root().join(format!("deploy/helm/ringwood/presets/{name}.yaml")));
+    let presets = ["edge", "migrate", "small", "medium", "large"]
+        .map(|name| root().join(format!("deploy/helm/ringwood/presets/{name}.yaml")));
     let files: Vec<PathBuf> = shared_files("corpus/helm-values", ".yaml").into_iter().chain(presets).collect();
     for file in files {
         let mut arguments = vec!["--values", file.to_str().unwrap()];
@@ -81,22 +81,62 @@ fn values_files_are_accepted() {
         let Some(rendered) = render(&arguments) else { return };
         assert!(rendered.status.success(), "{}: {}", file.display(), String::from_utf8_lossy(&rendered.stderr));
         let containers = check(&String::from_utf8(rendered.stdout).unwrap());
-        assert_eq!(containers, if file.ends_with("edge.yaml") { 1 } else { 4 }, "{}", file.display());
+        assert_eq!(containers, if file.ends_with("edge.yaml") { 3 } else { 7 }, "{}", file.display());
     }
 }
 
 #[test]
 fn every_option_renders() {
-    let options = "gateway.enabled=true,tls.provider=cert-manager,clusterName=a,grafana.enabled=true,\
+    let options = "gateway.enabled=true,tls.provider=cert-manager,clusterName=a,gateway.rings={east},grafana.enabled=true,\
                    grafana.persistence.enabled=true,grafana.adminPassword=b,networkPolicy.enabled=true,openshift.enabled=true,\
                    kubeEtcd.enabled=true,kubeProxy.enabled=true,kubeScheduler.enabled=true,kubeControllerManager.enabled=true,\
                    querier.autoscaling.enabled=true,ingester.zoneLabel=zone,prometheus.service.aliases={prometheus-operated},\
                    objectStorage.url=s3://b,objectStorage.existingSecret=c,prometheus.prometheusSpec.query.maxSamples=5000000";
-    let Some(rendered) = render(&["--set", options]) else { return };
-    assert!(rendered.status.success(), "{}", String::from_utf8_lossy(&rendered.stderr));
-    let manifest = String::from_utf8(rendered.stdout).unwrap();
-    assert_eq!(check(&manifest), 4);
+    let Some(manifest) = manifest(&["--set", options]) else { return };
+    assert!(manifest.contains("ringwood:scraper?ring=east\n") && manifest.contains("ring=_receivers\n"));
+    assert_eq!(check(&manifest), 7);
     assert!(manifest.contains("ringwood:scraper?ring=a\n") && manifest.contains("name: prometheus-operated"));
+}
+
+/// The manifest for valid values.
+fn manifest(arguments: &[&str]) -> Option<String> {
+    let rendered = render(arguments)?;
+    assert!(rendered.status.success(), "{}", String::from_utf8_lossy(&rendered.stderr));
+    Some(String::from_utf8(rendered.stdout).unwrap())
+}
+
+fn images(manifest: &str) -> BTreeSet<&str> {
+    manifest.lines().filter_map(|line| line.trim().strip_prefix("image: ")).collect()
+}
+
+#[test]
+fn values_are_converted() {
+    let values = root().join("tests/chart/options.yaml");
+    let Some(manifest) = manifest(&["--values", values.to_str().unwrap()]) else { return };
+    assert_eq!(check(&manifest), 8);
+    for expected in [
+        "password_file: /etc/prometheus/secrets/cloud/password",
+        "mountPath: /etc/prometheus/secrets/cloud\n",
+        "mountPath: /etc/prometheus/configmaps/roots\n",
+        "protobuf_message: io.prometheus.write.v2.Request",
+        "read_recent: true",
+        "out_of_order_time_window: 30m",
+        "RINGWOOD_STORAGE_MEMORY_LIMIT, value: \"768MiB\"",
+        "averageValue: \"2000000\"",
+        "/v1/ksh/container/metrics",
+        "for: 47m",
+        "severity: ticket",
+    ] {
+        assert_eq!(manifest.matches(expected).count(), 1, "{expected}");
+    }
+    assert!(!manifest.contains("alert: JobFailed") && !manifest.contains("=$(POD_IP):"));
+    assert!(images(&manifest).iter().all(|image| image.starts_with("mirror.example.org/")));
+}
+
+#[test]
+fn all_images_are_listed() {
+    let Some(manifest) = manifest(&["--set", "grafana.enabled=true"]) else { return };
+    assert_eq!(images(&manifest), include_str!("../../deploy/helm/ringwood/images.txt").lines().collect());
 }
 
 #[test]
@@ -106,6 +146,14 @@ fn mistakes_in_values_are_named() {
         ("prometheus.prometheusSpec.scrapeIntervall=5s", "'scrapeIntervall' not allowed"),
         ("server.retention=5d", "this is a value of the chart `prometheus`"),
         ("ingester.replicas=2", "the loss of one stops the cluster"),
+        ("prometheus.prometheusSpec.remoteWrite[0].uri=a", "'uri' not allowed"),
+        (
+            "prometheus.prometheusSpec.additionalRemoteWrite[0].basicAuth.password=a",
+            "[0].basicAuth.password: must have",
+        ),
+        ("prometheus.prometheusSpec.listenLocal=true", "the API would be open"),
+        ("prometheus.prometheusSpec.thanos.objectStorageConfig.name=a", "Set objectStorage.url"),
+        ("ingester.resources.limits.memory=4GB", "4GB is not a size"),
         ("mode=edge", "mode: edge needs edge.gateway"),
         ("prometheus.prometheusSpec.additionalScrapeConfigs=a: [", "not valid YAML"),
     ] {

@@ -29,12 +29,25 @@ mode: cluster
 # The cluster's name: the ring of its scrapers, and the label `cluster` of its series. Needed with mode: edge.
 clusterName: ""
 
+# eks: kubeScheduler and kubeControllerManager are scraped through the API server, where Amazon EKS has their metrics.
+platform: ""
+# The family of the pods' first addresses: IPv4 or IPv6.
+ipFamily: IPv4
+
+crds:
+  # Scrapers create the definitions of ServiceMonitor and the other kinds if they are missing. They never change or delete one.
+  enabled: true
+
+upgradeJob:
+  # A Job before each upgrade and rollback enlarges volumes, copies the stand-in's blocks, and refuses too few ingesters.
+  enabled: true
+
 edge:
   # Address of the gateway in the other installation.
   gateway: ""
   # Size of the volume that keeps samples while the gateway is not reachable.
   bufferSize: 10Gi
-  # Secret with tls.crt, tls.key and ca.crt for connections to the gateway: `kubectl get secret` in the other installation.
+  # Secret with tls.crt, tls.key and ca.crt for connections to the gateway: see gateway.rings.
   tlsSecret: ""
 
 # Certificates for the connections between Ringwood's processes.
@@ -53,6 +66,8 @@ objectStorage:
   # Secret whose keys are environment variables, such as AWS_ACCESS_KEY_ID. Without it, the identity of the service account is
   # used.
   existingSecret: ""
+  # Labels for all pods that use the bucket, such as azure.workload.identity/use: "true".
+  podLabels: {}
 
 serviceAccount:
   create: true
@@ -66,10 +81,14 @@ ingester:
   persistentVolume:
     size: 20Gi
     storageClassName: ""
+  # With a memory limit, recent samples may take half of it. Beyond that, new series are refused.
   resources:
     requests: {cpu: 200m, memory: 768Mi}
   # A pod that was removed by scaling down moves its data to the others before it stops.
   terminationGracePeriodSeconds: 43200
+  # The replicas of a shard are spread over the values of this label of the nodes. A node without it is a zone of its own.
+  nodeZoneLabel: topology.kubernetes.io/zone
+  # A label of the pods that is used instead.
   zoneLabel: ""
   extraArgs: []
   extraEnv: []
@@ -88,6 +107,13 @@ scraper:
   readSecrets: true
   resources:
     requests: {cpu: 100m, memory: 256Mi}
+  autoscaling:
+    enabled: false
+    minReplicas: 2
+    maxReplicas: 10
+    targetCPUUtilizationPercentage: 80
+    # For each pod. Needs an adapter that serves rate(ringwood_scraper_samples_total) as ringwood_scraper_samples_per_second.
+    targetSamplesPerSecond: 0
   terminationGracePeriodSeconds: 90
   extraArgs: []
   extraEnv: []
@@ -105,6 +131,8 @@ querier:
   resources:
     requests: {cpu: 100m, memory: 256Mi}
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, targetCPUUtilizationPercentage: 80}
+  # Further sections of the queriers' prometheus.yml, such as otlp or remote_write.
+  extraConfig: {}
   terminationGracePeriodSeconds: 90
   extraArgs: []
   extraEnv: []
@@ -120,10 +148,13 @@ querier:
 # The address for scrapers of other clusters.
 gateway:
   enabled: false
+  # The clusterName of each other cluster. Its certificate is kept in the Secret <release>-tls-ring-<name>.
+  rings: []
   replicas: 2
   resources:
     requests: {cpu: 100m, memory: 128Mi}
-  service: {type: LoadBalancer, port: 9095, annotations: {}}
+  autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, targetCPUUtilizationPercentage: 80}
+  service: {type: LoadBalancer, port: 9095, annotations: {}, loadBalancerSourceRanges: []}
   terminationGracePeriodSeconds: 90
   extraArgs: []
   extraEnv: []
@@ -138,7 +169,7 @@ gateway:
 
 # The stand-in for object storage.
 store:
-  image: {registry: "", repository: versity/versitygw, tag: v1.0.18, digest: "", pullPolicy: IfNotPresent}
+  image: {registry: "", repository: versity/versitygw, tag: v1.8.0, digest: "", pullPolicy: IfNotPresent}
   persistentVolume: {size: 50Gi, storageClassName: ""}
   resources:
     requests: {cpu: 50m, memory: 64Mi}
@@ -148,6 +179,7 @@ prometheus:
     type: ClusterIP
     port: 9090
     nodePort: null
+    loadBalancerSourceRanges: []
     annotations: {}
     # Further Services with the same pods, such as prometheus-operated, for clients that use these names.
     aliases: []
@@ -160,6 +192,9 @@ prometheus:
     paths: []
     pathType: ImplementationSpecific
     tls: []
+  # Each has a name, and the fields of the monitor's spec.
+  additionalServiceMonitors: []
+  additionalPodMonitors: []
   # Settings for all ServiceMonitors, PodMonitors, Probes and ScrapeConfigs, as in the Prometheus resource of
   # prometheus-operator. All of these objects are selected, in all namespaces.
   prometheusSpec:
@@ -178,16 +213,30 @@ prometheus:
     # Alertmanagers outside of this release, as in kube-prometheus-stack.
     alertingEndpoints: []
     additionalAlertManagerConfigs: []
+    # Queriers act on these three.
+    remoteWrite: []
+    remoteRead: []
+    tsdb: {outOfOrderTimeWindow: ""}
+    # Names of objects that scrapers and queriers find in /etc/prometheus/secrets and /etc/prometheus/configmaps.
+    secrets: []
+    configMaps: []
 
 # Alerts and recording rules for Kubernetes and for Ringwood itself.
-defaultRules: {create: true}
+defaultRules:
+  create: true
+  # Alerts to leave out: {PodNotReady: true}.
+  disabled: {}
+  additionalRuleLabels: {}
+# Changes to default alerts: {PodNotReady: {for: 30m, severity: info}}.
+customRules: {}
 # Rule files by name: {my-rules: {groups: [...]}}.
 additionalPrometheusRulesMap: {}
 
 alertmanager:
   enabled: true
   image: {registry: "", repository: prom/alertmanager, tag: v0.28.1, digest: "", pullPolicy: IfNotPresent}
-  # The configuration file. Without a receiver, no notification is sent.
+  # The configuration file. Without a receiver, no notification is sent. The alert Watchdog, which always fires, is
+  # sent only if a route below the top one matches it.
   config:
     route: {receiver: "null", group_by: [namespace], group_wait: 30s, group_interval: 5m, repeat_interval: 12h}
     receivers: [{name: "null"}]
@@ -212,7 +261,14 @@ alertmanager:
     requests: {cpu: 10m, memory: 32Mi}
 
 kubelet: {enabled: true}
-kubeApiServer: {enabled: true}
+kubeApiServer:
+  enabled: true
+  serviceMonitor:
+    # The largest histograms. Common rules use apiserver_request_sli_duration_seconds, which is kept.
+    metricRelabelings:
+      - sourceLabels: [__name__]
+        regex: (apiserver_(request_duration_seconds|request_body_size_bytes|response_sizes|watch_.+)|etcd_request_duration_seconds)_bucket
+        action: drop
 coreDns: {enabled: true}
 # Managed clusters hide these.
 kubeControllerManager: {enabled: false}
@@ -229,7 +285,8 @@ nodeExporter:
     requests: {cpu: 20m, memory: 32Mi}
 kubeStateMetrics:
   enabled: true
-  image: {registry: registry.k8s.io, repository: kube-state-metrics/kube-state-metrics, tag: v2.17.0, digest: "", pullPolicy: IfNotPresent}
+  # The default registry is registry.k8s.io.
+  image: {registry: "", repository: kube-state-metrics/kube-state-metrics, tag: v2.17.0, digest: "", pullPolicy: IfNotPresent}
   resources:
     requests: {cpu: 20m, memory: 64Mi}
 
@@ -238,6 +295,7 @@ grafana:
   image: {registry: "", repository: grafana/grafana, tag: 12.3.0, digest: "", pullPolicy: IfNotPresent}
   # Default: made by Grafana's own rules, admin.
   adminPassword: ""
+  admin: {existingSecret: "", userKey: admin-user, passwordKey: admin-password}
   defaultDashboardsEnabled: true
   defaultDashboardsTimezone: utc
   persistence: {enabled: false, size: 10Gi, storageClassName: ""}

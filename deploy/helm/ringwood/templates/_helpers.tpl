@@ -42,9 +42,9 @@ labels:
   {{- include "ringwood.labels" . | nindent 2 }}
 {{- end -}}
 
-{{/* Arguments: root, image. */}}
+{{/* Arguments: root, image, and its default registry if that is not Docker Hub. */}}
 {{- define "ringwood.image" -}}
-{{- $registry := .image.registry | default .root.Values.global.imageRegistry -}}
+{{- $registry := .image.registry | default .root.Values.global.imageRegistry | default .registry | default "" -}}
 {{- $tag := .image.tag | default .root.Chart.AppVersion -}}
 {{- $name := ternary (printf "%s/%s" $registry .image.repository) .image.repository (ne $registry "") -}}
 {{- if .image.digest }}{{ printf "%s@%s" $name .image.digest }}{{ else }}{{ printf "%s:%v" $name $tag }}{{ end -}}
@@ -56,6 +56,10 @@ labels:
 {{- else -}}
 {{- default "default" .Values.serviceAccount.name -}}
 {{- end -}}
+{{- end -}}
+
+{{- define "ringwood.accountAnnotations" -}}
+{{- merge (dict) .Values.serviceAccount.annotations ((.Values.prometheus.serviceAccount | default dict).annotations | default dict) | toYaml -}}
 {{- end -}}
 
 {{/* Scrapers have an account of their own: only they may read the objects of the cluster. */}}
@@ -77,9 +81,31 @@ labels:
 {{- .Values.objectStorage.url | default "s3://ringwood" -}}
 {{- end -}}
 
-{{/* The cluster's label. */}}
-{{- define "ringwood.cluster" -}}
-{{- .Values.prometheus.prometheusSpec.externalLabels.cluster | default .Values.clusterName -}}
+{{/* The prefix of the queriers' paths: empty, or with a slash at its beginning only. */}}
+{{- define "ringwood.routePrefix" -}}
+{{- with .Values.prometheus.prometheusSpec.routePrefix | default "" | trimAll "/" }}/{{ . }}{{ end -}}
+{{- end -}}
+
+{{/* The URL of the queriers in the cluster. */}}
+{{- define "ringwood.url" -}}
+http://{{ include "ringwood.fullname" . }}.{{ include "ringwood.namespace" . }}.svc:{{ .Values.prometheus.service.port }}{{ include "ringwood.routePrefix" . }}
+{{- end -}}
+
+{{/* The address of a pod as the host of a URL. */}}
+{{- define "ringwood.podHost" -}}
+{{- eq (toString .Values.ipFamily) "IPv6" | ternary "[$(POD_IP)]" "$(POD_IP)" -}}
+{{- end -}}
+
+{{- define "ringwood.ingesterVolumeSize" -}}
+{{- dig "volumeClaimTemplate" "spec" "resources" "requests" "storage" .Values.ingester.persistentVolume.size (.Values.prometheus.prometheusSpec.storageSpec | default dict) -}}
+{{- end -}}
+
+{{/* A share of a Kubernetes quantity, as a size for a flag. Arguments: quantity, share. */}}
+{{- define "ringwood.shareOf" -}}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .quantity) -}}
+{{- $factors := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{- if not (hasKey $factors $unit) }}{{ fail (printf "%v is not a size such as 4Gi" .quantity) }}{{ end -}}
+{{- divf (mulf (toString .quantity | trimSuffix $unit) (get $factors $unit) .share) 1048576 | int64 }}MiB
 {{- end -}}
 
 {{/* The security context of a container. */}}
@@ -101,14 +127,18 @@ fsGroupChangePolicy: OnRootMismatch
 {{- end }}
 {{- end -}}
 
-{{/* Where a pod may run. Arguments: root, own. */}}
-{{- define "ringwood.scheduling" -}}
-{{- with .root.Values.global.imagePullSecrets }}
+{{- define "ringwood.pullSecrets" -}}
+{{- with .Values.global.imagePullSecrets }}
 imagePullSecrets:
   {{- range . }}
   - name: {{ kindIs "map" . | ternary (get (kindIs "map" . | ternary . dict) "name") . }}
   {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/* Where a pod may run. Arguments: root, own. */}}
+{{- define "ringwood.scheduling" -}}
+{{- include "ringwood.pullSecrets" .root }}
 {{- with .own.priorityClassName }}
 priorityClassName: {{ . }}
 {{- end }}
@@ -194,7 +224,20 @@ spec:
 {{- $files := dict -}}
 {{- if ne (toString .Values.defaultRules.create) "false" -}}
 {{- range $path, $text := .Files.Glob "rules/*.yml" -}}
-{{- $_ := set $files (trimSuffix ".yml" (base $path)) (toString $text | fromYaml) -}}
+{{- $file := toString $text | fromYaml -}}
+{{- range $group := $file.groups -}}
+{{- $rules := list -}}
+{{- range $rule := $group.rules -}}
+{{- if $rule.alert -}}
+{{- $custom := get ($.Values.customRules | default dict) $rule.alert | default dict -}}
+{{- $labels := merge (pick $custom "severity") ($.Values.defaultRules.additionalRuleLabels | default dict) $rule.labels -}}
+{{- $rule = merge (dict "labels" $labels) (pick $custom "for") $rule -}}
+{{- end -}}
+{{- if not (get ($.Values.defaultRules.disabled | default dict) ($rule.alert | default "")) }}{{ $rules = append $rules $rule }}{{ end -}}
+{{- end -}}
+{{- $_ := set $group "rules" $rules -}}
+{{- end -}}
+{{- $_ := set $files (trimSuffix ".yml" (base $path)) $file -}}
 {{- end -}}
 {{- end -}}
 {{- range $name, $file := .Values.additionalPrometheusRulesMap | default dict -}}
@@ -216,7 +259,7 @@ spec:
 {{- range $ordinal := until (int .Values.alertmanager.alertmanagerSpec.replicas) -}}
 {{- $targets = append $targets (printf "%s-%d.%s.%s.svc:9093" $name $ordinal $name (include "ringwood.namespace" $)) -}}
 {{- end -}}
-{{- $all = append $all (dict "static_configs" (list (dict "targets" $targets))) -}}
+{{- $all = append $all (dict "static_configs" (list (dict "targets" $targets)) "path_prefix" (.Values.alertmanager.alertmanagerSpec.routePrefix | default "/")) -}}
 {{- end -}}
 {{- range $spec.alertingEndpoints | default list -}}
 {{- $host := printf "%s.%s.svc" .name (.namespace | default (include "ringwood.namespace" $)) -}}
@@ -239,40 +282,4 @@ spec:
 {{- with $spec.retention }}{{ $args = append $args (printf "--storage.tsdb.retention.time=%s" .) }}{{ end -}}
 {{- with $spec.retentionSize }}{{ $args = append $args (printf "--storage.tsdb.retention.size=%s" .) }}{{ end -}}
 {{- toYaml $args -}}
-{{- end -}}
-
-{{/* The settings of kube-prometheus-stack that are given and have no effect here, a line each. */}}
-{{- define "ringwood.ignored" -}}
-{{- $known := list "additionalAlertManagerConfigs" "additionalAlertRelabelConfigs" "additionalScrapeConfigs" "additionalScrapeConfigsSecret" "alertingEndpoints" "apiserverConfig" "arbitraryFSAccessThroughSMs" "bodySizeLimit" "convertClassicHistogramsToNHCB" "enableFeatures" "enableOTLPReceiver" "enableRemoteWriteReceiver" "enforcedBodySizeLimit" "enforcedKeepDroppedTargets" "enforcedLabelLimit" "enforcedLabelNameLengthLimit" "enforcedLabelValueLengthLimit" "enforcedNamespaceLabel" "enforcedSampleLimit" "enforcedTargetLimit" "evaluationInterval" "excludedFromEnforcement" "externalLabels" "externalUrl" "ignoreNamespaceSelectors" "keepDroppedTargets" "labelLimit" "labelNameLengthLimit" "labelValueLengthLimit" "nameEscapingScheme" "nameValidationScheme" "overrideHonorLabels" "overrideHonorTimestamps" "podMonitorNamespaceSelector" "podMonitorSelector" "podMonitorSelectorNilUsesHelmValues" "podTargetLabels" "probeNamespaceSelector" "probeSelector" "probeSelectorNilUsesHelmValues" "query" "retention" "retentionSize" "routePrefix" "ruleSelector" "ruleSelectorNilUsesHelmValues" "sampleLimit" "scrapeClasses" "scrapeClassicHistograms" "scrapeConfigNamespaceSelector" "scrapeConfigSelector" "scrapeConfigSelectorNilUsesHelmValues" "scrapeInterval" "scrapeNativeHistograms" "scrapeProtocols" "scrapeTimeout" "serviceDiscoveryRole" "serviceMonitorNamespaceSelector" "serviceMonitorSelector" "serviceMonitorSelectorNilUsesHelmValues" "storageSpec" "targetLimit" -}}
-{{- $reasons := dict
-  "replicas" "ingesters replicate samples: see ingester.replicas"
-  "shards" "scrapers share all targets: see scraper.replicas"
-  "resources" "see ingester.resources, scraper.resources and querier.resources"
-  "thanos" "blocks are in object storage: see objectStorage"
-  "remoteWrite" "not supported yet" -}}
-{{- range $key, $value := .Values.prometheus.prometheusSpec }}
-{{- if and $value (not (has $key $known)) }}
-  prometheus.prometheusSpec.{{ $key }}{{ with get $reasons $key }}: {{ . }}{{ end }}
-{{- end }}
-{{- end }}
-{{- range $key, $value := omit .Values.defaultRules "create" }}
-{{- if $value }}
-  defaultRules.{{ $key }}: the default rules are different ones
-{{- end }}
-{{- end }}
-{{- range $key, $value := omit .Values.alertmanager "enabled" "image" "config" "templateFiles" "alertmanagerSpec" "ingress" "resources" }}
-{{- if $value }}
-  alertmanager.{{ $key }}
-{{- end }}
-{{- end }}
-{{- range $key := list "customRules" "prometheusOperator" "crds" "thanosRuler" "windowsMonitoring" "prometheus-windows-exporter" "kubeDns" "kubernetesServiceMonitors" "kube-state-metrics" "prometheus-node-exporter" "cleanPrometheusOperatorObjectNames" }}
-{{- if get $.Values $key }}
-  {{ $key }}
-{{- end }}
-{{- end }}
-{{- range $key, $value := omit .Values.prometheus "service" "ingress" "prometheusSpec" "enabled" }}
-{{- if $value }}
-  prometheus.{{ $key }}
-{{- end }}
-{{- end }}
 {{- end -}}

@@ -28,6 +28,9 @@ authorization:
   relabel_configs:
     - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: http-web, action: keep}
     - {source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_component], target_label: component}
+    {{- with include "ringwood.routePrefix" . }}
+    - {source_labels: [component], regex: querier, target_label: __metrics_path__, replacement: {{ . }}/metrics}
+    {{- end }}
     {{- include "ringwood.podLabels" . | nindent 4 }}
 {{- if .Values.kubelet.enabled }}
 {{- range $job, $path := dict "kubelet" "/metrics" "kubelet-cadvisor" "/metrics/cadvisor" "kubelet-probes" "/metrics/probes" }}
@@ -62,6 +65,10 @@ authorization:
     - {source_labels: [__meta_kubernetes_namespace], target_label: namespace}
     - {source_labels: [__meta_kubernetes_service_name], target_label: service}
     - {target_label: endpoint, replacement: https}
+  {{- with (.Values.kubeApiServer.serviceMonitor | default dict).metricRelabelings }}
+  metric_relabel_configs:
+    {{- include "ringwood.relabelings" . | nindent 4 }}
+  {{- end }}
 {{- end }}
 {{- if .Values.coreDns.enabled }}
 - job_name: coredns
@@ -74,12 +81,21 @@ authorization:
     {{- include "ringwood.podLabels" . | nindent 4 }}
 {{- end }}
 {{- $parts := list
-  (dict "values" .Values.kubeControllerManager "job" "kube-controller-manager" "label" "component=kube-controller-manager" "port" 10257 "secure" true)
-  (dict "values" .Values.kubeScheduler "job" "kube-scheduler" "label" "component=kube-scheduler" "port" 10259 "secure" true)
+  (dict "values" .Values.kubeControllerManager "job" "kube-controller-manager" "label" "component=kube-controller-manager" "port" 10257 "secure" true "eks" "kcm")
+  (dict "values" .Values.kubeScheduler "job" "kube-scheduler" "label" "component=kube-scheduler" "port" 10259 "secure" true "eks" "ksh")
   (dict "values" .Values.kubeEtcd "job" "kube-etcd" "label" "component=etcd" "port" 2381 "secure" false)
   (dict "values" .Values.kubeProxy "job" "kube-proxy" "label" "k8s-app=kube-proxy" "port" 10249 "secure" false) }}
 {{- range $parts }}
-{{- if .values.enabled }}
+{{- if and .values.enabled .eks (eq (toString $.Values.platform) "eks") }}
+- job_name: {{ .job }}
+  metrics_path: /apis/metrics.eks.amazonaws.com/v1/{{ .eks }}/container/metrics
+  {{- include "ringwood.withToken" $ | nindent 2 }}
+  kubernetes_sd_configs:
+    - role: endpointslice
+      namespaces: {names: [default]}
+  relabel_configs:
+    - {source_labels: [__meta_kubernetes_service_name, __meta_kubernetes_endpointslice_port_name], regex: kubernetes;https, action: keep}
+{{- else if .values.enabled }}
 - job_name: {{ .job }}
   {{- if .secure }}
   {{- include "ringwood.withToken" $ | nindent 2 }}
@@ -91,6 +107,7 @@ authorization:
   relabel_configs:
     # One target for each pod, whatever ports its containers declare.
     - {source_labels: [__meta_kubernetes_pod_ip], regex: "(.+)", target_label: __address__, replacement: {{ printf "${1}:%d" (int .port) | quote }}}
+    - {source_labels: [__meta_kubernetes_pod_ip], regex: "(.*:.*)", target_label: __address__, replacement: {{ printf "[${1}]:%d" (int .port) | quote }}}
     {{- include "ringwood.podLabels" $ | nindent 4 }}
 {{- end }}
 {{- end }}

@@ -1,10 +1,10 @@
-{{/* The pod template of a Ringwood process. Arguments: root, component, own, args, env, volumes, mounts, checksum. */}}
+{{/* The pod template of a Ringwood process. Arguments: root, component, own, args, env, defaults, volumes, mounts, checksum, prefix, usesBucket, isEdge. */}}
 {{- define "ringwood.pod" -}}
 {{- $values := .root.Values -}}
 metadata:
   labels:
     {{- include "ringwood.labels" . | nindent 4 }}
-    {{- with .own.podLabels }}
+    {{- with merge (dict) .own.podLabels (and .usesBucket $values.objectStorage.podLabels | default dict) }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
   annotations:
@@ -14,6 +14,8 @@ metadata:
     {{- end }}
 spec:
   serviceAccountName: {{ include (eq .component "scraper" | ternary "ringwood.scraperAccountName" "ringwood.serviceAccountName") .root }}
+  # The variables for Services named ringwood-… could be taken for flags.
+  enableServiceLinks: false
   terminationGracePeriodSeconds: {{ .own.terminationGracePeriodSeconds }}
   securityContext:
     {{- include "ringwood.podSecurity" (dict "root" .root "user" 10001) | nindent 4 }}
@@ -49,6 +51,19 @@ spec:
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
         - name: NODE_NAME
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+        {{- /* These are variables, so that extraArgs and extraEnv can override them. */}}
+        {{- $spec := $values.prometheus.prometheusSpec }}
+        {{- $defaults := dict "LOG_LEVEL" $spec.logLevel "LOG_FORMAT" $spec.logFormat "ENABLE_FEATURE" (join "," ($spec.enableFeatures | default list)) }}
+        {{- if eq (toString $values.ipFamily) "IPv6" }}
+        {{- $defaults = merge $defaults (dict "WEB_LISTEN_ADDRESS" "[::]:9090" "GRPC_LISTEN_ADDRESS" "[::]:9095") }}
+        {{- end }}
+        {{- $defaults = merge $defaults (.defaults | default dict) }}
+        {{- range .own.extraEnv }}{{ $_ := unset $defaults (trimPrefix "RINGWOOD_" .name) }}{{ end }}
+        {{- range $name, $value := $defaults }}
+        {{- with $value }}
+        - {name: RINGWOOD_{{ $name }}, value: {{ quote . }}}
+        {{- end }}
+        {{- end }}
         {{- if and (ne $values.tls.provider "none") (not .isEdge) }}
         {{- include "ringwood.tlsEnv" . | nindent 8 }}
         {{- end }}
@@ -65,18 +80,23 @@ spec:
       ports:
         - {name: http-web, containerPort: 9090}
         - {name: grpc, containerPort: 9095}
-      # An ingester that replays its log answers, and is not ready.
+      {{- if and (has .component (list "querier" "gateway")) (semverCompare ">=1.30-0" .root.Capabilities.KubeVersion.Version) }}
+      # A Service sends requests to a pod for a moment after its deletion has begun.
+      lifecycle:
+        preStop: {sleep: {seconds: {{ min 5 .own.terminationGracePeriodSeconds }}}}
+      {{- end }}
+      # An ingester has an hour to find its cluster and to replay its log.
       startupProbe:
-        httpGet: {path: /-/healthy, port: http-web}
+        httpGet: {path: {{ .prefix }}/-/healthy, port: http-web}
         periodSeconds: 5
         failureThreshold: 720
       livenessProbe:
-        httpGet: {path: /-/healthy, port: http-web}
+        httpGet: {path: {{ .prefix }}/-/healthy, port: http-web}
         periodSeconds: 15
         timeoutSeconds: 10
         failureThreshold: 8
       readinessProbe:
-        httpGet: {path: /-/ready, port: http-web}
+        httpGet: {path: {{ .prefix }}/-/ready, port: http-web}
         periodSeconds: 5
         timeoutSeconds: 5
       securityContext:
@@ -142,5 +162,39 @@ spec:
   selector:
     matchLabels:
       {{- include "ringwood.selector" . | nindent 6 }}
+{{- end }}
+{{- end -}}
+
+{{/* The number of pods, unless an autoscaler sets it. The argument is the component's values. */}}
+{{- define "ringwood.replicas" -}}
+{{- if not (.autoscaling | default dict).enabled }}replicas: {{ .replicas }}{{ end -}}
+{{- end -}}
+
+{{/* A HorizontalPodAutoscaler. Arguments: root, component, name, own. */}}
+{{- define "ringwood.autoscaler" -}}
+{{- $scaling := .own.autoscaling | default dict -}}
+{{- if $scaling.enabled }}
+---
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata:
+  {{- include "ringwood.metadata" . | nindent 2 }}
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: {{ eq .component "scraper" | ternary "StatefulSet" "Deployment" }}, name: {{ .name }}}
+  minReplicas: {{ $scaling.minReplicas }}
+  maxReplicas: {{ $scaling.maxReplicas }}
+  metrics:
+    {{- with $scaling.targetCPUUtilizationPercentage }}
+    - type: Resource
+      resource:
+        name: cpu
+        target: {type: Utilization, averageUtilization: {{ . }}}
+    {{- end }}
+    {{- with $scaling.targetSamplesPerSecond }}
+    - type: Pods
+      pods:
+        metric: {name: ringwood_scraper_samples_per_second}
+        target: {type: AverageValue, averageValue: {{ int64 . | quote }}}
+    {{- end }}
 {{- end }}
 {{- end -}}

@@ -5,7 +5,13 @@
 {{- $domain := printf "%s.%s.svc" $name (include "ringwood.namespace" .) }}
 {{- $object := dict "root" . "component" "alertmanager" "name" $name "own" $own }}
 {{- $claim := dig "volumeClaimTemplate" "spec" dict ($spec.storage | default dict) }}
-{{- $files := dict "alertmanager.yaml" (toYaml $own.config) }}
+{{- $config := deepCopy $own.config }}
+{{- if not (contains "Watchdog" (toYaml $config.route)) }}
+{{- $route := dict "receiver" "ringwood-discard" "matchers" (list "alertname=Watchdog") }}
+{{- $_ := set $config.route "routes" (append ($config.route.routes | default list) $route) }}
+{{- $_ := set $config "receivers" (append $config.receivers (dict "name" $route.receiver)) }}
+{{- end }}
+{{- $files := dict "alertmanager.yaml" (toYaml $config) }}
 {{- range $file, $text := $own.templateFiles }}
 {{- $_ := set $files $file $text }}
 {{- end }}
@@ -60,17 +66,21 @@ spec:
             - --config.file=/etc/alertmanager/config/alertmanager.yaml
             - --storage.path=/alertmanager
             - --data.retention={{ $spec.retention }}
+            - --web.route-prefix={{ $spec.routePrefix | default "/" }}
             {{- with $spec.externalUrl }}
             - --web.external-url={{ . }}
             {{- end }}
             {{- if gt (int $spec.replicas) 1 }}
-            - --cluster.listen-address=0.0.0.0:9094
+            - --cluster.listen-address={{ include "ringwood.podHost" . }}:9094
             {{- range $ordinal := until (int $spec.replicas) }}
             - --cluster.peer={{ $name }}-{{ $ordinal }}.{{ $domain }}:9094
             {{- end }}
             {{- else }}
             - --cluster.listen-address=
             {{- end }}
+          env:
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
           ports:
             - {name: http-web, containerPort: 9093}
             - {name: cluster, containerPort: 9094}

@@ -2,6 +2,7 @@
 {{- if .Values.gateway.enabled }}
 {{- $roles = append $roles "gateway" }}
 {{- end }}
+{{- $rings := .Values.gateway.rings | default list }}
 {{- if and (eq .Values.tls.provider "ringwood") (eq .Values.mode "cluster") }}
 {{- $full := include "ringwood.fullname" . }}
 {{- $namespace := include "ringwood.namespace" . }}
@@ -10,6 +11,9 @@
 {{- $secrets := list (printf "%s-authority" $full) }}
 {{- range list "ingester" "querier" "scraper" "gateway" }}
 {{- $secrets = append $secrets (printf "%s-tls-%s" $full .) }}
+{{- end }}
+{{- range $rings }}
+{{- $secrets = append $secrets (printf "%s-tls-ring-%s" $full .) }}
 {{- end }}
 apiVersion: v1
 kind: ServiceAccount
@@ -68,6 +72,9 @@ spec:
             {{- end }}
             - --secrets={{ $namespace }}/{{ $full }}
             - --ring={{ .Values.clusterName }}
+            {{- range $rings }}
+            - --edge-ring={{ . }}
+            {{- end }}
           securityContext:
             {{- include "ringwood.containerSecurity" . | nindent 12 }}
           resources:
@@ -100,6 +107,9 @@ metadata:
   {{- include "ringwood.metadata" (merge (dict "name" (printf "%s-authority" $name)) $object) | nindent 2 }}
 spec:
   ca: {secretName: {{ $name }}-authority}
+{{- range $rings }}
+{{- $roles = append $roles (printf "ring-%s" .) }}
+{{- end }}
 {{- range $roles }}
 ---
 apiVersion: cert-manager.io/v1
@@ -110,10 +120,15 @@ spec:
   commonName: {{ . }}
   # What the process may do: see SECURITY.md.
   uris:
+    {{- if hasPrefix "ring-" . }}
+    - ringwood:scraper?ring={{ trimPrefix "ring-" . }}
+    {{- else }}
     - {{ printf "ringwood:%s" . }}{{ if and (eq . "scraper") $.Values.clusterName }}?ring={{ $.Values.clusterName }}{{ end }}
+    {{- end }}
     {{- if eq . "querier" }}
-    # Queriers evaluate rules, and store their results.
+    # Queriers evaluate rules and receive samples, and store both.
     - ringwood:scraper?ring=_rulers
+    - ringwood:scraper?ring=_receivers
     {{- end }}
     {{- if eq . "ingester" }}
     # For `ringwood ctl` in a pod of the cluster.

@@ -1,5 +1,5 @@
 {{- $spec := .Values.prometheus.prometheusSpec }}
-{{- $resource := omit $spec "additionalScrapeConfigs" "additionalScrapeConfigsSecret" "externalLabels" }}
+{{- $resource := omit $spec "additionalScrapeConfigs" "additionalScrapeConfigsSecret" "externalLabels" "remoteWrite" "remoteRead" "additionalRemoteWrite" "additionalRemoteRead" "tsdb" }}
 {{- range $kind := list "serviceMonitor" "podMonitor" "probe" "scrapeConfig" }}
 {{- $selector := printf "%sSelector" $kind }}
 {{- if not (get $resource $selector) }}
@@ -33,7 +33,8 @@
 {{- end }}
 {{- end }}
 {{- $jobs := concat $own $more }}
-{{- $prometheus := dict "global" $global "scrape_configs" $jobs }}
+{{- $scraping := dict "global" $global "scrape_configs" $jobs }}
+{{- $prometheus := deepCopy $scraping }}
 {{- $files := include "ringwood.ruleFiles" . | fromYaml }}
 {{- if $files }}
 {{- $_ := set $prometheus "rule_files" (list "/etc/ringwood/rules-*.yml") }}
@@ -48,7 +49,9 @@ metadata:
   {{- include "ringwood.metadata" (dict "root" . "component" "config" "name" (printf "%s-config" (include "ringwood.fullname" .))) | nindent 2 }}
 data:
   prometheus.yml: |
-    {{- toYaml $prometheus | nindent 4 }}
+    {{- toYaml $scraping | nindent 4 }}
+  querier.yml: |
+    {{- merge (include "ringwood.querierSections" . | fromYaml) $prometheus | toYaml | nindent 4 }}
   prometheus-resource.yaml: |
     {{- dict "kind" "Prometheus" "metadata" (dict "namespace" (include "ringwood.namespace" .) "name" (include "ringwood.fullname" .)) "spec" $resource | toYaml | nindent 4 }}
   {{- range $name, $file := $files }}

@@ -25,7 +25,7 @@ data:
         uid: prometheus
         type: prometheus
         access: proxy
-        url: http://{{ include "ringwood.fullname" . }}.{{ include "ringwood.namespace" . }}.svc:{{ .Values.prometheus.service.port }}{{ .Values.prometheus.prometheusSpec.routePrefix | default "/" }}
+        url: {{ include "ringwood.url" . }}
         isDefault: true
         jsonData: {httpMethod: POST, timeInterval: {{ .Values.prometheus.prometheusSpec.scrapeInterval | default "30s" }}}
 {{- end }}

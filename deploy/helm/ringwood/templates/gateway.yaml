@@ -6,7 +6,7 @@
   "--role=gateway"
   "--storage.path=/tmp/ringwood"
   (printf "--cluster.peers=%s" (include "ringwood.peers" .))
-  "--web.advertise-address=$(POD_IP):9090" }}
+  (printf "--web.advertise-address=%s:9090" (include "ringwood.podHost" .)) }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -17,6 +17,9 @@ metadata:
   {{- end }}
 spec:
   type: {{ $own.service.type }}
+  {{- with $own.service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   selector:
     {{- include "ringwood.selector" $object | nindent 4 }}
   ports:
@@ -27,11 +30,12 @@ kind: Deployment
 metadata:
   {{- include "ringwood.metadata" $object | nindent 2 }}
 spec:
-  replicas: {{ $own.replicas }}
+  {{- include "ringwood.replicas" $own | nindent 2 }}
   selector:
     matchLabels:
       {{- include "ringwood.selector" $object | nindent 6 }}
   template:
     {{- include "ringwood.pod" (merge (dict "args" $args) $object) | nindent 4 }}
+{{ include "ringwood.autoscaler" $object }}
 {{ include "ringwood.budget" $object }}
 {{- end }}

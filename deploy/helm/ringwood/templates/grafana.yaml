@@ -73,7 +73,12 @@ spec:
           env:
             - {name: GF_USERS_DEFAULT_THEME, value: system}
             - {name: GF_DATE_FORMATS_DEFAULT_TIMEZONE, value: {{ $own.defaultDashboardsTimezone | quote }}}
-            {{- if $own.adminPassword }}
+            {{- if ($own.admin | default dict).existingSecret }}
+            - name: GF_SECURITY_ADMIN_USER
+              valueFrom: {secretKeyRef: {name: {{ $own.admin.existingSecret }}, key: {{ $own.admin.userKey }}}}
+            - name: GF_SECURITY_ADMIN_PASSWORD
+              valueFrom: {secretKeyRef: {name: {{ $own.admin.existingSecret }}, key: {{ $own.admin.passwordKey }}}}
+            {{- else if $own.adminPassword }}
             - name: GF_SECURITY_ADMIN_PASSWORD
               valueFrom: {secretKeyRef: {name: {{ $name }}, key: admin-password}}
             {{- end }}

@@ -19,7 +19,14 @@
 {{- with $own.zoneLabel }}
 {{- $env = append $env (dict "name" "ZONE" "valueFrom" (dict "fieldRef" (dict "fieldPath" (printf "metadata.labels['%s']" .)))) }}
 {{- end }}
-{{- $process := merge (dict "args" $args "env" $env "usesBucket" true "mounts" (list (dict "name" "data" "mountPath" "/data"))) $object }}
+{{- if and $own.nodeZoneLabel (not $own.zoneLabel) }}
+{{- $args = append $args (printf "--kubernetes.zone-label=%s" $own.nodeZoneLabel) }}
+{{- end }}
+{{- $defaults := dict }}
+{{- with ($own.resources.limits | default dict).memory }}
+{{- $_ := set $defaults "STORAGE_MEMORY_LIMIT" (include "ringwood.shareOf" (dict "quantity" . "share" 0.5)) }}
+{{- end }}
+{{- $process := merge (dict "args" $args "env" $env "defaults" $defaults "usesBucket" true "mounts" (list (dict "name" "data" "mountPath" "/data"))) $object }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -42,6 +49,8 @@ spec:
   serviceName: {{ $name }}
   replicas: {{ $own.replicas }}
   podManagementPolicy: Parallel
+  # A new pod catches up, and its address reaches all DNS caches, before the next one is replaced.
+  minReadySeconds: 30
   selector:
     matchLabels:
       {{- include "ringwood.selector" $object | nindent 6 }}
@@ -59,6 +68,6 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ dig "resources" "requests" "storage" $own.persistentVolume.size $claim }}
+            storage: {{ include "ringwood.ingesterVolumeSize" . }}
 {{ include "ringwood.budget" $object }}
 {{- end }}

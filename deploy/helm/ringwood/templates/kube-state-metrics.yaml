@@ -64,7 +64,7 @@ spec:
       {{- include "ringwood.scheduling" $object | nindent 6 }}
       containers:
         - name: kube-state-metrics
-          image: {{ include "ringwood.image" (dict "root" . "image" $own.image) }}
+          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "registry" "registry.k8s.io") }}
           imagePullPolicy: {{ $own.image.pullPolicy }}
           ports:
             - {name: http, containerPort: 8080}

@@ -20,10 +20,7 @@ spec:
       hostNetwork: true
       hostPID: true
       securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534}
-      {{- with $.Values.global.imagePullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "ringwood.pullSecrets" . | nindent 6 }}
       tolerations:
         {{- $own.tolerations | default (list (dict "operator" "Exists" "effect" "NoSchedule")) | toYaml | nindent 8 }}
       affinity:

@@ -3,13 +3,14 @@
 {{- $own := .Values.querier }}
 {{- $spec := .Values.prometheus.prometheusSpec }}
 {{- $object := dict "root" . "component" "querier" "name" $name "own" $own }}
+{{- $prefix := include "ringwood.routePrefix" . }}
 {{- $args := list
   "--role=querier,ruler"
-  "--config.file=/etc/ringwood/prometheus.yml"
+  "--config.file=/etc/ringwood/querier.yml"
   "--storage.path=/tmp/ringwood"
   (printf "--cluster.peers=%s" (include "ringwood.peers" .))
   (printf "--kubernetes.rules=%s" (include "ringwood.ruleLabels" .))
-  "--web.advertise-address=$(POD_IP):9090" }}
+  (printf "--web.advertise-address=%s:9090%s" (include "ringwood.podHost" .) $prefix) }}
 {{- $query := $spec.query | default dict }}
 {{- $flags := dict
   "web.external-url" $spec.externalUrl
@@ -30,11 +31,10 @@
 {{- end }}
 {{- end }}
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) (include "ringwood.retentionArgs" . | fromYamlArray) }}
-{{- $mounts := list (dict "name" "config" "mountPath" "/etc/ringwood" "readOnly" true) }}
-{{- $volumes := list (dict "name" "config" "configMap" (dict "name" (printf "%s-config" $name))) }}
+{{- $files := include "ringwood.files" (dict "root" . "sections" (include "ringwood.querierSections" .)) | fromYaml }}
 {{- $checksum := include (print $.Template.BasePath "/config.yaml") . }}
 {{- $env := include "ringwood.bucketEnv" . | fromYamlArray }}
-{{- $process := merge (dict "args" $args "env" $env "usesBucket" true "mounts" $mounts "volumes" $volumes "checksum" $checksum) $object }}
+{{- $process := merge (dict "args" $args "env" $env "usesBucket" true "checksum" $checksum "prefix" $prefix) $files $object }}
 {{- $service := .Values.prometheus.service }}
 {{- range prepend ($service.aliases | default list) $name }}
 apiVersion: v1
@@ -47,6 +47,9 @@ metadata:
   {{- end }}
 spec:
   type: {{ eq . $name | ternary $service.type "ClusterIP" }}
+  {{- if and $service.loadBalancerSourceRanges (eq . $name) (eq $service.type "LoadBalancer") }}
+  loadBalancerSourceRanges: {{ toJson $service.loadBalancerSourceRanges }}
+  {{- end }}
   selector:
     {{- include "ringwood.selector" $object | nindent 4 }}
   ports:
@@ -63,30 +66,13 @@ kind: Deployment
 metadata:
   {{- include "ringwood.metadata" $object | nindent 2 }}
 spec:
-  {{- if not $own.autoscaling.enabled }}
-  replicas: {{ $own.replicas }}
-  {{- end }}
+  {{- include "ringwood.replicas" $own | nindent 2 }}
   selector:
     matchLabels:
       {{- include "ringwood.selector" $object | nindent 6 }}
   template:
     {{- include "ringwood.pod" $process | nindent 4 }}
-{{- if $own.autoscaling.enabled }}
----
-apiVersion: autoscaling/v2
-kind: HorizontalPodAutoscaler
-metadata:
-  {{- include "ringwood.metadata" $object | nindent 2 }}
-spec:
-  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: {{ $name }}}
-  minReplicas: {{ $own.autoscaling.minReplicas }}
-  maxReplicas: {{ $own.autoscaling.maxReplicas }}
-  metrics:
-    - type: Resource
-      resource:
-        name: cpu
-        target: {type: Utilization, averageUtilization: {{ $own.autoscaling.targetCPUUtilizationPercentage }}}
-{{- end }}
+{{ include "ringwood.autoscaler" $object }}
 {{ include "ringwood.budget" $object }}
 {{- if .Values.prometheus.ingress.enabled }}
 ---

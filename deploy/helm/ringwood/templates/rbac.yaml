@@ -8,7 +8,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "ringwood.metadata" (merge (dict "name" (include "ringwood.serviceAccountName" .)) $object) | nindent 2 }}
-  {{- with .Values.serviceAccount.annotations }}
+  {{- with include "ringwood.accountAnnotations" . | fromYaml }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -17,6 +17,11 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "ringwood.metadata" (merge (dict "name" $scraper.name) $object) | nindent 2 }}
+  {{- /* In kube-prometheus-stack, this identity is also that for the discovery of a cloud's machines. */}}
+  {{- with (.Values.prometheus.serviceAccount | default dict).annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 ---
 {{- end }}
 apiVersion: rbac.authorization.k8s.io/v1
@@ -41,6 +46,19 @@ rules:
   - apiGroups: [monitoring.coreos.com]
     resources: [prometheuses, servicemonitors, podmonitors, probes, scrapeconfigs]
     verbs: [get, list, watch]
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create]
+  {{- if (.Values.crds | default dict).enabled }}
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    verbs: [create]
+  {{- end }}
+  {{- if eq (toString .Values.platform) "eks" }}
+  - apiGroups: [metrics.eks.amazonaws.com]
+    resources: [kcm/metrics, ksh/metrics]
+    verbs: [get]
+  {{- end }}
   {{- if .Values.scraper.readSecrets }}
   - apiGroups: [""]
     resources: [secrets, configmaps]
@@ -69,6 +87,10 @@ rules:
   - apiGroups: [monitoring.coreos.com]
     resources: [prometheusrules]
     verbs: [get, list, watch]
+  # An ingester reads the zone of its node.
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -9,13 +9,19 @@
   "--storage.path=/tmp/ringwood"
   "--scrape.name=$(POD_NAME)"
   (printf "--scrape.ring=%s" .Values.clusterName)
-  "--web.advertise-address=$(POD_IP):9090" }}
-{{- $mounts := list (dict "name" "config" "mountPath" "/etc/ringwood" "readOnly" true) }}
-{{- $volumes := list (dict "name" "config" "configMap" (dict "name" (printf "%s-config" (include "ringwood.fullname" .)))) }}
+  (printf "--web.advertise-address=%s:9090" (include "ringwood.podHost" .)) }}
+{{- if (.Values.crds | default dict).enabled }}
+{{- $args = append $args "--kubernetes.create-definitions" }}
+{{- end }}
+{{- $files := include "ringwood.files" (dict "root" . "sections" "") | fromYaml }}
+{{- $mounts := append $files.mounts (dict "name" "monitors" "mountPath" "/etc/monitors" "readOnly" true) }}
+{{- $volumes := append $files.volumes (dict "name" "monitors" "configMap" (dict "name" (printf "%s-monitors" (include "ringwood.fullname" .)))) }}
+{{- $defaults := dict "KUBERNETES_MONITORS_PATH" "/etc/monitors" }}
 {{- $env := list }}
 {{- if $isEdge }}
 {{- $args = concat $args (list (printf "--cluster.gateway=%s" .Values.edge.gateway) "--scrape.buffer-path=/buffer") }}
 {{- $mounts = append $mounts (dict "name" "buffer" "mountPath" "/buffer") }}
+{{- $_ := set $defaults "SCRAPE_BUFFER_PATH_SIZE" (include "ringwood.shareOf" (dict "quantity" .Values.edge.bufferSize "share" 0.8)) }}
 {{- with .Values.edge.tlsSecret }}
 {{- $volumes = append $volumes (dict "name" "tls" "secret" (dict "secretName" . "defaultMode" 288)) }}
 {{- $mounts = append $mounts (dict "name" "tls" "mountPath" "/tls" "readOnly" true) }}
@@ -24,8 +30,8 @@
 {{- else }}
 {{- $args = append $args (printf "--cluster.peers=%s" (include "ringwood.peers" .)) }}
 {{- end }}
-{{- $checksum := include (print $.Template.BasePath "/config.yaml") . }}
-{{- $process := merge (dict "args" $args "env" $env "mounts" $mounts "volumes" $volumes "isEdge" $isEdge "checksum" $checksum) $object }}
+{{- $checksum := pick (include (print $.Template.BasePath "/config.yaml") . | fromYaml).data "prometheus.yml" "prometheus-resource.yaml" | toJson }}
+{{- $process := merge (dict "args" $args "env" $env "defaults" $defaults "mounts" $mounts "volumes" $volumes "isEdge" $isEdge "checksum" $checksum) $object }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -43,8 +49,10 @@ metadata:
   {{- include "ringwood.metadata" $object | nindent 2 }}
 spec:
   serviceName: {{ $name }}
-  replicas: {{ $own.replicas }}
+  {{- include "ringwood.replicas" $own | nindent 2 }}
   podManagementPolicy: Parallel
+  # A new scraper reads the monitors and finds its targets before the next one is replaced.
+  minReadySeconds: 20
   selector:
     matchLabels:
       {{- include "ringwood.selector" $object | nindent 6 }}
@@ -62,4 +70,5 @@ spec:
           requests:
             storage: {{ .Values.edge.bufferSize }}
   {{- end }}
+{{ include "ringwood.autoscaler" $object }}
 {{ include "ringwood.budget" $object }}

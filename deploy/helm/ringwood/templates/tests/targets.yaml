@@ -1,24 +1,17 @@
 {{- if eq .Values.mode "cluster" }}
-{{- $object := dict "root" . "component" "test" "name" (printf "%s-test" (include "ringwood.fullname" .)) }}
+{{- $args := list "tool" "check-cluster" (printf "--server=%s" (include "ringwood.url" .)) }}
+{{- range include "ringwood.jobs" . | fromYamlArray }}
+{{- $args = append $args (printf "--job=%s" .job_name) }}
+{{- end }}
+{{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) }}
 apiVersion: v1
 kind: Pod
 metadata:
-  {{- include "ringwood.metadata" $object | nindent 2 }}
-  annotations:
+  name: {{ include "ringwood.fullname" . }}-test
+  namespace: {{ include "ringwood.namespace" . }}
+  {{- include "ringwood.toolMetadata" (dict "root" . "component" "test") | nindent 2 }}
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
-    sidecar.istio.io/inject: "false"
 spec:
-  restartPolicy: Never
-  automountServiceAccountToken: false
-  securityContext:
-    {{- include "ringwood.podSecurity" (dict "root" . "user" 10001) | nindent 4 }}
-  {{- include "ringwood.scheduling" (dict "root" . "own" dict) | nindent 2 }}
-  containers:
-    - name: query
-      image: {{ include "ringwood.image" (dict "root" . "image" .Values.image) }}
-      # Fails while Ringwood's own processes are not scraped.
-      args: [tool, query, --server=http://{{ include "ringwood.fullname" . }}:{{ .Values.prometheus.service.port }}, "count(up{job=\"ringwood\"} == 1)"]
-      securityContext:
-        {{- include "ringwood.containerSecurity" . | nindent 8 }}
+  {{- include "ringwood.toolSpec" (dict "root" . "account" (include "ringwood.serviceAccountName" .) "args" $args) | nindent 2 }}
 {{- end }}

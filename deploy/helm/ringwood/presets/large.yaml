@@ -1,0 +1,19 @@
+# About ten million series, scraped every 30 seconds. The README derives the sizes. Set objectStorage.url, too.
+ingester:
+  replicas: 9
+  persistentVolume: {size: 100Gi}
+  resources:
+    requests: {cpu: "2", memory: 20Gi}
+    limits: {memory: 20Gi}
+scraper:
+  replicas: 6
+  resources:
+    requests: {cpu: 500m, memory: 6Gi}
+querier:
+  replicas: 4
+  extraArgs: [--query.cache-bytes=2GiB, --query.memory-limit=2GiB]
+  resources:
+    requests: {cpu: "2", memory: 8Gi}
+kubeStateMetrics:
+  resources:
+    requests: {cpu: 500m, memory: 2Gi}

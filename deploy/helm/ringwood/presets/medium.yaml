@@ -1,0 +1,15 @@
+# About a million series, scraped every 30 seconds. The README derives the sizes.
+ingester:
+  persistentVolume: {size: 50Gi}
+  resources:
+    requests: {cpu: 500m, memory: 6Gi}
+    limits: {memory: 6Gi}
+scraper:
+  resources:
+    requests: {cpu: 250m, memory: 2Gi}
+querier:
+  resources:
+    requests: {cpu: "1", memory: 2Gi}
+kubeStateMetrics:
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}

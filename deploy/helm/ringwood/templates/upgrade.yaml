@@ -1,0 +1,75 @@
+{{- /* The steps of an upgrade or rollback that Helm can't take: see `ringwood tool kubernetes-upgrade --help`. */ -}}
+{{- if dig "enabled" true (.Values.upgradeJob | default dict) }}
+{{- $full := include "ringwood.fullname" . }}
+{{- $name := printf "%s-upgrade" $full }}
+{{- $object := dict "root" . "component" "upgrade" "name" $name }}
+{{- $hook := dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $args := list "tool" "kubernetes-upgrade" (printf "--namespace=%s" (include "ringwood.namespace" .)) (printf "--prefix=%s" $full) }}
+{{- if eq .Values.mode "edge" }}
+{{- $args = append $args (printf "--volume=scraper=%s" .Values.edge.bufferSize) }}
+{{- else }}
+{{- $args = append $args (printf "--ingesters=%d" (int .Values.ingester.replicas)) }}
+{{- $args = append $args (printf "--volume=ingester=%s" (include "ringwood.ingesterVolumeSize" .)) }}
+{{- if .Values.objectStorage.url }}
+{{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) }}
+{{- else }}
+{{- $args = append $args (printf "--volume=store=%s" .Values.store.persistentVolume.size) }}
+{{- end }}
+{{- with dig "volumeClaimTemplate" "spec" "resources" "requests" "storage" "" (.Values.alertmanager.alertmanagerSpec.storage | default dict) }}
+{{- $args = append $args (printf "--volume=alertmanager=%s" .) }}
+{{- end }}
+{{- end }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "ringwood.metadata" $object | nindent 2 }}
+  annotations:
+    {{- merge (dict) $hook (include "ringwood.accountAnnotations" . | fromYaml) | toYaml | nindent 4 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "ringwood.metadata" $object | nindent 2 }}
+  annotations:
+    {{- toYaml $hook | nindent 4 }}
+rules:
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: [{{ $full }}-ingester, {{ $full }}-scraper, {{ $full }}-store, {{ $full }}-alertmanager]
+    verbs: [get, delete]
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: [{{ $full }}-store]
+    verbs: [patch]
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims]
+    verbs: [list, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  {{- include "ringwood.metadata" $object | nindent 2 }}
+  annotations:
+    {{- toYaml $hook | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ include "ringwood.namespace" . }}}
+{{- range $event, $arguments := dict "upgrade" $args "rollback" (append $args "--rollback") }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- include "ringwood.metadata" (merge (dict "name" (printf "%s-%s" $full $event)) $object) | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-{{ $event }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  template:
+    metadata:
+      {{- include "ringwood.toolMetadata" $object | nindent 6 }}
+    spec:
+      {{- include "ringwood.toolSpec" (dict "root" $ "account" $name "args" $arguments) | nindent 6 }}
+{{- end }}
+{{- end }}
