@@ -8,7 +8,7 @@ endif
 
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint unit screenshots release s3-server real-parts tools \
-	bench bench-query bench-rules fuzz fuzz-monitors fuzz-promql sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
+	bench bench-kubernetes bench-query bench-rules fuzz fuzz-monitors fuzz-promql sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
 
 help: ## List the targets.
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -88,12 +88,16 @@ tools: ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Al
 screenshots: web-packages real-parts ## Save all web pages in both themes in target/screenshots.
 	RINGWOOD_SCREENSHOTS=$(CURDIR)/target/screenshots cargo test --package ringwood-cli --test cluster browser::
 
-# The API server alone takes about ten CPU minutes.
-kubernetes: tools ## Follow the monitors in a real Kubernetes API server (needs Go).
-	cd tests/tools/kubernetes && GOFLAGS=-mod=mod go build -o $(CURDIR)/target/tools/etcd ./etcd
-	cd tests/tools/kubernetes && GOFLAGS=-mod=mod go build -o $(CURDIR)/target/tools/ \
-		-ldflags "-X k8s.io/component-base/version.gitVersion=v1.36.3" k8s.io/kubernetes/cmd/kube-apiserver
-	cargo test --package ringwood-cli --test cluster -- --ignored control_plane
+# These two need Go, and root for their namespaces. They leave the logs of all programs in target/kubernetes.
+KUBERNETES_TEST = tests/tools/kubernetes/install $(CURDIR)/target/tools/kubernetes && \
+	PATH=$(abspath $(or $(CARGO_TARGET_DIR),target))/release:$(CURDIR)/target/tools:$(CURDIR)/target/tools/kubernetes/bin:$$PATH \
+	go test -C tests/kubernetes -v -timeout=2h
+
+kubernetes: release packages real-parts ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
+	$(KUBERNETES_TEST) -run "$${ONLY:-Install|Operations|Upgrade}"
+
+bench-kubernetes: release packages real-parts ## Compare CPU and memory with Prometheus for 100 monitors: make bench-kubernetes PODS=10000.
+	$(KUBERNETES_TEST) -run Scale -pods=$${PODS:-10000}
 
 bench: release tools ## Compare CPU, memory and storage with the current Prometheus, for a synthetic fleet of exporters.
 	cargo build --release --package ringwood-fleet

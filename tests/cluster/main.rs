@@ -11,7 +11,6 @@ mod browser;
 mod buckets;
 mod chaos;
 mod cluster;
-mod control_plane;
 mod dist;
 mod elastic;
 mod fleet;

@@ -1,0 +1,3 @@
+module ringwood/tests/kubernetes
+
+go 1.26.0
