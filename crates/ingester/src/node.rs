@@ -197,7 +197,9 @@ impl Ingester {
         }
         let group_env = group_env(&config, &env, identity.node);
         let folder = config.folder.join(ShardId::META.to_string());
-        let meta_group = Group::open(ShardId::META, MetaMachine::new(), folder, group_env.clone()).await?;
+        // Leases wait for the entries of meta, so these must not wait for shards that catch up.
+        let meta_env = GroupEnv { applying: env.applying.sibling("meta"), ..group_env.clone() };
+        let meta_group = Group::open(ShardId::META, MetaMachine::new(), folder, meta_env).await?;
         groups.insert(&meta_group);
         start_heartbeats(&groups, &group_env);
         let fatal_errors = FatalErrors::new();
