@@ -123,7 +123,7 @@ fn values_are_converted() {
         "out_of_order_time_window: 30m",
         "RINGWOOD_STORAGE_MEMORY_LIMIT, value: \"768MiB\"",
         "averageValue: \"2000000\"",
-        "/v1/ksh/container/metrics",
+        "kcm/metrics, ksh/metrics",
         "for: 47m",
         "severity: ticket",
     ] {

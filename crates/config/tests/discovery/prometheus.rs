@@ -41,6 +41,9 @@ impl Prometheus {
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let log = folder.join("log");
         let child = Command::new(program)
+            // With AWS_CA_BUNDLE in its environment, Prometheus finds nothing in EC2.
+            .env_clear()
+            .env("AWS_EC2_METADATA_DISABLED", "true")
             .arg(format!("--config.file={}", file.display()))
             .arg(format!("--storage.tsdb.path={}", folder.join("data").display()))
             .arg(format!("--web.listen-address=127.0.0.1:{port}"))
