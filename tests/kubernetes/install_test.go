@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"flag"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,12 +8,10 @@ import (
 	"ringwood/tests/kubernetes/cluster"
 )
 
-var installValues = flag.String("set", "", "values for TestInstall, such as ingester.extraArgs={--shards=6} for a debug build")
-
 // TestInstall installs the chart without values, in a cluster that has never had prometheus-operator.
 func TestInstall(t *testing.T) {
 	r := newCluster(t, "a", "b", "c")
-	r.install(t, "--set="+*installValues)
+	r.install(t)
 	r.connect(t, "")
 	r.apply(t, "shop.yaml")
 	r.apply(t, "mistakes.yaml")

@@ -15,6 +15,8 @@ import (
 
 var output = flag.String("output", "../../target/kubernetes", "folder for the volumes and logs of the clusters")
 
+var extraValues = flag.String("set", "", "further values for installations, such as fewer shards or jobs for a debug build")
+
 var images = map[string][]string{
 	"ringwood":           {"ringwood"},
 	"versity/versitygw":  {"versitygw"},

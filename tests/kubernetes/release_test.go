@@ -111,7 +111,7 @@ func newCluster(t *testing.T, zones ...string) *release {
 
 func (r *release) install(t *testing.T, flags ...string) {
 	t.Helper()
-	r.Do(t, "helm", append([]string{"install", "ringwood", chart}, flags...)...)
+	r.Do(t, "helm", append([]string{"install", "ringwood", chart, "--set=" + *extraValues}, flags...)...)
 	r.waitForRollout(t)
 }
 
