@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use config::Loaded;
 use discovery::{Context, Discoverer};
@@ -91,6 +92,9 @@ pub(crate) struct Scraping {
     pub(crate) scraper: Arc<Scraper>,
     pub(crate) context: Context,
     pub(crate) discoverers: Mutex<BTreeMap<String, Discoverer>>,
+    /// Whether the monitors are not read yet. Until then no job is applied: a scraper with jobs reports that it has taken over its
+    /// targets, and their former owners stop.
+    pub(crate) awaits_monitors: AtomicBool,
 }
 
 struct State {
@@ -189,10 +193,11 @@ impl Settings {
         self.scraping.as_ref().map(|scraping| &scraping.context.kubernetes)
     }
 
-    /// The objects of prometheus-operator that are invalid, with the reason.
+    /// The objects of prometheus-operator that are invalid or have no targets, with the reason.
     pub(crate) fn rejected_monitors(&self) -> Vec<String> {
         let monitored = self.state.lock().monitored.clone();
-        monitored.rejected.iter().map(|rejected| format!("{}: {}", rejected.object, rejected.reason)).collect()
+        let all = monitored.rejected.iter().chain(&monitored.without_targets);
+        all.map(|rejected| format!("{}: {}", rejected.object, rejected.reason)).collect()
     }
 
     /// Replaces the scrape configurations for monitors. The configuration file is not read again.
@@ -205,6 +210,9 @@ impl Settings {
             state.monitored = monitored;
             state.from_file.clone()
         };
+        if let Some(scraping) = &self.scraping {
+            scraping.awaits_monitors.store(false, Ordering::SeqCst);
+        }
         self.activate(from_file)?;
         *self.offering.has_final_labels.lock() = true;
         Ok(())
@@ -348,6 +356,9 @@ impl Scraping {
             let found = discoverer.discovered();
             discoverers.insert(job.name.clone(), discoverer);
             discovered.push((job, found));
+        }
+        if self.awaits_monitors.load(Ordering::SeqCst) {
+            return Ok(());
         }
         self.scraper.apply(discovered).map_err(|failed| {
             let each = failed.iter().map(|(job, error)| format!("job {job}: {error}"));
