@@ -87,9 +87,9 @@ impl Timed {
     }
 }
 
-/// Whether two histograms are equal, or both staleness markers.
+/// Whether two histograms have the same observations, or are both staleness markers.
 pub(crate) fn same_histogram(a: &Histogram, b: &Histogram) -> bool {
-    a == b || (is_stale(a.sum) && is_stale(b.sum))
+    a.equals(b) || (is_stale(a.sum) && is_stale(b.sum))
 }
 
 impl Appended {
