@@ -20,6 +20,7 @@
 {{- $env := list }}
 {{- if $isEdge }}
 {{- $args = concat $args (list (printf "--cluster.gateway=%s" .Values.edge.gateway) "--scrape.buffer-path=/buffer") }}
+{{- $args = append $args (printf "--kubernetes.rules=%s" (include "ringwood.ruleLabels" .)) }}
 {{- $mounts = append $mounts (dict "name" "buffer" "mountPath" "/buffer") }}
 {{- $_ := set $defaults "SCRAPE_BUFFER_PATH_SIZE" (include "ringwood.shareOf" (dict "quantity" .Values.edge.bufferSize "share" 0.8)) }}
 {{- with .Values.edge.tlsSecret }}
