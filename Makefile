@@ -8,7 +8,7 @@ endif
 
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint unit screenshots release s3-server real-parts tools \
-	bench bench-kubernetes bench-query bench-rules fuzz fuzz-monitors fuzz-promql sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
+	bench bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
 
 help: ## List the targets.
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -106,6 +106,10 @@ bench: release tools ## Compare CPU, memory and storage with the current Prometh
 bench-query: release tools ## Compare the CPU time of dashboard queries with Prometheus: make bench-query WITH='--recent-series=100000 --old-series=10000'.
 	cargo build --release --package ringwood-bench-query
 	$${CARGO_TARGET_DIR:-target}/release/bench-query --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
+
+bench-push: release tools ## Compare the cost of receiving remote write with Prometheus: make bench-push WITH='--series=500000 --victoria=PATH'.
+	cargo build --release --package ringwood-bench-query
+	$${CARGO_TARGET_DIR:-target}/release/bench-push --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
 
 bench-rules: release tools ## Compare the CPU time of public rules with Prometheus: make bench-rules WITH='--seconds=300' RINGWOOD_SHARED=DIR (has corpus).
 	cargo build --release --package ringwood-bench-query --package ringwood-fleet

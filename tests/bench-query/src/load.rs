@@ -44,7 +44,7 @@ pub fn encode(targets: &[Target], fleet: &Fleet, ticks: std::ops::Range<u64>) ->
     Ok(snap::raw::Encoder::new().compress_vec(&WriteRequest { series }.encode_to_vec())?.into())
 }
 
-/// Sends a request of remote write 1.0.
+/// Sends a request of remote write 1.0. Like Prometheus, it repeats the request while the server is unavailable.
 ///
 /// # Errors
 /// The server's response if it rejects the request.
@@ -52,7 +52,14 @@ pub async fn post(client: &HttpClient, url: &str, body: Bytes) -> anyhow::Result
     let mut request = Request { method: http::Method::POST, body, ..Request::get(url.parse()?, LIMIT) };
     request.headers.insert("content-type", http::HeaderValue::from_static("application/x-protobuf"));
     request.headers.insert("content-encoding", http::HeaderValue::from_static("snappy"));
-    let response = client.send(request).await.with_context(|| format!("write to {url}"))?;
+    let (clock, started) = (Clock::system(), Clock::system().now());
+    let response = loop {
+        let response = client.send(request.clone()).await.with_context(|| format!("write to {url}"))?;
+        if response.status != http::StatusCode::SERVICE_UNAVAILABLE || clock.now() - started > LIMIT {
+            break response;
+        }
+        clock.sleep(Duration::from_millis(200)).await;
+    };
     if !response.status.is_success() {
         bail!("{url}: {}: {}", response.status, String::from_utf8_lossy(&response.body));
     }
