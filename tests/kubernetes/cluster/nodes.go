@@ -50,7 +50,7 @@ func (c *Cluster) StartNodes(t *testing.T, zones []string, images map[string][]s
 	})
 }
 
-// LoseNode cuts the power of a node: its pods vanish without closing their connections, and nobody tells the API server.
+// LoseNode cuts the power of a node: its pods vanish without closing their connections, and the API server is not notified.
 func (c *Cluster) LoseNode(name string) { c.lostNodes.Store(name, true) }
 
 func (c *Cluster) isLost(node string) bool {
