@@ -110,7 +110,7 @@ pub(super) async fn ingester(process: &Process, scaling: Option<&Scaling>) -> Re
         Err(IngesterError::Group(GroupError::Damaged(group, what))) => {
             format!("the snapshot of group {group} is damaged: {what}")
         }
-        // Nobody can move the data of a pod that fails at each start. Meta also refuses old binaries, whose data are still needed.
+        // The data of a pod that fails at each start can't be moved. Meta also refuses old binaries, whose data are still needed.
         Err(IngesterError::Ended(why)) if scaling.is_some() && why.contains("has ended") => {
             "the cluster has removed this node".to_owned()
         }
