@@ -59,6 +59,10 @@ impl Regex {
     /// # Errors
     /// As [`Regex::new`].
     pub fn anchored(pattern: &str) -> Result<Self, Error> {
+        if let Some(shape) = Shape::of_words(pattern) {
+            let plan = Plan::Shape { shape, engine: None };
+            return Ok(Self(Arc::new(Compiled { pattern: pattern.into(), group_names: vec![None], plan })));
+        }
         let flags = Flags { dot_all: true, ..Flags::default() };
         let mut parsed = parse(pattern, flags, Groups::Forget)?;
         parsed.hir = Hir::concat(vec![Hir::look(Look::Start), parsed.hir, Hir::look(Look::End)]);

@@ -50,6 +50,18 @@ impl Shape {
         Some(Self { texts, patterns: globs.into_iter().map(Pattern::new).collect() })
     }
 
+    /// The shape of a pattern like `a|b_1|c-2`, without parsing it; `None` for other patterns.
+    pub(crate) fn of_words(pattern: &str) -> Option<Self> {
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"|_-:/".contains(&byte);
+        if pattern.len() > MAX_SIZE || !pattern.bytes().all(is_plain) {
+            return None;
+        }
+        let mut texts: Vec<String> = pattern.split('|').map(str::to_owned).collect();
+        texts.sort_unstable();
+        texts.dedup();
+        Some(Self { texts, patterns: Vec::new() })
+    }
+
     pub(crate) fn is_match(&self, text: &str) -> bool {
         let listed = match &self.texts[..] {
             [] => false,

@@ -1,11 +1,13 @@
 //! The targets of one job.
 
+mod relabelled;
+
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as MapEntry;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use discovery::{Discovered, TargetGroup};
+use discovery::Discovered;
 use http_client::HttpClient;
 use model::{Labels, TargetId};
 use parking_lot::Mutex;
@@ -17,7 +19,7 @@ use crate::job::Job;
 use crate::membership::Ownership;
 use crate::scrape_loop::{Order, ScrapeLoop, Settings, Shared, Work};
 use crate::status::{ActiveTarget, PoolTargets, SharedStatus};
-use crate::target::{Populated, Target};
+use relabelled::{Found, Relabelled};
 
 /// State shared by the pools of a scraper.
 #[derive(Clone)]
@@ -149,14 +151,20 @@ impl Pool {
     /// Handles changes of discovery and membership until the job is removed and all its loops have ended.
     async fn run(self: Arc<Self>) {
         let mut ownership = self.context.ownership.clone();
+        let mut relabelled = Relabelled::new(self.context.shared.tenant.clone());
         loop {
+            if let Some((job, client, Discovered { groups, is_complete })) = self.take_changes() {
+                let own = job.clone();
+                let found;
+                // Thousands of targets take long enough to delay scrapes and the renewal of the lease.
+                let cpu = self.context.shared.cpu.sibling("relabelling");
+                (found, relabelled) = cpu.run(move || (relabelled.update(&own, &groups), relabelled)).await;
+                let mut state = self.state.lock();
+                state.is_complete = is_complete;
+                self.sync(&mut state, &job, &client, found);
+            }
             let mut discovered = {
                 let mut state = self.state.lock();
-                if state.discovered.has_changed().unwrap_or(false) || std::mem::take(&mut state.is_stale) {
-                    let Discovered { groups, is_complete } = state.discovered.borrow_and_update().clone();
-                    state.is_complete = is_complete;
-                    self.sync(&mut state, &groups);
-                }
                 let ownership = ownership.borrow_and_update().clone();
                 self.send_orders(&mut state, &ownership);
                 if state.is_complete && !state.is_removed {
@@ -176,13 +184,23 @@ impl Pool {
         }
     }
 
-    /// Syncs the targets with the discovered groups.
-    fn sync(&self, state: &mut State, groups: &[Arc<TargetGroup>]) {
-        let groups = if state.is_removed { &[] } else { groups };
-        let Found { targets, dropped, dropped_count, failed } = self.find(&state.job, groups);
+    /// The job and its discovered groups, if either has changed.
+    fn take_changes(&self) -> Option<(Arc<Job>, HttpClient, Discovered)> {
+        let mut state = self.state.lock();
+        if !std::mem::take(&mut state.is_stale) && !state.discovered.has_changed().unwrap_or(false) {
+            return None;
+        }
+        let discovered = state.discovered.borrow_and_update().clone();
+        let groups = if state.is_removed { Default::default() } else { discovered.groups };
+        Some((state.job.clone(), state.client.clone(), Discovered { groups, ..discovered }))
+    }
+
+    /// Replaces the targets.
+    fn sync(&self, state: &mut State, job: &Arc<Job>, client: &HttpClient, found: Found) {
+        let Found { targets, dropped, dropped_count, failed } = found;
         state.dropped = dropped;
         state.dropped_count = dropped_count;
-        let forced_error = target_limit_error(&state.job, targets.len());
+        let forced_error = target_limit_error(job, targets.len());
         if forced_error.is_some() {
             self.context.shared.metrics.exceeded_target_limit.inc();
         }
@@ -191,12 +209,8 @@ impl Pool {
             entry.is_discovered = false;
         }
         for (id, target) in targets {
-            let settings = Settings {
-                job: state.job.clone(),
-                target: Arc::new(target),
-                client: state.client.clone(),
-                forced_error: forced_error.clone(),
-            };
+            let settings =
+                Settings { job: job.clone(), target, client: client.clone(), forced_error: forced_error.clone() };
             match state.entries.entry(id) {
                 MapEntry::Vacant(place) => {
                     let (settings, status) = (Arc::new(settings), SharedStatus::default());
@@ -211,31 +225,6 @@ impl Pool {
                 }
             }
         }
-    }
-
-    /// The targets of the groups.
-    fn find(&self, job: &Job, groups: &[Arc<TargetGroup>]) -> Found {
-        let mut found = Found::default();
-        for group in groups {
-            for (number, labels) in group.targets.iter().enumerate() {
-                match Target::populate(&self.context.shared.tenant, job, &group.labels, labels) {
-                    Ok(Populated::Target(target)) => {
-                        found.targets.insert(target.id, target);
-                    }
-                    Ok(Populated::Dropped(labels)) => {
-                        if job.keep_dropped_targets == 0 || found.dropped.len() < job.keep_dropped_targets {
-                            found.dropped.push(labels);
-                        }
-                        found.dropped_count += 1;
-                    }
-                    Err(error) => {
-                        tracing::error!(job = job.name, group = group.source, number, %error, "creating target failed");
-                        found.failed += 1;
-                    }
-                }
-            }
-        }
-        found
     }
 
     /// Sends each loop its orders, and starts missing loops.
@@ -301,15 +290,6 @@ impl Entry {
         let lost = *self.lost.get_or_insert(ownership.epoch());
         if ownership.is_settled(lost) { Work::Stop } else { Work::HandOver }
     }
-}
-
-/// The result of processing the groups.
-#[derive(Default)]
-struct Found {
-    targets: BTreeMap<TargetId, Target>,
-    dropped: Vec<Labels>,
-    dropped_count: usize,
-    failed: usize,
 }
 
 impl Settings {

@@ -90,7 +90,7 @@ pub enum TargetError {
 }
 
 /// The labels of a target as discovery found it, with what the job adds: what relabelling starts from.
-fn discovered_labels(job: &Job, group: &Labels, own: &Labels) -> LabelsBuilder {
+pub(crate) fn discovered_labels(job: &Job, group: &Labels, own: &Labels) -> LabelsBuilder {
     let mut labels = LabelsBuilder::from(own);
     let mut add = |name: &str, value: &str| {
         if labels.get(name).is_none() {
