@@ -32,6 +32,7 @@ pub mod contract;
 mod error;
 mod faults;
 mod folder;
+mod key_files;
 mod keys;
 mod metrics;
 mod probe;

@@ -16,6 +16,7 @@ use object_store::{ClientConfigKey, ObjectStore, RetryConfig};
 use crate::config::{BucketConfig, folder_of};
 use crate::error::Failure;
 use crate::folder::Folder;
+use crate::key_files::{self, Files, KeyFiles};
 
 /// How often `object_store` retries failed requests, in addition to the retries of a [`Bucket`](crate::Bucket), which can't
 /// retry single parts of an upload.
@@ -38,16 +39,16 @@ fn open_remote(config: &BucketConfig) -> Result<Arc<dyn ObjectStore>, Failure> {
     match scheme {
         "memory" => Ok(Arc::new(InMemory::new())),
         "s3" => {
-            let builder = with_settings(AmazonS3Builder::from_env(), config)?;
-            below(builder.with_bucket_name(name).with_retry(retries(config)).build()?, prefix)
+            let builder = with_settings(AmazonS3Builder::from_env().with_bucket_name(name), config)?;
+            below(builder.with_retry(retries(config)).build()?, prefix)
         }
         "gs" => {
-            let builder = with_settings(GoogleCloudStorageBuilder::from_env(), config)?;
-            below(builder.with_bucket_name(name).with_retry(retries(config)).build()?, prefix)
+            let builder = with_settings(GoogleCloudStorageBuilder::from_env().with_bucket_name(name), config)?;
+            below(builder.with_retry(retries(config)).build()?, prefix)
         }
         "az" => {
-            let builder = with_settings(MicrosoftAzureBuilder::from_env(), config)?;
-            below(builder.with_container_name(name).with_retry(retries(config)).build()?, prefix)
+            let builder = with_settings(MicrosoftAzureBuilder::from_env().with_container_name(name), config)?;
+            below(builder.with_retry(retries(config)).build()?, prefix)
         }
         _ => Err(Failure::Setting(format!("unsupported scheme {scheme:?}"))),
     }
@@ -75,6 +76,8 @@ trait Builder: Sized {
     fn set(self, key: Self::Key, value: String) -> Self;
     fn get(&self, key: &Self::Key) -> Option<String>;
     fn allow_http() -> Self::Key;
+    /// Takes credentials from files with the names of environment variables.
+    fn with_key_files(self, folder: &str) -> Self;
 }
 
 macro_rules! builder {
@@ -90,6 +93,17 @@ macro_rules! builder {
 
             fn get(&self, key: &$key) -> Option<String> {
                 self.get_config_value(key)
+            }
+
+            fn with_key_files(self, folder: &str) -> Self {
+                let base = self.clone();
+                let create = move |files: &Files| {
+                    let own = files.iter().filter(|(name, _)| name.starts_with($environment));
+                    let known = own.filter_map(|(name, text)| Some((name.to_ascii_lowercase().parse().ok()?, text)));
+                    let builder = known.fold(base.clone(), |builder, (key, text)| builder.with_config(key, text));
+                    Ok(builder.build()?.credentials().clone())
+                };
+                self.with_credentials(Arc::new(KeyFiles::new(folder, create)))
             }
 
             fn allow_http() -> $key {
@@ -111,7 +125,7 @@ fn with_settings<B: Builder>(mut builder: B, config: &BucketConfig) -> Result<B,
         name.to_ascii_lowercase().parse().map_err(|_| Failure::Setting(format!("unknown setting {name:?}")))
     };
     builder = builder.set(key("timeout")?, format!("{}s", config.attempt_timeout.as_secs().max(1)));
-    for (name, value) in &config.settings {
+    for (name, value) in config.settings.iter().filter(|(name, _)| *name != key_files::SETTING) {
         builder = builder.set(key(name)?, value.clone());
     }
     let says_http = |name: &str| name.to_ascii_lowercase().ends_with("allow_http");
@@ -120,6 +134,9 @@ fn with_settings<B: Builder>(mut builder: B, config: &BucketConfig) -> Result<B,
     let is_plain = |key: &B::Key| builder.get(key).is_some_and(|url| url.starts_with("http://"));
     if !is_decided && B::ENDPOINTS.iter().any(is_plain) {
         builder = builder.set(B::allow_http(), "true".to_owned());
+    }
+    if let Some(folder) = config.settings.get(key_files::SETTING) {
+        builder = builder.with_key_files(folder);
     }
     Ok(builder)
 }
@@ -140,6 +157,20 @@ fn below(store: impl ObjectStore, prefix: &str) -> Result<Arc<dyn ObjectStore>, 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn rotated_keys_are_used() {
+        let (folder, mut config) = (tempfile::tempdir().unwrap(), BucketConfig::new("s3://a"));
+        config.settings.insert(key_files::SETTING.to_owned(), folder.path().display().to_string());
+        let builder =
+            AmazonS3Builder::new().with_bucket_name("a").with_access_key_id("id").with_secret_access_key("old");
+        let store = with_settings(builder, &config).unwrap().build().unwrap();
+        for key in ["first", "second"] {
+            fs::write(folder.path().join("AWS_SECRET_ACCESS_KEY"), format!("{key}\r\n")).unwrap();
+            tokio::time::advance(std::time::Duration::from_secs(11)).await;
+            assert_eq!(store.credentials().get_credential().await.unwrap().secret_key, key);
+        }
+    }
 
     #[test]
     fn a_plain_http_endpoint_enables_http() {
