@@ -66,6 +66,8 @@ record! {
         pub alertname: String,
         /// The alerts.
         pub exp_alerts: Vec<ExpectedAlert>,
+        /// Whether alerts may have more labels and annotations than the expected ones. promtool has no such field.
+        pub partial_match: bool,
     }
 }
 

@@ -23,6 +23,7 @@ mod input;
 mod item;
 mod junit;
 mod lint;
+mod partial;
 mod report;
 mod start_time;
 mod storage;

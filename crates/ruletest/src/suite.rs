@@ -118,7 +118,10 @@ impl Suite {
             labels: pairs(&alert.labels),
             content: Content::Annotations(alert.annotations.clone()),
         });
-        let (expected, firing) = (sorted(expected), sorted(firing));
+        let (mut expected, firing) = (sorted(expected), sorted(firing));
+        if check.partial_match {
+            crate::partial::complete(&mut expected, &firing);
+        }
         let mut differences = differences(&expected, &firing, Precision::Exact);
         if differences.is_empty() {
             return None;

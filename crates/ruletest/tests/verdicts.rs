@@ -173,3 +173,17 @@ tests:
     coverage.add(&suite, suite.tests());
     assert_eq!(coverage.to_string(), "2 of 2 alerts are covered by tests");
 }
+
+#[test]
+fn a_partial_match_needs_a_different_alert_for_each_expected_one() {
+    let passes = |expected: &str| {
+        let tests = format!(
+            "tests: [{{input_series: [{{series: 'a{{i=\"1\"}}', values: 5x5}}, {{series: 'a{{i=\"2\"}}', values: 5x5}}],
+              alert_rule_test: [{{alertname: High, eval_time: 4m, partial_match: true, exp_alerts: [{expected}]}}]}}]"
+        );
+        run(RULES, &tests).failures.is_empty()
+    };
+    assert!(passes("{}, {exp_labels: {i: '1'}}"));
+    assert!(!passes("{exp_labels: {i: '1'}}, {exp_labels: {i: '1'}}"));
+    assert!(!passes("{}, {exp_annotations: {summary: other}}") && !passes("{}"));
+}
