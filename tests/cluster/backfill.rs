@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
 use crate::fleet::Fleet;
-use crate::http::get_json;
+use crate::http::{get_json, post_with};
+use crate::running::Running;
 
 const RULES: &str = "groups:\n- name: past\n  interval: 1s\n  rules:\n  \
                      - {record: past:up:count, expr: 'count(up{job=\"fleet\"})', labels: {from: backfill}}\n  \
@@ -76,4 +77,32 @@ fn rules_are_evaluated_over_the_past() {
         let (code, output) = backfill(&cluster, &flags);
         assert!(code != 0 && output.contains(expected), "{flags:?}: {code}, {output}");
     }
+}
+
+#[test]
+fn the_api_backfills_a_rule_and_those_that_it_needs() {
+    let folder = tempfile::tempdir().unwrap();
+    let start = stdx::Clock::system().wall_ms() / 1000 - 10 * 86_400;
+    let (last, end) = (start + 5 * 3600, start + 6 * 3600);
+    let rules = format!(
+        "groups: [{{name: a, rules: [{{record: double, expr: base * 2}}, {{record: own, expr: own + 1}}]}}, \
+                  {{name: b, query_offset: 7s, rules: [{{record: base, expr: 'vector(4) and vector(time()) < {last}'}}]}}]"
+    );
+    std::fs::write(folder.path().join("rules.yml"), rules).unwrap();
+    std::fs::write(folder.path().join("own.yml"), "rule_files: [rules.yml]").unwrap();
+    let (_running, port) = Running::single(folder.path(), &["--config.file=own.yml", "--rules.enable-backfill"]);
+    let backfill = |record: &str| {
+        post_with(port, &format!("/api/v1/rules/backfill?record={record}&start={start}&end={end}"), &[], b"").unwrap().1
+    };
+    let value = |expression: &str, time: i64| {
+        get_json(port, &format!("/api/v1/query?query={expression}&time={time}")).unwrap()["data"]["result"][0]["value"]
+            [1]
+        .clone()
+    };
+    for _ in 0..2 {
+        assert_eq!(backfill("double"), r#"{"status":"success","data":{"samples":602}}"#);
+        wait_until("the results", TIMEOUT, || (value("sum_over_time(double[1d])", end) == "2400").then_some(()));
+        wait_until("the end of the series", TIMEOUT, || value("double", last + 130).is_null().then_some(()));
+    }
+    assert!(backfill("own").contains("needs its own results") && backfill("none").contains("no rule records"));
 }

@@ -73,6 +73,7 @@ scrape_configs:
         "--web.route-prefix=/below",
         "--scrape.name=first-scraper",
         "--alertmanager.renew-silences",
+        "--rules.enable-backfill",
     ];
     let listening = format!("--web.listen-address=127.0.0.1:{port}");
     let flags: Vec<String> = flags.map(str::to_owned).into_iter().chain([listening]).collect();

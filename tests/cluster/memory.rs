@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use crate::cluster::{Cluster, Options, wait_until};
 use crate::fleet::Fleet;
+use crate::http::post_with;
 use crate::journal::check;
+use crate::running::Running;
 
 const TARGETS: usize = 8;
 /// The memory budget of the heads, in bytes: enough for the fleet and a node_exporter.
@@ -52,6 +54,24 @@ fn excess_series_are_rejected_and_existing_ones_continue() {
     // The leaders of the shards with the excess series reject them.
     let is_logged = |name: &&str| cluster.log(name).contains("memory for new series");
     assert!(["ingester-1", "ingester-2", "ingester-3"].iter().any(is_logged), "the rejection is logged");
+}
+
+#[test]
+fn above_the_disk_limit_only_known_series_are_stored() {
+    let folder = tempfile::tempdir().unwrap();
+    let write = |port, line: &str| post_with(port, "/write", &[], line.as_bytes()).unwrap();
+    let (running, port) = Running::single(folder.path(), &["--web.enable-influx-receiver"]);
+    assert_eq!(write(port, "known value=1").0, 204);
+    drop(running);
+
+    let (_running, port) =
+        Running::single(folder.path(), &["--web.enable-influx-receiver", "--storage.disk-limit=1KiB"]);
+    let mut lines = (0..).map(|number| format!("new{number} value=1"));
+    let (_, why) = wait_until("a refusal", Duration::from_secs(60), || {
+        Some(write(port, &lines.next()?)).filter(|(status, _)| *status == 400)
+    });
+    assert!(why.contains("raise --storage.disk-limit"), "{why}");
+    assert_eq!(write(port, "known value=2").0, 204);
 }
 
 fn has_refused(cluster: &Cluster) -> bool {

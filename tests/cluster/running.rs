@@ -4,7 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use crate::cluster::binary;
+use crate::cluster::{TIMEOUT, binary, wait_until};
+use crate::http::get;
 
 /// A process that is killed on drop. Its log is the file `log` in its folder.
 pub(crate) struct Running(Child);
@@ -19,6 +20,16 @@ impl Running {
     /// Starts the binary that cargo built for this test.
     pub(crate) fn ringwood(folder: &Path, flags: &[String]) -> Self {
         Self::start(&binary(), folder, flags)
+    }
+
+    /// Starts a whole cluster in one process, and returns its port once it is ready.
+    pub(crate) fn single(folder: &Path, flags: &[&str]) -> (Self, u16) {
+        let port = processes::free_ports(1)[0];
+        let flags =
+            flags.iter().map(|flag| (*flag).to_owned()).chain([format!("--web.listen-address=127.0.0.1:{port}")]);
+        let running = Self::ringwood(folder, &flags.collect::<Vec<_>>());
+        wait_until("the process is ready", TIMEOUT, || get(port, "/-/ready").filter(|(status, _)| *status == 200));
+        (running, port)
     }
 }
 

@@ -4,23 +4,21 @@ mod ceilings;
 mod rules;
 mod status;
 mod targets;
-mod written;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use http::Method;
-use model::{Metadata, TenantId};
+use model::{Metadata, TenantId, TimeRange};
 use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection, Written};
 use series::{Consistency, QueryError, Queryable};
 
 pub use ceilings::QueryCeilings;
-pub use rules::{Alert, AlertingRule, Alertmanagers, Rule, RuleGroup, RuleGroups};
+pub use receiver::WriteError;
+pub use rules::{Alert, AlertingRule, AlertmanagerRequest, Alertmanagers, Backfilled, Rule, RuleGroup, RuleGroups};
 pub use status::{BlockSize, BuildInfo, HeadStats, Notice, RuntimeInfo};
 pub use targets::{ActiveTarget, DroppedTarget, Health, TargetMetadata, TargetStates, Targets};
-pub use written::WriteError;
 
 /// Types, help texts and units by metric; a metric may have several.
 pub type MetadataByMetric = BTreeMap<Box<str>, BTreeSet<Metadata>>;
@@ -96,14 +94,22 @@ pub trait Backend: Send + Sync + 'static {
         Alertmanagers::default()
     }
 
-    /// Sends a request to an Alertmanager that gets alerts of this tenant from this process. `path` is below `/api/v2/`. Returns the status code,
-    /// and the body, which is JSON if the code reports success.
+    /// Evaluates the rules that record a metric, and those that they need, from the start of a range on, for a limited time.
+    fn backfill<'a>(
+        &'a self,
+        _tenant: &'a TenantId,
+        _metric: &'a str,
+        _range: TimeRange,
+    ) -> BoxFuture<'a, Result<Backfilled, WriteError>> {
+        Box::pin(async { Err(WriteError::Invalid("this process evaluates no rules".to_owned())) })
+    }
+
+    /// Carries out a request with the Alertmanagers that get alerts of this tenant from this process. Returns the status code, and
+    /// the body, which is JSON if the code reports success.
     fn alertmanager<'a>(
         &'a self,
         _tenant: &'a TenantId,
-        _method: Method,
-        _path: &'a str,
-        _body: Bytes,
+        _request: AlertmanagerRequest<'a>,
     ) -> BoxFuture<'a, Result<(u16, Bytes), String>> {
         Box::pin(async { Err("this process sends no alerts".to_owned()) })
     }
@@ -258,6 +264,10 @@ pub enum NotReady {
     /// The process is starting, and waits for this.
     #[error("{0}")]
     Starting(String),
+    /// The process was ready, and a shard is being opened or elects a leader. Requests are served: they wait for the shards that they
+    /// need.
+    #[error("{0}")]
+    Degraded(String),
     /// The process is shutting down.
     #[error("stopping")]
     Stopping,

@@ -13,6 +13,8 @@ use crate::page::Asset;
 pub struct ApiConfig {
     /// The prefix of all paths, such as `/prometheus`; empty or `/` for none.
     pub route_prefix: String,
+    /// The path of the external URL. Without a route prefix, all routes also exist below it, and redirects lead there.
+    pub external_path: String,
     /// The allowed CORS origins: a regular expression for the whole origin.
     pub cors_origin: String,
     /// The maximum number of concurrent queries. Others are queued.
@@ -70,6 +72,7 @@ impl Default for ApiConfig {
     fn default() -> Self {
         Self {
             route_prefix: String::new(),
+            external_path: String::new(),
             cors_origin: ".*".to_owned(),
             max_concurrent_queries: 20,
             // A matrix of thirty million values; twenty such queries at a time take ten gigabytes.
@@ -105,4 +108,18 @@ impl Default for ServeConfig {
             grace: Duration::from_secs(5),
         }
     }
+}
+
+impl ApiConfig {
+    /// The prefix under which users see the pages, without slashes at its ends.
+    pub(crate) fn public_prefix(&self) -> &str {
+        match [&self.route_prefix, &self.external_path].map(|path| path.trim_matches('/')) {
+            ["", external] if is_valid_prefix(external) => external,
+            [prefix, _] => prefix,
+        }
+    }
+}
+
+pub(crate) fn is_valid_prefix(prefix: &str) -> bool {
+    prefix.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte)) && !prefix.contains("//")
 }

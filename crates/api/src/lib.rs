@@ -79,9 +79,9 @@ mod targets;
 mod tenants;
 
 pub use backend::{
-    ActiveTarget, Alert, AlertingRule, Alertmanagers, Backend, BlockSize, BuildInfo, DroppedTarget, Features,
-    HeadStats, Health, MetadataByMetric, NotReady, Notice, QueryCeilings, QueryLog, Rule, RuleGroup, RuleGroups,
-    RuntimeInfo, Scope, TargetMetadata, TargetStates, Targets, WriteError,
+    ActiveTarget, Alert, AlertingRule, AlertmanagerRequest, Alertmanagers, Backend, Backfilled, BlockSize, BuildInfo,
+    DroppedTarget, Features, HeadStats, Health, MetadataByMetric, NotReady, Notice, QueryCeilings, QueryLog, Rule,
+    RuleGroup, RuleGroups, RuntimeInfo, Scope, TargetMetadata, TargetStates, Targets, WriteError,
 };
 pub use config::{ApiConfig, ServeConfig};
 pub use gateway::answer_to;

@@ -68,7 +68,7 @@ async fn graph(State(app): State<Arc<App>>, RawQuery(query): RawQuery) -> Respon
 }
 
 fn redirect(app: &App, target: &str) -> Response {
-    let prefix = app.config.route_prefix.trim_matches('/');
+    let prefix = app.config.public_prefix();
     let slash = if prefix.is_empty() { "" } else { "/" };
     let target = format!("{slash}{prefix}/{target}");
     let link = format!("<a href=\"{}\">Found</a>.\n\n", escape_html(&target));

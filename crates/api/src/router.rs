@@ -18,7 +18,7 @@ use tower_http::compression::CompressionLayer;
 use crate::app::App;
 use crate::backend::Backend;
 use crate::clean_path::clean_path;
-use crate::config::ApiConfig;
+use crate::config::{ApiConfig, is_valid_prefix};
 use crate::cors::{AllowedOrigins, cors};
 use crate::federate::federate;
 use crate::lifecycle::{method_not_allowed, not_found, without_cors};
@@ -27,7 +27,7 @@ use crate::metrics::Metrics;
 use crate::other_cluster::other_cluster;
 use crate::own_origin::own_origin;
 use crate::query::{Gate, Queries, Usage};
-use crate::ready::when_ready;
+use crate::ready::{probe, when_ready};
 use crate::{
     alertmanager, blocks, cardinality, exemplars, expression, features, gateway, labels, lifecycle, links, metadata,
     openapi, otlp, page, pushgateway, query, receive, remote_read, remote_write, rules, search, self_metrics, status,
@@ -86,7 +86,7 @@ pub fn routers(
     let gate = Gate::new(config.max_concurrent_queries);
     let read_gate = Gate::new(config.max_concurrent_remote_reads);
     let prefix = config.route_prefix.trim_matches('/').to_owned();
-    if !prefix.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte)) || prefix.contains("//") {
+    if !is_valid_prefix(&prefix) {
         return Err(InvalidApiConfig::RoutePrefix(config.route_prefix));
     }
     let metrics = Metrics::register(registry);
@@ -96,15 +96,20 @@ pub fn routers(
     let app = Arc::new(app);
     let otlp_grpc = otlp::grpc::routes().layer(from_fn_with_state(app.clone(), count)).with_state(app.clone());
     let api = api(&app).layer(from_fn_with_state(origins, cors));
-    let all = below(&prefix, pages(&app).nest("/api/v1", api))
-        .fallback(not_found)
-        .method_not_allowed_fallback(method_not_allowed)
+    let routes = pages(&app).nest("/api/v1", api);
+    let at = |prefix| below(prefix, routes.clone()).fallback(not_found).method_not_allowed_fallback(method_not_allowed);
+    let mut all = at(&prefix);
+    if app.config.public_prefix() != prefix {
+        // An ingress may or may not remove its path. As a fallback, a path like /metrics hides no other route.
+        all = all.fallback_service(at(app.config.public_prefix()).with_state(app.clone()));
+    }
+    let all = all
         // JSON compresses well even at the fastest level, and compression delays other requests.
         .layer(CompressionLayer::new().quality(CompressionLevel::Fastest))
         .layer(from_fn_with_state(app.clone(), count));
     // The supported methods are known only outside of the inner router's layers.
     let api_root: Arc<str> = if prefix.is_empty() { "/api/v1".into() } else { format!("/{prefix}/api/v1").into() };
-    let by_methods = Router::new().fallback_service(all.with_state(app)).layer(from_fn(methods));
+    let by_methods = Router::new().fallback_service(all.with_state(app.clone())).layer(from_fn(methods));
     Ok(Routers { http: by_methods.layer(from_fn_with_state(api_root, clean_path)), otlp_grpc })
 }
 
@@ -148,6 +153,7 @@ fn api(app: &Arc<App>) -> Router<Arc<App>> {
         .route("/alerts", get(rules::alerts))
         .route("/alertmanagers", get(rules::alertmanagers))
         .route("/alertmanagers/alerts", get(alertmanager::alerts))
+        .route("/alertmanagers/delivery", get(alertmanager::delivery))
         .route("/features", get(features::list))
         .route("/status/config", get(status::config))
         .route("/status/flags", get(status::flags))
@@ -188,6 +194,9 @@ fn changing() -> Router<Arc<App>> {
     Router::new()
         .route("/alertmanagers/silences", get(alertmanager::silences).post(alertmanager::create_silence))
         .route("/alertmanagers/silences/{id}", delete(alertmanager::end_silence))
+        .route("/alertmanagers/schedules", get(alertmanager::schedules).post(alertmanager::add_schedule))
+        .route("/alertmanagers/schedules/{id}", delete(alertmanager::remove_schedule))
+        .route("/rules/backfill", post(rules::backfill))
         .route("/links", post(links::create))
         .route("/status/queries/{id}", delete(query::cancel))
         .route("/admin/tsdb/delete_series", post(status::admin).put(status::admin))
@@ -208,7 +217,7 @@ fn pushes(app: &App) -> Router<Arc<App>> {
 fn pages(app: &Arc<App>) -> Router<Arc<App>> {
     let ready = receive::routes(app)
         .route("/federate", get(federate))
-        .route("/-/ready", get(lifecycle::ready))
+        .route("/-/ready", get(probe))
         .route_layer(from_fn_with_state(app.clone(), when_ready));
     ready
         .merge(page::routes())

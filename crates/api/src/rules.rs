@@ -7,15 +7,15 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use model::Timestamp;
+use model::{TimeRange, Timestamp};
 
 use crate::answer::{Annotations, success, success_with};
 use crate::app::App;
-use crate::backend::{Alert, AlertingRule, Alertmanagers, Rule, RuleGroup, RuleGroups};
+use crate::backend::{Alert, AlertingRule, Alertmanagers, Backfilled, Rule, RuleGroup, RuleGroups, WriteError};
 use crate::caller::Caller;
-use crate::error::ApiError;
+use crate::error::{ApiError, ErrorKind};
 use crate::json::{Json, Raw, ToJson};
-use crate::params::{Params, rfc3339};
+use crate::params::{FormParams, Params, rfc3339};
 use crate::targets::{NO_TIME, scope};
 use filter::{Filter, Page};
 
@@ -43,6 +43,23 @@ pub(crate) async fn objects(State(app): State<Arc<App>>, params: Params) -> Resp
     success(Raw(&app.backend.rule_objects(params.first("known"))))
 }
 
+/// `/rules/backfill`: an extension of Prometheus' API.
+pub(crate) async fn backfill(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    FormParams(params): FormParams,
+) -> Result<Response, ApiError> {
+    let (start, end) = (params.time("start")?, params.time_or("end", app.now())?.min(app.now()));
+    if start < Timestamp(0) || start > end {
+        return Err(ApiError::parameter("start", "it must be between 1970 and the end, which is now at the latest"));
+    }
+    match app.backend.backfill(&caller.tenant, params.first("record"), TimeRange::new(start, end)).await {
+        Ok(progress) => Ok(success(progress)),
+        Err(WriteError::Invalid(why)) => Err(ApiError::bad_data(why)),
+        Err(WriteError::Unavailable(why)) => Err(ApiError::new(ErrorKind::Unavailable, why)),
+    }
+}
+
 /// `/alertmanagers`
 pub(crate) async fn alertmanagers(State(app): State<Arc<App>>) -> Response {
     success(app.backend.alertmanagers())
@@ -60,6 +77,17 @@ async fn all(app: &App, caller: &Caller, params: &Params) -> Result<(RuleGroups,
     let mut annotations = Annotations::default();
     std::mem::take(&mut all.warnings).into_iter().for_each(|warning| annotations.warn(warning));
     Ok((all, annotations))
+}
+
+impl ToJson for Backfilled {
+    fn write(&self, json: &mut Json) {
+        json.object(|json| {
+            json.member("samples", self.samples);
+            if let Some(next) = self.next {
+                json.member("next", rfc3339(next));
+            }
+        });
+    }
 }
 
 struct Alerts(Vec<Alert>);

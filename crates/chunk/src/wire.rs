@@ -3,6 +3,7 @@
 use crate::DecodeError;
 
 /// Appends a varint: seven bits per byte, lowest first; the high bit is set if more follow.
+#[inline]
 pub fn put_varint(mut value: u64, out: &mut Vec<u8>) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
@@ -17,7 +18,8 @@ pub fn put_signed(value: i64, out: &mut Vec<u8>) {
 }
 
 /// 0, −1, 1, −2, … as 0, 1, 2, 3, …
-pub(crate) fn zigzag(value: i64) -> u64 {
+#[inline]
+pub fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
 }
 

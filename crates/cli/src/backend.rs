@@ -1,6 +1,7 @@
 //! The backend of the HTTP API.
 
 mod alertmanager;
+mod backfill;
 mod links;
 mod notices;
 mod rules;
@@ -12,9 +13,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::{
-    ActiveTarget, Alertmanagers, Backend, BlockSize, DroppedTarget, Features, HeadStats, Health, MetadataByMetric,
-    NotReady, Notice, QueryCeilings, QueryLog, RuleGroups, RuntimeInfo, Scope, TargetMetadata, TargetStates, Targets,
-    WriteError,
+    ActiveTarget, AlertmanagerRequest, Alertmanagers, Backend, Backfilled, BlockSize, DroppedTarget, Features,
+    HeadStats, Health, MetadataByMetric, NotReady, Notice, QueryCeilings, QueryLog, RuleGroups, RuntimeInfo, Scope,
+    TargetMetadata, TargetStates, Targets, WriteError,
 };
 use bucket::Bucket;
 use bytes::Bytes;
@@ -22,7 +23,6 @@ use cluster_state::ScraperId;
 use futures::future::{BoxFuture, join_all};
 use futures::{FutureExt, TryFutureExt};
 use gateway::Gateway;
-use http::Method;
 use ingester::Ingester;
 use model::{TenantId, TimeRange, Timestamp};
 use pushgateway::Pushgateway;
@@ -63,9 +63,11 @@ pub(crate) struct Parts {
     /// The scraper of this process, if it has one.
     pub(crate) scraper: ScraperId,
     pub(crate) registry: Registry,
+    pub(crate) clock: stdx::Clock,
     pub(crate) started: Timestamp,
     /// Whether the process is shutting down.
     pub(crate) is_stopping: Arc<AtomicBool>,
+    pub(crate) was_ready: AtomicBool,
 }
 
 impl Backend for Parts {
@@ -94,7 +96,9 @@ impl Backend for Parts {
         }
         let ingester = self.ingester.as_ref().map_or(Ok(()), |ingester| ingester.readiness());
         let querier = self.querier.as_ref().map_or(Ok(()), Querier::readiness);
-        ingester.and(querier).map_err(NotReady::Starting)
+        let readiness = ingester.and(querier);
+        let was_ready = self.was_ready.fetch_or(readiness.is_ok(), Ordering::Relaxed);
+        readiness.map_err(if was_ready { NotReady::Degraded } else { NotReady::Starting })
     }
 
     fn metadata<'a>(
@@ -163,14 +167,21 @@ impl Backend for Parts {
             .map_or_else(Alertmanagers::default, |found| Alertmanagers { active: found.active, dropped: found.dropped })
     }
 
+    fn backfill<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        metric: &'a str,
+        range: TimeRange,
+    ) -> BoxFuture<'a, Result<Backfilled, WriteError>> {
+        self.backfill_rules(tenant, metric, range).boxed()
+    }
+
     fn alertmanager<'a>(
         &'a self,
         tenant: &'a TenantId,
-        method: Method,
-        path: &'a str,
-        body: Bytes,
+        request: AlertmanagerRequest<'a>,
     ) -> BoxFuture<'a, Result<(u16, Bytes), String>> {
-        self.ask_alertmanager(tenant, method, path, body).boxed()
+        self.ask_alertmanager(tenant, request).boxed()
     }
 
     fn notices(&self) -> BoxFuture<'_, Vec<Notice>> {

@@ -9,14 +9,16 @@ pub(crate) struct ExternalUrl {
     scheme: Scheme,
     authority: Authority,
     own_port: u16,
+    pub(crate) path: String,
 }
 
 impl ExternalUrl {
     /// Reads an absolute URL.
     pub(crate) fn new(url: &str, own_port: u16) -> Result<Self, String> {
         let parts = url.parse::<Uri>().map_err(|error| format!("{url:?} is not a valid URL: {error}"))?.into_parts();
+        let path = parts.path_and_query.map(|both| both.path().to_owned()).unwrap_or_default();
         match (parts.scheme, parts.authority) {
-            (Some(scheme), Some(authority)) => Ok(Self { scheme, authority, own_port }),
+            (Some(scheme), Some(authority)) => Ok(Self { scheme, authority, own_port, path }),
             _ => Err(format!("{url:?} has no scheme or no host, as in http://metrics.example.com/")),
         }
     }

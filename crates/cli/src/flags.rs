@@ -141,6 +141,9 @@ pub(crate) struct ServerFlags {
     /// Maximum memory for recent samples. Above it, new series are refused.
     #[arg(long = "storage.memory-limit", env = "RINGWOOD_STORAGE_MEMORY_LIMIT", default_value = "8GiB")]
     pub(crate) storage_memory_limit: ByteSize,
+    /// Size of an ingester's files above which new series are refused. Default: no limit.
+    #[arg(long = "storage.disk-limit", env = "RINGWOOD_STORAGE_DISK_LIMIT")]
+    pub(crate) storage_disk_limit: Option<ByteSize>,
     /// Maximum bytes of log entries that all shards of this process replay when it starts: snapshots are taken accordingly.
     /// Meta replays 4 MiB at most.
     #[arg(

@@ -22,7 +22,6 @@ mod rule_objects;
 mod ruling;
 mod server;
 mod settings;
-mod silences;
 mod sources;
 mod table;
 mod tool;

@@ -23,6 +23,7 @@ use crate::rule_files;
 pub(crate) struct Ruling {
     pub(crate) ruler: Arc<Ruler>,
     pub(crate) notifier: Notifier,
+    pub(crate) schedules: alertmanager::Schedules,
     /// The discovery of Alertmanagers.
     pub(crate) context: Context,
     pub(crate) discoverers: Mutex<BTreeMap<String, Discovery>>,

@@ -1,5 +1,6 @@
 //! The server: starts, runs and stops the roles of a process.
 
+mod disk_usage;
 mod roles;
 mod scaling;
 mod shutdown;
@@ -184,6 +185,9 @@ impl Running {
         if let (Some(scaling), Some(ingester)) = (scaling.clone(), ingester.clone()) {
             process.tasks.spawn_until_stopped("return-node", async move { scaling.return_node(&ingester).await });
         }
+        if let Some(ingester) = &ingester {
+            disk_usage::watch(&process, ingester);
+        }
         let client = roles::client(&process, ingester.as_deref())?;
         let gateway = roles::gateway(&process, &client).await?;
         let security = roles::web_security(&process.flags)?;
@@ -232,8 +236,10 @@ impl Running {
             external_url: roles::external_url(&process.flags)?,
             scraper: ScraperId { ring: process.flags.scrape_ring.clone(), name: roles::scraper_name(&process.flags) },
             registry: process.registry.clone(),
+            clock: process.clock.clone(),
             started,
             is_stopping: is_stopping.clone(),
+            was_ready: AtomicBool::new(false),
             flags: process.flags.clone(),
         };
         serve_http(&process, http, parts, security, (&settings, engine)).await?;
@@ -306,6 +312,7 @@ async fn serve_http(
     let flags = &process.flags;
     let config = ApiConfig {
         route_prefix: flags.web_route_prefix.clone(),
+        external_path: parts.external_url.path.clone(),
         cors_origin: flags.web_cors_origin.clone(),
         max_concurrent_queries: flags.query_max_concurrency,
         query_memory: flags.query_memory_limit,

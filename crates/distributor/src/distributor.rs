@@ -9,6 +9,7 @@ use std::time::Duration;
 use chunk::EncodeError;
 use model::{RingName, ShardId, TenantId};
 use proto::entry::Record;
+use record::PushedBatch;
 use stdx::{Clock, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::oneshot;
@@ -97,7 +98,7 @@ impl Distributor {
     /// # Errors
     /// If a histogram is inconsistent. Nothing is queued then.
     pub fn push(&self, tenant: &TenantId, ring: &RingName, series: &[PushedSeries]) -> Result<Appended, EncodeError> {
-        self.push_out_of_order(tenant, ring, series, Duration::ZERO)
+        self.push_out_of_order(tenant, ring, &pushed::batch_of(series), Duration::ZERO)
     }
 
     /// Like [`Self::push`], for samples that may be out of order within `window`. That needs the feature level
@@ -109,7 +110,7 @@ impl Distributor {
         &self,
         tenant: &TenantId,
         ring: &RingName,
-        series: &[PushedSeries],
+        series: &PushedBatch,
         window: Duration,
     ) -> Result<Appended, EncodeError> {
         let out_of_order_ms = i64::try_from(window.as_millis()).unwrap_or(i64::MAX);

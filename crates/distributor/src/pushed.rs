@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use chunk::EncodeError;
 use chunk::histograms::MAX_CELLS;
 use chunk::{MAX_ROWS, floats, histograms, times};
-use model::{Exemplar, Histogram, Labels, Sample, ShardId, TenantId, Timestamp, Value};
+use model::{Exemplar, Histogram, Labels, LabelsRef, Sample, ShardId, TenantId, Timestamp, Value};
 use proto::entry;
 use proto::entry::record::Record as Body;
-use record::{LayoutDefinition, TimedValue};
+use record::{PushedBatch, PushedRef, SentExemplar};
 use ring::ShardMap;
 use series::Samples;
 
@@ -43,19 +43,19 @@ pub(crate) struct Envelope<'a> {
 /// If a histogram is inconsistent.
 pub(crate) fn routed(
     envelope: Envelope<'_>,
-    series: &[PushedSeries],
+    batch: &PushedBatch,
     map: &ShardMap,
 ) -> Result<Vec<(ShardId, Counted)>, EncodeError> {
     let tenant = envelope.tenant;
     let slots = map.slots_of(tenant.as_str());
-    let mut by_shard: BTreeMap<ShardId, Vec<&PushedSeries>> = BTreeMap::new();
-    for series in series {
-        let slot = slots.slot(tenant.as_str(), ring::slot_of_series(tenant, &series.labels));
-        by_shard.entry(map.shard_of(slot)).or_default().push(series);
+    let (mut by_shard, mut key) = (BTreeMap::<ShardId, Vec<usize>>::new(), Vec::new());
+    for (at, series) in batch.iter().enumerate() {
+        let slot = slots.slot(tenant.as_str(), ring::slot_of_labels(tenant, series.labels, &mut key));
+        by_shard.entry(map.shard_of(slot)).or_default().push(at);
     }
     let mut all = Vec::with_capacity(by_shard.len());
     for (shard, series) in by_shard {
-        for (record, samples) in records(envelope, series.into_iter())? {
+        for (record, samples) in records(envelope, series.into_iter().map(|at| batch.get(at)))? {
             all.push((shard, (entry::Record { slots: record::encode_slots(slots), ..record }, samples)));
         }
     }
@@ -68,16 +68,17 @@ pub(crate) fn routed(
 /// If a histogram is inconsistent.
 pub(crate) fn records<'a>(
     envelope: Envelope<'_>,
-    series: impl Iterator<Item = &'a PushedSeries>,
+    series: impl ExactSizeIterator<Item = PushedRef<'a>>,
 ) -> Result<Vec<Counted>, EncodeError> {
     let mut records = Vec::new();
-    let mut gathering = Gathering::default();
-    for PushedSeries { labels, samples, exemplars } in series {
+    let mut gathering = Gathering::with_capacity(series.len());
+    for series @ PushedRef { labels, exemplars, .. } in series {
         if gathering.text_bytes >= TEXT_BYTES {
             records.push(std::mem::take(&mut gathering).record(envelope)?);
         }
         gathering.begin(labels);
-        for (sample, start_ms) in samples.iter_with_starts() {
+        for (time, value, start_ms) in series.samples_with_starts() {
+            let sample = Sample { timestamp: Timestamp(time), value: value.clone() };
             if !gathering.has_room_for(&sample.value) {
                 records.push(std::mem::take(&mut gathering).record(envelope)?);
                 gathering.begin(labels);
@@ -103,29 +104,26 @@ pub(crate) fn split(record: &entry::Record, map: &ShardMap) -> Result<Vec<(Shard
     let tenant =
         TenantId::new(&record.tenant).ok_or_else(|| format!("{:?} is not a valid tenant name", record.tenant))?;
     let envelope = Envelope { tenant: &tenant, ring: &record.ring, out_of_order_ms: samples.out_of_order_window_ms };
-    let series: Vec<PushedSeries> = record::decode_samples(samples)?.into_iter().map(series_of).collect();
-    routed(envelope, &series, map).map_err(|error| error.to_string())
+    routed(envelope, &record::decode_samples(samples)?, map).map_err(|error| error.to_string())
 }
 
-/// Converts a decoded series.
-fn series_of(series: record::PushedSeries) -> PushedSeries {
-    let mut samples = Samples::default();
-    let starts = series.starts.into_iter().chain(std::iter::repeat(0));
-    for ((time, value), start_ms) in series.samples.into_iter().zip(starts) {
-        let value = match value {
-            TimedValue::Float(value) => Value::Float(value),
-            TimedValue::Histogram(histogram) => Value::Histogram(histogram),
-        };
-        samples.push(&Sample { timestamp: Timestamp(time), value }, start_ms);
+/// Copies series into a batch.
+pub(crate) fn batch_of(series: &[PushedSeries]) -> PushedBatch {
+    let mut batch = PushedBatch::default();
+    for PushedSeries { labels, samples, exemplars } in series {
+        batch.begin(labels.borrowed());
+        for (Sample { timestamp, value }, start_ms) in samples.iter_with_starts() {
+            batch.add_sample(timestamp.as_ms(), value, start_ms);
+        }
+        exemplars.iter().cloned().for_each(|exemplar| batch.add_exemplar(SentExemplar { exemplar, is_timed: true }));
     }
-    let exemplars = series.exemplars.into_iter().map(|sent| sent.exemplar).collect();
-    PushedSeries { labels: series.labels, samples, exemplars }
+    batch
 }
 
 /// Collects the contents of one record. The columns of all series are concatenated.
 #[derive(Default)]
-struct Gathering {
-    series: Vec<Labels>,
+struct Gathering<'a> {
+    series: Vec<LabelsRef<'a>>,
     float_counts: Vec<u32>,
     histogram_counts: Vec<u32>,
     samples: Samples,
@@ -135,18 +133,32 @@ struct Gathering {
     text_bytes: usize,
 }
 
-impl Gathering {
-    fn begin(&mut self, labels: &Labels) {
-        self.text_bytes += labels.size_bytes();
-        self.series.push(labels.clone());
+impl<'a> Gathering<'a> {
+    fn with_capacity(series: usize) -> Self {
+        Self {
+            series: Vec::with_capacity(series),
+            float_counts: Vec::with_capacity(series),
+            histogram_counts: Vec::with_capacity(series),
+            samples: Samples {
+                float_times: Vec::with_capacity(series),
+                floats: Vec::with_capacity(series),
+                ..Samples::new()
+            },
+            ..Self::default()
+        }
+    }
+
+    fn begin(&mut self, labels: LabelsRef<'a>) {
+        self.text_bytes += labels.canonical_bytes().len();
+        self.series.push(labels);
         self.float_counts.push(0);
         self.histogram_counts.push(0);
     }
 
     /// Adds exemplars of the last series.
-    fn add_exemplars(&mut self, exemplars: &[Exemplar]) {
+    fn add_exemplars(&mut self, exemplars: &[SentExemplar]) {
         let series = self.series.len() as u32 - 1;
-        for exemplar in exemplars {
+        for SentExemplar { exemplar, .. } in exemplars {
             self.text_bytes += exemplar.labels.size_bytes();
             self.exemplars.push(entry::Exemplar {
                 series,
@@ -182,15 +194,18 @@ impl Gathering {
     }
 
     fn record(self, envelope: Envelope<'_>) -> Result<Counted, EncodeError> {
-        let Self { series, float_counts, histogram_counts, samples, exemplars, .. } = self;
-        let definition = LayoutDefinition { common: Labels::default(), series, families: Vec::new() };
+        let Self { series, float_counts, mut histogram_counts, samples, exemplars, .. } = self;
+        if samples.histograms.is_empty() {
+            // Missing counts are 0.
+            histogram_counts.clear();
+        }
         let mut values = Vec::new();
         floats::encode(&samples.floats, &mut values);
         let histogram_values: Vec<&Histogram> = samples.histograms.iter().map(AsRef::as_ref).collect();
         let mut histogram_column = Vec::new();
         histograms::encode(&histogram_values, &mut histogram_column)?;
         let record = entry::Samples {
-            series: Some(record::encode_definition(&definition)),
+            series: Some(record::encode_series(&series)),
             float_counts,
             float_times: column(&samples.float_times),
             float_values: values.into(),

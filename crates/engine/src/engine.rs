@@ -12,7 +12,7 @@ use crate::identity::Naming;
 use crate::plan::{Plan, Settings, plan};
 use crate::push_down::question;
 use crate::query::fold_bounds;
-use crate::run::{Pushing, QueryOutput, Run, into_output};
+use crate::run::{Pushing, QueryOutput, Run, Workload, into_output};
 use crate::watch::Watch;
 use crate::{EngineOptions, InvalidQuery, PushDown, Query, QueryRequest, QueryResult, QueryTimes};
 
@@ -44,7 +44,15 @@ impl Engine {
     /// # Errors
     /// If the request is invalid.
     pub fn prepare(&self, request: QueryRequest) -> Result<Query, InvalidQuery> {
-        let mut expr = promql::parse(&request.text, &self.options.features.parse)?;
+        let expr = promql::parse(&request.text, &self.options.features.parse)?;
+        Self::prepare_parsed(request, expr)
+    }
+
+    /// Like [`Self::prepare`], for a caller that has parsed the text of the request before.
+    ///
+    /// # Errors
+    /// If the request is invalid.
+    pub fn prepare_parsed(request: QueryRequest, mut expr: promql::Expr) -> Result<Query, InvalidQuery> {
         if let QueryTimes::Range { .. } = request.times
             && !matches!(expr.value_type(), promql::ValueType::Vector | promql::ValueType::Scalar)
         {
@@ -104,7 +112,7 @@ impl Engine {
         let evaluated = self.clock.now();
         let (clock, max_samples) = (self.clock.clone(), self.options.max_samples);
         let (plan, request, meter) = (run.plan.clone(), request.clone(), run.meter.clone());
-        let mut answer = self.pool.run(move || into_output(executed, &plan, &request, max_samples, &clock)).await?;
+        let mut answer = run.workload.run(move || into_output(executed, &plan, &request, max_samples, &clock)).await?;
         if let Some(meter) = meter {
             (answer.statistics.series_touched, answer.statistics.samples_read) = meter.total();
         }
@@ -128,9 +136,9 @@ impl Engine {
         let limit = request.timeout.unwrap_or(self.options.timeout);
         let watch = Watch::start(&self.clock, limit, request.cancel.clone());
         let run = Run {
+            workload: Workload::new(self.pool.clone(), &plan),
             plan,
             storage,
-            pool: self.pool.clone(),
             watch: watch.clone(),
             budget: request.budget.clone(),
             max_samples: self.options.max_samples,

@@ -6,6 +6,7 @@ mod push_down;
 mod raw;
 mod scan;
 mod stage;
+mod workload;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,6 @@ use futures::future::{BoxFuture, try_join_all};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use series::{Budget, Charge, PartialAggregates, QueryError, Queryable, Series, SeriesStream};
-use stdx::CpuPool;
 
 use crate::cost::Meter;
 use crate::ledger::Ledger;
@@ -30,12 +30,13 @@ use stage::{Done, ReadyStage};
 
 pub(crate) use finish::{QueryOutput, into_output};
 pub(crate) use push_down::Pushing;
+pub(crate) use workload::Workload;
 
 /// A plan that is being executed.
 pub(crate) struct Run {
     pub(crate) plan: Arc<Plan>,
     pub(crate) storage: Arc<dyn Queryable>,
-    pub(crate) pool: CpuPool,
+    pub(crate) workload: Workload,
     pub(crate) watch: Watch,
     pub(crate) budget: Budget,
     pub(crate) max_samples: u64,
@@ -236,7 +237,7 @@ impl Run {
     ) -> Result<Vec<Done>, QueryError> {
         let mut accumulator = stage.start_accumulator(Purpose::Result, &self.budget, &self.watch, self.max_samples)?;
         let watch = self.watch.clone();
-        let done = self.pool.run(move || {
+        let done = self.workload.run(move || {
             watch.check()?;
             let second = second.unwrap_or_default();
             let piece = stage.piece_of_tables(first.table, second.table, &watch)?;

@@ -121,11 +121,10 @@ impl TenantHead {
         for at in 0..self.standalone.len() {
             let Some(place) = self.standalone.get(at).and_then(Option::as_ref) else { continue };
             let is_due = place.open_start().is_some_and(|start| start < end_ms);
-            if !is_due && !place.late.iter().any(|sample| sample.time < end_ms) {
+            if !is_due && !place.late().iter().any(|sample| sample.time < end_ms) {
                 continue;
             }
-            let place = self.standalone.get_mut(at).and_then(Option::as_mut).expect("it was there just now");
-            let standalone = Arc::make_mut(place);
+            let standalone = self.standalone.get_mut(at).and_then(Option::as_mut).expect("it was there just now");
             let open = if is_due { standalone.close_group() } else { None };
             let groups = open.into_iter().chain(standalone.close_late(end_ms));
             closed.extend(groups.map(|group| Owned { owner: Owner::Standalone(at as u32), group }));
@@ -159,20 +158,19 @@ impl TenantHead {
     /// Drops the old groups of a standalone series, and the series itself if it was pushed and is empty then.
     fn drop_standalone_before(&mut self, at: u32, end_ms: i64, keep_uncut: bool) {
         let Some(place) = self.standalone.get_mut(at as usize).and_then(Option::as_mut) else { return };
-        if place.groups.iter().any(|group| group.range().end().as_ms() <= end_ms) {
-            Arc::make_mut(place).groups.retain(|group| group.range().end().as_ms() > end_ms);
+        if place.groups().iter().any(|group| group.range().end().as_ms() <= end_ms) {
+            place.older_mut().groups.retain(|group| group.range().end().as_ms() > end_ms);
         }
         let is_pushed = !place.pairs.is_empty();
         if !is_pushed || !place.is_over(end_ms, keep_uncut) {
             return;
         }
         let standalone = place.clone();
-        let hash = crate::tenant::labels_of(&self.index, standalone.pairs.iter().copied()).series_hash().0;
         self.index.remove(standalone.series, standalone.pairs.iter().copied());
         self.free_id(standalone.series);
         *self.standalone.get_mut(at as usize).expect("it was there just now") = None;
         self.free_standalone.push_back(at);
-        self.pushed.remove(hash, at);
+        self.pushed.remove(standalone.fingerprint.hash(), at);
     }
 
     /// Drops the old groups of a target, its members without samples, and the target if it is empty then.

@@ -10,10 +10,10 @@ use crate::memory::MemoryUse;
 use crate::resizes::Resize;
 use crate::segment::{Entry, Segment};
 use crate::slots::SlotState;
-use crate::standalone::Bounds;
+use crate::standalone::{Bounds, Fingerprint};
 use crate::tenant::{Owned, TenantHead};
 use crate::view::HeadView;
-use record::{Outcome, PushOptions, PushedSeries, RecordResult, Rejected, ScrapeRow, SentExemplar};
+use record::{Outcome, PushOptions, PushedRef, RecordResult, Rejected, ScrapeRow, SentExemplar};
 
 /// The size of a segment's groups at which it is sealed.
 const SEGMENT_BYTES: usize = 4 << 20;
@@ -155,8 +155,22 @@ impl Head {
 
     /// Appends pushed samples. Nothing is appended if one of the series belongs to another head: the sender has to route the
     /// series again.
-    pub fn append_pushed(&mut self, tenant: &TenantId, pushed: &[PushedSeries], options: &PushOptions) -> RecordResult {
-        if !self.admit(tenant, options.slots, pushed.iter().map(|one| ring::slot_of_series(tenant, &one.labels))) {
+    pub fn append_pushed<'a>(
+        &mut self,
+        tenant: &TenantId,
+        pushed: impl IntoIterator<Item: Into<PushedRef<'a>>>,
+        options: &PushOptions,
+    ) -> RecordResult {
+        self.append_series(tenant, &pushed.into_iter().map(Into::into).collect::<Vec<_>>(), options)
+    }
+
+    fn append_series(&mut self, tenant: &TenantId, pushed: &[PushedRef<'_>], options: &PushOptions) -> RecordResult {
+        let mut key = Vec::new();
+        if !self.admit(
+            tenant,
+            options.slots,
+            pushed.iter().map(|one| ring::slot_of_labels(tenant, one.labels, &mut key)),
+        ) {
             return RecordResult::of(Outcome::Moved);
         }
         let mut rules = self.rules();
@@ -167,8 +181,13 @@ impl Head {
         let refuse_new = options.refuse_new_series.as_ref();
         let mut answer = self.with_tenant(tenant, |head, closed| {
             let mut answer = RecordResult { outcome: Outcome::Stored, ..RecordResult::default() };
-            for series in pushed {
-                head.push(series, refuse_new, &rules, closed, &mut answer);
+            // Separate passes let the processor overlap the cache misses of several lookups.
+            let keys: Vec<Fingerprint> = pushed.iter().map(|series| Fingerprint::of(series.labels)).collect();
+            let found: Vec<Option<u32>> = keys.iter().map(|key| head.find_pushed(*key)).collect();
+            for ((series, key), found) in pushed.iter().zip(keys).zip(found) {
+                // An earlier series of the record may have had the same labels.
+                let found = found.or_else(|| head.find_pushed(key)).ok_or(key);
+                head.push(series, found, refuse_new, &rules, closed, &mut answer);
             }
             answer
         });
@@ -176,7 +195,8 @@ impl Head {
             (0..).zip(pushed).flat_map(|(at, series)| series.exemplars.iter().map(move |sent| (at, sent))).collect();
         if !sent.is_empty() {
             let head = self.tenants.get(tenant).cloned().unwrap_or_default();
-            let labels = |at: u32| Some(pushed[at as usize].labels.clone()).filter(|labels| head.has_pushed(labels));
+            let labels =
+                |at: u32| Some(pushed[at as usize].labels.to_labels()).filter(|labels| head.has_pushed(labels));
             let rejected = self.keep_exemplars(tenant, sent, labels, &mut answer);
             answer.rejected.extend(rejected.into_iter().map(|(at, exemplars, reason)| {
                 let series = pushed[at as usize].labels.series_hash();
@@ -268,7 +288,7 @@ impl Head {
     pub fn stats(&self) -> HeadStats {
         let groups = |tenant: &Arc<TenantHead>| {
             let targets = tenant.targets.iter().flatten().map(|target| target.groups.len() as u64);
-            let standalone = tenant.standalone.iter().flatten().map(|standalone| standalone.groups.len() as u64);
+            let standalone = tenant.standalone.iter().flatten().map(|standalone| standalone.groups().len() as u64);
             targets.chain(standalone).sum::<u64>()
         };
         HeadStats {
@@ -302,7 +322,7 @@ impl Head {
             for standalone in tenant.standalone.iter().flatten() {
                 used.targets += size_of::<crate::standalone::StandaloneSeries>() + standalone.pairs.len() * 4;
                 used.samples += standalone.sample_bytes()
-                    + standalone.groups.iter().map(|group| group.memory_bytes()).sum::<usize>();
+                    + standalone.groups().iter().map(|group| group.memory_bytes()).sum::<usize>();
             }
         }
         used

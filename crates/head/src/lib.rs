@@ -17,7 +17,6 @@ mod head;
 mod members;
 mod memory;
 mod piece;
-mod places_by_hash;
 mod pushed_families;
 mod resizes;
 mod row;

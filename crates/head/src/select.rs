@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use index::{PairId, Postings, RoaringBitmap};
-use model::{Labels, Matcher, TenantId, TimeRange};
+use model::{Labels, MatchOp, Matcher, TenantId, TimeRange};
 use series::{Series, Texts};
 
 use self::ranked::Ranked;
@@ -169,8 +169,40 @@ impl HeadView {
         is_wanted: IsWanted<'_>,
     ) -> Option<Texts> {
         let Some(head) = self.0.tenants.get(tenant) else { return Some(Texts::default()) };
+        if let Some(listed) = listed_values(name, matchers) {
+            let mut wanted = Wanted::Present(Presence::new(head, range));
+            return collect_while(
+                listed.iter().filter(|value| wanted.has_some_of(head.index.series_with(name, value))),
+                is_wanted,
+            );
+        }
         let mut wanted = head.wanted(matchers, range, is_wanted)?;
         collect_while(head.index.values(name, |series| wanted.has_some_of(series)), is_wanted)
+    }
+
+    /// Whether a selection is known to take less than a millisecond: it has few series, and only recent samples.
+    pub fn is_small_selection(&self, tenant: &TenantId, matchers: &[Matcher], range: TimeRange) -> bool {
+        self.0.tenants.get(tenant).is_none_or(|head| {
+            let is_recent = head.newest.is_none_or(|newest| newest.saturating_sub(range.start().as_ms()) <= RECENT_MS);
+            head.index.count_at_most(matchers) <= if is_recent { FEW_SERIES } else { 0 }
+        })
+    }
+
+    /// Whether [`Self::label_values`] only has to look up a few values.
+    pub fn is_small_lookup(name: &str, matchers: &[Matcher], range: TimeRange) -> bool {
+        range == TimeRange::ALL && listed_values(name, matchers).is_some_and(|listed| listed.len() as u64 <= FEW_SERIES)
+    }
+}
+
+/// The limits of a small selection. Older samples may have to be read from disk.
+const FEW_SERIES: u64 = 256;
+const RECENT_MS: i64 = 20 * 60_000;
+
+/// The values, ascending, if the only matcher is a list of values of the label `name`.
+fn listed_values<'a>(name: &str, matchers: &'a [Matcher]) -> Option<&'a [String]> {
+    match matchers {
+        [only] if only.op() == MatchOp::Regex && only.name() == name => only.regex()?.set_matches(),
+        _ => None,
     }
 }
 
@@ -380,10 +412,10 @@ impl Target {
 
 impl StandaloneSeries {
     fn has_samples_in(&self, range: TimeRange) -> bool {
-        self.groups.iter().any(|group| group.range().overlaps(range))
-            || self.frames.iter().any(|frame| frame.range().overlaps(range))
+        self.groups().iter().any(|group| group.range().overlaps(range))
+            || self.frames().iter().any(|frame| frame.range().overlaps(range))
             || self.open.bounds().is_some_and(|(first, last)| crate::group::range_of(first, last).overlaps(range))
-            || self.late.iter().any(|sample| range.contains(model::Timestamp(sample.time)))
+            || self.late().iter().any(|sample| range.contains(model::Timestamp(sample.time)))
     }
 }
 

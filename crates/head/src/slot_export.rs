@@ -8,7 +8,6 @@
 mod adopt;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use model::{Labels, Slot, TargetId, TenantId};
 use prost::Message;
@@ -159,16 +158,11 @@ fn target_to_proto(name: &TenantId, tenant: &TenantHead, target: &Target) -> hea
     }
 }
 
-fn series_to_proto(
-    tenant: &str,
-    labels: &Labels,
-    standalone: &Arc<StandaloneSeries>,
-    alive: bool,
-) -> head::ExportedSeries {
+fn series_to_proto(tenant: &str, labels: &Labels, standalone: &StandaloneSeries, alive: bool) -> head::ExportedSeries {
     head::ExportedSeries {
         tenant: tenant.to_owned(),
         labels: bytes::Bytes::copy_from_slice(labels.canonical_bytes()),
-        last: Some(timed_to_proto(standalone.last.as_slice())),
+        last: Some(timed_to_proto(standalone.open.last().as_slice())),
         alive,
     }
 }

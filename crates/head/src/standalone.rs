@@ -1,12 +1,13 @@
 //! Standalone series, whose samples have their own timestamps.
 
 mod open;
+mod packed;
 
 use std::sync::Arc;
 
 use chunk::{Presence, State};
 use index::PairId;
-use model::{Histogram, Labels, TimeRange, is_stale};
+use model::{Histogram, Labels, LabelsRef, TimeRange, Value, is_stale};
 use series::{Chunk, QueryError, Samples, Series, Times};
 
 use crate::group::Group;
@@ -14,9 +15,9 @@ use crate::head::Rules;
 use crate::piece::{self, OpenPiece, SectionWriter};
 use crate::row::histogram_bytes;
 use crate::target::{FRAME_ROWS, Frame, GROUP_ROWS, group_of};
-use record::{RecordResult, TimedValue};
+use record::RecordResult;
 
-pub(crate) use open::Open;
+use open::Open;
 
 /// A series that does not share the timestamps of a target's rows: it is pushed, or scraped with explicit timestamps.
 #[derive(Clone, Debug)]
@@ -24,23 +25,45 @@ pub(crate) struct StandaloneSeries {
     /// Its id in the head.
     pub(crate) series: u32,
     /// Its label pairs; empty for a target's member, whose labels are stored with the target.
-    pub(crate) pairs: Arc<[PairId]>,
-    /// The newest sample.
-    pub(crate) last: Option<Timed>,
+    pub(crate) pairs: Box<[PairId]>,
+    /// Identifies a pushed series.
+    pub(crate) fingerprint: Fingerprint,
     /// Samples that are not encoded yet, ascending, all of one window.
     pub(crate) open: Open,
-    /// Encoded samples before those, of the same window.
+    older: Option<Arc<Older>>,
+}
+
+/// The data of a series that most appends don't touch.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Older {
+    /// Encoded samples before the open ones, of the same window.
     pub(crate) frames: Vec<Frame>,
     /// Out-of-order samples, in the order in which they were appended.
     pub(crate) late: Vec<Timed>,
     pub(crate) groups: Vec<Arc<Group>>,
 }
 
+/// A 96-bit hash of a label set. Comparing the labels themselves would cost several cache misses for each. Among ten million series
+/// of one tenant and shard, the probability of a collision is below 10^-15.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Fingerprint([u32; 3]);
+
+impl Fingerprint {
+    pub(crate) fn of(labels: LabelsRef<'_>) -> Self {
+        let hash = xxhash_rust::xxh3::xxh3_128(labels.canonical_bytes());
+        Self([hash as u32, (hash >> 32) as u32, (hash >> 64) as u32])
+    }
+
+    pub(crate) fn hash(self) -> u64 {
+        u64::from(self.0[0]) << 32 | u64::from(self.0[1])
+    }
+}
+
 /// A sample with its time in ms.
 #[derive(Clone, Debug)]
 pub(crate) struct Timed {
     pub(crate) time: i64,
-    pub(crate) value: TimedValue,
+    pub(crate) value: Value,
     /// Its start timestamp, in ms; 0: unknown.
     pub(crate) start: i64,
 }
@@ -72,8 +95,8 @@ pub(crate) struct Bounds {
 impl Timed {
     fn same_value(&self, other: &Self) -> bool {
         match (&self.value, &other.value) {
-            (TimedValue::Float(a), TimedValue::Float(b)) => a.to_bits() == b.to_bits(),
-            (TimedValue::Histogram(a), TimedValue::Histogram(b)) => same_histogram(a, b),
+            (Value::Float(a), Value::Float(b)) => a.to_bits() == b.to_bits(),
+            (Value::Histogram(a), Value::Histogram(b)) => same_histogram(a, b),
             _ => false,
         }
     }
@@ -81,8 +104,8 @@ impl Timed {
     pub(crate) fn size_bytes(&self) -> usize {
         size_of::<Self>()
             + match &self.value {
-                TimedValue::Float(_) => 0,
-                TimedValue::Histogram(histogram) => histogram_bytes(histogram),
+                Value::Float(_) => 0,
+                Value::Histogram(histogram) => histogram_bytes(histogram),
             }
     }
 }
@@ -117,24 +140,39 @@ impl Appended {
 }
 
 impl StandaloneSeries {
-    pub(crate) fn new(series: u32, pairs: Arc<[PairId]>) -> Self {
-        let (open, frames, late, groups) = Default::default();
-        Self { series, pairs, last: None, open, frames, late, groups }
+    pub(crate) fn new(series: u32, pairs: Box<[PairId]>) -> Self {
+        Self { series, pairs, fingerprint: Fingerprint::default(), open: Open::default(), older: None }
     }
 
-    /// Appends a sample by the rules of Prometheus. That may close groups.
-    pub(crate) fn append(&mut self, sample: Timed, bounds: &Bounds) -> Appended {
+    pub(crate) fn frames(&self) -> &[Frame] {
+        self.older.as_ref().map_or(&[], |older| &older.frames)
+    }
+
+    pub(crate) fn late(&self) -> &[Timed] {
+        self.older.as_ref().map_or(&[], |older| &older.late)
+    }
+
+    pub(crate) fn groups(&self) -> &[Arc<Group>] {
+        self.older.as_ref().map_or(&[], |older| &older.groups)
+    }
+
+    pub(crate) fn older_mut(&mut self) -> &mut Older {
+        Arc::make_mut(self.older.get_or_insert_default())
+    }
+
+    /// Appends a sample by the rules of Prometheus. Groups that this closes are passed to `closed`.
+    pub(crate) fn append(&mut self, sample: Timed, bounds: &Bounds, closed: &mut impl FnMut(Arc<Group>)) -> Appended {
         let repeated =
             |other: &Timed| if sample.same_value(other) { Appended::Known } else { Appended::DuplicateTimestamp };
-        let Some(last) = self.last.as_ref().filter(|last| sample.time <= last.time) else {
+        let Some(last) = self.open.last().filter(|last| sample.time <= last.time) else {
             if sample.time < bounds.oldest_in_order.min(bounds.oldest_out_of_order) {
                 return Appended::TooOld;
             }
-            self.push(sample, bounds.window_ms);
+            self.push(sample, bounds.window_ms, closed);
             return Appended::Stored;
         };
         if sample.time == last.time {
-            return repeated(last);
+            return repeated(&last);
         }
         if !bounds.takes_out_of_order {
             return if sample.time < bounds.oldest_in_order { Appended::TooOld } else { Appended::OutOfOrder };
@@ -143,79 +181,82 @@ impl StandaloneSeries {
             return Appended::TooOld;
         }
         // The first sample with a timestamp wins; one that came in order takes precedence when it is read.
-        if let Some(other) = self.late.iter().find(|other| other.time == sample.time) {
+        if let Some(other) = self.late().iter().find(|other| other.time == sample.time) {
             return repeated(other);
         }
-        self.push_late(sample, bounds.window_ms);
+        self.push_late(sample, bounds.window_ms, closed);
         Appended::Stored
     }
 
-    fn push(&mut self, sample: Timed, window_ms: i64) {
+    fn push(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Group>)) {
         let window = |time: i64| time.div_euclid(window_ms);
-        if self.open_start().is_some_and(|start| window(start) != window(sample.time)) {
-            self.close_group();
+        let open_time = self.open.bounds().map(|(first, _)| first).or_else(|| self.open_start());
+        if open_time.is_some_and(|time| window(time) != window(sample.time)) {
+            self.close_group().into_iter().for_each(&mut *closed);
         }
-        self.open.push(&sample);
-        self.last = Some(sample);
+        self.open.push(sample);
         if self.open.len() >= FRAME_ROWS {
             self.close_frame();
-            if self.frames.iter().map(|frame| frame.rows).sum::<u32>() >= GROUP_ROWS {
-                self.close_group();
+            if self.frames().iter().map(|frame| frame.rows).sum::<u32>() >= GROUP_ROWS {
+                self.close_group().into_iter().for_each(&mut *closed);
             }
         }
     }
 
-    fn push_late(&mut self, sample: Timed, window_ms: i64) {
-        self.late.push(sample);
-        if self.late.len() < GROUP_ROWS as usize {
+    fn push_late(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Group>)) {
+        self.older_mut().late.push(sample);
+        if self.late().len() < GROUP_ROWS as usize {
             return;
         }
         // Earlier groups take precedence, and no group spans the end of a window.
-        self.close_group();
-        while let Some(oldest) = self.late.iter().map(|sample| sample.time).min() {
-            self.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)));
+        self.close_group().into_iter().for_each(&mut *closed);
+        while let Some(oldest) = self.late().iter().map(|sample| sample.time).min() {
+            self.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)))
+                .into_iter()
+                .for_each(&mut *closed);
         }
     }
 
     /// The memory of the samples that are not in a group.
     pub(crate) fn sample_bytes(&self) -> usize {
-        let frames = self.frames.iter().map(|frame| frame.bytes.len());
-        self.open.size_bytes() + frames.chain(self.late.iter().map(Timed::size_bytes)).sum::<usize>()
+        let frames = self.frames().iter().map(|frame| frame.bytes.len());
+        let older =
+            self.older.as_ref().map_or(0, |older| size_of::<Older>() + older.frames.capacity() * size_of::<Frame>());
+        older + self.open.size_bytes() + frames.chain(self.late().iter().map(Timed::size_bytes)).sum::<usize>()
     }
 
     /// The time of the oldest sample that is not in a group.
     pub(crate) fn oldest_open(&self) -> Option<i64> {
-        self.late.iter().map(|sample| sample.time).chain(self.open_start()).min()
+        self.late().iter().map(|sample| sample.time).chain(self.open_start()).min()
     }
 
     /// The time of the first in-order sample that is not in a group.
     pub(crate) fn open_start(&self) -> Option<i64> {
-        self.frames.first().map(|frame| frame.first).or_else(|| self.open.bounds().map(|(first, _)| first))
+        self.frames().first().map(|frame| frame.first).or_else(|| self.open.bounds().map(|(first, _)| first))
     }
 
     /// Makes a group of all open samples.
     pub(crate) fn close_group(&mut self) -> Option<Arc<Group>> {
         self.close_frame();
-        let frames = std::mem::take(&mut self.frames);
+        let frames = std::mem::take(&mut self.older_mut().frames);
         let group = group_of(&frames)?;
-        self.groups.push(group.clone());
+        self.older_mut().groups.push(group.clone());
         Some(group)
     }
 
     /// Makes a group of the late samples before `end`, if there are any.
     pub(crate) fn close_late(&mut self, end: i64) -> Option<Arc<Group>> {
-        let mut late = std::mem::take(&mut self.late);
+        let mut late = std::mem::take(&mut self.older_mut().late);
         late.sort_by_key(|sample| sample.time);
-        self.late = late.split_off(late.partition_point(|sample| sample.time < end));
+        self.older_mut().late = late.split_off(late.partition_point(|sample| sample.time < end));
         let group = group_of(&[encode(self.series, &late)?])?;
-        self.groups.push(group.clone());
+        self.older_mut().groups.push(group.clone());
         Some(group)
     }
 
     fn close_frame(&mut self) {
-        let open = std::mem::take(&mut self.open);
-        if let Some(frame) = encode(self.series, &open.samples()) {
-            self.frames.push(frame);
+        if let Some(frame) = encode(self.series, &self.open.take()) {
+            self.older_mut().frames.push(frame);
         }
     }
 
@@ -226,12 +267,13 @@ impl StandaloneSeries {
     pub(crate) fn read(&self, range: TimeRange) -> Result<Samples, QueryError> {
         let corrupt = |error: &dyn std::fmt::Display| QueryError::Corrupt(error.to_string());
         let mut pieces = Vec::new();
-        for group in self.groups.iter().filter(|group| group.range().overlaps(range)) {
+        for group in self.groups().iter().filter(|group| group.range().overlaps(range)) {
             pieces.push(group.bytes().map_err(|error| corrupt(&error))?);
         }
-        pieces
-            .extend(self.frames.iter().filter(|frame| frame.range().overlaps(range)).map(|frame| frame.bytes.clone()));
-        let mut late = self.late.clone();
+        pieces.extend(
+            self.frames().iter().filter(|frame| frame.range().overlaps(range)).map(|frame| frame.bytes.clone()),
+        );
+        let mut late = self.late().to_vec();
         late.sort_by_key(|sample| sample.time);
         pieces.extend(
             [&*self.open.samples(), &late].into_iter().filter_map(|samples| Some(encode(self.series, samples)?.bytes)),
@@ -250,8 +292,8 @@ impl StandaloneSeries {
 
     /// Whether the series can be dropped with all data before `end_ms`.
     pub(crate) fn is_over(&self, end_ms: i64, keep_uncut: bool) -> bool {
-        let is_old = self.last.as_ref().is_none_or(|last| last.time < end_ms);
-        is_old && self.groups.is_empty() && !(keep_uncut && self.oldest_open().is_some())
+        let is_old = self.open.last().is_none_or(|last| last.time < end_ms);
+        is_old && self.groups().is_empty() && !(keep_uncut && self.oldest_open().is_some())
     }
 }
 
@@ -259,7 +301,7 @@ impl StandaloneSeries {
 pub(crate) fn encode(series: u32, samples: &[Timed]) -> Option<Frame> {
     let (first, last) = (samples.first()?, samples.last()?);
     let (mut floats, mut histograms) = (SectionWriter::default(), SectionWriter::default());
-    let is_float = |sample: &Timed| matches!(sample.value, TimedValue::Float(_));
+    let is_float = |sample: &Timed| matches!(sample.value, Value::Float(_));
     if samples.iter().any(is_float) {
         floats.add(series, |out| encode_floats(samples, out));
     }
@@ -276,9 +318,9 @@ fn encode_floats(samples: &[Timed], out: &mut Vec<u8>) {
     let mut values = Vec::with_capacity(samples.len());
     for sample in samples {
         match sample.value {
-            TimedValue::Histogram(_) => presence.push(State::Absent, 1),
-            TimedValue::Float(value) if is_stale(value) => presence.push(State::Stale, 1),
-            TimedValue::Float(value) => {
+            Value::Histogram(_) => presence.push(State::Absent, 1),
+            Value::Float(value) if is_stale(value) => presence.push(State::Stale, 1),
+            Value::Float(value) => {
                 presence.push(State::Present, 1);
                 starts.push(sample.start, 1);
                 values.push(value);
@@ -292,8 +334,8 @@ fn encode_histograms(samples: &[Timed], out: &mut Vec<u8>) {
     let mut column = chunk::Samples::<Histogram>::default();
     for sample in samples {
         let histogram = match &sample.value {
-            TimedValue::Histogram(histogram) => Some(Histogram::clone(histogram)),
-            TimedValue::Float(_) => None,
+            Value::Histogram(histogram) => Some(Histogram::clone(histogram)),
+            Value::Float(_) => None,
         };
         column.push_started(histogram, sample.start);
     }

@@ -6,20 +6,19 @@ mod scrape;
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use index::{Index, PairId};
-use model::{Labels, TargetId};
+use index::{IdsByHash, Index, PairId};
+use model::{Labels, LabelsRef, TargetId, Value};
 use stdx::PagedVec;
 
 use crate::election::Election;
 use crate::group::Group;
 use crate::head::Rules;
 use crate::members::NONE;
-use crate::places_by_hash::PlacesByHash;
 use crate::pushed_families::PushedFamilies;
 use crate::row;
-use crate::standalone::{Appended, StandaloneSeries, Timed};
+use crate::standalone::{Appended, Fingerprint, StandaloneSeries, Timed};
 use crate::target::{Families, Target};
-use record::{PARTS_ARE_KEPT, PushedSeries, RecordResult, ScrapeKind, ScrapeRow, TimedValue};
+use record::{PARTS_ARE_KEPT, PushedRef, RecordResult, ScrapeKind, ScrapeRow};
 use rejections::Rejections;
 use scrape::Scrape;
 
@@ -33,10 +32,11 @@ pub(crate) struct TenantHead {
     pub(crate) targets: PagedVec<Option<Arc<Target>>>,
     pub(crate) free_targets: imbl::Vector<u32>,
     pub(crate) by_target: OrdMap<(TargetId, u32), u32>,
-    pub(crate) standalone: PagedVec<Option<Arc<StandaloneSeries>>>,
+    /// Small pages, because an append copies the page of its series while a view has it.
+    pub(crate) standalone: PagedVec<Option<StandaloneSeries>, 16>,
     pub(crate) free_standalone: imbl::Vector<u32>,
-    /// Pushed series by the hash of their labels.
-    pub(crate) pushed: PlacesByHash,
+    /// Pushed series by their fingerprints.
+    pub(crate) pushed: IdsByHash,
     /// The distinct metadata of metric families, by hash.
     pub(crate) families: OrdMap<u64, Families>,
     /// The newest time of any sample, in ms.
@@ -115,32 +115,32 @@ impl TenantHead {
         answer
     }
 
-    /// Appends pushed samples of one series.
+    /// Appends pushed samples of one series. `found` is its place, or its fingerprint if it is new.
     pub(crate) fn push(
         &mut self,
-        pushed: &PushedSeries,
+        pushed: &PushedRef<'_>,
+        found: Result<u32, Fingerprint>,
         refuse_new: Option<&Arc<str>>,
         rules: &Rules,
         closed: &mut Vec<Owned>,
         answer: &mut RecordResult,
     ) {
         let mut rejections = Rejections::of(pushed);
-        let at = match self.find_pushed(&pushed.labels) {
-            Some(at) => at,
-            None if let Some(why) = refuse_new => {
+        let at = match found {
+            Ok(at) => at,
+            Err(_) if let Some(why) = refuse_new => {
                 answer.refused_series += 1;
                 answer.reason = Some(why.clone());
                 rejections.refuse_all(why.to_string());
                 return answer.rejected.extend(rejections.into_rejected());
             }
-            None => {
+            Err(fingerprint) => {
                 answer.new_series += 1;
-                self.add_pushed(&pushed.labels)
+                self.add_pushed(pushed.labels, fingerprint)
             }
         };
-        let starts = pushed.starts.iter().copied().chain(std::iter::repeat(0));
-        for ((time, value), start) in pushed.samples.iter().zip(starts) {
-            if let TimedValue::Histogram(histogram) = value
+        for (time, value, start) in pushed.samples_with_starts() {
+            if let Value::Histogram(histogram) = value
                 && let Some(why) = row::refusal(histogram)
             {
                 answer.refused_series += 1;
@@ -148,9 +148,9 @@ impl TenantHead {
                 rejections.add(value, why.into());
                 continue;
             }
-            let sample = Timed { time: *time, value: value.clone(), start };
+            let sample = Timed { time, value: value.clone(), start };
             let mut appended = self.append_timed(at, sample.clone(), rules, closed);
-            if rejections.is_stored(appended, &sample, self.standalone[at as usize].as_deref()) {
+            if rejections.is_stored(appended, &sample, self.standalone[at as usize].as_ref()) {
                 appended = Appended::Known;
             }
             appended.count(answer);
@@ -162,7 +162,7 @@ impl TenantHead {
     }
 
     pub(crate) fn has_pushed(&self, labels: &Labels) -> bool {
-        self.find_pushed(labels).is_some()
+        self.find_pushed(Fingerprint::of(labels.borrowed())).is_some()
     }
 
     /// The labels of a slot of a stored row; `None` if there is no such slot, or its series was refused.
@@ -174,23 +174,18 @@ impl TenantHead {
         Some(target.members.labels(member, &self.index))
     }
 
-    pub(crate) fn find_pushed(&self, labels: &Labels) -> Option<u32> {
-        // The pairs of a pushed series are in the order of its labels.
-        let has_labels = |series: &Arc<StandaloneSeries>| {
-            series.pairs.iter().map(|id| self.index.pair(*id)).map(|pair| (&*pair.name, &*pair.value)).eq(labels)
-        };
-        self.pushed
-            .candidates(labels.series_hash().0)
-            .find(|at| self.standalone[*at as usize].as_ref().is_some_and(has_labels))
+    pub(crate) fn find_pushed(&self, fingerprint: Fingerprint) -> Option<u32> {
+        let is_it = |at: &u32| self.standalone[*at as usize].as_ref().is_some_and(|it| it.fingerprint == fingerprint);
+        self.pushed.candidates(fingerprint.hash()).find(is_it)
     }
 
-    pub(crate) fn add_pushed(&mut self, labels: &Labels) -> u32 {
+    pub(crate) fn add_pushed(&mut self, labels: LabelsRef<'_>, fingerprint: Fingerprint) -> u32 {
         let at = self.standalone_place();
         let series = self.new_series(Place::Standalone(at));
-        let pairs = self.index.add_labels(series, labels).into();
-        *self.standalone.get_mut(at as usize).expect("the place exists") =
-            Some(Arc::new(StandaloneSeries::new(series, pairs)));
-        self.pushed.insert(labels.series_hash().0, at);
+        let mut standalone = StandaloneSeries::new(series, self.index.add_labels(series, labels));
+        standalone.fingerprint = fingerprint;
+        *self.standalone.get_mut(at as usize).expect("the place exists") = Some(standalone);
+        self.pushed.insert(fingerprint.hash(), at);
         at
     }
 
@@ -200,11 +195,8 @@ impl TenantHead {
         let time = sample.time;
         let place =
             self.standalone.get_mut(at as usize).and_then(Option::as_mut).expect("a standalone series has a place");
-        let series = Arc::make_mut(place);
-        let groups_before = series.groups.len();
-        let appended = series.append(sample, &bounds);
-        let owned = |group: &Arc<Group>| Owned { owner: Owner::Standalone(at), group: group.clone() };
-        closed.extend(series.groups[groups_before..].iter().map(owned));
+        let appended =
+            place.append(sample, &bounds, &mut |group| closed.push(Owned { owner: Owner::Standalone(at), group }));
         if appended == Appended::Stored {
             self.newest = self.newest.max(Some(time));
         }
@@ -245,8 +237,8 @@ impl TenantHead {
             return *at;
         }
         let at = self.standalone_place();
-        let standalone = StandaloneSeries::new(target.members.series[member as usize], Arc::default());
-        *self.standalone.get_mut(at as usize).expect("the place exists") = Some(Arc::new(standalone));
+        let standalone = StandaloneSeries::new(target.members.series[member as usize], Box::default());
+        *self.standalone.get_mut(at as usize).expect("the place exists") = Some(standalone);
         let members = Arc::make_mut(&mut target.members);
         members.timed.insert(member, at);
         members.dormant.remove(&member);

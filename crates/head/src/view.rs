@@ -97,7 +97,7 @@ impl HeadView {
         let ends = |group: &std::sync::Arc<crate::group::Group>| group.range().end().as_ms() <= end_ms;
         self.0.tenants.values().any(|tenant| {
             tenant.targets.iter().flatten().any(|target| target.groups.iter().any(ends))
-                || tenant.standalone.iter().flatten().any(|standalone| standalone.groups.iter().any(ends))
+                || tenant.standalone.iter().flatten().any(|standalone| standalone.groups().iter().any(ends))
         })
     }
 

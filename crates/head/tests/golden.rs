@@ -9,11 +9,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use chunk::{Chunk, Markers};
 use head::{Head, HeadLimits, SegmentFile};
-use model::{Histogram, Labels, Metadata, MetricType, STALE_NAN, TargetId, TenantId, TimeRange};
+use model::{Histogram, Labels, Metadata, MetricType, STALE_NAN, TargetId, TenantId, TimeRange, Value};
 use proto::entry::Claim;
 use record::{
     LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PushOptions, PushedSeries, ScrapeKind, ScrapeRow,
-    TimedValue,
 };
 
 const SEGMENT: &str = "v1.seg";
@@ -82,7 +81,7 @@ fn golden() -> Head {
     }
     let pushed = |time: i64| PushedSeries {
         labels: Labels::from_pairs([("__name__", "pushed")]),
-        samples: vec![(time, TimedValue::Float(time as f64)), (time + 1, TimedValue::Float(STALE_NAN))],
+        samples: vec![(time, Value::Float(time as f64)), (time + 1, Value::Float(STALE_NAN))],
         starts: vec![7],
         exemplars: vec![],
     };

@@ -6,11 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chunk::{Chunk, Markers};
 use head::{Head, HeadLimits, SegmentFile, Selected, SlotPiece};
-use model::{Labels, STALE_NAN, Slot, TargetId, TenantId, TimeRange};
+use model::{Labels, STALE_NAN, Slot, TargetId, TenantId, TimeRange, Value};
 use proptest::prelude::*;
-use record::{
-    LayoutChange, LayoutDefinition, Outcome, PushOptions, PushedSeries, RecordResult, ScrapeKind, ScrapeRow, TimedValue,
-};
+use record::{LayoutChange, LayoutDefinition, Outcome, PushOptions, PushedSeries, RecordResult, ScrapeKind, ScrapeRow};
 
 const LIMITS: HeadLimits = HeadLimits { window_ms: 100, tick_window_ms: 30, out_of_order_ms: 0, max_exemplars: 0 };
 
@@ -180,7 +178,7 @@ impl World {
     fn push(&mut self, series: u8, time: i64, value: f64) {
         let labels = pushed_labels(series);
         let slot = ring::slot_of_series(&tenant(), &labels);
-        let samples = vec![(time, TimedValue::Float(value))];
+        let samples = vec![(time, Value::Float(value))];
         let pushed = [PushedSeries { labels, samples, starts: vec![], exemplars: vec![] }];
         let expected = self.whole.append_pushed(&tenant(), &pushed, &PushOptions::default());
         let owner = self.owner(slot);

@@ -3,9 +3,9 @@
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
 use head::{Head, HeadLimits};
-use model::{Exemplar, Labels, TenantId, TimeRange, Timestamp};
+use model::{Exemplar, Labels, TenantId, TimeRange, Timestamp, Value};
 use proto::entry::Shipped;
-use record::{PushOptions, PushedSeries, RecordResult, Rejected, SentExemplar, TimedValue};
+use record::{PushOptions, PushedSeries, RecordResult, Rejected, SentExemplar};
 
 const MINUTE: i64 = 60_000;
 
@@ -21,7 +21,7 @@ fn push_within(
 ) -> RecordResult {
     let series = PushedSeries {
         labels: Labels::from_pairs([("__name__", name)]),
-        samples: samples.into_iter().map(|(time, value)| (time, TimedValue::Float(value))).collect(),
+        samples: samples.into_iter().map(|(time, value)| (time, Value::Float(value))).collect(),
         starts: vec![],
         exemplars: vec![],
     };

@@ -1,12 +1,14 @@
 //! An inverted index of label pairs.
 
+use std::hash::BuildHasher;
 use std::sync::Arc;
 
+use foldhash::fast::RandomState;
 use imbl::OrdMap;
-use model::Labels;
+use model::LabelsRef;
 use stdx::PagedVec;
 
-use crate::Postings;
+use crate::{IdsByHash, Postings};
 
 /// The id of a label pair within one index. Ids are unique, but may be reused after the last series with the pair was
 /// removed.
@@ -31,22 +33,17 @@ pub struct Index {
     pub(crate) labels: OrdMap<Arc<str>, Values>,
     pub(crate) all: Postings,
     pairs: PagedVec<Option<Pair>>,
+    /// The series of each pair, by id.
+    postings: PagedVec<Postings>,
+    /// Finds a pair several times faster than `labels`.
+    by_hash: IdsByHash,
+    hasher: RandomState,
     free: imbl::Vector<PairId>,
     text_bytes: usize,
 }
 
 /// The values of one label.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Values {
-    pub(crate) values: OrdMap<Arc<str>, Value>,
-}
-
-/// One value of a label.
-#[derive(Clone, Debug)]
-pub(crate) struct Value {
-    id: PairId,
-    pub(crate) series: Postings,
-}
+pub(crate) type Values = OrdMap<Arc<str>, PairId>;
 
 impl Index {
     /// Creates an empty index.
@@ -59,28 +56,31 @@ impl Index {
     /// The caller must add a series to a new pair soon: a pair without series is not found by queries, and is never
     /// removed.
     pub fn intern(&mut self, name: &str, value: &str) -> PairId {
-        self.find(name, value).unwrap_or_else(|| self.add_pair(name, value, Postings::None))
+        self.find(name, value).unwrap_or_else(|| self.add_pair(name, value))
     }
 
-    fn add_pair(&mut self, name: &str, value: &str, series: Postings) -> PairId {
+    fn add_pair(&mut self, name: &str, value: &str) -> PairId {
+        let hash = self.hasher.hash_one((name, value));
         let name: Arc<str> = self.labels.get_key_value(name).map_or_else(|| name.into(), |(name, _)| name.clone());
         let value: Arc<str> = value.into();
         let id = self.new_id(Pair { name: name.clone(), value: value.clone() });
         self.text_bytes += value.len();
-        let values = &mut self.labels.entry(name).or_default().values;
-        values.insert(value, Value { id, series });
+        self.by_hash.insert(hash, id.0);
+        self.labels.entry(name).or_default().insert(value, id);
         id
     }
 
     /// The id of a label pair, if it is in the index.
     pub fn find(&self, name: &str, value: &str) -> Option<PairId> {
-        self.labels.get(name)?.values.get(value).map(|value| value.id)
+        let is_it = |pair: &Pair| *pair.value == *value && *pair.name == *name;
+        self.by_hash.candidates(self.hasher.hash_one((name, value))).map(PairId).find(|id| is_it(self.pair(*id)))
     }
 
     /// The label pair with this id.
     ///
     /// # Panics
     /// If the id is not in use.
+    #[inline]
     pub fn pair(&self, id: PairId) -> &Pair {
         self.pairs[id.0 as usize].as_ref().expect("the id is in use")
     }
@@ -89,32 +89,25 @@ impl Index {
     pub fn add(&mut self, series: u32, pairs: impl IntoIterator<Item = PairId>) {
         self.all.insert(series);
         for id in pairs {
-            self.with_value(id, |value| value.series.insert(series));
+            self.postings_mut(id).insert(series);
         }
     }
 
-    /// Like [`Self::intern`] for each label and [`Self::add`], with half of their lookups. Returns the pairs in order.
-    pub fn add_labels(&mut self, series: u32, labels: &Labels) -> Vec<PairId> {
-        self.all.insert(series);
-        let add = |(name, value): (&str, &str)| {
-            if let Some(known) = self.labels.get_mut(name).and_then(|values| values.values.get_mut(value)) {
-                known.series.insert(series);
-                return known.id;
-            }
-            self.add_pair(name, value, Postings::One(series))
-        };
-        labels.iter().map(add).collect()
+    /// Adds a series with these labels. Returns their pairs in order.
+    pub fn add_labels(&mut self, series: u32, labels: LabelsRef<'_>) -> Box<[PairId]> {
+        let mut pairs = Vec::with_capacity(labels.iter().count());
+        pairs.extend(labels.iter().map(|(name, value)| self.intern(name, value)));
+        self.add(series, pairs.iter().copied());
+        pairs.into()
     }
 
     /// Removes a series, which must have exactly these pairs. Pairs without any other series are removed too.
     pub fn remove(&mut self, series: u32, pairs: impl IntoIterator<Item = PairId>) {
         self.all.remove(series);
         for id in pairs {
-            let unused = self.with_value(id, |value| {
-                value.series.remove(series);
-                value.series.is_empty()
-            });
-            if unused {
+            let postings = self.postings_mut(id);
+            postings.remove(series);
+            if postings.is_empty() {
                 self.forget(id);
             }
         }
@@ -146,13 +139,16 @@ impl Index {
     pub fn labels(&self) -> impl Iterator<Item = (&str, impl Iterator<Item = (&str, &Postings)>)> {
         self.labels
             .iter()
-            .map(|(name, values)| (&**name, values.values.iter().map(|(text, value)| (&**text, &value.series))))
+            .map(|(name, values)| (&**name, values.iter().map(|(text, id)| (&**text, self.postings(*id)))))
     }
 
-    fn with_value<R>(&mut self, id: PairId, change: impl FnOnce(&mut Value) -> R) -> R {
-        let pair = self.pairs[id.0 as usize].as_ref().expect("the id is in use");
-        let values = self.labels.get_mut(&pair.name).expect("every pair has a label entry");
-        change(values.values.get_mut(&pair.value).expect("every pair has a value entry"))
+    #[inline]
+    pub(crate) fn postings(&self, id: PairId) -> &Postings {
+        &self.postings[id.0 as usize]
+    }
+
+    fn postings_mut(&mut self, id: PairId) -> &mut Postings {
+        self.postings.get_mut(id.0 as usize).expect("the id is in use")
     }
 
     fn new_id(&mut self, pair: Pair) -> PairId {
@@ -165,6 +161,7 @@ impl Index {
             None => {
                 let id = u32::try_from(self.pairs.len()).expect("fewer than 2^32 label pairs");
                 self.pairs.push(Some(pair));
+                self.postings.push(Postings::None);
                 PairId(id)
             }
         }
@@ -175,9 +172,10 @@ impl Index {
         let pair = place.take().expect("the id is in use");
         self.text_bytes -= pair.value.len();
         self.free.push_back(id);
+        self.by_hash.remove(self.hasher.hash_one((&*pair.name, &*pair.value)), id.0);
         if let Some(values) = self.labels.get_mut(&pair.name) {
-            values.values.remove(&pair.value);
-            if values.values.is_empty() {
+            values.remove(&pair.value);
+            if values.is_empty() {
                 self.labels.remove(&pair.name);
             }
         }

@@ -3,10 +3,12 @@
 //! An [`Index`] maps label pairs to series. It is a persistent data structure: a clone is an immutable snapshot that
 //! costs a few reference counts.
 
+mod ids_by_hash;
 mod index;
 mod postings;
 mod select;
 
+pub use ids_by_hash::IdsByHash;
 pub use index::{Index, Pair, PairId};
 pub use postings::Postings;
 pub use roaring::RoaringBitmap;

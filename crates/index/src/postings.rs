@@ -24,7 +24,11 @@ impl Postings {
             Self::One(other) if *other == series => {}
             Self::One(other) => *self = Self::Many(Arc::new([*other, series].into_iter().collect())),
             Self::Many(set) => {
-                Arc::make_mut(set).insert(series);
+                let set = Arc::make_mut(set);
+                // Ids usually ascend, which saves the search.
+                if set.try_push(series).is_err() {
+                    set.insert(series);
+                }
             }
         }
     }

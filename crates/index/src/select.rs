@@ -5,7 +5,7 @@ use std::sync::Arc;
 use model::{MatchOp, Matcher};
 use roaring::RoaringBitmap;
 
-use crate::index::{Index, Values};
+use crate::index::{Index, PairId, Values};
 use crate::postings::Postings;
 
 /// The cost of testing a candidate's value, relative to testing a value in the index: the former requires a lookup.
@@ -34,17 +34,17 @@ impl Index {
                 return RoaringBitmap::new();
             }
             let values = self.labels.get(matcher.name());
-            let scanned = values.map_or(0, |values| values.scanned(matcher));
+            let scanned = values.map_or(0, |values| scanned(values, matcher));
             if let Some(found) = found.as_mut().filter(|_| candidates * LOOKUP_COST < scanned) {
                 let failing =
                     found.iter().filter(|series| !matcher.matches(value_of(*series, matcher.name()).unwrap_or("")));
                 let failing: RoaringBitmap = failing.collect();
                 *found -= failing;
             } else if matcher.matches_empty() {
-                let failing = values.map(|values| values.union(matcher, false)).unwrap_or_default();
+                let failing = values.map(|values| self.union(values, matcher, false)).unwrap_or_default();
                 *found.get_or_insert_with(|| self.all.to_set()) -= failing;
             } else {
-                let passing = values.map(|values| values.union(matcher, true)).unwrap_or_default();
+                let passing = values.map(|values| self.union(values, matcher, true)).unwrap_or_default();
                 match &mut found {
                     Some(found) => *found &= passing,
                     None => found = Some(passing),
@@ -57,20 +57,31 @@ impl Index {
     /// The label names with at least one wanted series, ascending. `wants` is called with the postings of one value at
     /// a time.
     pub fn names(&self, mut wants: impl FnMut(&Postings) -> bool) -> impl Iterator<Item = &Arc<str>> {
-        let mut has = move |values: &Values| values.values.values().any(|value| wants(&value.series));
+        let mut has = move |values: &Values| values.values().any(|id| wants(self.postings(*id)));
         self.labels.iter().filter(move |(_, values)| has(values)).map(|(name, _)| name)
     }
 
     /// The values of a label with at least one wanted series, ascending. `wants` is called with the postings of one
     /// value at a time.
     pub fn values(&self, name: &str, mut wants: impl FnMut(&Postings) -> bool) -> impl Iterator<Item = &Arc<str>> {
-        let values = self.labels.get(name).into_iter().flat_map(|values| values.values.iter());
-        values.filter(move |(_, value)| wants(&value.series)).map(|(text, _)| text)
+        let values = self.labels.get(name).into_iter().flatten();
+        values.filter(move |(_, id)| wants(self.postings(**id))).map(|(text, _)| text)
+    }
+
+    /// The series with a label pair.
+    pub fn series_with(&self, name: &str, value: &str) -> &Postings {
+        self.find(name, value).map_or(&Postings::None, |id| self.postings(id))
+    }
+
+    /// An upper bound for the number of series that pass all matchers. It costs one lookup for each equality matcher.
+    pub fn count_at_most(&self, matchers: &[Matcher]) -> u64 {
+        let required = matchers.iter().filter(|matcher| matcher.op() == MatchOp::Equal && !matcher.value().is_empty());
+        required.map(|matcher| self.count(matcher)).min().unwrap_or_else(|| self.len())
     }
 
     /// The order in which matchers are evaluated: lower is earlier.
     fn effort(&self, matcher: &Matcher) -> (u8, u64) {
-        let scanned = self.labels.get(matcher.name()).map_or(0, |values| values.scanned(matcher));
+        let scanned = self.labels.get(matcher.name()).map_or(0, |values| scanned(values, matcher));
         match (matcher.op(), matcher.matches_empty()) {
             (MatchOp::Equal, false) => (0, self.count(matcher)),
             (_, false) if scanned == 0 => (1, 0),
@@ -80,56 +91,49 @@ impl Index {
     }
 
     fn count(&self, matcher: &Matcher) -> u64 {
-        let value = self.labels.get(matcher.name()).and_then(|values| values.values.get(matcher.value()));
-        value.map_or(0, |value| value.series.len())
-    }
-}
-
-impl Values {
-    /// The number of values that must be tested one by one to evaluate a matcher.
-    fn scanned(&self, matcher: &Matcher) -> u64 {
-        match matcher.regex() {
-            None => 0,
-            Some(regex) if regex.set_matches().is_some() || regex.matches_all_nonempty() => 0,
-            Some(_) => self.values.len() as u64,
-        }
+        self.series_with(matcher.name(), matcher.value()).len()
     }
 
     /// The series with a value that passes the matcher (or fails it).
-    fn union(&self, matcher: &Matcher, passing: bool) -> RoaringBitmap {
+    fn union(&self, values: &Values, matcher: &Matcher, passing: bool) -> RoaringBitmap {
         let mut set = RoaringBitmap::new();
-        let listed = self.listed(matcher);
+        let mut add = |id: &PairId| self.postings(*id).add_to(&mut set);
         // Whether the listed values are the passing ones.
         let lists_passing = matches!(matcher.op(), MatchOp::Equal | MatchOp::Regex);
-        match (listed, matcher.regex()) {
+        match (listed(matcher), matcher.regex()) {
             (Some(listed), _) if lists_passing == passing => {
-                listed.iter().filter_map(|text| self.values.get(*text)).for_each(|value| value.series.add_to(&mut set));
+                listed.iter().filter_map(|text| self.find(matcher.name(), text)).for_each(|id| add(&id));
             }
             (None, Some(regex)) if regex.matches_all_nonempty() => {
                 if lists_passing == passing {
-                    self.values.values().for_each(|value| value.series.add_to(&mut set));
+                    values.values().for_each(add);
                 }
             }
             (None, Some(regex)) if lists_passing == passing && !regex.prefix().is_empty() => {
                 let prefix = regex.prefix();
-                let from =
-                    self.values.range(Arc::<str>::from(prefix)..).take_while(|(text, _)| text.starts_with(prefix));
-                from.filter(|(text, _)| regex.is_match(text)).for_each(|(_, value)| value.series.add_to(&mut set));
+                let from = values.range(Arc::<str>::from(prefix)..).take_while(|(text, _)| text.starts_with(prefix));
+                from.filter(|(text, _)| regex.is_match(text)).for_each(|(_, id)| add(id));
             }
-            _ => {
-                let wanted = self.values.iter().filter(|(text, _)| matcher.matches(text) == passing);
-                wanted.for_each(|(_, value)| value.series.add_to(&mut set));
-            }
+            _ => values.iter().filter(|(text, _)| matcher.matches(text) == passing).for_each(|(_, id)| add(id)),
         }
         set
     }
+}
 
-    /// The values of a matcher that only tests for equality with them.
-    fn listed<'m>(&self, matcher: &'m Matcher) -> Option<Vec<&'m str>> {
-        match matcher.regex() {
-            None => Some(vec![matcher.value()]),
-            Some(regex) => regex.set_matches().map(|texts| texts.iter().map(String::as_str).collect()),
-        }
+/// The number of values that must be visited one by one to evaluate a matcher.
+fn scanned(values: &Values, matcher: &Matcher) -> u64 {
+    let is_list = matcher.regex().is_none_or(|regex| regex.set_matches().is_some());
+    // `a=""` and `a!=""` need the series of all values that are not listed.
+    let lists_empty = matcher.matches_empty() == matches!(matcher.op(), MatchOp::Equal | MatchOp::Regex);
+    let is_constant = matcher.regex().is_some_and(|regex| regex.matches_everything());
+    if is_constant || is_list && !lists_empty { 0 } else { values.len() as u64 }
+}
+
+/// The values of a matcher that only tests for equality with them.
+fn listed(matcher: &Matcher) -> Option<Vec<&str>> {
+    match matcher.regex() {
+        None => Some(vec![matcher.value()]),
+        Some(regex) => regex.set_matches().map(|texts| texts.iter().map(String::as_str).collect()),
     }
 }
 
@@ -141,7 +145,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::PairId;
 
     /// A reference implementation with plain maps.
     #[derive(Clone, Default)]

@@ -31,6 +31,8 @@ struct State {
     /// Whether series were refused since the last measurement, and whether that was logged.
     has_refused: bool,
     is_logged: bool,
+    /// Why new series are refused regardless of memory.
+    refusal: Option<String>,
 }
 
 /// Memory reserved for admitted series. Released when dropped.
@@ -67,7 +69,15 @@ impl MemoryBudget {
     pub(crate) fn new(limit_bytes: u64) -> Self {
         let (needed_bytes, reserved_bytes, copies) = (0, 0, 1);
         let (has_refused, is_logged) = (false, false);
-        Self(Arc::new(Mutex::new(State { limit_bytes, needed_bytes, reserved_bytes, copies, has_refused, is_logged })))
+        Self(Arc::new(Mutex::new(State {
+            limit_bytes,
+            needed_bytes,
+            reserved_bytes,
+            copies,
+            has_refused,
+            is_logged,
+            refusal: None,
+        })))
     }
 
     pub(crate) fn limit_bytes(&self) -> u64 {
@@ -79,16 +89,29 @@ impl MemoryBudget {
     /// A record that defines no series reserves nothing; its new series, if any, are refused while the heads exceed the limit.
     pub(crate) fn admit(&self, new_series: u32) -> Result<Reservation, String> {
         let mut state = self.0.lock();
+        if let Some(why) = &state.refusal {
+            return Err(why.clone());
+        }
         let bytes = u64::from(new_series) * SERIES_BYTES * state.copies;
         let State { limit_bytes: limit, needed_bytes: needed, reserved_bytes: reserved, .. } = *state;
         if needed.saturating_add(reserved).saturating_add(bytes) > limit {
             state.has_refused = true;
             return Err(format!(
-                "the node's heads need {needed} bytes, new series up to {reserved} more, and may take {limit}"
+                "the node's heads need {needed} bytes, new series up to {reserved} more, and may take {limit}: raise \
+                 --storage.memory-limit (Helm: ingester.resources.limits.memory), or add ingesters"
             ));
         }
         state.reserved_bytes += bytes;
         Ok(Reservation { budget: self.clone(), bytes })
+    }
+
+    pub(crate) fn set_refusal(&self, refusal: Option<String>) {
+        if mem::replace(&mut self.0.lock().refusal, refusal.clone()) != refusal {
+            match refusal {
+                Some(why) => tracing::warn!(why, "new series are refused"),
+                None => tracing::info!("new series are accepted again"),
+            }
+        }
     }
 
     /// An empty reservation, to [add](Reservation::add) others to.

@@ -282,6 +282,11 @@ impl Ingester {
         &self.client
     }
 
+    /// Makes the shards that this node leads refuse new series for a reason; `None` ends that.
+    pub fn refuse_new_series(&self, reason: Option<String>) {
+        self.replicas.budget().set_refusal(reason);
+    }
+
     /// Waits for a fatal error of this node.
     pub fn ended(&self) -> BoxFuture<'static, FatalError> {
         let fatal_errors = self.fatal_errors.clone();

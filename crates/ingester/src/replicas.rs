@@ -131,6 +131,10 @@ impl Replicas {
         &self.env.metrics
     }
 
+    pub(crate) fn budget(&self) -> &MemoryBudget {
+        &self.env.budget
+    }
+
     pub(crate) fn reading(&self) -> &CpuPool {
         &self.env.reading
     }

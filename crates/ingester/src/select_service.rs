@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures::Stream;
 use futures::future::{self, join_all};
-use head::IsWanted;
+use head::{HeadView, IsWanted};
 use model::{MatchOp, Matcher, ShardId, TenantId, TimeRange, Timestamp};
 use proto::select;
 use proto::select::select_frame::Frame;
@@ -152,8 +152,9 @@ impl SelectService {
                 let header = header(count, &view);
                 let guard = CancelGuard::default();
                 let is_wanted = guard.is_wanted();
+                let is_short = HeadView::is_small_lookup(&name, &scope.matchers, scope.range);
                 let reading = move || read(&view, &scope, &name, &is_wanted).unwrap_or_default();
-                let texts = self.0.reading().run(reading).await;
+                let texts = self.0.reading().run_unless(is_short, reading).await;
                 form.reply(*shard, header, texts)
             }
         });
@@ -276,11 +277,14 @@ async fn select_shard(
     let scope = scope.clone();
     let guard = CancelGuard::default();
     let is_wanted = guard.is_wanted();
+    let is_short = view.is_small_selection(&scope.tenant, &scope.matchers, scope.range);
     let beginning = move || {
         let mut batches = Batches::find(&view, &scope, form, &is_wanted)?;
         Some((batches.next(), batches))
     };
-    let Some((mut batch, mut batches)) = replicas.reading().run(beginning).await else { return Ok(end) };
+    let Some((mut batch, mut batches)) = replicas.reading().run_unless(is_short, beginning).await else {
+        return Ok(end);
+    };
     let mut reading = replicas.clock().now() - started;
     loop {
         let Some(series) = batch.map_err(|error| error.to_wire(shard))? else { break };

@@ -181,8 +181,7 @@ impl Shipper {
         let (held_from_ms, _) = view.held_from();
         let waits = view.unshipped_cuts().next().is_some();
         let is_due = held_from_ms == i64::MIN || drop_before_ms.saturating_sub(held_from_ms) >= window_ms;
-        let has_old = view.has_closed_before(drop_before_ms);
-        if last_shipped == 0 || waits || !is_due || !has_old {
+        if last_shipped == 0 || waits || !is_due || !view.has_closed_before(drop_before_ms) {
             return Ok(());
         }
         // This node's version of the catalog may be older than the blocks, in particular if another node has shipped them.

@@ -1,11 +1,15 @@
 //! Label sets.
 
+mod borrowed;
+
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use crate::{NameScheme, SeriesHash};
+
+pub use borrowed::{LabelsList, LabelsRef};
 
 /// The label that holds the metric name.
 pub const METRIC_NAME: &str = "__name__";
@@ -73,10 +77,7 @@ impl Labels {
 
     /// The value of the label `name`; `None` if there is none. Reads from the front: O(number of labels).
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.iter()
-            .take_while(|(candidate, _)| *candidate <= name)
-            .find(|(candidate, _)| *candidate == name)
-            .map(|pair| pair.1)
+        self.borrowed().get(name)
     }
 
     /// The value of the label `name`, empty if there is none: matchers treat both alike.
@@ -119,7 +120,7 @@ impl Labels {
 
     /// A 64-bit hash that is the same in every process and version: durable placement depends on it.
     pub fn series_hash(&self) -> SeriesHash {
-        SeriesHash(xxhash_rust::xxh3::xxh3_64(self.0.as_bytes()))
+        self.borrowed().series_hash()
     }
 
     /// The canonical bytes of the set: equal sets have equal bytes, in every process and version.
@@ -131,17 +132,7 @@ impl Labels {
 
     /// The set whose canonical bytes these are; `None` if they are invalid.
     pub fn from_canonical_bytes(bytes: &[u8]) -> Option<Self> {
-        let text = std::str::from_utf8(bytes).ok()?;
-        let mut rest = text;
-        let mut last: Option<&str> = None;
-        while !rest.is_empty() {
-            let (name, value) = take_pair(&mut rest)?;
-            if value.is_empty() || last.is_some_and(|last| last >= name) {
-                return None;
-            }
-            last = Some(name);
-        }
-        Some(Self(text.into()))
+        LabelsRef::from_canonical_bytes(bytes).map(LabelsRef::to_labels)
     }
 }
 
@@ -284,6 +275,7 @@ pub struct Iter<'a> {
 impl<'a> Iterator for Iter<'a> {
     type Item = (&'a str, &'a str);
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         take_pair(&mut self.rest)
     }

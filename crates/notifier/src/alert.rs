@@ -16,6 +16,8 @@ pub struct Alert {
     pub starts_at_ms: i64,
     /// When it ended, or when it ends unless it is sent again.
     pub ends_at_ms: i64,
+    /// Whether it still fires. Such an alert is not sent after `ends_at_ms`, when it would count as resolved.
+    pub is_firing: bool,
     /// The page that shows the alert's expression.
     pub generator_url: String,
 }
@@ -24,16 +26,7 @@ pub struct Alert {
 /// others.
 pub(crate) fn relabelled(mut alerts: Vec<Arc<Alert>>, external: &Labels, rules: &[Rule]) -> Vec<Arc<Alert>> {
     alerts.retain_mut(|alert| {
-        let mut labels = LabelsBuilder::from(&alert.labels);
-        for (name, value) in external {
-            if alert.labels.get(name).is_none() {
-                labels.set(name, value);
-            }
-        }
-        if relabel::apply(rules, &mut labels) == Keep::No || labels.is_empty() {
-            return false;
-        }
-        let labels = labels.build();
+        let Some(labels) = labels_to_send(&alert.labels, external, rules) else { return false };
         // Alerts are copied only if they are in other queues with other labels.
         if labels != alert.labels {
             Arc::make_mut(alert).labels = labels;
@@ -41,6 +34,15 @@ pub(crate) fn relabelled(mut alerts: Vec<Arc<Alert>>, external: &Labels, rules: 
         true
     });
     alerts
+}
+
+/// The labels of one alert after [`relabelled`]; `None` if it is dropped.
+pub(crate) fn labels_to_send(own: &Labels, external: &Labels, rules: &[Rule]) -> Option<Labels> {
+    let mut labels = LabelsBuilder::from(own);
+    for (name, value) in external.iter().filter(|(name, _)| own.get(name).is_none()) {
+        labels.set(name, value);
+    }
+    (relabel::apply(rules, &mut labels) != Keep::No && !labels.is_empty()).then(|| labels.build())
 }
 
 #[cfg(test)]
@@ -52,7 +54,14 @@ mod tests {
 
     fn alert(labels: &[(&str, &str)]) -> Arc<Alert> {
         let (labels, annotations) = (Labels::from_pairs(labels.iter().copied()), Labels::empty());
-        Arc::new(Alert { labels, annotations, starts_at_ms: 0, ends_at_ms: 0, generator_url: String::new() })
+        Arc::new(Alert {
+            labels,
+            annotations,
+            starts_at_ms: 0,
+            ends_at_ms: 0,
+            is_firing: false,
+            generator_url: String::new(),
+        })
     }
 
     fn rule(config: RuleConfig) -> Rule {

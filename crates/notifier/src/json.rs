@@ -112,6 +112,7 @@ mod tests {
             annotations: set(annotations),
             starts_at_ms: times.0,
             ends_at_ms: times.1,
+            is_firing: false,
             generator_url: generator_url.to_owned(),
         })
     }

@@ -13,6 +13,7 @@ use telemetry::Registry;
 use crate::alert::{Alert, relabelled};
 use crate::alertmanagers::Alertmanagers;
 use crate::metrics::Metrics;
+use crate::request::Endpoint;
 use crate::sender::{Connection, Sender};
 use crate::settings::{Group, Settings};
 
@@ -192,15 +193,21 @@ impl Notifier {
         self.0.metrics.alertmanagers.set(active_count as i64);
     }
 
-    /// The URL, client and timeout of each active Alertmanager.
-    pub(crate) fn connections(&self) -> Vec<(String, HttpClient, Duration)> {
+    /// The active Alertmanagers.
+    pub fn endpoints(&self) -> Vec<Endpoint> {
         let state = self.0.state.lock();
-        let of_group = |found: &Discovered| {
-            let (client, timeout) = (found.client.clone(), found.group.timeout);
-            let urls = found.alertmanagers.active.iter().cloned();
-            urls.map(|url| (url, client.clone(), timeout)).collect::<Vec<_>>()
+        let endpoint = |found: &Discovered, url: &String| Endpoint {
+            url: url.clone(),
+            client: found.client.clone(),
+            timeout: found.group.timeout,
+            external_labels: state.settings.external_labels.clone(),
+            relabel: [&state.settings.alert_relabel[..], &found.group.alert_relabel].concat(),
         };
-        state.groups.iter().flat_map(of_group).collect()
+        state
+            .groups
+            .iter()
+            .flat_map(|found| found.alertmanagers.active.iter().map(move |url| endpoint(found, url)))
+            .collect()
     }
 
     fn start(&self, url: &str, connection: Connection) -> Arc<Sender> {

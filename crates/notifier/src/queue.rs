@@ -99,7 +99,14 @@ mod tests {
 
     fn alerts(times: impl IntoIterator<Item = i64>) -> Vec<Arc<Alert>> {
         let (labels, annotations) = (Labels::empty(), Labels::empty());
-        let plain = Alert { labels, annotations, starts_at_ms: 0, ends_at_ms: 0, generator_url: String::new() };
+        let plain = Alert {
+            labels,
+            annotations,
+            starts_at_ms: 0,
+            ends_at_ms: 0,
+            is_firing: false,
+            generator_url: String::new(),
+        };
         times.into_iter().map(|starts_at_ms| Arc::new(Alert { starts_at_ms, ..plain.clone() })).collect()
     }
 

@@ -88,8 +88,21 @@ impl Sender {
     pub(crate) async fn run(&self) {
         while self.queue.has_more().await {
             let connection = self.connection.lock().clone();
-            let alerts = self.queue.take(connection.batch_size);
-            self.deliver(&alerts, connection).await;
+            let mut alerts = self.queue.take(connection.batch_size);
+            // This happens after a pause of the process, during which another ruler has sent the alerts.
+            let now_ms = self.clock.wall_ms();
+            let expired = alerts.extract_if(.., |alert| alert.is_firing && alert.ends_at_ms <= now_ms).count();
+            if expired > 0 {
+                self.metrics.dropped.inc_by(expired as u64);
+                tracing::warn!(
+                    alertmanager = self.url,
+                    alerts = expired,
+                    "dropped alerts that expired before they were sent"
+                );
+            }
+            if !alerts.is_empty() {
+                self.deliver(&alerts, connection).await;
+            }
         }
     }
 

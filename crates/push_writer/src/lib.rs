@@ -9,4 +9,4 @@ mod rejections;
 mod writer;
 
 pub use pairs::PairLabels;
-pub use writer::{WriteError, WriteOptions, Writer};
+pub use writer::{WriteOptions, Writer};

@@ -2,16 +2,16 @@
 
 use std::collections::HashMap;
 
-use distributor::PushedSeries;
-use model::Labels;
+use model::LabelsRef;
 use proto::entry::RecordAnswer;
 use receiver::Rejection;
+use record::PushedBatch;
 
 /// The rejections in the answers to the records of `pushed`.
-pub(crate) fn rejections(answers: &[RecordAnswer], pushed: &[PushedSeries]) -> Vec<Rejection> {
+pub(crate) fn rejections(answers: &[RecordAnswer], pushed: &PushedBatch) -> Vec<Rejection> {
     let mut rejections = Vec::new();
     if answers.iter().any(has_rejected) {
-        let by_hash = pushed.iter().map(|series| (series.labels.series_hash().0, &series.labels)).collect();
+        let by_hash = pushed.iter().map(|series| (series.labels.series_hash().0, series.labels)).collect();
         answers.iter().for_each(|answer| add_rejections(answer, &by_hash, &mut rejections));
     }
     rejections
@@ -22,7 +22,7 @@ fn has_rejected(answer: &RecordAnswer) -> bool {
     counts.iter().any(|count| *count > 0) || answer.refused_exemplars > 0
 }
 
-fn add_rejections(answer: &RecordAnswer, series: &HashMap<u64, &Labels>, rejections: &mut Vec<Rejection>) {
+fn add_rejections(answer: &RecordAnswer, series: &HashMap<u64, LabelsRef<'_>>, rejections: &mut Vec<Rejection>) {
     if answer.rejected.is_empty() && has_rejected(answer) {
         // An ingester of an older version does not name the series.
         let floats = answer.out_of_order + answer.duplicate_timestamp + answer.too_old + answer.refused_series;
@@ -35,7 +35,7 @@ fn add_rejections(answer: &RecordAnswer, series: &HashMap<u64, &Labels>, rejecti
         });
     }
     rejections.extend(answer.rejected.iter().map(|rejected| Rejection {
-        series: series.get(&rejected.series_hash).map(|labels| (*labels).clone()),
+        series: series.get(&rejected.series_hash).map(|labels| labels.to_labels()),
         reason: rejected.reason.clone(),
         floats: rejected.floats.into(),
         histograms: rejected.histograms.into(),

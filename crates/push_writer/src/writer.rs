@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use cluster_state::{Client, how_to_raise};
-use distributor::{Appended, Distributor, Dropped, Outgoing, PushedSeries};
+use distributor::{Appended, Distributor, Dropped, Outgoing};
 use futures::future::try_join;
 use model::{Metadata, RingName, TenantId};
 use proto::entry::record::Record as Body;
 use proto::entry::{Families, Outcome, Record, RecordAnswer};
-use receiver::{RECEIVERS, Rejection, Written, WrittenSeries};
-use record::PUSH_OPTIONS;
+use receiver::{RECEIVERS, Rejection, WriteError, Written};
+use record::{PUSH_OPTIONS, PushedBatch};
 use stdx::Clock;
 use telemetry::{Counter, Registry};
 
@@ -40,17 +40,6 @@ pub struct WriteOptions<'a> {
     pub out_of_order_window: Duration,
     /// The labels of HA pairs.
     pub pairs: PairLabels<'a>,
-}
-
-/// Why it is not known whether a request is stored.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum WriteError {
-    /// The same request may succeed later.
-    #[error("{0}")]
-    Unavailable(String),
-    /// Repeating the request can't help.
-    #[error("{0}")]
-    Invalid(String),
 }
 
 impl Writer {
@@ -95,9 +84,12 @@ impl Writer {
             }
             return Ok(rejections);
         }
-        let paired = Paired::take_from(&mut series, options.pairs);
-        let elected = self.append(tenant, paired.claims()).await?;
-        let dropped = paired.keep_elected(&elected, &mut series);
+        let sent = series.sample_count();
+        if let Some(paired) = Paired::find(&series, options.pairs) {
+            let elected = self.append(tenant, paired.claims()).await?;
+            series = paired.keep_elected(&elected);
+        }
+        let dropped = (sent - series.sample_count()) as u64;
         let storing = self.store_series(tenant, series, options.out_of_order_window);
         let (rejections, ()) = try_join(storing, self.store_metadata(tenant, metadata)).await?;
         self.deduplicated_samples.inc_by(dropped);
@@ -107,11 +99,9 @@ impl Writer {
     async fn store_series(
         &self,
         tenant: &TenantId,
-        series: Vec<WrittenSeries>,
+        pushed: PushedBatch,
         window: Duration,
     ) -> Result<Vec<Rejection>, WriteError> {
-        let pushed = |WrittenSeries { labels, samples, exemplars }| PushedSeries { labels, samples, exemplars };
-        let pushed: Vec<PushedSeries> = series.into_iter().map(pushed).collect();
         let ring = RingName::new(RECEIVERS).expect("the name is valid");
         let sent = self.distributor.push_out_of_order(tenant, &ring, &pushed, window);
         let answers = answers(sent.map_err(|error| WriteError::Invalid(error.to_string()))?).await?;

@@ -1,15 +1,25 @@
 //! Label names and values from all shards and blocks.
 
-use futures::future::try_join_all;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::future::{join_all, try_join_all};
 use model::{ShardId, TenantId};
 use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use series::{Consistency, LabelQuery, QueryError, Queryable, Texts};
+use transport::Client as Connection;
 
 use crate::exemplars::MESSAGE_BYTES;
 use crate::shard_stream::{Held, held_of, matcher_to_wire};
 use crate::shards::{ReplicaError, Shards, to_wire};
 use crate::storage::{Querier, data_shards};
+
+/// How long a node has for a small request about several shards, before each shard is asked by itself.
+const GROUPED_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The texts of a shard.
+pub(crate) type Answer = (Texts, (ShardId, Held));
 
 /// The label names, or the values of one label.
 pub(crate) async fn texts(querier: &Querier, source: LabelSource<'_>, query: LabelQuery) -> Result<Texts, QueryError> {
@@ -48,9 +58,39 @@ pub(crate) struct LabelSource<'a> {
 }
 
 impl LabelSource<'_> {
-    pub(crate) async fn one(&self, shard: ShardId, query: &LabelQuery) -> Result<(Texts, (ShardId, Held)), QueryError> {
+    pub(crate) async fn one(&self, shard: ShardId, query: &LabelQuery) -> Result<Answer, QueryError> {
+        let ask = |_, connection| async move {
+            read(self.send(connection, &[shard], query).await?.pop().ok_or_else(malformed)?, query)
+        };
+        self.shards.ask(shard, self.consistency, ask).await
+    }
+
+    /// Like [`Self::one`] for each shard, with one request per node. The answers must be small.
+    pub(crate) async fn several(&self, shards: &[ShardId], query: &LabelQuery) -> Result<Vec<Answer>, QueryError> {
+        let grouped = self.shards.by_node(shards, self.consistency).into_iter().map(|(node, shards)| async move {
+            let connection = self.shards.nodes.short_client(node)?;
+            self.shards.clock.timeout(GROUPED_TIMEOUT, self.send(connection, &shards, query)).await?.ok()
+        });
+        let replies = join_all(grouped).await.into_iter().flatten().flatten();
+        let mut answers: BTreeMap<ShardId, Answer> =
+            replies.filter_map(|reply| Some((ShardId(reply.shard), read(reply, query).ok()?))).collect();
+        // Shards without an answer are asked again, which tries other replicas and reports errors.
+        let rest: Vec<_> =
+            shards.iter().filter(|shard| !answers.contains_key(shard)).map(|shard| self.one(*shard, query)).collect();
+        for answer @ (_, (shard, _)) in try_join_all(rest).await? {
+            answers.insert(shard, answer);
+        }
+        Ok(answers.into_values().collect())
+    }
+
+    async fn send(
+        &self,
+        connection: Connection,
+        shards: &[ShardId],
+        query: &LabelQuery,
+    ) -> Result<Vec<wire::ShardLabels>, ReplicaError> {
         let request = wire::LabelsRequest {
-            shards: vec![shard.0],
+            shards: shards.iter().map(|shard| shard.0).collect(),
             tenant: self.tenant.as_str().to_owned(),
             matchers: query.matchers.iter().map(matcher_to_wire).collect(),
             start_ms: query.range.start().as_ms(),
@@ -61,30 +101,28 @@ impl LabelSource<'_> {
             limit_bytes: query.limit_bytes,
             takes_joined: true,
         };
-        let wants_values = self.name.is_some();
-        self.shards
-            .ask(shard, self.consistency, |_, connection| {
-                let request = request.clone();
-                async move {
-                    let mut client = SelectClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
-                    let reply = match wants_values {
-                        true => client.label_values(request).await?,
-                        false => client.label_names(request).await?,
-                    };
-                    let broken = || ReplicaError::Replica("the response is malformed".to_owned());
-                    let answer = reply.into_inner().shards.pop().ok_or_else(broken)?;
-                    if let Some(error) = &answer.error {
-                        return Err(ReplicaError::of_shard(error, query.limit_bytes, || query.to_string()));
-                    }
-                    let held = held_of(&answer.header.ok_or_else(broken)?);
-                    let texts = match answer.texts.is_empty() {
-                        true => Texts::from_joined(answer.joined, answer.lengths).ok_or_else(broken)?,
-                        // Older shards send separate strings.
-                        false => answer.texts.iter().collect(),
-                    };
-                    Ok((texts.cut_before(answer.truncated), (shard, held)))
-                }
-            })
-            .await
+        let mut client = SelectClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
+        let reply = match self.name {
+            Some(_) => client.label_values(request).await?,
+            None => client.label_names(request).await?,
+        };
+        Ok(reply.into_inner().shards)
     }
+}
+
+fn read(reply: wire::ShardLabels, query: &LabelQuery) -> Result<Answer, ReplicaError> {
+    if let Some(error) = &reply.error {
+        return Err(ReplicaError::of_shard(error, query.limit_bytes, || query.to_string()));
+    }
+    let held = held_of(&reply.header.ok_or_else(malformed)?);
+    let texts = match reply.texts.is_empty() {
+        true => Texts::from_joined(reply.joined, reply.lengths).ok_or_else(malformed)?,
+        // Older shards send separate strings.
+        false => reply.texts.iter().collect(),
+    };
+    Ok((texts.cut_before(reply.truncated), (ShardId(reply.shard), held)))
+}
+
+fn malformed() -> ReplicaError {
+    ReplicaError::Replica("the response is malformed".to_owned())
 }

@@ -1,22 +1,16 @@
 //! Which shards have which metrics.
 //!
-//! Most metrics that rules select are in few shards, or in none. One request to each shard for all rules of a group replaces one for
-//! each of their selectors.
+//! Most metrics that rules select are in few shards, or in none. One request to each node for all rules of a group replaces one to
+//! each shard for each of their selectors.
 
 use std::collections::BTreeSet;
 
-use futures::future::try_join_all;
 use model::{METRIC_NAME, MatchOp, Matcher, NameScheme, ShardId, TimeRange};
-use series::{LabelQuery, QueryError, Texts};
+use series::{LabelQuery, QueryError};
 use tokio::sync::OnceCell;
 
-use crate::labels::LabelSource;
+use crate::labels::{Answer, LabelSource};
 use crate::shard_stream::Held;
-
-/// For fewer metrics, asking first would cost more requests than it saves.
-const MIN_METRICS: usize = 2;
-
-type Answer = (Texts, (ShardId, Held));
 
 /// The shards of some metrics, as of the first call.
 pub(crate) struct MetricLocations {
@@ -40,7 +34,7 @@ impl MetricLocations {
     ) -> Result<Vec<(ShardId, Held)>, QueryError> {
         let is_known =
             |it: &&Matcher| it.name() == METRIC_NAME && it.op() == MatchOp::Equal && self.metrics.contains(it.value());
-        let Some(metric) = matchers.iter().find(is_known).filter(|_| self.metrics.len() >= MIN_METRICS) else {
+        let Some(metric) = matchers.iter().find(is_known) else {
             return Ok(Vec::new());
         };
         let answers = self.answers.get_or_init(|| self.ask(shards, source)).await.as_ref().map_err(Clone::clone)?;
@@ -53,6 +47,6 @@ impl MetricLocations {
         // If the expression is too large, every selector asks all shards.
         let Ok(matcher) = Matcher::new(MatchOp::Regex, METRIC_NAME, &names.join("|")) else { return Ok(Vec::new()) };
         let query = LabelQuery { matchers: [matcher].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 0 };
-        try_join_all(shards.iter().map(|shard| source.one(*shard, &query))).await
+        source.several(shards, &query).await
     }
 }

@@ -1,5 +1,6 @@
 //! Selects the replicas of a shard that are asked.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::time::Duration;
@@ -104,6 +105,19 @@ impl Shards {
             }
             self.clock.sleep(pause).await;
         }
+    }
+
+    /// Groups shards by the node to ask first, with as few nodes as the consistency allows.
+    pub(crate) fn by_node(&self, shards: &[ShardId], consistency: Consistency) -> BTreeMap<NodeId, Vec<ShardId>> {
+        let mut grouped: BTreeMap<NodeId, Vec<ShardId>> = BTreeMap::new();
+        for shard in shards {
+            let candidates = self.candidates(*shard, consistency);
+            let used = candidates.iter().find(|node| consistency != Consistency::Strong && grouped.contains_key(node));
+            if let Some(node) = used.or(candidates.first()) {
+                grouped.entry(*node).or_default().push(*shard);
+            }
+        }
+        grouped
     }
 
     /// The replicas of a shard in the order in which they are tried: for strong reads the leader first, which needs no

@@ -210,10 +210,10 @@ mod tests {
         let mut charge = Budget::unlimited().charge(0, String::new).unwrap();
         let body = Bytes::copy_from_slice(lines);
         read_influx(&body, database, Precision::Unknown, now, &mut received, &mut charge).unwrap();
-        let shown = received
-            .series
-            .iter()
-            .map(|series| format!("{} {}@{}", series.labels, series.samples.floats[0], series.samples.float_times[0]));
+        let shown = received.series.iter().map(|series| match series.samples {
+            [(time, model::Value::Float(value))] => format!("{} {value}@{time}", series.labels),
+            other => panic!("not one float: {other:?}"),
+        });
         (shown.collect(), received.faults.to_string())
     }
 

@@ -32,6 +32,6 @@ pub use influx::{Precision, read_influx};
 pub use otlp::{OtlpEncoding, OtlpSettings, Promoted, read_otlp};
 pub use prompb::{CLUSTER_HEADER, FloatSample, HistogramSample};
 pub use pushgateway::{GroupChange, GroupLabels, PushedFamily, PushedGroup, read_group, read_pushed};
-pub use received::{Counts, Protocol, RECEIVERS, Received, Rejection, Written, WrittenSeries};
+pub use received::{Counts, Protocol, RECEIVERS, Received, Rejection, WriteError, Written};
 pub use refusal::{MAX_REQUEST_BYTES, Refusal, decompress_gzip};
 pub use remote_write::read_remote_write;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use model::{Exemplar, Histogram, Labels, METRIC_NAME, Metadata, NORMAL_NAN, Sample, Timestamp, Value, is_stale};
-use series::Samples;
+use model::{Exemplar, Histogram, Labels, LabelsRef, METRIC_NAME, Metadata, NORMAL_NAN, Timestamp, Value, is_stale};
+use record::{PushedBatch, SentExemplar};
 
-use crate::Faults;
 use crate::refusal::MAX_MEMORY_BYTES;
+use crate::{Faults, FloatSample};
 
 /// The ring of all processes that receive samples, which scrapers can't join.
 pub const RECEIVERS: &str = "_receivers";
@@ -14,24 +14,24 @@ pub const RECEIVERS: &str = "_receivers";
 const AHEAD_MS: i64 = 600_000;
 const EARLY: &str = "out of bounds: timestamp is too far in the future";
 
-/// Samples and exemplars of one series.
-#[derive(Clone, Debug)]
-pub struct WrittenSeries {
-    /// Its labels.
-    pub labels: Labels,
-    /// Its samples. There may be none if there are exemplars.
-    pub samples: Samples,
-    /// Its exemplars.
-    pub exemplars: Vec<Exemplar>,
-}
-
 /// What a request stores.
 #[derive(Clone, Debug, Default)]
 pub struct Written {
     /// The series, each once or several times.
-    pub series: Vec<WrittenSeries>,
+    pub series: PushedBatch,
     /// The names and metadata of metric families, each once or several times.
     pub metadata: Vec<(Box<str>, Metadata)>,
+}
+
+/// Why samples are not known to be stored.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum WriteError {
+    /// The cluster does not accept samples at the moment. The same request may succeed later.
+    #[error("{0}")]
+    Unavailable(String),
+    /// The samples can't be stored.
+    #[error("{0}")]
+    Invalid(String),
 }
 
 /// Samples and exemplars of one series that storage has rejected for one reason.
@@ -83,7 +83,7 @@ impl Protocol {
 #[derive(Debug)]
 pub struct Received {
     /// The series, each once or several times.
-    pub series: Vec<WrittenSeries>,
+    pub series: PushedBatch,
     /// The names and metadata of metric families, each once or several times.
     pub metadata: Vec<(Box<str>, Metadata)>,
     /// What the series have.
@@ -134,7 +134,7 @@ impl Received {
     /// Nothing yet. `keeps_starts`: whether start timestamps are stored.
     pub fn new(protocol: Protocol, now: Timestamp, keeps_starts: bool) -> Self {
         Self {
-            series: Vec::new(),
+            series: PushedBatch::default(),
             metadata: Vec::new(),
             text_bytes: 0,
             counts: Counts::default(),
@@ -203,16 +203,29 @@ impl Received {
         self.counts.samples += floats.len() as u64;
         self.counts.histograms += valid.len() as u64;
         self.counts.exemplars += exemplars.len() as u64;
-        let mut samples = Samples::new();
+        self.series.begin(labels.borrowed());
         let start_of = |start: i64| if self.keeps_starts { start } else { 0 };
         for Timed { time, value, start } in floats {
-            let value = Value::Float(normal(value));
-            samples.push(&Sample { timestamp: Timestamp(time), value }, start_of(start));
+            self.series.add_sample(time, Value::Float(normal(value)), start_of(start));
         }
         for Timed { time, value, start } in valid {
-            samples.push(&Sample { timestamp: Timestamp(time), value: Value::Histogram(value) }, start_of(start));
+            self.series.add_sample(time, Value::Histogram(value), start_of(start));
         }
-        self.series.push(WrittenSeries { labels, samples, exemplars });
+        exemplars.into_iter().for_each(|exemplar| self.series.add_exemplar(SentExemplar { exemplar, is_timed: true }));
+    }
+
+    /// The usual case of [`Self::add`], without allocations. Returns false, and does nothing, if the sample has to be rejected.
+    #[inline]
+    pub(crate) fn add_float(&mut self, labels: LabelsRef<'_>, float: &FloatSample) -> bool {
+        if self.is_early(float.timestamp) || labels.get(METRIC_NAME).is_none() {
+            return false;
+        }
+        self.text_bytes += labels.canonical_bytes().len() as u64;
+        self.counts.samples += 1;
+        self.series.begin(labels);
+        let start = if self.keeps_starts { float.start_timestamp } else { 0 };
+        self.series.add_sample(float.timestamp, Value::Float(normal(float.value)), start);
+        true
     }
 
     /// Sorts samples by time, and leaves out those in the future, and those that contradict another one of the same time.

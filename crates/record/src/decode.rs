@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use model::{Exemplar, Histogram, Labels, LabelsBuilder, LayoutHash, TargetId, Timestamp};
+use model::{Exemplar, Histogram, Labels, LayoutHash, TargetId, Timestamp, Value};
 use proto::entry;
 
-use crate::definition::decode_definition;
+use crate::definition::{decode_borrowed, decode_definition};
+use crate::pushed::PushedBatch;
 use crate::routing::decode_slots;
-use crate::row::{LayoutChange, OUTAGES, PushedSeries, ScrapeKind, ScrapeRow, SentExemplar, TimedValue};
+use crate::row::{LayoutChange, OUTAGES, ScrapeKind, ScrapeRow, SentExemplar};
 
 /// A message that describes why a record is malformed.
 pub type Malformed = String;
@@ -123,18 +124,19 @@ fn by_slot<T>(slots: &[u32], values: impl ExactSizeIterator<Item = T>, what: &st
 ///
 /// # Errors
 /// If the record is malformed.
-pub fn decode_samples(samples: &entry::Samples) -> Result<Vec<PushedSeries>, Malformed> {
+pub fn decode_samples(samples: &entry::Samples) -> Result<PushedBatch, Malformed> {
     let definition = samples.series.as_ref().ok_or("the samples have no series")?;
-    let definition = decode_definition(definition).map_err(|error| error.to_string())?;
-    let float_count = total(&samples.float_counts, definition.series.len(), "floats")?;
-    let histogram_count = total(&samples.histogram_counts, definition.series.len(), "histograms")?;
+    let mut bytes = Vec::new();
+    let (series, definition) = decode_borrowed(definition, &mut bytes).map_err(|error| error.to_string())?;
+    let float_count = total(&samples.float_counts, series.len(), "floats")?;
+    let histogram_count = total(&samples.histogram_counts, series.len(), "histograms")?;
     let float_times = times(&samples.float_times, float_count)?;
     let histogram_times = times(&samples.histogram_times, histogram_count)?;
     let mut floats = vec![0.0; float_count];
     chunk::floats::decode(&samples.float_values, &mut floats).map_err(|error| format!("values: {error}"))?;
     let histograms = histogram_column(&samples.histograms, histogram_count)?;
-    let mut floats = float_times.into_iter().zip(floats.into_iter().map(TimedValue::Float));
-    let histograms = histograms.into_iter().map(|histogram| TimedValue::Histogram(Arc::new(histogram)));
+    let mut floats = float_times.into_iter().zip(floats.into_iter().map(Value::Float));
+    let histograms = histograms.into_iter().map(|histogram| Value::Histogram(Arc::new(histogram)));
     let mut histograms = histogram_times.into_iter().zip(histograms);
     let starts = match samples.start_times.is_empty() {
         true => Vec::new(),
@@ -143,25 +145,30 @@ pub fn decode_samples(samples: &entry::Samples) -> Result<Vec<PushedSeries>, Mal
     let (float_starts, histogram_starts) = starts.split_at(float_count.min(starts.len()));
     let (mut float_starts, mut histogram_starts) = (float_starts.iter().copied(), histogram_starts.iter().copied());
     let counts = counts(&samples.float_counts).zip(counts(&samples.histogram_counts));
-    let series = definition.series.iter().zip(counts).map(|(labels, (float_count, histogram_count))| {
-        let floats = floats.by_ref().take(float_count);
-        let samples = floats.chain(histograms.by_ref().take(histogram_count));
-        let starts = float_starts.by_ref().take(float_count).chain(histogram_starts.by_ref().take(histogram_count));
-        PushedSeries {
-            labels: joined(&definition.common, labels),
-            samples: samples.collect(),
-            starts: starts.collect(),
-            exemplars: Vec::new(),
+    let mut exemplars = exemplars(&samples.exemplars)?;
+    exemplars.sort_by_key(|(of, _)| *of);
+    let mut exemplars = exemplars.into_iter().peekable();
+    let mut batch = PushedBatch::default();
+    batch.reserve(series.len(), series.iter().map(|labels| labels.canonical_bytes().len()).sum());
+    for (at, (labels, (float_count, histogram_count))) in (0..).zip(series.into_iter().zip(counts)) {
+        match definition.common.is_empty() {
+            true => batch.begin(labels),
+            false => batch.begin(Labels::from_pairs(definition.common.iter().chain(labels.iter())).borrowed()),
         }
-    });
-    let mut series: Vec<PushedSeries> = series.collect();
-    for (of, exemplar) in exemplars(&samples.exemplars)? {
-        let series = series
-            .get_mut(of as usize)
-            .ok_or_else(|| format!("an exemplar refers to series {of}, which does not exist"))?;
-        series.exemplars.push(exemplar);
+        for (time, value) in floats.by_ref().take(float_count) {
+            batch.add_sample(time, value, float_starts.next().unwrap_or(0));
+        }
+        for (time, value) in histograms.by_ref().take(histogram_count) {
+            batch.add_sample(time, value, histogram_starts.next().unwrap_or(0));
+        }
+        while let Some((_, exemplar)) = exemplars.next_if(|(of, _)| *of == at) {
+            batch.add_exemplar(exemplar);
+        }
     }
-    Ok(series)
+    match exemplars.next() {
+        Some((of, _)) => Err(format!("an exemplar refers to series {of}, which does not exist")),
+        None => Ok(batch),
+    }
 }
 
 /// The counts of all series; missing ones at the end are 0.
@@ -188,17 +195,6 @@ fn times(bytes: &[u8], count: usize) -> Result<Vec<i64>, Malformed> {
     }
     column.decode(&mut times).map_err(|error| format!("times: {error}"))?;
     Ok(times)
-}
-
-fn joined(common: &Labels, own: &Labels) -> Labels {
-    if common.is_empty() {
-        return own.clone();
-    }
-    let mut labels = LabelsBuilder::from(common.clone());
-    for (name, value) in own.iter() {
-        labels.set(name, value);
-    }
-    labels.build()
 }
 
 fn id(bytes: &[u8], what: &str) -> Result<u128, Malformed> {

@@ -1,7 +1,7 @@
 //! Encodes and decodes layout definitions.
 
 use bytes::Bytes;
-use model::{Labels, Metadata};
+use model::{Labels, LabelsRef, Metadata};
 use prost::Message;
 use proto::entry;
 
@@ -9,7 +9,7 @@ use crate::row::LayoutDefinition;
 
 /// The largest uncompressed size of a part of a definition: the labels of half a million series.
 const MAX_BYTES: usize = 128 << 20;
-/// The zstd level of definitions: low, because each is sent once per shard.
+/// The zstd level of definitions: low, because every record of pushed samples has one.
 const LEVEL: i32 = 1;
 
 /// Why a layout definition can't be decoded.
@@ -23,27 +23,32 @@ fn wrong(what: impl Into<String>) -> DefinitionError {
 
 /// Encodes a definition. The cost is one pass over all labels, and their compression.
 pub fn encode_definition(definition: &LayoutDefinition) -> entry::LayoutDefinition {
-    let mut series = Vec::new();
-    for labels in &definition.series {
-        let bytes = labels.canonical_bytes();
-        series.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
-        series.extend_from_slice(bytes);
-    }
     let family = |(name, metadata): &(Box<str>, Metadata)| encode_family(name, metadata);
     let families = entry::Families { families: definition.families.iter().map(family).collect() }.encode_to_vec();
     entry::LayoutDefinition {
         common_labels: Bytes::copy_from_slice(definition.common.canonical_bytes()),
-        series_count: definition.series.len() as u32,
-        series: compressed(&series),
         families: compressed(&families),
+        ..encode_series(&definition.series.iter().map(Labels::borrowed).collect::<Vec<_>>())
     }
+}
+
+/// Encodes a definition that has only series.
+pub fn encode_series(series: &[LabelsRef<'_>]) -> entry::LayoutDefinition {
+    let all = || series.iter().map(|labels| labels.canonical_bytes());
+    let mut joined = Vec::with_capacity(all().map(|bytes| size_of::<u32>() + bytes.len()).sum());
+    for bytes in all() {
+        joined.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
+        joined.extend_from_slice(bytes);
+    }
+    entry::LayoutDefinition { series_count: series.len() as u32, series: compressed(&joined), ..Default::default() }
 }
 
 fn compressed(bytes: &[u8]) -> Bytes {
     if bytes.is_empty() {
         return Bytes::new();
     }
-    zstd::bulk::compress(bytes, LEVEL).expect("memory takes all that is written").into()
+    // The buffer has the capacity for incompressible input, which a waiting record must not keep.
+    Bytes::copy_from_slice(&zstd::bulk::compress(bytes, LEVEL).expect("memory takes all that is written"))
 }
 
 /// Decodes a definition.
@@ -51,13 +56,23 @@ fn compressed(bytes: &[u8]) -> Bytes {
 /// # Errors
 /// If the message is damaged, or its series do not match the series count.
 pub fn decode_definition(message: &entry::LayoutDefinition) -> Result<LayoutDefinition, DefinitionError> {
+    let mut bytes = Vec::new();
+    let (series, rest) = decode_borrowed(message, &mut bytes)?;
+    Ok(LayoutDefinition { series: series.into_iter().map(LabelsRef::to_labels).collect(), ..rest })
+}
+
+/// Decodes the series of a definition into `bytes`. Returns them, and the definition without them.
+pub(crate) fn decode_borrowed<'a>(
+    message: &entry::LayoutDefinition,
+    bytes: &'a mut Vec<u8>,
+) -> Result<(Vec<LabelsRef<'a>>, LayoutDefinition), DefinitionError> {
     let common = Labels::from_canonical_bytes(&message.common_labels).ok_or_else(|| wrong("the common labels"))?;
-    let bytes = decompressed(&message.series, "the series")?;
+    *bytes = decompressed(&message.series, "the series")?;
     let mut rest = &bytes[..];
-    let mut series = Vec::new();
+    let mut series = Vec::with_capacity((message.series_count as usize).min(rest.len() / 4));
     while let Some((length, behind)) = rest.split_first_chunk::<4>() {
         let length = u32::from_le_bytes(*length) as usize;
-        let labels = behind.get(..length).and_then(Labels::from_canonical_bytes);
+        let labels = behind.get(..length).and_then(LabelsRef::from_canonical_bytes);
         series.push(labels.ok_or_else(|| wrong(format!("the labels of series {}", series.len())))?);
         rest = &behind[length..];
     }
@@ -67,7 +82,7 @@ pub fn decode_definition(message: &entry::LayoutDefinition) -> Result<LayoutDefi
     let families = decompressed(&message.families, "the families")?;
     let families = entry::Families::decode(&families[..]).map_err(|error| wrong(error.to_string()))?;
     let families = families.families.into_iter().map(decode_family).collect::<Result<_, _>>()?;
-    Ok(LayoutDefinition { common, series, families })
+    Ok((series, LayoutDefinition { common, series: Vec::new(), families }))
 }
 
 /// Encodes the metadata of a metric family.

@@ -6,13 +6,17 @@
 
 mod decode;
 mod definition;
+mod pushed;
 mod routing;
 mod row;
 
 pub use decode::{Malformed, decode_samples, decode_scrape, decode_target};
-pub use definition::{DefinitionError, decode_definition, decode_family, encode_definition, encode_family};
+pub use definition::{
+    DefinitionError, decode_definition, decode_family, encode_definition, encode_family, encode_series,
+};
+pub use pushed::{PushedBatch, PushedRef, PushedSeries};
 pub use routing::{METADATA_SLOT, decode_slots, encode_slots, key_slot, route};
 pub use row::{
-    LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PUSH_OPTIONS, PushOptions, PushedSeries,
-    REFUSED_ARE_ASKED_FOR, RecordResult, Rejected, ScrapeKind, ScrapeRow, SentExemplar, TimedValue, reference_hash,
+    LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR,
+    RecordResult, Rejected, ScrapeKind, ScrapeRow, SentExemplar, reference_hash,
 };

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use model::{Exemplar, Histogram, Labels, LayoutHash, Metadata, SeriesHash, TargetId};
+use model::{Exemplar, Histogram, Labels, LayoutHash, Metadata, SeriesHash, TargetId, Value};
 use ring::TenantSlots;
 
 /// From this feature level on, a target stays split: a scrape in fewer parts is rejected with [`Outcome::Split`].
@@ -134,28 +134,6 @@ impl LayoutDefinition {
     }
 }
 
-/// The value of a pushed sample.
-#[derive(Clone, Debug)]
-pub enum TimedValue {
-    /// A number.
-    Float(f64),
-    /// A native histogram.
-    Histogram(Arc<Histogram>),
-}
-
-/// Pushed samples of one series.
-#[derive(Clone, Debug)]
-pub struct PushedSeries {
-    /// The labels of the series.
-    pub labels: Labels,
-    /// Timestamps in ms, and values, in the order in which they were sent.
-    pub samples: Vec<(i64, TimedValue)>,
-    /// The start timestamp of each sample, in ms; 0: unknown. Missing ones at the end are unknown.
-    pub starts: Vec<i64>,
-    /// Its exemplars, in any order.
-    pub exemplars: Vec<SentExemplar>,
-}
-
 /// How the pushed series of a record are appended.
 #[derive(Clone, Debug, Default)]
 pub struct PushOptions {
@@ -254,10 +232,10 @@ impl Rejected {
     }
 
     /// Counts a rejected sample.
-    pub fn count(&mut self, value: &TimedValue) {
+    pub fn count(&mut self, value: &Value) {
         match value {
-            TimedValue::Float(_) => self.floats += 1,
-            TimedValue::Histogram(_) => self.histograms += 1,
+            Value::Float(_) => self.floats += 1,
+            Value::Histogram(_) => self.histograms += 1,
         }
     }
 }

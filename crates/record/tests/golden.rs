@@ -3,13 +3,11 @@
 use std::fs;
 
 use bytes::Bytes;
-use model::{Labels, Metadata, MetricType, TargetId};
+use model::{Labels, Metadata, MetricType, TargetId, Value};
 use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::entry::{self, record::Record as Body};
-use record::{
-    LayoutChange, LayoutDefinition, ScrapeKind, TimedValue, decode_samples, decode_scrape, encode_definition,
-};
+use record::{LayoutChange, LayoutDefinition, ScrapeKind, decode_samples, decode_scrape, encode_definition};
 
 /// The feature levels with an entry of their own, its file, and the ring of its records.
 const LEVELS: [(u32, &str, &str); 3] = [
@@ -111,15 +109,15 @@ fn the_entries_of_all_levels_are_read() {
         chunk::row::decode(row.row, None, &mut values).unwrap();
         assert_eq!(values, VALUES);
         let Some(Body::Samples(samples)) = &second.record else { panic!("the second one has pushed samples") };
-        let pushed = decode_samples(samples).unwrap();
+        let pushed: Vec<_> = decode_samples(samples).unwrap().iter().map(record::PushedRef::to_series).collect();
         let read: Vec<_> = pushed[0].samples.iter().map(|(time, value)| (*time, as_float(value))).collect();
         assert_eq!(read, [(1_700_000_000_000, Some(1.5)), (1_700_000_001_000, Some(7.0))]);
     }
 }
 
-fn as_float(value: &TimedValue) -> Option<f64> {
+fn as_float(value: &Value) -> Option<f64> {
     match value {
-        TimedValue::Float(value) => Some(*value),
-        TimedValue::Histogram(_) => None,
+        Value::Float(value) => Some(*value),
+        Value::Histogram(_) => None,
     }
 }

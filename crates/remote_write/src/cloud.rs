@@ -4,6 +4,7 @@
 
 mod aws;
 mod azure;
+mod azure_assertion;
 
 use std::time::Duration;
 

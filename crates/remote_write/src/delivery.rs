@@ -63,15 +63,35 @@ async fn deliver_batch(endpoint: &Endpoint, mut batch: Batch, families: &Arc<Fam
         }
         // With version 1, Prometheus stores nothing of a request that has one sample out of order.
         Repeats::Before(_) if rejected.may_be_for_repeats() && !endpoint.remote().is_version_2() => {
-            for mut part in divide_by_time(batch) {
-                if let Err(rejected) = send(endpoint, &mut part, families).await {
-                    rejected.report_repeat(endpoint);
-                }
+            for part in divide_by_time(batch) {
+                send_new_runs(endpoint, part, families).await;
             }
         }
         Repeats::Before(_) => rejected.report_repeat(endpoint),
         Repeats::Most => {
             endpoint.warn(format!("samples that were stored out of order were rejected: {}", rejected.message));
+            rejected.report_repeat(endpoint);
+        }
+    }
+}
+
+/// Delivers what is new among samples of different series.
+///
+/// The former sender was killed between two requests, each of which had a run of series in the order of storage. So the endpoint may
+/// have more of the series at one end of `part` than at the other, and bisection finds the border.
+async fn send_new_runs(endpoint: &Endpoint, mut part: Batch, families: &Arc<Families>) {
+    part.sort_by(|a, b| a.stored.cmp(&b.stored));
+    let mut parts = vec![part];
+    while let Some(mut part) = parts.pop() {
+        let Err(rejected) = send(endpoint, &mut part, families).await else { continue };
+        let mut has_new = false;
+        if let [first, .., last] = &part[..] {
+            has_new = send(endpoint, &mut vec![last.clone()], families).await.is_ok()
+                || send(endpoint, &mut vec![first.clone()], families).await.is_ok();
+        }
+        if has_new {
+            parts.extend([part.split_off(part.len() / 2), part]);
+        } else {
             rejected.report_repeat(endpoint);
         }
     }

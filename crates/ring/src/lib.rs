@@ -11,5 +11,7 @@ mod tenant_slots;
 
 pub use place::{Host, place};
 pub use scrapers::ScraperRing;
-pub use shard_map::{Phase, Shard, ShardMap, ShardMapError, SlotMove, part_of, slot_of_series, slot_of_target};
+pub use shard_map::{
+    Phase, Shard, ShardMap, ShardMapError, SlotMove, part_of, slot_of_labels, slot_of_series, slot_of_target,
+};
 pub use tenant_slots::TenantSlots;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{BUCKET_LABEL, Labels, METRIC_NAME, NodeId, SLOT_COUNT, ShardId, Slot, TargetId, TenantId};
+use model::{BUCKET_LABEL, Labels, LabelsRef, METRIC_NAME, NodeId, SLOT_COUNT, ShardId, Slot, TargetId, TenantId};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::TenantSlots;
@@ -18,7 +18,12 @@ pub fn slot_of_target(target: TargetId, part: u32) -> Slot {
 /// The slot of a pushed series. Depends on all labels except for the metric name, so that different metrics of one source share
 /// a slot.
 pub fn slot_of_series(tenant: &TenantId, labels: &Labels) -> Slot {
-    let mut key = Vec::with_capacity(tenant.as_str().len() + labels.size_bytes());
+    slot_of_labels(tenant, labels.borrowed(), &mut Vec::with_capacity(tenant.as_str().len() + labels.size_bytes()))
+}
+
+/// Like [`slot_of_series`], with a buffer that is reused for many series.
+pub fn slot_of_labels(tenant: &TenantId, labels: LabelsRef<'_>, key: &mut Vec<u8>) -> Slot {
+    key.clear();
     key.extend_from_slice(tenant.as_str().as_bytes());
     for (name, value) in labels.iter().filter(|(name, _)| *name != METRIC_NAME) {
         // 0xff is not valid UTF-8, so it separates ("a", "bc") from ("ab", "c").
@@ -27,7 +32,7 @@ pub fn slot_of_series(tenant: &TenantId, labels: &Labels) -> Slot {
             key.push(0xff);
         }
     }
-    slot_of_key(xxh3_64(&key))
+    slot_of_key(xxh3_64(key))
 }
 
 /// The part of its target that a series belongs to, when the target has `parts` parts, a power of two.

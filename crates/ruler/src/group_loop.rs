@@ -44,6 +44,8 @@ pub(crate) struct Shared {
     pub(crate) permits: Semaphore,
     /// Limits how many expressions are evaluated at once for times that have passed.
     pub(crate) late_permits: Semaphore,
+    /// Lets backfills take turns.
+    pub(crate) backfill_permit: Semaphore,
     /// How far back missed evaluations are made up for; zero: not at all.
     pub(crate) max_catch_up: Duration,
     pub(crate) resend_delay: Duration,
@@ -78,7 +80,7 @@ impl Order {
         Restoring {
             outage_tolerance: shared.outage_tolerance,
             grace_period: shared.grace_period,
-            shortest_outage: self.group.interval * 3,
+            interval: self.group.interval,
             is_ambiguous: self.ambiguous.contains(&rule.name),
         }
     }
@@ -242,15 +244,18 @@ impl GroupLoop {
 
     /// Restores the alerts that another ruler, or a former process, has stored.
     async fn restore(&self, order: &Order, states: &mut HashMap<TargetId, RuleState>, tick: Tick) {
+        if !states.values().any(RuleState::needs_restoring) {
+            return;
+        }
         let group = &order.group;
         let rules: HashMap<TargetId, &Rule> = ids_of(group).into_iter().zip(&group.rules).collect();
-        let queries = self.shared.storage.queries(Consistency::Strong);
+        let queries = crate::restore::queries(&self.shared);
         let waiting = states.iter_mut().filter(|(_, state)| state.needs_restoring());
         let restored = waiting.filter_map(|(id, state)| Some((state, *rules.get(id)?))).map(|(state, rule)| {
-            let (shared, queries, restoring) = (&self.shared, &queries, order.restoring(rule, &self.shared));
+            let (shared, queries) = (&self.shared, &queries);
             async move {
                 let _permit = shared.permits.acquire().await.expect("the semaphore is never closed");
-                if let Err(error) = state.restore(rule, tick.at.tick_ms, &restoring, queries).await {
+                if let Err(error) = state.restore(rule, order, tick.at, shared, queries).await {
                     tracing::warn!(rule = rule.name, %error, "can't restore the state of alerts");
                 }
             }

@@ -5,6 +5,7 @@
 //! whichever rulers evaluate it. The states of alerts are restored from the series that tell about them. Ticks that were missed
 //! because no ruler or no storage was there are evaluated late, beside the present ones.
 
+mod backfill;
 mod catch_up;
 mod failure;
 mod group_loop;
@@ -14,12 +15,14 @@ mod metrics;
 mod outage;
 mod progress;
 mod queries;
+mod restore;
 mod rule_state;
 mod ruler;
 mod schedule;
 mod scope;
 mod status;
 
+pub use backfill::Backfill;
 pub use links::graph_link;
 pub use ruler::{Config, Environment, RULERS, Ruler};
 pub use status::{GroupStatus, Health, RuleStatus};

@@ -62,7 +62,8 @@ pub(crate) async fn run(shared: Arc<Shared>, orders: watch::Receiver<Order>, sta
         shared.clock.sleep(group.interval * EVALUATIONS).await;
         let keys: HashSet<u64> = group.rules.iter().map(key).collect();
         checked.retain(|key, _| keys.contains(key));
-        let linter = Linter { shared: &shared, group: &group, queries: shared.storage.queries(Consistency::Bounded) };
+        let queries = shared.storage.queries_for(Consistency::Bounded, rules::selected_metrics(&group.rules));
+        let linter = Linter { shared: &shared, group: &group, queries };
         for rule in group.rules.iter().take_while(|_| shared.outage.cause().is_none()) {
             let _permit = shared.late_permits.acquire().await.expect("the semaphore is never closed");
             let before = checked.remove(&key(rule));
@@ -101,7 +102,7 @@ impl Linter<'_> {
         }
         checked.delay.take_if(|_| checked.probes.is_empty());
         let (context, queries) =
-            (self.shared.context_of(self.group), RuleQueries::new(&self.queries, &self.group.scope));
+            (self.shared.context_of(self.group), RuleQueries::new(&self.queries, rule, &self.group.scope));
         let found = rule.lint_templates(at(self.group, self.shared.clock.wall_ms()), &context, &queries).await;
         checked.findings.extend(found.unwrap_or_else(|error| vec![failed(error)]));
         checked

@@ -112,5 +112,13 @@ fn send(shared: &Shared, cause: &Failure, starts_at_ms: i64, ends_at_ms: i64) {
     let summary = "Recording and alerting rules are not evaluated.";
     let annotations = Labels::from_pairs([("summary", summary), ("description", description.as_str())]);
     let generator_url = shared.context.lock().external_url.clone() + "/rules";
-    shared.notifier.send(vec![notifier::Alert { labels, annotations, starts_at_ms, ends_at_ms, generator_url }]);
+    let is_firing = ends_at_ms > shared.clock.wall_ms();
+    shared.notifier.send(vec![notifier::Alert {
+        labels,
+        annotations,
+        starts_at_ms,
+        ends_at_ms,
+        is_firing,
+        generator_url,
+    }]);
 }

@@ -119,7 +119,8 @@ pub(crate) async fn find_gaps(group: &Group, until_ms: i64, shared: &Shared) -> 
     let (queries, back_ms) = (shared.storage.queries(Consistency::Strong), shared.max_catch_up.as_millis());
     // A range does not include its start.
     let selector = format!("{}[{}ms]", selector(group), back_ms + 1);
-    let evaluated = queries.samples(&selector, until_ms).await?;
+    let evaluated: Vec<_> =
+        queries.matrix(&selector, until_ms).await?.iter().flat_map(|series| series.floats).collect();
     let since_ms = until_ms - i64::try_from(back_ms).unwrap_or(i64::MAX);
     Ok(gaps(Schedule::of(group), &evaluated, since_ms, until_ms))
 }

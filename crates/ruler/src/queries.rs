@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use engine::{Engine, PushDown, QueryRequest, Value};
+use engine::{Engine, Matrix, PushDown, QueryRequest, Value};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::Labels;
-use rules::Queries;
+use promql::Expr;
+use rules::{Queries, Rule};
 use series::{Budget, QueryError, Queryable};
 use stdx::ByteSize;
 use template::Sample;
@@ -24,6 +25,8 @@ pub(crate) struct EngineQueries {
     pub(crate) storage: Arc<dyn Queryable>,
     /// The memory limit of a query.
     pub(crate) memory: ByteSize,
+    /// The most series in the result of a rule; 0: no limit.
+    pub(crate) max_results: usize,
     /// While storage is unavailable, queries fail at once.
     pub(crate) outage: Arc<Outage>,
 }
@@ -36,41 +39,44 @@ impl EngineQueries {
         time_ms: i64,
         lookback: Option<Duration>,
     ) -> Result<Vec<Sample>, Failure> {
-        match self.run(expression, time_ms, lookback).await? {
-            Value::Vector(samples) => {
-                Ok(samples.into_iter().map(|sample| Sample { labels: sample.labels, value: sample.value }).collect())
-            }
-            Value::Scalar(value) => Ok(vec![Sample { labels: Labels::empty(), value: model::Value::Float(value) }]),
-            Value::String(_) | Value::Matrix(_) => Err(Failure::permanent("rule result is not a vector or scalar")),
-        }
+        vector(self.run(QueryRequest { lookback, ..QueryRequest::instant(expression, time_ms) }, None).await?)
     }
 
-    /// The floats of the series that a range selector finds, with their times in ms.
-    pub(crate) async fn samples(&self, selector: &str, time_ms: i64) -> Result<Vec<(i64, f64)>, Failure> {
-        match self.run(selector, time_ms, None).await? {
-            Value::Matrix(series) => Ok(series.iter().flat_map(|series| series.floats).collect()),
-            _ => Err(Failure::permanent("the expression is no range selector")),
-        }
+    /// The series that a range selector finds.
+    pub(crate) async fn matrix(&self, selector: &str, time_ms: i64) -> Result<Matrix, Failure> {
+        matrix(self.run(QueryRequest::instant(selector, time_ms), None).await?)
     }
 
     /// Evaluates an expression also while storage is known to be unavailable.
     pub(crate) async fn ask_regardless(&self, expression: &str, time_ms: i64) -> Result<(), Failure> {
-        self.run_now(expression, time_ms, None).await.map(drop)
+        self.run_now(QueryRequest::instant(expression, time_ms), None).await.map(drop)
     }
 
-    async fn run(&self, expression: &str, time_ms: i64, lookback: Option<Duration>) -> Result<Value, Failure> {
+    async fn run(&self, request: QueryRequest, parsed: Option<&Expr>) -> Result<Value, Failure> {
         match self.outage.cause() {
             Some(cause) => Err(Failure::temporary(&*cause)),
-            None => self.run_now(expression, time_ms, lookback).await,
+            None => self.run_now(request, parsed).await,
         }
     }
 
-    async fn run_now(&self, expression: &str, time_ms: i64, lookback: Option<Duration>) -> Result<Value, Failure> {
-        let mut request = QueryRequest::instant(expression, time_ms);
+    fn check_size(&self, count: usize) -> Result<(), Failure> {
+        let limit = self.max_results;
+        if limit > 0 && count > limit {
+            return Err(Failure::permanent(format!(
+                "the result has {count} series, --rules.max-results allows {limit}"
+            )));
+        }
+        Ok(())
+    }
+
+    async fn run_now(&self, mut request: QueryRequest, parsed: Option<&Expr>) -> Result<Value, Failure> {
         request.budget = Budget::new(self.memory.bytes());
         request.push_down = PushDown::Uncounted;
-        request.lookback = lookback;
-        let query = self.engine.prepare(request).map_err(|error| Failure::permanent(error.to_string()))?;
+        let query = match parsed {
+            Some(expr) => Engine::prepare_parsed(request, expr.clone()),
+            None => self.engine.prepare(request),
+        };
+        let query = query.map_err(|error| Failure::permanent(error.to_string()))?;
         let result = self.engine.run(query, self.storage.clone()).await.map_err(|error| match error {
             QueryError::Unavailable(_) => Failure::temporary(error.to_string()),
             _ => Failure::permanent(error.to_string()),
@@ -79,21 +85,46 @@ impl EngineQueries {
     }
 }
 
+fn matrix(value: Value) -> Result<Matrix, Failure> {
+    match value {
+        Value::Matrix(series) => Ok(series),
+        _ => Err(Failure::permanent("the result is not a matrix")),
+    }
+}
+
+fn vector(value: Value) -> Result<Vec<Sample>, Failure> {
+    match value {
+        Value::Vector(samples) => {
+            Ok(samples.into_iter().map(|sample| Sample { labels: sample.labels, value: sample.value }).collect())
+        }
+        Value::Scalar(value) => Ok(vec![Sample { labels: Labels::empty(), value: model::Value::Float(value) }]),
+        Value::String(_) | Value::Matrix(_) => Err(Failure::permanent("rule result is not a vector or scalar")),
+    }
+}
+
 /// The queries of one evaluation of a rule.
 pub(crate) struct RuleQueries<'a> {
     queries: EngineQueries,
+    rule: &'a Rule,
     scope: &'a Labels,
     storage_failed: AtomicBool,
 }
 
 impl<'a> RuleQueries<'a> {
     /// The queries see only series with the labels in `scope`, and their results have them.
-    pub(crate) fn new(queries: &EngineQueries, scope: &'a Labels) -> Self {
+    pub(crate) fn new(queries: &EngineQueries, rule: &'a Rule, scope: &'a Labels) -> Self {
         let mut queries = queries.clone();
         if !scope.is_empty() {
             queries.storage = Arc::new(Scoped { all: queries.storage, scope: scope.clone() });
         }
-        Self { queries, scope, storage_failed: AtomicBool::new(false) }
+        Self { queries, rule, scope, storage_failed: AtomicBool::new(false) }
+    }
+
+    /// The results of the rule's expression at several times, without the labels of the scope.
+    pub(crate) async fn range(&self, start_ms: i64, end_ms: i64, step_ms: i64) -> Result<Matrix, Failure> {
+        let request = QueryRequest::range(&self.rule.query, start_ms, end_ms, step_ms);
+        let found = matrix(self.queries.run(request, Some(&self.rule.expr)).await?)?;
+        self.queries.check_size(found.len()).map(|()| found)
     }
 
     /// Whether a query failed because storage was unavailable.
@@ -105,10 +136,13 @@ impl<'a> RuleQueries<'a> {
 impl Queries for RuleQueries<'_> {
     fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, String>> {
         async move {
-            let found = self.queries.evaluate(expression, time_ms, None).await.map_err(|failure| {
+            let parsed = (expression == self.rule.query).then_some(&self.rule.expr);
+            let found = self.queries.run(QueryRequest::instant(expression, time_ms), parsed).await.and_then(vector);
+            let found = found.map_err(|failure| {
                 self.storage_failed.fetch_or(failure.is_temporary, Ordering::Relaxed);
                 failure.to_string()
             })?;
+            self.queries.check_size(found.len()).map_err(|failure| failure.to_string())?;
             Ok(found
                 .into_iter()
                 .map(|sample| Sample { labels: with_scope(sample.labels, self.scope), ..sample })

@@ -4,12 +4,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use model::{Labels, TargetId, Value};
-use rules::{Alerts, At, Group, Restoring, Rule};
+use rules::{Alerts, At, Group, Rule};
 use scraper::{ComputedSeries, ComputedTick};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::failure::Failure;
-use crate::group_loop::Shared;
+use crate::group_loop::{Order, Shared};
 use crate::links::graph_link;
 use crate::queries::{EngineQueries, RuleQueries};
 use crate::status::{Health, RuleStatus};
@@ -107,29 +107,15 @@ impl RuleState {
     pub(crate) async fn restore(
         &mut self,
         rule: &Rule,
-        now_ms: i64,
-        restoring: &Restoring,
+        order: &Order,
+        now: At,
+        shared: &Shared,
         queries: &EngineQueries,
     ) -> Result<(), Failure> {
-        let Some(settings) = rule.alerting() else { return Ok(()) };
-        let (selector, lookback) = (rule.stored_alerts(), Some(restoring.outage_tolerance));
-        let times = format!("timestamp({selector})");
-        let since = queries.evaluate(&selector, now_ms, lookback).await?;
-        let stored = queries.evaluate(&times, now_ms, lookback).await?;
-        self.needs_restoring = false;
-        let number = |value: &Value| match value {
-            Value::Float(value) => *value,
-            Value::Histogram(_) => f64::NAN,
-        };
-        let stored: HashMap<Labels, f64> =
-            stored.into_iter().map(|sample| (sample.labels, number(&sample.value))).collect();
-        for sample in since {
-            let labels = sample.labels.without(&[model::METRIC_NAME]);
-            if let Some(stored) = stored.get(&labels) {
-                let found = (&labels, (stored * 1000.0) as i64, number(&sample.value));
-                self.alerts.restore(settings, found, now_ms, restoring);
-            }
+        if rule.alerting().is_some() {
+            self.alerts = crate::restore::restore(rule, order, now, shared, queries).await?;
         }
+        self.needs_restoring = false;
         Ok(())
     }
 
@@ -202,12 +188,14 @@ impl RuleState {
         shared: &Shared,
         queries: &EngineQueries,
     ) -> Result<Vec<(Labels, Value)>, Failure> {
-        let (context, queries) = (shared.context_of(group), RuleQueries::new(queries, &group.scope));
+        let (context, queries) = (shared.context_of(group), RuleQueries::new(queries, rule, &group.scope));
         let evaluated = rule.evaluate(at, group.limit, &mut self.alerts, &context, &queries).await;
-        evaluated.map_err(|error| match queries.storage_failed() {
+        let mut series = evaluated.map_err(|error| match queries.storage_failed() {
             true => Failure::temporary(error.to_string()),
             false => Failure::permanent(error.to_string()),
-        })
+        })?;
+        series.extend(self.alerts.keep_firing_series(rule));
+        Ok(series)
     }
 
     /// Ends the series of a rule that was removed.
@@ -227,6 +215,7 @@ impl RuleState {
             annotations: Labels::from_pairs(alert.annotations.iter().map(|(name, value)| (&**name, &**value))),
             starts_at_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),
             ends_at_ms: alert.resolved_at_ms.unwrap_or(alert.valid_until_ms),
+            is_firing: alert.resolved_at_ms.is_none(),
             generator_url: generator_url.clone(),
             labels: alert.labels,
         });

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::Engine;
-use model::{Labels, Matcher, RingName, TargetId, TenantId};
+use model::{Labels, Matcher, RingName, TargetId, TenantId, TimeRange};
 use notifier::Notifier;
 use parking_lot::Mutex;
+use receiver::WriteError;
 use rules::{Context, Group};
 use scraper::{Cluster, ItemWork, Leaving, RingMember, RingMemberConfig, Sink};
 use series::{Consistency, Queryable};
@@ -16,6 +17,7 @@ use telemetry::Registry;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::Instant;
 
+use crate::backfill::Backfill;
 use crate::group_loop::{GroupLoop, Order, Shared, Work};
 use crate::metrics::Metrics;
 use crate::outage::{Outage, watch as watch_outage};
@@ -41,6 +43,8 @@ pub struct Config {
     pub tenant: TenantId,
     /// How many expressions are evaluated at once.
     pub max_concurrency: usize,
+    /// The most series in the result of a rule; 0: no limit.
+    pub max_results: usize,
     /// How far back missed evaluations are made up for; zero: not at all.
     pub max_catch_up: Duration,
     /// How long an alert that still fires is not sent again.
@@ -68,6 +72,7 @@ pub(crate) trait Storage: Send + Sync + 'static {
 struct EngineStorage<F> {
     engine: Engine,
     memory: ByteSize,
+    max_results: usize,
     storage: F,
     outage: Arc<Outage>,
 }
@@ -78,6 +83,7 @@ impl<F: Fn(Consistency, BTreeSet<String>) -> Arc<dyn Queryable> + Send + Sync + 
             engine: self.engine.clone(),
             storage: (self.storage)(consistency, metrics),
             memory: self.memory,
+            max_results: self.max_results,
             outage: self.outage.clone(),
         }
     }
@@ -146,13 +152,20 @@ impl Ruler {
             ring,
             tenant: config.tenant,
             sink,
-            storage: Arc::new(EngineStorage { engine, memory: query_memory, storage, outage: outage.clone() }),
+            storage: Arc::new(EngineStorage {
+                engine,
+                memory: query_memory,
+                max_results: config.max_results,
+                storage,
+                outage: outage.clone(),
+            }),
             outage,
             notifier,
             metrics: Metrics::register(&registry),
             permits: Semaphore::new(config.max_concurrency.max(1)),
             // At most half as many as for the present, which must not be late.
             late_permits: Semaphore::new((config.max_concurrency / 2).max(1)),
+            backfill_permit: Semaphore::new(1),
             max_catch_up: config.max_catch_up,
             resend_delay: config.resend_delay,
             outage_tolerance: config.outage_tolerance,
@@ -213,6 +226,16 @@ impl Ruler {
             .collect();
         groups.sort_by(|a, b| (&a.group.file, &a.group.name).cmp(&(&b.group.file, &b.group.name)));
         groups
+    }
+
+    /// Prepares to evaluate the rules that record a metric over a range that has passed.
+    ///
+    /// # Errors
+    /// If there are no such rules, or they need their own results.
+    pub fn backfill(&self, metric: &str, range: TimeRange) -> Result<Backfill, WriteError> {
+        let state = self.groups.lock();
+        let groups = state.entries.values().filter(|entry| entry.is_configured).map(|entry| &entry.group);
+        Backfill::new(self.shared.clone(), groups, metric, range)
     }
 
     /// Hands over all groups to other rulers, for at most `limit`, and sends the queued alerts.

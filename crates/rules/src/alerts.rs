@@ -13,17 +13,19 @@ mod restore;
 #[cfg(test)]
 mod tests;
 
-pub use restore::Restoring;
+pub use restore::{Restoring, StoredAlert};
 
 /// The metric of active alerts.
 pub(crate) const ALERTS: &str = "ALERTS";
 /// The metric with the times since which alerts are active.
-pub(crate) const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
+pub const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
+/// The metric with the times since which alerts fire only because of `keep_firing_for`. Prometheus has no such series.
+pub const KEEP_FIRING_SINCE: &str = "RULE_KEEP_FIRING_SINCE";
 /// The label with the name of an alert's rule.
 pub const ALERTNAME: &str = "alertname";
 const ALERTSTATE: &str = "alertstate";
 /// How long resolved alerts are sent again, in case that an Alertmanager has lost them.
-const RESOLVED_RETENTION_MS: i64 = 15 * 60 * 1000;
+pub const RESOLVED_RETENTION_MS: i64 = 15 * 60 * 1000;
 
 /// The state of an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -231,7 +233,10 @@ impl Alert {
     fn is_due(&self, now_ms: i64, resend_delay_ms: i64) -> bool {
         let sent_ms = self.last_sent_ms.unwrap_or(i64::MIN);
         let is_news = self.resolved_at_ms.is_some_and(|resolved| resolved > sent_ms);
-        self.state != AlertState::Pending && (is_news || sent_ms.saturating_add(resend_delay_ms) < now_ms)
+        let is_unproven = self.is_assumed && self.state == AlertState::Inactive;
+        self.state != AlertState::Pending
+            && !is_unproven
+            && (is_news || sent_ms.saturating_add(resend_delay_ms) < now_ms)
     }
 
     /// The series that tell about an active alert.

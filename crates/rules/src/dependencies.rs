@@ -39,7 +39,7 @@ pub(crate) fn stages(rules: &[Rule]) -> Vec<Range<usize>> {
 }
 
 /// Whether an expression may select series that another rule writes.
-fn needs(rule: &Rule, other: &Rule) -> bool {
+pub fn needs(rule: &Rule, other: &Rule) -> bool {
     let mut is_needed = false;
     rule.expr.walk(&mut |expr, _| {
         if let Some(selector) = expr.selector() {

@@ -100,7 +100,28 @@ impl Rule {
         }
     }
 
-    fn record(&self, results: Vec<Sample>, limit: usize) -> Result<Vec<(Labels, Value)>, RuleError> {
+    /// Gives restored alerts the annotations and values that they had at an earlier time.
+    ///
+    /// # Errors
+    /// If the rule can't be evaluated at that time.
+    pub async fn describe(
+        &self,
+        at: At,
+        alerts: &mut Alerts,
+        context: &Context,
+        queries: &dyn Queries,
+    ) -> Result<(), RuleError> {
+        let Some(alerting) = self.alerting() else { return Ok(()) };
+        let results = queries.query(&self.query, at.time_ms).await.map_err(RuleError::Query)?;
+        alerts.describe(self.found(alerting, results, &mut Expander::new(at, context, queries)).await?);
+        Ok(())
+    }
+
+    /// The series that a recording rule stores for the results of its expression at one time.
+    ///
+    /// # Errors
+    /// If two have the same labels, or there are more than `limit`, unless that is 0.
+    pub fn record(&self, results: Vec<Sample>, limit: usize) -> Result<Vec<(Labels, Value)>, RuleError> {
         let labels_of = |labels: Labels| {
             let mut labels = LabelsBuilder::from(labels);
             labels.set(METRIC_NAME, &self.name);

@@ -50,7 +50,7 @@ pub struct Group {
 pub struct Rule {
     /// The metric of a recording rule, or the name of an alerting rule.
     pub name: String,
-    /// The expression.
+    /// The expression, with positions in [`Self::query`].
     pub expr: Expr,
     /// The expression as text, in Prometheus' notation.
     pub query: String,
@@ -128,7 +128,9 @@ impl Group {
 impl Rule {
     fn new(spec: &RuleSpec, group_labels: &BTreeMap<String, String>, defaults: &Defaults) -> Result<Self, Mistake> {
         let mistake = |message: String| Mistake { line: 0, column: 0, message };
-        let expr = promql::parse(&spec.expr, &defaults.syntax).map_err(|error| mistake(error.to_string()))?;
+        let parse = |text: &str| promql::parse(text, &defaults.syntax).map_err(|error| mistake(error.to_string()));
+        let query = parse(&spec.expr)?.to_string();
+        let expr = parse(&query)?;
         let mut labels = group_labels.clone();
         labels.extend(spec.labels.clone());
         let parse = |texts: &BTreeMap<String, String>| {
@@ -150,7 +152,7 @@ impl Rule {
             }))
         };
         let name = if spec.alert.is_empty() { &spec.record } else { &spec.alert };
-        Ok(Self { name: name.clone(), query: expr.to_string(), expr, labels, kind })
+        Ok(Self { name: name.clone(), query, expr, labels, kind })
     }
 
     /// The settings of an alerting rule; `None` for a recording rule.

@@ -25,8 +25,11 @@ mod group;
 mod lint;
 mod mistake;
 
-pub use alerts::{ALERTNAME, Alert, AlertState, Alerts, Restoring};
-pub use dependencies::selected_metrics;
+pub use alerts::{
+    ALERTNAME, ALERTS_FOR_STATE, Alert, AlertState, Alerts, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS, Restoring,
+    StoredAlert,
+};
+pub use dependencies::{needs, selected_metrics};
 pub use evaluate::{At, Context, Queries, RuleError};
 pub use file::{FileOptions, GroupSpec, RuleFile, RuleSpec, read_file};
 pub use group::{AlertingRule, Defaults, Group, Rule, RuleKind};

@@ -59,6 +59,7 @@ impl Samples {
     }
 
     /// Adds a sample, which must be later than all others of its type, with its start timestamp (0 if unknown).
+    #[inline]
     pub fn push(&mut self, sample: &Sample, start_ms: i64) {
         let time = sample.timestamp.as_ms();
         match &sample.value {
@@ -105,6 +106,7 @@ impl Samples {
 }
 
 /// Adds a start timestamp to a column that stays empty while all are unknown.
+#[inline]
 fn push_start(starts: &mut Vec<i64>, len: usize, start_ms: i64) {
     if start_ms != 0 || !starts.is_empty() {
         starts.resize(len, 0);

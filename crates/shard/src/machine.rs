@@ -101,7 +101,7 @@ impl ShardMachine {
             Some(Body::Samples(samples)) => {
                 let (slots, out_of_order_ms) = (record::decode_slots(record)?, samples.out_of_order_window_ms);
                 let options = PushOptions { refuse_new_series, slots, out_of_order_ms };
-                self.head.append_pushed(&tenant, &record::decode_samples(samples)?, &options)
+                self.head.append_pushed(&tenant, record::decode_samples(samples)?.iter(), &options)
             }
             Some(Body::Claim(claim)) => {
                 let target = record::decode_target(&claim.target_id, &record.ring)?;

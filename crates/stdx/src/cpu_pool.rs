@@ -99,6 +99,17 @@ impl CpuPool {
         self.under_way.load(Ordering::Relaxed)
     }
 
+    /// Like [`Self::run`], but work that `is_short` runs in the calling task: waking a thread and being woken by it would cost
+    /// more than the work.
+    pub async fn run_unless<T: Send + 'static>(&self, is_short: bool, work: impl FnOnce() -> T + Send + 'static) -> T {
+        if is_short {
+            // A series of such calls must let other tasks run.
+            tokio::task::coop::consume_budget().await;
+            return work();
+        }
+        self.run(work).await
+    }
+
     /// Runs `work` and returns its result.
     ///
     /// Work that has started runs to completion even if the returned future is dropped.

@@ -3,20 +3,17 @@
 use std::ops::Index;
 use std::sync::Arc;
 
-/// The number of elements in a page.
-const PAGE: usize = 128;
-
 /// A growable array whose clones share their pages until one of them changes.
 ///
 /// A clone costs one reference count. The first change of an element after that copies the element's page and the list of
-/// pages. So a writer can change the array while readers keep an immutable copy.
+/// pages. So a writer can change the array while readers keep an immutable copy. A page has `PAGE` elements.
 #[derive(Clone, Debug)]
-pub struct PagedVec<T> {
+pub struct PagedVec<T, const PAGE: usize = 128> {
     pages: Arc<Vec<Arc<Vec<T>>>>,
     len: usize,
 }
 
-impl<T: Clone> PagedVec<T> {
+impl<T: Clone, const PAGE: usize> PagedVec<T, PAGE> {
     /// An empty array.
     pub fn new() -> Self {
         Self { pages: Arc::default(), len: 0 }
@@ -63,13 +60,13 @@ impl<T: Clone> PagedVec<T> {
     }
 }
 
-impl<T: Clone> Default for PagedVec<T> {
+impl<T: Clone, const PAGE: usize> Default for PagedVec<T, PAGE> {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl<T: Clone> Index<usize> for PagedVec<T> {
+impl<T: Clone, const PAGE: usize> Index<usize> for PagedVec<T, PAGE> {
     type Output = T;
 
     fn index(&self, at: usize) -> &T {
@@ -77,11 +74,12 @@ impl<T: Clone> Index<usize> for PagedVec<T> {
     }
 }
 
-impl<T: Clone> FromIterator<T> for PagedVec<T> {
+impl<T: Clone, const PAGE: usize> FromIterator<T> for PagedVec<T, PAGE> {
     fn from_iter<I: IntoIterator<Item = T>>(elements: I) -> Self {
-        let mut array = Self::new();
-        elements.into_iter().for_each(|element| array.push(element));
-        array
+        let mut elements = elements.into_iter().fuse();
+        let page = || Some(Arc::new(elements.by_ref().take(PAGE).collect::<Vec<T>>())).filter(|page| !page.is_empty());
+        let pages: Vec<_> = std::iter::from_fn(page).collect();
+        Self { len: pages.iter().map(|page| page.len()).sum(), pages: Arc::new(pages) }
     }
 }
 
@@ -94,7 +92,7 @@ mod tests {
     proptest! {
         #[test]
         fn clones_are_independent(changes in prop::collection::vec((any::<bool>(), 0usize..600, any::<u8>()), 0..600)) {
-            let (mut array, mut plain) = (PagedVec::new(), Vec::new());
+            let (mut array, mut plain) = (PagedVec::<u8>::new(), Vec::new());
             let mut copies = Vec::new();
             for (push, at, value) in changes {
                 if push || plain.is_empty() {
@@ -109,6 +107,7 @@ mod tests {
                     copies.push((array.clone(), plain.clone()));
                 }
             }
+            copies.push((plain.iter().copied().collect(), plain.clone()));
             copies.push((array, plain));
             for (array, plain) in copies {
                 prop_assert_eq!(array.len(), plain.len());

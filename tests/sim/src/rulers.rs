@@ -158,6 +158,7 @@ fn config(number: u64) -> ruler::Config {
         address: String::new(),
         tenant: TenantId::new(TENANT).unwrap(),
         max_concurrency: 4,
+        max_results: 0,
         max_catch_up: hour,
         resend_delay: 6 * hour,
         outage_tolerance: hour,

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bytes::Bytes;
+use http::Method;
 use model::{Labels, Timestamp};
 
 /// The rule groups of a tenant.
@@ -95,4 +97,28 @@ pub struct Alertmanagers {
     pub active: Vec<String>,
     /// Those dropped by relabelling.
     pub dropped: Vec<String>,
+}
+
+/// What a user asks of Alertmanagers.
+#[derive(Clone, Debug)]
+pub enum AlertmanagerRequest<'a> {
+    /// A request for one of them, with a path below `/api/v2/` and a body.
+    Forward(Method, &'a str, Bytes),
+    /// What each of them does with the alert that has these labels.
+    Delivery(Labels),
+    /// Lists the schedules of silences.
+    Schedules,
+    /// Adds a schedule in JSON.
+    AddSchedule(Bytes),
+    /// Removes the schedule with this id.
+    RemoveSchedule(&'a str),
+}
+
+/// The progress of a backfill.
+#[derive(Clone, Copy, Debug)]
+pub struct Backfilled {
+    /// The number of samples and staleness markers.
+    pub samples: u64,
+    /// Where the next request has to start; `None` if the range is complete.
+    pub next: Option<Timestamp>,
 }

@@ -432,6 +432,31 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
         answer: Body::Json("The answer of the first Alertmanager that can be reached."),
     },
     delete("/alertmanagers/silences/{id}", "End a silence.", "The silence has expired."),
+    get(
+        "/alertmanagers/delivery",
+        "Ask each Alertmanager what it does with an alert.",
+        &[must("labels", Text, "All labels of the alert, in braces.")],
+        "For each Alertmanager: whether and when it received the alert, what mutes it, and its routes.",
+    ),
+    get_or_post(
+        "/alertmanagers/schedules",
+        "List the schedules of weekly silences, or add one from a JSON body.",
+        &[],
+        "The schedules, or the id of the new one.",
+    ),
+    delete("/alertmanagers/schedules/{id}", "Remove a schedule.", "It is removed, and its silences have expired."),
+    Endpoint {
+        path: "/rules/backfill",
+        methods: &[Post],
+        summary: "Evaluate recording rules over the past, for about ten seconds.",
+        parameters: &[
+            must("record", Text, "The recorded metric."),
+            must("start", Time, "The start of the range."),
+            may("end", Time, "The end of the range; now by default."),
+        ],
+        shared: &[],
+        answer: Body::Json("The number of samples, and the start for the next request unless the range is complete."),
+    },
     Endpoint {
         path: "/links",
         methods: &[Post],

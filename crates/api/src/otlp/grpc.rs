@@ -86,7 +86,7 @@ async fn export(
     if !is_grpc(&headers) {
         return Ok(not_grpc());
     }
-    app.backend.readiness().map_err(|why| Status(Code::Unavailable, why.to_string()))?;
+    crate::ready::serves(&app).map_err(|why| Status(Code::Unavailable, why.to_string()))?;
     let caller = caller.map_err(|error| Status(Code::InvalidArgument, error.message))?;
     let tenant = tenant_of(&caller)?;
     let (body, charge) = read_body(&app, body).await?;

@@ -47,3 +47,17 @@ fn a_build_without_the_application_has_a_small_page() {
         assert_eq!(block_on(server.get(&format!("/{part}"))).status, 200);
     }
 }
+
+#[test]
+fn pages_answer_with_and_without_the_path_of_the_external_url() {
+    let config = ApiConfig { assets: ASSETS, external_path: "/metrics/".to_owned(), ..ApiConfig::default() };
+    let server = Server::new(Process::default(), config);
+    for prefix in ["", "/metrics"] {
+        let get = |path: &str| block_on(server.get(&format!("{prefix}{path}")));
+        assert_eq!(get("/").headers["location"], "/metrics/query");
+        assert_eq!(
+            ["/query", "/metrics", "/api/v1/status/flags", "/none"].map(|path| get(path).status),
+            [200, 200, 200, 404]
+        );
+    }
+}

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use api::{ApiConfig, WriteError};
 use axum::body::Body;
 use http::{Request, header};
-use model::{Labels, STALE_NAN};
-use receiver::{Rejection, WrittenSeries};
+use model::{Labels, STALE_NAN, Value};
+use receiver::Rejection;
+use record::{PushedRef, PushedSeries, SentExemplar};
 
 use crate::protobuf::{Bytes, pair, zigzag};
 use crate::server::{Answer, NOW_MS, Process, Server, Writes, block_on};
@@ -43,19 +44,19 @@ fn written(answer: &Answer) -> [u64; 3] {
 
 /// The stored series as text: labels, then each sample with its time, then exemplars.
 fn stored(writes: &Writes) -> Vec<String> {
-    let text = |(_, series): (_, WrittenSeries)| {
+    let text = |(_, series): (_, PushedSeries)| {
         let mut text = series.labels.to_string();
-        for (sample, start) in series.samples.iter_with_starts() {
-            let value = match &sample.value {
-                model::Value::Float(value) if model::is_stale(*value) => "stale".to_owned(),
-                model::Value::Float(value) => value.to_string(),
-                model::Value::Histogram(histogram) if histogram.is_stale() => "stale histogram".to_owned(),
-                model::Value::Histogram(histogram) => format!("{}/{}", histogram.count, histogram.schema),
+        for (time, value, start) in PushedRef::from(&series).samples_with_starts() {
+            let value = match value {
+                Value::Float(value) if model::is_stale(*value) => "stale".to_owned(),
+                Value::Float(value) => value.to_string(),
+                Value::Histogram(histogram) if histogram.is_stale() => "stale histogram".to_owned(),
+                Value::Histogram(histogram) => format!("{}/{}", histogram.count, histogram.schema),
             };
             let start = if start == 0 { String::new() } else { format!("^{start}") };
-            text.push_str(&format!(" {value}@{}{start}", sample.timestamp.as_ms()));
+            text.push_str(&format!(" {value}@{time}{start}"));
         }
-        for exemplar in &series.exemplars {
+        for SentExemplar { exemplar, .. } in &series.exemplars {
             text.push_str(&format!(" #{}={}@{}", exemplar.labels, exemplar.value, exemplar.timestamp.as_ms()));
         }
         text

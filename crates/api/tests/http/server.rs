@@ -14,11 +14,11 @@ use axum::response::Response;
 use bytes::Bytes;
 use engine::{Engine, EngineOptions};
 use futures::future::BoxFuture;
-use http::{Method, Request, StatusCode, header};
+use http::{Request, StatusCode, header};
 use http_body_util::BodyExt;
 use model::{Labels, TenantId};
 use promqltest::MemoryStorage;
-use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection, WrittenSeries};
+use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection};
 use series::{Budget, Consistency, LabelQuery, QueryError, Queryable, Samples, Select, SeriesStream, Texts};
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
@@ -71,7 +71,7 @@ pub(crate) struct Process {
 /// The written series, by tenant, and the answers to them.
 #[derive(Default)]
 pub(crate) struct Writes {
-    pub(crate) series: Mutex<Vec<(TenantId, WrittenSeries)>>,
+    pub(crate) series: Mutex<Vec<(TenantId, record::PushedSeries)>>,
     pub(crate) rejections: Mutex<Vec<Rejection>>,
     pub(crate) error: Mutex<Option<WriteError>>,
     pub(crate) groups: Mutex<BTreeMap<GroupLabels, PushedGroup>>,
@@ -237,10 +237,11 @@ impl Backend for Process {
     fn alertmanager<'a>(
         &'a self,
         _: &'a TenantId,
-        method: Method,
-        path: &'a str,
-        body: Bytes,
+        request: api::AlertmanagerRequest<'a>,
     ) -> BoxFuture<'a, Result<(u16, Bytes), String>> {
+        let api::AlertmanagerRequest::Forward(method, path, body) = request else {
+            return Box::pin(async { Err("there is no Alertmanager".to_owned()) });
+        };
         self.asked.lock().unwrap().push(format!("{method} {path} {}", String::from_utf8_lossy(&body)));
         let answer = self.alertmanager.map(|(status, body)| (status, Bytes::from(body)));
         Box::pin(async move { answer.ok_or_else(|| "there is no Alertmanager".to_owned()) })
@@ -274,7 +275,7 @@ impl Backend for Process {
         receiver::Written { series, .. }: receiver::Written,
     ) -> BoxFuture<'a, Result<Vec<Rejection>, WriteError>> {
         let writes = self.writes.as_ref().unwrap();
-        writes.series.lock().unwrap().extend(series.into_iter().map(|series| (tenant.clone(), series)));
+        writes.series.lock().unwrap().extend(series.iter().map(|series| (tenant.clone(), series.to_series())));
         let error = writes.error.lock().unwrap().clone();
         let answer = error.map_or_else(|| Ok(writes.rejections.lock().unwrap().clone()), Err);
         Box::pin(async move { answer })

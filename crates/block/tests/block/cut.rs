@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use block::{BlockSummary, BlockWriter, ChunkRef, Parts, WriteError};
 use bytes::Bytes;
 use head::{CutContents, Head, HeadLimits};
-use model::{Labels, TenantId, TimeRange};
-use record::{PushOptions, PushedSeries, TimedValue};
+use model::{Labels, TenantId, TimeRange, Value};
+use record::{PushOptions, PushedSeries};
 use series::Hints;
 
 use crate::source::open;
@@ -45,7 +45,7 @@ fn cuts_become_blocks() {
         Labels::from_pairs(pairs.into_iter().chain((series % 3 == 0).then_some(("DC", "here"))))
     };
     for row in 0..400 {
-        let samples = |series| vec![(row * 15_000, TimedValue::Float(value(series, row)))];
+        let samples = |series| vec![(row * 15_000, Value::Float(value(series, row)))];
         let pushed = (0..12).map(|series| PushedSeries {
             labels: labels(series),
             samples: samples(series),

@@ -1,9 +1,11 @@
 //! Requests of users to the Alertmanagers that get this process' alerts.
 
+use alertmanager::{Schedule, deliveries};
+use api::AlertmanagerRequest as Request;
 use bytes::Bytes;
-use http::Method;
 use model::TenantId;
 use serde::de::IgnoredAny;
+use serde_json::json;
 
 use super::Parts;
 
@@ -12,19 +14,27 @@ impl Parts {
     pub(super) async fn ask_alertmanager(
         &self,
         tenant: &TenantId,
-        method: Method,
-        path: &str,
-        body: Bytes,
+        request: Request<'_>,
     ) -> Result<(u16, Bytes), String> {
-        if *tenant != self.flags.scrape_tenant {
-            return Err(format!("the rules of this process, and their alerts, belong to another tenant than {tenant}"));
-        }
-        let ruling = self.settings.ruling().ok_or("this process is no ruler, and has no Alertmanager")?;
-        let (status, body) = ruling.notifier.ask(method, path, body).await?;
-        let is_json = body.is_empty() || serde_json::from_slice::<IgnoredAny>(&body).is_ok();
-        if (200..300).contains(&status) && !is_json {
-            return Err("what answers at the address of Alertmanager is another server".to_owned());
-        }
-        Ok((status, body))
+        let ruling = self.ruling_of(tenant)?;
+        let answer = match request {
+            Request::Forward(method, path, body) => return checked(ruling.notifier.ask(method, path, body).await?),
+            Request::Delivery(labels) => deliveries(&ruling.notifier, &labels).await,
+            Request::Schedules => ruling.schedules.list().await?,
+            Request::AddSchedule(body) => match Schedule::parse(&body) {
+                Ok(schedule) => json!({"id": ruling.schedules.add(&schedule).await?}),
+                Err(fault) => return Ok((400, fault.into())),
+            },
+            Request::RemoveSchedule(id) => return ruling.schedules.remove(id).await.map(|()| (204, Bytes::new())),
+        };
+        Ok((200, answer.to_string().into()))
     }
+}
+
+fn checked((status, body): (u16, Bytes)) -> Result<(u16, Bytes), String> {
+    let is_json = body.is_empty() || serde_json::from_slice::<IgnoredAny>(&body).is_ok();
+    if (200..300).contains(&status) && !is_json {
+        return Err("what answers at the address of Alertmanager is another server".to_owned());
+    }
+    Ok((status, body))
 }

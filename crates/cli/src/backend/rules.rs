@@ -11,6 +11,14 @@ use super::Parts;
 use crate::ruling::Ruling;
 
 impl Parts {
+    /// The rules of a tenant, if this process evaluates them.
+    pub(super) fn ruling_of(&self, tenant: &TenantId) -> Result<&Ruling, String> {
+        if *tenant != self.flags.scrape_tenant {
+            return Err(format!("the rules of this process, and their alerts, belong to another tenant than {tenant}"));
+        }
+        self.settings.ruling().ok_or_else(|| "this process is no ruler: it has no rules and no Alertmanager".to_owned())
+    }
+
     /// All groups, each with the status that its owner has.
     pub(super) async fn all_rule_groups(&self, tenant: &TenantId, scope: Scope) -> RuleGroups {
         if *tenant != self.flags.scrape_tenant {

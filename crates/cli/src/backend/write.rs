@@ -59,9 +59,6 @@ impl Parts {
         let pairs =
             PairLabels { cluster: &self.flags.receiver_cluster_label, replica: &self.flags.receiver_replica_label };
         let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs };
-        writer.write(tenant, written, options).await.map_err(|error| match error {
-            push_writer::WriteError::Unavailable(fault) => WriteError::Unavailable(fault),
-            push_writer::WriteError::Invalid(fault) => WriteError::Invalid(fault),
-        })
+        writer.write(tenant, written, options).await
     }
 }

@@ -62,6 +62,12 @@ pub(crate) struct RuleFlags {
     /// Regular expression for the names of metrics that may have no series. Rules that select others without series get a warning.
     #[arg(long = "rules.optional-metrics", env = "RINGWOOD_RULES_OPTIONAL_METRICS", value_parser = metric_names)]
     pub(crate) optional_metrics: Option<Matcher>,
+    /// Maximum number of series in the result of a rule. A rule with more fails. 0: no limit.
+    #[arg(long = "rules.max-results", env = "RINGWOOD_RULES_MAX_RESULTS", default_value_t = 999_999)]
+    pub(crate) max_results: usize,
+    /// Let users of the API and of the web pages evaluate recording rules over the past.
+    #[arg(long = "rules.enable-backfill", env = "RINGWOOD_RULES_ENABLE_BACKFILL")]
+    pub(crate) enables_backfill: bool,
     /// Extend silences whose comment begins with `[until resolved]` for as long as they mute an alert.
     #[arg(long = "alertmanager.renew-silences", env = "RINGWOOD_ALERTMANAGER_RENEW_SILENCES")]
     pub(crate) renews_silences: bool,

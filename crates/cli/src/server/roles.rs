@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use alertmanager::{Schedules, renew_silences};
 use cluster_state::{Client, ClientConfig, ClusterParams, ThroughGateway};
 use consensus::{GroupError, LOG_TAIL, Timing};
 use discovery::Context;
@@ -32,7 +33,6 @@ use crate::jobs::ScrapeFeatures;
 use crate::reload::Scraping;
 use crate::remote::Remote;
 use crate::ruling::Ruling;
-use crate::silences;
 
 /// The default number of shards, and that of a single-process cluster.
 const SHARDS: u32 = 64;
@@ -280,6 +280,8 @@ pub(super) fn ruler(
         batch_size,
         optional_metrics,
         renews_silences,
+        max_results,
+        enables_backfill: _,
     } = flags.rules.clone();
     let config = ruler::Config {
         name: scraper_name(flags),
@@ -287,6 +289,7 @@ pub(super) fn ruler(
         address: http_address(flags),
         tenant: flags.scrape_tenant.clone(),
         max_concurrency,
+        max_results,
         max_catch_up,
         resend_delay,
         outage_tolerance,
@@ -295,8 +298,10 @@ pub(super) fn ruler(
     };
     let notifier = Notifier::new(clock.clone(), registry, tasks);
     if renews_silences {
-        tasks.spawn_until_stopped("silences", silences::renew(notifier.clone(), clock.clone(), resend_delay));
+        tasks.spawn_until_stopped("silences", renew_silences(notifier.clone(), clock.clone(), resend_delay));
     }
+    let schedules = Schedules::new(&process.bucket, &flags.scrape_tenant, notifier.clone(), clock.clone());
+    tasks.spawn_until_stopped("silence-schedules", schedules.clone().run(process.rng.fork()));
     let (querier, tenant) = (querier.clone(), flags.scrape_tenant.clone());
     let environment = ruler::Environment {
         cluster: Arc::new(client.clone()),
@@ -312,6 +317,7 @@ pub(super) fn ruler(
     Some(Ruling {
         ruler: Arc::new(Ruler::start(config, environment)),
         notifier,
+        schedules,
         context,
         discoverers: Mutex::default(),
         external_url: external_address(flags).trim_end_matches('/').to_owned(),

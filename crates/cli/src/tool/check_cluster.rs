@@ -48,6 +48,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode, String> {
     let mut findings = loop {
         let mut findings = check_targets(&client, &options.jobs).await.unwrap_or_else(|why| vec![Err(why)]);
         findings.push(check_query(&client).await);
+        findings.push(client.get("/api/v1/status/cluster").await.and_then(|status| check_owners(&status["data"])));
         if findings.iter().all(Result::is_ok) || clock.now() >= deadline {
             break findings;
         }
@@ -80,10 +81,27 @@ fn check_job(job: &str, targets: &[Value]) -> Finding {
     }
     let up = own.iter().filter(|target| target["health"] == "up").count();
     let mut text = format!("job {job}: {up} of {} targets are up", own.len());
-    if let Some(down) = own.iter().find(|target| target["health"] == "down") {
+    // Only the scraper that owns the target may lack the credentials.
+    let is_denied = |error: &str| ["status 401", "status 403"].iter().any(|status| error.contains(status));
+    let denied = own.iter().find(|target| target["lastError"].as_str().is_some_and(is_denied));
+    if let Some(down) = denied.or_else(|| own.iter().find(|target| target["health"] == "down")) {
         text += &format!("; {} fails with {}", down["scrapeUrl"], down["lastError"]);
     }
-    if up > 0 { Ok(text) } else { Err(text) }
+    if up > 0 && denied.is_none() { Ok(text) } else { Err(text) }
+}
+
+/// The scrapers of each ring must own as many targets together as each of them has discovered.
+fn check_owners(status: &Value) -> Finding {
+    let scrapers = status["scrapers"].as_array().ok_or("the status of the cluster has no scrapers")?;
+    for scraper in scrapers {
+        let of_ring = scrapers.iter().filter(|other| other["ring"] == scraper["ring"]);
+        let owned: u64 = of_ring.filter_map(|other| other["targets"].as_u64()).sum();
+        let (name, discovered) = (&scraper["name"], &scraper["discovered"]);
+        if *discovered != owned {
+            return Err(format!("scraper {name} has discovered {discovered} targets, but its ring scrapes {owned}"));
+        }
+    }
+    Ok("each target has one scraper".to_owned())
 }
 
 async fn check_query(client: &Client) -> Finding {
@@ -99,6 +117,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_target_needs_one_owner_with_its_credentials() {
+        let status =
+            |owned: [u32; 2]| json!({"scrapers": owned.map(|count| json!({"targets": count, "discovered": 5}))});
+        assert_eq!([[2, 3], [3, 3], [2, 2]].map(|owned| check_owners(&status(owned)).is_ok()), [true, false, false]);
+        let denied = json!({"scrapePool": "a", "lastError": "server returned HTTP status 401 Unauthorized"});
+        assert!(check_job("a", &[json!({"scrapePool": "a", "health": "up"}), denied]).is_err());
+    }
 
     #[test]
     fn a_job_needs_a_target_that_is_up() {

@@ -1,9 +1,9 @@
 //! The query protocol of AWS: signed forms, and answers in XML.
 
+use aws::AwsCredential;
 use http::HeaderValue;
 use http::header::CONTENT_TYPE;
 use http_client::{HttpClient, Method, Request, Uri, parse_url};
-use object_store::aws::{AwsAuthorizer, AwsCredential};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -32,13 +32,10 @@ pub(super) fn field(name: &str, value: &str) -> String {
 
 impl Api {
     pub(super) fn new(client: HttpClient, service: &'static str, region: &str, endpoint: &str) -> Result<Self, String> {
-        let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
         // Not AWS_ENDPOINT_URL, which names the store of the bucket.
         let url = setting_or(endpoint, &[&format!("AWS_ENDPOINT_URL_{}", service.to_uppercase())]);
-        let url = url.unwrap_or_else(|| format!("https://{service}.{region}.{domain}/"));
+        let url = url.unwrap_or_else(|| aws::endpoint(service, region));
         let uri = parse_url(&url).map_err(|error| format!("parse URL {url:?}: {error}"))?;
-        // The signer panics if its own parser refuses the URL.
-        url::Url::parse(&uri.to_string()).map_err(|error| format!("parse URL {url:?}: {error}"))?;
         Ok(Self { client, service, region: region.to_owned(), uri })
     }
 
@@ -54,15 +51,10 @@ impl Api {
     }
 
     fn signed(&self, form: String, credential: &AwsCredential) -> Result<Request, String> {
-        let in_headers = [&credential.key_id, credential.token.as_deref().unwrap_or_default(), &self.region];
-        if in_headers.iter().any(|text| HeaderValue::from_str(text).is_err()) {
-            return Err("the access key, the session token or the region has a control character".to_owned());
-        }
-        let request = http::Request::post(&self.uri).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
-        let mut request = request.body(form.clone().into()).map_err(|error| error.to_string())?;
-        let signer = AwsAuthorizer::new(credential, self.service, &self.region);
-        signer.try_authorize(&mut request, None).map_err(|error| error.to_string())?;
-        let headers = request.into_parts().0.headers;
-        Ok(Request { method: Method::POST, headers, body: form.into(), ..Request::get(self.uri.clone(), TIMEOUT) })
+        let mut request =
+            Request { method: Method::POST, body: form.into(), ..Request::get(self.uri.clone(), TIMEOUT) };
+        request.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
+        aws::sign(&mut request, credential, self.service, &self.region)?;
+        Ok(request)
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use object_store::aws::{AmazonS3Builder, AwsCredential, AwsCredentialProvider};
+use aws::{AwsCredential, Finder};
 use serde::Deserialize;
 use stdx::Clock;
 use tokio::time::Instant;
@@ -19,7 +19,7 @@ pub(super) struct Credentials {
     config: Ec2Config,
     sts: Api,
     clock: Clock,
-    default_chain: Option<AwsCredentialProvider>,
+    finder: Finder,
     /// The session of the role, and when it was begun.
     session: Option<(Arc<AwsCredential>, Instant)>,
 }
@@ -46,7 +46,7 @@ struct Session {
 
 impl Credentials {
     pub(super) fn new(config: Ec2Config, sts: Api, clock: Clock) -> Self {
-        Self { config, sts, clock, default_chain: None, session: None }
+        Self { config, sts, clock, finder: Finder::default(), session: None }
     }
 
     pub(super) async fn current(&mut self) -> Result<Arc<AwsCredential>, String> {
@@ -70,7 +70,7 @@ impl Credentials {
     }
 
     /// The keys of the settings or of a profile, or else those that the client of a bucket would find.
-    async fn own(&mut self) -> Result<Arc<AwsCredential>, String> {
+    async fn own(&self) -> Result<Arc<AwsCredential>, String> {
         if let Some(keys) = &self.config.keys {
             return Ok(Arc::new(AwsCredential {
                 key_id: keys.id.clone(),
@@ -78,36 +78,8 @@ impl Credentials {
                 token: None,
             }));
         }
-        if let Some(profile) = setting_or(&self.config.profile, &["AWS_PROFILE"]) {
-            let in_home = |_| format!("{}/.aws/credentials", std::env::var("HOME").unwrap_or_default());
-            let path = std::env::var("AWS_SHARED_CREDENTIALS_FILE").unwrap_or_else(in_home);
-            let file = tokio::fs::read_to_string(&path).await.map_err(|error| format!("read {path}: {error}"))?;
-            return of_profile(&file, &profile).ok_or_else(|| format!("{path} has no keys for the profile {profile}"));
-        }
-        let fail = |error| format!("find credentials for AWS: {error}");
-        let chain = match &self.default_chain {
-            Some(chain) => chain,
-            None => {
-                // This fails only if the process has a provider already.
-                let _ = rustls::crypto::ring::default_provider().install_default();
-                let store = AmazonS3Builder::from_env().with_region(&self.sts.region).with_bucket_name("unused");
-                self.default_chain.insert(store.build().map_err(fail)?.credentials().clone())
-            }
-        };
-        chain.get_credential().await.map_err(fail)
+        self.finder.find(&self.config.profile, &self.sts.region, |name| setting_or("", &[name])).await
     }
-}
-
-/// The keys of a profile in a shared credentials file.
-fn of_profile(file: &str, profile: &str) -> Option<Arc<AwsCredential>> {
-    let heading = format!("[{profile}]");
-    let value = |name: &str| {
-        let lines = file.lines().map(str::trim).skip_while(|line| *line != heading).skip(1);
-        let mut pairs = lines.take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once('='));
-        pairs.find(|(key, _)| key.trim() == name).map(|(_, value)| value.trim().to_owned())
-    };
-    let (key_id, secret_key) = (value("aws_access_key_id")?, value("aws_secret_access_key")?);
-    Some(Arc::new(AwsCredential { key_id, secret_key, token: value("aws_session_token") }))
 }
 
 #[cfg(test)]
@@ -118,13 +90,6 @@ mod tests {
 
     use super::*;
     use crate::AccessKey;
-
-    #[test]
-    fn a_profile_ends_at_the_next_heading() {
-        let file = "[a]\naws_access_key_id = A\n[b]\naws_access_key_id=B\naws_secret_access_key = s=\n";
-        assert_eq!(of_profile(file, "b").unwrap().secret_key, "s=");
-        assert!(of_profile(file, "a").is_none() && of_profile(file, "c").is_none());
-    }
 
     #[tokio::test]
     async fn a_role_is_assumed_once_for_a_session() {

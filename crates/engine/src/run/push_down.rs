@@ -31,8 +31,11 @@ impl Run {
         let Some(partials) = self.storage.push_down(PushDownRequest { select, query }, &self.budget).await? else {
             return Ok(None);
         };
+        // The hashes of series are only sorted.
+        self.workload.add_inputs(partials.parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
         let (plan, allowed) = (self.plan.clone(), *allowed);
-        let (fits, partials) = self.pool.run(move || (fits(&plan, stage, &partials.parts, allowed), partials)).await;
+        let (fits, partials) =
+            self.workload.run(move || (fits(&plan, stage, &partials.parts, allowed), partials)).await;
         if fits {
             self.pushed.store(true, Ordering::Relaxed);
         }
@@ -47,7 +50,7 @@ impl Run {
     ) -> Result<Vec<Done>, QueryError> {
         let mut accumulator = stage.start_accumulator(Purpose::Result, &self.budget, &self.watch, self.max_samples)?;
         let (kind, meter) = (stage.source_kind(), self.meter.clone());
-        let done = self.pool.run(move || {
+        let done = self.workload.run(move || {
             let PartialAggregates { parts, charge } = partials;
             accumulator.merge_parts(parts)?;
             if let Some(meter) = meter {
@@ -69,7 +72,7 @@ impl Run {
         let stage = ReadyStage::new(&self.plan, id, &Outputs::new(self.plan.stages.len()), &self.budget)?;
         let series = self.select(&self.plan.selections[selection]).await?;
         let Some(gathered) = self.gather(selection, vec![stage], series, Purpose::Part).await? else { return Ok(None) };
-        self.pool.run(move || gathered.into_partial()).await
+        self.workload.run(move || gathered.into_partial()).await
     }
 }
 

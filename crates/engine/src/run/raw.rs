@@ -31,7 +31,8 @@ impl Run {
         let mut charge = self.budget.charge(0, String::new)?;
         while let Some(batch) = stream.try_next().await? {
             let read = read.clone();
-            let batch = self.pool.run(move || read.batch(batch)).await?;
+            self.workload.add_series(&batch);
+            let batch = self.workload.run(move || read.batch(batch)).await?;
             read_series += batch.read_series;
             if let Some(meter) = &self.meter {
                 meter.read(batch.read_series, batch.read_samples)?;

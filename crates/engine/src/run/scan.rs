@@ -75,7 +75,7 @@ impl Run {
     ) -> Result<Vec<Done>, QueryError> {
         match self.gather(selection, stages, series, Purpose::Result).await? {
             Some(Gathered { accumulators, .. }) => {
-                self.pool.run(move || accumulators.into_iter().map(Accumulator::finish).collect()).await
+                self.workload.run(move || accumulators.into_iter().map(Accumulator::finish).collect()).await
             }
             None => Ok(Vec::new()),
         }
@@ -104,7 +104,8 @@ impl Run {
                 let scan = scan.clone();
                 async move {
                     let piece = piece?;
-                    self.pool.run(move || scan.evaluate(&piece)).await
+                    self.workload.add_series(&piece);
+                    self.workload.run(move || scan.evaluate(&piece)).await
                 }
             })
             .buffered(PIECES_AHEAD);
@@ -119,7 +120,7 @@ impl Run {
             }
             hashes.append(&mut evaluated.hashes);
             charge.resize(hashes.capacity() as u64 * size_of::<u64>() as u64, || text.clone())?;
-            accumulators = self.pool.run(move || accumulate(accumulators, evaluated)).await?;
+            accumulators = self.workload.run(move || accumulate(accumulators, evaluated)).await?;
             let is_told = purpose == Purpose::Part && hashes.len() >= PIECE_SERIES;
             if is_told && !accumulators.iter().all(|accumulator| accumulator.pays(hashes.len())) {
                 return Ok(None);
@@ -145,8 +146,9 @@ impl Run {
             let read = Arc::new(read);
             while let Some(batch) = series.try_next().await? {
                 let read = read.clone();
+                self.workload.add_series(&batch);
                 let read_series;
-                (table, read_series) = self.pool.run(move || read.add(table, &batch)).await?;
+                (table, read_series) = self.workload.run(move || read.add(table, &batch)).await?;
                 count += read_series;
                 charge.resize(table.size_bytes() as u64, || selection.text.clone())?;
             }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::{Histogram, LayoutHash, TargetId};
+use model::{Histogram, LayoutHash, TargetId, Value};
 use proto::head;
 
 use super::tenant::{Loaded, Names};
@@ -12,11 +12,10 @@ use crate::group::Group;
 use crate::members::Members;
 use crate::row::{Row, States};
 use crate::segment::SegmentError;
-use crate::standalone::{Open, StandaloneSeries, Timed};
+use crate::standalone::{Older, StandaloneSeries, Timed};
 use crate::starts::Starts;
 use crate::target::{Frame, Layout, Reference, Target};
 use crate::ticks::{Run, Ticks};
-use record::TimedValue;
 
 pub(super) fn to_proto(at: u32, target: &Target, names: &Names, numbers: &Numbers) -> head::Target {
     let mut starts = SavedStarts::default();
@@ -111,11 +110,11 @@ pub(super) fn standalone_to_proto(
         place: at,
         series: standalone.series,
         pairs: standalone.pairs.iter().map(|pair| names.pair(*pair)).collect(),
-        last: Some(timed_to_proto(standalone.last.as_slice())),
+        last: Some(timed_to_proto(standalone.open.last().as_slice())),
         open: Some(timed_to_proto(&standalone.open.samples())),
-        frames: standalone.frames.iter().map(frame_to_proto).collect(),
-        late: Some(timed_to_proto(&standalone.late)),
-        groups: numbers.get(&standalone.groups),
+        frames: standalone.frames().iter().map(frame_to_proto).collect(),
+        late: Some(timed_to_proto(standalone.late())),
+        groups: numbers.get(standalone.groups()),
     }
 }
 
@@ -123,18 +122,16 @@ pub(super) fn standalone_from_proto(
     saved: head::StandaloneSeries,
     loaded: &Loaded<'_>,
 ) -> Result<StandaloneSeries, SegmentError> {
-    let mut open = Open::default();
-    timed_from_proto(saved.open)?.iter().for_each(|sample| open.push(sample));
-    let late = timed_from_proto(saved.late)?;
-    let frames: Vec<Frame> = saved.frames.into_iter().map(frame_from_proto).collect();
-    Ok(StandaloneSeries {
-        last: timed_from_proto(saved.last)?.pop(),
-        open,
-        frames,
-        late,
-        groups: groups_of(&saved.groups, loaded)?,
-        ..StandaloneSeries::new(saved.series, saved.pairs.iter().map(|at| loaded.pair(*at)).collect())
-    })
+    let mut series = StandaloneSeries::new(saved.series, saved.pairs.iter().map(|at| loaded.pair(*at)).collect());
+    timed_from_proto(saved.open)?.into_iter().for_each(|sample| series.open.push(sample));
+    if let Some(last) = timed_from_proto(saved.last)?.pop() {
+        series.open.advance_to(last);
+    }
+    let (late, groups) = (timed_from_proto(saved.late)?, groups_of(&saved.groups, loaded)?);
+    if !saved.frames.is_empty() || !late.is_empty() || !groups.is_empty() {
+        *series.older_mut() = Older { frames: saved.frames.into_iter().map(frame_from_proto).collect(), late, groups };
+    }
+    Ok(series)
 }
 
 fn groups_of(numbers: &[u64], loaded: &Loaded<'_>) -> Result<Vec<Arc<Group>>, SegmentError> {
@@ -246,10 +243,10 @@ pub(crate) fn timed_to_proto(samples: &[Timed]) -> head::Timed {
     let mut saved = head::Timed::default();
     for sample in samples {
         saved.times_ms.push(sample.time);
-        saved.is_histogram.push(matches!(sample.value, TimedValue::Histogram(_)));
+        saved.is_histogram.push(matches!(sample.value, Value::Histogram(_)));
         match &sample.value {
-            TimedValue::Float(value) => saved.floats.push(*value),
-            TimedValue::Histogram(histogram) => saved.histograms.push(histogram_bytes(histogram)),
+            Value::Float(value) => saved.floats.push(*value),
+            Value::Histogram(histogram) => saved.histograms.push(histogram_bytes(histogram)),
         }
     }
     if samples.iter().any(|sample| sample.start != 0) {
@@ -264,8 +261,8 @@ pub(crate) fn timed_from_proto(saved: Option<head::Timed>) -> Result<Vec<Timed>,
     let mut starts = saved.start_ms.into_iter();
     let samples = saved.times_ms.into_iter().zip(saved.is_histogram).map(|(time, is_histogram)| {
         let value = match is_histogram {
-            false => floats.next().map(|value| Ok(TimedValue::Float(value))),
-            true => histograms.next().map(|bytes| histogram_from(&bytes).map(TimedValue::Histogram)),
+            false => floats.next().map(|value| Ok(Value::Float(value))),
+            true => histograms.next().map(|bytes| histogram_from(&bytes).map(Value::Histogram)),
         };
         let start = starts.next().unwrap_or(0);
         Ok(Timed { time, value: value.ok_or_else(|| damaged("a sample without a value"))??, start })

@@ -13,6 +13,7 @@ use crate::election::Election;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
 use crate::segment::SegmentError;
+use crate::standalone::Fingerprint;
 use crate::target::Families;
 use crate::tenant::{Place, TenantHead, labels_of};
 
@@ -137,16 +138,15 @@ fn load_standalone(
     loaded: &Loaded<'_>,
 ) -> Result<(), SegmentError> {
     let at = saved.place;
-    let standalone = target::standalone_from_proto(saved, loaded)?;
+    let mut standalone = target::standalone_from_proto(saved, loaded)?;
     // The standalone series of a target's member has no pairs: its labels and its id belong to the member.
     if !standalone.pairs.is_empty() {
         take_id(tenant, standalone.series, Place::Standalone(at))?;
         add_to_index(&mut tenant.index, standalone.series, standalone.pairs.iter().copied())?;
-        let hash = labels_of(&tenant.index, standalone.pairs.iter().copied()).series_hash().0;
-        tenant.pushed.insert(hash, at);
+        standalone.fingerprint = Fingerprint::of(labels_of(&tenant.index, standalone.pairs.iter().copied()).borrowed());
+        tenant.pushed.insert(standalone.fingerprint.hash(), at);
     }
-    *tenant.standalone.get_mut(at as usize).ok_or_else(|| damaged("a series without a place"))? =
-        Some(Arc::new(standalone));
+    *tenant.standalone.get_mut(at as usize).ok_or_else(|| damaged("a series without a place"))? = Some(standalone);
     Ok(())
 }
 
@@ -169,10 +169,8 @@ fn add_to_index(index: &mut Index, series: u32, pairs: impl Iterator<Item = Pair
     Ok(())
 }
 
-fn filled<T: Clone>(count: u32, element: T) -> PagedVec<T> {
-    let mut places = PagedVec::new();
-    (0..count).for_each(|_| places.push(element.clone()));
-    places
+fn filled<T: Clone, const PAGE: usize>(count: u32, element: T) -> PagedVec<T, PAGE> {
+    std::iter::repeat_n(element, count as usize).collect()
 }
 
 fn families_to_proto(families: &Families) -> entry::Families {

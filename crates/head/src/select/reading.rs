@@ -243,13 +243,13 @@ impl Reading {
             self.open(bytes)?.push((series, NONE, NONE), chunks);
             Ok::<_, SegmentError>(())
         };
-        for group in standalone.groups.iter().filter(|group| group.range().overlaps(range)) {
+        for group in standalone.groups().iter().filter(|group| group.range().overlaps(range)) {
             push(&group.bytes()?)?;
         }
-        for frame in standalone.frames.iter().filter(|frame| frame.range().overlaps(range)) {
+        for frame in standalone.frames().iter().filter(|frame| frame.range().overlaps(range)) {
             push(&frame.bytes)?;
         }
-        let mut late = standalone.late.clone();
+        let mut late = standalone.late().to_vec();
         late.sort_by_key(|sample| sample.time);
         for samples in [&*standalone.open.samples(), &late] {
             let here = samples.iter().any(|sample| range.contains(Timestamp(sample.time)));

@@ -8,6 +8,7 @@ use model::Labels;
 
 use super::{ExportedSeries, ExportedTarget, SlotExportPiece};
 use crate::head::Head;
+use crate::standalone::Fingerprint;
 use crate::starts::Starts;
 use crate::target::Target;
 use crate::tenant::{Owned, Owner, TenantHead};
@@ -93,16 +94,17 @@ impl TenantHead {
 
     /// Takes over a pushed series in the state of its last owner.
     fn adopt_pushed(&mut self, series: ExportedSeries) {
-        let at = self.find_pushed(&series.labels).unwrap_or_else(|| self.add_pushed(&series.labels));
+        let fingerprint = Fingerprint::of(series.labels.borrowed());
+        let at =
+            self.find_pushed(fingerprint).unwrap_or_else(|| self.add_pushed(series.labels.borrowed(), fingerprint));
         self.adopt_last(at, &series);
     }
 
     fn adopt_last(&mut self, at: u32, series: &ExportedSeries) {
         let place =
             self.standalone.get_mut(at as usize).and_then(Option::as_mut).expect("a standalone series has a place");
-        let newest = place.last.as_ref().map(|last| last.time);
-        if series.last.as_ref().map(|last| last.time) > newest {
-            Arc::make_mut(place).last.clone_from(&series.last);
+        if let Some(last) = &series.last {
+            place.open.advance_to(last.clone());
         }
     }
 }

@@ -2,125 +2,119 @@
 
 use std::borrow::Cow;
 
-use chunk::wire::{Reader, put_varint};
-use record::TimedValue;
+use model::Value;
 
 use super::Timed;
+use super::packed::Packed;
 
-/// Samples in ascending order. They are most of the memory of a pushed series, so the usual ones are packed.
-#[derive(Clone, Debug)]
+/// Samples in ascending order, and the newest sample of the series, which may be in a frame or in another shard.
+#[derive(Clone, Debug, Default)]
 pub(crate) enum Open {
-    /// At least one float, and all without start timestamps.
+    /// The series has never had a sample.
+    #[default]
+    Empty,
+    /// Floats without start timestamps.
     Packed(Packed),
-    /// None, or any samples.
-    Plain(Vec<Timed>),
+    Plain(Box<Plain>),
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Packed {
-    first_ms: i64,
-    last_ms: i64,
-    last_bits: u64,
-    count: u32,
-    /// For each sample but the last, its difference from the next one: the distance in ms as a varint, the trailing zeros of the
-    /// XOR of the values, and the rest of that as a varint unless it is 0.
-    differences: Vec<u8>,
-}
-
-impl Default for Open {
-    fn default() -> Self {
-        Self::Plain(Vec::new())
-    }
+pub(crate) struct Plain {
+    samples: Vec<Timed>,
+    last: Timed,
 }
 
 impl Open {
-    pub(crate) fn push(&mut self, sample: &Timed) {
-        match (&mut *self, &sample.value, sample.start) {
-            (Self::Packed(packed), TimedValue::Float(value), 0) => packed.push(sample.time, value.to_bits()),
-            (Self::Plain(samples), TimedValue::Float(value), 0) if samples.is_empty() => {
-                let (time, last_bits) = (sample.time, value.to_bits());
-                *self = Self::Packed(Packed {
-                    first_ms: time,
-                    last_ms: time,
-                    last_bits,
-                    count: 1,
-                    differences: Vec::new(),
-                });
-            }
-            (Self::Plain(samples), ..) => samples.push(sample.clone()),
-            (Self::Packed(packed), ..) => *self = Self::Plain([packed.unpack(), vec![sample.clone()]].concat()),
+    /// No samples, after this one.
+    fn after(last: Timed) -> Self {
+        match last {
+            Timed { time, value: Value::Float(value), start: 0 } => Self::Packed(Packed::after(time, value)),
+            last => Self::Plain(Box::new(Plain { samples: Vec::new(), last })),
         }
     }
 
+    #[inline]
+    pub(crate) fn push(&mut self, sample: Timed) {
+        if self.len() == 0 {
+            *self = Self::after(sample.clone());
+        }
+        match (&mut *self, &sample.value, sample.start) {
+            (Self::Packed(packed), Value::Float(value), 0) => packed.push(sample.time, *value),
+            (Self::Plain(plain), ..) => {
+                plain.samples.push(sample.clone());
+                plain.last = sample;
+            }
+            _ => {
+                let mut samples = self.take();
+                samples.push(sample.clone());
+                *self = Self::Plain(Box::new(Plain { samples, last: sample }));
+            }
+        }
+    }
+
+    /// Sets the newest sample of the series without storing it, unless there is one as new.
+    pub(crate) fn advance_to(&mut self, last: Timed) {
+        if self.last().is_none_or(|own| own.time < last.time) {
+            let samples = self.take();
+            *self = if samples.is_empty() { Self::after(last) } else { Self::Plain(Box::new(Plain { samples, last })) };
+        }
+    }
+
+    /// The newest sample of the series.
+    #[inline]
+    pub(crate) fn last(&self) -> Option<Timed> {
+        match self {
+            Self::Empty => None,
+            Self::Packed(packed) => Some(timed(packed.last())),
+            Self::Plain(plain) => Some(plain.last.clone()),
+        }
+    }
+
+    #[inline]
     pub(crate) fn len(&self) -> usize {
         match self {
-            Self::Packed(packed) => packed.count as usize,
-            Self::Plain(samples) => samples.len(),
+            Self::Empty => 0,
+            Self::Packed(packed) => packed.len(),
+            Self::Plain(plain) => plain.samples.len(),
         }
     }
 
     /// The times of the first and the last sample, in ms.
+    #[inline]
     pub(crate) fn bounds(&self) -> Option<(i64, i64)> {
         match self {
-            Self::Packed(packed) => Some((packed.first_ms, packed.last_ms)),
-            Self::Plain(samples) => Some((samples.first()?.time, samples.last()?.time)),
+            Self::Empty => None,
+            Self::Packed(packed) => packed.bounds(),
+            Self::Plain(plain) => Some((plain.samples.first()?.time, plain.samples.last()?.time)),
         }
     }
 
     pub(crate) fn samples(&self) -> Cow<'_, [Timed]> {
         match self {
-            Self::Packed(packed) => packed.unpack().into(),
-            Self::Plain(samples) => samples.into(),
+            Self::Empty => Cow::default(),
+            Self::Packed(packed) => packed.iter().map(timed).collect(),
+            Self::Plain(plain) => Cow::Borrowed(&plain.samples),
         }
+    }
+
+    /// Removes the samples.
+    pub(crate) fn take(&mut self) -> Vec<Timed> {
+        let samples = self.samples().into_owned();
+        *self = self.last().map_or(Self::Empty, Self::after);
+        samples
     }
 
     pub(crate) fn size_bytes(&self) -> usize {
         match self {
-            Self::Packed(packed) => packed.differences.capacity(),
-            Self::Plain(samples) => samples.iter().map(Timed::size_bytes).sum(),
+            Self::Empty => 0,
+            Self::Packed(packed) => packed.size_bytes(),
+            Self::Plain(plain) => size_of::<Plain>() + plain.samples.iter().map(Timed::size_bytes).sum::<usize>(),
         }
     }
 }
 
-impl Packed {
-    fn push(&mut self, time: i64, bits: u64) {
-        /// The longest difference, and the step by which the buffer grows: doubling would waste more memory.
-        const LONGEST: usize = 21;
-        const STEP: usize = 64;
-        let out = &mut self.differences;
-        if out.capacity() - out.len() < LONGEST {
-            out.reserve_exact(out.capacity() - out.len() + STEP);
-        }
-        let changed = bits ^ self.last_bits;
-        put_varint(time.wrapping_sub(self.last_ms) as u64, out);
-        out.push(changed.trailing_zeros() as u8);
-        if changed != 0 {
-            put_varint(changed >> changed.trailing_zeros(), out);
-        }
-        (self.last_ms, self.last_bits, self.count) = (time, bits, self.count + 1);
-    }
-
-    fn unpack(&self) -> Vec<Timed> {
-        let mut reader = Reader::new("open samples", &self.differences);
-        let mut number = || reader.varint().expect("they were packed by this process");
-        // Times, and the XOR of each value with the first one.
-        let (mut time, mut changed) = (self.first_ms, 0);
-        let mut samples = Vec::with_capacity(self.count as usize);
-        samples.push((time, changed));
-        for _ in 1..self.count {
-            time = time.wrapping_add(number() as i64);
-            let zeros = number();
-            changed ^= if zeros < 64 { number() << zeros } else { 0 };
-            samples.push((time, changed));
-        }
-        let first_bits = self.last_bits ^ changed;
-        let timed = |(time, changed): (i64, u64)| Timed {
-            time,
-            value: TimedValue::Float(f64::from_bits(first_bits ^ changed)),
-            start: 0,
-        };
-        samples.into_iter().map(timed).collect()
-    }
+fn timed((time, value): (i64, f64)) -> Timed {
+    Timed { time, value: Value::Float(value), start: 0 }
 }
 
 #[cfg(test)]
@@ -129,18 +123,24 @@ mod tests {
 
     use super::*;
 
+    fn sample() -> impl Strategy<Value = Timed> {
+        let decimal = (any::<i32>(), 0..10).prop_map(|(digits, places)| f64::from(digits) / 10f64.powi(places));
+        let value = prop_oneof![any::<u64>().prop_map(f64::from_bits), Just(-0.0), Just(model::STALE_NAN), decimal];
+        let time = prop_oneof![any::<i64>(), 0i64..3];
+        (time, value, 0i64..41).prop_map(|(time, value, start)| Timed { start: start / 40, ..timed((time, value)) })
+    }
+
     proptest! {
         #[test]
-        fn samples_round_trip(
-            sent in prop::collection::vec((any::<i64>(), prop_oneof![any::<u64>(), Just(1 << 63)], 0i64..41), 0..32),
-        ) {
+        fn samples_round_trip(frames in prop::collection::vec(prop::collection::vec(sample(), 1..32), 2)) {
+            let is_same = |a: &Timed, b: &Timed| (a.time, a.start) == (b.time, b.start) && a.same_value(b);
             let mut open = Open::default();
-            let timed = |(time, bits, start): (i64, u64, i64)| Timed { time, value: TimedValue::Float(f64::from_bits(bits)), start: start / 40 };
-            let sent: Vec<Timed> = sent.into_iter().map(timed).collect();
-            sent.iter().for_each(|sample| open.push(sample));
-            prop_assert_eq!((open.len(), open.samples().len()), (sent.len(), sent.len()));
-            for (read, sent) in open.samples().iter().zip(&sent) {
-                prop_assert!((read.time, read.start) == (sent.time, sent.start) && read.same_value(sent));
+            for sent in frames {
+                sent.iter().for_each(|sample| open.push(sample.clone()));
+                let read = open.take();
+                prop_assert_eq!((read.len(), open.len()), (sent.len(), 0));
+                prop_assert!(read.iter().zip(&sent).all(|(read, sent)| is_same(read, sent)));
+                prop_assert!(is_same(&open.last().unwrap(), sent.last().unwrap()));
             }
         }
     }

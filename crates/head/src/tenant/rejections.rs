@@ -2,27 +2,27 @@
 
 use std::borrow::Cow;
 
-use model::{TimeRange, Timestamp};
-use record::{PushedSeries, Rejected, TimedValue};
+use model::{TimeRange, Timestamp, Value};
+use record::{PushedRef, Rejected};
 use series::Samples;
 
 use crate::standalone::{Appended, StandaloneSeries, Timed};
 
 /// Gathers the rejected samples of one pushed series.
 pub(super) struct Rejections<'a> {
-    pushed: &'a PushedSeries,
+    pushed: &'a PushedRef<'a>,
     rejected: Vec<Rejected>,
     /// The stored samples in the range of the pushed ones, once they are needed.
     stored: Option<Samples>,
 }
 
 impl<'a> Rejections<'a> {
-    pub(super) fn of(pushed: &'a PushedSeries) -> Self {
+    pub(super) fn of(pushed: &'a PushedRef<'a>) -> Self {
         Self { pushed, rejected: Vec::new(), stored: None }
     }
 
     /// Adds a sample.
-    pub(super) fn add(&mut self, value: &TimedValue, reason: Cow<'static, str>) {
+    pub(super) fn add(&mut self, value: &Value, reason: Cow<'static, str>) {
         if self.rejected.last().is_none_or(|last| last.reason != reason) {
             let series = self.pushed.labels.series_hash();
             self.rejected.push(Rejected::new(series, reason));
@@ -32,7 +32,7 @@ impl<'a> Rejections<'a> {
 
     /// Adds all samples of the series.
     pub(super) fn refuse_all(&mut self, reason: String) {
-        for (_, value) in &self.pushed.samples {
+        for (_, value) in self.pushed.samples {
             self.add(value, reason.clone().into());
         }
     }
@@ -51,11 +51,11 @@ impl<'a> Rejections<'a> {
             read.and_then(Result::ok).unwrap_or_default()
         });
         match &sample.value {
-            TimedValue::Float(value) => {
+            Value::Float(value) => {
                 let found = stored.float_times.binary_search(&sample.time);
                 found.is_ok_and(|at| stored.floats[at].to_bits() == value.to_bits())
             }
-            TimedValue::Histogram(histogram) => {
+            Value::Histogram(histogram) => {
                 let found = stored.histogram_times.binary_search(&sample.time);
                 found.is_ok_and(|at| crate::standalone::same_histogram(&stored.histograms[at], histogram))
             }

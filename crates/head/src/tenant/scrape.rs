@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use index::{Index, PairId};
-use model::{Histogram, Labels};
+use model::{Histogram, Labels, Value};
 
 use super::{Owned, Owner, TenantHead};
 use crate::bits::Bits;
@@ -14,9 +14,7 @@ use crate::standalone::Timed;
 use crate::starts::Starts;
 use crate::target::{Families, Frame, Layout, Sorted, Target};
 use crate::{piece, row};
-use record::{
-    LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, REFUSED_ARE_ASKED_FOR, RecordResult, ScrapeRow, TimedValue,
-};
+use record::{LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, REFUSED_ARE_ASKED_FOR, RecordResult, ScrapeRow};
 
 /// The pause before a layout with refused series is requested again: this long, or this many intervals if that is longer. So a
 /// target whose series are refused costs little.
@@ -432,8 +430,8 @@ impl Scrape<'_, '_> {
         let here = here.map(|(slot, offset)| (slot, offset, layout.slots[*slot as usize]));
         let samples = here.filter(|(_, _, member)| *member != NONE).map(|(slot, offset, member)| {
             let value = match histograms.get(slot) {
-                Some(histogram) => TimedValue::Histogram((*histogram).clone()),
-                None => TimedValue::Float(values[*slot as usize]),
+                Some(histogram) => Value::Histogram((*histogram).clone()),
+                None => Value::Float(values[*slot as usize]),
             };
             let time = self.row.timestamp_ms.saturating_add(*offset);
             let start = starts.of(members.series[member as usize]);
@@ -462,11 +460,11 @@ impl Scrape<'_, '_> {
         for member in gone {
             let at = self.target.members.timed[&member];
             let standalone = self.tenant.standalone[at as usize].as_ref().expect("a timed member has samples");
-            let is_histogram = matches!(&standalone.last, Some(Timed { value: TimedValue::Histogram(_), .. }));
+            let is_histogram = matches!(standalone.open.last(), Some(Timed { value: Value::Histogram(_), .. }));
             let value = if is_histogram {
-                TimedValue::Histogram(Arc::new(Histogram::stale()))
+                Value::Histogram(Arc::new(Histogram::stale()))
             } else {
-                TimedValue::Float(model::STALE_NAN)
+                Value::Float(model::STALE_NAN)
             };
             let sample = Timed { time: self.row.timestamp_ms, value, start: 0 };
             self.tenant.append_timed(at, sample, self.rules, self.closed);

@@ -6,10 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use head::{CutContents, Head, HeadLimits, SegmentFile};
-use model::{CounterReset, Histogram, Labels, LayoutHash, STALE_NAN, Span, TargetId, TenantId, is_stale};
-use record::{
-    LayoutChange, LayoutDefinition, Outcome, PushOptions, PushedSeries, RecordResult, ScrapeKind, ScrapeRow, TimedValue,
-};
+use model::{CounterReset, Histogram, Labels, LayoutHash, STALE_NAN, Span, TargetId, TenantId, Value, is_stale};
+use record::{LayoutChange, LayoutDefinition, Outcome, PushOptions, PushedSeries, RecordResult, ScrapeKind, ScrapeRow};
 
 use crate::plain::{Plain, PlainSample, read_chunks};
 
@@ -440,7 +438,7 @@ impl World {
     }
 
     pub(crate) fn push(&mut self, series: u8, time: i64, value: f64) {
-        let samples = vec![(time, TimedValue::Float(value))];
+        let samples = vec![(time, Value::Float(value))];
         // Some series have a start timestamp, and for some of these it differs with every sample.
         let start = [0, 5, time][usize::from(series % 3)];
         let series_pushed = PushedSeries { labels: pushed(series), samples, starts: vec![start], exemplars: vec![] };

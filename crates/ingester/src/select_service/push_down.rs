@@ -162,8 +162,10 @@ impl Queryable for LocalShard {
             let guard = CancelGuard::default();
             let is_wanted = guard.is_wanted();
             let Select { matchers, range, .. } = asked.clone();
+            let is_short = view.is_small_selection(&tenant, &matchers, range);
             let find = move || view.select_while(&tenant, &matchers, range, &is_wanted);
-            let mut selection = reading.run(find).await.ok_or(QueryError::Canceled { during: FINDING })?;
+            let mut selection =
+                reading.run_unless(is_short, find).await.ok_or(QueryError::Canceled { during: FINDING })?;
             if asked.hints.newest_only {
                 selection = selection.newest_only();
             }
@@ -173,7 +175,9 @@ impl Queryable for LocalShard {
                     // The memory charged for a batch is released when the next one is requested.
                     drop(charge);
                     let batch;
-                    (batch, selection) = reading.run(move || (next_batch(&mut selection), selection)).await;
+                    (batch, selection) = reading
+                        .run_unless(is_short || selection.is_over(), move || (next_batch(&mut selection), selection))
+                        .await;
                     let batch = batch?;
                     let bytes = batch.iter().map(Series::size_bytes).sum::<usize>();
                     let charge = budget.charge(bytes as u64, || text)?;

@@ -21,6 +21,7 @@ fn alert(name: &str) -> Alert {
         annotations: Labels::from_pairs([("summary", "It is down.")]),
         starts_at_ms: 1_783_944_000_123,
         ends_at_ms: 1_783_944_240_000,
+        is_firing: false,
         generator_url: "http://localhost:9090/graph?g0.expr=up&g0.tab=1".to_owned(),
     }
 }

@@ -35,6 +35,20 @@ async fn a_slow_alertmanager_delays_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_firing_alert_that_has_expired_is_not_sent() {
+    let simulation = Simulation::new();
+    let Simulation { notifier, alertmanagers, clock, .. } = &simulation;
+    connect(notifier, &["a"]);
+    let mut sent = alerts(0..3);
+    for (alert, (is_firing, left_ms)) in sent.iter_mut().zip([(true, -1), (true, 240_000), (false, -1)]) {
+        (alert.is_firing, alert.ends_at_ms) = (is_firing, clock.wall_ms() + left_ms);
+    }
+    notifier.send(sent);
+    until("delivery", async || alertmanagers.sizes("a") == [2]).await;
+    assert_eq!(simulation.metric("dropped_total", "a"), Some(1.0));
+}
+
+#[tokio::test(start_paused = true)]
 async fn alerts_are_sent_in_batches() {
     let simulation = Simulation::new();
     let Simulation { notifier, alertmanagers, .. } = &simulation;

@@ -29,11 +29,11 @@ fn read(request: &str) -> (Vec<String>, String) {
         return (Vec::new(), refusal.to_string());
     }
     let shown = received.series.iter().map(|series| {
-        let samples = series.samples.iter_with_starts().map(|(sample, start)| match sample.value {
-            Value::Float(value) => format!(" {value}@{}^{start}", sample.timestamp.as_ms()),
-            Value::Histogram(histogram) => format!(" {histogram}@{}^{start}", sample.timestamp.as_ms()),
+        let samples = series.samples_with_starts().map(|(time, value, start)| match value {
+            Value::Float(value) => format!(" {value}@{time}^{start}"),
+            Value::Histogram(histogram) => format!(" {histogram}@{time}^{start}"),
         });
-        let exemplars = series.exemplars.iter().map(|it| format!(" #{}={}", it.labels, it.value));
+        let exemplars = series.exemplars.iter().map(|it| format!(" #{}={}", it.exemplar.labels, it.exemplar.value));
         format!("{}{}{}", series.labels, samples.collect::<String>(), exemplars.collect::<String>())
     });
     (shown.collect(), received.faults.to_string())

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use foldhash::HashSet;
-use model::{Exemplar, Labels, METRIC_NAME, Metadata, MetricType, Timestamp};
+use model::{Exemplar, Labels, LabelsRef, METRIC_NAME, Metadata, MetricType, Timestamp};
 use prost::Message;
 
 use super::messages::{
@@ -18,6 +18,9 @@ use crate::{FloatSample, HistogramSample, Received};
 const TYPE_LABEL: &str = "__type__";
 const UNIT_LABEL: &str = "__unit__";
 
+/// The size of a small series in a request of version 1.
+const USUAL_SERIES_BYTES: usize = 128;
+
 /// Pairs of names and values.
 type Pairs<'a> = Vec<(&'a str, &'a str)>;
 
@@ -27,14 +30,22 @@ type Pairs<'a> = Vec<(&'a str, &'a str)>;
 /// If it is no such message.
 pub(super) fn v1(message: Bytes, received: &mut Received) -> Result<(), String> {
     let (mut series, mut pairs) = (PlainSeries::default(), Vec::new());
+    let mut scratch = Vec::new();
+    received.series.reserve(message.len() / USUAL_SERIES_BYTES, message.len());
     read_fields(&message, |number, content| match number {
-        SERIES_FIELD => series.read(content).map(|()| add_plain(&series, &mut pairs, received)),
+        SERIES_FIELD => series.read(content).map(|()| add_plain(&series, &mut pairs, &mut scratch, received)),
         METADATA_FIELD => decode(content).map(|metadata| describe_plain(&metadata, received)),
         _ => Ok(()),
     })
 }
 
-fn add_plain<'a>(series: &PlainSeries<'a>, pairs: &mut Pairs<'a>, received: &mut Received) {
+fn add_plain<'a>(series: &PlainSeries<'a>, pairs: &mut Pairs<'a>, scratch: &mut Vec<u8>, received: &mut Received) {
+    if let ([float], [], []) = (&*series.samples, &*series.histograms, &*series.exemplars)
+        && let Some(labels) = LabelsRef::from_usual_pairs(&series.labels, scratch)
+        && received.add_float(labels, float)
+    {
+        return;
+    }
     match plain_labels(series, pairs) {
         Ok(labels) => {
             let exemplars = series.exemplars.iter().filter_map(plain_exemplar).collect();
@@ -210,6 +221,11 @@ fn add(
     histograms: &[HistogramSample],
     mut exemplars: Vec<Exemplar>,
 ) {
+    if let ([float], [], []) = (floats, histograms, &*exemplars)
+        && received.add_float(labels.borrowed(), float)
+    {
+        return;
+    }
     // An exemplar without a timestamp has that of the newest sample.
     let times =
         floats.iter().map(|float| float.timestamp).chain(histograms.iter().map(|histogram| histogram.timestamp));

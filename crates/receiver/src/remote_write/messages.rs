@@ -55,7 +55,15 @@ impl<'a> PlainSeries<'a> {
     }
 }
 
+#[inline]
 fn read_label(message: &[u8]) -> Result<[&[u8]; 2], String> {
+    // Nearly all labels have the name and then the value, each with a length of one byte.
+    if let [0x0a, length @ ..0x80, rest @ ..] = message
+        && let Some((name, [0x12, length @ ..0x80, value @ ..])) = rest.split_at_checked(usize::from(*length))
+        && value.len() == usize::from(*length)
+    {
+        return Ok([name, value]);
+    }
     let mut label: [&[u8]; 2] = Default::default();
     read_fields(message, |number, content| {
         if let Some(text) = label.get_mut(number as usize - 1) {

@@ -3,27 +3,24 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use aws::{AwsCredential, Finder, sign};
 use config::sigv4::SigV4;
-use http::HeaderValue;
 use http_client::Request;
-use object_store::aws::{AmazonS3Builder, AwsAuthorizer, AwsCredential, AwsCredentialProvider};
-use tokio::sync::OnceCell;
 
-use super::{Context, Expiring, NO_BUCKET, encode_form, fetch, post_form, read_file};
+use super::{Context, Expiring, encode_form, fetch, post_form};
 
 /// The duration of a session with a role: the shortest that AWS allows.
 const SESSION: Duration = Duration::from_secs(900);
 
 pub(super) struct Signer {
     settings: SigV4,
-    /// The credentials of the environment, a web identity, the container or the instance.
-    default_chain: OnceCell<AwsCredentialProvider>,
+    finder: Finder,
     session: Expiring<Arc<AwsCredential>>,
 }
 
 impl Signer {
     pub(super) fn new(settings: SigV4) -> Self {
-        Self { settings, default_chain: OnceCell::new(), session: Expiring::new() }
+        Self { settings, finder: Finder::default(), session: Expiring::new() }
     }
 
     pub(super) async fn sign(&self, request: &mut Request, context: &Context) -> Result<(), String> {
@@ -47,18 +44,7 @@ impl Signer {
                 token: None,
             }));
         }
-        if let Some(profile) = given(&settings.profile).or_else(|| variable("AWS_PROFILE")) {
-            let path = variable("AWS_SHARED_CREDENTIALS_FILE")
-                .unwrap_or_else(|| format!("{}/.aws/credentials", variable("HOME").unwrap_or_default()));
-            let found = of_profile(&read_file(&path).await?, &profile);
-            return found.map(Arc::new).ok_or_else(|| format!("{path} has no keys for the profile {profile}"));
-        }
-        let find = || async {
-            let store = AmazonS3Builder::from_env().with_region(region).with_bucket_name(NO_BUCKET).build();
-            store.map(|store| store.credentials().clone())
-        };
-        let chain = self.default_chain.get_or_try_init(find).await.map_err(|error| error.to_string())?;
-        chain.get_credential().await.map_err(|error| error.to_string())
+        self.finder.find(&settings.profile, region, variable).await
     }
 
     /// Calls `AssumeRole` of the Security Token Service.
@@ -79,9 +65,7 @@ impl Signer {
         }
         // The usual endpoints of GovCloud are FIPS endpoints.
         let host = if settings.use_fips_sts_endpoint && !region.starts_with("us-gov-") { "sts-fips" } else { "sts" };
-        let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
-        let url =
-            (context.variable)("AWS_ENDPOINT_URL_STS").unwrap_or_else(|| format!("https://{host}.{region}.{domain}/"));
+        let url = (context.variable)("AWS_ENDPOINT_URL_STS").unwrap_or_else(|| aws::endpoint(host, region));
         let mut request = post_form(&url, encode_form(&form))?;
         sign(&mut request, &*self.own_credential(region, context).await?, "sts", region)?;
         let body = fetch(&context.client, request).await.map_err(|why| format!("assume the role: {why}"))?;
@@ -100,46 +84,4 @@ impl Signer {
 
 fn given(setting: &str) -> Option<String> {
     (!setting.is_empty()).then(|| setting.to_owned())
-}
-
-/// The keys of a profile in a credentials file.
-fn of_profile(file: &str, profile: &str) -> Option<AwsCredential> {
-    let heading = format!("[{profile}]");
-    let value = |name: &str| {
-        let lines = file.lines().map(str::trim).skip_while(|line| *line != heading).skip(1);
-        let mut pairs = lines.take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once('='));
-        pairs.find(|(key, _)| key.trim() == name).map(|(_, value)| value.trim().to_owned())
-    };
-    let (key_id, secret_key) = (value("aws_access_key_id")?, value("aws_secret_access_key")?);
-    Some(AwsCredential { key_id, secret_key, token: value("aws_session_token") })
-}
-
-/// Signs the URL and the body. Other headers stay unsigned, because proxies may change them.
-fn sign(request: &mut Request, credential: &AwsCredential, service: &str, region: &str) -> Result<(), String> {
-    // The authorizer panics on what is checked here.
-    url::Url::parse(&request.uri.to_string()).map_err(|error| format!("url: {error}"))?;
-    let texts = [&credential.key_id, credential.token.as_deref().unwrap_or_default(), service, region];
-    if texts.iter().any(|text| HeaderValue::from_str(text).is_err()) {
-        return Err("the access key, the token, the service or the region has a control character".to_owned());
-    }
-    let mut signed = http::Request::new(request.body.clone().into());
-    (*signed.method_mut(), *signed.uri_mut()) = (request.method.clone(), request.uri.clone());
-    AwsAuthorizer::new(credential, service, region)
-        .try_authorize(&mut signed, None)
-        .map_err(|error| error.to_string())?;
-    request.headers.extend(signed.into_parts().0.headers);
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_profile_has_only_its_own_keys() {
-        let file = "[a]\naws_access_key_id = A\n[b]\r\naws_access_key_id=B\naws_secret_access_key = s=\n[c]\naws_session_token=t";
-        let found = of_profile(file, "b").unwrap();
-        assert_eq!((&*found.key_id, &*found.secret_key, found.token), ("B", "s=", None));
-        assert!(of_profile(file, "a").is_none() && of_profile(file, "d").is_none());
-    }
 }

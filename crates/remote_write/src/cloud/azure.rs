@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use config::azure_ad::AzureAd;
+use config::azure_ad::{AzureAd, Certificate};
 use http::HeaderValue;
 use serde_json::Value;
 
-use super::{Context, Expiring, encode_form, fetch, get, post_form, read_file};
+use super::{Context, Expiring, azure_assertion, encode_form, fetch, get, post_form, read_file};
 
 /// Where a virtual machine gets tokens for its managed identities.
 const INSTANCE_TOKENS: &str = "http://169.254.169.254/metadata/identity/oauth2/token";
+const JWT_BEARER: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 
 pub(super) struct Tokens {
     settings: AzureAd,
@@ -32,6 +33,7 @@ enum Identity {
 enum Proof {
     Secret(String),
     TokenFile(String),
+    Certificate(Box<Certificate>),
 }
 
 impl Tokens {
@@ -67,7 +69,10 @@ impl Tokens {
                 Proof::Secret(oauth.client_secret.reveal().to_owned()),
             ));
         }
-        let sdk = settings.sdk.as_ref().ok_or("certificate is not supported: use another method")?;
+        if let Some(own) = &settings.certificate {
+            return Ok(application(&own.tenant_id, &own.client_id, Proof::Certificate(Box::new(own.clone()))));
+        }
+        let sdk = settings.sdk.as_ref().ok_or("no method of authentication is set")?;
         let client = variable("AZURE_CLIENT_ID").unwrap_or_default();
         let secret = variable("AZURE_CLIENT_SECRET").map(Proof::Secret);
         let Some(proof) = secret.or_else(|| variable("AZURE_FEDERATED_TOKEN_FILE").map(Proof::TokenFile)) else {
@@ -95,15 +100,16 @@ impl Tokens {
             Identity::Application { tenant, client, proof } => {
                 let mut form =
                     vec![("grant_type", "client_credentials".into()), ("client_id", client), ("scope", scope.into())];
-                match proof {
-                    Proof::Secret(secret) => form.push(("client_secret", secret)),
-                    Proof::TokenFile(path) => form.extend([
-                        ("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer".into()),
-                        ("client_assertion", read_file(&path).await?.trim().into()),
-                    ]),
-                }
                 let authority = (context.variable)("AZURE_AUTHORITY_HOST").unwrap_or_else(|| authority.to_owned());
                 let url = format!("{}/{tenant}/oauth2/v2.0/token", authority.trim_end_matches('/'));
+                let assertion = |token| [("client_assertion_type", JWT_BEARER.to_owned()), ("client_assertion", token)];
+                match proof {
+                    Proof::Secret(secret) => form.push(("client_secret", secret)),
+                    Proof::TokenFile(path) => form.extend(assertion(read_file(&path).await?.trim().into())),
+                    Proof::Certificate(own) => {
+                        form.extend(assertion(azure_assertion::sign(&own, &url, context.clock.wall_ms() / 1000).await?))
+                    }
+                }
                 fetch(&context.client, post_form(&url, encode_form(&form))?).await?
             }
         };

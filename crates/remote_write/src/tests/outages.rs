@@ -1,6 +1,12 @@
 //! Outages of the receiver, of storage, of scrapers and of the sender.
 
+use std::sync::Arc;
+
+use model::{Labels, Sample, Timestamp, Value};
+
 use super::World;
+use crate::batch::Outgoing;
+use crate::delivery::{Repeats, deliver};
 
 /// Fewer reads, for tests that last hours.
 const SELDOM: &str = "queue_config: {batch_send_deadline: 30s, max_samples_per_send: 7, max_shards: 3}";
@@ -78,6 +84,23 @@ async fn a_killed_sender_loses_nothing_although_repeats_are_rejected() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_read_of_which_only_some_requests_arrived_is_completed() {
+    let series = |number: usize| {
+        let samples = (1..=5).map(|time| (Sample { timestamp: Timestamp(time), value: Value::Float(1.0) }, 0));
+        Outgoing::new(Labels::from_pairs([("__name__", &*format!("m{number:02}"))]), samples.collect())
+    };
+    for arrived in [0..7, 13..20] {
+        let world = World::new();
+        let endpoint = Arc::new(world.endpoint(""));
+        deliver(&endpoint, arrived.map(series).collect(), Repeats::Before(0)).await;
+        deliver(&endpoint, (0..20).map(series).collect(), Repeats::Before(6)).await;
+        let state = world.server.state.lock();
+        let samples = state.accepted.iter().flat_map(|it| it.samples.iter().map(|(time, _)| (&it.labels, *time)));
+        assert_eq!(samples.collect::<std::collections::BTreeSet<_>>().len(), 100);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn reads_that_break_off_are_continued() {
     let world = World::new();
     ["up/a", "up/b"].iter().for_each(|name| world.stored.add(name, (0..500).step_by(15)));
@@ -112,6 +135,6 @@ async fn samples_before_the_start_and_beyond_the_age_limit_are_not_sent() {
     world.wait(300).await;
     world.server.state.lock().is_down = false;
     world.wait(60).await;
-    assert_eq!(world.server.state.lock().accepted[0].samples.floats, [290.0]);
+    assert_eq!(world.server.state.lock().floats(), [290.0]);
     assert_eq!(world.counter("samples_dropped"), 2);
 }

@@ -45,8 +45,7 @@ async fn requests_have_the_headers_of_their_version_and_exact_values() {
             .await;
         world.assert_complete();
         let state = world.server.state.lock();
-        let bits: Vec<u64> =
-            state.accepted.iter().flat_map(|series| &series.samples.floats).map(|value| value.to_bits()).collect();
+        let bits: Vec<u64> = state.floats().iter().map(|value| value.to_bits()).collect();
         assert_eq!(bits, values.map(f64::to_bits));
         let head = &state.requests[0].1;
         let names =
@@ -165,7 +164,10 @@ async fn exemplars_metadata_and_start_timestamps_are_sent() {
         })
         .await;
         let state = world.server.state.lock();
-        assert_eq!(state.accepted.iter().flat_map(|series| &series.exemplars).collect::<Vec<_>>(), [&exemplar]);
+        assert_eq!(
+            state.accepted.iter().flat_map(|series| &series.exemplars).map(|sent| &sent.exemplar).collect::<Vec<_>>(),
+            [&exemplar]
+        );
         let last = snap::raw::Decoder::new().decompress_vec(&state.requests.last().unwrap().2).unwrap();
         if message.is_empty() {
             assert_eq!(last, b"\x1a\x1e\x08\x01\x12\x04busy\x22\x0bTime spent.\x2a\x07seconds");
@@ -175,6 +177,6 @@ async fn exemplars_metadata_and_start_timestamps_are_sent() {
         assert_eq!(String::from_utf8_lossy(&last).matches("Time spent.").count(), 1);
         let first = &state.accepted[0];
         assert_eq!(["__type__", "__unit__"].map(|name| first.labels.value(name)), ["counter", "seconds"]);
-        assert_eq!(first.samples.float_starts, [START_MS - 1]);
+        assert_eq!(first.starts, [START_MS - 1]);
     }
 }

@@ -10,7 +10,8 @@ use http_body_util::{BodyExt, Full};
 use http_client::{Body, HttpError, Outgoing, Transport};
 use model::{Labels, Timestamp, Value};
 use parking_lot::Mutex;
-use receiver::{Protocol, Received, WrittenSeries, read_remote_write};
+use receiver::{Protocol, Received, read_remote_write};
+use record::{PushedRef, PushedSeries};
 use series::Budget;
 use stdx::Clock;
 
@@ -25,7 +26,7 @@ pub(super) struct State {
     /// The samples by series, without the external label.
     pub(super) series: BTreeMap<Labels, BTreeMap<i64, Value>>,
     /// The series of accepted requests as they were sent.
-    pub(super) accepted: Vec<WrittenSeries>,
+    pub(super) accepted: Vec<PushedSeries>,
     /// All requests, with their time in ms.
     pub(super) requests: Vec<(i64, Parts, Bytes)>,
     /// The next responses, for which nothing is stored.
@@ -48,6 +49,12 @@ impl Server {
 }
 
 impl State {
+    /// The accepted floats, in order.
+    pub(super) fn floats(&self) -> Vec<f64> {
+        let samples = self.accepted.iter().flat_map(|series| &series.samples);
+        samples.filter_map(|(_, value)| if let Value::Float(value) = value { Some(*value) } else { None }).collect()
+    }
+
     fn receive(&mut self, now_ms: i64, head: Parts, body: Bytes) -> http::Response<Bytes> {
         self.requests.push((now_ms, head.clone(), body.clone()));
         if let Some(response) = self.script.pop_front() {
@@ -59,18 +66,19 @@ impl State {
         read_remote_write(&body, true, &mut received, &mut Budget::unlimited().charge(0, String::new).unwrap())
             .unwrap();
         assert!(received.faults.is_empty(), "{}", received.faults);
-        let key = |series: &WrittenSeries| series.labels.without(&["dc", "__type__", "__unit__"]);
-        let is_late = |series: &WrittenSeries| {
+        let key = |series: &PushedSeries| series.labels.without(&["dc", "__type__", "__unit__"]);
+        let is_late = |series: &PushedSeries| {
             let newest = self.series.get(&key(series)).and_then(|all| all.keys().next_back().copied()).unwrap_or(0);
-            series.samples.iter().any(|sample| sample.timestamp.as_ms() < newest.max(self.newest_ms - 3_600_000))
+            series.samples.iter().any(|(time, _)| *time < newest.max(self.newest_ms - 3_600_000))
         };
-        if !self.takes_late && received.series.iter().any(is_late) {
+        let sent: Vec<PushedSeries> = received.series.iter().map(PushedRef::to_series).collect();
+        if !self.takes_late && sent.iter().any(is_late) {
             return http::Response::builder().status(400).body("out of order sample".into()).unwrap();
         }
-        for series in received.series {
-            for sample in series.samples.iter() {
-                self.newest_ms = self.newest_ms.max(sample.timestamp.as_ms());
-                self.series.entry(key(&series)).or_default().insert(sample.timestamp.as_ms(), sample.value);
+        for series in sent {
+            for (time, value) in series.samples.iter().cloned() {
+                self.newest_ms = self.newest_ms.max(time);
+                self.series.entry(key(&series)).or_default().insert(time, value);
             }
             self.accepted.push(series);
         }

@@ -7,6 +7,7 @@ mod catch_up;
 mod cluster;
 mod on_call;
 mod outage;
+mod restore;
 mod storage;
 
 use std::sync::Arc;
@@ -97,6 +98,7 @@ impl World {
             address: String::new(),
             tenant: TenantId::default(),
             max_concurrency: 4,
+            max_results: 2,
             max_catch_up,
             resend_delay: Duration::from_secs(60),
             outage_tolerance: Duration::from_secs(3600),

@@ -60,3 +60,12 @@ async fn mistakes_that_fail_no_evaluation_are_found() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_with_too_many_results_fails() {
+    let world = World::new();
+    let series = (1..=3).map(|number| format!("{{record: a, expr: vector(1), labels: {{i: '{number}'}}}}, "));
+    let running = world.start(&(series.collect::<String>() + "{alert: Many, expr: a}"), Duration::ZERO);
+    world.sleep(1).await;
+    assert_eq!(running.ruler.groups()[0].rules[3].last_error, "the result has 3 series, --rules.max-results allows 2");
+}

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::{Labels, METRIC_NAME, quote};
+use model::{Labels, LabelsBuilder, METRIC_NAME, Value, quote};
 
-use super::{ALERTNAME, ALERTS_FOR_STATE, Alert, AlertState, Alerts, milliseconds};
-use crate::group::{AlertingRule, Rule};
+use super::{ALERTNAME, Alert, AlertState, Alerts, Found, KEEP_FIRING_SINCE, milliseconds};
+use crate::group::Rule;
 
 /// How the states of alerts are restored.
 #[derive(Clone, Copy, Debug)]
@@ -15,16 +15,34 @@ pub struct Restoring {
     pub outage_tolerance: Duration,
     /// How long an alert is pending at least after an outage, if its `for` is longer than this.
     pub grace_period: Duration,
-    /// The longest time between two evaluations without an outage.
-    pub shortest_outage: Duration,
+    /// The time between two evaluations.
+    pub interval: Duration,
     /// Whether another rule has the same name, so that the stored alerts may be those of the other one.
     pub is_ambiguous: bool,
 }
 
+/// What the series of an alert tell. Times are ticks, in ms.
+#[derive(Clone, Debug, Default)]
+pub struct StoredAlert {
+    /// The labels of its series.
+    pub labels: Labels,
+    /// The last evaluation in which it was active.
+    pub last_tick_ms: i64,
+    /// The value of `ALERTS_FOR_STATE`: since when it is active, in whole seconds.
+    pub since_seconds: f64,
+    /// Since when it fires only because of `keep_firing_for`.
+    pub keep_firing_since_ms: Option<i64>,
+    /// Whether the next evaluation has ended it.
+    pub has_ended: bool,
+}
+
+/// After this many intervals without an evaluation, there was an outage.
+const OUTAGE_INTERVALS: i64 = 3;
+
 impl Rule {
-    /// The selector of the series from which the alerts of this rule can be restored.
-    pub fn stored_alerts(&self) -> String {
-        let metric = (METRIC_NAME, ALERTS_FOR_STATE);
+    /// The selector of the series of a metric from which the alerts of this rule can be restored.
+    pub fn stored_alerts(&self, metric: &str) -> String {
+        let metric = (METRIC_NAME, metric);
         let mut labels = vec![metric, (ALERTNAME, self.name.as_str())];
         // The values of templates differ between alerts.
         let fixed = self.labels.iter().filter(|(name, value)| !value.contains("{{") && *name != ALERTNAME);
@@ -35,39 +53,74 @@ impl Rule {
 }
 
 impl Alerts {
-    /// Restores an alert from its last stored sample: its labels, the time of the sample in ms, and its value, which is the time in
-    /// seconds since which it is active. `now_ms` is the time of the next evaluation.
+    /// Restores an alert of a rule. `now_ms` is the time of the next evaluation. Returns whether the alert is to be sent.
     ///
-    /// An alert that was firing goes on firing. After an outage, the time without evaluations does not count for `for`.
-    pub fn restore(
-        &mut self,
-        settings: &AlertingRule,
-        (labels, sample_ms, since_seconds): (&Labels, i64, f64),
-        now_ms: i64,
-        restoring: &Restoring,
-    ) {
-        let outage_ms = now_ms - sample_ms;
-        if !since_seconds.is_finite() || outage_ms > milliseconds(restoring.outage_tolerance) {
-            return;
+    /// An alert that was firing goes on firing, and one that was resolved is sent again. After an outage, the time without
+    /// evaluations does not count for `for`.
+    pub fn restore(&mut self, rule: &Rule, stored: &StoredAlert, now_ms: i64, restoring: &Restoring) -> bool {
+        let Some(settings) = rule.alerting() else { return false };
+        let StoredAlert { last_tick_ms: sample_ms, since_seconds, keep_firing_since_ms, has_ended, .. } = *stored;
+        let (outage_ms, interval_ms) = (now_ms - sample_ms, milliseconds(restoring.interval).max(1));
+        if !(0.0..=now_ms as f64).contains(&(since_seconds * 1000.0))
+            || outage_ms > milliseconds(restoring.outage_tolerance)
+        {
+            return false;
         }
-        let (since_ms, hold_ms) = ((since_seconds * 1000.0) as i64, milliseconds(settings.hold));
+        // States change only at ticks, which gives back the milliseconds.
+        let tick_from = |time_ms: i64| time_ms + (sample_ms - time_ms).rem_euclid(interval_ms);
+        let (second_ms, hold_ms) = ((since_seconds * 1000.0) as i64, milliseconds(settings.hold));
+        let since_ms = Some(tick_from(second_ms)).filter(|tick| tick - second_ms < 1000).unwrap_or(second_ms);
         let was_firing = sample_ms - since_ms >= hold_ms;
+        if has_ended && !was_firing {
+            return false;
+        }
         let grace_ms = milliseconds(restoring.grace_period);
         let left_ms = hold_ms - (sample_ms - since_ms);
-        let active_at_ms = match outage_ms > milliseconds(restoring.shortest_outage) {
+        let active_at_ms = match outage_ms > OUTAGE_INTERVALS * interval_ms {
             _ if was_firing => since_ms,
             false => since_ms,
             true if left_ms < grace_ms && hold_ms >= grace_ms => now_ms + grace_ms - hold_ms,
             true => since_ms + outage_ms,
         };
-        let labels = labels.without(&[METRIC_NAME]);
+        // The series has the text of a template that expands to nothing.
+        let is_template =
+            |name: &str, value: &str| value.contains("{{") && rule.labels.get(name).is_some_and(|it| it == value);
+        let labels = Labels::from_sorted(
+            stored.labels.iter().filter(|(name, value)| *name != METRIC_NAME && !is_template(name, value)),
+        );
         let alert = Alert {
-            state: if was_firing { AlertState::Firing } else { AlertState::Pending },
-            fired_at_ms: was_firing.then_some(since_ms + hold_ms),
-            is_assumed: restoring.is_ambiguous,
+            state: match (has_ended, was_firing) {
+                (true, _) => AlertState::Inactive,
+                (false, true) => AlertState::Firing,
+                (false, false) => AlertState::Pending,
+            },
+            fired_at_ms: was_firing.then(|| tick_from(since_ms + hold_ms)),
+            resolved_at_ms: has_ended.then_some(sample_ms + interval_ms),
+            keep_firing_since_ms,
+            // Without its annotations, a resolved alert would replace a better one in Alertmanager.
+            is_assumed: restoring.is_ambiguous || has_ended,
             ..Alert::pending(labels.clone(), BTreeMap::new(), 0.0, active_at_ms)
         };
         self.alerts.entry(labels).or_insert(alert);
+        was_firing
+    }
+
+    /// Gives restored alerts without annotations those of an earlier evaluation, which also proves that they are of this rule.
+    pub(crate) fn describe(&mut self, found: Vec<Found>) {
+        for Found { labels, annotations, value } in found {
+            if let Some(alert) = self.alerts.get_mut(&labels).filter(|alert| alert.annotations.is_empty()) {
+                (alert.annotations, alert.value, alert.is_assumed) = (annotations, value, false);
+            }
+        }
+    }
+
+    /// The series of [`KEEP_FIRING_SINCE`], which a ruler stores with the results of the rule.
+    pub fn keep_firing_series(&self, rule: &Rule) -> impl Iterator<Item = (Labels, Value)> {
+        self.active().filter_map(|alert| {
+            let since = Value::Float(alert.keep_firing_since_ms? as f64 / 1000.0);
+            let [_, (labels, _)] = alert.series(rule);
+            Some((LabelsBuilder::from(labels).set(METRIC_NAME, KEEP_FIRING_SINCE).build(), since))
+        })
     }
 
     /// Corrects since when pending alerts are active, once the evaluations before `from_ms` were made up for. `before` are the alerts

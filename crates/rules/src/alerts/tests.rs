@@ -156,12 +156,16 @@ fn restored(since: i64, seen: i64) -> Vec<(AlertState, i64)> {
     let restoring = Restoring {
         outage_tolerance: Duration::from_secs(60 * 60),
         grace_period: Duration::from_secs(10 * 60),
-        shortest_outage: Duration::from_secs(2 * 60),
+        interval: Duration::from_secs(60),
         is_ambiguous: false,
     };
-    let settings = fixture.group.rules[0].alerting().unwrap().clone();
-    let sample = (&labels, seen * MINUTE_MS, (since * 60) as f64);
-    fixture.alerts.restore(&settings, sample, 20 * MINUTE_MS, &restoring);
+    let stored = StoredAlert {
+        labels,
+        last_tick_ms: seen * MINUTE_MS,
+        since_seconds: (since * 60) as f64,
+        ..StoredAlert::default()
+    };
+    fixture.alerts.restore(&fixture.group.rules[0], &stored, 20 * MINUTE_MS, &restoring);
     fixture.alerts.iter().map(|alert| (alert.state, alert.active_at_ms / MINUTE_MS)).collect()
 }
 

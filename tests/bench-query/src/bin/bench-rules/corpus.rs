@@ -65,6 +65,18 @@ impl Corpus {
         Ok(Self { folder, groups, rules, pages: Arc::new(pages) })
     }
 
+    /// Adds copies of all files until there are at least this many rules.
+    pub(crate) fn multiply(&mut self, rules: usize) -> anyhow::Result<()> {
+        let copies = rules.div_ceil(self.rules).max(1);
+        for file in std::fs::read_dir(&self.folder)?.collect::<Result<Vec<_>, _>>()? {
+            for copy in 1..copies {
+                std::fs::copy(file.path(), file.path().with_extension(format!("{copy}.yml")))?;
+            }
+        }
+        (self.rules, self.groups) = (self.rules * copies, self.groups * copies);
+        Ok(())
+    }
+
     /// The scrape configurations for the pages, which a local port serves.
     pub(crate) fn scrape_configs(&self, port: u16) -> String {
         let config = |(number, path): (usize, &String)| {

@@ -7,6 +7,7 @@
 #![expect(clippy::print_stdout, reason = "a command line tool prints its result")]
 
 mod corpus;
+mod rulers;
 mod web;
 
 use std::path::{Path, PathBuf};
@@ -35,6 +36,9 @@ struct Flags {
     /// The number of series of each target.
     #[arg(long, default_value_t = 1000)]
     series: usize,
+    /// Instead of the comparison: three rulers share copies of the rules, at least this many rules in all.
+    #[arg(long)]
+    rules: Option<usize>,
     #[arg(long, default_value = "target/release/ringwood")]
     ringwood: PathBuf,
     #[arg(long, default_value = "target/release/fleet")]
@@ -105,7 +109,8 @@ fn main() -> anyhow::Result<()> {
 async fn compare(flags: &Flags) -> anyhow::Result<()> {
     let (folder, clock) = (tempfile::tempdir()?, Clock::system());
     let client = HttpClient::new(HttpClientConfig::default(), clock.clone())?;
-    let corpus = Corpus::load(folder.path(), INTERVAL)?;
+    let mut corpus = Corpus::load(folder.path(), INTERVAL)?;
+    corpus.multiply(flags.rules.unwrap_or(0))?;
     let ports = processes::free_ports(3);
     let fleet = Command::new(&flags.fleet)
         .args([ports[0].to_string(), flags.targets.to_string(), flags.series.to_string()])
@@ -123,6 +128,9 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
         flags.series
     );
 
+    if flags.rules.is_some() {
+        return rulers::run(flags, &client, folder.path(), &corpus, &scrapes).await;
+    }
     let mut contenders = Vec::new();
     for (name, names, port) in [("Prometheus", PROMETHEUS, ports[1]), ("Ringwood", RINGWOOD, ports[2])] {
         let (own, alerts) = (folder.path().join(name), Web::serve(Arc::default())?);
@@ -161,7 +169,7 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
         }
         let (median, longest) = (delays[delays.len() / 2], delays[delays.len() - 1]);
         println!(
-            "| {} | {:.1} | {:.1} | {:.1} | {} | {} | {} | {median} ms | {longest} ms |",
+            "| {} | {:.2} | {:.2} | {:.2} | {} | {} | {} | {median} ms | {longest} ms |",
             contender.name,
             without.cpu_ms / 1000.0,
             with.cpu_ms / 1000.0,

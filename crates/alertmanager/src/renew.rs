@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use api::{parse_time, rfc3339};
-use http::Method;
-use model::Timestamp;
+use jiff::Timestamp;
 use notifier::Notifier;
 use serde_json::Value;
 use stdx::Clock;
+
+use crate::client::{comment_of, list, now, put_silence};
 
 /// How the comment of such a silence begins. The web pages write it.
 const MARK: &str = "[until resolved]";
@@ -15,10 +15,10 @@ const MARK: &str = "[until resolved]";
 const LENGTH: Duration = Duration::from_secs(600);
 
 /// Extends the marked silences that mute an alert, in every `interval`. Several rulers may do the same.
-pub(crate) async fn renew(notifier: Notifier, clock: Clock, interval: Duration) {
+pub async fn renew_silences(notifier: Notifier, clock: Clock, interval: Duration) {
     loop {
         clock.sleep(interval.clamp(Duration::from_secs(1), LENGTH / 10)).await;
-        if let Err(error) = renew_due(&notifier, Timestamp(clock.wall_ms())).await {
+        if let Err(error) = renew_due(&notifier, now(&clock)).await {
             tracing::warn!(error, "can't renew silences");
         }
     }
@@ -26,10 +26,10 @@ pub(crate) async fn renew(notifier: Notifier, clock: Clock, interval: Duration) 
 
 async fn renew_due(notifier: &Notifier, now: Timestamp) -> Result<(), String> {
     let is_due = |silence: &Value| {
-        let end = silence["endsAt"].as_str().and_then(|end| parse_time(end).ok());
+        let end = silence["endsAt"].as_str().and_then(|end| end.parse::<Timestamp>().ok());
         silence["status"]["state"] == "active"
-            && silence["comment"].as_str().is_some_and(|comment| comment.starts_with(MARK))
-            && end.is_some_and(|end| end < now.saturating_add(LENGTH / 2))
+            && comment_of(silence).starts_with(MARK)
+            && end.is_some_and(|end| end < now + LENGTH / 2)
     };
     let due: Vec<Value> = list(notifier, "silences").await?.into_iter().filter(is_due).collect();
     if due.is_empty() {
@@ -40,19 +40,8 @@ async fn renew_due(notifier: &Notifier, now: Timestamp) -> Result<(), String> {
         alerts.iter().filter_map(|alert| alert["status"]["silencedBy"].as_array()).flatten().collect();
     let mut outcome = Ok(());
     for mut silence in due.into_iter().filter(|silence| used.contains(&&silence["id"])) {
-        silence["endsAt"] = rfc3339(now.saturating_add(LENGTH)).into();
-        outcome = outcome.and(ask(notifier, Method::POST, "silences", silence.to_string()).await.map(drop));
+        silence["endsAt"] = (now + LENGTH).to_string().into();
+        outcome = outcome.and(put_silence(notifier, &silence).await);
     }
     outcome
-}
-
-async fn list(notifier: &Notifier, path: &str) -> Result<Vec<Value>, String> {
-    serde_json::from_str(&ask(notifier, Method::GET, path, String::new()).await?)
-        .map_err(|error| format!("{path}: {error}"))
-}
-
-async fn ask(notifier: &Notifier, method: Method, path: &str, body: String) -> Result<String, String> {
-    let (status, body) = notifier.ask(method, path, body.into()).await?;
-    let body = String::from_utf8_lossy(&body).into_owned();
-    if status == 200 { Ok(body) } else { Err(format!("{path}: status {status}: {}", body.trim())) }
 }

@@ -1,17 +1,15 @@
-//! Finds pushed series by the hash of their labels. Every pushed sample does that, so it should cost one cache miss.
+//! Finds ids by hash with about one cache miss.
 
 use std::hash::BuildHasher;
 
 use foldhash::fast::RandomState;
 use stdx::PagedVec;
 
-use crate::members::NONE;
-
 /// A hash table with linear probing whose clones share their pages. Its order is not part of the replicated state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PlacesByHash {
+pub struct IdsByHash {
     /// None, or a power of two, of which at least a quarter is empty.
-    cells: PagedVec<Cell>,
+    cells: PagedVec<Cell, 512>,
     len: usize,
     /// Keeps clients from choosing labels that fill one run of cells.
     mixer: RandomState,
@@ -20,35 +18,37 @@ pub(crate) struct PlacesByHash {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Cell {
     tag: u32,
-    place: u32,
+    id: u32,
 }
 
-const EMPTY: Cell = Cell { tag: 0, place: NONE };
+const EMPTY: Cell = Cell { tag: 0, id: u32::MAX };
 
-impl PlacesByHash {
-    pub(crate) fn is_empty(&self) -> bool {
+impl IdsByHash {
+    /// Whether there are no ids.
+    pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The places that were inserted with this hash, and rarely others.
-    pub(crate) fn candidates(&self, hash: u64) -> impl Iterator<Item = u32> {
+    /// The ids that were inserted with this hash, and rarely others.
+    #[inline]
+    pub fn candidates(&self, hash: u64) -> impl Iterator<Item = u32> {
         let tag = self.tag(hash);
         let run = self.positions(tag as usize).map(|at| self.cells[at]).take_while(|cell| *cell != EMPTY);
-        run.filter(move |cell| cell.tag == tag).map(|cell| cell.place)
+        run.filter(move |cell| cell.tag == tag).map(|cell| cell.id)
     }
 
-    pub(crate) fn insert(&mut self, hash: u64, place: u32) {
+    /// Adds an id, which must be less than `u32::MAX`.
+    pub fn insert(&mut self, hash: u64, id: u32) {
         self.len += 1;
         if self.len * 4 > self.cells.len() * 3 {
-            let old = std::mem::take(&mut self.cells);
-            (0..(2 * old.len()).max(16)).for_each(|_| self.cells.push(EMPTY));
-            old.iter().filter(|cell| **cell != EMPTY).for_each(|cell| self.put(*cell));
+            self.grow();
         }
-        self.put(Cell { tag: self.tag(hash), place });
+        self.put(Cell { tag: self.tag(hash), id });
     }
 
-    pub(crate) fn remove(&mut self, hash: u64, place: u32) {
-        let removed = Cell { tag: self.tag(hash), place };
+    /// Removes an id that was inserted with this hash.
+    pub fn remove(&mut self, hash: u64, id: u32) {
+        let removed = Cell { tag: self.tag(hash), id };
         let Some(found) = self.positions(removed.tag as usize).find(|at| self.cells[*at] == removed) else { return };
         self.len -= 1;
         self.replace(found, EMPTY);
@@ -61,6 +61,19 @@ impl PlacesByHash {
         }
     }
 
+    fn grow(&mut self) {
+        let mut cells = vec![EMPTY; (2 * self.cells.len()).max(16)];
+        let mask = cells.len() - 1;
+        for cell in self.cells.iter().filter(|cell| **cell != EMPTY) {
+            let mut at = cell.tag as usize & mask;
+            while cells[at] != EMPTY {
+                at = (at + 1) & mask;
+            }
+            cells[at] = *cell;
+        }
+        self.cells = cells.into_iter().collect();
+    }
+
     fn put(&mut self, cell: Cell) {
         let free = self.positions(cell.tag as usize).find(|at| self.cells[*at] == EMPTY);
         self.replace(free.expect("the table is never full"), cell);
@@ -71,11 +84,13 @@ impl PlacesByHash {
     }
 
     /// All positions, from `first` on.
+    #[inline]
     fn positions(&self, first: usize) -> impl Iterator<Item = usize> + use<> {
         let count = self.cells.len();
         (0..count).map(move |step| first.wrapping_add(step) & (count - 1))
     }
 
+    #[inline]
     fn tag(&self, hash: u64) -> u32 {
         self.mixer.hash_one(hash) as u32
     }
@@ -91,18 +106,18 @@ mod tests {
 
     proptest! {
         #[test]
-        fn places_are_found_until_they_are_removed(toggled in prop::collection::vec(0u32..90, 0..200)) {
-            let (mut table, mut model) = (PlacesByHash::default(), BTreeSet::new());
-            let hash = |place: u32| u64::from(place / 3);
-            for place in toggled {
-                if model.remove(&place) {
-                    table.remove(hash(place), place);
+        fn ids_are_found_until_they_are_removed(toggled in prop::collection::vec(0u32..90, 0..200)) {
+            let (mut table, mut model) = (IdsByHash::default(), BTreeSet::new());
+            let hash = |id: u32| u64::from(id / 3);
+            for id in toggled {
+                if model.remove(&id) {
+                    table.remove(hash(id), id);
                 } else {
-                    model.insert(place);
-                    table.insert(hash(place), place);
+                    model.insert(id);
+                    table.insert(hash(id), id);
                 }
             }
-            let found = (0..90).filter(|place| table.candidates(hash(*place)).any(|other| other == *place));
+            let found = (0..90).filter(|id| table.candidates(hash(*id)).any(|other| other == *id));
             prop_assert_eq!((table.is_empty(), found.collect()), (model.is_empty(), model));
         }
     }

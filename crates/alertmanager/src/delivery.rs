@@ -1,0 +1,43 @@
+//! What each Alertmanager does with an alert.
+
+use futures::future::{join_all, try_join};
+use model::{Labels, quote};
+use notifier::{Endpoint, Notifier};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value, json};
+
+use crate::client::decode;
+use crate::route::routes_of;
+
+/// Asks all Alertmanagers about the alert with these labels, whichever ruler sends it. Returns a JSON object for each.
+pub async fn deliveries(notifier: &Notifier, alert: &Labels) -> Value {
+    let reports = notifier.endpoints().into_iter().map(|endpoint| async move {
+        let mut report = match endpoint.labels_of(alert) {
+            None => json!({"state": "dropped"}),
+            Some(labels) => {
+                ask(&endpoint, &labels).await.unwrap_or_else(|error| json!({"state": "unreachable", "error": error}))
+            }
+        };
+        report["url"] = endpoint.url.into();
+        report
+    });
+    join_all(reports).await.into()
+}
+
+async fn ask(endpoint: &Endpoint, labels: &Labels) -> Result<Value, String> {
+    let filter = format!("alertname={}", quote(labels.value("alertname")));
+    let path = format!("alerts?filter={}", utf8_percent_encode(&filter, NON_ALPHANUMERIC));
+    let (alerts, status) = try_join(endpoint.get(&path), endpoint.get("status")).await?;
+    let sent: Value = labels.iter().collect();
+    let mut report = match decode::<Vec<Value>>("alerts", alerts)?.into_iter().find(|alert| alert["labels"] == sent) {
+        Some(alert) => json!({"state": "received", "receivedAt": alert["updatedAt"], "status": alert["status"]}),
+        None => json!({"state": "absent"}),
+    };
+    report["labels"] = sent;
+    let routes = |status: Value| routes_of(status["config"]["original"].as_str().unwrap_or_default(), labels);
+    match decode("status", status).and_then(routes) {
+        Ok(routes) => report["routes"] = json!(routes),
+        Err(error) => report["error"] = format!("read the configuration of Alertmanager: {error}").into(),
+    }
+    Ok(report)
+}

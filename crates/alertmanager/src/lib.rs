@@ -1,0 +1,14 @@
+//! What Ringwood adds to Alertmanager through its API: silences that are renewed or repeated, and a report of what became of an
+//! alert. The crate `notifier` sends the alerts.
+
+mod client;
+mod delivery;
+mod renew;
+mod route;
+mod schedule;
+mod schedules;
+
+pub use delivery::deliveries;
+pub use renew::renew_silences;
+pub use schedule::Schedule;
+pub use schedules::Schedules;

@@ -1,0 +1,148 @@
+//! Keeps schedules in the bucket, and creates their silences: see `docs/formats/silence-schedules.md`.
+
+use std::time::Duration;
+
+use bucket::{Bucket, BucketError, ErrorKind};
+use futures::{StreamExt, stream};
+use model::TenantId;
+use notifier::Notifier;
+use serde_json::{Value, json};
+use stdx::{Clock, Rng};
+
+use crate::client::{comment_of, end_silence, list, now, put_silence};
+use crate::schedule::{MAX_BYTES, Schedule};
+
+/// How long before its window a silence is created. An outage of rulers or of the bucket that is shorter has no effect.
+const LEAD: Duration = Duration::from_secs(24 * 3600);
+/// The longest time between two checks. It is random, so that two rulers rarely create the same silence.
+const INTERVAL_MS: u64 = 600_000;
+/// How long the bucket is retried.
+const DEADLINE: Duration = Duration::from_secs(5);
+const CONCURRENT_READS: usize = 16;
+
+/// The schedules of a tenant.
+#[derive(Clone)]
+pub struct Schedules {
+    bucket: Bucket,
+    folder: String,
+    notifier: Notifier,
+    clock: Clock,
+}
+
+impl Schedules {
+    /// The schedules for the Alertmanagers of `notifier`.
+    pub fn new(bucket: &Bucket, tenant: &TenantId, notifier: Notifier, clock: Clock) -> Self {
+        Self { bucket: bucket.with_deadline(DEADLINE), folder: format!("silence-schedules/{tenant}"), notifier, clock }
+    }
+
+    /// All schedules as JSON, each with its id and its next window. One that can't be read has only `id` and `error`.
+    ///
+    /// # Errors
+    /// If the bucket can't be listed.
+    pub async fn list(&self) -> Result<Value, String> {
+        let shown = |(id, schedule): (String, Result<Schedule, String>)| match schedule {
+            Ok(schedule) => {
+                let next = schedule.windows(now(&self.clock)).next().map(|window| window.start.to_string());
+                json!({"id": id, "schedule": schedule.spec, "next": next})
+            }
+            Err(error) => json!({"id": id, "error": error}),
+        };
+        Ok(self.load().await?.into_iter().map(shown).collect())
+    }
+
+    /// Adds a schedule, and creates the silences that are due. Returns its id. Repeating the call has no further effect.
+    ///
+    /// # Errors
+    /// If the bucket or Alertmanager fails.
+    pub async fn add(&self, schedule: &Schedule) -> Result<String, String> {
+        let (mut silences, json) = (list(&self.notifier, "silences").await?, schedule.spec.to_json());
+        let id = format!("{:016x}", xxhash_rust::xxh3::xxh3_64(json.as_bytes()));
+        match self.bucket.create(&format!("{}/{id}", self.folder), json.into()).await {
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(failed(&error)),
+            // The same schedule may have been removed a moment ago.
+            _ => silences.retain(|silence| !has_expired(silence)),
+        }
+        self.create_due(&id, schedule, &silences).await?;
+        Ok(id)
+    }
+
+    /// Removes a schedule, and ends its silences.
+    ///
+    /// # Errors
+    /// If the bucket or Alertmanager fails.
+    pub async fn remove(&self, id: &str) -> Result<(), String> {
+        let (silences, mark) = (list(&self.notifier, "silences").await?, mark_of(id));
+        for silence in silences.iter().filter(|it| comment_of(it).contains(&mark) && !has_expired(it)) {
+            end_silence(&self.notifier, silence).await?;
+        }
+        self.bucket.delete(&format!("{}/{id}", self.folder)).await.map_err(|error| failed(&error))
+    }
+
+    /// Creates silences before their windows. Never returns.
+    pub async fn run(self, rng: Rng) {
+        loop {
+            self.clock.sleep(Duration::from_millis(rng.below(INTERVAL_MS))).await;
+            if !self.notifier.endpoints().is_empty()
+                && let Err(error) = self.create_all_due().await
+            {
+                tracing::warn!(error, "can't create scheduled silences");
+            }
+        }
+    }
+
+    async fn create_all_due(&self) -> Result<(), String> {
+        let schedules = self.load().await?;
+        if schedules.is_empty() {
+            return Ok(());
+        }
+        let silences = list(&self.notifier, "silences").await?;
+        for (id, schedule) in schedules {
+            if let Err(error) = async { self.create_due(&id, &schedule?, &silences).await }.await {
+                tracing::warn!(schedule = id, error, "can't create a scheduled silence");
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates the silences that are due and not among `silences`. So one that a person has ended stays ended.
+    async fn create_due(&self, id: &str, schedule: &Schedule, silences: &[Value]) -> Result<(), String> {
+        let (now, spec) = (now(&self.clock), &schedule.spec);
+        let due: Vec<_> = schedule.windows(now).take_while(|window| window.start <= now + LEAD).collect();
+        for window in due {
+            let mark = format!("{}{}]", mark_of(id), window.start);
+            if !silences.iter().any(|silence| comment_of(silence).contains(&mark)) {
+                let silence = json!({
+                    "matchers": spec.matchers,
+                    "startsAt": window.start.to_string(),
+                    "endsAt": window.end.to_string(),
+                    "createdBy": spec.created_by,
+                    "comment": format!("{} {mark}", spec.comment),
+                });
+                put_silence(&self.notifier, &silence).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn load(&self) -> Result<Vec<(String, Result<Schedule, String>)>, String> {
+        let listed = self.bucket.list(&self.folder).await.map_err(|error| failed(&error))?;
+        let reads = stream::iter(listed).map(|object| async move {
+            let json = self.bucket.read(&object.key, MAX_BYTES as u64).await.map_err(|error| failed(&error));
+            (object.key.rsplit('/').next().unwrap_or_default().to_owned(), json.and_then(|json| Schedule::parse(&json)))
+        });
+        Ok(reads.buffered(CONCURRENT_READS).collect().await)
+    }
+}
+
+/// What the comments of a schedule's silences have before the start of their window.
+fn mark_of(id: &str) -> String {
+    format!("[schedule {id} ")
+}
+
+fn has_expired(silence: &Value) -> bool {
+    silence["status"]["state"] == "expired"
+}
+
+fn failed(error: &BucketError) -> String {
+    stdx::error_chain(error)
+}

@@ -1,0 +1,47 @@
+//! Measures the files of an ingester, for metrics and for `--storage.disk-limit`.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fs, io};
+
+use ingester::Ingester;
+use telemetry::Gauge;
+
+use super::Process;
+
+const INTERVAL: Duration = Duration::from_secs(30);
+
+pub(super) fn watch(process: &Process, ingester: &Arc<Ingester>) {
+    let gauge = |name, help| -> Gauge { process.registry.register(name, help, Gauge::default()) };
+    let used = gauge("ingester_disk_bytes", "Size of the ingester's log and snapshots.");
+    let limit = process.flags.storage_disk_limit;
+    gauge("ingester_disk_limit_bytes", "Size of log and snapshots above which new series are refused; 0 for no limit.")
+        .set(limit.map_or(0, |limit| limit.bytes() as i64));
+    let (folder, ingester) = (process.flags.storage_path.join("node"), ingester.clone());
+    let (clock, pool) = (process.clock.clone(), process.pools.reading.clone());
+    process.tasks.spawn_until_stopped("disk-usage", async move {
+        loop {
+            let folder = folder.clone();
+            match pool.run(move || bytes_at(&folder)).await {
+                Ok(bytes) => {
+                    used.set(bytes as i64);
+                    ingester.refuse_new_series(limit.filter(|limit| bytes > limit.bytes()).map(|limit| {
+                        format!("the node's files exceed {limit}: raise --storage.disk-limit (Helm: ingester.persistentVolume.size)")
+                    }));
+                }
+                Err(error) => tracing::warn!(%error, "can't measure the files of the ingester"),
+            }
+            clock.sleep(INTERVAL).await;
+        }
+    });
+}
+
+/// The size of a file, or of all files below a folder. What is deleted meanwhile counts as empty.
+fn bytes_at(path: &Path) -> io::Result<u64> {
+    let size = fs::metadata(path).and_then(|found| match found.is_dir() {
+        true => fs::read_dir(path)?.map(|entry| bytes_at(&entry?.path())).sum(),
+        false => Ok(found.len()),
+    });
+    size.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(0) } else { Err(error) })
+}

@@ -1,0 +1,144 @@
+//! Label sets without an allocation of their own, for paths that handle one set per sample.
+
+use std::fmt;
+
+use super::{Iter, Labels, take_pair};
+use crate::SeriesHash;
+
+/// A borrowed [`Labels`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct LabelsRef<'a>(&'a str);
+
+impl Labels {
+    /// Borrows the set.
+    #[inline]
+    pub fn borrowed(&self) -> LabelsRef<'_> {
+        LabelsRef(&self.0)
+    }
+}
+
+impl<'a> LabelsRef<'a> {
+    /// The set whose canonical bytes these are; `None` if they are invalid.
+    pub fn from_canonical_bytes(bytes: &'a [u8]) -> Option<Self> {
+        let text = simdutf8::basic::from_utf8(bytes).ok()?;
+        let (mut rest, mut last) = (text, None);
+        while !rest.is_empty() {
+            let (name, value) = take_pair(&mut rest)?;
+            if value.is_empty() || last.is_some_and(|last| !is_before(last, name)) {
+                return None;
+            }
+            last = Some(name);
+        }
+        Some(Self(text))
+    }
+
+    /// Builds a set of names and values in `scratch`. `None` unless they are as senders usually have them: valid UTF-8, sorted by
+    /// name, and each of 1 to 127 bytes.
+    pub fn from_usual_pairs(pairs: &[[&[u8]; 2]], scratch: &'a mut Vec<u8>) -> Option<Self> {
+        let length = |text: &[u8]| (1..128).contains(&text.len()).then_some(text.len() as u8);
+        scratch.clear();
+        for [name, value] in pairs {
+            scratch.extend_from_slice(&[length(name)?, length(value)?]);
+            scratch.extend_from_slice(name);
+            scratch.extend_from_slice(value);
+        }
+        Self::from_canonical_bytes(scratch)
+    }
+
+    /// The pairs, in order of their names.
+    #[inline]
+    pub fn iter(self) -> Iter<'a> {
+        Iter { rest: self.0 }
+    }
+
+    /// See [`Labels::get`].
+    #[inline]
+    pub fn get(self, name: &str) -> Option<&'a str> {
+        let mut candidates = self.iter().take_while(|(other, _)| other.as_bytes().first() <= name.as_bytes().first());
+        candidates.find(|(candidate, _)| *candidate == name).map(|(_, value)| value)
+    }
+
+    /// See [`Labels::series_hash`].
+    pub fn series_hash(self) -> SeriesHash {
+        SeriesHash(xxhash_rust::xxh3::xxh3_64(self.0.as_bytes()))
+    }
+
+    /// See [`Labels::canonical_bytes`].
+    #[inline]
+    pub fn canonical_bytes(self) -> &'a [u8] {
+        self.0.as_bytes()
+    }
+
+    /// Copies the set.
+    pub fn to_labels(self) -> Labels {
+        Labels(self.0.into())
+    }
+}
+
+/// `one < other`. The first bytes of label names usually decide, which saves a call of `memcmp`.
+#[inline]
+fn is_before(one: &str, other: &str) -> bool {
+    one.as_bytes().first() < other.as_bytes().first() || one < other
+}
+
+impl fmt::Display for LabelsRef<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.to_labels(), f)
+    }
+}
+
+impl fmt::Debug for LabelsRef<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// Label sets in one buffer.
+#[derive(Clone, Debug, Default)]
+pub struct LabelsList {
+    text: String,
+    ends: Vec<usize>,
+}
+
+impl LabelsList {
+    /// Makes room for `count` more sets with `bytes` in all.
+    pub fn reserve(&mut self, count: usize, bytes: usize) {
+        self.ends.reserve(count);
+        self.text.reserve(bytes);
+    }
+
+    /// Adds a set.
+    #[inline]
+    pub fn push(&mut self, labels: LabelsRef<'_>) {
+        self.text.push_str(labels.0);
+        self.ends.push(self.text.len());
+    }
+
+    /// The set at a position.
+    ///
+    /// # Panics
+    /// If there are fewer sets.
+    #[inline]
+    pub fn get(&self, at: usize) -> LabelsRef<'_> {
+        let start = at.checked_sub(1).map_or(0, |before| self.ends[before]);
+        LabelsRef(&self.text[start..self.ends[at]])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unusual_pairs_are_left_to_the_caller() {
+        let read = |pairs: &[[&[u8]; 2]]| LabelsRef::from_usual_pairs(pairs, &mut Vec::new()).map(LabelsRef::to_labels);
+        let expected = Labels::from_pairs([("a", "é"), ("ab", "1")]);
+        assert_eq!(read(&[[b"a", "é".as_bytes()], [b"ab", b"1"]]), Some(expected));
+        assert_eq!(read(&[[b"ab", b"1"], [b"aa", b"1"]]), None);
+        assert_eq!(read(&[[b"a", b"1"], [b"a", b"2"]]), None);
+        assert_eq!(read(&[[b"", b"1"]]), None);
+        assert_eq!(read(&[[b"a", b""]]), None);
+        assert_eq!(read(&[[b"a", &[b'x'; 128]]]), None);
+        assert_eq!(read(&[[b"a\xc3", b"\xa9"]]), None, "a character must not span name and value");
+    }
+}

@@ -1,0 +1,156 @@
+//! Evaluates recording rules over the past, on request.
+//!
+//! A backfill keeps no state between its slices, so that any ruler can continue it from the end of the last one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use model::{Labels, STALE_NAN, TimeRange, Timestamp, Value};
+use receiver::WriteError;
+use record::PushedBatch;
+use rules::{Group, Rule};
+use series::Consistency;
+use template::Sample;
+
+use crate::catch_up::at;
+use crate::failure::Failure;
+use crate::group_loop::Shared;
+use crate::queries::RuleQueries;
+use crate::schedule::Schedule;
+
+/// The number of evaluations in a slice, of the rule with the shortest interval.
+const SLICE_TICKS: i64 = 120;
+
+/// Recording rules, and the range for which they are still to be evaluated.
+pub struct Backfill {
+    shared: Arc<Shared>,
+    /// Each after those whose results it needs.
+    rules: Vec<RuleOf>,
+    rest: TimeRange,
+}
+
+/// A group and the position of a rule in it.
+#[derive(Clone)]
+struct RuleOf(Arc<Group>, usize);
+
+impl RuleOf {
+    fn rule(&self) -> &Rule {
+        &self.0.rules[self.1]
+    }
+
+    fn needs(&self, other: &Self) -> bool {
+        let (own, theirs) = (&self.0.scope, &other.0.scope);
+        (own == theirs || own.is_empty() || theirs.is_empty()) && rules::needs(self.rule(), other.rule())
+    }
+}
+
+impl Backfill {
+    pub(crate) fn new<'a>(
+        shared: Arc<Shared>,
+        groups: impl Iterator<Item = &'a Arc<Group>>,
+        metric: &str,
+        range: TimeRange,
+    ) -> Result<Self, WriteError> {
+        let all = groups.flat_map(|group| (0..group.rules.len()).map(|at| RuleOf(group.clone(), at)));
+        let all: Vec<RuleOf> = all.filter(|it| it.rule().alerting().is_none()).collect();
+        let mut ordered = Vec::new();
+        for at in (0..all.len()).filter(|at| all[*at].rule().name == metric) {
+            visit(at, &all, &mut BTreeSet::new(), &mut ordered)?;
+        }
+        if ordered.is_empty() {
+            return Err(WriteError::Invalid(format!("no rule records {metric:?}")));
+        }
+        Ok(Self { shared, rules: ordered.into_iter().map(|at| all[at].clone()).collect(), rest: range })
+    }
+
+    /// The time from which on nothing is evaluated yet; `None` at the end.
+    pub fn next_start(&self) -> Option<Timestamp> {
+        (!self.rest.is_empty()).then(|| self.rest.start())
+    }
+
+    /// Evaluates the next slice of the range, and passes the results of each rule to `store`. Returns the number of samples.
+    ///
+    /// All backfills of a ruler together evaluate one expression at a time, for at most half of the time.
+    ///
+    /// # Errors
+    /// If a rule can't be evaluated, or `store` fails.
+    pub async fn advance<F>(&mut self, store: impl Fn(PushedBatch) -> F) -> Result<usize, WriteError>
+    where
+        F: Future<Output = Result<(), WriteError>>,
+    {
+        let _permit = self.shared.backfill_permit.acquire().await.expect("the semaphore is never closed");
+        let (clock, started) = (&self.shared.clock, self.shared.clock.now());
+        let shortest_ms = self.rules.iter().map(|it| Schedule::of(&it.0).interval_ms).min().unwrap_or(1);
+        let end = Timestamp(self.rest.start().as_ms().saturating_add(shortest_ms.saturating_mul(SLICE_TICKS)))
+            .min(self.rest.end());
+        let mut samples = 0;
+        for rule in &self.rules {
+            let batch = self.evaluate(rule, TimeRange::new(self.rest.start(), end)).await.map_err(|failure| {
+                let message =
+                    format!("{}: group {:?}, rule {:?}: {failure}", rule.0.file, rule.0.name, rule.rule().name);
+                if failure.is_temporary { WriteError::Unavailable(message) } else { WriteError::Invalid(message) }
+            })?;
+            samples += batch.sample_count();
+            store(batch).await?;
+        }
+        clock.sleep(clock.now() - started).await;
+        self.rest = TimeRange::new(end, self.rest.end());
+        Ok(samples)
+    }
+
+    /// The samples and staleness markers that a ruler would have stored in a range.
+    async fn evaluate(&self, of: &RuleOf, range: TimeRange) -> Result<PushedBatch, Failure> {
+        let (group, rule, schedule) = (&of.0, of.rule(), Schedule::of(&of.0));
+        let schedule = Schedule { phase_ms: at(group, schedule.phase_ms).time_ms, ..schedule };
+        // The evaluation before the range tells which series end at its start.
+        let end_ms = range.end().as_ms().min(at(group, self.shared.clock.wall_ms()).time_ms);
+        let (first_ms, last_ms) = (schedule.at_or_before(range.start().as_ms() - 1), schedule.at_or_before(end_ms - 1));
+        let mut batch = PushedBatch::default();
+        if last_ms <= first_ms {
+            return Ok(batch);
+        }
+        let queries = RuleQueries::new(&self.shared.storage.queries(Consistency::Strong), rule, &group.scope);
+        let mut by_time: BTreeMap<i64, Vec<Sample>> = BTreeMap::new();
+        for series in queries.range(first_ms, last_ms, schedule.interval_ms).await?.iter() {
+            let floats = series.floats.into_iter().map(|(time, value)| (time, Value::Float(value)));
+            for (time, value) in
+                floats.chain(series.histograms.into_iter().map(|(time, it)| (time, Value::Histogram(it))))
+            {
+                by_time.entry(time).or_default().push(Sample { labels: series.labels.clone(), value });
+            }
+        }
+        let mut recorded: BTreeMap<Labels, BTreeMap<i64, Value>> = BTreeMap::new();
+        for (time, results) in by_time {
+            for (labels, value) in
+                rule.record(results, group.limit).map_err(|error| Failure::permanent(error.to_string()))?
+            {
+                // The next result of the series replaces the marker.
+                recorded
+                    .entry(labels)
+                    .or_default()
+                    .extend([(time, value), (time + schedule.interval_ms, Value::Float(STALE_NAN))]);
+            }
+            tokio::task::yield_now().await;
+        }
+        for (labels, samples) in recorded {
+            batch.begin(labels.borrowed());
+            samples.range(first_ms + 1..=last_ms).for_each(|(time, value)| batch.add_sample(*time, value.clone(), 0));
+        }
+        Ok(batch)
+    }
+}
+
+/// Adds a rule to `ordered`, after those that it needs.
+fn visit(at: usize, all: &[RuleOf], visited: &mut BTreeSet<usize>, ordered: &mut Vec<usize>) -> Result<(), WriteError> {
+    if ordered.contains(&at) {
+        return Ok(());
+    }
+    if !visited.insert(at) {
+        return Err(WriteError::Invalid(format!("the rule {:?} needs its own results", all[at].rule().name)));
+    }
+    for other in (0..all.len()).filter(|other| all[at].needs(&all[*other])) {
+        visit(other, all, visited, ordered)?;
+    }
+    ordered.push(at);
+    Ok(())
+}

@@ -1,0 +1,88 @@
+//! Restores the alerts of a rule from the series that are stored with its results.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::{Labels, METRIC_NAME, Value};
+use rules::{ALERTS_FOR_STATE, Alerts, At, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS, Rule, StoredAlert};
+use series::Consistency;
+
+use crate::catch_up::at;
+use crate::failure::Failure;
+use crate::group_loop::{Order, Shared};
+use crate::queries::{EngineQueries, RuleQueries};
+use crate::schedule::Schedule;
+
+/// The storage for restoring the rules of one group.
+pub(crate) fn queries(shared: &Shared) -> EngineQueries {
+    shared.storage.queries_for(Consistency::Strong, [ALERTS_FOR_STATE, KEEP_FIRING_SINCE].map(str::to_owned).into())
+}
+
+/// The alerts of a rule as of the evaluations up to `now`.
+pub(crate) async fn restore(
+    rule: &Rule,
+    order: &Order,
+    now: At,
+    shared: &Shared,
+    queries: &EngineQueries,
+) -> Result<Alerts, Failure> {
+    let (group, restoring) = (&order.group, order.restoring(rule, shared));
+    let (mut alerts, mut ticks) = (Alerts::default(), BTreeSet::new());
+    for stored in read(rule, now, shared, queries).await? {
+        if alerts.restore(rule, &stored, now.tick_ms, &restoring) {
+            let before = |since_ms| since_ms - Schedule::of(group).interval_ms;
+            ticks.insert(stored.keep_firing_since_ms.map_or(stored.last_tick_ms, before));
+        }
+    }
+    // Annotations are not stored. They come from the last evaluation in which the expression had a result for the alert.
+    let (context, queries, started) =
+        (shared.context_of(group), RuleQueries::new(queries, rule, &group.scope), shared.clock.now());
+    for tick_ms in ticks.into_iter().rev() {
+        if let Err(error) = rule.describe(at(group, tick_ms), &mut alerts, &context, &queries).await {
+            tracing::warn!(rule = rule.name, %error, "can't restore the annotations of alerts");
+            break;
+        }
+        // The present must not wait for alerts that were resolved long ago.
+        if shared.clock.now() - started > group.interval / 10 {
+            break;
+        }
+    }
+    Ok(alerts)
+}
+
+async fn read(rule: &Rule, now: At, shared: &Shared, queries: &EngineQueries) -> Result<Vec<StoredAlert>, Failure> {
+    let (selector, offset_ms) = (rule.stored_alerts(ALERTS_FOR_STATE), now.tick_ms - now.time_ms);
+    let ms = |seconds: &f64| (seconds * 1000.0).round() as i64;
+    let values = |expression: String| async move {
+        let samples = queries.evaluate(&expression, now.time_ms, Some(shared.outage_tolerance)).await?;
+        let floats = samples.into_iter().filter_map(|sample| match sample.value {
+            Value::Float(value) => Some((sample.labels.without(&[METRIC_NAME]), value)),
+            Value::Histogram(_) => None,
+        });
+        Ok::<BTreeMap<Labels, f64>, Failure>(floats.collect())
+    };
+    let mut last = BTreeMap::new();
+    for series in queries.matrix(&format!("{selector}[{RESOLVED_RETENTION_MS}ms]"), now.time_ms).await?.iter() {
+        last.extend(
+            series.floats.last().map(|(time, since)| (series.labels.without(&[METRIC_NAME]), (*time, *since, true))),
+        );
+    }
+    let active = values(selector.clone()).await?;
+    if !active.is_empty() {
+        for (labels, time) in values(format!("timestamp({selector})")).await? {
+            last.extend(active.get(&labels).map(|since| (labels, (ms(&time), *since, false))));
+        }
+    }
+    if last.is_empty() {
+        return Ok(Vec::new());
+    }
+    let selector = rule.stored_alerts(KEEP_FIRING_SINCE);
+    let kept = [
+        values(selector.clone()).await?,
+        values(format!("last_over_time({selector}[{RESOLVED_RETENTION_MS}ms])")).await?,
+    ];
+    let stored = last.into_iter().map(|(labels, (time_ms, since_seconds, has_ended))| {
+        let keep_firing_since_ms = kept[usize::from(has_ended)].get(&labels).map(ms);
+        StoredAlert { labels, last_tick_ms: time_ms + offset_ms, since_seconds, keep_firing_since_ms, has_ended }
+    });
+    Ok(stored.collect())
+}
