@@ -20,7 +20,11 @@ export function mutingOf(labels: Labels, managed: ManagedAlert[]): Muting | null
   const entries = Object.entries(labels);
   const found = managed.find((alert) => entries.every(([name, value]) => alert.labels[name] === value));
   if (!found) return null;
-  const { silencedBy = [], inhibitedBy = [], mutedBy = [] } = found.status;
-  const reason = silencedBy.length ? "silenced" : inhibitedBy.length ? "inhibited by another alert" : mutedBy.length ? "muted at this time" : "";
+  const reason = reasonOf(found.status);
   return { isMuted: reason !== "", reason, receivers: (found.receivers ?? []).map((receiver) => receiver.name) };
+}
+
+/** Why an alert is muted; empty if it is not. */
+export function reasonOf({ silencedBy, inhibitedBy, mutedBy }: ManagedAlert["status"]): string {
+  return silencedBy?.length ? "silenced" : inhibitedBy?.length ? "inhibited by another alert" : mutedBy?.length ? "muted at this time" : "";
 }

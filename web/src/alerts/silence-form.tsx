@@ -11,6 +11,7 @@ import { recall, remember, useSettings } from "../state/settings.ts";
 import { formatDuration, parseDuration } from "../text/duration.ts";
 import { count } from "../text/number.ts";
 import { formatTime } from "../text/time.ts";
+import { defaultWeekly, type Weekly, WeeklyInput } from "./schedules.tsx";
 import { fault, fromOperator, muted, operator, type SilenceMatcher } from "./silence.ts";
 
 const LENGTHS = ["30m", "2h", "8h", "1d", "7d"];
@@ -28,6 +29,7 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
   const [error, setError] = useState<Error>();
   const canRenew = useAnswer<Record<string, string>>("status/flags").answer?.data["alertmanager.renew-silences"] === "true";
   const [isRenewed, setRenewed] = useState(false);
+  const [weekly, setWeekly] = useState<Weekly | null>(null);
   const seconds = parseDuration(length);
   const wrong = fault(matchers) || (seconds ? "" : `${length || "Nothing"} is no duration, such as 2h.`);
   const found = muted(matchers, alerts);
@@ -40,7 +42,8 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
     try {
       const time = (at: number) => new Date(at * 1000).toISOString();
       const text = isRenewed ? `${RENEWED.mark} ${comment}` : comment;
-      await tell("alertmanagers/silences", "POST", { matchers, startsAt: time(from), endsAt: time(from + (seconds ?? 0)), createdBy: author, comment: text });
+      if (weekly) await tell("alertmanagers/schedules", "POST", { matchers, ...weekly, duration: formatDuration(seconds ?? 0), createdBy: author, comment });
+      else await tell("alertmanagers/silences", "POST", { matchers, startsAt: time(from), endsAt: time(from + (seconds ?? 0)), createdBy: author, comment: text });
       done();
     } catch (fault) {
       setError(fault as Error);
@@ -69,7 +72,10 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
         </button>
       </fieldset>
       <div class="controls">
-        <TimeInput label="From" value={start} change={setStart} />
+        <label>
+          <input type="checkbox" checked={weekly !== null} onChange={() => setWeekly(weekly ? null : defaultWeekly())} /> Every week
+        </label>
+        {weekly ? <WeeklyInput value={weekly} change={setWeekly} /> : <TimeInput label="From" value={start} change={setStart} />}
         <label>
           for <input size={5} value={length} list="lengths" onInput={(event) => setLength(event.currentTarget.value)} />
         </label>
@@ -78,8 +84,8 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
             <option key={each}>{each}</option>
           ))}
         </datalist>
-        {seconds && <span class="quiet">{`until ${formatTime(Math.round(from + seconds))} (${formatDuration(seconds)})`}</span>}
-        {canRenew && (
+        {seconds && !weekly && <span class="quiet">{`until ${formatTime(Math.round(from + seconds))} (${formatDuration(seconds)})`}</span>}
+        {canRenew && !weekly && (
           <label>
             <input type="checkbox" checked={isRenewed} onChange={() => (setRenewed(!isRenewed), isRenewed || setLength(RENEWED.length))} /> I am on it: renew it
             until the alerts end

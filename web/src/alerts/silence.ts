@@ -1,6 +1,7 @@
 /** Silences as Alertmanager's API has them. */
 
 import type { Alert, Labels } from "../api/types.ts";
+import { labelName, quote } from "../text/series.ts";
 
 export interface SilenceMatcher {
   name: string;
@@ -22,6 +23,11 @@ export interface Silence {
 
 export function operator({ isRegex, isEqual }: SilenceMatcher): string {
   return `${isEqual ? "=" : "!"}${isRegex ? "~" : isEqual ? "" : "="}`;
+}
+
+/** Matchers as in PromQL, without braces. */
+export function matchersText(matchers: SilenceMatcher[]): string {
+  return matchers.map((each) => `${labelName(each.name)}${operator(each)}${quote(each.value)}`).join(", ");
 }
 
 export function fromOperator(text: string): Pick<SilenceMatcher, "isRegex" | "isEqual"> {

@@ -3,10 +3,12 @@
 import { useMemo, useState } from "preact/hooks";
 
 import type { Alert, AlertingRule, Labels, RuleGroup } from "../api/types.ts";
+import { Delivery } from "../alerts/delivery.tsx";
 import { AlertFrequency } from "../alerts/frequency.tsx";
 import { AlertHistory } from "../alerts/history.tsx";
 import { type ManagedAlert, type Muting, mutingOf } from "../alerts/muting.ts";
 import { Ago, Failure, Filter, LabelList, LinkedText, matcher, PageLink, queryParameters, Remarks, State } from "../parts/basics.tsx";
+import { Disclosure } from "../parts/disclosure.tsx";
 import { GrowingTable, useGrowing } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useParameter } from "../state/location.ts";
@@ -127,6 +129,9 @@ function AlertTable({ rule, alerts, mutings }: { rule: AlertingRule; alerts: Ale
             <>
               <LabelList labels={alert.labels} without={own} />
               <Annotations annotations={alert.annotations} />
+              <Disclosure title="Notifications">
+                <Delivery alert={alert} />
+              </Disclosure>
             </>
           ),
         },

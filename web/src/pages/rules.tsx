@@ -3,7 +3,9 @@
 import { useMemo } from "preact/hooks";
 
 import type { Rule, RuleGroup } from "../api/types.ts";
+import { Backfill } from "../parts/backfill.tsx";
 import { Ago, Choice, Failure, Filter, LabelList, matcher, PageLink, queryParameters, Remarks, State } from "../parts/basics.tsx";
+import { Disclosure } from "../parts/disclosure.tsx";
 import { useGrowing } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useParameter } from "../state/location.ts";
@@ -17,6 +19,7 @@ export default function RulesPage() {
   const { answer, error, again } = useAnswer<{ groups: RuleGroup[] }>("rules", { exclude_alerts: true, lint: true }, 15);
   const [filter, setFilter] = useParameter("search");
   const [health, setHealth] = useParameter("health", "all");
+  const canBackfill = useAnswer<Record<string, string>>("status/flags").answer?.data["rules.enable-backfill"] === "true";
   const groups = answer?.data.groups ?? [];
   const found = useMemo(() => {
     const matches = matcher(filter);
@@ -39,7 +42,7 @@ export default function RulesPage() {
       <Failure error={error} again={again} />
       <Remarks warnings={answer?.warnings} infos={answer?.infos} />
       {found.filter((group) => group.rules.some((rule) => visible.has(rule))).map((group) => (
-        <GroupView key={`${group.file};${group.name}`} group={group} shown={group.rules.filter((rule) => visible.has(rule))} />
+        <GroupView key={`${group.file};${group.name}`} group={group} canBackfill={canBackfill} shown={group.rules.filter((rule) => visible.has(rule))} />
       ))}
       {end}
       {answer && found.length === 0 && <p class="quiet">{groups.length ? "No rule matches." : "There are no rules. The configuration names them in rule_files."}</p>}
@@ -47,7 +50,7 @@ export default function RulesPage() {
   );
 }
 
-function GroupView({ group, shown }: { group: RuleGroup; shown: Rule[] }) {
+function GroupView({ group, shown, canBackfill }: { group: RuleGroup; shown: Rule[]; canBackfill: boolean }) {
   const isSlow = group.evaluationTime > group.interval;
   return (
     <details class="rule" open>
@@ -76,6 +79,11 @@ function GroupView({ group, shown }: { group: RuleGroup; shown: Rule[] }) {
                 <td>
                   {rule.type === "alerting" ? <PageLink page="alerts" parameters={{ search: rule.name }}>{rule.name}</PageLink> : <code>{rule.name}</code>}{" "}
                   <LabelList labels={rule.labels} />
+                  {canBackfill && rule.type === "recording" && (
+                    <Disclosure key={rule.name} title="Backfill">
+                      <Backfill record={rule.name} />
+                    </Disclosure>
+                  )}
                 </td>
                 <td>
                   <PageLink page="query" parameters={queryParameters(rule.query, "table")}>

@@ -4,14 +4,16 @@ import { useState } from "preact/hooks";
 
 import { tell } from "../api/client.ts";
 import type { Alert, Labels } from "../api/types.ts";
-import { muted, operator, type Silence } from "../alerts/silence.ts";
+import { EndedAlerts } from "../alerts/ended.tsx";
+import { type Scheduled, Schedules } from "../alerts/schedules.tsx";
+import { matchersText, muted, type Silence } from "../alerts/silence.ts";
 import { SilenceForm } from "../alerts/silence-form.tsx";
 import { Choice, Failure, Filter, matcher, State } from "../parts/basics.tsx";
+import { Disclosure } from "../parts/disclosure.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { setParameters, useParameter } from "../state/location.ts";
 import { useSettings } from "../state/settings.ts";
-import { quote } from "../text/series.ts";
 import { formatTime, readTime } from "../text/time.ts";
 
 const KINDS = { active: "good", pending: "warning", expired: "quiet" } as const;
@@ -19,24 +21,26 @@ const KINDS = { active: "good", pending: "warning", expired: "quiet" } as const;
 export default function SilencesPage() {
   useSettings();
   const silences = useAnswer<Silence[]>("alertmanagers/silences", {}, 15);
+  const schedules = useAnswer<Scheduled[]>("alertmanagers/schedules", {}, 60);
   const alerts = useAnswer<{ alerts: Alert[] }>("alerts", {}, 15).answer?.data.alerts ?? [];
   const [wanted] = useParameter("new");
   const [state, setState] = useParameter("state", "current");
   const [filter, setFilter] = useParameter("search");
   const [error, setError] = useState<Error>();
   const matches = matcher(filter);
-  const text = (silence: Silence) => silence.matchers.map((each) => `${each.name}${operator(each)}${quote(each.value)}`).join(", ");
+  const text = (silence: Silence) => matchersText(silence.matchers);
   const found = (silences.answer?.data ?? []).filter(
     (silence) => (state === "expired") === (silence.status.state === "expired") && matches(`${text(silence)} ${silence.comment} ${silence.createdBy}`),
   );
-  const end = async (silence: Silence) => {
+  const reload = () => [silences, schedules].forEach((each) => each.again());
+  const remove = async (kind: "silences" | "schedules", id: string) => {
     try {
-      await tell(`alertmanagers/silences/${encodeURIComponent(silence.id)}`, "DELETE");
+      await tell(`alertmanagers/${kind}/${encodeURIComponent(id)}`, "DELETE");
       setError(undefined);
     } catch (fault) {
       setError(fault as Error);
     }
-    silences.again();
+    reload();
   };
   return (
     <>
@@ -55,7 +59,7 @@ export default function SilencesPage() {
           alerts={alerts}
           done={() => {
             setParameters({ new: "" });
-            silences.again();
+            reload();
           }}
         />
       )}
@@ -68,7 +72,20 @@ export default function SilencesPage() {
           empty={filter ? "No silence matches." : "There are no silences."}
           columns={[
             { title: "State", order: (silence) => silence.status.state, cell: ({ status }) => <State kind={KINDS[status.state]}>{status.state}</State> },
-            { title: "Alerts", order: text, cell: (silence) => <code>{text(silence)}</code> },
+            {
+              title: "Alerts",
+              order: text,
+              cell: (silence) => (
+                <>
+                  <code>{text(silence)}</code>
+                  {silence.status.state !== "pending" && (
+                    <Disclosure title="Ended while silenced">
+                      <EndedAlerts silence={silence} />
+                    </Disclosure>
+                  )}
+                </>
+              ),
+            },
             {
               title: "Mutes now",
               isNumber: true,
@@ -81,7 +98,7 @@ export default function SilencesPage() {
               title: "",
               cell: (silence) =>
                 silence.status.state === "expired" ? null : (
-                  <button type="button" onClick={() => end(silence)}>
+                  <button type="button" onClick={() => remove("silences", silence.id)}>
                     End
                   </button>
                 ),
@@ -89,6 +106,7 @@ export default function SilencesPage() {
           ]}
         />
       )}
+      {silences.answer && <Schedules loaded={schedules} remove={(id) => remove("schedules", id)} />}
     </>
   );
 }

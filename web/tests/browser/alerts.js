@@ -15,7 +15,12 @@ test("a firing alert is silenced, and the silence is ended", () =>
     await page.getByRole("table", { name: "Silences" }).getByText("[until resolved] maintenance").waitFor();
     await page.getByRole("link", { name: "Alerts" }).click();
     await page.locator("details.rule", { hasText: "TargetDown" }).getByText("silenced").waitFor();
+    await page.locator("details.rule", { hasText: "TargetDown" }).getByText("Notifications").click();
+    await sees(page, "No message is sent: the alert is silenced.");
+    await sees(page, "is notified 30s after the first alert of a group");
     await page.getByRole("link", { name: "Silences" }).first().click();
+    await page.getByText("Ended while silenced").click();
+    await sees(page, "No alert that fired before this silence has ended during it.");
     await page.getByRole("button", { name: "End", exact: true }).click();
     await sees(page, "There are no silences.");
   }));
@@ -29,4 +34,28 @@ test("an alert has a history, and a rule that fails says why", () =>
     await page.getByRole("link", { name: "Rules" }).click();
     await page.getByRole("button", { name: "1 failed" }).click();
     await sees(page, "many-to-many matching not allowed");
+  }));
+
+test("a weekly schedule creates silences until it is removed", () =>
+  open(`silences?new=${encodeURIComponent('{"job":"backup"}')}`, async (page) => {
+    await page.getByLabel("Every week").check();
+    await page.getByLabel("Time zone").fill("Asia/Tokyo");
+    await page.getByLabel("Your name").fill("Jo");
+    await page.getByLabel("Comment").fill("nightly");
+    await page.getByRole("button", { name: "Create silence" }).click();
+    await sees(page, "weekdays: at least one is required");
+    for (const day of await page.getByRole("group", { name: "Weekdays" }).getByRole("button").all()) await day.click();
+    await page.getByRole("button", { name: "Create silence" }).click();
+    await page.getByRole("table", { name: "Silences" }).getByText(/nightly \[schedule .*T13:00:00Z]/).first().waitFor();
+    await page.getByRole("table", { name: "Schedules" }).getByRole("button", { name: "Remove" }).click();
+    await sees(page, "There are no silences.");
+  }));
+
+test("a recording rule is backfilled", () =>
+  open("rules?search=job:up:avg", async (page) => {
+    await page.getByText("Backfill").click();
+    await page.getByLabel("The last").fill("10m");
+    await page.getByLabel("The last").blur();
+    await page.getByRole("button", { name: "Start" }).click();
+    await page.getByText(/[1-9]\d* samples stored. Done./).waitFor();
   }));
