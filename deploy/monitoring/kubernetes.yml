@@ -127,6 +127,11 @@ groups:
             rate(apiserver_request_total{job="apiserver", verb=~"DELETE|PATCH|POST|PUT"}[5m])
           )
 
+  - name: lost-targets
+    rules:
+      # A target that has left service discovery keeps its labels here for a day. The value is about the time of its last scrape.
+      - record: target:lost:timestamp_seconds
+        expr: (timestamp(up offset 2m) or target:lost:timestamp_seconds > time() - 86400) unless up
   - name: kubernetes-alerts
     rules:
       - alert: Watchdog

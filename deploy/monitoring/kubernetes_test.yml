@@ -240,3 +240,13 @@ tests:
             exp_annotations:
               summary: 2 instances of kube-state-metrics report the same objects.
               runbook: docs/kubernetes-alerts.md#objectsreportedtwice
+  - name: a lost target is remembered until it returns
+    interval: 1m
+    input_series:
+      - series: up{job="shop", instance="a"}
+        values: 1x5 stale _x30 1x5
+    promql_expr_test:
+      - expr: target:lost:timestamp_seconds
+        eval_time: 30m
+        exp_samples: [{labels: 'target:lost:timestamp_seconds{job="shop", instance="a"}', value: 300}]
+      - {expr: "target:lost:timestamp_seconds", eval_time: 40m, exp_samples: []}

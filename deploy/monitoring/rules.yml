@@ -52,13 +52,15 @@ groups:
           runbook: docs/runbooks/RingwoodShippingStuck.md
       - alert: RingwoodDiskFilling
         expr: |
+          ringwood_ingester_disk_bytes{job="ringwood"} / (ringwood_ingester_disk_limit_bytes{job="ringwood"} > 0) > 0.9
+            or
           predict_linear(node_filesystem_avail_bytes{mountpoint=~".*ringwood.*"}[6h], 24 * 3600) < 0
             and
           node_filesystem_avail_bytes{mountpoint=~".*ringwood.*"} / node_filesystem_size_bytes{mountpoint=~".*ringwood.*"} < 0.3
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The disk at {{ $labels.mountpoint }} of {{ $labels.instance }} will be full within a day."
+          summary: "The disk {{ with $labels.mountpoint }}at {{ . }} {{ end }}of {{ $labels.instance }} is filling up."
           runbook: docs/runbooks/RingwoodDiskFilling.md
       - alert: RingwoodMemoryBudgetReached
         expr: |

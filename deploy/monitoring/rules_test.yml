@@ -203,8 +203,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: n, mountpoint: /var/lib/ringwood}
             exp_annotations:
-              summary: "The disk at /var/lib/ringwood of n will be full within a day."
+              summary: "The disk at /var/lib/ringwood of n is filling up."
               runbook: docs/runbooks/RingwoodDiskFilling.md
+  - name: an ingester near its disk limit
+    interval: 1m
+    input_series:
+      - {series: 'ringwood_ingester_disk_bytes{job="ringwood", instance="a"}', values: 95x40}
+      - {series: 'ringwood_ingester_disk_limit_bytes{job="ringwood", instance="a"}', values: 100x40}
+    alert_rule_test:
+      - eval_time: 35m
+        alertname: RingwoodDiskFilling
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringwood, instance: a}
+            exp_annotations: {summary: "The disk of a is filling up.", runbook: docs/runbooks/RingwoodDiskFilling.md}
   - name: a ring without scrapers, and scrapers with different targets
     interval: 1m
     input_series:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"ringwood/tests/kubernetes/cluster"
 )
@@ -27,6 +28,20 @@ func TestInstall(t *testing.T) {
 		}
 	})
 	t.Run("uninstall", r.checkUninstall)
+}
+
+// TestShort is a quick check that a debug build passes, too: one node, monitors, and a second scraper under load.
+func TestShort(t *testing.T) {
+	r := newCluster(t, "a")
+	r.install(t, "--values", absolute("testdata/values.yaml"), "--values", chart+"/presets/small.yaml",
+		"--set=kubeApiServer.enabled=false")
+	r.connect(t, "/metrics-store")
+	r.apply(t, "shop.yaml")
+	r.waitFor(t, `sum(up{namespace="shop"})`, shopTargets)
+	start, load := time.Now(), startLoad(t, r.server)
+	r.upgrade(t, "scraper.replicas=2")
+	r.Do(t, "helm", "test", "ringwood", "--logs")
+	load.check(t, start, tolerance{missedScrapes: 1})
 }
 
 func (r *release) checkTargets(t *testing.T) {
@@ -82,7 +97,7 @@ func (r *release) checkMistakes(t *testing.T) {
 
 func (r *release) checkHelmTest(t *testing.T) {
 	passed := r.Do(t, "helm", "test", "ringwood", "--logs")
-	if err := contains(passed, "blocks can be written, read and deleted", "kubelet: 3 of 3 targets are up"); err != nil {
+	if err := contains(passed, "blocks can be written, read and deleted", "kubelet: 3 of 3 targets are up", "each target has one scraper"); err != nil {
 		t.Error(err)
 	}
 	r.Do(t, "kubectl", "scale", "deployment/ringwood-kube-state-metrics", "--replicas=0")

@@ -108,7 +108,6 @@ spec: {scrapeInterval: 5s, staticConfigs: [{targets: ["web.shop.svc:80"], labels
 }
 
 func (r *release) growVolumes(t *testing.T) {
-	before := r.pods("ingester")
 	r.refuse(t, "ingester.persistentVolume.size=10Gi", "can't shrink")
 	r.upgrade(t, "ingester.persistentVolume.size=30Gi,store.persistentVolume.size=0.5Ti")
 	for claim, size := range map[string]string{"ingester-0": "30Gi", "ingester-2": "30Gi", "store-0": "512Gi"} {
@@ -118,11 +117,6 @@ func (r *release) growVolumes(t *testing.T) {
 	}
 	r.Do(t, "helm", "rollback", "ringwood", "1")
 	r.waitForRollout(t)
-	for name, pod := range r.pods("ingester") {
-		if pod.UID != before[name].UID {
-			t.Errorf("%s was replaced", name)
-		}
-	}
 }
 
 func (r *release) nameBucket(t *testing.T) {

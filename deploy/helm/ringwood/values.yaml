@@ -64,7 +64,7 @@ objectStorage:
   # Settings of the client, such as aws_region: eu-west-1.
   settings: {}
   # Secret whose keys are environment variables, such as AWS_ACCESS_KEY_ID. Without it, the identity of the service account is
-  # used.
+  # used. Rotated keys need no restart.
   existingSecret: ""
   # Labels for all pods that use the bucket, such as azure.workload.identity/use: "true".
   podLabels: {}
@@ -79,6 +79,7 @@ ingester:
   # Ingesters keep recent samples on their volumes. 3 or more for a cluster that survives the loss of a node.
   replicas: 3
   persistentVolume:
+    # Above 80 % of it, new series are refused.
     size: 20Gi
     storageClassName: ""
   # With a memory limit, recent samples may take half of it. Beyond that, new series are refused.
@@ -109,6 +110,8 @@ scraper:
     requests: {cpu: 100m, memory: 256Mi}
   autoscaling:
     enabled: false
+    # Keeps `replicas` in the manifest, for the upgrade that enables autoscaling: see the README.
+    keepReplicas: false
     minReplicas: 2
     maxReplicas: 10
     targetCPUUtilizationPercentage: 80

@@ -1,6 +1,7 @@
 {{/* The pod template of a Ringwood process. Arguments: root, component, own, args, env, defaults, volumes, mounts, checksum, prefix, usesBucket, isEdge. */}}
 {{- define "ringwood.pod" -}}
 {{- $values := .root.Values -}}
+{{- $keys := and .usesBucket $values.objectStorage.url $values.objectStorage.existingSecret -}}
 metadata:
   labels:
     {{- include "ringwood.labels" . | nindent 4 }}
@@ -40,6 +41,9 @@ spec:
       args:
         {{- range .args }}
         - {{ . | quote }}
+        {{- end }}
+        {{- if $keys }}
+        - --bucket.setting=credentials_path=/etc/bucket
         {{- end }}
         {{- range .own.extraArgs }}
         - {{ . | quote }}
@@ -108,6 +112,9 @@ spec:
         {{- if and (ne $values.tls.provider "none") (not .isEdge) }}
         - {name: tls, mountPath: /tls, readOnly: true}
         {{- end }}
+        {{- if $keys }}
+        - {name: bucket, mountPath: /etc/bucket, readOnly: true}
+        {{- end }}
         {{- with .mounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -116,6 +123,10 @@ spec:
     {{- if and (ne $values.tls.provider "none") (not .isEdge) }}
     - name: tls
       secret: {secretName: {{ include "ringwood.fullname" .root }}-tls-{{ .component }}, defaultMode: 288}
+    {{- end }}
+    {{- with $keys }}
+    - name: bucket
+      secret: {secretName: {{ . }}, defaultMode: 288}
     {{- end }}
     {{- with .volumes }}
     {{- toYaml . | nindent 4 }}
@@ -167,7 +178,8 @@ spec:
 
 {{/* The number of pods, unless an autoscaler sets it. The argument is the component's values. */}}
 {{- define "ringwood.replicas" -}}
-{{- if not (.autoscaling | default dict).enabled }}replicas: {{ .replicas }}{{ end -}}
+{{- $scaling := .autoscaling | default dict -}}
+{{- if or (not $scaling.enabled) $scaling.keepReplicas }}replicas: {{ .replicas }}{{ end -}}
 {{- end -}}
 
 {{/* A HorizontalPodAutoscaler. Arguments: root, component, name, own. */}}

@@ -22,7 +22,7 @@
 {{- if and $own.nodeZoneLabel (not $own.zoneLabel) }}
 {{- $args = append $args (printf "--kubernetes.zone-label=%s" $own.nodeZoneLabel) }}
 {{- end }}
-{{- $defaults := dict }}
+{{- $defaults := dict "STORAGE_DISK_LIMIT" (include "ringwood.shareOf" (dict "quantity" (include "ringwood.ingesterVolumeSize" .) "share" 0.8)) }}
 {{- with ($own.resources.limits | default dict).memory }}
 {{- $_ := set $defaults "STORAGE_MEMORY_LIMIT" (include "ringwood.shareOf" (dict "quantity" . "share" 0.5)) }}
 {{- end }}
