@@ -329,6 +329,12 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
         &[],
         "The answer of the first Alertmanager that can be reached.",
     ),
+    get(
+        "/alertmanagers/delivery",
+        "Ask each Alertmanager what it does with an alert.",
+        &[must("labels", Text, "All labels of the alert, in braces.")],
+        "For each Alertmanager: whether and when it received the alert, what mutes it, and its routes.",
+    ),
     get("/features", "List the features of the server.", &[], "Whether each feature is enabled, by category."),
     get(
         "/status/config",
@@ -432,12 +438,6 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
         answer: Body::Json("The answer of the first Alertmanager that can be reached."),
     },
     delete("/alertmanagers/silences/{id}", "End a silence.", "The silence has expired."),
-    get(
-        "/alertmanagers/delivery",
-        "Ask each Alertmanager what it does with an alert.",
-        &[must("labels", Text, "All labels of the alert, in braces.")],
-        "For each Alertmanager: whether and when it received the alert, what mutes it, and its routes.",
-    ),
     get_or_post(
         "/alertmanagers/schedules",
         "List the schedules of weekly silences, or add one from a JSON body.",
