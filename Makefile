@@ -4,7 +4,11 @@
 ifdef CI
 export CARGO_TARGET_DIR ?= $(HOME)/.cache/ringwood/target
 export CARGO_INCREMENTAL = 0
+export CARGO_PROFILE_DEV_DEBUG = false
 endif
+
+# Go programs for tests are built without debug information, and the compiler collects garbage less often. Their code is the same.
+GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-s'
 
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint unit screenshots release s3-server real-parts tools \
@@ -51,14 +55,15 @@ lint: packages web-packages
 
 # Examples in the documentation go first, so that the last summary is that of tests.
 unit: packages web-packages real-parts
+	cargo test --workspace --quiet --lib --bins --tests --examples --no-run
 	cargo test --workspace --quiet --doc
-	cargo test --workspace --quiet --lib --bins --tests --examples
+	cargo test --workspace --quiet --lib --bins --tests --examples --no-fail-fast
 
 # $(call go-part,NAME,PACKAGE) builds a real part that tests use. Where Go or its modules are out of reach, those tests say that they
 # were skipped.
 define go-part
 	@[ -x target/tools/$(1) ] || ! command -v go >/dev/null || \
-		(cd tests/tools && GOFLAGS=-mod=mod go build -o $(CURDIR)/target/tools/ $(2)) || \
+		(cd tests/tools && $(GO_ENV) go build -o $(CURDIR)/target/tools/ $(2)) || \
 		echo "$(1) could not be built: tests that need it are skipped"
 endef
 
@@ -66,7 +71,7 @@ endef
 s3-server:
 	$(call go-part,versitygw,github.com/versity/versitygw/cmd/versitygw)
 
-HELM = GOBIN=$(CURDIR)/target/tools go install helm.sh/helm/v3/cmd/helm@v3.22.0
+HELM = $(GO_ENV) GOBIN=$(CURDIR)/target/tools go install helm.sh/helm/v3/cmd/helm@v3.22.0
 
 real-parts: s3-server
 	$(call go-part,prometheus,github.com/prometheus/prometheus/cmd/prometheus)
@@ -74,16 +79,16 @@ real-parts: s3-server
 	$(call go-part,oracle,./oracle)
 	$(call go-part,read-chunks,./read-chunks)
 	@[ -x target/tools/helm ] || ! command -v go >/dev/null || $(HELM) || echo "helm could not be built: its tests are skipped"
-	@[ -x target/tools/alertmanager ] || ! command -v go >/dev/null || tests/tools/build-alertmanager $(CURDIR)/target/tools || \
+	@[ -x target/tools/alertmanager ] || ! command -v go >/dev/null || $(GO_ENV) tests/tools/build-alertmanager $(CURDIR)/target/tools || \
 		echo "alertmanager could not be built: tests that need it are skipped"
 
 tools: ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Alertmanager and an S3 server for tests into target/tools (needs Go).
-	cd tests/tools && GOFLAGS=-mod=mod go build -o ../../target/tools/ \
+	cd tests/tools && $(GO_ENV) go build -o ../../target/tools/ \
 		github.com/prometheus/prometheus/cmd/prometheus github.com/prometheus/prometheus/cmd/promtool \
 		github.com/versity/versitygw/cmd/versitygw ./oracle ./read-chunks
-	cd tests/tools/operator-config && GOFLAGS=-mod=mod go build -o ../../../target/tools/ .
+	cd tests/tools/operator-config && $(GO_ENV) go build -o ../../../target/tools/ .
 	$(HELM)
-	tests/tools/build-alertmanager $(CURDIR)/target/tools
+	$(GO_ENV) tests/tools/build-alertmanager $(CURDIR)/target/tools
 
 screenshots: web-packages real-parts ## Save all web pages in both themes in target/screenshots.
 	RINGWOOD_SCREENSHOTS=$(CURDIR)/target/screenshots cargo test --package ringwood-cli --test cluster browser::
