@@ -9,7 +9,6 @@ use http::HeaderValue;
 use http_client::{Request, Response, StatusCode};
 use model::Timestamp;
 use receiver::CLUSTER_HEADER;
-use stdx::Backoff;
 
 use crate::batch::{Batch, Counts, Outgoing, convert, divide, divide_by_time, retain};
 use crate::endpoint::Endpoint;
@@ -30,6 +29,13 @@ pub(crate) enum Repeats {
     Most,
 }
 
+impl Repeats {
+    fn are_in(self, series: &[Outgoing]) -> bool {
+        let Self::Before(ms) = self else { return true };
+        series.iter().filter_map(|series| series.samples.first()).any(|(first, _)| first.timestamp.as_ms() < ms)
+    }
+}
+
 /// A request that must not be repeated.
 pub(crate) struct Rejected {
     status: StatusCode,
@@ -43,9 +49,22 @@ pub(crate) async fn deliver(endpoint: &Arc<Endpoint>, series: Vec<Outgoing>, rep
     if series.is_empty() {
         return;
     }
+    let own = endpoint.clone();
+    let series = endpoint.shared.env.cpu.run(move || convert(&own, series)).await;
+    let count: usize = series.iter().map(|series| series.samples.len()).sum();
+    if count >= endpoint.remote().queue_config.max_samples_per_send as usize || repeats.are_in(&series) {
+        return deliver_converted(endpoint, series, repeats).await;
+    }
+    let send = |all| deliver_converted(endpoint, all, Repeats::Before(i64::MIN));
+    if count > 0 && endpoint.combiner.deliver(endpoint.clock(), series.clone(), send).await.is_err() {
+        deliver_converted(endpoint, series, Repeats::Before(i64::MAX)).await;
+    }
+}
+
+async fn deliver_converted(endpoint: &Endpoint, series: Vec<Outgoing>, repeats: Repeats) {
     let families = &endpoint.metadata.for_series(endpoint, &series).await;
-    let (own, max_samples) = (endpoint.clone(), endpoint.remote().queue_config.max_samples_per_send as usize);
-    let lists = endpoint.shared.env.cpu.run(move || divide(convert(&own, series), max_samples)).await;
+    let max_samples = endpoint.remote().queue_config.max_samples_per_send as usize;
+    let lists = endpoint.shared.env.cpu.run(move || divide(series, max_samples)).await;
     join_all(lists.into_iter().map(|list| async move {
         let _permit = endpoint.permits.acquire().await.expect("the semaphore is never closed");
         for batch in list {
@@ -58,9 +77,7 @@ pub(crate) async fn deliver(endpoint: &Arc<Endpoint>, series: Vec<Outgoing>, rep
 async fn deliver_batch(endpoint: &Endpoint, mut batch: Batch, families: &Arc<Families>, repeats: Repeats) {
     let Err(rejected) = send(endpoint, &mut batch, families).await else { return };
     match repeats {
-        Repeats::Before(ms) if batch.iter().all(|series| series.samples[0].0.timestamp.as_ms() >= ms) => {
-            rejected.report(endpoint);
-        }
+        _ if !repeats.are_in(&batch) => rejected.report(endpoint),
         // With version 1, Prometheus stores nothing of a request that has one sample out of order.
         Repeats::Before(_) if rejected.may_be_for_repeats() && !endpoint.remote().is_version_2() => {
             for part in divide_by_time(batch) {
@@ -152,16 +169,20 @@ impl Rejected {
 pub(crate) struct Attempts<'a> {
     endpoint: &'a Endpoint,
     failures: u64,
-    backoff: Backoff,
+    /// The next pause. It doubles, as in Prometheus.
+    backoff: Duration,
 }
 
 impl<'a> Attempts<'a> {
     pub(crate) fn new(endpoint: &'a Endpoint) -> Self {
-        let queue = &endpoint.remote().queue_config;
+        Self { endpoint, failures: 0, backoff: endpoint.remote().queue_config.min_backoff }
+    }
+
+    fn next_pause(&mut self) -> Duration {
         // A pause of zero would never grow.
-        let [shortest, longest] =
-            [queue.min_backoff, queue.max_backoff].map(|pause| pause.max(Duration::from_millis(1)));
-        Self { endpoint, failures: 0, backoff: Backoff::new(shortest, longest, endpoint.shared.env.rng.fork()) }
+        let pause = self.backoff.min(self.endpoint.remote().queue_config.max_backoff).max(Duration::from_millis(1));
+        self.backoff = pause.saturating_mul(2);
+        pause
     }
 
     /// Makes an attempt. Returns `None`, after a pause, if another one is needed.
@@ -188,7 +209,7 @@ impl<'a> Attempts<'a> {
         endpoint.warn(error);
         endpoint.metrics.retried.add(counts);
         self.failures += 1;
-        endpoint.clock().sleep(pause.unwrap_or_else(|| self.backoff.next_pause())).await;
+        endpoint.clock().sleep(pause.unwrap_or_else(|| self.next_pause())).await;
         None
     }
 

@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::cloud::Cloud;
+use crate::combiner::Combiner;
 use crate::metadata::MetadataCache;
 use crate::metrics::{EndpointLabels, EndpointMetrics};
 use crate::sender::Shared;
@@ -68,6 +69,7 @@ pub(crate) struct Endpoint {
     pub(crate) request: Request,
     /// Limits the number of concurrent requests.
     pub(crate) permits: Semaphore,
+    pub(crate) combiner: Combiner,
     pub(crate) metadata: MetadataCache,
     pub(crate) labels: EndpointLabels,
     pub(crate) metrics: EndpointMetrics,
@@ -89,6 +91,7 @@ impl Endpoint {
             cloud: Cloud::of(remote, clock)?,
             request: request_of(remote)?,
             permits: Semaphore::new((remote.queue_config.max_shards as usize).min(Semaphore::MAX_PERMITS)),
+            combiner: Combiner::default(),
             metadata: MetadataCache::default(),
             metrics: shared.metrics.of(&labels),
             labels,

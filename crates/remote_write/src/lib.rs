@@ -8,6 +8,7 @@ mod batch;
 mod checkpoint;
 mod classic;
 mod cloud;
+mod combiner;
 mod delivery;
 mod endpoint;
 mod messages;

@@ -161,7 +161,10 @@ impl Partition {
                 endpoint.warn(format!("read samples: {error}"));
                 self.wait_for_storage(position_ms, stop).await;
             } else if !is_behind {
-                pause(&endpoint, interval.saturating_sub(endpoint.clock().now() - started), stop).await;
+                // All partitions of this process read at the same times, so that they can share requests.
+                let phase_ms = now_ms.abs_diff(endpoint.created_ms) % interval.as_millis() as u64;
+                let elapsed = Duration::from_millis(phase_ms) + (endpoint.clock().now() - started);
+                pause(&endpoint, interval.saturating_sub(elapsed), stop).await;
             }
         }
         self.save(Claim { until_ms: uncertain_until_ms, is_released: true }).await;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::TryStreamExt;
-use model::{Matcher, TimeRange};
+use model::{Matcher, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use series::{Budget, ExemplarQuery, Hints, QueryError, Queryable, Select};
 
@@ -111,8 +111,11 @@ impl Reader {
             _ => Repeats::Before(self.uncertain_until_ms),
         };
         if self.endpoint.remote().send_exemplars {
-            let range = self.range(scan.range.start().as_ms() - EXEMPLAR_AGE_MS, scan.range.end().as_ms());
-            let query = ExemplarQuery { selectors: [matchers.to_vec()].into(), start: range.start(), end: range.end() };
+            let start_ms = scan.range.start().as_ms();
+            // The first samples of a series take along exemplars of any age.
+            let may_begin = matches!(scan.wanted, Wanted::UnsentOf(_)) || start_ms <= self.progress.lock().floor_ms;
+            let start = Timestamp(if may_begin { 0 } else { start_ms - EXEMPLAR_AGE_MS });
+            let query = ExemplarQuery { selectors: [matchers.to_vec()].into(), start, end: scan.range.end() };
             let found = self.storage.exemplars(query, &Budget::unlimited()).await?;
             scan.exemplars = found.into_iter().map(|found| (found.labels.series_hash().0, found.exemplars)).collect();
         }

@@ -106,7 +106,9 @@ impl Scan {
         columns.iter().for_each(|(_, unsent)| count(&mut progress.tally, metric, unsent));
         progress.samples.insert(hash, *last_ms);
         let mut exemplars = self.exemplars.remove(&hash).unwrap_or_default();
-        exemplars.retain(|exemplar| Some(&exemplar.timestamp.as_ms()) > progress.exemplars.get(&hash));
+        // The progress forgets sent exemplars that are older than its floor.
+        let sent_ms = progress.exemplars.get(&hash).copied().or(newest_ms.map(|_| progress.floor_ms - 1));
+        exemplars.retain(|exemplar| Some(exemplar.timestamp.as_ms()) > sent_ms);
         progress.exemplars.extend(exemplars.last().map(|exemplar| (hash, exemplar.timestamp.as_ms())));
         let mut all = samples.iter_with_starts();
         let previous = all.by_ref().take(sent_count).last().map(|(sample, _)| sample.value);

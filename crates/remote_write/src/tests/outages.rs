@@ -138,3 +138,20 @@ async fn samples_before_the_start_and_beyond_the_age_limit_are_not_sent() {
     assert_eq!(world.server.state.lock().floats(), [290.0]);
     assert_eq!(world.counter("samples_dropped"), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_shared_request_is_repeated_without_the_samples_of_a_cancelled_partition() {
+    for cancelled in [0, 1] {
+        let world = World::new();
+        let endpoint = &Arc::new(world.endpoint(""));
+        world.server.answer(503, "10", "");
+        let partition = |number: u8| {
+            let sample = Sample { timestamp: Timestamp(super::START_MS), value: Value::Float(number.into()) };
+            let series = Outgoing::new(super::storage::labels(&format!("up/{number}")), vec![(sample, 0)]);
+            let limit = std::time::Duration::from_secs(if number == cancelled { 5 } else { 60 });
+            endpoint.clock().timeout(limit, deliver(endpoint, vec![series], Repeats::Before(0)))
+        };
+        tokio::join!(partition(0), partition(1));
+        assert_eq!(world.server.state.lock().floats(), [f64::from(1 - cancelled)]);
+    }
+}

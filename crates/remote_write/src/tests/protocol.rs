@@ -95,7 +95,8 @@ async fn pauses_follow_retry_after_or_grow_up_to_the_maximum() {
     let requests = &world.server.state.lock().requests;
     assert_eq!([1, 2].map(|at| (requests[at].0 - START_MS) / 1000), [12, 15]);
     let pauses: Vec<i64> = requests[2..].windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
-    assert!((50..170).contains(&pauses[0]) && (1000..1020).contains(pauses.iter().max().unwrap()), "{pauses:?}");
+    // A request takes 10 ms.
+    assert_eq!(pauses[..7], [60, 110, 210, 410, 810, 1010, 1010]);
     assert_eq!(requests[27].1.headers["retry-attempt"], "27");
 }
 
@@ -155,7 +156,7 @@ async fn classic_series_end_with_their_bucket_or_histogram() {
 #[tokio::test(start_paused = true)]
 async fn exemplars_metadata_and_start_timestamps_are_sent() {
     let exemplar =
-        Exemplar { labels: Labels::from_pairs([("trace_id", "a")]), value: 0.5, timestamp: Timestamp(START_MS) };
+        Exemplar { labels: Labels::from_pairs([("trace_id", "a")]), value: 0.5, timestamp: Timestamp(START_MS / 2) };
     for message in ["", V2] {
         let world = run(&format!("{message} send_exemplars: true, metadata_config: {{send_interval: 40s}}"), |world| {
             ["busy_total/a", "busy_total/b"].iter().for_each(|name| world.stored.add(name, [0, 15]));
@@ -179,4 +180,15 @@ async fn exemplars_metadata_and_start_timestamps_are_sent() {
         assert_eq!(["__type__", "__unit__"].map(|name| first.labels.value(name)), ["counter", "seconds"]);
         assert_eq!(first.starts, [START_MS - 1]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn partitions_share_small_requests_and_their_retries() {
+    let world = run("", |world| {
+        ('a'..='z').for_each(|letter| world.stored.add(&letter.to_string().repeat(12), [0, 20]));
+        world.server.answer(503, "", "");
+    })
+    .await;
+    world.assert_complete();
+    assert_eq!((world.server.state.lock().requests.len(), world.counter("samples_retried")), (3, 26));
 }

@@ -80,8 +80,12 @@ impl Queryable for Stored {
         ready(Ok(futures::stream::iter(batches).boxed())).boxed()
     }
 
-    fn exemplars(&self, _: ExemplarQuery, _: &Budget) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
-        ready(Ok(self.0.lock().exemplars.clone())).boxed()
+    fn exemplars(&self, query: ExemplarQuery, _: &Budget) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
+        let mut all = self.0.lock().exemplars.clone();
+        for series in &mut all {
+            series.exemplars.retain(|exemplar| (query.start..=query.end).contains(&exemplar.timestamp));
+        }
+        ready(Ok(all)).boxed()
     }
 
     fn label_names(&self, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
