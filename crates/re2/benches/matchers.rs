@@ -40,5 +40,7 @@ fn is_match(bencher: Bencher, pattern: &str) {
 
 #[divan::bench(args = PATTERNS)]
 fn compile(bencher: Bencher, pattern: &str) {
-    bencher.bench_local(|| Regex::anchored(black_box(pattern)));
+    // `Regex::anchored` would find the expression in its cache.
+    let whole = format!("^(?s:{pattern})$");
+    bencher.bench_local(|| Regex::new(black_box(&whole)));
 }

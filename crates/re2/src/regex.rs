@@ -1,5 +1,7 @@
 //! Compiled expressions.
 
+mod cache;
+
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,6 +11,7 @@ use regex_automata::{Input, meta};
 use regex_syntax::hir::literal::{ExtractKind, Extractor};
 use regex_syntax::hir::{Hir, HirKind, Look};
 
+use self::cache::Cache;
 use crate::error::{Error, ErrorKind};
 use crate::shape::{Case, Shape, trim};
 use crate::syntax::{Flags, Groups, Parsed, parse};
@@ -27,6 +30,7 @@ const MAX_SMALL_BYTES: usize = 128;
 #[derive(Clone)]
 pub struct Regex(Arc<Compiled>);
 
+#[derive(Clone)]
 struct Compiled {
     pattern: Box<str>,
     group_names: Vec<Option<Box<str>>>,
@@ -34,6 +38,7 @@ struct Compiled {
 }
 
 /// The matching strategy.
+#[derive(Clone)]
 enum Plan {
     /// String comparison. The engine is only built if capture groups must be found.
     Shape { shape: Shape, engine: Option<meta::Regex> },
@@ -63,10 +68,13 @@ impl Regex {
             let plan = Plan::Shape { shape, engine: None };
             return Ok(Self(Arc::new(Compiled { pattern: pattern.into(), group_names: vec![None], plan })));
         }
-        let flags = Flags { dot_all: true, ..Flags::default() };
-        let mut parsed = parse(pattern, flags, Groups::Forget)?;
-        parsed.hir = Hir::concat(vec![Hir::look(Look::Start), parsed.hir, Hir::look(Look::End)]);
-        Self::compile(pattern, parsed)
+        static CACHE: Cache = Cache::new();
+        CACHE.get(pattern, || {
+            let flags = Flags { dot_all: true, ..Flags::default() };
+            let mut parsed = parse(pattern, flags, Groups::Forget)?;
+            parsed.hir = Hir::concat(vec![Hir::look(Look::Start), parsed.hir, Hir::look(Look::End)]);
+            Self::compile(pattern, parsed)
+        })
     }
 
     /// Compiles `^(?s:pattern)$`, as relabelling and `label_replace` do.
@@ -77,8 +85,11 @@ impl Regex {
     /// # Errors
     /// As [`Regex::new`].
     pub fn wrapped(pattern: &str) -> Result<Self, Error> {
-        let whole = format!("^(?s:{pattern})$");
-        Self::compile(pattern, parse(&whole, Flags::default(), Groups::Capture)?)
+        static CACHE: Cache = Cache::new();
+        CACHE.get(pattern, || {
+            let whole = format!("^(?s:{pattern})$");
+            Self::compile(pattern, parse(&whole, Flags::default(), Groups::Capture)?)
+        })
     }
 
     /// Checks whether [`Regex::wrapped`] accepts an expression, in a small part of the time.

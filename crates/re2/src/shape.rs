@@ -19,7 +19,7 @@ const MAX_SIZE: usize = 1 << 20;
 const MAX_PATTERNS: usize = 16;
 
 /// A union of texts and globs.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Shape {
     /// Texts that match, ascending, each once.
     texts: Vec<String>,
@@ -36,6 +36,11 @@ pub(crate) enum Case {
 }
 
 impl Shape {
+    pub(crate) fn size_bytes(&self) -> usize {
+        let texts = self.texts.iter().map(|text| size_of::<String>() + text.len());
+        texts.chain(self.patterns.iter().map(Pattern::size_bytes)).sum()
+    }
+
     /// The shape of an expression that is matched against whole texts; `None` if it has none.
     pub(crate) fn of(hir: &Hir, case: Case) -> Option<Self> {
         let edges = Edges { start: true, end: true };

@@ -60,7 +60,7 @@ impl Glob {
 }
 
 /// A glob with gaps, made ready for matching.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Pattern {
     head: String,
     /// For each text between two gaps, the fewest characters in the gap before it.
@@ -70,6 +70,11 @@ pub(super) struct Pattern {
 }
 
 impl Pattern {
+    pub(super) fn size_bytes(&self) -> usize {
+        let middle: usize = self.middle.iter().map(|part| size_of_val(part) + part.1.needle().len()).sum();
+        size_of::<Self>() + self.head.len() + middle + self.tail.len()
+    }
+
     pub(super) fn new(mut glob: Glob) -> Self {
         let (last_gap, tail) = glob.rest.pop().unwrap_or_default();
         let middle = glob.rest.iter();
