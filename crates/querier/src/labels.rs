@@ -1,7 +1,6 @@
 //! Label names and values from all shards and blocks.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
 use model::{ShardId, TenantId};
@@ -12,11 +11,8 @@ use transport::Client as Connection;
 
 use crate::exemplars::MESSAGE_BYTES;
 use crate::shard_stream::{Held, held_of, matcher_to_wire};
-use crate::shards::{ReplicaError, Shards, to_wire};
+use crate::shards::{GROUPED_TIMEOUT, ReplicaError, Shards, to_wire};
 use crate::storage::{Querier, data_shards};
-
-/// How long a node has for a small request about several shards, before each shard is asked by itself.
-const GROUPED_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The texts of a shard.
 pub(crate) type Answer = (Texts, (ShardId, Held));

@@ -8,6 +8,7 @@
 mod batches;
 mod blocks;
 mod exemplars;
+mod frames;
 mod labels;
 mod metric_locations;
 mod metrics;

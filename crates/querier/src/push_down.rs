@@ -1,27 +1,23 @@
 //! Aggregations that shards run.
 
-use std::future::Future;
-use std::time::Duration;
-
 use futures::future::try_join_all;
 use model::Labels;
 use proto::select as wire;
-use proto::select::select_client::SelectClient;
 use proto::select::select_frame::Frame;
 use series::{
     Charge, NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
     PushDownRequest, QueryError, Source,
 };
-use tonic::Streaming;
 
-use crate::shard_stream::{FRAME_BYTES, MESSAGE_TIMEOUT, ShardSelection};
+use crate::frames::{Begun, Frames, prefetch};
+use crate::shard_stream::ShardSelection;
 use crate::shards::{ReplicaError, Shards};
 use crate::timer::Timer;
 
 /// The number of attempts per shard, if replicas fail in the middle of a response.
 const ATTEMPTS: usize = 3;
 
-/// The partial aggregates of all shards, one request each. `None` if a shard declines.
+/// The partial aggregates of all shards. `None` if a shard declines.
 ///
 /// The requests run concurrently, and are canceled as soon as one shard declines.
 pub(crate) async fn push_down(
@@ -30,9 +26,12 @@ pub(crate) async fn push_down(
     request: &PushDownRequest,
 ) -> Result<Option<PartialAggregates>, QueryError> {
     let Some(budget) = selections.first().map(|selection| selection.budget.clone()) else { return Ok(None) };
+    let query = &query_to_wire(&request.query);
+    let mut prefetched = prefetch(shards, &selections, Some(query)).await;
     let responses = selections.into_iter().map(|selection| {
         let timer = Timer::new(&shards.clock, &budget, Source::PushDown(selection.shard));
-        async move { timer.wait(one(shards, selection, &request.query)).await }
+        let prefetched = prefetched.remove(&selection.shard);
+        async move { timer.wait(one(shards, selection, query, prefetched)).await }
     });
     let (mut parts, mut charge) = (Vec::new(), budget.charge(0, String::new)?);
     match try_join_all(responses).await {
@@ -75,23 +74,25 @@ impl From<ReplicaError> for ReadError {
     }
 }
 
-impl From<tonic::Status> for ReadError {
-    fn from(status: tonic::Status) -> Self {
-        Self::Replica(status.into())
-    }
-}
-
 /// The partial aggregate of a shard. An interrupted response is discarded, and another replica starts from the
 /// beginning.
 async fn one(
     shards: &Shards,
     selection: ShardSelection,
-    query: &PushDownQuery,
+    query: &wire::PushDownQuery,
+    mut prefetched: Option<Begun>,
 ) -> Result<(PartialAggregate, Charge), NoPartial> {
     let mut failure = String::new();
     for _ in 0..ATTEMPTS {
-        let begun = begin(shards, &selection, query).await.map_err(NoPartial::Failed)?;
-        let Some(frames) = begun else { return Err(NoPartial::Declined) };
+        let (header, frames) = match prefetched.take() {
+            Some(begun) => begun,
+            None => {
+                Frames::begin(shards, &selection, &selection.to_wire(Some(query))).await.map_err(NoPartial::Failed)?
+            }
+        };
+        if header.held_from_ms > selection.range.start().as_ms() {
+            return Err(NoPartial::Declined);
+        }
         let why = match read(shards, &selection, frames).await {
             Ok(part) => return Ok(part),
             Err(ReadError::Declined) => return Err(NoPartial::Declined),
@@ -108,45 +109,16 @@ async fn one(
     Err(NoPartial::Failed(QueryError::Unavailable(message)))
 }
 
-/// Tries replicas until one responds. `None` if it does not hold all samples of the range.
-async fn begin(
-    shards: &Shards,
-    selection: &ShardSelection,
-    query: &PushDownQuery,
-) -> Result<Option<Streaming<wire::SelectFrame>>, QueryError> {
-    let request = wire::SelectRequest { push_down: Some(query_to_wire(query)), ..selection.to_wire() };
-    let range_start = selection.range.start().as_ms();
-    shards
-        .ask(selection.shard, selection.consistency, |_, connection| {
-            let (request, selection) = (request.clone(), selection.clone());
-            async move {
-                let limit_bytes = request.limit_bytes;
-                let mut client = SelectClient::new(connection).max_decoding_message_size(FRAME_BYTES);
-                let mut frames = client.select(request).await?.into_inner();
-                match frames.message().await?.and_then(|message| message.frame) {
-                    Some(Frame::Header(header)) => Ok((header.held_from_ms <= range_start).then_some(frames)),
-                    Some(Frame::Error(error)) => {
-                        Err(ReplicaError::of_shard(&error, limit_bytes, || selection.to_string()))
-                    }
-                    _ => Err(ReplicaError::Replica("the response ended early".to_owned())),
-                }
-            }
-        })
-        .await
-}
-
 async fn read(
     shards: &Shards,
     selection: &ShardSelection,
-    mut frames: Streaming<wire::SelectFrame>,
+    mut frames: Frames,
 ) -> Result<(PartialAggregate, Charge), ReadError> {
     let over = |error| ReadError::Replica(ReplicaError::Query(error));
     let mut charge = selection.budget.charge(0, String::new).map_err(over)?;
     let mut groups = Vec::new();
     loop {
-        let message = in_time(shards, MESSAGE_TIMEOUT, frames.message()).await?;
-        let frame = message.and_then(|message| message.frame);
-        match frame.ok_or_else(|| ReplicaError::Replica("the response ended early".to_owned()))? {
+        match frames.next(&shards.clock).await? {
             Frame::Working(_) => {}
             Frame::Groups(batch) => {
                 let before = groups.len();
@@ -170,15 +142,6 @@ async fn read(
             Frame::Header(_) => return Err(ReplicaError::Replica("the response has two headers".to_owned()).into()),
         }
     }
-}
-
-async fn in_time<T>(
-    shards: &Shards,
-    limit: Duration,
-    work: impl Future<Output = Result<T, tonic::Status>>,
-) -> Result<T, ReadError> {
-    let done = shards.clock.timeout(limit, work).await;
-    Ok(done.ok_or_else(|| ReplicaError::Replica("the response timed out".to_owned()))??)
 }
 
 fn malformed() -> ReadError {

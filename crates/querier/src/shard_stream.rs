@@ -1,24 +1,17 @@
 //! Streams the series of one shard, failing over between replicas.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures::StreamExt;
 use model::{Labels, Matcher, ShardId, TenantId, TimeRange};
 use proto::select as wire;
-use proto::select::select_client::SelectClient;
 use proto::select::select_frame::Frame;
 use series::{Budget, Consistency, QueryError, Series, SeriesStream, Source};
-use tonic::Streaming;
 
 use crate::batches::{self, Batches};
+use crate::frames::{Begun, Frames};
 use crate::shards::{ReplicaError, Shards, to_wire};
 use crate::timer::Timer;
-
-/// The timeout for the next message of a response.
-pub(crate) const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The maximum size of a frame.
-pub(crate) const FRAME_BYTES: usize = 64 << 20;
 
 /// The request to a shard.
 #[derive(Clone)]
@@ -30,6 +23,8 @@ pub(crate) struct ShardSelection {
     pub(crate) labels_only: bool,
     pub(crate) newest_only: bool,
     pub(crate) consistency: Consistency,
+    /// Whether the shards of a node are asked together first.
+    pub(crate) is_grouped: bool,
     pub(crate) budget: Budget,
 }
 
@@ -47,7 +42,7 @@ pub(crate) struct ShardStream {
     shards: Shards,
     selection: ShardSelection,
     held: Held,
-    frames: Streaming<wire::SelectFrame>,
+    frames: Frames,
     batches: Batches,
     /// The last series returned: after a failure, the response of the next replica continues after it.
     last: Option<Labels>,
@@ -61,11 +56,22 @@ enum Next {
 
 impl ShardStream {
     /// Tries replicas until one responds, which reports the time from which on it holds all samples.
-    pub(crate) async fn open(shards: Shards, selection: ShardSelection) -> Result<(Held, Self), QueryError> {
-        let started = shards.clock.now();
-        let (held, frames) = begin(&shards, &selection).await?;
-        shards.metrics.header_seconds.observe((shards.clock.now() - started).as_secs_f64());
-        selection.budget.trace().add_read(&Source::Shard(selection.shard), shards.clock.now() - started, 0);
+    pub(crate) async fn open(
+        shards: Shards,
+        selection: ShardSelection,
+        prefetched: Option<Begun>,
+    ) -> Result<(Held, Self), QueryError> {
+        let (header, frames) = match prefetched {
+            Some(begun) => begun,
+            None => {
+                let started = shards.clock.now();
+                let begun = Frames::begin(&shards, &selection, &selection.to_wire(None)).await?;
+                shards.metrics.header_seconds.observe((shards.clock.now() - started).as_secs_f64());
+                selection.budget.trace().add_read(&Source::Shard(selection.shard), shards.clock.now() - started, 0);
+                begun
+            }
+        };
+        let held = held_of(&header);
         Ok((held, Self { shards, selection, held, frames, batches: Batches::default(), last: None }))
     }
 
@@ -102,10 +108,7 @@ impl ShardStream {
     }
 
     async fn read(&mut self) -> Result<Next, ReplicaError> {
-        let message = self.shards.clock.timeout(MESSAGE_TIMEOUT, self.frames.message()).await;
-        let message = message.ok_or_else(|| ReplicaError::Replica("the response timed out".to_owned()))??;
-        let frame = message.and_then(|message| message.frame);
-        match frame.ok_or_else(|| ReplicaError::Replica("the response ended early".to_owned()))? {
+        match self.frames.next(&self.shards.clock).await? {
             Frame::Series(batch) => {
                 let bytes = batches::size_bytes(&batch);
                 let malformed = || ReplicaError::Replica("the response is malformed".to_owned());
@@ -126,7 +129,8 @@ impl ShardStream {
     async fn fail_over(&mut self, why: &str) -> Result<(), QueryError> {
         tracing::info!(shard = %self.selection.shard, why, "a replica failed in the middle of a response");
         self.shards.metrics.failovers.inc();
-        let (held, frames) = begin(&self.shards, &self.selection).await?;
+        let (header, frames) = Frames::begin(&self.shards, &self.selection, &self.selection.to_wire(None)).await?;
+        let held = held_of(&header);
         if held.from_ms > self.held.from_ms && held.from_ms > self.selection.range.start().as_ms() {
             let shard = self.selection.shard;
             let message = format!("shard {shard} dropped data while it was read: retry the query");
@@ -136,30 +140,6 @@ impl ShardStream {
         self.batches = Batches::default();
         Ok(())
     }
-}
-
-async fn begin(
-    shards: &Shards,
-    selection: &ShardSelection,
-) -> Result<(Held, Streaming<wire::SelectFrame>), QueryError> {
-    let request = selection.to_wire();
-    let limit_bytes = request.limit_bytes;
-    shards
-        .ask(selection.shard, selection.consistency, |_, connection| {
-            let (request, selection) = (request.clone(), selection.clone());
-            async move {
-                let mut client = SelectClient::new(connection).max_decoding_message_size(FRAME_BYTES);
-                let mut frames = client.select(request).await?.into_inner();
-                match frames.message().await?.and_then(|message| message.frame) {
-                    Some(Frame::Header(header)) => Ok((held_of(&header), frames)),
-                    Some(Frame::Error(error)) => {
-                        Err(ReplicaError::of_shard(&error, limit_bytes, || selection.to_string()))
-                    }
-                    _ => Err(ReplicaError::Replica("the response ended early".to_owned())),
-                }
-            }
-        })
-        .await
 }
 
 pub(crate) fn held_of(header: &wire::Header) -> Held {
@@ -180,7 +160,7 @@ pub(crate) fn matcher_to_wire(matcher: &Matcher) -> wire::Matcher {
 
 impl ShardSelection {
     /// The request in wire format. The remaining budget limits the response.
-    pub(crate) fn to_wire(&self) -> wire::SelectRequest {
+    pub(crate) fn to_wire(&self, push_down: Option<&wire::PushDownQuery>) -> wire::SelectRequest {
         wire::SelectRequest {
             shards: vec![self.shard.0],
             tenant: self.tenant.as_str().to_owned(),
@@ -190,7 +170,7 @@ impl ShardSelection {
             consistency: to_wire(self.consistency).into(),
             labels_only: self.labels_only,
             limit_bytes: self.budget.limit().saturating_sub(self.budget.used()),
-            push_down: None,
+            push_down: push_down.cloned(),
             newest_only: self.newest_only,
             takes_joined: true,
         }

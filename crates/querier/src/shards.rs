@@ -24,6 +24,8 @@ pub(crate) fn to_wire(consistency: Consistency) -> wire::Consistency {
     }
 }
 
+/// How long a node has to begin its response for several shards, before each shard is asked by itself.
+pub(crate) const GROUPED_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the replicas of a shard are retried: long enough for a leader election.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 const FIRST_PAUSE: Duration = Duration::from_millis(50);

@@ -21,6 +21,7 @@ use transport::Nodes;
 
 use crate::blocks::{Blocks, CacheLimits};
 use crate::exemplars::exemplars;
+use crate::frames::prefetch;
 use crate::labels::{self, LabelSource};
 use crate::metric_locations::MetricLocations;
 use crate::metrics::Metrics;
@@ -81,8 +82,8 @@ impl Querier {
         consistency: Consistency,
         metrics: BTreeSet<String>,
     ) -> Arc<dyn Queryable> {
-        let locations = MetricLocations::new(metrics);
-        Arc::new(Storage { querier: self.clone(), tenant: tenant.clone(), consistency, locations })
+        let (is_batch, locations) = (!metrics.is_empty(), MetricLocations::new(metrics));
+        Arc::new(Storage { querier: self.clone(), tenant: tenant.clone(), consistency, is_batch, locations })
     }
 
     /// The metadata of metric families from the scrapes of a tenant's targets; of one family, if `metric` names it.
@@ -195,6 +196,8 @@ struct Storage {
     querier: Querier,
     tenant: TenantId,
     consistency: Consistency,
+    /// Whether it serves a batch of queries, most of which read little.
+    is_batch: bool,
     locations: MetricLocations,
 }
 
@@ -220,6 +223,7 @@ impl Storage {
             labels_only: select.hints.labels_only,
             newest_only: select.hints.newest_only,
             consistency: self.consistency,
+            is_grouped: self.is_batch,
             budget: budget.clone(),
         };
         Ok((shards.into_iter().map(selection).collect(), skipped))
@@ -227,11 +231,15 @@ impl Storage {
 
     async fn select_all(&self, select: Select, budget: Budget) -> Result<SeriesStream, QueryError> {
         let (selections, mut held) = self.selections(&select, &budget).await?;
-        let opening = selections.into_iter().map(|selection| {
-            let shard = selection.shard;
-            let shards = self.querier.shards.clone();
-            async move { ShardStream::open(shards, selection).await.map(|(held, stream)| (shard, held, stream)) }
-        });
+        let mut prefetched = prefetch(&self.querier.shards, &selections, None).await;
+        let opening =
+            selections.into_iter().map(|selection| {
+                let shard = selection.shard;
+                let (shards, prefetched) = (self.querier.shards.clone(), prefetched.remove(&shard));
+                async move {
+                    ShardStream::open(shards, selection, prefetched).await.map(|(held, stream)| (shard, held, stream))
+                }
+            });
         let opened = try_join_all(opening).await?;
         held.extend(opened.iter().map(|(shard, held, _)| (*shard, *held)));
         let clock = &self.querier.shards.clock;
