@@ -9,6 +9,9 @@ use std::time::Duration;
 use clap::Parser;
 use sim::{Bug, KeptPlan, Plan, Tally, note_logs, run, shrink, try_simulate};
 
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
 /// Simulates clusters with faults that a seed decides, and checks that no acknowledged sample is lost.
 #[derive(Parser)]
 struct Options {
