@@ -18,6 +18,7 @@ use crate::catch_up::{self, CaughtUp, Request, at};
 use crate::lint;
 use crate::metrics::{Metrics, of_group};
 use crate::outage::Outage;
+use crate::plan::Plan;
 use crate::progress::Progress;
 use crate::rule_state::{RuleState, Tick, group_id, ids_of};
 use crate::ruler::Storage;
@@ -42,6 +43,8 @@ pub(crate) struct Shared {
     pub(crate) outage: Arc<Outage>,
     /// Limits how many expressions are evaluated at once.
     pub(crate) permits: Semaphore,
+    /// The number of these permits.
+    pub(crate) max_concurrency: usize,
     /// Limits how many expressions are evaluated at once for times that have passed.
     pub(crate) late_permits: Semaphore,
     /// Lets backfills take turns.
@@ -139,6 +142,7 @@ impl GroupLoop {
         let mut last_tick = if self.takes_over { last - schedule.interval_ms } else { last };
         let progress = Progress::new(&self.shared, group_id(&order.group));
         let mut state = State { rules: HashMap::new(), progress, slow_in_a_row: 0 };
+        let mut plan = Plan::new(order.group.clone());
         loop {
             let schedule = Schedule::of(&order.group);
             let (tick_ms, missed) = schedule.next(last_tick, clock.wall_ms());
@@ -182,7 +186,10 @@ impl GroupLoop {
             }
             let started = clock.now();
             self.restore(&order, &mut state.rules, tick).await;
-            let is_complete = self.evaluate(&order.group, &mut state.rules, tick).await;
+            if !Arc::ptr_eq(&plan.group, &order.group) {
+                plan = Plan::new(order.group.clone());
+            }
+            let is_complete = self.evaluate(&plan, &mut state.rules, tick).await;
             if self.may_have_gaps(&order.group, &mut state.progress, is_complete, tick).await {
                 requests.send_replace(Some(Request { order: order.clone(), until_ms: tick_ms }));
             }
@@ -264,32 +271,19 @@ impl GroupLoop {
     }
 
     /// Evaluates all rules. Returns false if storage was unavailable for one of them.
-    async fn evaluate(&self, group: &Arc<Group>, states: &mut HashMap<TargetId, RuleState>, tick: Tick) -> bool {
+    async fn evaluate(&self, plan: &Plan, states: &mut HashMap<TargetId, RuleState>, tick: Tick) -> bool {
         let (shared, started) = (&self.shared, self.shared.clock.now());
         let started_ms = shared.clock.wall_ms();
-        let ids = ids_of(group);
+        let Plan { group, ids, .. } = plan;
         let mut before = std::mem::take(states);
         let mut current: Vec<RuleState> = Vec::with_capacity(ids.len());
-        for id in &ids {
+        for id in ids {
             current.push(before.remove(id).unwrap_or_else(|| RuleState::new(shared, *id)));
         }
         for mut removed in before.into_values() {
             removed.end(tick, shared).await;
         }
-        let mut is_complete = true;
-        for (index, stage) in group.stages().into_iter().enumerate() {
-            // Rules of later stages need the results of earlier ones, which are acknowledged by then.
-            let consistency = if index == 0 { Consistency::Bounded } else { Consistency::Strong };
-            let mut queries =
-                shared.storage.queries_for(consistency, rules::selected_metrics(&group.rules[stage.clone()]));
-            if !is_complete && shared.outage.cause().is_none() {
-                // These rules would store results that are based on those of the previous tick.
-                queries.outage = Arc::new(Outage::because("storage was unavailable for an earlier rule of the group"));
-            }
-            let work = current[stage.clone()].iter_mut().zip(&group.rules[stage]);
-            let work = work.map(|(state, rule)| state.evaluate(rule, group, tick, shared, &queries));
-            is_complete &= join_all(work).await.into_iter().all(|is_complete| is_complete);
-        }
+        let is_complete = self.evaluate_stages(plan, &mut current, tick).await;
         let labels = of_group(&group.file, &group.name);
         let failures = current.iter().filter(|state| !state.status.last_error.is_empty()).count();
         shared.metrics.evaluations.get_or_create(&labels).inc_by(current.len() as u64);
@@ -304,7 +298,33 @@ impl GroupLoop {
             last_evaluation_ms: Some(started_ms),
             rules: current.iter().map(|state| state.status.clone()).collect(),
         };
-        states.extend(ids.into_iter().zip(current));
+        states.extend(ids.iter().copied().zip(current));
+        is_complete
+    }
+
+    async fn evaluate_stages(&self, plan: &Plan, states: &mut [RuleState], tick: Tick) -> bool {
+        let (shared, group, mut is_complete) = (&self.shared, &plan.group, true);
+        let mut bounded = shared.storage.queries_for(Consistency::Bounded, plan.metrics.clone());
+        // Only a few rules of a group queue for the ruler's permits, so that a small group does not wait for all of a large one.
+        let turns = Semaphore::new(shared.max_concurrency);
+        for stage in &plan.stages {
+            // A strong read costs a round trip between replicas. Only rules that read results of this tick need one.
+            let reads_results = |at: &usize| plan.inputs[*at].iter().any(|input| !states[*input].is_idle());
+            let readers: BTreeSet<usize> = stage.iter().copied().filter(reads_results).collect();
+            let metrics = rules::selected_metrics(readers.iter().map(|at| &group.rules[*at]));
+            let mut strong = shared.storage.queries_for(Consistency::Strong, metrics);
+            if !is_complete && shared.outage.cause().is_none() {
+                // These rules would store results that are based on those of the previous tick.
+                strong.outage = Arc::new(Outage::because("storage was unavailable for an earlier rule of the group"));
+                bounded.outage = strong.outage.clone();
+            }
+            let work = states.iter_mut().enumerate().filter(|(at, _)| stage.binary_search(at).is_ok());
+            let work = work.map(|(at, state)| {
+                let queries = if readers.contains(&at) { &strong } else { &bounded };
+                state.evaluate(&group.rules[at], group, tick, shared, queries, &turns)
+            });
+            is_complete &= join_all(work).await.into_iter().all(|is_complete| is_complete);
+        }
         is_complete
     }
 }

@@ -13,6 +13,7 @@ mod links;
 mod lint;
 mod metrics;
 mod outage;
+mod plan;
 mod progress;
 mod queries;
 mod restore;

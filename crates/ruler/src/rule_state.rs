@@ -6,6 +6,7 @@ use std::sync::Arc;
 use model::{Labels, TargetId, Value};
 use rules::{Alerts, At, Group, Rule};
 use scraper::{ComputedSeries, ComputedTick};
+use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::failure::Failure;
@@ -124,6 +125,11 @@ impl RuleState {
         self.alerts.correct(before, from_ms);
     }
 
+    /// Whether the rule has had no results for several ticks.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.series.has_ended()
+    }
+
     pub(crate) fn into_alerts(self) -> Alerts {
         self.alerts
     }
@@ -136,10 +142,12 @@ impl RuleState {
         tick: Tick,
         shared: &Arc<Shared>,
         queries: &EngineQueries,
+        turns: &Semaphore,
     ) -> bool {
         let started = shared.clock.now();
         self.status.last_evaluation_ms = Some(shared.clock.wall_ms());
         let evaluated = {
+            let _turn = turns.acquire().await.expect("the semaphore is never closed");
             let _permit = shared.permits.acquire().await.expect("the semaphore is never closed");
             self.results(rule, group, tick.at, shared, queries).await
         };

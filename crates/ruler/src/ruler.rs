@@ -163,6 +163,7 @@ impl Ruler {
             notifier,
             metrics: Metrics::register(&registry),
             permits: Semaphore::new(config.max_concurrency.max(1)),
+            max_concurrency: config.max_concurrency.max(1),
             // At most half as many as for the present, which must not be late.
             late_permits: Semaphore::new((config.max_concurrency / 2).max(1)),
             backfill_permit: Semaphore::new(1),

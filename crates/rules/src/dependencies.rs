@@ -10,7 +10,7 @@ use crate::alerts::{ALERTNAME, ALERTS, ALERTS_FOR_STATE};
 use crate::group::Rule;
 
 /// The metrics that rules select by their names.
-pub fn selected_metrics(rules: &[Rule]) -> BTreeSet<String> {
+pub fn selected_metrics<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> BTreeSet<String> {
     let mut metrics = BTreeSet::new();
     for rule in rules {
         rule.expr.walk(&mut |expr, _| {

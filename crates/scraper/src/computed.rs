@@ -123,6 +123,11 @@ impl ComputedSeries {
         Ok(stored)
     }
 
+    /// Whether the last results were all empty, so that nothing more is sent for empty ones.
+    pub fn has_ended(&self) -> bool {
+        self.ends_left == 0
+    }
+
     /// Forgets what the shards have: the next result is sent with everything that they may need.
     pub fn forget(&mut self) {
         self.pages = Pages::default();

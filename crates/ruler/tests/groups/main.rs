@@ -6,6 +6,7 @@ mod alertmanager;
 mod catch_up;
 mod cluster;
 mod on_call;
+mod order;
 mod outage;
 mod restore;
 mod storage;
@@ -20,7 +21,6 @@ use notifier::Notifier;
 use promql::ParseOptions;
 use ruler::{Config, Environment, Ruler};
 use rules::{Context, Defaults, FileOptions, Group, read_file};
-use series::Queryable;
 use stdx::{ByteSize, Clock, CpuPool, Instant, Tasks, TimeSource};
 use telemetry::Registry;
 
@@ -111,7 +111,7 @@ impl World {
             sink: self.storage.clone(),
             engine: self.engine(),
             query_memory: ByteSize(64 << 20),
-            storage: move |_, _| storage.clone() as Arc<dyn Queryable>,
+            storage: move |consistency, _| storage.read(consistency),
             notifier,
             clock,
             registry: registry.clone(),

@@ -12,24 +12,32 @@ use parking_lot::Mutex;
 use prost::Message;
 use proto::entry;
 use scraper::Sink;
-use series::{Budget, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Texts};
+use series::{Budget, Consistency, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Texts};
 use shard::ShardMachine;
 
 /// A shard that stores what rulers send, and answers their queries.
 pub(crate) struct FakeStorage {
     shard: Mutex<ShardMachine>,
-    is_away: Mutex<bool>,
+    is_away: Arc<Mutex<bool>>,
 }
 
 impl FakeStorage {
     pub(crate) fn new() -> Arc<Self> {
         let shard = Mutex::new(ShardMachine::new(HeadLimits::default()));
-        Arc::new(Self { shard, is_away: Mutex::default() })
+        Arc::new(Self { shard, is_away: Arc::default() })
     }
 
     /// Lets all reads and writes fail, or ends that.
     pub(crate) fn set_away(&self, is_away: bool) {
         *self.is_away.lock() = is_away;
+    }
+
+    /// The storage for a reader. Only strong reads see what is written afterwards.
+    pub(crate) fn read(self: &Arc<Self>, consistency: Consistency) -> Arc<dyn Queryable> {
+        if consistency == Consistency::Strong {
+            return self.clone();
+        }
+        Arc::new(Self { shard: Mutex::new(self.shard.lock().clone()), is_away: self.is_away.clone() })
     }
 
     fn apply(&self, outgoing: Outgoing) -> Delivery {

@@ -1,0 +1,39 @@
+//! The order in which the rules of a group are evaluated.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use model::TargetId;
+use rules::{Group, needs};
+
+use crate::rule_state::ids_of;
+
+/// What all evaluations of a group have in common. Rules are named by their positions.
+pub(crate) struct Plan {
+    pub(crate) group: Arc<Group>,
+    pub(crate) ids: Vec<TargetId>,
+    /// The metrics that the rules select.
+    pub(crate) metrics: BTreeSet<String>,
+    /// For each rule, the earlier ones whose results it may read.
+    pub(crate) inputs: Vec<Vec<usize>>,
+    /// Rules that can be evaluated together, ascending. The results are those of evaluating one rule after the other.
+    pub(crate) stages: Vec<Vec<usize>>,
+}
+
+impl Plan {
+    pub(crate) fn new(group: Arc<Group>) -> Self {
+        let rules = &group.rules;
+        let (mut inputs, mut stages, mut stage_of) = (Vec::new(), Vec::<Vec<usize>>::new(), Vec::<usize>::new());
+        for (at, rule) in rules.iter().enumerate() {
+            let own: Vec<usize> = (0..at).filter(|earlier| needs(rule, &rules[*earlier])).collect();
+            // An earlier rule must see this one's result of the previous tick.
+            let readers = (0..at).filter(|earlier| needs(&rules[*earlier], rule));
+            let stage = own.iter().copied().chain(readers).map(|earlier| stage_of[earlier] + 1).max().unwrap_or(0);
+            stages.resize_with(stages.len().max(stage + 1), Vec::new);
+            stages[stage].push(at);
+            stage_of.push(stage);
+            inputs.push(own);
+        }
+        Self { ids: ids_of(&group), metrics: rules::selected_metrics(rules), inputs, stages, group }
+    }
+}
