@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use index::Additions;
 use model::{Labels, Slot, TenantId};
 
 use crate::exemplars::Exemplars;
@@ -181,14 +182,22 @@ impl Head {
         let refuse_new = options.refuse_new_series.as_ref();
         let mut answer = self.with_tenant(tenant, |head, closed| {
             let mut answer = RecordResult { outcome: Outcome::Stored, ..RecordResult::default() };
-            // Separate passes let the processor overlap the cache misses of several lookups.
             let keys: Vec<Fingerprint> = pushed.iter().map(|series| Fingerprint::of(series.labels)).collect();
-            let found: Vec<Option<u32>> = keys.iter().map(|key| head.find_pushed(*key)).collect();
+            let found = head.find_all_pushed(&keys);
+            let mut additions = Additions::default();
             for ((series, key), found) in pushed.iter().zip(keys).zip(found) {
                 // An earlier series of the record may have had the same labels.
-                let found = found.or_else(|| head.find_pushed(key)).ok_or(key);
-                head.push(series, found, refuse_new, &rules, closed, &mut answer);
+                let found = match (found.or_else(|| head.find_pushed(key)), refuse_new) {
+                    (Some(at), _) => Ok(at),
+                    (None, Some(why)) => Err(why),
+                    (None, None) => {
+                        answer.new_series += 1;
+                        Ok(head.add_pushed(series.labels, key, &mut additions))
+                    }
+                };
+                head.push(series, found, &rules, closed, &mut answer);
             }
+            additions.finish(&mut head.index);
             answer
         });
         let sent: Vec<(u32, &SentExemplar)> =

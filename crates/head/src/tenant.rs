@@ -6,7 +6,7 @@ mod scrape;
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use index::{IdsByHash, Index, PairId};
+use index::{Additions, IdsByHash, Index, PairId};
 use model::{Labels, LabelsRef, TargetId, Value};
 use stdx::PagedVec;
 
@@ -115,12 +115,11 @@ impl TenantHead {
         answer
     }
 
-    /// Appends pushed samples of one series. `found` is its place, or its fingerprint if it is new.
+    /// Appends pushed samples of one series. `found` is its place, or why it has none.
     pub(crate) fn push(
         &mut self,
         pushed: &PushedRef<'_>,
-        found: Result<u32, Fingerprint>,
-        refuse_new: Option<&Arc<str>>,
+        found: Result<u32, &Arc<str>>,
         rules: &Rules,
         closed: &mut Vec<Owned>,
         answer: &mut RecordResult,
@@ -128,15 +127,11 @@ impl TenantHead {
         let mut rejections = Rejections::of(pushed);
         let at = match found {
             Ok(at) => at,
-            Err(_) if let Some(why) = refuse_new => {
+            Err(why) => {
                 answer.refused_series += 1;
                 answer.reason = Some(why.clone());
                 rejections.refuse_all(why.to_string());
                 return answer.rejected.extend(rejections.into_rejected());
-            }
-            Err(fingerprint) => {
-                answer.new_series += 1;
-                self.add_pushed(pushed.labels, fingerprint)
             }
         };
         for (time, value, start) in pushed.samples_with_starts() {
@@ -175,14 +170,41 @@ impl TenantHead {
     }
 
     pub(crate) fn find_pushed(&self, fingerprint: Fingerprint) -> Option<u32> {
-        let is_it = |at: &u32| self.standalone[*at as usize].as_ref().is_some_and(|it| it.fingerprint == fingerprint);
-        self.pushed.candidates(fingerprint.hash()).find(is_it)
+        self.pushed.candidates(fingerprint.hash()).find(|at| self.is_at(fingerprint, *at))
     }
 
-    pub(crate) fn add_pushed(&mut self, labels: LabelsRef<'_>, fingerprint: Fingerprint) -> u32 {
+    /// Like [`Self::find_pushed`] for each fingerprint, with fewer waits for memory.
+    pub(crate) fn find_all_pushed(&self, fingerprints: &[Fingerprint]) -> Vec<Option<u32>> {
+        let (mut found, mut last) = (Vec::with_capacity(fingerprints.len()), None::<u32>);
+        for some in fingerprints.chunks(32) {
+            let mut is_prefetched = false;
+            for (position, fingerprint) in some.iter().enumerate() {
+                // Senders usually repeat the order in which series were added.
+                last = last.map(|at| at + 1).filter(|next| self.is_at(*fingerprint, *next)).or_else(|| {
+                    if !std::mem::replace(&mut is_prefetched, true) {
+                        self.pushed.prefetch(some[position..].iter().map(|other| other.hash()));
+                    }
+                    self.find_pushed(*fingerprint)
+                });
+                found.push(last);
+            }
+        }
+        found
+    }
+
+    fn is_at(&self, fingerprint: Fingerprint, at: u32) -> bool {
+        matches!(self.standalone.get(at as usize), Some(Some(series)) if series.fingerprint == fingerprint)
+    }
+
+    pub(crate) fn add_pushed<'a>(
+        &mut self,
+        labels: LabelsRef<'a>,
+        fingerprint: Fingerprint,
+        additions: &mut Additions<'a>,
+    ) -> u32 {
         let at = self.standalone_place();
         let series = self.new_series(Place::Standalone(at));
-        let mut standalone = StandaloneSeries::new(series, self.index.add_labels(series, labels));
+        let mut standalone = StandaloneSeries::new(series, additions.add(&mut self.index, series, labels));
         standalone.fingerprint = fingerprint;
         *self.standalone.get_mut(at as usize).expect("the place exists") = Some(standalone);
         self.pushed.insert(fingerprint.hash(), at);

@@ -37,6 +37,12 @@ impl IdsByHash {
         run.filter(move |cell| cell.tag == tag).map(|cell| cell.id)
     }
 
+    /// Loads the cells for these hashes into the processor's cache. No branch depends on them, so their cache misses overlap.
+    pub fn prefetch(&self, hashes: impl Iterator<Item = u64>) {
+        let Some(mask) = self.cells.len().checked_sub(1) else { return };
+        std::hint::black_box(hashes.fold(0, |all, hash| all ^ self.cells[self.tag(hash) as usize & mask].id));
+    }
+
     /// Adds an id, which must be less than `u32::MAX`.
     pub fn insert(&mut self, hash: u64, id: u32) {
         self.len += 1;

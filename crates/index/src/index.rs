@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use foldhash::fast::RandomState;
 use imbl::OrdMap;
-use model::LabelsRef;
 use stdx::PagedVec;
 
 use crate::{IdsByHash, Postings};
@@ -93,14 +92,6 @@ impl Index {
         }
     }
 
-    /// Adds a series with these labels. Returns their pairs in order.
-    pub fn add_labels(&mut self, series: u32, labels: LabelsRef<'_>) -> Box<[PairId]> {
-        let mut pairs = Vec::with_capacity(labels.iter().count());
-        pairs.extend(labels.iter().map(|(name, value)| self.intern(name, value)));
-        self.add(series, pairs.iter().copied());
-        pairs.into()
-    }
-
     /// Removes a series, which must have exactly these pairs. Pairs without any other series are removed too.
     pub fn remove(&mut self, series: u32, pairs: impl IntoIterator<Item = PairId>) {
         self.all.remove(series);
@@ -147,7 +138,7 @@ impl Index {
         &self.postings[id.0 as usize]
     }
 
-    fn postings_mut(&mut self, id: PairId) -> &mut Postings {
+    pub(crate) fn postings_mut(&mut self, id: PairId) -> &mut Postings {
         self.postings.get_mut(id.0 as usize).expect("the id is in use")
     }
 

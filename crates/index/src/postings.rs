@@ -23,13 +23,18 @@ impl Postings {
             Self::None => *self = Self::One(series),
             Self::One(other) if *other == series => {}
             Self::One(other) => *self = Self::Many(Arc::new([*other, series].into_iter().collect())),
-            Self::Many(set) => {
-                let set = Arc::make_mut(set);
-                // Ids usually ascend, which saves the search.
-                if set.try_push(series).is_err() {
-                    set.insert(series);
-                }
+            Self::Many(set) => insert_into(Arc::make_mut(set), &[series]),
+        }
+    }
+
+    /// Adds several series.
+    pub(crate) fn insert_all(&mut self, mut series: &[u32]) {
+        while let [first, rest @ ..] = series {
+            if let Self::Many(set) = self {
+                return insert_into(Arc::make_mut(set), series);
             }
+            self.insert(*first);
+            series = rest;
         }
     }
 
@@ -112,5 +117,19 @@ impl Postings {
             Self::None | Self::One(_) => 0,
             Self::Many(set) => set.serialized_size() + 48,
         }
+    }
+}
+
+fn insert_into(set: &mut RoaringBitmap, all: &[u32]) {
+    /// Up to this size a set consists of sorted arrays. In a bitmap, `try_push` reads up to 8 KiB to find the maximum.
+    const ARRAY_LIMIT: u64 = 4096;
+    // Ids usually ascend, which saves the search.
+    let is_pushed = match all {
+        [] => true,
+        [one] => set.len() < ARRAY_LIMIT && set.try_push(*one).is_ok(),
+        _ => (all.len() >= 16 || set.len() < ARRAY_LIMIT) && set.append(all.iter().copied()).is_ok(),
+    };
+    if !is_pushed {
+        set.extend(all);
     }
 }

@@ -33,6 +33,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 /// The timeout for adding blocks to the catalog.
 const CATALOG_LIMIT: Duration = Duration::from_secs(30);
+/// A search for samples to cut visits every pushed series. Shards with more series are searched less often.
+const MANY_SERIES: u64 = 10_000;
+const SEARCHES_PER_WINDOW: i64 = 240;
 /// Blocks are built in parts of the size in which they are uploaded.
 const PART_BYTES: usize = BucketConfig::PART_BYTES;
 /// The most cuts during one window. Without a limit, a stream of late samples would become a block every second.
@@ -80,12 +83,13 @@ impl Shipper {
     pub(crate) async fn run(self, replica: Arc<Replica>) {
         let mut backoff = stdx::Backoff::new(CHECK_INTERVAL, LONGEST_PAUSE, self.rng.fork());
         let mut late_cut_due = self.clock.now();
+        let mut searched = None;
         loop {
             self.clock.sleep_about(self.rng.duration(CHECK_INTERVAL / 2, CHECK_INTERVAL)).await;
             if !replica.leads() {
                 continue;
             }
-            match self.step(&replica, &mut late_cut_due).await {
+            match self.step(&replica, &mut late_cut_due, &mut searched).await {
                 Ok(()) => backoff.reset(),
                 Err(error) => {
                     if let ShipError::Segment(damaged) = &error {
@@ -101,13 +105,18 @@ impl Shipper {
     }
 
     /// Takes all steps that are due now. A cut that has only late samples waits until `late_cut_due`.
-    async fn step(&self, replica: &Replica, late_cut_due: &mut Instant) -> Result<(), ShipError> {
+    async fn step(
+        &self,
+        replica: &Replica,
+        late_cut_due: &mut Instant,
+        searched: &mut Option<i64>,
+    ) -> Result<(), ShipError> {
         // A window that is cut too early can't be reopened.
         if self.time.known_ms().is_none() {
             return Ok(());
         }
         let (_, view) = replica.group.view().await;
-        if let Some(cut) = due_cut(&view, self.clock.wall_ms())
+        if let Some(cut) = due_cut(&view, self.clock.wall_ms(), searched)
             && (view.cut_end_ms() != Some(cut.end_ms) || self.clock.now() >= *late_cut_due)
         {
             propose(replica, Command::Cut(cut)).await?;
@@ -247,12 +256,17 @@ fn catalog_entry(uploaded: &Uploaded) -> wire::Block {
 }
 
 /// The cut that is due, if any: at the end of the first window with open data, once late samples of it are rejected.
-fn due_cut(view: &ShardView, wall_ms: i64) -> Option<entry::Cut> {
+///
+/// `searched` is the last part of a window in which a search found none.
+fn due_cut(view: &ShardView, wall_ms: i64, searched: &mut Option<i64>) -> Option<entry::Cut> {
     let limits = view.limits();
     let window_ms = limits.window_ms;
     let grace_ms = limits.tick_window_ms.max(limits.out_of_order_ms);
     let latest = (wall_ms - grace_ms).div_euclid(window_ms) * window_ms;
-    if !view.has_open_before(latest) {
+    let part = Some((wall_ms - grace_ms).div_euclid((window_ms / SEARCHES_PER_WINDOW).max(1)));
+    let is_costly = view.series_count() > MANY_SERIES;
+    if (is_costly && *searched == part) || !view.has_open_before(latest) {
+        *searched = part;
         return None;
     }
     let after = view.cut_end_ms().unwrap_or(i64::MIN).max(latest - WINDOWS_PER_CHECK * window_ms);

@@ -95,8 +95,12 @@ impl TenantHead {
     /// Takes over a pushed series in the state of its last owner.
     fn adopt_pushed(&mut self, series: ExportedSeries) {
         let fingerprint = Fingerprint::of(series.labels.borrowed());
-        let at =
-            self.find_pushed(fingerprint).unwrap_or_else(|| self.add_pushed(series.labels.borrowed(), fingerprint));
+        let at = self.find_pushed(fingerprint).unwrap_or_else(|| {
+            let mut additions = index::Additions::default();
+            let at = self.add_pushed(series.labels.borrowed(), fingerprint, &mut additions);
+            additions.finish(&mut self.index);
+            at
+        });
         self.adopt_last(at, &series);
     }
 
