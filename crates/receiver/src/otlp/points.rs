@@ -30,6 +30,8 @@ pub(super) struct Converter<'a> {
     pub(super) received: &'a mut Received,
     /// The written samples of `target_info`.
     pub(super) infos: HashSet<(Labels, i64)>,
+    /// The series and times of the other samples.
+    seen: foldhash::HashSet<(Labels, i64)>,
 }
 
 /// A metric, and the name of its family.
@@ -41,7 +43,18 @@ struct Named<'m> {
 
 impl<'a> Converter<'a> {
     pub(super) fn new(settings: &'a OtlpSettings, received: &'a mut Received) -> Self {
-        Self { settings, labels: LabelSource::new(settings), received, infos: HashSet::new() }
+        Self { settings, labels: LabelSource::new(settings), received, infos: HashSet::new(), seen: Default::default() }
+    }
+
+    /// Whether the series has no sample in this millisecond yet. Points have nanoseconds, so a second one is no mistake of the client:
+    /// as in Prometheus, it is left out without an error.
+    fn is_first(&mut self, labels: &Labels, time_ms: i64) -> bool {
+        let is_first = self.seen.insert((labels.clone(), time_ms));
+        if !is_first {
+            self.received.rejected += 1;
+            self.received.text_bytes += labels.size_bytes() as u64;
+        }
+        is_first
     }
 
     /// Converts all metrics. Those that are invalid are left out, each with a message.
@@ -158,7 +171,9 @@ impl<'a> Converter<'a> {
             let labels = finished(&labels, &named.name, &[]);
             let (time, start) = point.timing();
             let histogram = Timed { time, value: convert(point, temporality == DELTA), start };
-            self.received.add(labels, std::iter::empty(), std::iter::once(histogram), exemplars);
+            if histogram.value.is_err() || self.is_first(&labels, time) {
+                self.received.add(labels, std::iter::empty(), std::iter::once(histogram), exemplars);
+            }
         }
     }
 
@@ -205,7 +220,10 @@ impl<'a> Converter<'a> {
         }
         let value = if is_end { STALE_NAN } else { value };
         let float = Timed { time, value, start };
-        self.received.add(finished(labels, name, more), std::iter::once(float), std::iter::empty(), exemplars);
+        let labels = finished(labels, name, more);
+        if self.is_first(&labels, time) {
+            self.received.add(labels, std::iter::once(float), std::iter::empty(), exemplars);
+        }
     }
 
     /// Converts exemplars. Those in the future are dropped, like in Prometheus without an error.

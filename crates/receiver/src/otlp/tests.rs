@@ -44,6 +44,15 @@ fn metrics(metrics: &str) -> String {
 }
 
 #[test]
+fn only_the_first_point_of_a_millisecond_is_kept() {
+    let points =
+        [1_000_000, 1_000_500, 2_000_000].map(|ns| format!(r#"{{"timeUnixNano":"{ns}","asInt":"{}"}}"#, ns % 7));
+    let (series, faults) =
+        read(&metrics(&format!(r#"{{"name":"a","gauge":{{"dataPoints":[{}]}}}}"#, points.join(","))));
+    assert_eq!([series.join(", "), faults], ["a 1@1^0, a 2@2^0", ""]);
+}
+
+#[test]
 fn names_without_anything_valid_are_errors() {
     let metric = |name: &str| NAMING.metric(name, "", Suffix::None);
     assert_eq!(metric("a.b").unwrap(), "a_b");
