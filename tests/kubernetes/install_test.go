@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -53,6 +54,7 @@ func (r *release) checkTargets(t *testing.T) {
 		r.waitFor(t, fmt.Sprintf("sum(up{job=%q})", job), targets)
 	}
 	r.waitFor(t, "shop:targets", 12)
+	label := fmt.Sprintf(`"cluster":%q`, r.field(t, "namespace/kube-system", ".metadata.uid"))
 	for _, name := range []string{"ringwood-alertmanager-0", "ringwood-alertmanager-1"} {
 		alertmanager := server("http://" + r.pods("alertmanager")[name].Status.PodIP + ":9093")
 		cluster.Wait(t, name+" has the alert Watchdog", func() error {
@@ -60,7 +62,7 @@ func (r *release) checkTargets(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			return contains(string(alerts), "Watchdog")
+			return errors.Join(contains(string(alerts), "Watchdog"), contains(string(alerts), label))
 		})
 	}
 	for _, pod := range r.Pods() {

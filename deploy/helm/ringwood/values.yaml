@@ -28,6 +28,9 @@ mode: cluster
 
 # The cluster's name: the ring of its scrapers, and the label `cluster` of its series. Needed with mode: edge.
 clusterName: ""
+# Without a name, a new installation labels its alerts and remote writes with `cluster`: the UID of the namespace kube-system.
+# Helm must be able to read that namespace, so `helm template` sets no label.
+defaultClusterLabel: true
 
 # eks: kubeScheduler and kubeControllerManager are scraped through the API server, where Amazon EKS has their metrics.
 platform: ""

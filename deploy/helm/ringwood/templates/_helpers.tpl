@@ -283,3 +283,17 @@ spec:
 {{- with $spec.retentionSize }}{{ $args = append $args (printf "--storage.tsdb.retention.size=%s" .) }}{{ end -}}
 {{- toYaml $args -}}
 {{- end -}}
+
+{{/*
+The external label `cluster` of a cluster without a name: the UID of the namespace kube-system. A release that was installed without
+it does not get it, because that would change the labels of its alerts and of the series that it sends.
+*/}}
+{{- define "ringwood.defaultCluster" -}}
+{{- if and .Values.defaultClusterLabel (not .Values.clusterName) }}
+{{- $config := lookup "v1" "ConfigMap" (include "ringwood.namespace" .) (printf "%s-config" (include "ringwood.fullname" .)) }}
+{{- $former := $config | dig "data" "prometheus.yml" "" | fromYaml | dig "global" "external_labels" dict | default dict }}
+{{- if or (not $config) $former.cluster }}
+{{- lookup "v1" "Namespace" "" "kube-system" | dig "metadata" "uid" "" }}
+{{- end }}
+{{- end }}
+{{- end }}

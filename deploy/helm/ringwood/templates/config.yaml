@@ -15,8 +15,8 @@
 {{- end }}
 {{- end }}
 {{- $labels := $spec.externalLabels }}
-{{- if and .Values.clusterName (not $labels.cluster) }}
-{{- $labels = merge (dict "cluster" .Values.clusterName) $labels }}
+{{- with $labels.cluster | default .Values.clusterName | default (include "ringwood.defaultCluster" .) }}
+{{- $labels = merge (dict "cluster" .) $labels }}
 {{- end }}
 {{- $global := dict "external_labels" $labels "scrape_interval" ($spec.scrapeInterval | default "30s") "evaluation_interval" ($spec.evaluationInterval | default "30s") }}
 {{- with $spec.scrapeTimeout }}
