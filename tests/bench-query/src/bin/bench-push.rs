@@ -62,7 +62,10 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
         fleet.targets.chunks(TARGETS_PER_REQUEST).map(|some| load::encode(some, &fleet, tick..tick + 1)).collect()
     };
     let ticks: Vec<Vec<Bytes>> = (0..times.count()).map(requests).collect::<Result<_, _>>()?;
-    println!("{:<24} {:>20} {:>20} {:>14}", "", "CPU s/M new series", "CPU s/M samples", "bytes/series");
+    println!(
+        "{:<24} {:>20} {:>14} {:>20} {:>14}",
+        "", "CPU s/M new series", "bytes/series", "CPU s/M samples", "bytes/series"
+    );
     for contender in contenders(flags, folder.path()).iter().filter(|it| it.0.contains(&flags.only)) {
         measure(contender, folder.path(), &ticks, fleet.targets.len()).await?;
     }
@@ -125,15 +128,29 @@ async fn measure(contender: &Contender<'_>, folder: &Path, ticks: &[Vec<Bytes>],
         Clock::system().sleep(SETTLING).await;
         anyhow::Ok((cpu_ms()? - before) * 1000.0 / series / ticks.len() as f64)
     };
-    let (new, known) = (cost(&ticks[..1]).await?, cost(&ticks[1..]).await?);
-    let resident = systems.iter().map(System::reset_peak).sum::<anyhow::Result<u64>>()? as f64 * 1024.0;
-    println!("{name:<24} {new:>20.2} {known:>20.2} {:>14.0}", resident / series);
+    let resident =
+        || anyhow::Ok(systems.iter().map(System::reset_peak).sum::<anyhow::Result<u64>>()? as f64 * 1024.0 / series);
+    let (new, new_bytes) = (cost(&ticks[..1]).await?, resident()?);
+    let (known, known_bytes) = (cost(&ticks[1..]).await?, resident()?);
+    println!("{name:<24} {new:>20.2} {new_bytes:>14.0} {known:>20.2} {known_bytes:>14.0}");
 
-    let query =
-        format!("{}/api/v1/query?query=sum(count_over_time(node_memory_MemTotal_bytes%5B1d%5D))", systems[0].url);
+    // VictoriaMetrics shows samples only some seconds after it has accepted them.
+    let mut stored = None;
+    for _ in 0..60 {
+        stored = count_samples(&client, &systems[0].url).await?;
+        if stored == Some(targets * ticks.len()) {
+            break;
+        }
+        Clock::system().sleep(Duration::from_secs(1)).await;
+    }
+    ensure!(stored == Some(targets * ticks.len()), "{name} has {stored:?} of {} samples", targets * ticks.len());
+    Ok(())
+}
+
+/// The number of samples of a metric that has one series for each target.
+async fn count_samples(client: &HttpClient, url: &str) -> anyhow::Result<Option<usize>> {
+    let query = format!("{url}/api/v1/query?nocache=1&query=sum(count_over_time(node_memory_MemTotal_bytes%5B1d%5D))");
     let answer = client.send(Request::get(query.parse()?, Duration::from_secs(60))).await?;
     let answer: serde_json::Value = serde_json::from_slice(&answer.body)?;
-    let stored = answer["data"]["result"][0]["value"][1].as_str().and_then(|count| count.parse().ok());
-    ensure!(stored == Some(targets * ticks.len()), "{name} has not stored all samples: {answer}");
-    Ok(())
+    Ok(answer["data"]["result"][0]["value"][1].as_str().and_then(|count| count.parse().ok()))
 }
