@@ -11,7 +11,8 @@ endif
 GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-s'
 
 .DEFAULT_GOAL := help
-.PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint unit screenshots release s3-server real-parts tools \
+.PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint test-binaries kubernetes-short unit cluster-tests other-tests \
+	screenshots release s3-server real-parts tools \
 	bench bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
 
 help: ## List the targets.
@@ -39,7 +40,7 @@ cluster-down: ## Stop the cluster that `make cluster` started.
 packages:
 	@xtask/toolchain/packages test
 
-test: packages lint unit ## Check everything that CI checks.
+test: packages lint kubernetes-short unit ## Check everything that CI checks.
 
 # The tools for the web application's tests; a build needs fewer.
 web-packages: packages
@@ -53,11 +54,21 @@ lint: packages web-packages
 	cargo clippy --workspace --all-targets --quiet -- -D warnings
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --quiet
 
-# Examples in the documentation go first, so that the last summary is that of tests.
-unit: packages web-packages real-parts
+test-binaries: packages web-packages
 	cargo test --workspace --quiet --lib --bins --tests --examples --no-run
+
+# Examples in the documentation go first, so that the last summary is that of tests.
+unit: test-binaries real-parts
 	cargo test --workspace --quiet --doc
-	cargo test --workspace --quiet --lib --bins --tests --examples --no-fail-fast
+	@$(MAKE) --no-print-directory --jobs=2 --output-sync cluster-tests other-tests
+
+# Tests of clusters wait most of the time, so the others run beside them. Cargo can't exclude a test binary: the patterns of these two
+# targets together match all names.
+cluster-tests:
+	cargo test --workspace --quiet --no-fail-fast --test 'clu*'
+
+other-tests:
+	nice cargo test --workspace --quiet --no-fail-fast --lib --bins --examples --test '[!c]*' --test 'c[!l]*' --test 'cl[!u]*'
 
 # $(call go-part,NAME,PACKAGE) builds a real part that tests use. Where Go or its modules are out of reach, those tests say that they
 # were skipped.
@@ -93,16 +104,22 @@ tools: ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Al
 screenshots: web-packages real-parts ## Save all web pages in both themes in target/screenshots.
 	RINGWOOD_SCREENSHOTS=$(CURDIR)/target/screenshots cargo test --package ringwood-cli --test cluster browser::
 
-# These two need Go, and root for their namespaces. They leave the logs of all programs in target/kubernetes.
-KUBERNETES_TEST = tests/tools/kubernetes/install $(CURDIR)/target/tools/kubernetes && \
-	PATH=$(abspath $(or $(CARGO_TARGET_DIR),target))/release:$(CURDIR)/target/tools:$(CURDIR)/target/tools/kubernetes/bin:$$PATH \
+# $(call kubernetes-test,PROFILE) needs Go, and root for its namespaces. It leaves the logs of all programs in target/kubernetes.
+kubernetes-test = tests/tools/kubernetes/install $(CURDIR)/target/tools/kubernetes && \
+	PATH=$(abspath $(or $(CARGO_TARGET_DIR),target))/$(1):$(CURDIR)/target/tools:$(CURDIR)/target/tools/kubernetes/bin:$$PATH \
 	go test -C tests/kubernetes -v -timeout=2h
 
+# Compiling a control plane would take longer than all other tests, so this needs micromamba, or the programs of `make kubernetes`.
+kubernetes-short: test-binaries real-parts
+	@if [ "$$(id -u)" = 0 ] && [ -x target/tools/helm ] && { command -v micromamba >/dev/null || [ -x target/tools/kubernetes/bin/coredns ]; }; \
+		then $(call kubernetes-test,debug) -run Short; \
+		else echo "the test on a Kubernetes control plane is skipped: it needs root, Go and micromamba"; fi
+
 kubernetes: release packages real-parts ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
-	$(KUBERNETES_TEST) -run "$${ONLY:-Install|Operations|Upgrade}"
+	$(call kubernetes-test,release) -run "$${ONLY:-Install|Operations|Upgrade}"
 
 bench-kubernetes: release packages real-parts ## Compare CPU and memory with Prometheus for 100 monitors: make bench-kubernetes PODS=10000.
-	$(KUBERNETES_TEST) -run Scale -pods=$${PODS:-10000}
+	$(call kubernetes-test,release) -run Scale -pods=$${PODS:-10000}
 
 bench: release tools ## Compare CPU, memory and storage with the current Prometheus, for a synthetic fleet of exporters.
 	cargo build --release --package ringwood-fleet

@@ -64,8 +64,11 @@ fn rules_are_evaluated_over_the_past() {
 
     // The catalog can be rebuilt from the bucket, these blocks included.
     let bucket = format!("--bucket.url={}", cluster.bucket_url());
-    let rebuilt = cluster.order(&["catalog", "rebuild", "--dry-run", &bucket]);
-    assert!(rebuilt["added"] == Value::Array(Vec::new()) && rebuilt["forgotten"] == rebuilt["added"], "{rebuilt}");
+    // A block that is being shipped is in the bucket a moment before it is in the catalog.
+    wait_until("the catalog equals the bucket", TIMEOUT, || {
+        let rebuilt = cluster.order(&["catalog", "rebuild", "--dry-run", &bucket]);
+        (rebuilt["added"] == Value::Array(Vec::new()) && rebuilt["forgotten"] == rebuilt["added"]).then_some(())
+    });
 
     for (flags, expected) in [
         (vec!["past.yml", "--start=soon"], "--start: cannot parse \"soon\""),
