@@ -362,6 +362,10 @@ impl<S: StateMachine> Group<S> {
                 Ok(()) | Err(Fatal::Stopped) => {}
             }
             if metrics.changed().await.is_err() {
+                // openraft reports why its task ends, unless the task panics.
+                if metrics.borrow_watched().running_state.is_ok() {
+                    return "its Raft task has panicked".to_owned();
+                }
                 return std::future::pending().await;
             }
         }

@@ -59,7 +59,7 @@ pub(crate) async fn keep_limits(replica: Arc<Replica>, mut max_exemplars: watch:
             }
         };
         tokio::select! {
-            _ = left => {}
+            status = left => if status.is_none() { return },
             () = changed => {}
         }
     }

@@ -421,8 +421,11 @@ async fn prefer_leader(replica: Arc<Replica>, client: Client, own: NodeId) {
     loop {
         let Some(led) = replica.group.wait_for(|status| status.role == RaftRole::Leader).await else { return };
         let left = replica.group.wait_for(|status| status.role != RaftRole::Leader || status.term != led.term);
-        if replica.clock().timeout(STABLE_LEADERSHIP, left).await.is_some() {
-            continue;
+        match replica.clock().timeout(STABLE_LEADERSHIP, left).await {
+            Some(Some(_)) => continue,
+            // A group that has panicked keeps its last status.
+            Some(None) => return,
+            None => {}
         }
         let preferred = client.state().shard_map.as_ref().and_then(|map| map.replicas(replica.shard).first().copied());
         let up: BTreeSet<NodeId> = client.state().nodes_up().map(|(node, _)| node).collect();

@@ -60,3 +60,10 @@ fn plans_that_have_failed_before_pass() {
 fn the_first_seeds_pass() {
     assert_passed(&run(1, FIRST, 2, Bug::NONE, false, print_failure));
 }
+
+/// Lost votes also make openraft panic, after which no task may spin.
+#[test]
+fn a_log_that_forgets_votes_is_detected() {
+    let tally = run(1, 2, 2, Bug::find("forget votes").unwrap(), false, |_, _| {});
+    assert_eq!(tally.failures.len(), 2);
+}
