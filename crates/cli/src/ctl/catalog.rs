@@ -197,7 +197,7 @@ pub(super) fn clusters_of(blocks: &[Uploaded]) -> BTreeSet<u128> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::sync::Arc;
 
     use block::{BlockMeta, BlockOrigin, BlockSummary};
@@ -205,7 +205,7 @@ mod tests {
 
     use super::*;
 
-    fn block(cluster_id: u128, cut: u64) -> Uploaded {
+    pub(in crate::ctl) fn block(cluster_id: u128, cut: u64) -> Uploaded {
         let origin = BlockOrigin { cluster_id, tenant: TenantId::default(), shard: ShardId(1), cut };
         let range = TimeRange::new(Timestamp(0), Timestamp(10));
         let summary = BlockSummary { range, series_count: 1, sample_count: 2, chunk_count: 1, size_bytes: 3, hash: 4 };

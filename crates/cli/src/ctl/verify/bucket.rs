@@ -99,11 +99,7 @@ fn catalog(check: &BucketCheck, state: &ClusterState, report: &mut Report) {
         report.faults.push(fault(*id, block.key.clone(), "its catalog entry differs", means, rebuild));
     }
     for (id, block) in &difference.unknown {
-        let means = format!(
-            "queries miss samples of tenant {} {}, unless the block is just being shipped",
-            block.tenant,
-            times(block.range)
-        );
+        let means = format!("queries miss samples of tenant {} {}", block.tenant, times(block.range));
         report.faults.push(fault(*id, block.key.clone(), "it is not in the catalog", means, rebuild));
     }
     for (id, block) in &difference.foreign {
