@@ -97,6 +97,7 @@ impl Linter<'_> {
             }
             checked.delay = before.delay;
         }
+        checked.findings.extend(rule.lint_expression());
         if let Err(error) = self.check_selectors(rule, &mut checked).await {
             checked.findings.push(failed(error));
         }

@@ -1,15 +1,64 @@
-//! Mistakes that only show with real series.
+//! Mistakes in valid rules, which make no evaluation fail.
+
+mod expression;
+
+use std::collections::BTreeSet;
 
 use model::{Matcher, Value};
 use promql::{Descend, Expr};
 use template::Sample;
 
-use crate::alerts::{ALERTS, ALERTS_FOR_STATE};
+use crate::alerts::{ALERTNAME, ALERTS, ALERTS_FOR_STATE};
 use crate::comparison::left_side;
 use crate::evaluate::{At, Context, Expander, Queries};
-use crate::group::Rule;
+use crate::group::{AlertingRule, Rule};
 
 impl Rule {
+    /// What is wrong with the expression, whatever series there are.
+    pub fn lint_expression(&self) -> Option<String> {
+        if let Some(why) = expression::why_empty(&self.expr) {
+            let effect = if self.alerting().is_some() { "the alert can't fire" } else { "the rule records nothing" };
+            return Some(format!("{effect}: {why}"));
+        }
+        let returns_bool = matches!(self.expr.without_parens(), Expr::Binary(binary) if binary.returns_bool);
+        (returns_bool && self.alerting().is_some())
+            .then(|| "the alert fires for every series: a comparison with bool also has a result if it is false".into())
+    }
+
+    /// What is wrong with the labels and with their use in templates, whatever series there are.
+    pub fn lint_labels(&self) -> Vec<String> {
+        let mut findings = Vec::new();
+        for (name, text) in &self.labels {
+            if name.starts_with("__") && !["__type__", "__unit__"].contains(&name.as_str()) {
+                findings.push(format!("the label {name} begins with __, which is reserved"));
+            }
+            match self.alerting() {
+                None if text.contains("{{") => {
+                    findings.push(format!("the label {name} is a template, which recording rules do not expand"));
+                }
+                Some(_) if name == ALERTNAME => {
+                    findings.push(format!("the label {name} is replaced by the name of the rule"));
+                }
+                Some(_) if is_unconditional(text) && (text.contains("$value") || text.contains(".Value")) => {
+                    findings.push(contains_value(name));
+                }
+                _ => {}
+            }
+        }
+        let used = self.alerting().map(|alerting| self.labels_in_templates(alerting)).unwrap_or_default();
+        let removed = used.into_iter().filter(|name| !expression::may_have(&self.expr, name));
+        findings.extend(removed.map(|name| format!("a template uses the label {name}, which the expression removes")));
+        findings
+    }
+
+    /// The labels that templates expect results to have.
+    fn labels_in_templates<'a>(&'a self, alerting: &'a AlertingRule) -> BTreeSet<&'a str> {
+        // Templates with conditions may expect that a label is missing.
+        let texts = self.labels.values().chain(alerting.annotations.values()).filter(|text| is_unconditional(text));
+        let uses = texts.flat_map(|text| text.split("$labels.").skip(1));
+        uses.filter_map(|rest| rest.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next()).collect()
+    }
+
     /// The selectors that are expected to match series: not those of alerts, nor those in `absent`.
     pub fn expected_selectors(&self) -> Vec<&[Matcher]> {
         let is_absent = |expr: &&Expr| matches!(expr, Expr::Call(call) if call.function.name.starts_with("absent"));
@@ -38,8 +87,7 @@ impl Rule {
         queries: &dyn Queries,
     ) -> Result<Vec<String>, String> {
         let Some(alerting) = self.alerting() else { return Ok(Vec::new()) };
-        let texts = || self.labels.values().chain(alerting.annotations.values()).filter(|text| text.contains("{{"));
-        if texts().next().is_none() {
+        if !self.labels.values().chain(alerting.annotations.values()).any(|text| text.contains("{{")) {
             return Ok(Vec::new());
         }
         let candidates = queries.query(&left_side(&self.expr).unwrap_or(&self.expr).to_string(), at.time_ms).await?;
@@ -55,15 +103,10 @@ impl Rule {
             [123_456.0, 124_567.0].map(|value| Sample { labels: sample.labels.clone(), value: Value::Float(value) });
         for (name, template) in &alerting.label_templates {
             if expander.try_expand(template, &low).await.ok() != expander.try_expand(template, &high).await.ok() {
-                findings.push(format!("the label {name} contains the value, so each new value begins a new alert"));
+                findings.push(contains_value(name));
             }
         }
-        // Templates with conditions may expect that a label is missing.
-        for rest in texts()
-            .filter(|text| !text.contains("end }}") && !text.contains("end -}}"))
-            .flat_map(|text| text.split("$labels.").skip(1))
-        {
-            let name = rest.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next().unwrap_or_default();
+        for name in self.labels_in_templates(alerting) {
             if candidates.iter().all(|candidate| candidate.labels.get(name).is_none()) {
                 findings.push(format!("a template uses the label {name}, which no series of the expression has"));
             }
@@ -72,4 +115,13 @@ impl Rule {
         findings.dedup();
         Ok(findings)
     }
+}
+
+/// Whether a text is a template without conditions and loops.
+fn is_unconditional(text: &str) -> bool {
+    text.contains("{{") && !["end }}", "end -}}", "end}}"].iter().any(|end| text.contains(end))
+}
+
+fn contains_value(label: &str) -> String {
+    format!("the label {label} contains the value, so each new value begins a new alert")
 }

@@ -32,7 +32,7 @@ mod suite;
 pub use coverage::Coverage;
 pub use file::{AlertCheck, ExpectedAlert, ExpectedSample, ExprCheck, InputSeries, Test, TestFile};
 pub use junit::{JunitSuite, junit_xml};
-pub use lint::{duplicate_rules, has_second_document};
+pub use lint::{duplicate_rules, has_second_document, rule_warnings};
 pub use report::{Failure, Report};
 pub use start_time::StartTime;
 pub use suite::Suite;

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::time::Duration;
 
-use rules::RuleFile;
+use model::quote;
+use rules::{Defaults, FileOptions, Group, RuleFile};
 
 /// Describes the rules that have the same name and the same labels as another rule of the file, as promtool does; `None` if there
 /// are none.
@@ -32,6 +34,25 @@ pub fn duplicate_rules(file: &RuleFile) -> Option<String> {
     Some(text)
 }
 
+/// Describes the mistakes in labels and expressions of a file that was read with these options. promtool does not look for them.
+pub fn rule_warnings(file: &RuleFile, options: &FileOptions) -> Vec<String> {
+    let (syntax, names) = (options.syntax, options.names);
+    let defaults = Defaults { interval: Duration::ZERO, query_offset: Duration::ZERO, syntax, names };
+    let mut warnings = Vec::new();
+    for spec in &file.groups {
+        let group = quote(&spec.name);
+        let rules = Group::new("", spec, &defaults).map(|group| group.rules).unwrap_or_else(|mistake| {
+            warnings.push(format!("group {group}: {mistake}"));
+            Vec::new()
+        });
+        for (number, rule) in (1..).zip(&rules) {
+            let findings = rule.lint_expression().into_iter().chain(rule.lint_labels());
+            warnings.extend(findings.map(|it| format!("group {group}, rule {number}, {}: {it}", quote(&rule.name))));
+        }
+    }
+    warnings
+}
+
 /// Whether the text of a YAML file has a second document, which Prometheus ignores.
 pub fn has_second_document(text: &str) -> bool {
     let is_content = |line: &&str| !line.trim().is_empty() && !line.starts_with(['#', '%']);
@@ -41,7 +62,7 @@ pub fn has_second_document(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use rules::{FileOptions, read_file};
+    use rules::read_file;
 
     use super::*;
 
@@ -57,6 +78,29 @@ groups:
         assert_eq!(found.as_deref(), Some(expected));
         let different = "groups: [{name: a, rules: [{record: m, expr: 1}, {record: m, expr: 1, labels: {a: b}}]}]";
         assert_eq!(duplicate_rules(&read_file(different, &FileOptions::default()).unwrap()), None);
+    }
+
+    #[test]
+    fn mistakes_in_labels_and_expressions_are_found() {
+        for (rule, expected) in [
+            ("alert: A, expr: count(a) == 0", "the alert can't fire: its comparison is never true"),
+            ("record: A, expr: up > 1", "the rule records nothing"),
+            ("alert: A, expr: a > bool 1", "fires for every series"),
+            ("alert: A, expr: a, labels: {v: '{{ $value }}'}", "the label v contains the value"),
+            ("alert: A, expr: a, labels: {alertname: B}", "is replaced by the name of the rule"),
+            ("alert: A, expr: a, labels: {__b: c}", "is reserved"),
+            ("record: A, expr: a, labels: {b: '{{ $labels.c }}'}", "recording rules do not expand"),
+            ("alert: A, expr: sum(a), annotations: {s: '{{ $labels.job }}'}", "job, which the expression removes"),
+            ("record: A, expr: a > bool 1", ""),
+            ("alert: A, expr: a, labels: {v: '{{ if gt $value 1.0 }}high{{ end }}'}", ""),
+            ("alert: A, expr: sum by (job) (a), annotations: {s: '{{ $labels.job }} {{ $value }}'}", ""),
+        ] {
+            let (text, options) = (format!("groups: [{{name: g, rules: [{{{rule}}}]}}]"), FileOptions::default());
+            let warnings = rule_warnings(&read_file(&text, &options).unwrap(), &options);
+            assert_eq!(warnings.len(), usize::from(!expected.is_empty()), "{rule}: {warnings:?}");
+            let is_expected = |it: &String| it.starts_with("group \"g\", rule 1, \"A\": ") && it.contains(expected);
+            assert!(warnings.iter().all(is_expected), "{rule}: {warnings:?}");
+        }
     }
 
     #[test]

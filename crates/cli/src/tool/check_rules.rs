@@ -10,7 +10,7 @@ use clap::Args;
 use engine::Features;
 use model::NameScheme;
 use rules::FileOptions;
-use ruletest::{duplicate_rules, has_second_document};
+use ruletest::{duplicate_rules, has_second_document, rule_warnings};
 
 /// The exit code if a linting check finds something.
 const LINT_CODE: u8 = 3;
@@ -26,6 +26,9 @@ pub(crate) struct Options {
     /// Exit with code 3 if a linting check finds something.
     #[arg(long)]
     lint_fatal: bool,
+    /// Exit with code 3 if there is a warning about labels, or about an expression that can't have a result.
+    #[arg(long)]
+    warnings_fatal: bool,
     #[command(flatten)]
     reading: RuleReading,
 }
@@ -70,33 +73,38 @@ fn check(options: &Options, input: &mut dyn Read, out: &mut dyn Write, errors: &
             unknown => writeln!(out, "WARNING: unknown lint option: {unknown:?}")?,
         }
     }
-    let mut outcome = Outcome::Valid;
+    let (mut outcome, mut has_warnings) = (Outcome::Valid, false);
+    let mut check = |prefix: &str, bytes, out: &mut dyn Write| -> io::Result<()> {
+        let (of_file, warnings) = check_file(prefix, bytes, lints, &reading, (out, errors))?;
+        (outcome, has_warnings) = (outcome.max(of_file), has_warnings || warnings > 0);
+        Ok(())
+    };
     if options.files.is_empty() {
         writeln!(out, "Checking standard input")?;
         let mut bytes = Vec::new();
         let bytes = input.read_to_end(&mut bytes).map(|_| bytes);
-        outcome = check_file("", bytes, lints, &reading, (out, errors))?;
+        check("", bytes, out)?;
     }
     for path in &options.files {
         writeln!(out, "Checking {}", path.display())?;
-        let prefix = format!("{}: ", path.display());
-        outcome = outcome.max(check_file(&prefix, fs::read(path), lints, &reading, (out, errors))?);
+        check(&format!("{}: ", path.display()), fs::read(path), out)?;
     }
     Ok(match outcome {
         Outcome::Invalid => 1,
         Outcome::HasFinding if options.lint_fatal => LINT_CODE,
+        _ if has_warnings && options.warnings_fatal => LINT_CODE,
         Outcome::HasFinding | Outcome::Valid => 0,
     })
 }
 
-/// Checks the contents of a rule file. Each mistake is printed after `prefix`.
+/// Checks the contents of a rule file. Each mistake is printed after `prefix`. Also returns the number of warnings.
 fn check_file(
     prefix: &str,
     bytes: io::Result<Vec<u8>>,
     lints: bool,
     reading: &FileOptions,
     (out, errors): (&mut dyn Write, &mut dyn Write),
-) -> io::Result<Outcome> {
+) -> io::Result<(Outcome, usize)> {
     let text = decode(bytes);
     if text.as_ref().is_ok_and(|text| has_second_document(text)) {
         writeln!(errors, "  WARNING: only the first YAML document of the file is used")?;
@@ -104,6 +112,10 @@ fn check_file(
     let file = text.map_err(|error| vec![error]).and_then(|text| {
         rules::read_file(&text, reading).map_err(|mistakes| mistakes.iter().map(ToString::to_string).collect())
     });
+    let warnings = file.as_ref().ok().filter(|_| lints).map(|file| rule_warnings(file, reading)).unwrap_or_default();
+    for warning in &warnings {
+        writeln!(errors, "  WARNING: {prefix}{warning}")?;
+    }
     let outcome = match file {
         Err(mistakes) => {
             writeln!(errors, "  FAILED:")?;
@@ -125,7 +137,7 @@ fn check_file(
         },
     };
     writeln!(out)?;
-    Ok(outcome)
+    Ok((outcome, warnings.len()))
 }
 
 /// The text of a file, whatever its encoding.
@@ -187,6 +199,19 @@ mod tests {
     #[test]
     fn exit_codes_and_texts_are_those_of_promtool() {
         promtool::check("check rules", check_rules);
+    }
+
+    #[test]
+    fn warnings_change_the_exit_code_only_on_request() {
+        let text = b"groups: [{name: a, rules: [{alert: B, expr: count(c) == 0}]}]";
+        for (arguments, expected) in [
+            (&["--lint-fatal"][..], (0, true)),
+            (&["--warnings-fatal"], (LINT_CODE, true)),
+            (&["--warnings-fatal", "--lint=none"], (0, false)),
+        ] {
+            let (code, printed) = check_rules(arguments, text);
+            assert_eq!((code, printed.contains("WARNING: group \"a\", rule 1, \"B\": the alert can't")), expected);
+        }
     }
 
     #[test]
