@@ -139,6 +139,13 @@ impl TenantHead {
         for at in 0..self.targets.len() as u32 {
             self.drop_target_before(at, end_ms, keep_uncut);
         }
+        // After all targets, because another one may have had the last series with a pair.
+        for at in 0..self.targets.len() {
+            if self.targets[at].as_ref().is_some_and(|target| target.members.has_forgotten_pairs(&self.index)) {
+                let target = self.targets.get_mut(at).and_then(Option::as_mut).expect("it was there just now");
+                Arc::make_mut(&mut Arc::make_mut(target).members).clear_forgotten_pairs(&self.index);
+            }
+        }
         self.elections =
             std::mem::take(&mut self.elections).into_iter().filter(|(_, it)| it.newest_ms() >= end_ms).collect();
         let used: BTreeSet<_> = self

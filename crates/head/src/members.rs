@@ -106,6 +106,19 @@ impl Members {
         self.timed.remove(&member);
     }
 
+    /// Whether removed members refer to label pairs that the index has forgotten.
+    pub(crate) fn has_forgotten_pairs(&self, index: &Index) -> bool {
+        let removed = (0..self.len() as u32).filter(|member| self.series[*member as usize] == NONE);
+        removed.flat_map(|member| self.pairs(member)).any(|id| id != PairId(NONE) && !index.has(id))
+    }
+
+    /// Replaces the ids of such pairs by `NONE`, as a snapshot does. Otherwise they would come to mean the pairs that get these ids
+    /// next, which are others on a replica that has loaded a snapshot.
+    pub(crate) fn clear_forgotten_pairs(&mut self, index: &Index) {
+        let all = self.bases.iter_mut().flatten().chain(&mut self.pairs);
+        all.filter(|id| !index.has(**id)).for_each(|id| *id = PairId(NONE));
+    }
+
     /// Whether enough members were removed to be worth compacting.
     pub(crate) fn wants_compaction(&self) -> bool {
         let removed = self.series.iter().filter(|series| **series == NONE).count();

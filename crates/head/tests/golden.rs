@@ -10,7 +10,7 @@ use bytes::Bytes;
 use chunk::{Chunk, Markers};
 use head::{Head, HeadLimits, SegmentFile};
 use model::{Histogram, Labels, Metadata, MetricType, STALE_NAN, TargetId, TenantId, TimeRange, Value};
-use proto::entry::Claim;
+use proto::entry::{Claim, Shipped};
 use record::{
     LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PushOptions, PushedSeries, ScrapeKind, ScrapeRow,
 };
@@ -176,4 +176,21 @@ fn written_snapshots_match_the_golden_files() {
         }
         assert!(fs::read(file(name)).unwrap() == bytes, "{name} has other bytes");
     }
+}
+
+#[test]
+fn a_loaded_head_stays_equal_when_the_ids_of_dropped_labels_are_used_again() {
+    let mut head = Head::new(HeadLimits { window_ms: WINDOW_MS, ..HeadLimits::default() });
+    // The series `b` ends in the first window, which is dropped.
+    for (tick, is_gone) in [(10, false), (20, true), (WINDOW_MS, true)] {
+        scrape(&mut head, 1, tick, is_gone);
+    }
+    assert!(head.cut(1, WINDOW_MS));
+    assert!(head.shipped(&Shipped { cut: 1, catalog_version: 1, drop_before_ms: WINDOW_MS, keep_uncut: true }));
+    assert_eq!(head.series_count(), 2);
+    let mut loaded = Head::load(&head.view().open_file(), |name| panic!("{name} was dropped")).unwrap();
+    for head in [&mut head, &mut loaded] {
+        scrape(head, 2, WINDOW_MS + 5, true);
+    }
+    assert_eq!(loaded.view().digest(), head.view().digest());
 }

@@ -84,6 +84,11 @@ impl Index {
         self.pairs[id.0 as usize].as_ref().expect("the id is in use")
     }
 
+    /// Whether an id is in use.
+    pub fn has(&self, id: PairId) -> bool {
+        matches!(self.pairs.get(id.0 as usize), Some(Some(_)))
+    }
+
     /// Adds a series with these pairs. Later calls may add more pairs to it.
     pub fn add(&mut self, series: u32, pairs: impl IntoIterator<Item = PairId>) {
         self.all.insert(series);
