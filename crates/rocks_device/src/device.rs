@@ -254,12 +254,12 @@ fn is_locked(error: &rocksdb::Error) -> bool {
         || (text.starts_with("While lock file: ") && text.ends_with("Resource temporarily unavailable"))
 }
 
-/// Entries are written once, in order, and mostly purged before the memtable is flushed: with a large memtable, the WAL is the
-/// only write. Their payload is already compressed.
+/// Entries are written once, in order, and their payload is already compressed. A larger memtable would save no writes, because the
+/// log is purged only after more bytes than that, and the C allocator keeps the memory of two memtables.
 fn log_options() -> Options {
     let mut options = Options::default();
     options.set_compression_type(rocksdb::DBCompressionType::None);
-    options.set_write_buffer_size(64 << 20);
+    options.set_write_buffer_size(24 << 20);
     options.set_max_write_buffer_number(3);
     options.set_target_file_size_base(64 << 20);
     options

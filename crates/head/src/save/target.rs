@@ -240,10 +240,13 @@ fn frame_from_proto(saved: head::Frame) -> Frame {
 }
 
 pub(crate) fn timed_to_proto(samples: &[Timed]) -> head::Timed {
-    let mut saved = head::Timed::default();
+    let mut saved = head::Timed {
+        times_ms: samples.iter().map(|sample| sample.time).collect(),
+        is_histogram: samples.iter().map(|sample| matches!(sample.value, Value::Histogram(_))).collect(),
+        floats: Vec::with_capacity(samples.len()),
+        ..head::Timed::default()
+    };
     for sample in samples {
-        saved.times_ms.push(sample.time);
-        saved.is_histogram.push(matches!(sample.value, Value::Histogram(_)));
         match &sample.value {
             Value::Float(value) => saved.floats.push(*value),
             Value::Histogram(histogram) => saved.histograms.push(histogram_bytes(histogram)),

@@ -3,8 +3,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use bytes::{Bytes, BytesMut};
 use index::{Index, PairId};
 use model::{Metadata, TenantId};
+use prost::Message;
 use proto::{entry, head};
 use stdx::PagedVec;
 
@@ -16,6 +18,9 @@ use crate::segment::SegmentError;
 use crate::standalone::Fingerprint;
 use crate::target::Families;
 use crate::tenant::{Place, TenantHead, labels_of};
+
+/// The size of a buffer for encoded series, unless a tenant has fewer.
+const BUFFER_BYTES: usize = 1 << 20;
 
 /// The tables of a tenant that its targets and standalone series refer to.
 pub(super) struct Names {
@@ -56,8 +61,6 @@ pub(super) fn to_proto(name: &TenantId, tenant: &TenantHead, numbers: &Numbers) 
     }
     let names = Names { pairs, families };
     let targets = (0..).zip(tenant.targets.iter()).filter_map(|(at, target)| Some((at, target.as_ref()?)));
-    let standalone =
-        (0..).zip(tenant.standalone.iter()).filter_map(|(at, standalone)| Some((at, standalone.as_ref()?)));
     head::Tenant {
         name: name.as_str().to_owned(),
         series_places: tenant.series.len() as u32,
@@ -69,14 +72,29 @@ pub(super) fn to_proto(name: &TenantId, tenant: &TenantHead, numbers: &Numbers) 
         pairs: texts,
         families: all_families,
         targets: targets.map(|(at, target)| target::to_proto(at, target, &names, numbers)).collect(),
-        standalone: standalone
-            .map(|(at, standalone)| target::standalone_to_proto(at, standalone, &names, numbers))
-            .collect(),
+        standalone: encode_standalone(tenant, &names, numbers),
         newest_ms: tenant.newest,
         uncut: numbers.get(tenant.uncut.iter().map(|owned| &owned.group)),
         elections: tenant.elections.iter().map(|(target, election)| election.to_proto("", *target)).collect(),
         pushed_families: tenant.pushed_families.to_proto(),
     }
+}
+
+/// Encodes all standalone series into few large buffers. Many small ones would be mixed with allocations that stay, and their memory
+/// could not be returned.
+fn encode_standalone(tenant: &TenantHead, names: &Names, numbers: &Numbers) -> Vec<Bytes> {
+    let (mut encoded, mut buffer) = (Vec::with_capacity(tenant.standalone.len()), BytesMut::new());
+    for (at, standalone) in (0..).zip(tenant.standalone.iter()) {
+        let Some(standalone) = standalone else { continue };
+        let saved = target::standalone_to_proto(at, standalone, names, numbers);
+        let size = saved.encoded_len();
+        if buffer.capacity() < size {
+            buffer = BytesMut::with_capacity(size * tenant.standalone.len().min(BUFFER_BYTES.div_ceil(size)));
+        }
+        saved.encode(&mut buffer).expect("the buffer has room");
+        encoded.push(buffer.split().freeze());
+    }
+    encoded
 }
 
 /// The tables that targets and standalone series refer to, while a file is being loaded.
@@ -115,6 +133,7 @@ pub(super) fn from_proto(saved: head::Tenant, groups: &Groups) -> Result<(Tenant
         load_target(&mut tenant, saved, &loaded)?;
     }
     for saved in saved.standalone {
+        let saved = head::StandaloneSeries::decode(saved).map_err(|error| damaged(error.to_string()))?;
         load_standalone(&mut tenant, saved, &loaded)?;
     }
     Ok((tenant_id(&saved.name)?, tenant))
