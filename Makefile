@@ -189,4 +189,4 @@ upgrade: ## Test a rolling upgrade from the previous version, with both versions
 
 chaos: release s3-server ## Inject faults into clusters, disks, networks and buckets, and check the data after each: make chaos ROUNDS=500 ONLY=hardware.
 	CHAOS_ROUNDS=$${ROUNDS:-100} cargo test --release --package ringwood-cli --test cluster -- --nocapture --test-threads=1 \
-		--include-ignored $${ONLY:-chaos:: hardware:: buckets:: elastic:: zones:: flips:: growth:: hot::}
+		--include-ignored $${ONLY:-chaos:: hardware:: buckets:: elastic:: zones:: flips:: growth:: hot:: rules::}

@@ -7,6 +7,7 @@ use std::io::Write;
 use processes::free_ports;
 use serde_json::Value;
 
+use crate::chaos::number;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::http::get_json;
@@ -85,6 +86,23 @@ fn a_killed_ruler_misses_no_evaluation_and_resolves_no_alert() {
     assert!(shares.len() == 2 && shares.iter().all(|share| *share > 0), "each has some groups: {shares:?}");
 
     monitoring::check_metrics(&cluster, true);
+
+    for round in 0..number("CHAOS_ROUNDS").unwrap_or(1) {
+        let (ruler, is_paused) = (format!("ruler-{}", 1 + round / 2 % 2), round % 2 == 0);
+        if is_paused {
+            cluster.signal(&ruler, "STOP")
+        } else {
+            cluster.kill(&ruler)
+        }
+        cluster.wait_for_scraping(2 * INTERVAL as i64);
+        if is_paused {
+            cluster.signal(&ruler, "CONT")
+        } else {
+            cluster.restart(&ruler)
+        }
+        wait_until_complete(&cluster);
+        wait_until("alerts go on", TIMEOUT, || (firing(&cluster) == before).then_some(()));
+    }
 
     cluster.kill("ruler-1");
     // Three intervals, during which the other ruler takes over.

@@ -38,6 +38,8 @@ pub(crate) struct Target {
     /// Whether the target was removed from service discovery.
     pub(crate) ended: bool,
     pub(crate) ticks: Ticks,
+    /// The writer of the newest tick; 0: unknown. It is not saved, so only answers may depend on it.
+    pub(crate) writer: u64,
     pub(crate) members: Arc<Members>,
     /// The member that each float column of the rows belongs to.
     pub(crate) columns: Vec<u32>,
@@ -140,6 +142,7 @@ impl Target {
             alive_timed: BTreeSet::new(),
             starts: Starts::default(),
             starts_tick: None,
+            writer: 0,
             last_time: None,
             rows: Vec::new(),
             frames: Vec::new(),

@@ -68,6 +68,7 @@ fn scrape(head: &mut Head, target: u128, tick: i64, is_gone: bool) {
         slots: ring::TenantSlots::default(),
         is_remote: false,
         failed_without_lease: false,
+        writer: 0,
     };
     assert_eq!(head.append_scrape(&TenantId::default(), &row).outcome, Outcome::Stored);
 }

@@ -161,6 +161,7 @@ impl World {
             slots: ring::TenantSlots::default(),
             is_remote: false,
             failed_without_lease: false,
+            writer: 0,
         };
         let expected = self.whole.append_scrape(&tenant(), &row);
         let owner = self.owner(slot_of(target));

@@ -57,6 +57,7 @@ pub fn decode_scrape<'a>(
         // Only scrapers behind gateways name their level.
         is_remote: record.feature_level > 0 && feature_level >= OUTAGES,
         failed_without_lease: scrape.failed_without_lease && feature_level >= OUTAGES,
+        writer: scrape.writer,
     })
 }
 

@@ -74,6 +74,8 @@ pub struct ScrapeRow<'a> {
     pub is_remote: bool,
     /// Whether the scrape failed while its scraper had no lease.
     pub failed_without_lease: bool,
+    /// Identifies the ruler that has computed the row; 0: another sender.
+    pub writer: u64,
 }
 
 /// How a record refers to its layout.
@@ -208,6 +210,8 @@ pub struct RecordResult {
     pub parts_since_ms: Option<i64>,
     /// For pushed samples: what was rejected of which series. A series may come several times.
     pub rejected: Vec<Rejected>,
+    /// For a duplicate: the [`ScrapeRow::writer`] of the part's newest tick; 0: unknown.
+    pub writer: u64,
 }
 
 /// Samples and exemplars of one series that were rejected for one reason.

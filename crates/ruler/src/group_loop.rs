@@ -33,6 +33,8 @@ const TOO_SLOW: u32 = 4;
 pub(crate) struct Shared {
     /// The name of this ruler.
     pub(crate) name: String,
+    /// Identifies this process in its results; not 0.
+    pub(crate) writer: u64,
     pub(crate) ring: RingName,
     pub(crate) tenant: TenantId,
     pub(crate) clock: Clock,

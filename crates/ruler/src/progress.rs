@@ -94,13 +94,13 @@ impl Progress {
 
     /// Ends the series.
     pub(crate) async fn end(&mut self, tick: Tick, shared: &Shared) -> Result<(), Failure> {
-        store(&mut self.series, Vec::new(), tick, shared).await
+        store(&mut self.series, Vec::new(), tick, shared).await.map(drop)
     }
 
     async fn store(&mut self, group: &Group, tick: Tick, complete: Duration, shared: &Shared) -> Result<(), Failure> {
         let sample = (labels(group), Value::Float(complete.as_secs_f64()));
         // The time of an evaluation is that of its tick, whatever the query offset of the group is.
-        store(&mut self.series, vec![sample], tick.without_offset(), shared).await
+        store(&mut self.series, vec![sample], tick.without_offset(), shared).await.map(drop)
     }
 }
 

@@ -1,11 +1,13 @@
 //! The state of a rule between two evaluations.
 
 use std::collections::HashMap;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::{Labels, TargetId, Value};
 use rules::{Alerts, At, Group, Rule};
-use scraper::{ComputedSeries, ComputedTick};
+use scraper::{ComputedSeries, ComputedTick, Stored};
 use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::Xxh3;
 
@@ -15,6 +17,9 @@ use crate::links::graph_link;
 use crate::queries::{EngineQueries, RuleQueries};
 use crate::status::{Health, RuleStatus};
 
+/// How long alerts wait for the answer that tells whether another ruler has stored their tick, and sends them.
+const ANSWER_LIMIT: Duration = Duration::from_millis(250);
+
 /// A rule with its alerts and its stored series.
 #[derive(Debug)]
 pub(crate) struct RuleState {
@@ -22,6 +27,8 @@ pub(crate) struct RuleState {
     alerts: Alerts,
     /// Whether another ruler, or a former process, may have stored alerts that are not known yet.
     needs_restoring: bool,
+    /// Whether this ruler has sent the rule's alerts before.
+    has_notified: bool,
     pub(crate) status: RuleStatus,
 }
 
@@ -87,8 +94,9 @@ fn add(hash: &mut Xxh3, text: &str) {
 
 impl RuleState {
     pub(crate) fn new(shared: &Shared, id: TargetId) -> Self {
-        let series = ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), id);
-        Self { series, alerts: Alerts::default(), needs_restoring: false, status: RuleStatus::default() }
+        let series = ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), id).written_by(shared.writer);
+        let status = RuleStatus::default();
+        Self { series, alerts: Alerts::default(), needs_restoring: false, has_notified: false, status }
     }
 
     /// The same for a rule that another ruler, or a former process, may have evaluated before.
@@ -134,7 +142,7 @@ impl RuleState {
         self.alerts
     }
 
-    /// Evaluates the rule, notifies Alertmanagers, and stores the result. Returns false if storage was unavailable.
+    /// Evaluates the rule, stores the result, and notifies Alertmanagers. Returns false if storage was unavailable.
     pub(crate) async fn evaluate(
         &mut self,
         rule: &Rule,
@@ -154,15 +162,15 @@ impl RuleState {
         let outcome = match evaluated {
             Ok(series) => {
                 self.needs_restoring = false;
-                if rule.alerting().is_some() {
-                    self.notify(rule, group, tick.at.tick_ms, shared);
+                match rule.alerting() {
+                    Some(_) => self.store_and_notify(series, rule, group, tick, shared).await,
+                    None => self.store(series, tick, shared).await,
                 }
-                self.store(series, tick, shared).await
             }
             Err(error) => {
                 // What has fired goes on, as far as anyone knows: its Alertmanagers would otherwise resolve it.
                 if error.is_temporary && rule.alerting().is_some() {
-                    self.notify(rule, group, tick.at.tick_ms, shared);
+                    notify(&mut self.alerts, rule, group, tick.at.tick_ms, shared);
                 }
                 Err(error)
             }
@@ -213,21 +221,26 @@ impl RuleState {
         }
     }
 
-    fn notify(&mut self, rule: &Rule, group: &Group, now_ms: i64, shared: &Shared) {
-        let due = self.alerts.take_due(now_ms, shared.resend_delay, group.interval);
-        if due.is_empty() {
-            return;
+    /// Stores the result of an alerting rule, and sends its alerts unless another ruler has stored the tick first.
+    async fn store_and_notify(
+        &mut self,
+        series: Vec<(Labels, Value)>,
+        rule: &Rule,
+        group: &Group,
+        tick: Tick,
+        shared: &Shared,
+    ) -> Result<(), Failure> {
+        let mut storing = pin!(store(&mut self.series, series, tick, shared));
+        let answer = shared.clock.timeout(ANSWER_LIMIT, storing.as_mut()).await;
+        // A ruler that takes over sends in any case: the former one may have ended between storing and sending.
+        if !self.has_notified || !matches!(&answer, Some(Ok(stored)) if stored.is_of_other_writer) {
+            notify(&mut self.alerts, rule, group, tick.at.tick_ms, shared);
+            self.has_notified = true;
         }
-        let generator_url = shared.context.lock().external_url.clone() + &graph_link(&rule.query);
-        let alerts = due.into_iter().map(|alert| notifier::Alert {
-            annotations: Labels::from_pairs(alert.annotations.iter().map(|(name, value)| (&**name, &**value))),
-            starts_at_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),
-            ends_at_ms: alert.resolved_at_ms.unwrap_or(alert.valid_until_ms),
-            is_firing: alert.resolved_at_ms.is_none(),
-            generator_url: generator_url.clone(),
-            labels: alert.labels,
-        });
-        shared.notifier.send(alerts.collect());
+        match answer {
+            Some(answer) => answer.map(drop),
+            None => storing.await.map(drop),
+        }
     }
 
     /// Stores the result of an evaluation.
@@ -237,8 +250,26 @@ impl RuleState {
         tick: Tick,
         shared: &Shared,
     ) -> Result<(), Failure> {
-        store(&mut self.series, series, tick, shared).await
+        store(&mut self.series, series, tick, shared).await.map(drop)
     }
+}
+
+/// Sends the alerts that are due.
+fn notify(alerts: &mut Alerts, rule: &Rule, group: &Group, now_ms: i64, shared: &Shared) {
+    let due = alerts.take_due(now_ms, shared.resend_delay, group.interval);
+    if due.is_empty() {
+        return;
+    }
+    let generator_url = shared.context.lock().external_url.clone() + &graph_link(&rule.query);
+    let alerts = due.into_iter().map(|alert| notifier::Alert {
+        annotations: Labels::from_pairs(alert.annotations.iter().map(|(name, value)| (&**name, &**value))),
+        starts_at_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),
+        ends_at_ms: alert.resolved_at_ms.unwrap_or(alert.valid_until_ms),
+        is_firing: alert.resolved_at_ms.is_none(),
+        generator_url: generator_url.clone(),
+        labels: alert.labels,
+    });
+    shared.notifier.send(alerts.collect());
 }
 
 /// Stores the series of one tick.
@@ -247,25 +278,25 @@ pub(crate) async fn store(
     series: Vec<(Labels, Value)>,
     tick: Tick,
     shared: &Shared,
-) -> Result<(), Failure> {
+) -> Result<Stored, Failure> {
     let at = ComputedTick {
         tick_ms: tick.at.tick_ms,
         timestamp_ms: tick.at.time_ms,
         interval_ms: tick.interval_ms,
         owner_epoch: tick.owner_epoch,
     };
-    let limit = std::time::Duration::from_millis(tick.interval_ms.unsigned_abs());
+    let limit = Duration::from_millis(tick.interval_ms.unsigned_abs());
     let Some(stored) = shared.clock.timeout(limit, target.store(&shared.sink, at, series)).await else {
         target.forget();
         return Err(Failure::temporary(format!("storing the result took longer than {limit:?}")));
     };
     let stored = stored?;
-    match stored.refused {
+    match &stored.refused {
         Some((count, why)) => Err(Failure::permanent(format!("{count} series were refused: {why}"))),
         None if stored.rejected > 0 => {
             let what = format!("{} samples were rejected: out of order, too old or duplicate", stored.rejected);
             Err(Failure::permanent(what))
         }
-        None => Ok(()),
+        None => Ok(stored),
     }
 }

@@ -16,6 +16,7 @@ use stdx::{ByteSize, Clock, Tasks};
 use telemetry::Registry;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::Instant;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::backfill::Backfill;
 use crate::group_loop::{GroupLoop, Order, Shared, Work};
@@ -148,6 +149,7 @@ impl Ruler {
         let member = RingMember::join(member, cluster, clock.clone(), &tasks);
         let outage = Arc::new(Outage::default());
         let shared = Arc::new(Shared {
+            writer: xxh3_64_with_seed(name.as_bytes(), incarnation).max(1),
             name,
             ring,
             tenant: config.tenant,

@@ -22,6 +22,7 @@ pub struct ComputedSeries {
     ring: RingName,
     tenant: TenantId,
     target: TargetId,
+    writer: u64,
     pages: Pages,
     scratch: Scratch,
     /// How many of the next empty results end the series.
@@ -44,8 +45,8 @@ pub struct ComputedTick {
 /// What became of a result.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Stored {
-    /// Whether another process has stored a result for the same tick.
-    pub is_duplicate: bool,
+    /// Whether another [writer](ComputedSeries::written_by) is known to have stored this tick first.
+    pub is_of_other_writer: bool,
     /// The number of samples that were rejected: out of order, too old, or with the time of a stored sample.
     pub rejected: u32,
     /// The number of series that were refused, and why.
@@ -69,7 +70,12 @@ pub enum NotStored {
 impl ComputedSeries {
     /// A target without series. `ring` is that of the processes that compute them.
     pub fn new(ring: RingName, tenant: TenantId, target: TargetId) -> Self {
-        Self { ring, tenant, target, pages: Pages::default(), scratch: Scratch::default(), ends_left: ENDS }
+        Self { ring, tenant, target, writer: 0, pages: Pages::default(), scratch: Scratch::default(), ends_left: ENDS }
+    }
+
+    /// Names this process in its results, by a number other than 0. So it can tell a repeated record of its own from that of another one.
+    pub fn written_by(self, writer: u64) -> Self {
+        Self { writer, ..self }
     }
 
     /// Stores a result. Returns when all of it is answered. Series with the same labels must not occur.
@@ -94,6 +100,7 @@ impl ComputedSeries {
             owner_epoch: at.owner_epoch,
             interval_ms: at.interval_ms,
             failed_without_lease: false,
+            writer: self.writer,
             stamp,
         };
         let (shipments, order) = if series.is_empty() {
@@ -115,7 +122,11 @@ impl ComputedSeries {
         for part in ship(sink.clone(), shipments, order).await {
             self.pages.on_reply(part.part, &part.reply);
             match part.delivery {
-                Some(Ok(answer)) => stored.add(&answer)?,
+                Some(Ok(answer)) => {
+                    // Two writers may each be the first for some parts. Part 0 decides for all.
+                    stored.is_of_other_writer |= part.part == 0 && ![0, self.writer].contains(&answer.writer);
+                    stored.add(&answer)?;
+                }
                 Some(Err(dropped)) => return Err(dropped.into()),
                 None => {}
             }
@@ -138,8 +149,7 @@ impl ComputedSeries {
 impl Stored {
     fn add(&mut self, answer: &RecordAnswer) -> Result<(), NotStored> {
         match answer.outcome() {
-            Outcome::Stored | Outcome::Superseded => {}
-            Outcome::Duplicate => self.is_duplicate = true,
+            Outcome::Stored | Outcome::Superseded | Outcome::Duplicate => {}
             other => return Err(NotStored::Rejected(other)),
         }
         self.rejected += answer.out_of_order + answer.duplicate_timestamp + answer.too_old;

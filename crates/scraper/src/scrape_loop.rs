@@ -272,6 +272,7 @@ impl ScrapeLoop {
             owner_epoch: order.owner_epoch,
             interval_ms: schedule.interval_ms(),
             failed_without_lease: false,
+            writer: 0,
             stamp,
         }
     }

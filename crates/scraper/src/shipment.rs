@@ -57,6 +57,7 @@ pub(crate) struct Header {
     pub(crate) owner_epoch: u64,
     pub(crate) interval_ms: i64,
     pub(crate) failed_without_lease: bool,
+    pub(crate) writer: u64,
     pub(crate) stamp: Stamp,
 }
 
@@ -270,6 +271,7 @@ fn scrape(header: &Header, part: u32, parts: u32) -> entry::Scrape {
         parts,
         owner_epoch: header.owner_epoch,
         failed_without_lease: header.failed_without_lease,
+        writer: header.writer,
         tick_ms: header.stamp.tick_ms,
         timestamp_ms: header.stamp.timestamp_ms,
         interval_ms: header.interval_ms,

@@ -277,5 +277,6 @@ fn answer_to_proto(answer: RecordResult) -> entry::RecordAnswer {
         parts_since_ms: answer.parts_since_ms,
         rejected: answer.rejected.into_iter().map(rejected_to_proto).collect(),
         terms: Vec::new(),
+        writer: answer.writer,
     }
 }

@@ -114,7 +114,7 @@ impl Scrape<'_, '_> {
         if ticks.contains(self.row.tick_ms) && !stdx::bug_injected("take a tick twice")
             || is_before(self.row.tick_ms - self.row.interval_ms)
         {
-            return Err(RecordResult::of(Outcome::Duplicate));
+            return Err(RecordResult { writer: self.target.writer, ..RecordResult::of(Outcome::Duplicate) });
         }
         if self.row.failed_without_lease && self.row.owner_epoch < self.target.owner_epoch {
             return Err(RecordResult::of(Outcome::Superseded));
@@ -142,7 +142,7 @@ impl Scrape<'_, '_> {
         target.owner_epoch = target.owner_epoch.max(row.owner_epoch);
         target.interval_ms = row.interval_ms;
         if newest == row.tick_ms {
-            target.ended = false;
+            (target.ended, target.writer) = (false, row.writer);
         }
     }
 

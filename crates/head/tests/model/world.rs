@@ -273,6 +273,7 @@ impl World {
                 slots: ring::TenantSlots::default(),
                 is_remote: false,
                 failed_without_lease: false,
+                writer: 0,
             },
         );
         assert_ne!(answer.outcome, Outcome::Malformed, "{answer:?}");
@@ -423,6 +424,7 @@ impl World {
                 slots: ring::TenantSlots::default(),
                 is_remote: false,
                 failed_without_lease: false,
+                writer: 0,
             },
         );
         if answer.outcome == Outcome::Stored {

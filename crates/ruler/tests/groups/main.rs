@@ -10,6 +10,7 @@ mod order;
 mod outage;
 mod restore;
 mod storage;
+mod writers;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -19,12 +19,26 @@ use shard::ShardMachine;
 pub(crate) struct FakeStorage {
     shard: Mutex<ShardMachine>,
     is_away: Arc<Mutex<bool>>,
+    copies: Mutex<Option<CopyOf>>,
+}
+
+/// The sender of a copy that the shard gets before each record.
+#[derive(Clone, Copy)]
+pub(crate) enum CopyOf {
+    /// The ruler itself, whose first attempt got no answer.
+    SameRuler,
+    OtherRuler,
 }
 
 impl FakeStorage {
     pub(crate) fn new() -> Arc<Self> {
         let shard = Mutex::new(ShardMachine::new(HeadLimits::default()));
-        Arc::new(Self { shard, is_away: Arc::default() })
+        Arc::new(Self { shard, is_away: Arc::default(), copies: Mutex::default() })
+    }
+
+    /// Makes all records duplicates, or ends that.
+    pub(crate) fn set_copies(&self, copies: Option<CopyOf>) {
+        *self.copies.lock() = copies;
     }
 
     /// Lets all reads and writes fail, or ends that.
@@ -37,21 +51,26 @@ impl FakeStorage {
         if consistency == Consistency::Strong {
             return self.clone();
         }
-        Arc::new(Self { shard: Mutex::new(self.shard.lock().clone()), is_away: self.is_away.clone() })
+        let shard = Mutex::new(self.shard.lock().clone());
+        Arc::new(Self { shard, is_away: self.is_away.clone(), copies: Mutex::default() })
     }
 
     fn apply(&self, outgoing: Outgoing) -> Delivery {
         if *self.is_away.lock() {
             return Err(Dropped::BufferFull);
         }
-        let batch = entry::Batch {
-            records: vec![outgoing.record],
-            feature_level: record::PARTS_ARE_KEPT,
-            ..entry::Batch::default()
-        };
+        let copy = self.copies.lock().map(|sender| {
+            let mut copy = outgoing.record.clone();
+            if let (CopyOf::OtherRuler, Some(entry::record::Record::Scrape(scrape))) = (sender, &mut copy.record) {
+                scrape.writer = !scrape.writer;
+            }
+            copy
+        });
+        let records = copy.into_iter().chain([outgoing.record]).collect();
+        let batch = entry::Batch { records, feature_level: record::PARTS_ARE_KEPT, ..entry::Batch::default() };
         let command = entry::Entry { entry: Some(entry::entry::Entry::Batch(batch)) };
         let answer = self.shard.lock().apply(1, command.encode_to_vec().into()).unwrap();
-        Ok(entry::Answer::decode(answer).unwrap().records.remove(0))
+        Ok(entry::Answer::decode(answer).unwrap().records.pop().unwrap())
     }
 }
 

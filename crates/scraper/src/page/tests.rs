@@ -97,6 +97,7 @@ impl Bench {
             owner_epoch: 1,
             interval_ms: INTERVAL_MS,
             failed_without_lease: false,
+            writer: 0,
             stamp,
         };
         let part_order =

@@ -73,6 +73,7 @@ impl Shipment {
             owner_epoch: scrape.owner_epoch,
             interval_ms: scrape.interval_ms,
             failed_without_lease: scrape.failed_without_lease,
+            writer: scrape.writer,
             stamp,
         };
         let starts = scrape.start_slots.iter().zip(&scrape.start_ages);

@@ -124,6 +124,7 @@ impl Scraper {
             owner_epoch: 1,
             interval_ms: INTERVAL_MS,
             failed_without_lease: false,
+            writer: 0,
             stamp,
         };
         let part_order =

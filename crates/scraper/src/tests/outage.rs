@@ -144,6 +144,7 @@ impl Scraper {
                 owner_epoch: 1,
                 interval_ms: INTERVAL.as_millis() as i64,
                 failed_without_lease: false,
+                writer: 0,
                 stamp,
             };
             sent.push(self.outbox.send(Shipment::rows(&header, rows.parts), PartOrder::AfterParents));
