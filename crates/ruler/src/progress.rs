@@ -79,7 +79,8 @@ impl Progress {
             self.history = if newest.is_empty() { History::None } else { History::MayHaveGaps };
         }
         let complete = match self.history {
-            History::None => shared.max_catch_up,
+            // A second ruler that evaluates this tick looks for gaps, up to and including the tick that long before it.
+            History::None => shared.max_catch_up + group.interval,
             _ => group.interval.saturating_mul(self.skipped.saturating_add(1)),
         };
         self.store(group, tick, complete, shared).await?;
