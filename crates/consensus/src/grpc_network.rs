@@ -1,6 +1,6 @@
 //! Raft messages to other nodes, over gRPC.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ pub struct RaftNetwork {
     nodes: Nodes,
     clock: Clock,
     tasks: Tasks,
-    exchanges: Mutex<HashMap<NodeId, Arc<Exchange>>>,
+    exchanges: Mutex<BTreeMap<NodeId, Arc<Exchange>>>,
 }
 
 impl RaftNetwork {

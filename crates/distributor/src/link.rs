@@ -1,6 +1,6 @@
 //! The stream to a node, for the batches of all shards that it leads.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{NodeId, ShardId};
@@ -56,7 +56,7 @@ struct Link {
 struct Replies {
     next_sequence: u64,
     /// By sequence number; `None` once the stream is broken.
-    awaited: Option<HashMap<u64, oneshot::Sender<Reply>>>,
+    awaited: Option<BTreeMap<u64, oneshot::Sender<Reply>>>,
 }
 
 impl Links {
@@ -95,7 +95,7 @@ impl Links {
         }
         let client = self.nodes.client(node)?;
         let (requests, outgoing) = mpsc::unbounded_channel();
-        let replies = Replies { next_sequence: 1, awaited: Some(HashMap::new()) };
+        let replies = Replies { next_sequence: 1, awaited: Some(BTreeMap::new()) };
         let link = Arc::new(Link { requests, window: Window::new(FIRST_WINDOW), replies: Mutex::new(replies) });
         open.insert(node, link.clone());
         let (links, opened) = (self.clone(), link.clone());

@@ -1,6 +1,6 @@
 //! Pages of scrapers that the cluster can't connect to, such as their lists of targets.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,7 +45,7 @@ fn key_of(ring: &str, name: &str) -> String {
 pub struct ScraperPages {
     clock: Clock,
     tasks: Tasks,
-    scrapers: Arc<Mutex<HashMap<String, Arc<Connected>>>>,
+    scrapers: Arc<Mutex<BTreeMap<String, Arc<Connected>>>>,
 }
 
 /// The stream of a scraper.
@@ -57,7 +57,7 @@ struct Connected {
 #[derive(Default)]
 struct Awaited {
     last_id: u64,
-    replies: HashMap<u64, oneshot::Sender<PageReply>>,
+    replies: BTreeMap<u64, oneshot::Sender<PageReply>>,
 }
 
 impl ScraperPages {

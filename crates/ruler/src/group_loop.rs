@@ -1,6 +1,6 @@
 //! The periodic evaluation of one rule group.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -111,7 +111,7 @@ pub(crate) struct GroupLoop {
 
 /// What a group's loop keeps between two ticks.
 struct State {
-    rules: HashMap<TargetId, RuleState>,
+    rules: BTreeMap<TargetId, RuleState>,
     progress: Progress,
     /// How many evaluations in a row took longer than an interval.
     slow_in_a_row: u32,
@@ -143,7 +143,7 @@ impl GroupLoop {
         // The former owner may have ended before it evaluated the last tick. If it did, the result is a duplicate.
         let mut last_tick = if self.takes_over { last - schedule.interval_ms } else { last };
         let progress = Progress::new(&self.shared, group_id(&order.group));
-        let mut state = State { rules: HashMap::new(), progress, slow_in_a_row: 0 };
+        let mut state = State { rules: BTreeMap::new(), progress, slow_in_a_row: 0 };
         let mut plan = Plan::new(order.group.clone());
         loop {
             let schedule = Schedule::of(&order.group);
@@ -252,12 +252,12 @@ impl GroupLoop {
     }
 
     /// Restores the alerts that another ruler, or a former process, has stored.
-    async fn restore(&self, order: &Order, states: &mut HashMap<TargetId, RuleState>, tick: Tick) {
+    async fn restore(&self, order: &Order, states: &mut BTreeMap<TargetId, RuleState>, tick: Tick) {
         if !states.values().any(RuleState::needs_restoring) {
             return;
         }
         let group = &order.group;
-        let rules: HashMap<TargetId, &Rule> = ids_of(group).into_iter().zip(&group.rules).collect();
+        let rules: BTreeMap<TargetId, &Rule> = ids_of(group).into_iter().zip(&group.rules).collect();
         let queries = crate::restore::queries(&self.shared);
         let waiting = states.iter_mut().filter(|(_, state)| state.needs_restoring());
         let restored = waiting.filter_map(|(id, state)| Some((state, *rules.get(id)?))).map(|(state, rule)| {
@@ -273,7 +273,7 @@ impl GroupLoop {
     }
 
     /// Evaluates all rules. Returns false if storage was unavailable for one of them.
-    async fn evaluate(&self, plan: &Plan, states: &mut HashMap<TargetId, RuleState>, tick: Tick) -> bool {
+    async fn evaluate(&self, plan: &Plan, states: &mut BTreeMap<TargetId, RuleState>, tick: Tick) -> bool {
         let (shared, started) = (&self.shared, self.shared.clock.now());
         let started_ms = shared.clock.wall_ms();
         let Plan { group, ids, .. } = plan;

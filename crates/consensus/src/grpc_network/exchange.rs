@@ -1,6 +1,6 @@
 //! All calls from one node to another, on one stream.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::NodeId;
@@ -31,7 +31,7 @@ pub(super) struct Exchange {
 impl Exchange {
     pub(super) fn start(to: NodeId, nodes: Nodes, clock: Clock, tasks: &Tasks) -> Self {
         let (queue, calls) = mpsc::channel(BATCH);
-        let worker = Worker { to, nodes, clock, calls, next_id: 1, waiting: HashMap::new() };
+        let worker = Worker { to, nodes, clock, calls, next_id: 1, waiting: BTreeMap::new() };
         tasks.spawn_until_stopped("raft-exchange", worker.run());
         Self { queue }
     }
@@ -50,7 +50,7 @@ struct Worker {
     clock: Clock,
     calls: mpsc::Receiver<(Call, Waiting)>,
     next_id: u64,
-    waiting: HashMap<u64, Waiting>,
+    waiting: BTreeMap<u64, Waiting>,
 }
 
 impl Worker {
@@ -128,7 +128,7 @@ impl Worker {
     }
 
     fn fail(&mut self, status: &Status) {
-        for (_, waiting) in self.waiting.drain() {
+        for (_, waiting) in std::mem::take(&mut self.waiting) {
             drop(waiting.send(Err(Unreachable(status.message().to_owned()))));
         }
     }
