@@ -175,25 +175,66 @@ fn start(program: &Path, folder: &Path, port: u16, flags: &[&str]) -> Server {
     server
 }
 
-#[test]
-fn series_are_those_of_prometheus() {
+/// Starts Ringwood and Prometheus with the `prometheus.yml` of a folder. Returns them with their ports, and the time in seconds.
+fn start_both(folder: &Path, feature: &str) -> Option<([Server; 2], [u16; 2], f64)> {
     let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/tools/prometheus");
     if !program.is_file() {
-        return testkit::skip("a comparison of OTLP", "there is no prometheus: `make tools` builds it");
+        testkit::skip("a comparison of OTLP", "there is no prometheus: `make tools` builds it");
+        return None;
     }
+    let (path, feature) = (|name: &str| folder.join(name).display().to_string(), format!("--enable-feature={feature}"));
+    let [ours, theirs] = free_ports(2)[..] else { unreachable!("two ports were requested") };
+    let servers = [
+        start(&binary(), folder, ours, &[&format!("--storage.path={}", path("ours")), "--shards=1", &feature]),
+        start(&program, folder, theirs, &[&format!("--storage.tsdb.path={}", path("theirs")), &feature]),
+    ];
+    let now = get_json(ours, "/api/v1/query?query=time()").unwrap();
+    Some((servers, [ours, theirs], now["data"]["result"][1].as_str().unwrap().parse::<f64>().unwrap().floor()))
+}
+
+#[test]
+fn deltas_become_the_totals_that_prometheus_has() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("prometheus.yml"), "scrape_configs: []\n").unwrap();
+    let Some((_servers, ports, now)) = start_both(folder.path(), "otlp-deltatocumulative") else { return };
+    for step in 1..=4 {
+        let [start, time] = [step - 1, step].map(|step| format!("{}000000000", now - 50.0 + f64::from(step) * 10.0));
+        let metric = |name: &str, kind: &str, mut point: Value| {
+            (point["startTimeUnixNano"], point["timeUnixNano"]) = (json!(start), json!(time));
+            // The order of attributes does not matter.
+            let mut attributes = [text("a", "1"), text("b", "2")];
+            attributes.rotate_left(step as usize % 2);
+            point["attributes"] = json!(attributes);
+            json!({"name": name, kind: {"aggregationTemporality": 1, "isMonotonic": true, "dataPoints": [point]}})
+        };
+        let explicit = json!({"count": 1 + step, "sum": 0.5, "bucketCounts": [1, step], "explicitBounds": [1]});
+        let positive = json!({"offset": step - 3, "bucketCounts": [1, 2]});
+        let exponential = json!({"count": 4, "sum": 2, "scale": step % 2, "zeroCount": 1, "positive": positive});
+        let metrics = vec![
+            metric("whole", "sum", json!({"asInt": step})),
+            metric("fractions", "sum", json!({"asDouble": 0.25})),
+            metric("explicit", "histogram", explicit),
+            metric("exponential", "exponentialHistogram", exponential),
+        ];
+        let request = request("0", metrics);
+        for port in ports {
+            assert_eq!(post(port, "/api/v1/otlp/v1/metrics", &request), Some((200, String::new())));
+        }
+    }
+    let [ours, theirs] = ports.map(|port| series(port, "0", now));
+    assert_eq!(theirs.len(), 8, "{theirs:?}");
+    assert_eq!(ours, theirs);
+}
+
+#[test]
+fn series_are_those_of_prometheus() {
     let folder = tempfile::tempdir().unwrap();
     let configure = |settings: &str| {
         std::fs::write(folder.path().join("prometheus.yml"), format!("scrape_configs: []\notlp: {settings}\n"))
             .unwrap();
     };
     configure(SETTINGS[0]);
-    let path = |name: &str| folder.path().join(name).display().to_string();
-    let [ours, theirs] = free_ports(2)[..] else { unreachable!("two ports were requested") };
-    let _ours = start(&binary(), folder.path(), ours, &[&format!("--storage.path={}", path("ours")), "--shards=1"]);
-    let _theirs = start(&program, folder.path(), theirs, &[&format!("--storage.tsdb.path={}", path("theirs"))]);
-    let now =
-        get_json(ours, "/api/v1/query?query=time()").unwrap()["data"]["result"][1].as_str().unwrap().parse::<f64>();
-    let now = now.unwrap().floor();
+    let Some((_servers, [ours, theirs], now)) = start_both(folder.path(), "") else { return };
     let [earlier, time] = [now - 400.0, now].map(|time| format!("{time}000000000"));
     for (settings, instance) in SETTINGS.iter().zip(["0", "1", "2", "3", "4", "5", "6"]) {
         configure(settings);

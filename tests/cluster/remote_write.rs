@@ -1,6 +1,8 @@
 //! Remote write: a real Prometheus as the sender, and samples that are late, repeated or in conflict.
 
 use std::collections::BTreeMap;
+use std::io::Write;
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
@@ -179,21 +181,57 @@ fn write(port: u16, labels: &[(&str, &str)], samples: &[(f64, i64)], exemplars: 
     post_with(port, "/api/v1/write", &[], &body).unwrap()
 }
 
-#[test]
-fn late_and_repeated_samples_have_the_outcome_of_prometheus() {
-    let folder = tempfile::tempdir().unwrap();
+/// Starts a cluster in one process. Returns it with its port.
+fn start_receiver(folder: &Path) -> (Server, u16) {
     let port = free_ports(1)[0];
-    std::fs::write(folder.path().join("prometheus.yml"), "scrape_configs: []\n").unwrap();
+    std::fs::write(folder.join("prometheus.yml"), "scrape_configs: []\n").unwrap();
     let server = Command::new(binary())
-        .arg(format!("--config.file={}", folder.path().join("prometheus.yml").display()))
-        .arg(format!("--storage.path={}", folder.path().join("data").display()))
+        .arg(format!("--config.file={}", folder.join("prometheus.yml").display()))
+        .arg(format!("--storage.path={}", folder.join("data").display()))
         .arg(format!("--web.listen-address=127.0.0.1:{port}"))
         .args(["--shards=1", "--log.level=error", "--web.enable-remote-write-receiver"])
         .args(["--enable-feature=exemplar-storage", "--web.enable-lifecycle"])
         .stdout(Stdio::null())
         .spawn();
-    let _server = Server(server.unwrap());
+    let server = Server(server.unwrap());
     wait_until("the server is ready", TIMEOUT, || get(port, "/-/ready").filter(|(status, _)| *status == 200));
+    (server, port)
+}
+
+#[test]
+fn known_series_pass_first_while_a_receiver_is_overloaded() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_server, port) = start_receiver(folder.path());
+    let now = (value(port, "vector(time())") * 1000.0) as i64;
+    let (known, new) = (&[("__name__", "known")][..], &[("__name__", "new")][..]);
+    assert_eq!(write(port, known, &[(1.0, now - 2)], &[]).0, 204);
+
+    // These requests take 300 of the 512 MiB, and never end.
+    let (head, body) =
+        ("POST /api/v1/write HTTP/1.1\r\nHost: a\r\nContent-Length: 33000000\r\n\r\n", vec![0; 30 << 20]);
+    let unfinished = [(); 10].map(|()| {
+        let mut connection = TcpStream::connect(("127.0.0.1", port)).unwrap();
+        connection.write_all(head.as_bytes()).and_then(|()| connection.write_all(&body)).unwrap();
+        connection
+    });
+    let mut probes = (0..).map(|number| format!("probe_{number}"));
+    wait_until("the receiver has read them", TIMEOUT, || {
+        (write(port, &[("__name__", &probes.next()?)], &[(1.0, now)], &[]).0 == 503).then_some(())
+    });
+    assert_eq!(write(port, known, &[(2.0, now - 1)], &[]).0, 204);
+    let (status, message) = write(port, new, &[(3.0, now)], &[]);
+    assert!(status == 503 && message.contains("new series wait"), "{status}: {message}");
+    assert_eq!([value(port, "known"), value(port, "new")], [2.0, 0.0]);
+
+    drop(unfinished);
+    wait_until("the new series is accepted", TIMEOUT, || (write(port, new, &[(3.0, now)], &[]).0 == 204).then_some(()));
+    assert_eq!(value(port, "new"), 3.0);
+}
+
+#[test]
+fn late_and_repeated_samples_have_the_outcome_of_prometheus() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_server, port) = start_receiver(folder.path());
     let now = (value(port, "vector(time())") * 1000.0) as i64;
     let at = |seconds: i64| now + seconds * 1000;
     let a = &[("__name__", "a")][..];

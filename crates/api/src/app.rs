@@ -28,6 +28,7 @@ pub(crate) struct App {
     pub(crate) usage: Usage,
     /// The memory of requests with samples.
     pub(crate) receiving: Budget,
+    pub(crate) delta_totals: receiver::DeltaTotals,
     pub(crate) metrics: Metrics,
 }
 

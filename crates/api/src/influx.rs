@@ -58,7 +58,5 @@ async fn receive(app: &App, caller: &Caller, query: &str, headers: &HeaderMap, b
         Ok::<_, Refusal>((received, charge))
     });
     let (received, charge) = decoding.await?;
-    let stored = store(app, tenant, received).await;
-    drop(charge);
-    stored.map(|(_, faults)| faults)
+    store(app, tenant, received, &charge).await.map(|(_, faults)| faults)
 }

@@ -9,6 +9,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, StatusCode, header};
+use model::TenantId;
 use receiver::{Faults, OtlpEncoding, Protocol, Received, Refusal, read_otlp};
 use series::Charge;
 
@@ -34,21 +35,22 @@ async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) ->
     let tenant = tenant_of(caller)?;
     let encoding = encoding_of(headers).map_err(Refusal::Invalid)?;
     let (body, charge) = read_body(app, body).await?;
-    let (received, _charge) = convert(app, body, encoding, charge).await?;
-    store(app, tenant, received).await.map(|(_, faults)| faults)
+    let (received, charge) = convert(app, tenant, body, encoding, charge).await?;
+    store(app, tenant, received, &charge).await.map(|(_, faults)| faults)
 }
 
 /// The series of a request, and the charge for their memory.
 async fn convert(
     app: &App,
+    tenant: &TenantId,
     body: Bytes,
-    (encoding, is_gzip): (OtlpEncoding, bool),
+    encoding: (OtlpEncoding, bool),
     mut charge: Charge,
 ) -> Result<(Received, Charge), Refusal> {
-    let settings = app.backend.otlp_settings();
+    let (settings, totals) = (app.backend.otlp_settings(), app.delta_totals.of(tenant));
     let mut received = Received::new(Protocol::Otlp, app.now(), app.config.start_timestamps_are_stored);
     let decoding = app.pool.run(move || {
-        read_otlp(body, encoding, is_gzip, &settings, &mut received, &mut charge)?;
+        read_otlp(body, encoding, &settings, &totals, &mut received, &mut charge)?;
         Ok::<_, Refusal>((received, charge))
     });
     decoding.await

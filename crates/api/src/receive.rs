@@ -23,6 +23,8 @@ use crate::{influx, pushgateway};
 
 /// The memory for all requests that are being received. A sender repeats a request that is refused because of it.
 pub(crate) const RECEIVING_BYTES: u64 = 512 << 20;
+/// While other requests take more memory than this, new series have to wait: they cost more than known ones.
+const OVERLOAD_BYTES: u64 = RECEIVING_BYTES / 2;
 /// After how many seconds a sender should repeat a request that was refused because of too much load.
 const RETRY_AFTER_SECONDS: &str = "5";
 
@@ -81,16 +83,23 @@ pub(crate) async fn read_body(app: &App, mut body: Body) -> Result<(Bytes, Charg
     Ok((read.freeze(), charge))
 }
 
-/// Stores the series of a request. Returns what is stored, and what was rejected.
+/// Stores the series of a request, whose memory is in `charge`. Returns what is stored, and what was rejected.
 ///
 /// # Errors
 /// If it is not known whether everything else is stored.
-pub(crate) async fn store(app: &App, tenant: &TenantId, received: Received) -> Result<(Counts, Faults), Refusal> {
+pub(crate) async fn store(
+    app: &App,
+    tenant: &TenantId,
+    received: Received,
+    charge: &Charge,
+) -> Result<(Counts, Faults), Refusal> {
     let Received { series, metadata, mut counts, mut faults, rejected, protocol, .. } = received;
     let before = counts.samples + counts.histograms;
+    // A large request by itself is no overload: it would never be accepted.
+    let is_overloaded = app.receiving.used().saturating_sub(charge.bytes()) > OVERLOAD_BYTES;
     let rejections = match series.is_empty() && metadata.is_empty() {
         true => Ok(Vec::new()),
-        false => app.backend.write(tenant, Written { series, metadata }).await,
+        false => app.backend.write(tenant, Written { series, metadata, is_overloaded }).await,
     };
     let rejections = rejections.map_err(|error| match error {
         WriteError::Unavailable(fault) => Refusal::Busy(fault),

@@ -51,9 +51,7 @@ async fn receive(app: &App, caller: &Caller, protocol: Protocol, body: Body) -> 
         Ok::<_, Refusal>((received, charge))
     });
     let (received, charge) = decoding.await?;
-    let stored = store(app, tenant, received).await;
-    drop(charge);
-    stored
+    store(app, tenant, received, &charge).await
 }
 
 /// The protocol that the headers announce. Errors have the words of Prometheus.

@@ -92,7 +92,9 @@ pub fn routers(
     let metrics = Metrics::register(registry);
     let (queries, usage) = (Queries::default(), Usage::new(Timestamp(clock.wall_ms())));
     let receiving = Budget::new(receive::RECEIVING_BYTES);
-    let app = App { config, backend, engine, clock, pool, gate, read_gate, receiving, queries, usage, metrics };
+    let delta_totals = receiver::DeltaTotals::default();
+    let app =
+        App { config, backend, engine, clock, pool, gate, read_gate, receiving, delta_totals, queries, usage, metrics };
     let app = Arc::new(app);
     let otlp_grpc = otlp::grpc::routes().layer(from_fn_with_state(app.clone(), count)).with_state(app.clone());
     let api = api(&app).layer(from_fn_with_state(origins, cors));

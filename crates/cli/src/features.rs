@@ -11,9 +11,10 @@ pub(crate) fn features(flags: &ServerFlags) -> Features {
     let exemplars = flags.enables("exemplar-storage");
     let starts = flags.enables("st-storage");
     let types = flags.enables("type-and-unit-labels");
+    let sums = flags.enables("otlp-deltatocumulative");
     let deltas = flags.enables("otlp-native-delta-ingestion");
     [
-        category("otlp_receiver", [("delta_conversion", false), ("native_delta_ingestion", deltas)]),
+        category("otlp_receiver", [("delta_conversion", sums), ("native_delta_ingestion", deltas)]),
         category(
             "prometheus",
             // `stringlabels` is a memory layout of the Go implementation.

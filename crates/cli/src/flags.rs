@@ -214,7 +214,7 @@ pub(crate) struct ServerFlags {
     #[arg(long = "query.cache-bytes", env = "RINGWOOD_QUERY_CACHE_BYTES", default_value = "256MiB")]
     pub(crate) query_cache_bytes: ByteSize,
     /// Comma separated feature names to enable, as in Prometheus: those for queries, exemplar-storage (ingesters), st-storage,
-    /// openmetrics2 and zstd-scrape (scrapers), otlp-native-delta-ingestion.
+    /// openmetrics2 and zstd-scrape (scrapers), otlp-deltatocumulative or otlp-native-delta-ingestion (receivers).
     #[arg(long = "enable-feature", env = "RINGWOOD_ENABLE_FEATURE", value_delimiter = ',')]
     pub(crate) enable_feature: Vec<String>,
     /// Comma separated roles of this process: scraper, ingester, querier, ruler, receiver, gateway, or all but gateway.

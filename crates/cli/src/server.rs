@@ -96,7 +96,7 @@ impl Pools {
 pub(crate) fn run(flags: ServerFlags) -> Result<ExitCode, String> {
     let format = flags.log_format.parse().map_err(|error| format!("--log.format: {error}"))?;
     init_logging(&flags.log_level, format).map_err(|error| format!("--log.level: {error}"))?;
-    check_roles(&flags)?;
+    check_flags(&flags)?;
     if let Some(file) = &flags.config_file {
         // Checked first, so that a process with an invalid configuration creates no files.
         settings::load(file).map_err(|errors| errors.to_string())?;
@@ -109,8 +109,8 @@ pub(crate) fn run(flags: ServerFlags) -> Result<ExitCode, String> {
     outcome
 }
 
-/// Refuses combinations of roles that can't work.
-fn check_roles(flags: &ServerFlags) -> Result<(), String> {
+/// Refuses combinations of flags that can't work.
+fn check_flags(flags: &ServerFlags) -> Result<(), String> {
     if flags.has(Role::Gateway) && flags.has(Role::Ingester) {
         return Err(
             "--role: a gateway and an ingester need a process each, because both serve --grpc.listen-address".into()
@@ -118,6 +118,11 @@ fn check_roles(flags: &ServerFlags) -> Result<(), String> {
     }
     if flags.cluster_gateway.is_some() && flags.role != [Role::Scraper] {
         return Err("--cluster.gateway: only a process with --role=scraper can connect through a gateway".into());
+    }
+    if flags.enables("otlp-deltatocumulative") && flags.enables("otlp-native-delta-ingestion") {
+        return Err(
+            "--enable-feature: otlp-deltatocumulative and otlp-native-delta-ingestion exclude each other".into()
+        );
     }
     Ok(())
 }
@@ -412,6 +417,7 @@ fn features_of(names: &[String]) -> Features {
             | "exemplar-storage"
             | "st-storage"
             | "openmetrics2"
+            | "otlp-deltatocumulative"
             | "otlp-native-delta-ingestion"
             | "zstd-scrape"
             | "" => {}

@@ -22,7 +22,7 @@ use crate::delivery::Shared;
 use crate::link::Links;
 use crate::metrics::Metrics;
 use crate::moved::start_lanes;
-use crate::pushed::{self, Envelope, PushedSeries};
+use crate::pushed::{self, Envelope, PushSettings, PushedSeries};
 use crate::route::Routes;
 
 /// Delivers records to the leaders of their shards. Cheap to clone; clones share one buffer.
@@ -98,23 +98,21 @@ impl Distributor {
     /// # Errors
     /// If a histogram is inconsistent. Nothing is queued then.
     pub fn push(&self, tenant: &TenantId, ring: &RingName, series: &[PushedSeries]) -> Result<Appended, EncodeError> {
-        self.push_out_of_order(tenant, ring, &pushed::batch_of(series), Duration::ZERO)
+        self.push_batch(tenant, ring, &pushed::batch_of(series), PushSettings::default())
     }
 
-    /// Like [`Self::push`], for samples that may be out of order within `window`. That needs the feature level
-    /// [`record::PUSH_OPTIONS`].
+    /// Like [`Self::push`], with settings.
     ///
     /// # Errors
     /// If a histogram is inconsistent. Nothing is queued then.
-    pub fn push_out_of_order(
+    pub fn push_batch(
         &self,
         tenant: &TenantId,
         ring: &RingName,
         series: &PushedBatch,
-        window: Duration,
+        settings: PushSettings,
     ) -> Result<Appended, EncodeError> {
-        let out_of_order_ms = i64::try_from(window.as_millis()).unwrap_or(i64::MAX);
-        let envelope = Envelope { tenant, ring: ring.as_str(), out_of_order_ms };
+        let envelope = Envelope { tenant, ring: ring.as_str(), settings };
         let map = self.shared.routes.shard_map();
         let routed = Routed { slot: None, by: map.as_ref().map_or(0, |map| map.epoch) };
         Ok(match map {

@@ -23,6 +23,6 @@ mod window;
 pub use batch::{Delivery, Dropped, Outgoing, RECORD_OVERHEAD};
 pub use config::Config;
 pub use distributor::{Appended, Distributor};
-pub use pushed::PushedSeries;
+pub use pushed::{PushSettings, PushedSeries};
 pub use relay::Relay;
 pub use route::Routes;

@@ -1,6 +1,7 @@
 //! Encodes pushed samples as records.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use chunk::EncodeError;
 use chunk::histograms::MAX_CELLS;
@@ -23,6 +24,15 @@ pub struct PushedSeries {
     pub exemplars: Vec<Exemplar>,
 }
 
+/// How shards treat pushed samples.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PushSettings {
+    /// How far they may be out of order. That needs the feature level [`record::PUSH_OPTIONS`].
+    pub out_of_order_window: Duration,
+    /// Whether new series are refused, with the reason [`record::POSTPONED`]. Leaders of older versions accept them.
+    pub postpones_new_series: bool,
+}
+
 /// The size of the labels and exemplars from which on further series get a record of their own.
 const TEXT_BYTES: usize = 4 << 20;
 
@@ -34,7 +44,7 @@ pub(crate) type Counted = (entry::Record, u32);
 pub(crate) struct Envelope<'a> {
     pub(crate) tenant: &'a TenantId,
     pub(crate) ring: &'a str,
-    pub(crate) out_of_order_ms: i64,
+    pub(crate) settings: PushSettings,
 }
 
 /// Encodes series as records for their shards.
@@ -103,7 +113,11 @@ pub(crate) fn split(record: &entry::Record, map: &ShardMap) -> Result<Vec<(Shard
     let Some(Body::Samples(samples)) = &record.record else { return Err("the record has no slot".to_owned()) };
     let tenant =
         TenantId::new(&record.tenant).ok_or_else(|| format!("{:?} is not a valid tenant name", record.tenant))?;
-    let envelope = Envelope { tenant: &tenant, ring: &record.ring, out_of_order_ms: samples.out_of_order_window_ms };
+    let settings = PushSettings {
+        out_of_order_window: Duration::from_millis(samples.out_of_order_window_ms.max(0).unsigned_abs()),
+        postpones_new_series: samples.postpone_new_series,
+    };
+    let envelope = Envelope { tenant: &tenant, ring: &record.ring, settings };
     routed(envelope, &record::decode_samples(samples)?, map).map_err(|error| error.to_string())
 }
 
@@ -214,7 +228,9 @@ impl<'a> Gathering<'a> {
             histograms: histogram_column.into(),
             exemplars,
             start_times: starts(&samples),
-            out_of_order_window_ms: envelope.out_of_order_ms,
+            out_of_order_window_ms: i64::try_from(envelope.settings.out_of_order_window.as_millis())
+                .unwrap_or(i64::MAX),
+            postpone_new_series: envelope.settings.postpones_new_series,
         };
         let count = samples.len() as u32;
         let record = Some(Body::Samples(record));

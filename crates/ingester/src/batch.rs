@@ -221,7 +221,10 @@ fn verdict(
         // Until the cluster's time is known, this node's clock must not reject a scraper's timestamps.
         _ => false,
     };
-    let refuse_new_series = budget.admit(new_series(record)).map(|more| room.add(more)).err().unwrap_or_default();
+    let refuse_new_series = match &record.record {
+        Some(Body::Samples(samples)) if samples.postpone_new_series => record::POSTPONED.to_owned(),
+        _ => budget.admit(new_series(record)).map(|more| room.add(more)).err().unwrap_or_default(),
+    };
     (too_new || !refuse_new_series.is_empty()).then_some(entry::Verdict { refuse_new_series, too_new })
 }
 

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use cluster_state::{Client, how_to_raise};
-use distributor::{Appended, Distributor, Dropped, Outgoing};
+use distributor::{Appended, Distributor, Dropped, Outgoing, PushSettings};
 use futures::future::try_join;
 use model::{Metadata, RingName, TenantId};
 use proto::entry::record::Record as Body;
 use proto::entry::{Families, Outcome, Record, RecordAnswer};
 use receiver::{RECEIVERS, Rejection, WriteError, Written};
-use record::{PUSH_OPTIONS, PushedBatch};
+use record::{POSTPONED, PUSH_OPTIONS, PushedBatch};
 use stdx::Clock;
 use telemetry::{Counter, Registry};
 
@@ -19,7 +19,8 @@ use crate::rejections::rejections;
 
 /// How long a client waits for the cluster: Prometheus gives up after thirty seconds.
 const LIMIT: Duration = Duration::from_secs(20);
-/// From this share of the buffer on, requests are refused, because a full buffer would drop scrapes.
+/// From this share of the buffer on, requests are refused, because a full buffer would drop scrapes. From half of it on, new series
+/// have to wait.
 const FULL: f64 = 0.5;
 /// The most metric families in one record.
 const FAMILIES_PER_RECORD: usize = 1000;
@@ -75,10 +76,12 @@ impl Writer {
         written: Written,
         options: WriteOptions<'_>,
     ) -> Result<Vec<Rejection>, WriteError> {
-        let Written { mut series, metadata } = written;
+        let Written { mut series, metadata, is_overloaded } = written;
+        let postpones_new_series = is_overloaded || self.distributor.fill_ratio() >= FULL / 2.0;
+        let settings = |out_of_order_window| PushSettings { out_of_order_window, postpones_new_series };
         let state = self.client.state();
         if state.feature_level < PUSH_OPTIONS {
-            let mut rejections = self.store_series(tenant, series, Duration::ZERO).await?;
+            let mut rejections = self.store_series(tenant, series, settings(Duration::ZERO)).await?;
             if let Some(first) = rejections.first_mut().filter(|_| !options.out_of_order_window.is_zero()) {
                 first.reason += &format!(" (out_of_order_time_window: {})", how_to_raise(&state, PUSH_OPTIONS));
             }
@@ -90,7 +93,7 @@ impl Writer {
             series = paired.keep_elected(&elected);
         }
         let dropped = (sent - series.sample_count()) as u64;
-        let storing = self.store_series(tenant, series, options.out_of_order_window);
+        let storing = self.store_series(tenant, series, settings(options.out_of_order_window));
         let (rejections, ()) = try_join(storing, self.store_metadata(tenant, metadata)).await?;
         self.deduplicated_samples.inc_by(dropped);
         Ok(rejections)
@@ -100,11 +103,14 @@ impl Writer {
         &self,
         tenant: &TenantId,
         pushed: PushedBatch,
-        window: Duration,
+        settings: PushSettings,
     ) -> Result<Vec<Rejection>, WriteError> {
         let ring = RingName::new(RECEIVERS).expect("the name is valid");
-        let sent = self.distributor.push_out_of_order(tenant, &ring, &pushed, window);
+        let sent = self.distributor.push_batch(tenant, &ring, &pushed, settings);
         let answers = answers(sent.map_err(|error| WriteError::Invalid(error.to_string()))?).await?;
+        if answers.iter().flat_map(|answer| &answer.rejected).any(|rejected| rejected.reason == POSTPONED) {
+            return Err(WriteError::Unavailable(format!("{POSTPONED}; the samples of known series are stored")));
+        }
         Ok(rejections(&answers, &pushed))
     }
 

@@ -29,7 +29,7 @@ mod wire;
 
 pub use faults::Faults;
 pub use influx::{Precision, read_influx};
-pub use otlp::{OtlpEncoding, OtlpSettings, Promoted, read_otlp};
+pub use otlp::{DeltaTotals, Deltas, OtlpEncoding, OtlpSettings, Promoted, TenantTotals, read_otlp};
 pub use prompb::{CLUSTER_HEADER, FloatSample, HistogramSample};
 pub use pushgateway::{GroupChange, GroupLabels, PushedFamily, PushedGroup, read_group, read_pushed};
 pub use received::{Counts, Protocol, RECEIVERS, Received, Rejection, WriteError, Written};

@@ -1,5 +1,6 @@
 //! OTLP metrics, converted like in Prometheus 3.16.
 
+mod deltas;
 mod histograms;
 mod json;
 mod labels;
@@ -18,6 +19,7 @@ use series::Charge;
 
 use crate::refusal::{charge_memory, charge_message};
 use crate::{Received, Refusal, decompress_gzip};
+pub use deltas::{DeltaTotals, TenantTotals};
 use messages::ExportRequest;
 use names::Naming;
 use points::Converter;
@@ -41,12 +43,24 @@ pub struct OtlpSettings {
     pub prefixes_underscores: bool,
     /// Whether consecutive underscores are kept in labels.
     pub keeps_underscores: bool,
-    /// Whether delta temporality is stored as it is; otherwise it is refused.
-    pub allows_deltas: bool,
+    /// What is done with delta temporality.
+    pub deltas: Deltas,
     /// Whether series get labels for their type and unit.
     pub adds_types: bool,
     /// The lookback of queries, which decides how often `target_info` is repeated.
     pub lookback: Duration,
+}
+
+/// What is done with metrics that have delta temporality.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Deltas {
+    /// They are errors.
+    #[default]
+    Refused,
+    /// They are stored as they are.
+    Stored,
+    /// They are added up, and stored like cumulative ones.
+    Summed,
 }
 
 /// Resource attributes that become labels.
@@ -73,20 +87,20 @@ pub enum OtlpEncoding {
     Json,
 }
 
-/// Reads an export request, and adds its series to `received`.
+/// Reads an export request, and adds its series to `received`. `totals` are used for [`Deltas::Summed`].
 ///
 /// # Errors
 /// If it is no such request, or too large.
 pub fn read_otlp(
     body: Bytes,
-    encoding: OtlpEncoding,
-    is_gzip: bool,
+    (encoding, is_gzip): (OtlpEncoding, bool),
     settings: &OtlpSettings,
+    totals: &TenantTotals,
     received: &mut Received,
     charge: &mut Charge,
 ) -> Result<(), Refusal> {
     let body = if is_gzip { decompress_gzip(&body)? } else { body };
-    let request = match encoding {
+    let mut request = match encoding {
         OtlpEncoding::Protobuf => {
             charge_message(charge, &body, &messages::EXPORT)?;
             ExportRequest::decode(body).map_err(|error| Refusal::Invalid(error.to_string()))?
@@ -96,6 +110,9 @@ pub fn read_otlp(
             serde_json::from_slice(&body).map_err(|error| Refusal::Invalid(error.to_string()))?
         }
     };
+    if settings.deltas == Deltas::Summed {
+        totals.accumulate(&mut request, received);
+    }
     Converter::new(settings, received).convert(&request);
     charge_memory(charge, received.text_bytes)
 }

@@ -21,6 +21,8 @@ pub struct Written {
     pub series: PushedBatch,
     /// The names and metadata of metric families, each once or several times.
     pub metadata: Vec<(Box<str>, Metadata)>,
+    /// Whether the receiver is overloaded. Only known series are stored then, and a request with others has to be repeated.
+    pub is_overloaded: bool,
 }
 
 /// Why samples are not known to be stored.
@@ -144,6 +146,11 @@ impl Received {
             keeps_starts,
             latest_ms: now.as_ms().saturating_add(AHEAD_MS),
         }
+    }
+
+    /// The time of the request, in ms.
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.latest_ms - AHEAD_MS
     }
 
     /// Whether a time, in ms, is too far in the future.

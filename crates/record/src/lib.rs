@@ -17,6 +17,6 @@ pub use definition::{
 pub use pushed::{PushedBatch, PushedRef, PushedSeries};
 pub use routing::{METADATA_SLOT, decode_slots, encode_slots, key_slot, route};
 pub use row::{
-    LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR,
-    RecordResult, Rejected, ScrapeKind, ScrapeRow, SentExemplar, reference_hash,
+    LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, POSTPONED, PUSH_OPTIONS, PushOptions,
+    REFUSED_ARE_ASKED_FOR, RecordResult, Rejected, ScrapeKind, ScrapeRow, SentExemplar, reference_hash,
 };

@@ -15,6 +15,9 @@ pub(crate) const OUTAGES: u32 = 4;
 /// From this feature level on, receivers may send an out-of-order window, claims of HA pairs, and metadata.
 pub const PUSH_OPTIONS: u32 = 4;
 
+/// The reason for refusing new series of a record whose receiver has asked for that.
+pub const POSTPONED: &str = "new series wait while the receiver is overloaded";
+
 /// The kind of a scrape record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScrapeKind {

@@ -91,9 +91,9 @@ async fn export(
     let tenant = tenant_of(&caller)?;
     let (body, charge) = read_body(&app, body).await?;
     let (message, is_gzip) = unframe(body, &headers)?;
-    let (received, _charge) = convert(&app, message, (OtlpEncoding::Protobuf, is_gzip), charge).await?;
+    let (received, charge) = convert(&app, tenant, message, (OtlpEncoding::Protobuf, is_gzip), charge).await?;
     let sent = received.counts.samples + received.counts.histograms + received.rejected;
-    let (stored, faults) = store(&app, tenant, received).await?;
+    let (stored, faults) = store(&app, tenant, received, &charge).await?;
     let stored = stored.samples + stored.histograms;
     // Many exporters do not show a partial success.
     if stored == 0 && !faults.is_empty() {

@@ -36,7 +36,7 @@ impl Parts {
         let writer = self.writer.as_ref().expect("a ruler has a writer");
         let options =
             WriteOptions { out_of_order_window: Duration::MAX, pairs: PairLabels { cluster: "", replica: "" } };
-        match writer.write(tenant, Written { series, metadata: Vec::new() }, options).await?.first() {
+        match writer.write(tenant, Written { series, ..Written::default() }, options).await?.first() {
             Some(rejection) => Err(WriteError::Invalid(format!("results were rejected: {}", rejection.reason))),
             None => Ok(()),
         }

@@ -6,7 +6,7 @@ use api::WriteError;
 use model::TenantId;
 use push_writer::{PairLabels, WriteOptions};
 use pushgateway::PushError;
-use receiver::{GroupChange, GroupLabels, OtlpSettings, Promoted, Rejection, Written};
+use receiver::{Deltas, GroupChange, GroupLabels, OtlpSettings, Promoted, Rejection, Written};
 
 use super::Parts;
 
@@ -45,7 +45,12 @@ impl Parts {
             promotes_scope: otlp.promote_scope_metadata,
             prefixes_underscores: otlp.label_name_underscore_sanitization,
             keeps_underscores: otlp.label_name_preserve_multiple_underscores,
-            allows_deltas: self.flags.enables("otlp-native-delta-ingestion"),
+            deltas: match ["otlp-deltatocumulative", "otlp-native-delta-ingestion"].map(|name| self.flags.enables(name))
+            {
+                [true, _] => Deltas::Summed,
+                [false, true] => Deltas::Stored,
+                [false, false] => Deltas::Refused,
+            },
             adds_types: self.flags.enables("type-and-unit-labels"),
             lookback: self.flags.query_lookback_delta,
         }

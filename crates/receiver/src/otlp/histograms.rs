@@ -2,7 +2,7 @@
 
 use model::{CUSTOM_BUCKETS_SCHEMA, CounterReset, Histogram, Span};
 
-use super::messages::{Buckets, ExplicitPoint, ExponentialPoint};
+use super::messages::{Buckets, ExplicitPoint, ExponentialPoint, Point};
 
 /// The schemas that are stored.
 const COARSEST_SCHEMA: i32 = -4;

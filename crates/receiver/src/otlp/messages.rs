@@ -331,6 +331,11 @@ pub(super) struct KeyValueList {
 pub(super) trait Point {
     /// Its time in ns.
     fn time(&self) -> u64;
+    /// Its start timestamp in ns; 0: unknown.
+    fn start(&self) -> u64;
+    fn attributes(&self) -> &[Attribute];
+    /// Whether the series has ended.
+    fn is_end(&self) -> bool;
 }
 
 macro_rules! points {
@@ -338,6 +343,18 @@ macro_rules! points {
         impl Point for $name {
             fn time(&self) -> u64 {
                 self.time_unix_nano
+            }
+
+            fn start(&self) -> u64 {
+                self.start_time_unix_nano
+            }
+
+            fn attributes(&self) -> &[Attribute] {
+                &self.attributes
+            }
+
+            fn is_end(&self) -> bool {
+                self.flags & NO_RECORDED_VALUE != 0
             }
         }
 
@@ -350,11 +367,6 @@ macro_rules! points {
             /// Its start timestamp in ms; 0: unknown.
             pub(super) fn start_ms(&self) -> i64 {
                 to_ms(self.start_time_unix_nano)
-            }
-
-            /// Whether the series has ended.
-            pub(super) fn is_end(&self) -> bool {
-                self.flags & NO_RECORDED_VALUE != 0
             }
         }
     )*};

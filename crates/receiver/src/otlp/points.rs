@@ -7,7 +7,6 @@ use model::{
     STALE_NAN, Timestamp, format_float, quote,
 };
 
-use super::OtlpSettings;
 use super::histograms::{of_explicit, of_exponential};
 use super::labels::{Family, LabelSource};
 use super::messages::{
@@ -17,6 +16,7 @@ use super::messages::{
 use super::names::Suffix;
 use super::target_info::Span;
 use super::values::text_of;
+use super::{Deltas, OtlpSettings};
 use crate::Received;
 use crate::received::{Timed, normal};
 
@@ -86,7 +86,7 @@ impl<'a> Converter<'a> {
     fn metric(&mut self, metric: &Metric) -> Result<(), String> {
         if let Some(temporality) = metric.temporality()
             && temporality != CUMULATIVE
-            && !(temporality == DELTA && self.settings.allows_deltas)
+            && !(temporality == DELTA && self.settings.deltas == Deltas::Stored)
         {
             return Err(format!("invalid temporality and type combination for metric {}", quote(&metric.name)));
         }
@@ -234,8 +234,7 @@ impl<'a> Converter<'a> {
 }
 
 /// A data point that becomes a native histogram.
-pub(super) trait HistogramPoint {
-    fn attributes(&self) -> &[super::messages::Attribute];
+pub(super) trait HistogramPoint: Point {
     fn exemplars(&self) -> &[PointExemplar];
     /// Its time and its start timestamp, in ms.
     fn timing(&self) -> (i64, i64);
@@ -244,10 +243,6 @@ pub(super) trait HistogramPoint {
 macro_rules! histogram_points {
     ($($name:ty),*) => {$(
         impl HistogramPoint for $name {
-            fn attributes(&self) -> &[super::messages::Attribute] {
-                &self.attributes
-            }
-
             fn exemplars(&self) -> &[PointExemplar] {
                 &self.exemplars
             }

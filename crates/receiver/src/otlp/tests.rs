@@ -1,4 +1,4 @@
-use model::{Timestamp, Value};
+use model::{TenantId, Timestamp, Value};
 use proptest::prelude::*;
 use series::Budget;
 
@@ -22,10 +22,18 @@ fn settings() -> OtlpSettings {
 
 /// The series of a request in JSON, and what is wrong with it.
 fn read(request: &str) -> (Vec<String>, String) {
-    let mut received = Received::new(Protocol::Otlp, Timestamp(10_000), true);
+    read_with(request, &settings(), &totals(), 10_000)
+}
+
+fn totals() -> TenantTotals {
+    DeltaTotals::default().of(&TenantId::default())
+}
+
+fn read_with(request: &str, settings: &OtlpSettings, totals: &TenantTotals, now_ms: i64) -> (Vec<String>, String) {
+    let mut received = Received::new(Protocol::Otlp, Timestamp(now_ms), true);
     let mut charge = Budget::unlimited().charge(0, String::new).unwrap();
     let body = Bytes::copy_from_slice(request.as_bytes());
-    if let Err(refusal) = read_otlp(body, OtlpEncoding::Json, false, &settings(), &mut received, &mut charge) {
+    if let Err(refusal) = read_otlp(body, (OtlpEncoding::Json, false), settings, totals, &mut received, &mut charge) {
         return (Vec::new(), refusal.to_string());
     }
     let shown = received.series.iter().map(|series| {
@@ -50,6 +58,45 @@ fn only_the_first_point_of_a_millisecond_is_kept() {
     let (series, faults) =
         read(&metrics(&format!(r#"{{"name":"a","gauge":{{"dataPoints":[{}]}}}}"#, points.join(","))));
     assert_eq!([series.join(", "), faults], ["a 1@1^0, a 2@2^0", ""]);
+}
+
+#[test]
+fn deltas_are_added_once_for_each_tenant_until_their_stream_is_forgotten() {
+    let (settings, totals) = (OtlpSettings { deltas: Deltas::Summed, ..settings() }, DeltaTotals::default());
+    let send = |tenant: &str, (start_ms, time_ms): (i64, i64), now_ms| {
+        let point = format!(r#"{{"startTimeUnixNano":"{start_ms}000000","timeUnixNano":"{time_ms}000000","asInt":3}}"#);
+        let sum = format!(r#"{{"aggregationTemporality":1,"isMonotonic":true,"dataPoints":[{point}]}}"#);
+        let request = metrics(&format!(r#"{{"name":"a","sum":{sum}}}"#));
+        let (series, faults) = read_with(&request, &settings, &totals.of(&TenantId::new(tenant).unwrap()), now_ms);
+        series.concat() + &faults
+    };
+    assert_eq!(send("x", (5, 10), 0), "a_total 3@10^5");
+    assert_eq!(send("x", (10, 20), 0), "a_total 6@20^5");
+    assert_eq!(send("x", (10, 20), 0), "a_total 6@20^5", "a repeated request");
+    assert_eq!(send("x", (5, 10), 0), "", "an older request");
+    assert_eq!(send("x", (1, 30), 0), "", "an earlier run of the sender");
+    assert!(send("x", (20, 9_000_000), 0).contains("too far in the future"));
+    assert_eq!(send("y", (20, 30), 0), "a_total 3@30^20");
+    assert_eq!(send("x", (20, 30), 290_000), "a_total 9@30^5");
+    assert_eq!(send("x", (30, 40), 600_000), "a_total 3@40^30");
+}
+
+#[test]
+fn exponential_deltas_that_are_far_apart_get_a_lower_scale() {
+    let point = |time: u32, offset: i32| {
+        format!(
+            r#"{{"timeUnixNano":{time}000000,"count":1,"scale":20,"positive":{{"offset":{offset},"bucketCounts":[1]}}}}"#
+        )
+    };
+    let points = [point(1, -(1 << 24)), point(2, (1 << 24) - 1)].join(",");
+    let histogram = format!(r#"{{"aggregationTemporality":1,"dataPoints":[{points}]}}"#);
+    let request = metrics(&format!(r#"{{"name":"a","exponentialHistogram":{histogram}}}"#));
+    let (series, faults) = read_with(&request, &OtlpSettings { deltas: Deltas::Summed, ..settings() }, &totals(), 0);
+    // Scale 2 has 128 buckets from 2^-16 to 2^16.
+    assert!(
+        faults.is_empty() && series[1].contains("count:2") && series[1].contains("(55108.98"),
+        "{series:?} {faults}"
+    );
 }
 
 #[test]
@@ -140,6 +187,6 @@ proptest! {
         let encoding = if is_json { OtlpEncoding::Json } else { OtlpEncoding::Protobuf };
         let mut received = Received::new(Protocol::Otlp, Timestamp(0), true);
         let mut charge = Budget::unlimited().charge(0, String::new).unwrap();
-        let _ = read_otlp(bytes.into(), encoding, is_gzip, &settings(), &mut received, &mut charge);
+        let _ = read_otlp(bytes.into(), (encoding, is_gzip), &settings(), &totals(), &mut received, &mut charge);
     }
 }

@@ -1,0 +1,174 @@
+//! Turns metrics with delta temporality into cumulative ones.
+//!
+//! As in Prometheus, the totals are in the memory of one process. After a restart they begin again, which queries take for the reset of
+//! a counter.
+
+mod addition;
+
+use std::sync::Arc;
+
+use model::{TenantId, quote};
+use parking_lot::Mutex;
+use prost::Message;
+use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
+
+use self::addition::Additive;
+use super::messages::{Attribute, CUMULATIVE, DELTA, ExportRequest, Metric, to_ms};
+use crate::Received;
+
+/// A stream without points for this long is forgotten, as in Prometheus.
+const KEPT_MS: i64 = 300_000;
+/// The time between two searches for such streams.
+const SWEEP_INTERVAL_MS: i64 = 60_000;
+/// The memory for all totals.
+const MAX_BYTES: usize = 256 << 20;
+/// The memory of a total in its table, which may be half empty.
+const ENTRY_BYTES: usize = 2 * size_of::<(u128, Total)>();
+
+/// The totals of all streams that a process receives. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct DeltaTotals(Arc<Mutex<Totals>>);
+
+/// The totals of one tenant.
+#[derive(Clone, Debug)]
+pub struct TenantTotals {
+    all: DeltaTotals,
+    tenant: TenantId,
+}
+
+#[derive(Debug, Default)]
+struct Totals {
+    /// By a hash of everything that identifies a stream.
+    streams: foldhash::HashMap<u128, Total>,
+    size_bytes: usize,
+    swept_ms: i64,
+}
+
+#[derive(Debug)]
+struct Total {
+    /// The newest cumulative point, without attributes and exemplars. Encoded, it takes less memory, and all kinds have one type.
+    point: Box<[u8]>,
+    received_ms: i64,
+}
+
+/// Why a point is left out.
+enum Skipped {
+    /// Its time is part of the total already, or it belongs to an earlier run of its sender. Prometheus reports no error.
+    Outdated,
+    Refused(&'static str),
+}
+
+impl DeltaTotals {
+    /// The totals of a tenant.
+    pub fn of(&self, tenant: &TenantId) -> TenantTotals {
+        TenantTotals { all: self.clone(), tenant: tenant.clone() }
+    }
+}
+
+impl TenantTotals {
+    /// Replaces the deltas of a request by the totals that they lead to.
+    pub(super) fn accumulate(&self, request: &mut ExportRequest, received: &mut Received) {
+        let mut totals = self.all.0.lock();
+        totals.sweep(received.now_ms());
+        let tenant = xxh3_128(self.tenant.as_str().as_bytes());
+        for metrics in &mut request.resource_metrics {
+            let resource = with_attributes(tenant, metrics.resource.as_ref().map_or(&[], |it| &it.attributes));
+            for of_scope in &mut metrics.scope_metrics {
+                let scope = of_scope.scope.clone().unwrap_or_default();
+                let scope = with_attributes(with_texts(resource, &[&scope.name, &scope.version]), &scope.attributes);
+                of_scope.metrics.iter_mut().for_each(|metric| totals.convert(scope, metric, received));
+            }
+        }
+    }
+}
+
+impl Totals {
+    fn sweep(&mut self, now_ms: i64) {
+        if now_ms.abs_diff(self.swept_ms) >= SWEEP_INTERVAL_MS.unsigned_abs() {
+            self.streams.retain(|_, total| now_ms - total.received_ms < KEPT_MS);
+            self.size_bytes = self.streams.values().map(|total| ENTRY_BYTES + total.point.len()).sum();
+            self.swept_ms = now_ms;
+        }
+    }
+
+    fn convert(&mut self, scope: u128, metric: &mut Metric, received: &mut Received) {
+        let Metric { name, unit, sum, histogram, exponential_histogram, .. } = metric;
+        let of_kind = |kind: &str| (with_texts(scope, &[name, unit, kind]), name.as_str());
+        if let Some(sum) = sum {
+            let kind = if sum.is_monotonic { "counter" } else { "sum" };
+            self.convert_points(of_kind(kind), &mut sum.aggregation_temporality, &mut sum.data_points, received);
+        }
+        if let Some(it) = histogram {
+            self.convert_points(of_kind("explicit"), &mut it.aggregation_temporality, &mut it.data_points, received);
+        }
+        if let Some(it) = exponential_histogram {
+            self.convert_points(of_kind("exponential"), &mut it.aggregation_temporality, &mut it.data_points, received);
+        }
+    }
+
+    fn convert_points<P: Additive>(
+        &mut self,
+        (metric, name): (u128, &str),
+        temporality: &mut i32,
+        points: &mut Vec<P>,
+        received: &mut Received,
+    ) {
+        if *temporality != DELTA {
+            return;
+        }
+        *temporality = CUMULATIVE;
+        points.sort_by_key(P::time);
+        points.retain_mut(|point| {
+            // Such a point is rejected later. In the total, it would make all following ones outdated.
+            if point.is_end() || received.is_early(to_ms(point.time())) {
+                return true;
+            }
+            let added = self.add(with_attributes(metric, point.attributes()), point, received);
+            match added {
+                Ok(()) => {}
+                Err(Skipped::Outdated) => received.rejected += 1,
+                Err(Skipped::Refused(why)) => received.reject(1, format!("{why}, for metric {}", quote(name))),
+            }
+            added.is_ok()
+        });
+    }
+
+    /// Adds a delta to the total of its stream, and gives the point the new total.
+    fn add<P: Additive>(&mut self, stream: u128, point: &mut P, received: &mut Received) -> Result<(), Skipped> {
+        if received.is_too_large() {
+            return Err(Skipped::Outdated);
+        }
+        let (mut total, mut size_bytes) = (point.without_details(), self.size_bytes + ENTRY_BYTES);
+        if let Some(known) = self.streams.get(&stream) {
+            size_bytes -= ENTRY_BYTES + known.point.len();
+            let before = P::decode(&*known.point).expect("this process has encoded the total");
+            if point.time() < before.time() || point.start() < before.start() {
+                return Err(Skipped::Outdated);
+            }
+            // A repeated request gets the same total, which may not be stored yet.
+            total = if point.time() == before.time() { before } else { total.plus(before) };
+        }
+        let encoded: Box<[u8]> = total.encode_to_vec().into();
+        if size_bytes + encoded.len() > MAX_BYTES {
+            return Err(Skipped::Refused("the totals of metrics with delta temporality take more than 256 MiB"));
+        }
+        // A total can be much larger than the delta that was sent.
+        received.text_bytes += (encoded.len() * size_of::<u64>()) as u64;
+        self.size_bytes = size_bytes + encoded.len();
+        self.streams.insert(stream, Total { point: encoded, received_ms: received.now_ms() });
+        point.take_values(total);
+        Ok(())
+    }
+}
+
+/// Extends a hash by texts.
+fn with_texts(hash: u128, texts: &[&str]) -> u128 {
+    let add = |hash: u128, text: &&str| xxh3_128(&[&hash.to_le_bytes(), text.as_bytes()].concat());
+    texts.iter().fold(hash, add)
+}
+
+/// Extends a hash by attributes, whose order does not matter.
+fn with_attributes(hash: u128, attributes: &[Attribute]) -> u128 {
+    let hashes = attributes.iter().map(|attribute| xxh3_128_with_seed(&attribute.encode_to_vec(), hash as u64));
+    xxh3_128([hash, hashes.fold(0, u128::wrapping_add)].map(u128::to_le_bytes).as_flattened())
+}
