@@ -12,7 +12,7 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -l
 
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint test-binaries kubernetes-short unit cluster-tests other-tests \
-	screenshots release s3-server real-parts tools \
+	screenshots release s3-server alertmanager real-parts tools \
 	bench bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
 
 help: ## List the targets.
@@ -31,7 +31,7 @@ dist: release packages ## Pack a tarball, a Debian package and an OCI image into
 	deploy/dist pack $${CARGO_TARGET_DIR:-target}/release/ringwood dist
 	deploy/dist try dist
 
-cluster: release s3-server ## Start three ingesters, two scrapers and a querier on this machine.
+cluster: release s3-server alertmanager ## Start three ingesters, two scrapers, a querier and two Alertmanagers on this machine.
 	deploy/cluster up
 
 cluster-down: ## Stop the cluster that `make cluster` started.
@@ -82,16 +82,18 @@ endef
 s3-server:
 	$(call go-part,versitygw,github.com/versity/versitygw/cmd/versitygw)
 
+alertmanager:
+	@[ -x target/tools/alertmanager ] || ! command -v go >/dev/null || $(GO_ENV) tests/tools/build-alertmanager $(CURDIR)/target/tools || \
+		echo "alertmanager could not be built: tests that need it are skipped"
+
 HELM = $(GO_ENV) GOBIN=$(CURDIR)/target/tools go install helm.sh/helm/v3/cmd/helm@v3.22.0
 
-real-parts: s3-server
+real-parts: s3-server alertmanager
 	$(call go-part,prometheus,github.com/prometheus/prometheus/cmd/prometheus)
 	$(call go-part,promtool,github.com/prometheus/prometheus/cmd/promtool)
 	$(call go-part,oracle,./oracle)
 	$(call go-part,read-chunks,./read-chunks)
 	@[ -x target/tools/helm ] || ! command -v go >/dev/null || $(HELM) || echo "helm could not be built: its tests are skipped"
-	@[ -x target/tools/alertmanager ] || ! command -v go >/dev/null || $(GO_ENV) tests/tools/build-alertmanager $(CURDIR)/target/tools || \
-		echo "alertmanager could not be built: tests that need it are skipped"
 
 tools: ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Alertmanager and an S3 server for tests into target/tools (needs Go).
 	cd tests/tools && $(GO_ENV) go build -o ../../target/tools/ \

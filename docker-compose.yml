@@ -80,6 +80,7 @@ services:
     volumes:
       - ./deploy/prometheus.yml:/etc/ringwood/prometheus.yml:ro
       - ./deploy/monitoring/rules.yml:/etc/ringwood/rules/ringwood.yml:ro
+      - ./deploy/watchdog.yml:/etc/ringwood/rules/watchdog.yml:ro
       - tls:/tls:ro
     ports: ["9090:9090"]
 

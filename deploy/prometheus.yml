@@ -1,7 +1,7 @@
 # What the cluster of docker-compose.yml scrapes: every process of its own, and the node_exporter. Its querier evaluates rules.
 global:
   scrape_interval: 15s
-rule_files: [rules/ringwood.yml]
+rule_files: [rules/ringwood.yml, rules/watchdog.yml]
 alerting:
   alertmanagers:
     - static_configs: [{targets: ["alertmanager-1:9093", "alertmanager-2:9093"]}]
