@@ -75,10 +75,11 @@ impl SnapshotFolder {
     /// yet.
     pub(crate) fn clean(&self) -> io::Result<()> {
         self.disk.remove_temporary(&self.path)?;
-        match self.manifest()? {
-            Some(manifest) => self.sweep(&manifest),
-            None => Ok(()),
-        }
+        let Some(manifest) = self.manifest()? else { return Ok(()) };
+        // The former process may have ended before the manifest was durable. A power loss would then bring back the one before it.
+        self.disk.sync_folder(&self.path)?;
+        self.sync_parents()?;
+        self.sweep(&manifest)
     }
 
     /// Removes the folder with everything in it.
@@ -131,12 +132,15 @@ impl SnapshotFolder {
         let body = manifest.encode_to_vec();
         let check = xxh3_64(&body).to_le_bytes();
         self.write(&self.path.join(MANIFEST), &[&body, &check])?;
-        // Another replica may have created the folders above and not have synced them yet. The log is purged after this, so a
-        // power loss must not take the whole folder away.
-        for folder in self.path.ancestors().skip(1).take(2).filter(|folder| !folder.as_os_str().is_empty()) {
-            self.disk.sync_folder(folder)?;
-        }
+        self.sync_parents()?;
         self.sweep(manifest)
+    }
+
+    /// Another replica may have created the folders above and not have synced them yet. The log is purged up to the snapshot, so a
+    /// power loss must not take the whole folder away.
+    fn sync_parents(&self) -> io::Result<()> {
+        let mut parents = self.path.ancestors().skip(1).take(2).filter(|folder| !folder.as_os_str().is_empty());
+        parents.try_for_each(|folder| self.disk.sync_folder(folder))
     }
 
     /// Removes all files that are neither in `manifest` nor pinned. While the folder is in use, that is left to the next sweep.
