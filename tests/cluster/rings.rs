@@ -67,6 +67,15 @@ fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
         flags.push(format!("--scrape.buffer-path={}", tls.path().join(format!("buffer-{number}")).display()));
         cluster.add(&format!("scraper-east-{number}"), *port, flags);
     }
+    // The first scraper of the ring has all targets until the second one has joined.
+    wait_until("both scrapers have joined", TIMEOUT, || {
+        (cluster.status()["data"]["rings"][1]["scrapers"] == 2).then_some(())
+    });
+    let owned = |scraper| cluster.sum(scraper, "ringwood_target_scrape_pool_owned_targets{scrape_job=\"fleet\"}");
+    wait_until("they share the targets", TIMEOUT, || {
+        let [first, second] = ["scraper-east-1", "scraper-east-2"].map(owned);
+        (first > 0.0 && first + second == TARGETS as f64).then_some(())
+    });
     for ring in ["", "east"] {
         let count = format!("count(up{{job=\"fleet\",cluster=\"{ring}\"}}) or vector(0)");
         wait_until("all targets of the ring are scraped", TIMEOUT, || {
@@ -84,9 +93,7 @@ fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
     assert_eq!(listed, 2 * TARGETS, "those of the other network are read through the gateway");
 
     let missed_before = cluster.sum("scraper-east-2", "ringwood_scraper_missed_scrapes_total");
-    let killed_targets =
-        cluster.sum("scraper-east-1", "ringwood_target_scrape_pool_owned_targets{scrape_job=\"fleet\"}");
-    assert!(killed_targets > 0.0);
+    let killed_targets = owned("scraper-east-1");
     cluster.signal("gateway", "STOP");
     wait_until("the ring is silent", TIMEOUT, || (cluster.status()["data"]["rings"][1]["scrapers"] == 0).then_some(()));
     #[expect(clippy::disallowed_methods, reason = "real processes run in real time")]
