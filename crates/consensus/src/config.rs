@@ -23,8 +23,8 @@ impl Default for Timing {
 }
 
 impl Timing {
-    /// openraft's configuration. Logs keep `log_tail` entries that their snapshot has as well.
-    pub(crate) fn to_openraft(self, log_tail: u64) -> openraft::Config {
+    /// openraft's configuration.
+    pub(crate) fn to_openraft(self) -> openraft::Config {
         let heartbeat = self.heartbeat.as_millis() as u64;
         let election = self.election_timeout.as_millis() as u64;
         openraft::Config {
@@ -40,7 +40,8 @@ impl Timing {
             snapshot_policy: openraft::SnapshotPolicy::Never,
             // A snapshot costs a follower only the files it lacks, so no entries are kept for followers that are far behind.
             replication_lag_threshold: 20_000,
-            max_in_snapshot_log_to_keep: log_tail,
+            // `Retention` decides what is purged.
+            max_in_snapshot_log_to_keep: u64::MAX,
             install_snapshot_timeout: Duration::from_secs(600).as_millis() as u64,
             enable_pre_vote: Some(true),
             ..openraft::Config::default()

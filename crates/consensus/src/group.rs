@@ -23,6 +23,7 @@ use crate::machine::{Machine, Pools, Shared};
 use crate::network::Peers;
 use crate::pace::Pace;
 use crate::rejoin_guard::RejoinGuard;
+use crate::retention::Retention;
 use crate::{GroupError, Network, ProposeError, SnapshotFolder, StateMachine, Timing};
 
 /// The dependencies that a node gives each of its groups.
@@ -119,9 +120,9 @@ impl GroupStatus {
         self.replicated_count.iter().find(|(id, _)| *id == node).map_or(0, |(_, count)| *count)
     }
 
-    /// Whether a node has caught up with the committed entries.
+    /// Whether a node has caught up with the committed entries. One that needs a snapshot has not.
     pub fn is_caught_up(&self, node: NodeId) -> bool {
-        self.entries_on(node) + CAUGHT_UP_ENTRIES >= self.committed_count
+        self.entries_on(node) >= self.committed_count.saturating_sub(CAUGHT_UP_ENTRIES).max(self.purged_count)
     }
 
     /// The voters other than `own` that leadership can be transferred to, the one with the longest log first.
@@ -152,6 +153,7 @@ pub struct Group<S: StateMachine> {
     leader_transfers: LeaderTransfers,
     pace: Arc<Pace>,
     known: Arc<Known>,
+    retention: Arc<Retention>,
     receiving: Throttle,
     promise: RejoinGuard,
     log: Arc<dyn LogDevice>,
@@ -162,8 +164,8 @@ impl<S: StateMachine> Clone for Group<S> {
         let (raft, shared, receiving) = (self.raft.clone(), self.shared.clone(), self.receiving.clone());
         let log = self.log.clone();
         let (leader_transfers, promise) = (self.leader_transfers.clone(), self.promise.clone());
-        let (pace, known) = (self.pace.clone(), self.known.clone());
-        Self { id: self.id, raft, shared, leader_transfers, pace, known, receiving, promise, log }
+        let (pace, known, retention) = (self.pace.clone(), self.known.clone(), self.retention.clone());
+        Self { id: self.id, raft, shared, leader_transfers, pace, known, retention, receiving, promise, log }
     }
 }
 
@@ -197,19 +199,19 @@ impl<S: StateMachine> Group<S> {
         let shared = machine.0.clone();
         let fatal = |error: String| GroupError::Fatal(id, error);
         let promise = RejoinGuard::new(log.promised());
-        let mut config = env.timing.to_openraft(env.log_tail);
+        let mut config = env.timing.to_openraft();
         config.enable_elect = promise.get().is_none();
         let config = config.validate().map_err(|error| fatal(error.to_string()))?;
         let (network, clock, tasks) = (env.network, env.clock, env.tasks);
         let leader_transfers = LeaderTransfers::new(clock.clone(), tasks.clone());
         let known = Arc::new(Known::new(clock.clone()));
-        let peers = Peers { group: id, network, folder, clock };
+        let retention = Arc::new(Retention::new(env.log_tail));
+        let peers = Peers { group: id, network, folder, retention: retention.clone(), clock };
         let led = log.resign(env.node.0);
         let raft = Raft::new(env.node.0, Arc::new(config), peers, log, machine).await;
         let raft = raft.map_err(|error| fatal(error.to_string()))?;
-        let receiving = env.receiving;
-        let log = env.log;
-        let group = Self { id, raft, shared, leader_transfers, pace: Arc::default(), known, receiving, promise, log };
+        let (pace, receiving, log) = (Arc::default(), env.receiving, env.log);
+        let group = Self { id, raft, shared, leader_transfers, pace, known, retention, receiving, promise, log };
         if led && group.elect().await.is_err() {
             return Err(fatal("it stopped as soon as it was opened".to_owned()));
         }
@@ -526,6 +528,10 @@ impl<S: StateMachine> Group<S> {
         &self.known
     }
 
+    pub(crate) fn retention(&self) -> &Retention {
+        &self.retention
+    }
+
     pub(crate) fn folder(&self) -> &SnapshotFolder {
         &self.shared.folder
     }
@@ -549,22 +555,26 @@ pub(crate) fn role_of(metrics: &RaftMetrics<TypeConfig>) -> RaftRole {
     }
 }
 
+/// How many entries there are up to and including this one.
+pub(crate) fn count_of(last: Option<raftlog::LogId>) -> u64 {
+    last.map_or(0, |last| last.index() + 1)
+}
+
 fn status_of(metrics: &RaftMetrics<TypeConfig>) -> GroupStatus {
     let membership = metrics.membership_config.membership();
-    let count = |log_id: Option<raftlog::LogId>| log_id.map_or(0, |log_id| log_id.index() + 1);
     let (replication, answered) = (metrics.replication.iter().flatten(), metrics.heartbeat.iter().flatten());
     GroupStatus {
         role: role_of(metrics),
         leader: metrics.current_leader.map(NodeId),
         term: metrics.current_term,
         log_count: metrics.last_log_index.map_or(0, |last| last + 1),
-        committed_count: count(metrics.local_committed),
-        applied_count: count(metrics.last_applied),
-        snapshot_count: count(metrics.snapshot),
-        purged_count: count(metrics.purged),
+        committed_count: count_of(metrics.local_committed),
+        applied_count: count_of(metrics.last_applied),
+        snapshot_count: count_of(metrics.snapshot),
+        purged_count: count_of(metrics.purged),
         voters: membership.voter_ids().map(NodeId).collect(),
         learners: membership.learner_ids().map(NodeId).collect(),
-        replicated_count: replication.map(|(node, matched)| (NodeId(*node), count(*matched))).collect(),
+        replicated_count: replication.map(|(node, matched)| (NodeId(*node), count_of(*matched))).collect(),
         answered_age: answered.filter_map(|(node, at)| Some((NodeId(*node), at.as_ref()?.elapsed()))).collect(),
         quorum_age: metrics.last_quorum_acked.map(|at| at.elapsed()),
         is_joint: membership.get_joint_config().len() > 1,

@@ -24,6 +24,7 @@ mod network;
 mod pace;
 mod receive;
 mod rejoin_guard;
+mod retention;
 mod serve;
 mod snapshot;
 mod state_machine;

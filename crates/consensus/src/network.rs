@@ -14,6 +14,7 @@ use stdx::Clock;
 use tokio::sync::mpsc;
 
 use crate::SnapshotFolder;
+use crate::retention::Retention;
 use peer::{Appends, Peer};
 
 mod peer;
@@ -56,6 +57,7 @@ pub(crate) struct Peers {
     pub(crate) group: ShardId,
     pub(crate) network: Arc<dyn Network>,
     pub(crate) folder: SnapshotFolder,
+    pub(crate) retention: Arc<Retention>,
     pub(crate) clock: Clock,
 }
 
@@ -79,6 +81,7 @@ impl Peers {
             to: NodeId(target),
             network: self.network.clone(),
             folder: self.folder.clone(),
+            retention: self.retention.clone(),
             clock: self.clock.clone(),
         }
     }

@@ -89,6 +89,7 @@ impl<S: StateMachine> Group<S> {
     /// Takes a step of the node's timer. `length` is the time between two steps.
     pub(crate) async fn step_timer(&self, length: Duration) {
         self.release_rejoin_guard().await;
+        self.purge_log().await;
         let (in_contact, role) = (self.pace().step(), self.role());
         let leads = role == RaftRole::Leader;
         let sleeps = leads || (in_contact && matches!(role, RaftRole::Follower | RaftRole::Learner));

@@ -23,6 +23,8 @@ use stdx::Clock;
 
 use super::{AppendStream, Network, Unreachable, send_snapshot};
 use crate::SnapshotFolder;
+use crate::group::count_of;
+use crate::retention::Retention;
 use crate::snapshot::SnapshotData;
 use crate::wire;
 
@@ -44,6 +46,7 @@ pub(crate) struct Peer {
     pub(super) to: NodeId,
     pub(super) network: Arc<dyn Network>,
     pub(super) folder: SnapshotFolder,
+    pub(super) retention: Arc<Retention>,
     pub(super) clock: Clock,
 }
 
@@ -127,13 +130,16 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let transfer = self.retention.begin(count_of(snapshot.meta.last_log_id));
         let stream = self.network.install(self.to).await.map_err(unreachable)?;
         let sending = send_snapshot::send(self.group, vote, &snapshot.snapshot, &self.folder, stream);
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
             sent = self.clock.timeout(option.hard_ttl(), sending) => {
                 let timed_out = || Err(Unreachable("transferring a snapshot took too long".to_owned()));
-                Ok(sent.unwrap_or_else(timed_out).map_err(unreachable)?)
+                let response = sent.unwrap_or_else(timed_out).map_err(unreachable)?;
+                self.retention.finish(transfer);
+                Ok(response)
             }
         }
     }

@@ -1,6 +1,7 @@
 //! A follower that is behind, whose leader reads entries from its log device, on real threads.
 
 use std::io;
+use std::num::NonZeroU64;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -91,4 +92,40 @@ async fn a_leader_survives_the_loss_of_a_follower_that_is_catching_up() {
     wires.set_down(lost, false);
     let count = leader.status().applied_count;
     groups[(at + 1) % 3].applied(count).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_catches_up_although_the_leader_takes_snapshots_faster_than_it_sends_them() {
+    let folder = tempfile::tempdir().unwrap();
+    let wires = Arc::new(Wires::default());
+    *wires.bytes_per_second.lock() = NonZeroU64::new(10_000);
+    let nodes = [1, 2, 3].map(NodeId);
+    let mut groups = Vec::new();
+    for id in nodes {
+        let (folder, log) = (folder.path().join(id.to_string()), Arc::new(MemoryDevice::new()));
+        groups.push(open_replica(&wires, id, folder, log, |env| env.log_tail = 0).await);
+    }
+    for group in &groups {
+        group.initialize(nodes).await.unwrap();
+    }
+    let at = leader(&groups).await;
+    let (leader, slow) = (&groups[at], nodes[(at + 1) % 3]);
+    // Each second adds what takes two seconds to send in a snapshot.
+    let write_for = async |seconds: u8| {
+        for second in 0..seconds {
+            leader.propose(vec![b'a' + second; 20_000].into()).await.unwrap();
+            leader.snapshot().await.unwrap();
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    };
+
+    wires.set_down(slow, true);
+    write_for(3).await;
+    let status = leader.status();
+    assert!(status.purged_count > status.entries_on(slow) && !status.is_caught_up(slow), "{status:?}");
+    wires.set_down(slow, false);
+    write_for(25).await;
+    let status = leader.status();
+    assert_eq!(status.entries_on(slow), status.committed_count);
+    assert_eq!(status.purged_count, status.snapshot_count, "nothing is kept for the follower any more");
 }

@@ -1,22 +1,23 @@
 //! File operations that overlap with the shutdown of a replica, on real threads.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use consensus::{Group, GroupEnv, RaftRole, Timing};
 use model::NodeId;
+use parking_lot::Mutex;
 use raftlog::{LogDevice, MemoryDevice, forget_group, remove_group};
 use stdx::{Clock, CpuPool, Disk, Entry, NewFile, RealDisk, Tasks, Throttle};
 
 use crate::cluster::{SHARD, Wires, Words, network};
 use crate::gate::Gate;
 
-/// A disk that can delay the creation of files.
+/// A disk that can delay the creation of files, and notes which folders it syncs and which files it removes.
 #[derive(Default)]
-struct SlowDisk(Gate);
+struct SlowDisk(Gate, Mutex<Vec<(&'static str, PathBuf)>>);
 
 impl Disk for SlowDisk {
     fn create(&self, path: &Path) -> io::Result<Box<dyn NewFile>> {
@@ -33,6 +34,7 @@ impl Disk for SlowDisk {
     }
 
     fn sync_folder(&self, folder: &Path) -> io::Result<()> {
+        self.1.lock().push(("sync", folder.to_owned()));
         RealDisk.sync_folder(folder)
     }
 
@@ -45,6 +47,7 @@ impl Disk for SlowDisk {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
+        self.1.lock().push(("remove", path.to_owned()));
         RealDisk.remove(path)
     }
 
@@ -115,4 +118,24 @@ async fn a_replica_whose_removal_was_interrupted_starts_empty() {
     forget_group(&*log as &dyn LogDevice, SHARD.0).await.unwrap();
     assert!(folder.join("MANIFEST").try_exists().unwrap());
     assert!(open(&log, &disk, &folder).await.view().await.1.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn files_of_the_former_snapshot_are_removed_only_when_the_manifest_is_durable() {
+    let temporary = tempfile::tempdir().unwrap();
+    let (log, disk, folder) =
+        (Arc::new(MemoryDevice::new()), Arc::new(SlowDisk::default()), temporary.path().join("1"));
+    let group = open(&log, &disk, &folder).await;
+    group.snapshot().await.unwrap();
+    group.wait_for(|status| status.snapshot_count > 0).await.unwrap();
+    group.shutdown().await;
+    group.released().await.unwrap();
+    // The process ended after it had renamed the manifest, and before it synced the folder.
+    let former = folder.join("words-former.txt");
+    RealDisk.write_atomic(&former, &[b"old"]).unwrap();
+    disk.1.lock().clear();
+    open(&log, &disk, &folder).await;
+    let steps = disk.1.lock();
+    let position = |step| steps.iter().position(|other| *other == step).unwrap();
+    assert!(position(("sync", folder)) < position(("remove", former)), "{steps:?}");
 }
