@@ -172,6 +172,8 @@ impl LogDevice for RocksDevice {
     fn entries(&self, group: u32, range: Range<u64>, limit_bytes: usize) -> io::Result<Vec<Bytes>> {
         let mut options = ReadOptions::default();
         options.set_iterate_upper_bound(log_key(group, range.end));
+        // An entry is read about once.
+        options.fill_cache(false);
         let start = log_key(group, range.start);
         let log = handle(&self.db, LOG)?;
         let items = self.db.iterator_cf_opt(log, options, IteratorMode::From(&start, Direction::Forward));
@@ -259,8 +261,12 @@ fn is_locked(error: &rocksdb::Error) -> bool {
 fn log_options() -> Options {
     let mut options = Options::default();
     options.set_compression_type(rocksdb::DBCompressionType::None);
-    options.set_write_buffer_size(24 << 20);
-    options.set_max_write_buffer_number(3);
+    options.set_write_buffer_size(6 << 20);
+    options.set_max_write_buffer_number(12);
+    // The limits of level 0 count files, which are as small as the memtables.
+    options.set_level_zero_file_num_compaction_trigger(16);
+    options.set_level_zero_slowdown_writes_trigger(80);
+    options.set_level_zero_stop_writes_trigger(144);
     options.set_target_file_size_base(64 << 20);
     options
 }
