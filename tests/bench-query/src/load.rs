@@ -7,7 +7,7 @@ use anyhow::{Context, bail};
 use bytes::Bytes;
 use distributor::{Distributor, Outgoing};
 use http_client::{HttpClient, Request};
-use model::{Labels, ShardId, TargetId, TenantId};
+use model::{ShardId, TargetId, TenantId};
 use prost::Message;
 use proto::entry;
 use record::LayoutDefinition;
@@ -40,8 +40,9 @@ pub async fn remote_write(client: &HttpClient, url: &str, fleet: &Fleet) -> anyh
 /// # Errors
 /// If it is too large.
 pub fn encode(targets: &[Target], fleet: &Fleet, ticks: std::ops::Range<u64>) -> anyhow::Result<Bytes> {
-    let series = targets.iter().flat_map(|target| write_request(target, fleet, ticks.clone()).series).collect();
-    Ok(snap::raw::Encoder::new().compress_vec(&WriteRequest { series }.encode_to_vec())?.into())
+    let mut request = Vec::new();
+    targets.iter().for_each(|target| put_series(target, fleet, ticks.clone(), &mut request));
+    Ok(snap::raw::Encoder::new().compress_vec(&request)?.into())
 }
 
 /// Sends a request of remote write 1.0. Like Prometheus, it repeats the request while the server is unavailable.
@@ -66,29 +67,7 @@ pub async fn post(client: &HttpClient, url: &str, body: Bytes) -> anyhow::Result
     Ok(())
 }
 
-/// The parts of `prometheus.WriteRequest` in Prometheus' `prompb/remote.proto` that floats need.
-#[derive(Clone, PartialEq, Message)]
-struct WriteRequest {
-    #[prost(message, repeated, tag = "1")]
-    series: Vec<TimeSeries>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct TimeSeries {
-    #[prost(message, repeated, tag = "1")]
-    labels: Vec<Label>,
-    #[prost(message, repeated, tag = "2")]
-    samples: Vec<WrittenSample>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Label {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, tag = "2")]
-    value: String,
-}
-
+/// `prometheus.Sample` in Prometheus' `prompb/remote.proto`.
 #[derive(Clone, PartialEq, Message)]
 struct WrittenSample {
     #[prost(double, tag = "1")]
@@ -97,23 +76,42 @@ struct WrittenSample {
     timestamp_ms: i64,
 }
 
-fn write_request(target: &Target, fleet: &Fleet, ticks: std::ops::Range<u64>) -> WriteRequest {
-    let labels = |own: &Labels| {
-        let mut pairs: Vec<(&str, &str)> = own.iter().chain(target.common.iter()).collect();
-        pairs.sort_unstable();
-        pairs.iter().map(|(name, value)| Label { name: (*name).to_owned(), value: (*value).to_owned() }).collect()
-    };
-    let new = |own: &Labels| TimeSeries { labels: labels(own), samples: Vec::new() };
-    let mut series: Vec<TimeSeries> = target.series.iter().map(new).collect();
-    let mut values = Vec::new();
-    for tick in ticks {
+/// Appends the series of a target to a `prometheus.WriteRequest`. Generated messages would allocate each name and value, which
+/// takes minutes for a benchmark.
+fn put_series(target: &Target, fleet: &Fleet, ticks: std::ops::Range<u64>, request: &mut Vec<u8>) {
+    let row = |tick| {
+        let mut values = Vec::new();
         target.values(tick, &mut values);
-        let timestamp_ms = fleet.times.of(tick);
-        for (series, value) in series.iter_mut().zip(&values) {
-            series.samples.push(WrittenSample { value: *value, timestamp_ms });
+        (fleet.times.of(tick), values)
+    };
+    let rows: Vec<(i64, Vec<f64>)> = ticks.map(row).collect();
+    let (mut series, mut field, mut pairs) = (Vec::new(), Vec::new(), Vec::new());
+    for (at, own) in target.series.iter().enumerate() {
+        series.clear();
+        pairs.extend(own.iter().chain(target.common.iter()));
+        pairs.sort_unstable();
+        for (name, value) in pairs.drain(..) {
+            field.clear();
+            put_field(1, name.as_bytes(), &mut field);
+            put_field(2, value.as_bytes(), &mut field);
+            put_field(1, &field, &mut series);
         }
+        for (timestamp_ms, values) in &rows {
+            field.clear();
+            WrittenSample { value: values[at], timestamp_ms: *timestamp_ms }
+                .encode(&mut field)
+                .expect("a vector grows");
+            put_field(2, &field, &mut series);
+        }
+        put_field(1, &series, request);
     }
-    WriteRequest { series }
+}
+
+/// Appends a length-delimited field of Protocol Buffers, with a number below 16.
+fn put_field(number: u8, bytes: &[u8], out: &mut Vec<u8>) {
+    out.push(number << 3 | 2);
+    prost::encode_length_delimiter(bytes.len(), out).expect("a vector grows");
+    out.extend_from_slice(bytes);
 }
 
 /// A client that writes to a Ringwood cluster like a scraper.

@@ -49,8 +49,9 @@ struct Flags {
 
 /// The interval of groups without one of their own, in seconds.
 const INTERVAL: u64 = 30;
-/// How long both systems run before a measurement, so that all series exist and all groups were evaluated.
-const WARM_UP: Duration = Duration::from_secs(2 * INTERVAL);
+/// How long both systems run before a measurement, so that all series exist. In their first three evaluations, rules without
+/// results end the series that a former ruler may have left.
+const WARM_UP: Duration = Duration::from_secs(3 * INTERVAL);
 const LIMIT: Duration = Duration::from_secs(10);
 
 /// The names of a system's metrics.
