@@ -93,7 +93,7 @@ impl Links {
         if let Some(link) = open.get(&node) {
             return Some(link.clone());
         }
-        let client = self.nodes.client(node)?;
+        let client = self.nodes.short_client(node)?;
         let (requests, outgoing) = mpsc::unbounded_channel();
         let replies = Replies { next_sequence: 1, awaited: Some(BTreeMap::new()) };
         let link = Arc::new(Link { requests, window: Window::new(FIRST_WINDOW), replies: Mutex::new(replies) });
