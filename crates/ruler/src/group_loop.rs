@@ -148,7 +148,8 @@ impl GroupLoop {
         loop {
             let schedule = Schedule::of(&order.group);
             let (tick_ms, missed) = schedule.next(last_tick, clock.wall_ms());
-            let pause = Duration::from_millis((tick_ms - clock.wall_ms()).max(0).unsigned_abs());
+            let start_ms = schedule.start_of(tick_ms);
+            let pause = Duration::from_millis((start_ms - clock.wall_ms()).max(0).unsigned_abs());
             let mut is_over = order.work == Work::Stop;
             if !is_over {
                 tokio::select! {
@@ -159,7 +160,7 @@ impl GroupLoop {
                 let has_changed = next.work != order.work || !Arc::ptr_eq(&next.group, &order.group);
                 order = next;
                 is_over |= order.work == Work::Stop;
-                if !is_over && (has_changed || clock.wall_ms() < tick_ms) {
+                if !is_over && (has_changed || clock.wall_ms() < start_ms) {
                     continue;
                 }
             }
@@ -192,11 +193,11 @@ impl GroupLoop {
                 plan = Plan::new(order.group.clone());
             }
             let is_complete = self.evaluate(&plan, &mut state.rules, tick).await;
+            let was_slow = clock.now().duration_since(started) > order.group.interval;
+            state.slow_in_a_row = if was_slow { state.slow_in_a_row.saturating_add(1) } else { 0 };
             if self.may_have_gaps(&order.group, &mut state.progress, is_complete, tick).await {
                 requests.send_replace(Some(Request { order: order.clone(), until_ms: tick_ms }));
             }
-            let was_slow = clock.now().duration_since(started) > order.group.interval;
-            state.slow_in_a_row = if was_slow { state.slow_in_a_row.saturating_add(1) } else { 0 };
         }
     }
 
@@ -240,6 +241,13 @@ impl GroupLoop {
     async fn may_have_gaps(&self, group: &Group, progress: &mut Progress, is_complete: bool, tick: Tick) -> bool {
         if self.shared.max_catch_up.is_zero() {
             return false;
+        }
+        let (clock, delay) = (&self.shared.clock, progress.delay(tick, self.shared.clock.wall_ms()));
+        if is_complete && !delay.is_zero() {
+            // The next owner of the group must find the record.
+            let mut orders = self.orders.clone();
+            let stopped = async move { drop(orders.wait_for(|order| order.work != Work::Evaluate).await) };
+            clock.timeout(delay, stopped).await;
         }
         let recorded = if is_complete { progress.record(group, tick, &self.shared).await } else { Ok(false) };
         if let Err(error) = &recorded {

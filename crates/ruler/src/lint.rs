@@ -60,14 +60,15 @@ pub(crate) async fn run(shared: Arc<Shared>, orders: watch::Receiver<Order>, sta
     loop {
         let group = orders.borrow().group.clone();
         shared.clock.sleep(group.interval * EVALUATIONS).await;
-        let keys: HashSet<u64> = group.rules.iter().map(key).collect();
-        checked.retain(|key, _| keys.contains(key));
+        let keys: Vec<u64> = group.rules.iter().map(key).collect();
+        let current: HashSet<u64> = keys.iter().copied().collect();
+        checked.retain(|key, _| current.contains(key));
         let queries = shared.storage.queries_for(Consistency::Bounded, rules::selected_metrics(&group.rules));
         let linter = Linter { shared: &shared, group: &group, queries };
-        for rule in group.rules.iter().take_while(|_| shared.outage.cause().is_none()) {
+        for (rule, key) in group.rules.iter().zip(keys).take_while(|_| shared.outage.cause().is_none()) {
             let _permit = shared.late_permits.acquire().await.expect("the semaphore is never closed");
-            let before = checked.remove(&key(rule));
-            checked.insert(key(rule), linter.update(rule, before).await);
+            let before = checked.remove(&key);
+            checked.insert(key, linter.update(rule, before).await);
         }
         let findings = checked
             .iter()

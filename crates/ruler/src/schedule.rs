@@ -2,6 +2,9 @@
 
 use rules::Group;
 
+/// The longest time from a tick to the start of its evaluation.
+const LONGEST_START_DELAY_MS: i64 = 256;
+
 /// The planned times of a group, the same for every ruler.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Schedule {
@@ -20,6 +23,12 @@ impl Schedule {
         time_ms - (time_ms - self.phase_ms).rem_euclid(self.interval_ms)
     }
 
+    /// When the evaluation of a tick starts: up to a quarter of a second later, at a time that other groups have in common. So they
+    /// share the wake-ups of threads and the entries of the log.
+    pub(crate) fn start_of(self, tick_ms: i64) -> i64 {
+        common_time(tick_ms, (self.interval_ms / 64).min(LONGEST_START_DELAY_MS))
+    }
+
     /// The tick after `last_ms`, and how many were missed. One that is late by less than an interval is still evaluated.
     pub(crate) fn next(self, last_ms: i64, now_ms: i64) -> (i64, u64) {
         let next = self.at_or_before(last_ms) + self.interval_ms;
@@ -33,9 +42,24 @@ impl Schedule {
     }
 }
 
+/// The first time from `time_ms` on that is a multiple of the largest power of two up to `limit_ms`.
+pub(crate) fn common_time(time_ms: i64, limit_ms: i64) -> i64 {
+    time_ms + (-time_ms).rem_euclid(1 << limit_ms.max(1).ilog2())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn evaluations_start_at_common_times() {
+        let start_ms = |interval_ms, tick_ms| Schedule { interval_ms, phase_ms: 0 }.start_of(tick_ms);
+        assert_eq!([1_024, 1_025, 1_280].map(|tick_ms| start_ms(30_000, tick_ms)), [1_024, 1_280, 1_280]);
+        assert_eq!(
+            [3_600_000, 15_000, 1_000, 1].map(|interval_ms| start_ms(interval_ms, 1_025)),
+            [1_280, 1_152, 1_032, 1_025]
+        );
+    }
 
     #[test]
     fn late_ticks_are_made_up_for_once_and_then_skipped() {
