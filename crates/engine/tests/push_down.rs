@@ -5,13 +5,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use engine::{Engine, EngineOptions, Features, PushDown, QueryRequest, QueryResult, Value};
+use futures::TryStreamExt;
 use futures::future::{BoxFuture, try_join_all};
-use model::{Histogram, Labels, STALE_NAN, Sample, Timestamp};
+use model::{Histogram, Labels, STALE_NAN, Sample, Timestamp, is_stale};
 use promqltest::MemoryStorage;
 use proptest::prelude::*;
 use series::{
-    Budget, LabelQuery, PartialAggregates, PushDownRequest, QueryError, Queryable, Samples, Select, SeriesStream,
-    Texts, merge,
+    Budget, CountPart, CountParts, CountRequest, CountedSeries, LabelQuery, PartialAggregates, PushDownRequest,
+    QueryError, Queryable, Samples, Select, SeriesStream, Texts, merge,
 };
 use stdx::{Clock, CpuPool};
 
@@ -21,6 +22,8 @@ struct Parts {
     parts: Vec<Arc<MemoryStorage>>,
     /// The number of push-downs.
     pushed: AtomicUsize,
+    /// Whether it answers requests for counts, and how many it has answered.
+    counted: Option<AtomicUsize>,
 }
 
 impl Queryable for Parts {
@@ -56,6 +59,30 @@ impl Queryable for Parts {
             }
             self.pushed.fetch_add(1, Ordering::Relaxed);
             Ok(Some(PartialAggregates { parts, charge }))
+        })
+    }
+
+    fn count(&self, request: CountRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
+        let budget = budget.clone();
+        Box::pin(async move {
+            let Some(counted) = &self.counted else { return Ok(None) };
+            counted.fetch_add(1, Ordering::Relaxed);
+            let by: Vec<&str> = request.by.iter().map(String::as_str).collect();
+            let (mut all, mut samples) = (CountPart::default(), Samples::new());
+            for part in &self.parts {
+                for series in part.select(request.select.clone(), &budget).await?.try_concat().await? {
+                    series.read(request.select.range, &mut samples)?;
+                    let Some(newest) = samples.iter().last() else { continue };
+                    all.series.push(CountedSeries {
+                        identity: series.labels.series_hash().0.into(),
+                        time_ms: newest.timestamp.as_ms(),
+                        group: all.groups.len() as u32,
+                        is_stale: matches!(newest.value, model::Value::Float(value) if is_stale(value)),
+                    });
+                    all.groups.push(series.labels.only(&by));
+                }
+            }
+            Ok(Some(CountParts { parts: vec![all], charge: budget.charge(0, String::new)? }))
         })
     }
 
@@ -128,7 +155,7 @@ fn storage(all: &[Made]) -> Parts {
         }
         parts[*part].add(Labels::from_pairs(labels), samples);
     }
-    Parts { parts: parts.into_iter().map(Arc::new).collect(), pushed: AtomicUsize::new(0) }
+    Parts { parts: parts.into_iter().map(Arc::new).collect(), ..Parts::default() }
 }
 
 const QUERIES: &[&str] = &[
@@ -153,6 +180,19 @@ const QUERIES: &[&str] = &[
     "sum(quantile_over_time(2, level[2m]))",
     "sum(count_over_time(level[2m]))",
     "sum by (group) (timestamp(level))",
+];
+
+/// Instant queries, and whether storage counts their series.
+const COUNTS: &[(&str, bool)] = &[
+    ("count(level)", true),
+    ("count by (other, missing) (requests_total offset 1m)", true),
+    ("label_replace(count by (__name__) ({group=~\".+\"}), \"name\", \"$1\", \"__name__\", \"(.+)\") > 2", true),
+    ("group by (group) (level @ 300)", true),
+    ("count without (other) (level)", false),
+    ("count(level > 50)", false),
+    ("count(timestamp(level))", false),
+    ("count(last_over_time(level[2m]))", false),
+    ("max_over_time(count(level)[2m:30s])", false),
 ];
 
 fn block_on<T>(work: impl Future<Output = T>) -> T {
@@ -251,6 +291,26 @@ proptest! {
         instant: bool,
     ) {
         check(&all, query, delayed, instant);
+    }
+
+    #[test]
+    fn counts_of_storage_equal_those_of_the_engine(
+        all in series(true),
+        (query, is_counted) in prop::sample::select(COUNTS),
+        delayed_name_removal: bool,
+    ) {
+        let storage = Arc::new(Parts { counted: Some(AtomicUsize::new(0)), ..storage(&all) });
+        let features = Features { delayed_name_removal, ..Features::default() };
+        let options = EngineOptions { features, lookback: Duration::from_secs(60), ..EngineOptions::default() };
+        let [counted, whole] = [PushDown::Uncounted, PushDown::Never].map(|push_down| {
+            let request = QueryRequest { push_down, ..QueryRequest::instant(query, 400_000) };
+            let result = block_on(run(storage.clone(), options.clone(), request)).unwrap();
+            let mut rows = floats(&result.value);
+            rows.sort_by(|one, other| one.0.cmp(&other.0));
+            (rows, result.statistics.queryable_samples > 0)
+        });
+        prop_assert_eq!(counted, whole);
+        prop_assert_eq!(storage.counted.as_ref().unwrap().load(Ordering::Relaxed), usize::from(is_counted));
     }
 }
 

@@ -6,7 +6,9 @@
 
 mod budget;
 mod consistency;
+mod count;
 mod error;
+mod local;
 mod merge;
 mod order;
 mod push_down;
@@ -19,7 +21,9 @@ mod trace;
 
 pub use budget::{Budget, Cancel, Charge};
 pub use consistency::Consistency;
+pub use count::{CountPart, CountParts, CountRequest, CountedSeries, count_series};
 pub use error::QueryError;
+pub use local::{LocalSelection, LocalShard, LocalShards};
 pub use merge::merge;
 pub use push_down::{
     NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,

@@ -1,15 +1,14 @@
 //! Merges several sources into one.
 
-use std::cmp::Ordering;
-use std::collections::BTreeMap;
-
 use futures::StreamExt;
 use model::Labels;
 
-use crate::{QueryError, Series, SeriesStream};
+use crate::{Chunk, QueryError, Series, SeriesStream};
 
 /// The number of series per merged batch: large enough to amortize a step, small enough to hold.
 const BATCH: usize = 256;
+/// This many series with a single float count as one.
+const FLOATS_PER_SERIES: usize = 8;
 
 /// Merges streams of series, each sorted by labels, into one. Series with the same labels are combined into one with
 /// all chunks, those of earlier streams first.
@@ -23,11 +22,13 @@ pub fn merge(mut streams: Vec<SeriesStream>) -> SeriesStream {
 
 struct Merge {
     sources: Vec<Source>,
-    /// The next series of each source that has one buffered. Sources for consecutive time ranges mostly have the same
-    /// series, so there are few keys, however many sources there are.
-    ready: BTreeMap<Key, Vec<Next>>,
-    /// Sources that must be polled before the merge can continue.
-    empty: Vec<usize>,
+    /// The sources that have a series buffered, grouped by its labels, the lowest labels last. Sources for consecutive time ranges
+    /// mostly have the same series, so there are few groups, however many sources there are.
+    ready: Vec<Vec<usize>>,
+    /// Sources that must be sorted into `ready` before the merge can continue.
+    taken: Vec<usize>,
+    /// Empty groups, for reuse.
+    spare: Vec<Vec<usize>>,
 }
 
 struct Source {
@@ -35,80 +36,88 @@ struct Source {
     batch: std::vec::IntoIter<Series>,
 }
 
-/// The next series of a source.
-struct Next {
-    source: usize,
-    series: Series,
-}
-
-/// Labels in their order. Equality, the most frequent comparison, is a single comparison of bytes, while ordering
-/// compares each name and value.
-#[derive(PartialEq, Eq)]
-struct Key(Labels);
-
 impl Merge {
     fn new(streams: Vec<SeriesStream>) -> Self {
-        let empty = (0..streams.len()).collect();
+        let taken = (0..streams.len()).collect();
         let sources = streams.into_iter().map(|stream| Source { stream, batch: Vec::new().into_iter() }).collect();
-        Self { sources, ready: BTreeMap::new(), empty }
+        Self { sources, ready: Vec::new(), taken, spare: Vec::new() }
     }
 
     async fn next_batch(mut self) -> Result<Option<(Vec<Series>, Self)>, QueryError> {
         let mut batch: Vec<Series> = Vec::new();
+        let mut weight = 0;
         loop {
-            while let Some(source) = self.empty.pop() {
-                if let Some(series) = self.sources[source].next().await? {
-                    self.ready.entry(Key(series.labels.clone())).or_default().push(Next { source, series });
+            while let Some(source) = self.taken.pop() {
+                if self.sources[source].batch.len() > 0 || self.sources[source].refill().await? {
+                    self.sort_in(source);
                 }
             }
-            let Some(first) = self.ready.first_entry() else { break };
-            let continues = batch.last().is_some_and(|last| last.labels == first.key().0);
-            if batch.len() == BATCH && !continues {
+            let Some(lowest) = self.ready.last() else { break };
+            let labels = self.sources[lowest[0]].labels();
+            let mut continues = batch.last().is_some_and(|last| last.labels == *labels);
+            if weight >= BATCH * FLOATS_PER_SERIES && !continues {
                 // The series is the first one of the next batch.
                 break;
             }
-            let mut same = first.remove();
-            same.sort_unstable_by_key(|next| next.source);
+            let Some(mut same) = self.ready.pop() else { break };
+            same.sort_unstable();
             // Many blocks have a chunk of a series each: capacity for all of them is reserved once.
-            let more: usize = same.iter().skip(1).map(|next| next.series.chunks.len()).sum();
-            if let Some(first) = same.first_mut() {
-                first.series.chunks.reserve_exact(more);
-            }
-            for Next { source, series } in same {
-                match batch.last_mut() {
-                    Some(last) if last.labels == series.labels => last.chunks.extend(series.chunks),
-                    _ => batch.push(series),
+            let more: usize =
+                same.iter().skip(1).map(|source| self.sources[*source].batch.as_slice()[0].chunks.len()).sum();
+            for source in same.drain(..) {
+                let mut series = self.sources[source].batch.next().expect("a ready source has a series");
+                match batch.last_mut().filter(|_| continues) {
+                    Some(last) => last.chunks.extend(series.chunks),
+                    None => {
+                        weight += if matches!((&*series.chunks, more), ([Chunk::Float { .. }], 0)) {
+                            1
+                        } else {
+                            FLOATS_PER_SERIES
+                        };
+                        series.chunks.reserve_exact(more);
+                        batch.push(series);
+                    }
                 }
-                self.empty.push(source);
+                continues = true;
+                self.taken.push(source);
             }
+            self.spare.push(same);
         }
         Ok((!batch.is_empty()).then_some((batch, self)))
+    }
+
+    /// Adds a source that has a series buffered to `ready`.
+    fn sort_in(&mut self, source: usize) {
+        let labels = self.sources[source].labels();
+        let (mut low, mut high) = (0, self.ready.len());
+        while low < high {
+            let middle = low.midpoint(high);
+            let other = self.sources[self.ready[middle][0]].labels();
+            // Equality, the most frequent result, is a single comparison of bytes.
+            if labels == other {
+                return self.ready[middle].push(source);
+            }
+            if labels < other { low = middle + 1 } else { high = middle }
+        }
+        let mut group = self.spare.pop().unwrap_or_default();
+        group.push(source);
+        self.ready.insert(low, group);
     }
 }
 
 impl Source {
-    async fn next(&mut self) -> Result<Option<Series>, QueryError> {
-        loop {
-            if let Some(series) = self.batch.next() {
-                return Ok(Some(series));
-            }
-            match self.stream.next().await.transpose()? {
-                Some(batch) => self.batch = batch.into_iter(),
-                None => return Ok(None),
-            }
+    /// The labels of the next series, which must be buffered.
+    fn labels(&self) -> &Labels {
+        &self.batch.as_slice()[0].labels
+    }
+
+    /// Reads on until a series is buffered. Returns false at the end of the stream.
+    async fn refill(&mut self) -> Result<bool, QueryError> {
+        while self.batch.len() == 0 {
+            let Some(batch) = self.stream.next().await.transpose()? else { return Ok(false) };
+            self.batch = batch.into_iter();
         }
-    }
-}
-
-impl Ord for Key {
-    fn cmp(&self, other: &Self) -> Ordering {
-        if self == other { Ordering::Equal } else { self.0.cmp(&other.0) }
-    }
-}
-
-impl PartialOrd for Key {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
+        Ok(true)
     }
 }
 

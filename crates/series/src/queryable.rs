@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use model::{Exemplar, Labels, Matcher, TimeRange, Timestamp};
 
-use crate::{Budget, Charge, PartialAggregates, PushDownRequest, QueryError, Series, Texts};
+use crate::{Budget, Charge, CountParts, CountRequest, PartialAggregates, PushDownRequest, QueryError, Series, Texts};
 
 /// A request for series.
 #[derive(Clone, Debug)]
@@ -128,6 +128,14 @@ pub trait Queryable: Send + Sync {
         _request: PushDownRequest,
         _budget: &Budget,
     ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// The series for a count. `None` if that is not supported, so that they must be selected instead.
+    ///
+    /// # Errors
+    /// As [`Queryable::select`].
+    fn count(&self, _request: CountRequest, _budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
         Box::pin(async { Ok(None) })
     }
 

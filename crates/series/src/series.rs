@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use chunk::{DecodeError, Kind, Markers};
-use model::{Histogram, Labels, TimeRange, Timestamp};
+use model::{Histogram, Labels, Sample, TimeRange, Timestamp, Value};
 
 use crate::order::put_in_order;
 use crate::{QueryError, Samples, Times};
@@ -21,6 +21,15 @@ pub struct Series {
 /// A part of a series' samples.
 #[derive(Clone, Debug)]
 pub enum Chunk {
+    /// A single float, which may be a staleness marker.
+    Float {
+        /// Its timestamp, in ms.
+        time_ms: i64,
+        /// Its value.
+        value: f64,
+        /// Its start timestamp, in ms; 0 if it is unknown.
+        start_ms: i64,
+    },
     /// Decoded samples.
     Samples(Arc<Samples>),
     /// Encoded samples, as stored.
@@ -69,6 +78,12 @@ fn follows(times: &[i64], at: usize) -> bool {
 impl Chunk {
     fn append_to(&self, range: TimeRange, samples: &mut Samples) -> Result<(), QueryError> {
         match self {
+            &Self::Float { time_ms, value, start_ms } => {
+                if range.contains(Timestamp(time_ms)) {
+                    samples.push(&Sample { timestamp: Timestamp(time_ms), value: Value::Float(value) }, start_ms);
+                }
+                Ok(())
+            }
             Self::Samples(from) => {
                 append_samples(from, range, samples);
                 Ok(())
@@ -83,6 +98,7 @@ impl Chunk {
     /// The approximate size in memory, without the timestamp column.
     pub fn size_bytes(&self) -> usize {
         let held = match self {
+            Self::Float { .. } => 0,
             Self::Samples(samples) => samples.floats.len() * 16 + samples.histograms.len() * 256,
             Self::Encoded { bytes, .. } => bytes.len(),
         };

@@ -54,7 +54,11 @@ impl SortedGrouping {
     }
 
     fn keeps(&self, name: &str) -> bool {
-        let is_named = self.names.binary_search_by(|other| other.as_str().cmp(name)).is_ok();
+        // Tests for equality mostly end at the length.
+        let is_named = match self.names.len() {
+            ..=8 => self.names.iter().any(|other| other == name),
+            _ => self.names.binary_search_by(|other| other.as_str().cmp(name)).is_ok(),
+        };
         is_named != self.without
     }
 
@@ -66,15 +70,22 @@ impl SortedGrouping {
     /// Writes the key of a series' group. The separators are bytes that never occur in UTF-8 text.
     fn write_key(&self, id: &Identity, key: &mut Vec<u8>) {
         key.clear();
-        if self.names.is_empty() && !self.without {
-            return;
+        let mut add = |name: &str, value: &str| {
+            key.extend_from_slice(name.as_bytes());
+            key.push(0xfe);
+            key.extend_from_slice(value.as_bytes());
+            key.push(0xff);
+        };
+        if self.without {
+            return id.iter().filter(|(name, _)| self.keeps(name)).for_each(|(name, value)| add(name, value));
         }
-        for (name, value) in id.iter() {
+        let (mut labels, mut missing) = (id.iter(), self.names.len());
+        while missing > 0
+            && let Some((name, value)) = labels.next()
+        {
             if self.keeps(name) {
-                key.extend_from_slice(name.as_bytes());
-                key.push(0xfe);
-                key.extend_from_slice(value.as_bytes());
-                key.push(0xff);
+                add(name, value);
+                missing -= 1;
             }
         }
     }

@@ -1,9 +1,10 @@
 //! Selects the stages that storage can aggregate.
 
-use series::PushDownRequest;
+use promql::AggregateOp;
+use series::{CountRequest, PushDownRequest};
 
 use super::{Plan, Selection, SinkPlan, Source, Stage};
-use crate::read::Reader;
+use crate::read::{Reader, Reading};
 use crate::scalar::StageId;
 
 impl Plan {
@@ -16,6 +17,24 @@ impl Plan {
             (Some((id, stage)), None) => stage.can_be_pushed_down().then_some(id),
             _ => None,
         }
+    }
+
+    /// The request for a stage that can be pushed down, if it only counts the series of an instant selector at one step.
+    pub(crate) fn count_request(&self, id: StageId) -> Option<CountRequest> {
+        let Stage { source, operations, sink: SinkPlan::Aggregate(aggregate, _), grid, sink_grid, .. } =
+            &self.stages[id]
+        else {
+            return None;
+        };
+        let Source::Select { selection, reader: Reader::Instant { what: Reading::Value, .. }, .. } = source else {
+            return None;
+        };
+        let selection = &self.selections[*selection];
+        let counts = matches!(aggregate.op, AggregateOp::Count | AggregateOp::Group) && !aggregate.grouping.without;
+        // At one step, the range of a selection is its lookback window.
+        let is_one_step = selection.hints.newest_only && grid.len() == 1 && sink_grid.len() == 1;
+        (counts && is_one_step && operations.is_empty())
+            .then(|| CountRequest { select: selection.question(), by: aggregate.grouping.labels.as_slice().into() })
     }
 
     /// Whether this is the stage that the other engine pushed down.

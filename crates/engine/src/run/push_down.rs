@@ -3,7 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use series::{PartialAggregate, PartialAggregates, PushDownQuery, PushDownRequest, QueryError};
+use model::Labels;
+use series::{
+    CountParts, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
+    PushDownRequest, QueryError, count_series,
+};
 
 use super::Run;
 use super::outputs::Outputs;
@@ -26,6 +30,16 @@ impl Run {
     pub(super) async fn push_down(&self, selection: usize) -> Result<Option<PartialAggregates>, QueryError> {
         let Some(Pushing { query, allowed }) = &self.pushing else { return Ok(None) };
         let Some(stage) = self.plan.pushable_stage(selection) else { return Ok(None) };
+        if *allowed == PushDown::Uncounted
+            && self.meter.is_none()
+            && let Some(request) = self.plan.count_request(stage)
+            && let Some(CountParts { parts, charge }) = self.storage.count(request, &self.budget).await?
+        {
+            self.workload.add_inputs(parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
+            let counted = self.workload.run(move || partial_of_counts(count_series(parts))).await;
+            self.pushed.store(true, Ordering::Relaxed);
+            return Ok(Some(PartialAggregates { parts: vec![counted], charge }));
+        }
         let query = PushDownQuery { stage: stage as u32, ..query.clone() };
         let select = self.plan.selections[selection].question();
         let Some(partials) = self.storage.push_down(PushDownRequest { select, query }, &self.budget).await? else {
@@ -73,6 +87,24 @@ impl Run {
         let series = self.select(&self.plan.selections[selection]).await?;
         let Some(gathered) = self.gather(selection, vec![stage], series, Purpose::Part).await? else { return Ok(None) };
         self.workload.run(move || gathered.into_partial()).await
+    }
+}
+
+/// The numbers of series of groups, as the partial aggregate of a count at one step.
+fn partial_of_counts(counts: Vec<(Labels, u64)>) -> PartialAggregate {
+    let size: u64 = counts.iter().map(|(_, count)| count).sum();
+    let group = |(labels, count): (Labels, u64)| PartialGroup {
+        labels,
+        name: PartialName::Kept,
+        first_step: 0,
+        columns: vec![vec![count as f64]],
+    };
+    PartialAggregate {
+        groups: counts.into_iter().map(group).collect(),
+        series: Vec::new(),
+        metadata: None,
+        counts: vec![PartialCounts { changes: vec![size as i64, -(size as i64)], size, ..PartialCounts::default() }],
+        remark: None,
     }
 }
 

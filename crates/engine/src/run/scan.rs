@@ -23,6 +23,12 @@ use crate::watch::Watch;
 
 /// The number of series per batch: some milliseconds of work.
 const PIECE_SERIES: usize = 256;
+/// The same if only the newest sample of each series is read.
+const PIECE_NEWEST: usize = 2048;
+/// A group of one step is not much larger than a series, so it takes this many series to show that groups don't pay.
+const TRIAL_SERIES_AT_ONE_STEP: usize = 16_384;
+/// The deadline and the memory are checked after this many series with a single sample.
+const SAMPLES_PER_CHECK: usize = 64;
 /// The number of batches that may be in progress or waiting to be merged.
 const PIECES_AHEAD: usize = 8;
 
@@ -95,10 +101,12 @@ impl Run {
         }
         let selection = self.plan.selections[selection].clone();
         let text = selection.text.clone();
+        let piece_series = if selection.hints.newest_only { PIECE_NEWEST } else { PIECE_SERIES };
+        let trial_series = if selection.hints.step_ms == 0 { TRIAL_SERIES_AT_ONE_STEP } else { PIECE_SERIES };
         let scan = Scan { stages, selection, watch: self.watch.clone(), budget: self.budget.clone(), purpose };
         let scan = Arc::new(scan);
         let (mut hashes, mut charge) = (Vec::new(), self.budget.charge(0, String::new)?);
-        let pieces = series.map_ok(|batch| stream::iter(split(batch).into_iter().map(Ok))).try_flatten();
+        let pieces = series.map_ok(|batch| stream::iter(split(batch, piece_series).into_iter().map(Ok))).try_flatten();
         let mut evaluated = pieces
             .map(|piece: Result<Vec<Series>, QueryError>| {
                 let scan = scan.clone();
@@ -121,7 +129,7 @@ impl Run {
             hashes.append(&mut evaluated.hashes);
             charge.resize(hashes.capacity() as u64 * size_of::<u64>() as u64, || text.clone())?;
             accumulators = self.workload.run(move || accumulate(accumulators, evaluated)).await?;
-            let is_told = purpose == Purpose::Part && hashes.len() >= PIECE_SERIES;
+            let is_told = purpose == Purpose::Part && hashes.len() >= trial_series;
             if is_told && !accumulators.iter().all(|accumulator| accumulator.pays(hashes.len())) {
                 return Ok(None);
             }
@@ -199,8 +207,11 @@ impl Scan {
         let mut samples = Samples::new();
         let mut charge = self.budget.charge(0, String::new)?;
         let (mut hashes, mut is_mergeable) = (Vec::new(), true);
-        for series in piece {
-            self.watch.check()?;
+        for (at, series) in piece.iter().enumerate() {
+            let is_checked = !self.selection.hints.newest_only || at % SAMPLES_PER_CHECK == 0 || at + 1 == piece.len();
+            if is_checked {
+                self.watch.check()?;
+            }
             series.read(self.selection.range, &mut samples)?;
             if samples.is_empty() {
                 continue;
@@ -224,8 +235,10 @@ impl Scan {
                     }
                 }
             }
-            let bytes = samples.size_bytes() + pieces.iter().map(Piece::size_bytes).sum::<usize>();
-            charge.resize(bytes as u64, || self.selection.text.clone())?;
+            if is_checked {
+                let bytes = samples.size_bytes() + pieces.iter().map(Piece::size_bytes).sum::<usize>();
+                charge.resize(bytes as u64, || self.selection.text.clone())?;
+            }
         }
         for (stage, piece) in self.stages.iter().zip(&mut pieces) {
             self.watch.check()?;
@@ -244,14 +257,10 @@ fn accumulate(mut accumulators: Vec<Accumulator>, evaluated: Evaluated) -> Resul
 }
 
 /// Splits a batch for parallel evaluation.
-fn split(mut batch: Vec<Series>) -> Vec<Vec<Series>> {
-    let mut pieces = Vec::with_capacity(batch.len().div_ceil(PIECE_SERIES));
-    while batch.len() > PIECE_SERIES {
-        let rest = batch.split_off(PIECE_SERIES);
-        pieces.push(std::mem::replace(&mut batch, rest));
+fn split(batch: Vec<Series>, piece_series: usize) -> Vec<Vec<Series>> {
+    if (1..=piece_series).contains(&batch.len()) {
+        return vec![batch];
     }
-    if !batch.is_empty() {
-        pieces.push(batch);
-    }
-    pieces
+    let mut series = batch.into_iter();
+    std::iter::from_fn(|| (series.len() > 0).then(|| series.by_ref().take(piece_series).collect())).collect()
 }
