@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use proto::entry::Shipped;
 
+use crate::group::Group;
 use crate::head::{CutGroups, Head, HeadLimits};
 use crate::members::NONE;
 use crate::tenant::{Owned, Owner, Place, TenantHead};
@@ -119,21 +120,21 @@ impl TenantHead {
             closed.extend(groups.into_iter().map(|group| Owned { owner: Owner::Target(at as u32), group }));
         }
         for at in 0..self.standalone.len() {
-            let Some(place) = self.standalone.get(at).and_then(Option::as_ref) else { continue };
+            let Some(place) = self.standalone.get(at) else { continue };
             let is_due = place.open_start().is_some_and(|start| start < end_ms);
             if !is_due && !place.late().iter().any(|sample| sample.time < end_ms) {
                 continue;
             }
-            let standalone = self.standalone.get_mut(at).and_then(Option::as_mut).expect("it was there just now");
+            let mut standalone = self.standalone.get_mut(at);
             let open = if is_due { standalone.close_group() } else { None };
             let groups = open.into_iter().chain(standalone.close_late(end_ms));
-            closed.extend(groups.map(|group| Owned { owner: Owner::Standalone(at as u32), group }));
+            closed.extend(groups.map(|group| Owned { owner: Owner::Standalone(at), group }));
         }
     }
 
     /// Drops groups that end before `end_ms`, and series and targets that are empty then.
     fn drop_before(&mut self, end_ms: i64, keep_uncut: bool) {
-        for at in 0..self.standalone.len() as u32 {
+        for at in 0..self.standalone.len() {
             self.drop_standalone_before(at, end_ms, keep_uncut);
         }
         for at in 0..self.targets.len() as u32 {
@@ -164,20 +165,17 @@ impl TenantHead {
 
     /// Drops the old groups of a standalone series, and the series itself if it was pushed and is empty then.
     fn drop_standalone_before(&mut self, at: u32, end_ms: i64, keep_uncut: bool) {
-        let Some(place) = self.standalone.get_mut(at as usize).and_then(Option::as_mut) else { return };
-        if place.groups().iter().any(|group| group.range().end().as_ms() <= end_ms) {
-            place.older_mut().groups.retain(|group| group.range().end().as_ms() > end_ms);
+        let is_old = |group: &Arc<Group>| group.range().end().as_ms() <= end_ms;
+        if self.standalone.get(at).is_some_and(|standalone| standalone.groups().iter().any(is_old)) {
+            self.standalone.get_mut(at).extra_mut().groups.retain(|group| !is_old(group));
         }
-        let is_pushed = !place.pairs.is_empty();
-        if !is_pushed || !place.is_over(end_ms, keep_uncut) {
-            return;
-        }
-        let standalone = place.clone();
-        self.index.remove(standalone.series, standalone.pairs.iter().copied());
-        self.free_id(standalone.series);
-        *self.standalone.get_mut(at as usize).expect("it was there just now") = None;
+        let over = self.standalone.get(at).filter(|it| it.is_pushed() && it.is_over(end_ms, keep_uncut));
+        let Some(standalone) = over else { return };
+        self.index.remove(standalone.id(), standalone.pairs());
+        self.pushed.remove(standalone.fingerprint().hash(), at);
+        self.free_id(standalone.id());
+        self.standalone.remove(at);
         self.free_standalone.push_back(at);
-        self.pushed.remove(standalone.fingerprint.hash(), at);
     }
 
     /// Drops the old groups of a target, its members without samples, and the target if it is empty then.
@@ -227,10 +225,7 @@ impl TenantHead {
             .members
             .timed
             .iter()
-            .filter(|(_, at)| {
-                let standalone = self.standalone[**at as usize].as_ref();
-                standalone.is_none_or(|standalone| standalone.is_over(end_ms, keep_uncut))
-            })
+            .filter(|(_, at)| self.standalone.get(**at).is_none_or(|standalone| standalone.is_over(end_ms, keep_uncut)))
             .map(|(member, at)| (*member, *at))
             .collect();
         if over.is_empty() {
@@ -242,7 +237,7 @@ impl TenantHead {
         for (member, at) in over {
             members.timed.remove(&member);
             target.alive_timed.remove(&member);
-            *self.standalone.get_mut(at as usize).expect("it was there just now") = None;
+            self.standalone.remove(at);
             self.free_standalone.push_back(at);
             if members.columns[member as usize] == NONE && !target.alive_histograms.contains(&member) {
                 members.dormant.entry(member).or_insert(last);
@@ -255,8 +250,7 @@ impl TenantHead {
         let moved = Arc::make_mut(&mut target.members).compact();
         let follow = |member: u32| if member == NONE { NONE } else { moved[member as usize] };
         for (member, series) in (0u32..).zip(&target.members.series) {
-            *self.series.get_mut(*series as usize).expect("a member's id has a place") =
-                Place::Member { target: at, member };
+            self.series.set(*series, Place::Member { target: at, member });
         }
         target.columns.iter_mut().for_each(|member| *member = follow(*member));
         target.alive_histograms = target.alive_histograms.iter().map(|member| follow(*member)).collect();
@@ -275,7 +269,7 @@ impl TenantHead {
     }
 
     fn free_id(&mut self, series: u32) {
-        *self.series.get_mut(series as usize).expect("an id has a place") = Place::Free;
+        self.series.set(series, Place::Free);
         self.free_series.push_back(series);
     }
 

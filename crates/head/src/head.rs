@@ -297,7 +297,7 @@ impl Head {
     pub fn stats(&self) -> HeadStats {
         let groups = |tenant: &Arc<TenantHead>| {
             let targets = tenant.targets.iter().flatten().map(|target| target.groups.len() as u64);
-            let standalone = tenant.standalone.iter().flatten().map(|standalone| standalone.groups().len() as u64);
+            let standalone = tenant.standalone.iter().map(|standalone| standalone.groups().len() as u64);
             targets.chain(standalone).sum::<u64>()
         };
         HeadStats {
@@ -321,16 +321,18 @@ impl Head {
         for tenant in self.tenants.values() {
             let postings = tenant.index.labels().flat_map(|(_, values)| values.map(|(_, series)| series.size_bytes()));
             used.index += tenant.index.text_bytes() + postings.sum::<usize>();
-            used.index += tenant.series.len() * size_of::<crate::tenant::Place>();
+            used.index += tenant.series.size_bytes();
             used.targets += tenant.pushed_families.size_bytes() + tenant.elections.len() * ELECTION_BYTES;
             for target in tenant.targets.iter().flatten() {
                 used.targets += target.meta_bytes();
                 used.samples +=
                     target.sample_bytes + target.groups.iter().map(|group| group.memory_bytes()).sum::<usize>();
             }
-            for standalone in tenant.standalone.iter().flatten() {
-                used.targets += size_of::<crate::standalone::StandaloneSeries>() + standalone.pairs.len() * 4;
-                used.samples += standalone.sample_bytes()
+            let (pages, buffers) = tenant.standalone.page_bytes();
+            used.targets += pages;
+            used.samples += buffers;
+            for standalone in tenant.standalone.iter() {
+                used.samples += standalone.extra_bytes()
                     + standalone.groups().iter().map(|group| group.memory_bytes()).sum::<usize>();
             }
         }

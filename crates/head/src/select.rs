@@ -1,5 +1,6 @@
 //! Selects series from a view.
 
+mod count;
 mod ranked;
 mod reading;
 
@@ -58,16 +59,24 @@ impl Selection {
         self
     }
 
-    /// The next series, for use in this process: samples that are not encoded yet are returned as they are. Otherwise like
+    /// Up to `count` more series, for use in this process: samples that are not encoded yet are returned as they are. Otherwise like
     /// [`Self::next`].
-    pub fn next_series(&mut self) -> Option<Result<Series, SegmentError>> {
-        let next = self.next_as()?;
-        Some(next.map(|(labels, chunks)| Series { labels, chunks }))
+    ///
+    /// # Errors
+    /// If data are damaged.
+    pub fn next_batch(&mut self, count: usize) -> Result<Vec<Series>, SegmentError> {
+        let mut batch = Vec::with_capacity(count.min(self.series.len()));
+        while batch.len() < count
+            && let Some((labels, chunks)) = self.next_as().transpose()?
+        {
+            batch.push(Series { labels, chunks });
+        }
+        Ok(batch)
     }
 
     /// Whether no series are left.
     pub fn is_over(&self) -> bool {
-        self.series.is_over()
+        self.series.len() == 0
     }
 
     /// The next series that has samples in the range, with its chunks.
@@ -180,6 +189,11 @@ impl HeadView {
         collect_while(head.index.values(name, |series| wanted.has_some_of(series)), is_wanted)
     }
 
+    /// False if it is known from a few lookups that no series passes all matchers.
+    pub fn may_have_series(&self, tenant: &TenantId, matchers: &[Matcher]) -> bool {
+        self.0.tenants.get(tenant).is_some_and(|head| head.index.has_all_pairs(matchers))
+    }
+
     /// Whether a selection is known to take less than a millisecond: it has few series, and only recent samples.
     pub fn is_small_selection(&self, tenant: &TenantId, matchers: &[Matcher], range: TimeRange) -> bool {
         self.0.tenants.get(tenant).is_none_or(|head| {
@@ -273,44 +287,40 @@ impl TenantHead {
 
     /// Sorts series by labels. `None` if the result is not wanted any more.
     fn ranked(&self, series: &RoaringBitmap, is_wanted: IsWanted<'_>) -> Option<Ranked> {
-        let pairs_of = |series, pairs: &mut Vec<PairId>| match self.series.get(series as usize) {
+        Ranked::new(series.iter(), |series, pairs| self.add_pairs(series, pairs), &self.index, is_wanted)
+    }
+
+    /// Adds the label pairs of a series to a list, in no order.
+    fn add_pairs(&self, series: u32, pairs: &mut Vec<PairId>) {
+        match self.series.get(series) {
             Some(Place::Member { target, member }) => {
-                let target = self.targets[*target as usize].as_ref();
-                pairs.extend(target.into_iter().flat_map(|target| target.members.pairs(*member)));
+                if let Some(target) = &self.targets[target as usize] {
+                    pairs.extend(target.members.pairs(member));
+                }
             }
             Some(Place::Standalone(at)) => {
-                let standalone = self.standalone[*at as usize].as_ref();
-                pairs.extend(standalone.into_iter().flat_map(|standalone| standalone.pairs.iter().copied()));
+                pairs.extend(self.standalone.get(at).into_iter().flat_map(StandaloneSeries::pairs))
             }
             Some(Place::Free) | None => {}
-        };
-        Ranked::new(series.iter(), pairs_of, &self.index, is_wanted)
+        }
     }
 
     /// The labels of a series.
     pub(crate) fn labels(&self, series: u32) -> Labels {
-        match self.series.get(series as usize) {
-            Some(Place::Member { target, member }) => match &self.targets[*target as usize] {
-                Some(target) => target.members.labels(*member, &self.index),
-                None => Labels::empty(),
-            },
-            Some(Place::Standalone(at)) => match &self.standalone[*at as usize] {
-                Some(standalone) => labels_of(&self.index, standalone.pairs.iter().copied()),
-                None => Labels::empty(),
-            },
-            Some(Place::Free) | None => Labels::empty(),
-        }
+        let mut pairs = Vec::new();
+        self.add_pairs(series, &mut pairs);
+        labels_of(&self.index, pairs.into_iter())
     }
 
     fn label_value(&self, series: u32, name: &str) -> Option<&str> {
         let find = |pairs: &mut dyn Iterator<Item = index::PairId>| {
             pairs.map(|id| self.index.pair(id)).find(|pair| *pair.name == *name).map(|pair| &*pair.value)
         };
-        match self.series.get(series as usize)? {
+        match self.series.get(series)? {
             Place::Member { target, member } => {
-                find(&mut self.targets[*target as usize].as_ref()?.members.pairs(*member))
+                find(&mut self.targets[target as usize].as_ref()?.members.pairs(member))
             }
-            Place::Standalone(at) => find(&mut self.standalone[*at as usize].as_ref()?.pairs.iter().copied()),
+            Place::Standalone(at) => find(&mut self.standalone.get(at)?.pairs()),
             Place::Free => None,
         }
     }
@@ -361,7 +371,7 @@ impl<'a> Presence<'a> {
         let head = self.head;
         let mut targets = (0u32..).zip(head.targets.iter());
         targets.all(|(at, target)| target.as_ref().is_none_or(|target| self.rows(at, target) == Rows::OfAll))
-            && head.standalone.iter().flatten().all(|standalone| standalone.has_samples_in(self.range))
+            && head.standalone.iter().all(|standalone| standalone.has_samples_in(self.range))
     }
 
     fn rows(&mut self, at: u32, target: &Target) -> Rows {
@@ -381,22 +391,22 @@ impl<'a> Presence<'a> {
     fn may_have_samples(&mut self, series: u32) -> bool {
         let (head, range) = (self.head, self.range);
         let is_standalone =
-            |at: u32| head.standalone[at as usize].as_ref().is_some_and(|standalone| standalone.has_samples_in(range));
-        match head.series.get(series as usize) {
+            |at: u32| head.standalone.get(at).is_some_and(|standalone| standalone.has_samples_in(range));
+        match head.series.get(series) {
             Some(Place::Member { target: at, member }) => {
-                if self.targets[*at as usize] == Some(Rows::OfAll) {
+                if self.targets[at as usize] == Some(Rows::OfAll) {
                     return true;
                 }
-                let Some(target) = head.targets[*at as usize].as_ref() else { return false };
-                let is_past = || target.members.dormant.get(member).is_some_and(|last| *last < range.start().as_ms());
-                let has_rows = match self.rows(*at, target) {
+                let Some(target) = head.targets[at as usize].as_ref() else { return false };
+                let is_past = || target.members.dormant.get(&member).is_some_and(|last| *last < range.start().as_ms());
+                let has_rows = match self.rows(at, target) {
                     Rows::None => false,
                     Rows::OfSome => !is_past(),
                     Rows::OfAll => true,
                 };
-                has_rows || target.members.timed.get(member).is_some_and(|at| is_standalone(*at))
+                has_rows || target.members.timed.get(&member).is_some_and(|at| is_standalone(*at))
             }
-            Some(Place::Standalone(at)) => is_standalone(*at),
+            Some(Place::Standalone(at)) => is_standalone(at),
             Some(Place::Free) | None => false,
         }
     }
@@ -410,11 +420,11 @@ impl Target {
     }
 }
 
-impl StandaloneSeries {
-    fn has_samples_in(&self, range: TimeRange) -> bool {
+impl StandaloneSeries<'_> {
+    fn has_samples_in(self, range: TimeRange) -> bool {
         self.groups().iter().any(|group| group.range().overlaps(range))
             || self.frames().iter().any(|frame| frame.range().overlaps(range))
-            || self.open.bounds().is_some_and(|(first, last)| crate::group::range_of(first, last).overlaps(range))
+            || self.open_bounds().is_some_and(|(first, last)| crate::group::range_of(first, last).overlaps(range))
             || self.late().iter().any(|sample| range.contains(model::Timestamp(sample.time)))
     }
 }

@@ -80,9 +80,9 @@ pub(crate) fn pieces<'a, D: Ord>(
                 packings.entry(to).or_default().add(target_to_proto(name, tenant, target), |piece| &mut piece.targets);
             }
         }
-        // The standalone series of a target's member has no pairs, and is exported with the target.
-        for standalone in tenant.standalone.iter().flatten().filter(|standalone| !standalone.pairs.is_empty()) {
-            let labels = labels_of(&tenant.index, standalone.pairs.iter().copied());
+        // The standalone series of a target's member is exported with the target.
+        for standalone in tenant.standalone.iter().filter(|standalone| standalone.is_pushed()) {
+            let labels = labels_of(&tenant.index, standalone.pairs());
             if let Some(to) = destination(name, ring::slot_of_series(name, &labels)) {
                 let series = series_to_proto(name.as_str(), &labels, standalone, false);
                 packings.entry(to).or_default().add(series, |piece| &mut piece.pushed);
@@ -137,7 +137,7 @@ fn target_to_proto(name: &TenantId, tenant: &TenantHead, target: &Target) -> hea
     let labels = |member: u32| target.members.labels(member, &tenant.index);
     let bytes = |member: u32| bytes::Bytes::copy_from_slice(labels(member).canonical_bytes());
     let timed = target.members.timed.iter().filter_map(|(member, at)| {
-        let standalone = tenant.standalone[*at as usize].as_ref()?;
+        let standalone = tenant.standalone.get(*at)?;
         Some(series_to_proto("", &labels(*member), standalone, target.alive_timed.contains(member)))
     });
     let ticks = if stdx::bug_injected("adopt without ticks") { Vec::new() } else { ticks_to_proto(&target.ticks) };
@@ -158,11 +158,16 @@ fn target_to_proto(name: &TenantId, tenant: &TenantHead, target: &Target) -> hea
     }
 }
 
-fn series_to_proto(tenant: &str, labels: &Labels, standalone: &StandaloneSeries, alive: bool) -> head::ExportedSeries {
+fn series_to_proto(
+    tenant: &str,
+    labels: &Labels,
+    standalone: StandaloneSeries<'_>,
+    alive: bool,
+) -> head::ExportedSeries {
     head::ExportedSeries {
         tenant: tenant.to_owned(),
         labels: bytes::Bytes::copy_from_slice(labels.canonical_bytes()),
-        last: Some(timed_to_proto(standalone.open.last().as_slice())),
+        last: Some(timed_to_proto(standalone.last().as_slice())),
         alive,
     }
 }

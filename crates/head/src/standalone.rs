@@ -1,8 +1,11 @@
 //! Standalone series, whose samples have their own timestamps.
 
-mod open;
+mod append;
+mod blocks;
 mod packed;
+mod table;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use chunk::{Presence, State};
@@ -14,33 +17,42 @@ use crate::group::Group;
 use crate::head::Rules;
 use crate::piece::{self, OpenPiece, SectionWriter};
 use crate::row::histogram_bytes;
-use crate::target::{FRAME_ROWS, Frame, GROUP_ROWS, group_of};
+use crate::target::Frame;
 use record::RecordResult;
 
-use open::Open;
+use packed::Packed;
+pub(crate) use table::StandaloneTable;
+use table::{Open, Page};
 
 /// A series that does not share the timestamps of a target's rows: it is pushed, or scraped with explicit timestamps.
-#[derive(Clone, Debug)]
-pub(crate) struct StandaloneSeries {
-    /// Its id in the head.
-    pub(crate) series: u32,
-    /// Its label pairs; empty for a target's member, whose labels are stored with the target.
-    pub(crate) pairs: Box<[PairId]>,
-    /// Identifies a pushed series.
-    pub(crate) fingerprint: Fingerprint,
-    /// Samples that are not encoded yet, ascending, all of one window.
-    pub(crate) open: Open,
-    older: Option<Arc<Older>>,
+#[derive(Clone, Copy)]
+pub(crate) struct StandaloneSeries<'a> {
+    page: &'a Page,
+    slot: usize,
+}
+
+/// A standalone series that can be changed.
+pub(crate) struct StandaloneMut<'a> {
+    page: &'a mut Page,
+    slot: usize,
 }
 
 /// The data of a series that most appends don't touch.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Older {
+pub(crate) struct Extra {
     /// Encoded samples before the open ones, of the same window.
     pub(crate) frames: Vec<Frame>,
     /// Out-of-order samples, in the order in which they were appended.
     pub(crate) late: Vec<Timed>,
     pub(crate) groups: Vec<Arc<Group>>,
+    plain: Option<Box<Plain>>,
+}
+
+/// Open samples that can't be packed, and the newest sample of their series.
+#[derive(Clone, Debug)]
+struct Plain {
+    samples: Vec<Timed>,
+    last: Timed,
 }
 
 /// A 96-bit hash of a label set. Comparing the labels themselves would cost several cache misses for each. Among ten million series
@@ -93,6 +105,10 @@ pub(crate) struct Bounds {
 }
 
 impl Timed {
+    fn float((time, value): (i64, f64)) -> Self {
+        Self { time, value: Value::Float(value), start: 0 }
+    }
+
     fn same_value(&self, other: &Self) -> bool {
         match (&self.value, &other.value) {
             (Value::Float(a), Value::Float(b)) => a.to_bits() == b.to_bits(),
@@ -139,132 +155,103 @@ impl Appended {
     }
 }
 
-impl StandaloneSeries {
-    pub(crate) fn new(series: u32, pairs: Box<[PairId]>) -> Self {
-        Self { series, pairs, fingerprint: Fingerprint::default(), open: Open::default(), older: None }
+impl<'a> StandaloneSeries<'a> {
+    /// Its id in the head.
+    pub(crate) fn id(self) -> u32 {
+        self.page.entries[self.slot].series
     }
 
-    pub(crate) fn frames(&self) -> &[Frame] {
-        self.older.as_ref().map_or(&[], |older| &older.frames)
+    /// Identifies a pushed series.
+    #[inline]
+    pub(crate) fn fingerprint(self) -> Fingerprint {
+        self.page.entries[self.slot].fingerprint
     }
 
-    pub(crate) fn late(&self) -> &[Timed] {
-        self.older.as_ref().map_or(&[], |older| &older.late)
+    /// Its label pairs; none for a target's member, whose labels are stored with the target.
+    pub(crate) fn pairs(self) -> impl Iterator<Item = PairId> + use<'a> {
+        self.page.pairs(self.slot)
     }
 
-    pub(crate) fn groups(&self) -> &[Arc<Group>] {
-        self.older.as_ref().map_or(&[], |older| &older.groups)
+    /// Whether it is not a member of a target.
+    pub(crate) fn is_pushed(self) -> bool {
+        self.pairs().next().is_some()
     }
 
-    pub(crate) fn older_mut(&mut self) -> &mut Older {
-        Arc::make_mut(self.older.get_or_insert_default())
+    pub(crate) fn frames(self) -> &'a [Frame] {
+        self.page.extra(self.slot).map_or(&[], |extra| &extra.frames)
     }
 
-    /// Appends a sample by the rules of Prometheus. Groups that this closes are passed to `closed`.
-    pub(crate) fn append(&mut self, sample: Timed, bounds: &Bounds, closed: &mut impl FnMut(Arc<Group>)) -> Appended {
-        let repeated =
-            |other: &Timed| if sample.same_value(other) { Appended::Known } else { Appended::DuplicateTimestamp };
-        let Some(last) = self.open.last().filter(|last| sample.time <= last.time) else {
-            if sample.time < bounds.oldest_in_order.min(bounds.oldest_out_of_order) {
-                return Appended::TooOld;
-            }
-            self.push(sample, bounds.window_ms, closed);
-            return Appended::Stored;
-        };
-        if sample.time == last.time {
-            return repeated(&last);
-        }
-        if !bounds.takes_out_of_order {
-            return if sample.time < bounds.oldest_in_order { Appended::TooOld } else { Appended::OutOfOrder };
-        }
-        if sample.time < bounds.oldest_out_of_order {
-            return Appended::TooOld;
-        }
-        // The first sample with a timestamp wins; one that came in order takes precedence when it is read.
-        if let Some(other) = self.late().iter().find(|other| other.time == sample.time) {
-            return repeated(other);
-        }
-        self.push_late(sample, bounds.window_ms, closed);
-        Appended::Stored
+    pub(crate) fn late(self) -> &'a [Timed] {
+        self.page.extra(self.slot).map_or(&[], |extra| &extra.late)
     }
 
-    fn push(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Group>)) {
-        let window = |time: i64| time.div_euclid(window_ms);
-        let open_time = self.open.bounds().map(|(first, _)| first).or_else(|| self.open_start());
-        if open_time.is_some_and(|time| window(time) != window(sample.time)) {
-            self.close_group().into_iter().for_each(&mut *closed);
-        }
-        self.open.push(sample);
-        if self.open.len() >= FRAME_ROWS {
-            self.close_frame();
-            if self.frames().iter().map(|frame| frame.rows).sum::<u32>() >= GROUP_ROWS {
-                self.close_group().into_iter().for_each(&mut *closed);
-            }
+    pub(crate) fn groups(self) -> &'a [Arc<Group>] {
+        self.page.extra(self.slot).map_or(&[], |extra| &extra.groups)
+    }
+
+    /// The newest sample, which may be in a frame or in another shard.
+    #[inline]
+    pub(crate) fn last(self) -> Option<Timed> {
+        match self.packed() {
+            Some(packed) => Some(Timed::float(packed.last())),
+            None => Some(self.plain()?.last.clone()),
         }
     }
 
-    fn push_late(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Group>)) {
-        self.older_mut().late.push(sample);
-        if self.late().len() < GROUP_ROWS as usize {
-            return;
-        }
-        // Earlier groups take precedence, and no group spans the end of a window.
-        self.close_group().into_iter().for_each(&mut *closed);
-        while let Some(oldest) = self.late().iter().map(|sample| sample.time).min() {
-            self.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)))
-                .into_iter()
-                .for_each(&mut *closed);
-        }
+    /// The samples that are not encoded yet, ascending, all of one window.
+    pub(crate) fn open_samples(self) -> Cow<'a, [Timed]> {
+        let Some(packed) = self.packed() else { return self.plain().map_or(&[][..], |plain| &plain.samples).into() };
+        let mut samples: Vec<Timed> = packed.newest_first(self.page.records(self.slot)).map(Timed::float).collect();
+        samples.reverse();
+        samples.into()
     }
 
-    /// The memory of the samples that are not in a group.
-    pub(crate) fn sample_bytes(&self) -> usize {
-        let frames = self.frames().iter().map(|frame| frame.bytes.len());
-        let older =
-            self.older.as_ref().map_or(0, |older| size_of::<Older>() + older.frames.capacity() * size_of::<Frame>());
-        older + self.open.size_bytes() + frames.chain(self.late().iter().map(Timed::size_bytes)).sum::<usize>()
+    /// The times of the first and the last open sample, in ms.
+    #[inline]
+    pub(crate) fn open_bounds(self) -> Option<(i64, i64)> {
+        let of_plain = |plain: &Plain| Some((plain.samples.first()?.time, plain.samples.last()?.time));
+        self.packed().map_or_else(|| self.plain().and_then(of_plain), Packed::bounds)
+    }
+
+    #[inline]
+    fn open_count(self) -> usize {
+        self.packed().map_or_else(|| self.plain().map_or(0, |plain| plain.samples.len()), Packed::len)
+    }
+
+    #[inline]
+    fn packed(self) -> Option<Packed> {
+        if let Open::Packed(packed) = self.page.entries[self.slot].open { Some(packed) } else { None }
+    }
+
+    fn plain(self) -> Option<&'a Plain> {
+        self.page.extra(self.slot)?.plain.as_deref()
+    }
+
+    /// The memory of the samples that are neither packed nor in a group.
+    pub(crate) fn extra_bytes(self) -> usize {
+        let Some(Extra { frames, late, plain, .. }) = self.page.extra(self.slot) else { return 0 };
+        let samples = plain.iter().flat_map(|plain| plain.samples.iter().chain([&plain.last])).chain(late);
+        let encoded = frames.iter().map(|frame| frame.bytes.len());
+        size_of::<Extra>()
+            + frames.capacity() * size_of::<Frame>()
+            + encoded.chain(samples.map(Timed::size_bytes)).sum::<usize>()
     }
 
     /// The time of the oldest sample that is not in a group.
-    pub(crate) fn oldest_open(&self) -> Option<i64> {
+    pub(crate) fn oldest_open(self) -> Option<i64> {
         self.late().iter().map(|sample| sample.time).chain(self.open_start()).min()
     }
 
     /// The time of the first in-order sample that is not in a group.
-    pub(crate) fn open_start(&self) -> Option<i64> {
-        self.frames().first().map(|frame| frame.first).or_else(|| self.open.bounds().map(|(first, _)| first))
-    }
-
-    /// Makes a group of all open samples.
-    pub(crate) fn close_group(&mut self) -> Option<Arc<Group>> {
-        self.close_frame();
-        let frames = std::mem::take(&mut self.older_mut().frames);
-        let group = group_of(&frames)?;
-        self.older_mut().groups.push(group.clone());
-        Some(group)
-    }
-
-    /// Makes a group of the late samples before `end`, if there are any.
-    pub(crate) fn close_late(&mut self, end: i64) -> Option<Arc<Group>> {
-        let mut late = std::mem::take(&mut self.older_mut().late);
-        late.sort_by_key(|sample| sample.time);
-        self.older_mut().late = late.split_off(late.partition_point(|sample| sample.time < end));
-        let group = group_of(&[encode(self.series, &late)?])?;
-        self.older_mut().groups.push(group.clone());
-        Some(group)
-    }
-
-    fn close_frame(&mut self) {
-        if let Some(frame) = encode(self.series, &self.open.take()) {
-            self.older_mut().frames.push(frame);
-        }
+    pub(crate) fn open_start(self) -> Option<i64> {
+        self.frames().first().map(|frame| frame.first).or_else(|| self.open_bounds().map(|(first, _)| first))
     }
 
     /// Reads the samples in a range.
     ///
     /// # Errors
     /// If data are damaged.
-    pub(crate) fn read(&self, range: TimeRange) -> Result<Samples, QueryError> {
+    pub(crate) fn read(self, range: TimeRange) -> Result<Samples, QueryError> {
         let corrupt = |error: &dyn std::fmt::Display| QueryError::Corrupt(error.to_string());
         let mut pieces = Vec::new();
         for group in self.groups().iter().filter(|group| group.range().overlaps(range)) {
@@ -276,13 +263,13 @@ impl StandaloneSeries {
         let mut late = self.late().to_vec();
         late.sort_by_key(|sample| sample.time);
         pieces.extend(
-            [&*self.open.samples(), &late].into_iter().filter_map(|samples| Some(encode(self.series, samples)?.bytes)),
+            [&*self.open_samples(), &late].into_iter().filter_map(|samples| Some(encode(self.id(), samples)?.bytes)),
         );
         let mut chunks = Vec::new();
         for piece in pieces {
             let piece = OpenPiece::open(&piece).map_err(|error| corrupt(&error))?;
             let times = Arc::new(Times::new(piece.times.clone()));
-            let found = [&piece.floats, &piece.histograms].into_iter().filter_map(|section| section.find(self.series));
+            let found = [&piece.floats, &piece.histograms].into_iter().filter_map(|section| section.find(self.id()));
             chunks.extend(found.map(|bytes| Chunk::Encoded { times: times.clone(), bytes }));
         }
         let mut samples = Samples::new();
@@ -291,8 +278,8 @@ impl StandaloneSeries {
     }
 
     /// Whether the series can be dropped with all data before `end_ms`.
-    pub(crate) fn is_over(&self, end_ms: i64, keep_uncut: bool) -> bool {
-        let is_old = self.open.last().is_none_or(|last| last.time < end_ms);
+    pub(crate) fn is_over(self, end_ms: i64, keep_uncut: bool) -> bool {
+        let is_old = self.last().is_none_or(|last| last.time < end_ms);
         is_old && self.groups().is_empty() && !(keep_uncut && self.oldest_open().is_some())
     }
 }

@@ -1,5 +1,6 @@
 //! The data of one tenant in a shard.
 
+mod places;
 mod rejections;
 mod scrape;
 
@@ -16,8 +17,9 @@ use crate::head::Rules;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
 use crate::row;
-use crate::standalone::{Appended, Fingerprint, StandaloneSeries, Timed};
+use crate::standalone::{Appended, Fingerprint, StandaloneTable, Timed};
 use crate::target::{Families, Target};
+pub(crate) use places::{Place, Places};
 use record::{PARTS_ARE_KEPT, PushedRef, RecordResult, ScrapeKind, ScrapeRow};
 use rejections::Rejections;
 use scrape::Scrape;
@@ -27,13 +29,12 @@ use scrape::Scrape;
 pub(crate) struct TenantHead {
     pub(crate) index: Index,
     /// The place of each series, by id.
-    pub(crate) series: PagedVec<Place>,
+    pub(crate) series: Places,
     pub(crate) free_series: imbl::Vector<u32>,
     pub(crate) targets: PagedVec<Option<Arc<Target>>>,
     pub(crate) free_targets: imbl::Vector<u32>,
     pub(crate) by_target: OrdMap<(TargetId, u32), u32>,
-    /// Small pages, because an append copies the page of its series while a view has it.
-    pub(crate) standalone: PagedVec<Option<StandaloneSeries>, 16>,
+    pub(crate) standalone: StandaloneTable,
     pub(crate) free_standalone: imbl::Vector<u32>,
     /// Pushed series by their fingerprints.
     pub(crate) pushed: IdsByHash,
@@ -46,17 +47,6 @@ pub(crate) struct TenantHead {
     /// The elections of HA pairs, by target.
     pub(crate) elections: OrdMap<TargetId, Election>,
     pub(crate) pushed_families: PushedFamilies,
-}
-
-/// The place of a series' data.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
-    /// None: the id is free.
-    Free,
-    /// A member of a target.
-    Member { target: u32, member: u32 },
-    /// A standalone series.
-    Standalone(u32),
 }
 
 /// The owner of a group.
@@ -145,7 +135,7 @@ impl TenantHead {
             }
             let sample = Timed { time, value: value.clone(), start };
             let mut appended = self.append_timed(at, sample.clone(), rules, closed);
-            if rejections.is_stored(appended, &sample, self.standalone[at as usize].as_ref()) {
+            if rejections.is_stored(appended, &sample, self.standalone.get(at)) {
                 appended = Appended::Known;
             }
             appended.count(answer);
@@ -193,7 +183,7 @@ impl TenantHead {
     }
 
     fn is_at(&self, fingerprint: Fingerprint, at: u32) -> bool {
-        matches!(self.standalone.get(at as usize), Some(Some(series)) if series.fingerprint == fingerprint)
+        self.standalone.get(at).is_some_and(|series| series.fingerprint() == fingerprint)
     }
 
     pub(crate) fn add_pushed<'a>(
@@ -204,9 +194,7 @@ impl TenantHead {
     ) -> u32 {
         let at = self.standalone_place();
         let series = self.new_series(Place::Standalone(at));
-        let mut standalone = StandaloneSeries::new(series, additions.add(&mut self.index, series, labels));
-        standalone.fingerprint = fingerprint;
-        *self.standalone.get_mut(at as usize).expect("the place exists") = Some(standalone);
+        self.standalone.insert(at, series, additions.add(&mut self.index, series, labels), fingerprint);
         self.pushed.insert(fingerprint.hash(), at);
         at
     }
@@ -215,8 +203,7 @@ impl TenantHead {
     fn append_timed(&mut self, at: u32, sample: Timed, rules: &Rules, closed: &mut Vec<Owned>) -> Appended {
         let bounds = rules.bounds(self.newest);
         let time = sample.time;
-        let place =
-            self.standalone.get_mut(at as usize).and_then(Option::as_mut).expect("a standalone series has a place");
+        let mut place = self.standalone.get_mut(at);
         let appended =
             place.append(sample, &bounds, &mut |group| closed.push(Owned { owner: Owner::Standalone(at), group }));
         if appended == Appended::Stored {
@@ -228,13 +215,10 @@ impl TenantHead {
     pub(crate) fn new_series(&mut self, place: Place) -> u32 {
         match self.free_series.pop_front() {
             Some(series) => {
-                *self.series.get_mut(series as usize).expect("a free id had a place") = place;
+                self.series.set(series, place);
                 series
             }
-            None => {
-                self.series.push(place);
-                u32::try_from(self.series.len() - 1).expect("fewer than 2^32 series at once")
-            }
+            None => self.series.push(place),
         }
     }
 
@@ -259,8 +243,7 @@ impl TenantHead {
             return *at;
         }
         let at = self.standalone_place();
-        let standalone = StandaloneSeries::new(target.members.series[member as usize], Box::default());
-        *self.standalone.get_mut(at as usize).expect("the place exists") = Some(standalone);
+        self.standalone.insert(at, target.members.series[member as usize], &[], Fingerprint::default());
         let members = Arc::make_mut(&mut target.members);
         members.timed.insert(member, at);
         members.dormant.remove(&member);
@@ -275,10 +258,7 @@ impl TenantHead {
     }
 
     fn standalone_place(&mut self) -> u32 {
-        self.free_standalone.pop_front().unwrap_or_else(|| {
-            self.standalone.push(None);
-            self.standalone.len() as u32 - 1
-        })
+        self.free_standalone.pop_front().unwrap_or_else(|| self.standalone.add_place())
     }
 
     pub(crate) fn families(&mut self, all_families: &[(Box<str>, model::Metadata)]) -> Families {

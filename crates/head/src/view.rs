@@ -83,7 +83,7 @@ impl HeadView {
     pub fn has_open_before(&self, end_ms: i64) -> bool {
         self.0.tenants.values().any(|tenant| {
             let targets = tenant.targets.iter().flatten();
-            let standalone = tenant.standalone.iter().flatten();
+            let standalone = tenant.standalone.iter();
             targets
                 .filter_map(|target| target.open_start())
                 .chain(standalone.filter_map(|standalone| standalone.oldest_open()))
@@ -97,7 +97,7 @@ impl HeadView {
         let ends = |group: &std::sync::Arc<crate::group::Group>| group.range().end().as_ms() <= end_ms;
         self.0.tenants.values().any(|tenant| {
             tenant.targets.iter().flatten().any(|target| target.groups.iter().any(ends))
-                || tenant.standalone.iter().flatten().any(|standalone| standalone.groups().iter().any(ends))
+                || tenant.standalone.iter().any(|standalone| standalone.groups().iter().any(ends))
         })
     }
 

@@ -31,8 +31,10 @@ fn push_within(
 fn read(head: &Head, name: &str) -> Vec<(i64, f64)> {
     let matchers = [model::Matcher::equal("__name__", name)];
     let mut samples = series::Samples::new();
-    if let Some(series) = head.view().select(&TenantId::default(), &matchers, TimeRange::ALL).next_series() {
-        series.unwrap().read(TimeRange::ALL, &mut samples).unwrap();
+    if let Some(series) =
+        head.view().select(&TenantId::default(), &matchers, TimeRange::ALL).next_batch(1).unwrap().pop()
+    {
+        series.read(TimeRange::ALL, &mut samples).unwrap();
     }
     samples.float_times.into_iter().zip(samples.floats).collect()
 }

@@ -26,7 +26,7 @@ struct Run<'a> {
 
 impl<'a> Additions<'a> {
     /// Adds a series with these labels. Returns their pairs in order.
-    pub fn add(&mut self, index: &mut Index, series: u32, labels: LabelsRef<'a>) -> Box<[PairId]> {
+    pub fn add(&mut self, index: &mut Index, series: u32, labels: LabelsRef<'a>) -> &[PairId] {
         self.series.push(series);
         self.scratch.clear();
         for (name, value) in labels.iter() {
@@ -42,7 +42,7 @@ impl<'a> Additions<'a> {
             run.series.push(series);
             self.scratch.push(id);
         }
-        self.scratch.as_slice().into()
+        &self.scratch
     }
 
     /// Completes the postings.
@@ -81,7 +81,7 @@ mod tests {
                 let series = at * step % 83;
                 let pairs: Box<[PairId]> = labels.iter().map(|(name, value)| expected.intern(name, value)).collect();
                 expected.add(series, pairs.iter().copied());
-                prop_assert_eq!(additions.add(&mut index, series, labels.borrowed()), pairs);
+                prop_assert_eq!(additions.add(&mut index, series, labels.borrowed()), &*pairs);
             }
             additions.finish(&mut index);
             prop_assert_eq!(&index.all, &expected.all);

@@ -1,8 +1,8 @@
 //! An inverted index of label pairs.
 
 use std::hash::BuildHasher;
-use std::sync::Arc;
 
+use arcstr::ArcStr;
 use foldhash::fast::RandomState;
 use imbl::OrdMap;
 use stdx::PagedVec;
@@ -14,13 +14,13 @@ use crate::{IdsByHash, Postings};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PairId(pub u32);
 
-/// A label pair.
+/// A label pair. Its strings are shared, and their pointers have half the size of those of `Arc<str>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pair {
     /// The label.
-    pub name: Arc<str>,
+    pub name: ArcStr,
     /// Its value.
-    pub value: Arc<str>,
+    pub value: ArcStr,
 }
 
 /// Maps label pairs to series.
@@ -29,7 +29,7 @@ pub struct Pair {
 /// ids.
 #[derive(Clone, Debug, Default)]
 pub struct Index {
-    pub(crate) labels: OrdMap<Arc<str>, Values>,
+    pub(crate) labels: OrdMap<ArcStr, Values>,
     pub(crate) all: Postings,
     pairs: PagedVec<Option<Pair>>,
     /// The series of each pair, by id.
@@ -42,7 +42,7 @@ pub struct Index {
 }
 
 /// The values of one label.
-pub(crate) type Values = OrdMap<Arc<str>, PairId>;
+pub(crate) type Values = OrdMap<ArcStr, PairId>;
 
 impl Index {
     /// Creates an empty index.
@@ -60,8 +60,8 @@ impl Index {
 
     fn add_pair(&mut self, name: &str, value: &str) -> PairId {
         let hash = self.hasher.hash_one((name, value));
-        let name: Arc<str> = self.labels.get_key_value(name).map_or_else(|| name.into(), |(name, _)| name.clone());
-        let value: Arc<str> = value.into();
+        let name: ArcStr = self.labels.get_key_value(name).map_or_else(|| name.into(), |(name, _)| name.clone());
+        let value: ArcStr = value.into();
         let id = self.new_id(Pair { name: name.clone(), value: value.clone() });
         self.text_bytes += value.len();
         self.by_hash.insert(hash, id.0);
@@ -127,7 +127,7 @@ impl Index {
     /// The approximate size in memory of all label pairs, without postings.
     pub fn text_bytes(&self) -> usize {
         /// A reference-counted string, its node in a tree and its entry in the list of pairs.
-        const PER_PAIR: usize = 120;
+        const PER_PAIR: usize = 110;
         self.text_bytes + self.pair_count() * PER_PAIR
     }
 

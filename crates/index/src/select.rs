@@ -1,7 +1,6 @@
 //! Selects series by label matchers.
 
-use std::sync::Arc;
-
+use arcstr::ArcStr;
 use model::{MatchOp, Matcher};
 use roaring::RoaringBitmap;
 
@@ -26,7 +25,7 @@ impl Index {
     ) -> RoaringBitmap {
         let mut matchers: Vec<&Matcher> = matchers.iter().collect();
         // Cheap and selective matchers come first, so that the others have fewer candidates.
-        matchers.sort_by_key(|matcher| self.effort(matcher));
+        matchers.sort_by_cached_key(|matcher| self.effort(matcher));
         let mut found: Option<RoaringBitmap> = None;
         for matcher in matchers {
             let candidates = found.as_ref().map_or(self.all.len(), RoaringBitmap::len);
@@ -56,14 +55,14 @@ impl Index {
 
     /// The label names with at least one wanted series, ascending. `wants` is called with the postings of one value at
     /// a time.
-    pub fn names(&self, mut wants: impl FnMut(&Postings) -> bool) -> impl Iterator<Item = &Arc<str>> {
+    pub fn names(&self, mut wants: impl FnMut(&Postings) -> bool) -> impl Iterator<Item = &ArcStr> {
         let mut has = move |values: &Values| values.values().any(|id| wants(self.postings(*id)));
         self.labels.iter().filter(move |(_, values)| has(values)).map(|(name, _)| name)
     }
 
     /// The values of a label with at least one wanted series, ascending. `wants` is called with the postings of one
     /// value at a time.
-    pub fn values(&self, name: &str, mut wants: impl FnMut(&Postings) -> bool) -> impl Iterator<Item = &Arc<str>> {
+    pub fn values(&self, name: &str, mut wants: impl FnMut(&Postings) -> bool) -> impl Iterator<Item = &ArcStr> {
         let values = self.labels.get(name).into_iter().flatten();
         values.filter(move |(_, id)| wants(self.postings(**id))).map(|(text, _)| text)
     }
@@ -75,8 +74,12 @@ impl Index {
 
     /// An upper bound for the number of series that pass all matchers. It costs one lookup for each equality matcher.
     pub fn count_at_most(&self, matchers: &[Matcher]) -> u64 {
-        let required = matchers.iter().filter(|matcher| matcher.op() == MatchOp::Equal && !matcher.value().is_empty());
-        required.map(|matcher| self.count(matcher)).min().unwrap_or_else(|| self.len())
+        required(matchers).map(|matcher| self.count(matcher)).min().unwrap_or_else(|| self.len())
+    }
+
+    /// Whether the index has all label pairs that equality matchers require.
+    pub fn has_all_pairs(&self, matchers: &[Matcher]) -> bool {
+        required(matchers).all(|matcher| self.find(matcher.name(), matcher.value()).is_some())
     }
 
     /// The order in which matchers are evaluated: lower is earlier.
@@ -111,13 +114,18 @@ impl Index {
             }
             (None, Some(regex)) if lists_passing == passing && !regex.prefix().is_empty() => {
                 let prefix = regex.prefix();
-                let from = values.range(Arc::<str>::from(prefix)..).take_while(|(text, _)| text.starts_with(prefix));
+                let from = values.range(ArcStr::from(prefix)..).take_while(|(text, _)| text.starts_with(prefix));
                 from.filter(|(text, _)| regex.is_match(text)).for_each(|(_, id)| add(id));
             }
             _ => values.iter().filter(|(text, _)| matcher.matches(text) == passing).for_each(|(_, id)| add(id)),
         }
         set
     }
+}
+
+/// The matchers that only series with a certain label pair pass.
+fn required(matchers: &[Matcher]) -> impl Iterator<Item = &Matcher> {
+    matchers.iter().filter(|matcher| matcher.op() == MatchOp::Equal && !matcher.value().is_empty())
 }
 
 /// The number of values that must be visited one by one to evaluate a matcher.

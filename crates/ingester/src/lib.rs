@@ -14,6 +14,7 @@ mod heartbeats;
 mod ingest_service;
 mod limits;
 mod loads;
+mod local_reads;
 mod metrics;
 mod node;
 mod replica;

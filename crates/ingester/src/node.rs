@@ -33,6 +33,7 @@ use crate::deferred::DeferredServices;
 use crate::fatal::{FatalError, FatalErrors};
 use crate::heartbeats::Heartbeats;
 use crate::ingest_service::IngestService;
+use crate::local_reads::LocalReads;
 use crate::metrics::Metrics;
 use crate::replicas::{Replicas, ReplicasEnv};
 use crate::retained::RetainedCatalog;
@@ -280,6 +281,11 @@ impl Ingester {
     /// The client of meta, for other roles of the same process.
     pub fn client(&self) -> &Client {
         &self.client
+    }
+
+    /// The replicas of this node, for a querier in the same process.
+    pub fn local_shards(&self) -> Arc<dyn series::LocalShards> {
+        Arc::new(LocalReads(self.replicas.clone()))
     }
 
     /// Makes the shards that this node leads refuse new series for a reason; `None` ends that.

@@ -17,6 +17,8 @@ use crate::batch::Batcher;
 use crate::damage::DamageReporter;
 use crate::digests::Digest;
 
+/// The staleness bound of bounded reads.
+pub(crate) const BOUND: Duration = Duration::from_millis(250);
 /// How long a read waits for the replica to catch up.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
 
@@ -71,6 +73,12 @@ impl Replica {
 
     /// A view that is fresh enough, and the number of entries applied to it.
     pub(crate) async fn view(&self, consistency: Consistency) -> Result<(u64, ShardView), RpcError> {
+        self.catch_up(consistency).await?;
+        Ok(self.group.view().await)
+    }
+
+    /// Waits until the state is fresh enough.
+    pub(crate) async fn catch_up(&self, consistency: Consistency) -> Result<(), RpcError> {
         let needed = match consistency {
             Consistency::StaleOk => 0,
             Consistency::Strong if stdx::bug_injected("read without the index") => 0,
@@ -84,7 +92,7 @@ impl Replica {
             let message = format!("this replica of shard {} lags behind: it waits for entry {needed}", self.shard);
             return Err(RpcError::new(ErrorKind::Unavailable, message));
         }
-        Ok(self.group.view().await)
+        Ok(())
     }
 
     /// How many entries must be applied to include all writes that were acknowledged before this call.

@@ -9,7 +9,6 @@ mod push_down;
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures::Stream;
 use futures::future::{self, join_all};
@@ -27,12 +26,10 @@ use tonic::{Request, Response, Status};
 use transport::{ErrorKind, RpcError};
 
 use self::batches::{Batches, ReplyFormat};
-use self::cancel_guard::CancelGuard;
-use crate::replica::Consistency;
+pub(crate) use self::cancel_guard::CancelGuard;
+use crate::replica::{BOUND, Consistency};
 use crate::replicas::Replicas;
 
-/// The staleness bound of bounded reads.
-const BOUND: Duration = Duration::from_millis(250);
 /// The most frames that are queued for the connection.
 const FRAMES: usize = 16;
 

@@ -12,7 +12,7 @@ use crate::group::Group;
 use crate::members::Members;
 use crate::row::{Row, States};
 use crate::segment::SegmentError;
-use crate::standalone::{Older, StandaloneSeries, Timed};
+use crate::standalone::{StandaloneMut, StandaloneSeries, Timed};
 use crate::starts::Starts;
 use crate::target::{Frame, Layout, Reference, Target};
 use crate::ticks::{Run, Ticks};
@@ -102,36 +102,39 @@ pub(crate) fn ticks_from_proto(saved: &[i64]) -> Option<Ticks> {
 
 pub(super) fn standalone_to_proto(
     at: u32,
-    standalone: &StandaloneSeries,
+    standalone: StandaloneSeries<'_>,
     names: &Names,
     numbers: &Numbers,
 ) -> head::StandaloneSeries {
     head::StandaloneSeries {
         place: at,
-        series: standalone.series,
-        pairs: standalone.pairs.iter().map(|pair| names.pair(*pair)).collect(),
-        last: Some(timed_to_proto(standalone.open.last().as_slice())),
-        open: Some(timed_to_proto(&standalone.open.samples())),
+        series: standalone.id(),
+        pairs: standalone.pairs().map(|pair| names.pair(pair)).collect(),
+        last: Some(timed_to_proto(standalone.last().as_slice())),
+        open: Some(timed_to_proto(&standalone.open_samples())),
         frames: standalone.frames().iter().map(frame_to_proto).collect(),
         late: Some(timed_to_proto(standalone.late())),
         groups: numbers.get(standalone.groups()),
     }
 }
 
-pub(super) fn standalone_from_proto(
+/// Adds the saved samples to a series that has none.
+pub(super) fn load_samples(
+    mut series: StandaloneMut<'_>,
     saved: head::StandaloneSeries,
     loaded: &Loaded<'_>,
-) -> Result<StandaloneSeries, SegmentError> {
-    let mut series = StandaloneSeries::new(saved.series, saved.pairs.iter().map(|at| loaded.pair(*at)).collect());
-    timed_from_proto(saved.open)?.into_iter().for_each(|sample| series.open.push(sample));
+) -> Result<(), SegmentError> {
+    timed_from_proto(saved.open)?.into_iter().for_each(|sample| series.push_open(sample));
     if let Some(last) = timed_from_proto(saved.last)?.pop() {
-        series.open.advance_to(last);
+        series.advance_to(last);
     }
     let (late, groups) = (timed_from_proto(saved.late)?, groups_of(&saved.groups, loaded)?);
     if !saved.frames.is_empty() || !late.is_empty() || !groups.is_empty() {
-        *series.older_mut() = Older { frames: saved.frames.into_iter().map(frame_from_proto).collect(), late, groups };
+        let extra = series.extra_mut();
+        (extra.frames, extra.late, extra.groups) =
+            (saved.frames.into_iter().map(frame_from_proto).collect(), late, groups);
     }
-    Ok(series)
+    Ok(())
 }
 
 fn groups_of(numbers: &[u64], loaded: &Loaded<'_>) -> Result<Vec<Arc<Group>>, SegmentError> {

@@ -8,16 +8,15 @@ use index::{Index, PairId};
 use model::{Metadata, TenantId};
 use prost::Message;
 use proto::{entry, head};
-use stdx::PagedVec;
 
 use super::{Groups, Numbers, damaged, target, tenant_id};
 use crate::election::Election;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
 use crate::segment::SegmentError;
-use crate::standalone::Fingerprint;
+use crate::standalone::{Fingerprint, StandaloneTable};
 use crate::target::Families;
-use crate::tenant::{Place, TenantHead, labels_of};
+use crate::tenant::{Place, Places, TenantHead, labels_of};
 
 /// The size of a buffer for encoded series, unless a tenant has fewer.
 const BUFFER_BYTES: usize = 1 << 20;
@@ -63,11 +62,11 @@ pub(super) fn to_proto(name: &TenantId, tenant: &TenantHead, numbers: &Numbers) 
     let targets = (0..).zip(tenant.targets.iter()).filter_map(|(at, target)| Some((at, target.as_ref()?)));
     head::Tenant {
         name: name.as_str().to_owned(),
-        series_places: tenant.series.len() as u32,
+        series_places: tenant.series.len(),
         free_series: tenant.free_series.iter().copied().collect(),
         target_places: tenant.targets.len() as u32,
         free_targets: tenant.free_targets.iter().copied().collect(),
-        standalone_places: tenant.standalone.len() as u32,
+        standalone_places: tenant.standalone.len(),
         free_standalone: tenant.free_standalone.iter().copied().collect(),
         pairs: texts,
         families: all_families,
@@ -83,13 +82,13 @@ pub(super) fn to_proto(name: &TenantId, tenant: &TenantHead, numbers: &Numbers) 
 /// Encodes all standalone series into few large buffers. Many small ones would be mixed with allocations that stay, and their memory
 /// could not be returned.
 fn encode_standalone(tenant: &TenantHead, names: &Names, numbers: &Numbers) -> Vec<Bytes> {
-    let (mut encoded, mut buffer) = (Vec::with_capacity(tenant.standalone.len()), BytesMut::new());
-    for (at, standalone) in (0..).zip(tenant.standalone.iter()) {
-        let Some(standalone) = standalone else { continue };
+    let places = tenant.standalone.len() as usize;
+    let (mut encoded, mut buffer) = (Vec::with_capacity(places), BytesMut::new());
+    for (at, standalone) in tenant.standalone.places() {
         let saved = target::standalone_to_proto(at, standalone, names, numbers);
         let size = saved.encoded_len();
         if buffer.capacity() < size {
-            buffer = BytesMut::with_capacity(size * tenant.standalone.len().min(BUFFER_BYTES.div_ceil(size)));
+            buffer = BytesMut::with_capacity(size * places.min(BUFFER_BYTES.div_ceil(size)));
         }
         saved.encode(&mut buffer).expect("the buffer has room");
         encoded.push(buffer.split().freeze());
@@ -112,11 +111,11 @@ impl Loaded<'_> {
 
 pub(super) fn from_proto(saved: head::Tenant, groups: &Groups) -> Result<(TenantId, TenantHead), SegmentError> {
     let mut tenant = TenantHead {
-        series: filled(saved.series_places, Place::Free),
+        series: Places::free(saved.series_places),
         free_series: saved.free_series.into_iter().collect(),
-        targets: filled(saved.target_places, None),
+        targets: std::iter::repeat_n(None, saved.target_places as usize).collect(),
         free_targets: saved.free_targets.into_iter().collect(),
-        standalone: filled(saved.standalone_places, None),
+        standalone: StandaloneTable::with_places(saved.standalone_places),
         free_standalone: saved.free_standalone.into_iter().collect(),
         newest: saved.newest_ms,
         uncut: groups.get(&saved.uncut)?.into_iter().collect(),
@@ -157,22 +156,26 @@ fn load_standalone(
     loaded: &Loaded<'_>,
 ) -> Result<(), SegmentError> {
     let at = saved.place;
-    let mut standalone = target::standalone_from_proto(saved, loaded)?;
-    // The standalone series of a target's member has no pairs: its labels and its id belong to the member.
-    if !standalone.pairs.is_empty() {
-        take_id(tenant, standalone.series, Place::Standalone(at))?;
-        add_to_index(&mut tenant.index, standalone.series, standalone.pairs.iter().copied())?;
-        standalone.fingerprint = Fingerprint::of(labels_of(&tenant.index, standalone.pairs.iter().copied()).borrowed());
-        tenant.pushed.insert(standalone.fingerprint.hash(), at);
+    if at >= tenant.standalone.len() || tenant.standalone.get(at).is_some() {
+        return Err(damaged("a series without a place"));
     }
-    *tenant.standalone.get_mut(at as usize).ok_or_else(|| damaged("a series without a place"))? = Some(standalone);
-    Ok(())
+    let pairs: Vec<PairId> = saved.pairs.iter().map(|at| loaded.pair(*at)).collect();
+    let mut fingerprint = Fingerprint::default();
+    // The standalone series of a target's member has no pairs: its labels and its id belong to the member.
+    if !pairs.is_empty() {
+        take_id(tenant, saved.series, Place::Standalone(at))?;
+        add_to_index(&mut tenant.index, saved.series, pairs.iter().copied())?;
+        fingerprint = Fingerprint::of(labels_of(&tenant.index, pairs.iter().copied()).borrowed());
+        tenant.pushed.insert(fingerprint.hash(), at);
+    }
+    tenant.standalone.insert(at, saved.series, &pairs, fingerprint);
+    target::load_samples(tenant.standalone.get_mut(at), saved, loaded)
 }
 
 fn take_id(tenant: &mut TenantHead, series: u32, place: Place) -> Result<(), SegmentError> {
-    match tenant.series.get_mut(series as usize) {
-        Some(free) if *free == Place::Free => {
-            *free = place;
+    match tenant.series.get(series) {
+        Some(Place::Free) => {
+            tenant.series.set(series, place);
             Ok(())
         }
         _ => Err(damaged(format!("series {series} has several places, or none"))),
@@ -186,10 +189,6 @@ fn add_to_index(index: &mut Index, series: u32, pairs: impl Iterator<Item = Pair
     }
     index.add(series, pairs);
     Ok(())
-}
-
-fn filled<T: Clone, const PAGE: usize>(count: u32, element: T) -> PagedVec<T, PAGE> {
-    std::iter::repeat_n(element, count as usize).collect()
 }
 
 fn families_to_proto(families: &Families) -> entry::Families {

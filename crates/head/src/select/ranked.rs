@@ -25,7 +25,9 @@ pub(super) struct Ranked {
 
 /// A series, and the range of its ranks.
 #[derive(Clone, Debug)]
-struct Place {
+pub(super) struct Place {
+    /// The first ranks, which decide most comparisons.
+    prefix: u128,
     series: u32,
     ranks: Range<u32>,
 }
@@ -53,13 +55,20 @@ impl Ranked {
             let start = ranks.len() as u32;
             pairs_of(series, &mut pairs);
             ranks.extend(pairs.drain(..).map(|pair| numbering.number_of(pair)));
-            places.push(Place { series, ranks: start..ranks.len() as u32 });
+            places.push(Place { prefix: 0, series, ranks: start..ranks.len() as u32 });
         }
         let (pairs, rank_of) = numbering.rank(index, is_wanted)?;
-        ranks.iter_mut().for_each(|number| *number = rank_of[*number as usize]);
-        places.iter().for_each(|place| ranks[place.ranks.start as usize..place.ranks.end as usize].sort_unstable());
-        let order =
-            |one: &Place, other: &Place| one.of(&ranks).cmp(other.of(&ranks)).then(one.series.cmp(&other.series));
+        let bits = u32::BITS - (pairs.len() as u32).leading_zeros();
+        for place in &mut places {
+            let own = &mut ranks[place.ranks.start as usize..place.ranks.end as usize];
+            own.iter_mut().for_each(|number| *number = rank_of[*number as usize]);
+            own.sort_unstable();
+            place.prefix = prefix_of(own, bits);
+        }
+        let order = |one: &Place, other: &Place| {
+            let by_rest = || one.of(&ranks).cmp(other.of(&ranks)).then(one.series.cmp(&other.series));
+            one.prefix.cmp(&other.prefix).then_with(by_rest)
+        };
         let series = sort_while(places, order, is_wanted)?.into_iter();
         Some(Self { pairs, ranks, series, scratch: String::new() })
     }
@@ -69,28 +78,39 @@ impl Ranked {
         Self { pairs: Vec::new(), ranks: Vec::new(), series: Vec::new().into_iter(), scratch: String::new() }
     }
 
-    /// The next series, and the range of its ranks.
-    pub(super) fn next(&mut self) -> Option<(u32, Range<u32>)> {
-        self.series.next().map(|place| (place.series, place.ranks))
+    /// The next series, and its place.
+    pub(super) fn next(&mut self) -> Option<(u32, Place)> {
+        self.series.next().map(|place| (place.series, place))
     }
 
-    /// Whether no series are left.
-    pub(super) fn is_over(&self) -> bool {
-        self.series.len() == 0
+    /// How many series are left.
+    pub(super) fn len(&self) -> usize {
+        self.series.len()
     }
 
-    /// The next series, if it has the labels of these ranks.
-    pub(super) fn next_if_same(&mut self, labels: &Range<u32>) -> Option<u32> {
+    /// The next series, if it has the same labels.
+    pub(super) fn next_if_same(&mut self, place: &Place) -> Option<u32> {
         let next = self.series.as_slice().first()?;
-        let same = Place { series: next.series, ranks: labels.clone() }.of(&self.ranks) == next.of(&self.ranks);
+        let same = place.prefix == next.prefix && place.of(&self.ranks) == next.of(&self.ranks);
         if same { self.series.next().map(|place| place.series) } else { None }
     }
 
-    /// The labels of these ranks.
-    pub(super) fn labels(&mut self, place: &Range<u32>) -> Labels {
-        let ranks = &self.ranks[place.start as usize..place.end as usize];
+    /// The labels of a series.
+    pub(super) fn labels(&mut self, place: &Place) -> Labels {
+        let ranks = place.of(&self.ranks);
         Labels::from_pair_texts(ranks.iter().map(|rank| &self.pairs[*rank as usize]), &mut self.scratch)
     }
+}
+
+/// As many ranks as fit into a number that is ordered like them. Each is less than `2^bits - 1`, so that zero can mark the end.
+fn prefix_of(ranks: &[u32], bits: u32) -> u128 {
+    let (mut prefix, mut free) = (0, u128::BITS);
+    for rank in ranks {
+        let Some(rest) = free.checked_sub(bits) else { break };
+        prefix |= u128::from(rank + 1) << rest;
+        free = rest;
+    }
+    prefix
 }
 
 /// Numbers label pairs in order of their first occurrence.

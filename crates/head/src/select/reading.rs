@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use chunk::State;
 use foldhash::fast::FixedState;
-use model::{STALE_NAN, Sample, TimeRange, Timestamp, Value};
+use model::{STALE_NAN, Sample, TimeRange, Timestamp, Value, is_stale};
 use series::{Chunk, Samples, Times};
 
 use super::SelectedChunk;
@@ -15,7 +15,7 @@ use crate::members::NONE;
 use crate::piece::OpenPiece;
 use crate::row::{Row, encode_column, encode_histograms};
 use crate::segment::SegmentError;
-use crate::standalone::encode;
+use crate::standalone::{Timed, encode};
 use crate::starts::StartsOf;
 use crate::target::Target;
 use crate::tenant::{Place, TenantHead};
@@ -79,6 +79,16 @@ pub(super) trait ChunkForm: Sized {
 
     /// Converts the float column of a series in raw rows; `None` if no row has a value or a marker for it.
     fn of_rows(times: &Column, rows: &[Arc<Row>], column: (u32, u32)) -> Option<Self>;
+
+    /// Wraps floats of a standalone series, if this form can hold them without encoding.
+    fn of_floats(_samples: &[Timed]) -> Option<Self> {
+        None
+    }
+
+    /// Converts the value or the marker of a series in one raw row.
+    fn of_row(times: impl FnOnce() -> Column, row: &Arc<Row>, column: (u32, u32)) -> Option<Self> {
+        Self::of_rows(&times(), std::slice::from_ref(row), column)
+    }
 }
 
 /// For sending: raw rows are encoded.
@@ -100,17 +110,44 @@ impl ChunkForm for Chunk {
     }
 
     fn of_rows(_: &Column, rows: &[Arc<Row>], (series, column): (u32, u32)) -> Option<Self> {
-        let mut samples = Samples::new();
+        let mut samples = room_for_floats(rows.len());
         let mut starts_of = StartsOf::new(series);
         for row in rows {
-            let (value, start_ms) = match row.state(column as usize) {
-                State::Absent => continue,
-                State::Stale => (STALE_NAN, 0),
-                State::Present => (row.values[column as usize], starts_of.in_row(row)),
-            };
-            samples.push(&Sample { timestamp: Timestamp(row.time), value: Value::Float(value) }, start_ms);
+            if let Some((value, start_ms)) = float_of(row, column, &mut starts_of) {
+                samples.push(&Sample { timestamp: Timestamp(row.time), value: Value::Float(value) }, start_ms);
+            }
         }
         (!samples.is_empty()).then(|| Self::Samples(Arc::new(samples)))
+    }
+
+    fn of_floats(timed: &[Timed]) -> Option<Self> {
+        let mut samples = room_for_floats(timed.len());
+        for sample in timed {
+            let Value::Float(value) = sample.value else { return None };
+            // As in a chunk, a marker has no start timestamp.
+            let start_ms = if is_stale(value) { 0 } else { sample.start };
+            samples.push(&Sample { timestamp: Timestamp(sample.time), value: Value::Float(value) }, start_ms);
+        }
+        Some(Self::Samples(Arc::new(samples)))
+    }
+
+    fn of_row(_: impl FnOnce() -> Column, row: &Arc<Row>, (series, column): (u32, u32)) -> Option<Self> {
+        let (value, start_ms) = float_of(row, column, &mut StartsOf::new(series))?;
+        Some(Self::Float { time_ms: row.time, value, start_ms })
+    }
+}
+
+fn room_for_floats(count: usize) -> Samples {
+    Samples { float_times: Vec::with_capacity(count), floats: Vec::with_capacity(count), ..Samples::new() }
+}
+
+/// The value or the marker of a column in a row, and its start timestamp.
+#[inline]
+fn float_of<'a>(row: &'a Row, column: u32, starts_of: &mut StartsOf<'a>) -> Option<(f64, i64)> {
+    match row.state(column as usize) {
+        State::Absent => None,
+        State::Stale => Some((STALE_NAN, 0)),
+        State::Present => Some((row.values[column as usize], starts_of.in_row(row))),
     }
 }
 
@@ -143,21 +180,22 @@ impl Reading {
     /// If data are damaged.
     pub(super) fn read<C: ChunkForm>(&mut self, series: u32, chunks: &mut Vec<C>) -> Result<(), SegmentError> {
         let head = self.head.clone();
-        match head.series.get(series as usize) {
+        match head.series.get(series) {
             Some(Place::Member { target: at, member }) => {
-                let Some(target) = head.targets[*at as usize].as_ref() else { return Ok(()) };
+                let Some(target) = head.targets[at as usize].as_ref() else { return Ok(()) };
                 if self.newest_only
-                    && let Some(newest) = self.newest(*at, target, series, *member)
+                    && let Some(newest) = self.newest(at, target, series, member)
                 {
+                    chunks.reserve_exact(1);
                     chunks.push(newest);
                     return Ok(());
                 }
-                self.read_target(*at, target, series, *member, chunks)?;
-                if let Some(at) = target.members.timed.get(member) {
+                self.read_target(at, target, series, member, chunks)?;
+                if let Some(at) = target.members.timed.get(&member) {
                     self.read_standalone(*at, series, chunks)?;
                 }
             }
-            Some(Place::Standalone(at)) => self.read_standalone(*at, series, chunks)?,
+            Some(Place::Standalone(at)) => self.read_standalone(at, series, chunks)?,
             Some(Place::Free) | None => {}
         }
         Ok(())
@@ -173,8 +211,7 @@ impl Reading {
         let mut in_range = rows.filter(|(_, row)| self.range.contains(Timestamp(row.time)));
         let says = |row: &Row| !row.histograms.is_empty() || row.state(column as usize) != State::Absent;
         let (position, row) = in_range.find(|(_, row)| says(row)).filter(|(_, row)| row.histograms.is_empty())?;
-        let times = self.times_of_row(at, position, row.time);
-        C::of_rows(&times, &target.rows[position..=position], (series, column))
+        C::of_row(|| self.times_of_row(at, position, row.time), row, (series, column))
     }
 
     fn times_of_row(&mut self, target: u32, position: usize, time: i64) -> Column {
@@ -238,23 +275,27 @@ impl Reading {
 
     fn read_standalone<C: ChunkForm>(&mut self, at: u32, series: u32, chunks: &mut Vec<C>) -> Result<(), SegmentError> {
         let (range, head) = (self.range, self.head.clone());
-        let Some(standalone) = head.standalone[at as usize].as_ref() else { return Ok(()) };
-        let mut push = |bytes: &Bytes| {
+        let Some(standalone) = head.standalone.get(at) else { return Ok(()) };
+        let mut push = |bytes: &Bytes, chunks: &mut Vec<C>| {
             self.open(bytes)?.push((series, NONE, NONE), chunks);
             Ok::<_, SegmentError>(())
         };
         for group in standalone.groups().iter().filter(|group| group.range().overlaps(range)) {
-            push(&group.bytes()?)?;
+            push(&group.bytes()?, chunks)?;
         }
         for frame in standalone.frames().iter().filter(|frame| frame.range().overlaps(range)) {
-            push(&frame.bytes)?;
+            push(&frame.bytes, chunks)?;
         }
         let mut late = standalone.late().to_vec();
         late.sort_by_key(|sample| sample.time);
-        for samples in [&*standalone.open.samples(), &late] {
-            let here = samples.iter().any(|sample| range.contains(Timestamp(sample.time)));
-            if let Some(frame) = here.then(|| encode(series, samples)).flatten() {
-                push(&frame.bytes)?;
+        for samples in [&*standalone.open_samples(), &late] {
+            if !samples.iter().any(|sample| range.contains(Timestamp(sample.time))) {
+                continue;
+            }
+            if let Some(chunk) = C::of_floats(samples) {
+                chunks.push(chunk);
+            } else if let Some(frame) = encode(series, samples) {
+                push(&frame.bytes, chunks)?;
             }
         }
         Ok(())

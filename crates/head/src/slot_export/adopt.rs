@@ -105,10 +105,8 @@ impl TenantHead {
     }
 
     fn adopt_last(&mut self, at: u32, series: &ExportedSeries) {
-        let place =
-            self.standalone.get_mut(at as usize).and_then(Option::as_mut).expect("a standalone series has a place");
         if let Some(last) = &series.last {
-            place.open.advance_to(last.clone());
+            self.standalone.get_mut(at).advance_to(last.clone());
         }
     }
 }

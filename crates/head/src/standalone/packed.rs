@@ -1,15 +1,18 @@
 //! Floats that are compressed as they arrive. This encoding is used only in memory.
 //!
-//! A sample is a header byte and up to two varints, relative to the sample before it:
+//! The newest sample is kept as it is. Each earlier one is a record, from the newest to the oldest: a header byte and up to two
+//! varints, relative to the sample after it.
 //!
 //! | header | varint |
 //! | --- | --- |
-//! | bit 7 | the change of the interval |
+//! | bit 7 | the change of the interval that ends at this sample |
 //! | 0 to 63 | the XOR of the values, without that many trailing zeros |
 //! | 64 | none: the value is the same |
 //! | 65 and above | the difference of the values, multiplied by one of [`SCALES`] |
 
-use chunk::wire::{Reader, put_varint, zigzag};
+use chunk::wire::{unzigzag, zigzag};
+
+use super::blocks::take_varint;
 
 const NEW_INTERVAL: u8 = 0x80;
 const SAME: u8 = 64;
@@ -18,93 +21,131 @@ const DECIMAL: u8 = 65;
 const SCALES: [f64; 5] = [1.0, 1e2, 1e3, 1e6, 1e9];
 /// Varints below this have at most two bytes.
 const SHORT: u64 = 1 << 14;
-/// The step by which the buffer grows: doubling would waste more memory.
-const STEP: usize = 32;
 
-#[derive(Clone, Debug)]
-pub(crate) struct Packed {
-    first_ms: i64,
+/// The state of a series' samples. Their records are stored elsewhere.
+#[derive(Clone, Copy, Debug)]
+#[repr(C, packed)]
+pub(super) struct Packed {
     last_ms: i64,
     last: f64,
-    /// The low bits of the last interval, in ms.
+    /// The time from the first sample to the last one, in ms.
+    span: i32,
+    /// The interval that ends at the last sample, in ms.
     interval: i32,
-    count: u32,
-    bytes: Vec<u8>,
+    record_bytes: u16,
+    count: u8,
+}
+
+/// A sample that is no longer the newest.
+#[derive(Clone, Copy)]
+pub(super) struct Record {
+    /// Room for a header, a varint of 33 bits and one of 64.
+    bytes: [u8; 16],
+    len: usize,
 }
 
 impl Packed {
     /// No samples, after this one.
     pub(super) fn after(time_ms: i64, value: f64) -> Self {
-        Self { first_ms: time_ms, last_ms: time_ms, last: value, interval: 0, count: 0, bytes: Vec::new() }
+        Self { last_ms: time_ms, last: value, span: 0, interval: 0, record_bytes: 0, count: 0 }
     }
 
+    /// Just this sample.
+    pub(super) fn of(time_ms: i64, value: f64) -> Self {
+        Self { count: 1, ..Self::after(time_ms, value) }
+    }
+
+    /// Adds a sample after at least one other. Returns the record that must be stored before the others; `None`, without any change,
+    /// if the samples would be too many or too far apart.
     #[inline]
-    pub(super) fn push(&mut self, time_ms: i64, value: f64) {
-        if self.count == 0 {
-            (self.first_ms, self.last_ms, self.last) = (time_ms, time_ms, 0.0);
-        }
-        let interval = time_ms.wrapping_sub(self.last_ms);
-        let change = Some(zigzag(interval.wrapping_sub(self.interval.into()))).filter(|change| *change != 0);
-        let (kind, difference) = difference(self.last, value);
-        let size = |number: Option<u64>| number.map_or(0, |number| (number | 1).ilog2() as usize / 7 + 1);
-        let needed = self.bytes.len() + 1 + size(change) + size(difference);
-        if needed > self.bytes.capacity() {
-            self.bytes.reserve_exact(needed.next_multiple_of(STEP) - self.bytes.len());
-        }
-        self.bytes.push(if change.is_some() { kind | NEW_INTERVAL } else { kind });
-        change.into_iter().chain(difference).for_each(|number| put_varint(number, &mut self.bytes));
-        (self.last_ms, self.last, self.interval, self.count) = (time_ms, value, interval as i32, self.count + 1);
+    pub(super) fn push(&mut self, time_ms: i64, value: f64) -> Option<Record> {
+        let interval = i32::try_from(time_ms.checked_sub(self.last_ms)?).ok()?;
+        let (span, count) = ({ self.span }.checked_add(interval)?, self.count.checked_add(1)?);
+        // No interval ends at the first sample.
+        let change = (self.count > 1 && self.interval != interval)
+            .then(|| zigzag(i64::from(self.interval) - i64::from(interval)));
+        let (kind, difference) = difference(value, self.last);
+        let mut record = Record::new(if change.is_some() { kind | NEW_INTERVAL } else { kind });
+        change.into_iter().chain(difference).for_each(|number| record.put_varint(number));
+        let record_bytes = self.record_bytes + record.len as u16;
+        *self = Self { last_ms: time_ms, last: value, span, interval, record_bytes, count };
+        Some(record)
     }
 
-    /// The times and values.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (i64, f64)> {
+    /// The times and values, from the newest to the oldest.
+    pub(super) fn newest_first(self, mut records: impl Iterator<Item = u8>) -> impl Iterator<Item = (i64, f64)> {
         const OWN: &str = "this process has packed the samples";
-        let mut reader = Reader::new("open samples", &self.bytes);
-        let (mut time, mut interval, mut value) = (self.first_ms, 0i64, 0f64);
-        (0..self.count).map(move |_| {
-            let header = reader.byte().expect(OWN);
-            let change = if header & NEW_INTERVAL == 0 { 0 } else { reader.signed().expect(OWN) };
-            interval = i64::from(interval as i32).wrapping_add(change);
-            time = time.wrapping_add(interval);
-            value = match header & !NEW_INTERVAL {
-                zeros @ ..SAME => f64::from_bits(value.to_bits() ^ reader.varint().expect(OWN) << zeros),
-                SAME => value,
-                kind => {
-                    let scale = SCALES[usize::from(kind - DECIMAL)];
-                    scaled(value, scale).wrapping_add(reader.signed().expect(OWN)) as f64 / scale
-                }
-            };
+        let ((mut time, mut value), mut interval) = (self.last(), i64::from(self.interval));
+        (0..self.count).map(move |position| {
+            if position > 0 {
+                time -= interval;
+                let header = records.next().expect(OWN);
+                let mut varint = || take_varint(&mut records).expect(OWN);
+                interval += if header & NEW_INTERVAL == 0 { 0 } else { unzigzag(varint()) };
+                value = match header & !NEW_INTERVAL {
+                    zeros @ ..SAME => f64::from_bits(value.to_bits() ^ varint() << zeros),
+                    SAME => value,
+                    kind => {
+                        let scale = SCALES[usize::from(kind - DECIMAL)];
+                        scaled(value, scale).wrapping_add(unzigzag(varint())) as f64 / scale
+                    }
+                };
+            }
             (time, value)
         })
     }
 
-    pub(super) fn last(&self) -> (i64, f64) {
+    pub(super) fn last(self) -> (i64, f64) {
         (self.last_ms, self.last)
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.count as usize
+    pub(super) fn len(self) -> usize {
+        self.count.into()
     }
 
-    pub(super) fn bounds(&self) -> Option<(i64, i64)> {
-        (self.count > 0).then_some((self.first_ms, self.last_ms))
+    /// The times of the first and the last sample, in ms.
+    pub(super) fn bounds(self) -> Option<(i64, i64)> {
+        (self.count > 0).then_some((self.last_ms - i64::from(self.span), self.last_ms))
     }
 
-    pub(super) fn size_bytes(&self) -> usize {
-        self.bytes.capacity()
+    /// The size of the records.
+    pub(super) fn size_bytes(self) -> usize {
+        self.record_bytes.into()
     }
 }
 
-/// The header and the varint for a value.
+impl Record {
+    #[inline]
+    fn new(header: u8) -> Self {
+        Self { bytes: [header; 16], len: 1 }
+    }
+
+    #[inline]
+    fn put_varint(&mut self, mut number: u64) {
+        while number >= 0x80 {
+            self.bytes[self.len] = number as u8 | 0x80;
+            (self.len, number) = (self.len + 1, number >> 7);
+        }
+        self.bytes[self.len] = number as u8;
+        self.len += 1;
+    }
+
+    #[inline]
+    pub(super) fn bytes(&self) -> &[u8] {
+        &self.bytes[..self.len]
+    }
+}
+
+/// The header and the varint for a value, relative to a known one.
 #[inline]
-fn difference(before: f64, value: f64) -> (u8, Option<u64>) {
-    let changed = before.to_bits() ^ value.to_bits();
+fn difference(known: f64, value: f64) -> (u8, Option<u64>) {
+    let changed = known.to_bits() ^ value.to_bits();
     let Some(rest) = changed.checked_shr(changed.trailing_zeros()) else { return (SAME, None) };
     let is_exact = |scale: &f64| (scaled(value, *scale) as f64 / scale).to_bits() == value.to_bits();
     if rest >= SHORT
         && let Some(at) = SCALES.iter().position(is_exact)
     {
-        let difference = zigzag(scaled(value, SCALES[at]).wrapping_sub(scaled(before, SCALES[at])));
+        let difference = zigzag(scaled(value, SCALES[at]).wrapping_sub(scaled(known, SCALES[at])));
         if difference < rest {
             return (DECIMAL + at as u8, Some(difference));
         }

@@ -40,7 +40,12 @@ impl<'a> Rejections<'a> {
     /// Whether a sample that was rejected for its time is stored already: a sender repeats a request if it has lost the answer.
     ///
     /// The state of the head must not depend on this, because damaged data can't be compared.
-    pub(super) fn is_stored(&mut self, appended: Appended, sample: &Timed, series: Option<&StandaloneSeries>) -> bool {
+    pub(super) fn is_stored(
+        &mut self,
+        appended: Appended,
+        sample: &Timed,
+        series: Option<StandaloneSeries<'_>>,
+    ) -> bool {
         if !matches!(appended, Appended::OutOfOrder | Appended::TooOld) {
             return false;
         }

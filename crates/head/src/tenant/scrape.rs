@@ -459,8 +459,8 @@ impl Scrape<'_, '_> {
         let gone: Vec<u32> = gone.filter(|member| mine.has(*member, &self.tenant.index)).collect();
         for member in gone {
             let at = self.target.members.timed[&member];
-            let standalone = self.tenant.standalone[at as usize].as_ref().expect("a timed member has samples");
-            let is_histogram = matches!(standalone.open.last(), Some(Timed { value: Value::Histogram(_), .. }));
+            let standalone = self.tenant.standalone.get(at).expect("a timed member has samples");
+            let is_histogram = matches!(standalone.last(), Some(Timed { value: Value::Histogram(_), .. }));
             let value = if is_histogram {
                 Value::Histogram(Arc::new(Histogram::stale()))
             } else {

@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// Marks a request as cancelled when dropped. The future that waits for the result owns it, and work on other threads checks
 /// whether the result is still wanted.
 #[derive(Debug, Default)]
-pub(super) struct CancelGuard {
+pub(crate) struct CancelGuard {
     is_cancelled: Arc<AtomicBool>,
 }
 
 impl CancelGuard {
     /// Returns a function that checks whether the result is still wanted. Its calls are cheap.
-    pub(super) fn is_wanted(&self) -> impl Fn() -> bool + Send + Sync + use<> {
+    pub(crate) fn is_wanted(&self) -> impl Fn() -> bool + Send + Sync + use<> {
         let is_cancelled = self.is_cancelled.clone();
         move || !is_cancelled.load(Ordering::Relaxed)
     }

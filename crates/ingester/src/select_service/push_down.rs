@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, Either, select};
-use futures::{StreamExt, stream};
-use head::Selection;
+use futures::{StreamExt, TryStreamExt, stream};
 use model::{ShardId, TenantId};
 use proto::select as wire;
 use proto::select::select_frame::Frame;
@@ -19,18 +18,14 @@ use series::{
 use shard::ShardView;
 use stdx::{Clock, CpuPool};
 
-use super::cancel_guard::CancelGuard;
 use super::{Frames, ReadScope, header, send, shard_error};
+use crate::local_reads::series_of;
 use crate::replicas::Replicas;
 
 /// How often the client gets a keep-alive frame during an aggregation.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The approximate size of a message with groups. Queued messages are not charged to the query's memory budget.
 const BATCH_BYTES: usize = 1 << 17;
-/// The stage of a query while its series are being found, for error messages.
-const FINDING: &str = "finding series";
-/// How many series are read at a time.
-const BATCH_SERIES: usize = 512;
 
 /// Aggregates the series of a shard, sends the groups, and returns the last frame.
 pub(super) async fn aggregate_shard(
@@ -53,7 +48,7 @@ pub(super) async fn aggregate_shard(
     }
     let select = Select { matchers: scope.matchers.as_slice().into(), range: scope.range, hints: Default::default() };
     let request = PushDownRequest { select, query: query_of_wire(query) };
-    let local = LocalShard { view, tenant: scope.tenant.clone(), reading: replicas.reading().clone() };
+    let local = ShardStorage { view, tenant: scope.tenant.clone(), reading: replicas.reading().clone() };
     let (clock, reading) = (replicas.clock(), replicas.reading().clone());
     let aggregating =
         engine::evaluate_push_down(&request, Arc::new(local), Budget::new(limit as u64), clock.clone(), reading);
@@ -147,45 +142,26 @@ fn query_of_wire(query: &wire::PushDownQuery) -> PushDownQuery {
 }
 
 /// The series of one tenant in a view of a shard.
-struct LocalShard {
+struct ShardStorage {
     view: ShardView,
     tenant: TenantId,
     reading: CpuPool,
 }
 
-impl Queryable for LocalShard {
+impl Queryable for ShardStorage {
     fn select(&self, asked: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-        let (view, tenant, reading, budget) =
-            (self.view.clone(), self.tenant.clone(), self.reading.clone(), budget.clone());
-        Box::pin(async move {
-            let text = format!("{} matchers", asked.matchers.len());
-            let guard = CancelGuard::default();
-            let is_wanted = guard.is_wanted();
-            let Select { matchers, range, .. } = asked.clone();
-            let is_short = view.is_small_selection(&tenant, &matchers, range);
-            let find = move || view.select_while(&tenant, &matchers, range, &is_wanted);
-            let mut selection =
-                reading.run_unless(is_short, find).await.ok_or(QueryError::Canceled { during: FINDING })?;
-            if asked.hints.newest_only {
-                selection = selection.newest_only();
-            }
-            let batches = stream::try_unfold((selection, None), move |(mut selection, charge)| {
-                let (reading, budget, text) = (reading.clone(), budget.clone(), text.clone());
-                async move {
-                    // The memory charged for a batch is released when the next one is requested.
-                    drop(charge);
-                    let batch;
-                    (batch, selection) = reading
-                        .run_unless(is_short || selection.is_over(), move || (next_batch(&mut selection), selection))
-                        .await;
-                    let batch = batch?;
-                    let bytes = batch.iter().map(Series::size_bytes).sum::<usize>();
-                    let charge = budget.charge(bytes as u64, || text)?;
-                    Ok((!batch.is_empty()).then_some((batch, (selection, Some(charge)))))
-                }
+        let (budget, text) = (budget.clone(), format!("{} matchers", asked.matchers.len()));
+        let series = series_of(self.view.clone(), self.tenant.clone(), asked, self.reading.clone());
+        let batches =
+            stream::try_unfold((series, None, budget, text), |(mut series, charge, budget, text)| async move {
+                // The memory charged for a batch is released when the next one is requested.
+                drop(charge);
+                let Some(batch) = series.try_next().await? else { return Ok(None) };
+                let bytes = batch.iter().map(Series::size_bytes).sum::<usize>();
+                let charge = budget.charge(bytes as u64, || text.clone())?;
+                Ok(Some((batch, (series, Some(charge), budget, text))))
             });
-            Ok(batches.boxed())
-        })
+        Box::pin(std::future::ready(Ok(batches.boxed())))
     }
 
     fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
@@ -197,11 +173,6 @@ impl Queryable for LocalShard {
         let values = self.view.label_values(&self.tenant, name, (&query.matchers, query.range), &|| true);
         Box::pin(async move { charged(values, &query) })
     }
-}
-
-fn next_batch(selection: &mut Selection) -> Result<Vec<Series>, QueryError> {
-    let series = std::iter::from_fn(|| selection.next_series()).take(BATCH_SERIES);
-    series.map(|series| series.map_err(|error| QueryError::Corrupt(error.to_string()))).collect()
 }
 
 fn charged(found: Option<Texts>, query: &LabelQuery) -> Result<Texts, QueryError> {

@@ -96,7 +96,7 @@ impl Queryable for FakeStorage {
                 return Err(QueryError::Unavailable("no replica of shard 1 answers".to_owned()));
             }
             let mut selection = self.shard.lock().view().select(&TenantId::default(), &select.matchers, select.range);
-            let series: Vec<Series> = std::iter::from_fn(|| selection.next_series()).collect::<Result<_, _>>().unwrap();
+            let series: Vec<Series> = selection.next_batch(usize::MAX).unwrap();
             let batches = if series.is_empty() { Vec::new() } else { vec![Ok(series)] };
             Ok(stream::iter(batches).boxed())
         }

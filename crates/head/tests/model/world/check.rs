@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Labels, TimeRange, Timestamp, is_stale};
+use series::{CountRequest, Hints, Select, count_series};
 
 use super::{World, with_mark, without_mark};
-use crate::plain::{Plain, newest_before, read_chunks, read_here, wins};
+use crate::plain::{Plain, PlainSample, newest_before, read_chunks, read_here, wins};
 
 impl World {
     pub(super) fn all(&self) -> BTreeMap<Labels, Plain> {
@@ -14,11 +15,11 @@ impl World {
         assert!(selected.is_sorted_by(|a, b| a.labels < b.labels), "sorted, and no series twice");
         let mut selection = self.head.view().select(&self.tenant, &[], TimeRange::ALL);
         for series in &selected {
-            let here = selection.next_series().expect("the same series").unwrap();
+            let here = selection.next_batch(1).unwrap().pop().expect("the same series");
             assert_eq!(here.labels, series.labels);
             assert_eq!(read_here(&here), read_chunks(series), "unencoded samples are the same");
         }
-        assert!(selection.next_series().is_none());
+        assert!(selection.next_batch(1).unwrap().is_empty());
         selected.iter().map(|series| (series.labels.clone(), read_chunks(series))).collect()
     }
 
@@ -33,6 +34,17 @@ impl World {
             .collect();
         let found = found.iter().map(|(labels, samples)| (labels.clone(), newest_before(samples, end)));
         assert_eq!(read, found.filter(|(_, newest)| newest.is_some()).collect(), "the newest before {end}");
+
+        let is_counted =
+            |newest: &Option<(i64, PlainSample)>| newest.is_some_and(|(_, sample)| !is_stale(f64::from_bits(sample.1)));
+        let mut counts: BTreeMap<Labels, u64> = BTreeMap::new();
+        for (labels, _) in read.iter().filter(|(_, newest)| is_counted(newest)) {
+            *counts.entry(labels.only(&["__name__"])).or_default() += 1;
+        }
+        let select = Select { matchers: [].into(), range, hints: Hints::default() };
+        let request = CountRequest { select, by: ["__name__".to_owned()].into() };
+        let part = self.head.view().count(&self.tenant, &request, &|| true).unwrap().unwrap();
+        assert_eq!(count_series(vec![part]), Vec::from_iter(counts), "the counts before {end}");
     }
 
     /// Compares the results of label queries with the series that have samples from a time on. They may include a few more.

@@ -1,0 +1,165 @@
+//! Appends samples to a standalone series, and encodes them into frames and groups.
+
+use std::sync::Arc;
+
+use model::Value;
+
+use super::packed::Packed;
+use super::table::Open;
+use super::{Appended, Bounds, Extra, Plain, StandaloneMut, StandaloneSeries, Timed, encode};
+use crate::group::Group;
+use crate::target::{FRAME_ROWS, GROUP_ROWS, group_of};
+
+impl StandaloneMut<'_> {
+    #[inline]
+    fn get(&self) -> StandaloneSeries<'_> {
+        StandaloneSeries { page: self.page, slot: self.slot }
+    }
+
+    pub(crate) fn extra_mut(&mut self) -> &mut Extra {
+        self.page.extra_mut(self.slot)
+    }
+
+    /// Appends a sample by the rules of Prometheus. Groups that this closes are passed to `closed`.
+    pub(crate) fn append(&mut self, sample: Timed, bounds: &Bounds, closed: &mut impl FnMut(Arc<Group>)) -> Appended {
+        let repeated =
+            |other: &Timed| if sample.same_value(other) { Appended::Known } else { Appended::DuplicateTimestamp };
+        let Some(last) = self.get().last().filter(|last| sample.time <= last.time) else {
+            if sample.time < bounds.oldest_in_order.min(bounds.oldest_out_of_order) {
+                return Appended::TooOld;
+            }
+            self.push(sample, bounds.window_ms, closed);
+            return Appended::Stored;
+        };
+        if sample.time == last.time {
+            return repeated(&last);
+        }
+        if !bounds.takes_out_of_order {
+            return if sample.time < bounds.oldest_in_order { Appended::TooOld } else { Appended::OutOfOrder };
+        }
+        if sample.time < bounds.oldest_out_of_order {
+            return Appended::TooOld;
+        }
+        // The first sample with a timestamp wins; one that came in order takes precedence when it is read.
+        if let Some(other) = self.get().late().iter().find(|other| other.time == sample.time) {
+            return repeated(other);
+        }
+        self.push_late(sample, bounds.window_ms, closed);
+        Appended::Stored
+    }
+
+    fn push(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Group>)) {
+        let window = |time: i64| time.div_euclid(window_ms);
+        let open_time = self.get().open_bounds().map(|(first, _)| first).or_else(|| self.get().open_start());
+        if open_time.is_some_and(|time| window(time) != window(sample.time)) {
+            self.close_group().into_iter().for_each(&mut *closed);
+        }
+        self.push_open(sample);
+        if self.get().open_count() >= FRAME_ROWS {
+            self.close_frame();
+            if self.get().frames().iter().map(|frame| frame.rows).sum::<u32>() >= GROUP_ROWS {
+                self.close_group().into_iter().for_each(&mut *closed);
+            }
+        }
+    }
+
+    fn push_late(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Group>)) {
+        self.extra_mut().late.push(sample);
+        if self.get().late().len() < GROUP_ROWS as usize {
+            return;
+        }
+        // Earlier groups take precedence, and no group spans the end of a window.
+        self.close_group().into_iter().for_each(&mut *closed);
+        while let Some(oldest) = self.get().late().iter().map(|sample| sample.time).min() {
+            self.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)))
+                .into_iter()
+                .for_each(&mut *closed);
+        }
+    }
+
+    /// Makes a group of all open samples.
+    pub(crate) fn close_group(&mut self) -> Option<Arc<Group>> {
+        self.close_frame();
+        let frames = std::mem::take(&mut self.extra_mut().frames);
+        let group = group_of(&frames)?;
+        self.extra_mut().groups.push(group.clone());
+        Some(group)
+    }
+
+    /// Makes a group of the late samples before `end`, if there are any.
+    pub(crate) fn close_late(&mut self, end: i64) -> Option<Arc<Group>> {
+        let mut late = std::mem::take(&mut self.extra_mut().late);
+        late.sort_by_key(|sample| sample.time);
+        self.extra_mut().late = late.split_off(late.partition_point(|sample| sample.time < end));
+        let group = group_of(&[encode(self.get().id(), &late)?])?;
+        self.extra_mut().groups.push(group.clone());
+        Some(group)
+    }
+
+    fn close_frame(&mut self) {
+        if let Some(frame) = encode(self.get().id(), &self.take_open()) {
+            let frames = &mut self.extra_mut().frames;
+            frames.reserve_exact(1);
+            frames.push(frame);
+        }
+    }
+
+    /// Adds an open sample, without any check.
+    #[inline]
+    pub(crate) fn push_open(&mut self, sample: Timed) {
+        let is_first = self.get().open_count() == 0;
+        if let Timed { time, value: Value::Float(value), start: 0 } = sample {
+            if is_first {
+                return self.set_packed(Packed::of(time, value));
+            }
+            if let Open::Packed(packed) = &mut self.page.entries[self.slot].open
+                && let Some(record) = packed.push(time, value)
+            {
+                return self.page.prepend(self.slot, record.bytes());
+            }
+        }
+        if self.get().plain().is_none() {
+            self.set_plain(self.get().open_samples().into_owned(), sample.clone());
+        }
+        let plain = self.extra_mut().plain.as_mut().expect("the samples are plain now");
+        plain.samples.push(sample.clone());
+        plain.last = sample;
+    }
+
+    /// Sets the newest sample of the series without storing it, unless there is one as new.
+    pub(crate) fn advance_to(&mut self, last: Timed) {
+        if self.get().last().is_none_or(|own| own.time < last.time) {
+            self.set_open(self.get().open_samples().into_owned(), last);
+        }
+    }
+
+    /// Removes the open samples.
+    pub(super) fn take_open(&mut self) -> Vec<Timed> {
+        let samples = self.get().open_samples().into_owned();
+        if let Some(last) = self.get().last() {
+            self.set_open(Vec::new(), last);
+        }
+        samples
+    }
+
+    fn set_open(&mut self, samples: Vec<Timed>, last: Timed) {
+        match last {
+            Timed { time, value: Value::Float(value), start: 0 } if samples.is_empty() => {
+                self.set_packed(Packed::after(time, value));
+            }
+            last => self.set_plain(samples, last),
+        }
+    }
+
+    fn set_packed(&mut self, packed: Packed) {
+        if self.get().plain().is_some() {
+            self.extra_mut().plain = None;
+        }
+        self.page.set_open(self.slot, Open::Packed(packed));
+    }
+
+    fn set_plain(&mut self, samples: Vec<Timed>, last: Timed) {
+        self.extra_mut().plain = Some(Box::new(Plain { samples, last }));
+        self.page.set_open(self.slot, Open::Plain);
+    }
+}

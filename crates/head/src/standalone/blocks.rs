@@ -1,0 +1,112 @@
+//! A byte buffer that consists of blocks of one size.
+//!
+//! Buffers that grow at different rates pass through the size classes of the allocator, and the slowest ones keep its slabs of each
+//! class from being returned. That takes as much memory as the buffers themselves.
+
+use std::ops::Range;
+
+const BLOCK: usize = 256;
+
+/// The bytes. Their number is not stored.
+#[derive(Clone, Debug, Default)]
+#[expect(clippy::vec_box, reason = "each block is an allocation of the same size")]
+pub(super) struct Blocks(Vec<Box<[u8; BLOCK]>>);
+
+impl Blocks {
+    /// Inserts `bytes` at a position, before the bytes up to `len`.
+    #[inline]
+    pub(super) fn insert(&mut self, at: usize, bytes: &[u8], len: usize) {
+        let missing = (len + bytes.len()).div_ceil(BLOCK) - self.0.len();
+        if missing > 0 {
+            self.0.reserve_exact(missing);
+            self.0.resize_with(self.0.len() + missing, || Box::new([0; BLOCK]));
+        }
+        let mut end = len;
+        while end > at {
+            let in_block = |end: usize| (end - 1) % BLOCK + 1;
+            let count = (end - at).min(in_block(end)).min(in_block(end + bytes.len()));
+            end -= count;
+            self.copy(end, end + bytes.len(), count);
+        }
+        let (mut at, mut rest) = (at, bytes);
+        while !rest.is_empty() {
+            let (part, others) = rest.split_at(rest.len().min(BLOCK - at % BLOCK));
+            self.0[at / BLOCK][at % BLOCK..][..part.len()].copy_from_slice(part);
+            (at, rest) = (at + part.len(), others);
+        }
+    }
+
+    /// Removes a range of the bytes up to `len`.
+    pub(super) fn remove(&mut self, range: Range<usize>, len: usize) {
+        let (mut to, mut from) = (range.start, range.end);
+        while from < len {
+            let count = (len - from).min(BLOCK - from % BLOCK).min(BLOCK - to % BLOCK);
+            self.copy(from, to, count);
+            (to, from) = (to + count, from + count);
+        }
+        self.0.truncate(to.div_ceil(BLOCK));
+    }
+
+    #[inline]
+    pub(super) fn read(&self, range: Range<usize>) -> impl Iterator<Item = u8> {
+        range.map(|at| self.0[at / BLOCK][at % BLOCK])
+    }
+
+    pub(super) fn size_bytes(&self) -> usize {
+        self.0.len() * BLOCK + self.0.capacity() * size_of::<usize>()
+    }
+
+    /// Copies bytes of one block into one block.
+    #[inline]
+    fn copy(&mut self, from: usize, to: usize, count: usize) {
+        let source = from % BLOCK..from % BLOCK + count;
+        match self.0.get_disjoint_mut([from / BLOCK, to / BLOCK]) {
+            Ok([one, other]) => other[to % BLOCK..][..count].copy_from_slice(&one[source]),
+            Err(_) => self.0[from / BLOCK].copy_within(source, to % BLOCK),
+        }
+    }
+}
+
+/// Reads a varint that this process has written; `None` at the end of the bytes.
+#[inline]
+pub(super) fn take_varint(bytes: &mut impl Iterator<Item = u8>) -> Option<u64> {
+    let (mut number, mut shift) = (0, 0);
+    loop {
+        let byte = bytes.next()?;
+        number |= u64::from(byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return Some(number);
+        }
+        shift += 7;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::sample::Index;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn blocks_behave_like_a_vector(
+            changes in prop::collection::vec((any::<Index>(), 0..3 * BLOCK, any::<Option<u8>>()), 0..30),
+        ) {
+            let (mut blocks, mut model) = (Blocks::default(), Vec::<u8>::new());
+            for (at, count, first) in changes {
+                let (at, len) = (at.index(model.len() + 1), model.len());
+                if let Some(first) = first {
+                    let bytes: Vec<u8> = (0..count).map(|offset| first.wrapping_add((offset % 251) as u8)).collect();
+                    blocks.insert(at, &bytes, len);
+                    model.splice(at..at, bytes);
+                } else {
+                    blocks.remove(at..len.min(at + count), len);
+                    model.drain(at..len.min(at + count));
+                }
+                prop_assert!(blocks.read(0..model.len()).eq(model.iter().copied()));
+                prop_assert_eq!(blocks.0.len(), model.len().div_ceil(BLOCK));
+            }
+        }
+    }
+}
