@@ -196,7 +196,7 @@ impl Running {
         let client = roles::client(&process, ingester.as_deref())?;
         let gateway = roles::gateway(&process, &client).await?;
         let security = roles::web_security(&process.flags)?;
-        let querier = roles::querier(&process, &client);
+        let querier = roles::querier(&process, &client, ingester.as_deref());
         let distributor = roles::distributor(&process, &client);
         let discovery = roles::discovery(&process);
         let scraping = roles::scraper(&process, &client, distributor.as_ref(), &discovery)?;

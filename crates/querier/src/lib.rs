@@ -10,6 +10,7 @@ mod blocks;
 mod exemplars;
 mod frames;
 mod labels;
+mod local;
 mod metric_locations;
 mod metrics;
 mod push_down;

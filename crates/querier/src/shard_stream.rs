@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures::StreamExt;
+use futures::{StreamExt, TryStreamExt};
 use model::{Labels, Matcher, ShardId, TenantId, TimeRange};
 use proto::select as wire;
 use proto::select::select_frame::Frame;
@@ -42,10 +42,14 @@ pub(crate) struct ShardStream {
     shards: Shards,
     selection: ShardSelection,
     held: Held,
-    frames: Frames,
-    batches: Batches,
+    response: Response,
     /// The last series returned: after a failure, the response of the next replica continues after it.
     last: Option<Labels>,
+}
+
+enum Response {
+    Remote(Frames, Batches),
+    Local(SeriesStream),
 }
 
 /// The outcome of reading a message in the middle of a response.
@@ -72,7 +76,12 @@ impl ShardStream {
             }
         };
         let held = held_of(&header);
-        Ok((held, Self { shards, selection, held, frames, batches: Batches::default(), last: None }))
+        Ok((held, Self { shards, selection, held, response: Response::Remote(frames, Batches::default()), last: None }))
+    }
+
+    /// Reads the series of a replica in this process. If that fails, other replicas are asked for the rest.
+    pub(crate) fn local(shards: Shards, selection: ShardSelection, held: Held, series: SeriesStream) -> Self {
+        Self { shards, selection, held, response: Response::Local(series), last: None }
     }
 
     /// The series, sorted by labels.
@@ -94,7 +103,7 @@ impl ShardStream {
                 Ok(Next::End) => return Ok(None),
                 Ok(Next::Batch(mut batch, bytes)) => {
                     if let Some(last) = &self.last {
-                        batch.retain(|series| series.labels > *last);
+                        batch.drain(..batch.partition_point(|series| series.labels <= *last));
                     }
                     if let Some(series) = batch.last() {
                         self.last = Some(series.labels.clone());
@@ -108,11 +117,21 @@ impl ShardStream {
     }
 
     async fn read(&mut self) -> Result<Next, ReplicaError> {
-        match self.frames.next(&self.shards.clock).await? {
+        let (frames, batches) = match &mut self.response {
+            Response::Remote(frames, batches) => (frames, batches),
+            Response::Local(series) => {
+                let batch = series.try_next().await.map_err(|error| ReplicaError::Replica(error.to_string()))?;
+                return Ok(batch.map_or(Next::End, |batch| {
+                    let bytes = batch.iter().map(Series::size_bytes).sum::<usize>();
+                    Next::Batch(batch, bytes as u64)
+                }));
+            }
+        };
+        match frames.next(&self.shards.clock).await? {
             Frame::Series(batch) => {
                 let bytes = batches::size_bytes(&batch);
                 let malformed = || ReplicaError::Replica("the response is malformed".to_owned());
-                Ok(Next::Batch(self.batches.read(batch).ok_or_else(malformed)?, bytes))
+                Ok(Next::Batch(batches.read(batch).ok_or_else(malformed)?, bytes))
             }
             Frame::End(_) => Ok(Next::End),
             Frame::Error(error) => {
@@ -136,8 +155,7 @@ impl ShardStream {
             let message = format!("shard {shard} dropped data while it was read: retry the query");
             return Err(QueryError::Unavailable(message));
         }
-        self.frames = frames;
-        self.batches = Batches::default();
+        self.response = Response::Remote(frames, Batches::default());
         Ok(())
     }
 }

@@ -7,13 +7,15 @@ use std::time::Duration;
 use block::BlockReader;
 use bucket::Bucket;
 use cluster_state::{Block, Client, ClusterState};
+use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
 use model::{BlockId, METRIC_NAME, Metadata, ShardId, TenantId, TimeRange, Timestamp};
 use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use series::{
-    Budget, Consistency, ExemplarQuery, LabelQuery, PartialAggregates, PushDownRequest, QueryError, Queryable, Select,
-    SeriesExemplars, SeriesStream, Source, Texts, merge,
+    Budget, Consistency, CountParts, CountRequest, ExemplarQuery, LabelQuery, LocalSelection, LocalShard, LocalShards,
+    PartialAggregates, PushDownRequest, QueryError, Queryable, Select, SeriesExemplars, SeriesStream, Source, Texts,
+    merge,
 };
 use stdx::{Clock, Rng};
 use telemetry::Registry;
@@ -23,6 +25,7 @@ use crate::blocks::{Blocks, CacheLimits};
 use crate::exemplars::exemplars;
 use crate::frames::prefetch;
 use crate::labels::{self, LabelSource};
+use crate::local::LocalReplicas;
 use crate::metric_locations::MetricLocations;
 use crate::metrics::Metrics;
 use crate::shard_stream::{Held, ShardSelection, ShardStream};
@@ -42,6 +45,8 @@ pub struct QuerierEnv {
     pub client: Client,
     /// The RPC connections of this process.
     pub nodes: Nodes,
+    /// The replicas in this process, if it is an ingester too.
+    pub local: Option<Arc<dyn LocalShards>>,
     /// The bucket with the blocks.
     pub bucket: Bucket,
     /// The limits of the block caches.
@@ -58,32 +63,42 @@ pub struct QuerierEnv {
 #[derive(Clone)]
 pub struct Querier {
     shards: Shards,
+    local: Option<Arc<dyn LocalShards>>,
     blocks: Blocks,
 }
 
 impl Querier {
     /// Creates a querier for the cluster that the client follows.
     pub fn new(env: QuerierEnv) -> Self {
-        let QuerierEnv { client, nodes, bucket, cache, clock, rng, registry } = env;
+        let QuerierEnv { client, nodes, local, bucket, cache, clock, rng, registry } = env;
         let blocks = Blocks::new(bucket, cache, &registry);
-        Self { shards: Shards { client, nodes, clock, rng, metrics: Metrics::new(&registry) }, blocks }
+        Self { shards: Shards { client, nodes, clock, rng, metrics: Metrics::new(&registry) }, local, blocks }
     }
 
     /// The storage of a tenant.
     pub fn storage(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
-        self.storage_for(tenant, consistency, BTreeSet::new())
+        Arc::new(self.plain_storage(tenant, consistency))
     }
 
-    /// The same for a batch of queries that select these metrics, among others. A shard that does not have a metric at the first
-    /// query is not asked for it, so the storage must not be kept for later queries.
+    /// The same for a batch of queries that select these metrics, among others. The consistency holds as of the first query,
+    /// so the storage must not be kept for later ones.
+    ///
+    /// If all shards have replicas in this process, these are read directly. Otherwise a shard that does not have a metric at the
+    /// first query is not asked for it.
     pub fn storage_for(
         &self,
         tenant: &TenantId,
         consistency: Consistency,
         metrics: BTreeSet<String>,
     ) -> Arc<dyn Queryable> {
-        let (is_batch, locations) = (!metrics.is_empty(), MetricLocations::new(metrics));
-        Arc::new(Storage { querier: self.clone(), tenant: tenant.clone(), consistency, is_batch, locations })
+        let local = self.local.clone().map(|shards| LocalReplicas::new(shards, consistency));
+        let locations = MetricLocations::new(metrics);
+        Arc::new(Storage { is_batch: true, locations, local, ..self.plain_storage(tenant, consistency) })
+    }
+
+    fn plain_storage(&self, tenant: &TenantId, consistency: Consistency) -> Storage {
+        let locations = MetricLocations::new(BTreeSet::new());
+        Storage { querier: self.clone(), tenant: tenant.clone(), consistency, is_batch: false, locations, local: None }
     }
 
     /// The metadata of metric families from the scrapes of a tenant's targets; of one family, if `metric` names it.
@@ -192,6 +207,8 @@ pub(crate) fn data_shards(state: &ClusterState) -> Vec<ShardId> {
     state.shard_map.as_ref().map_or_else(Vec::new, |map| map.data_shards().collect())
 }
 
+type Opened = (Vec<(ShardId, Held)>, Vec<ShardStream>);
+
 struct Storage {
     querier: Querier,
     tenant: TenantId,
@@ -199,6 +216,7 @@ struct Storage {
     /// Whether it serves a batch of queries, most of which read little.
     is_batch: bool,
     locations: MetricLocations,
+    local: Option<LocalReplicas>,
 }
 
 impl Storage {
@@ -215,7 +233,11 @@ impl Storage {
         let mut shards = data_shards(&*self.querier.state()?);
         let skipped = self.locations.without(&select.matchers, &shards, self.label_source(Some(METRIC_NAME))).await?;
         shards.retain(|shard| skipped.binary_search_by_key(shard, |(shard, _)| *shard).is_err());
-        let selection = |shard| ShardSelection {
+        Ok((shards.into_iter().map(|shard| self.selection(shard, select, budget)).collect(), skipped))
+    }
+
+    fn selection(&self, shard: ShardId, select: &Select, budget: &Budget) -> ShardSelection {
+        ShardSelection {
             shard,
             tenant: self.tenant.clone(),
             matchers: select.matchers.clone(),
@@ -225,23 +247,48 @@ impl Storage {
             consistency: self.consistency,
             is_grouped: self.is_batch,
             budget: budget.clone(),
-        };
-        Ok((shards.into_iter().map(selection).collect(), skipped))
+        }
+    }
+
+    /// The replicas of all shards, if they are read in this process.
+    async fn local_replicas(&self) -> Result<Option<&[(ShardId, Arc<dyn LocalShard>)]>, QueryError> {
+        let Some(local) = &self.local else { return Ok(None) };
+        let shards = data_shards(&*self.querier.state()?);
+        Ok(local.of(&shards, &self.querier.shards.clock).await)
+    }
+
+    /// What each shard holds, and the responses of those that may have series.
+    async fn open_shards(&self, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
+        let Some(replicas) = self.local_replicas().await? else { return self.ask_shards(select, budget).boxed().await };
+        let (mut all_held, mut streams) = (Vec::with_capacity(replicas.len()), Vec::new());
+        for (shard, replica) in replicas {
+            let LocalSelection { held_from_ms, catalog_version, series } = replica.select(&self.tenant, select).await;
+            let held = Held { from_ms: held_from_ms, catalog_version };
+            all_held.push((*shard, held));
+            streams.extend(series.map(|series| {
+                ShardStream::local(self.querier.shards.clone(), self.selection(*shard, select, budget), held, series)
+            }));
+        }
+        Ok((all_held, streams))
+    }
+
+    async fn ask_shards(&self, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
+        let (selections, mut held) = self.selections(select, budget).await?;
+        let mut prefetched = prefetch(&self.querier.shards, &selections, None).await;
+        let opening = selections.into_iter().map(|selection| {
+            let shard = selection.shard;
+            let (shards, prefetched) = (self.querier.shards.clone(), prefetched.remove(&shard));
+            async move {
+                ShardStream::open(shards, selection, prefetched).await.map(|(held, stream)| ((shard, held), stream))
+            }
+        });
+        let (asked, streams): (Vec<_>, Vec<_>) = try_join_all(opening).await?.into_iter().unzip();
+        held.extend(asked);
+        Ok((held, streams))
     }
 
     async fn select_all(&self, select: Select, budget: Budget) -> Result<SeriesStream, QueryError> {
-        let (selections, mut held) = self.selections(&select, &budget).await?;
-        let mut prefetched = prefetch(&self.querier.shards, &selections, None).await;
-        let opening =
-            selections.into_iter().map(|selection| {
-                let shard = selection.shard;
-                let (shards, prefetched) = (self.querier.shards.clone(), prefetched.remove(&shard));
-                async move {
-                    ShardStream::open(shards, selection, prefetched).await.map(|(held, stream)| (shard, held, stream))
-                }
-            });
-        let opened = try_join_all(opening).await?;
-        held.extend(opened.iter().map(|(shard, held, _)| (*shard, *held)));
+        let (held, opened) = self.open_shards(&select, &budget).await?;
         let clock = &self.querier.shards.clock;
         let started = clock.now();
         let blocks = self.querier.open_blocks(&self.tenant, select.range, &held).await?;
@@ -254,7 +301,7 @@ impl Storage {
             series.map(|series| timer.stream(series))
         });
         let mut streams = try_join_all(selecting).await?;
-        streams.extend(opened.into_iter().map(|(_, _, stream)| stream.into_series()));
+        streams.extend(opened.into_iter().map(ShardStream::into_series));
         Ok(merge(streams))
     }
 }
@@ -272,12 +319,36 @@ impl Queryable for Storage {
     ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
         let budget = budget.clone();
         Box::pin(async move {
+            // Nothing is sent that partial aggregates could make smaller.
+            if self.local_replicas().await?.is_some() {
+                return Ok(None);
+            }
             let (selections, skipped) = self.selections(&request.select, &budget).await?;
             let needs_blocks = skipped.iter().any(|(_, held)| held.from_ms > request.select.range.start().as_ms());
             if needs_blocks || self.querier.has_blocks_beside_shards(&self.tenant, request.select.range)? {
                 return Ok(None);
             }
-            crate::push_down::push_down(&self.querier.shards, selections, &request).await
+            crate::push_down::push_down(&self.querier.shards, selections, &request).boxed().await
+        })
+    }
+
+    fn count(&self, request: CountRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
+        let budget = budget.clone();
+        Box::pin(async move {
+            let Some(replicas) = self.local_replicas().await? else { return Ok(None) };
+            if self.querier.has_blocks_beside_shards(&self.tenant, request.select.range)? {
+                return Ok(None);
+            }
+            let (mut parts, mut charge) = (Vec::new(), budget.charge(0, String::new)?);
+            for (_, replica) in replicas {
+                let Some(part) = replica.count(&self.tenant, &request).await else { return Ok(None) };
+                // The parts are copied when they are merged. Series that are streamed may need less memory.
+                if charge.grow(2 * part.size_bytes() as u64, String::new).is_err() {
+                    return Ok(None);
+                }
+                parts.push(part);
+            }
+            Ok(Some(CountParts { parts, charge }))
         })
     }
 

@@ -58,15 +58,23 @@ pub struct Config {
     pub optional_metrics: Option<Matcher>,
 }
 
+/// The metrics that a batch of queries is known to select. `None`: each query needs the consistency by itself.
+type Batch = Option<BTreeSet<String>>;
+
 /// The storage that rules read.
 pub(crate) trait Storage: Send + Sync + 'static {
     /// The engine over the series of the tenant.
     fn queries(&self, consistency: Consistency) -> EngineQueries {
-        self.queries_for(consistency, BTreeSet::new())
+        self.engine_queries(consistency, None)
     }
 
     /// The same for one evaluation of rules that select these metrics.
-    fn queries_for(&self, consistency: Consistency, metrics: BTreeSet<String>) -> EngineQueries;
+    fn queries_for(&self, consistency: Consistency, metrics: BTreeSet<String>) -> EngineQueries {
+        self.engine_queries(consistency, Some(metrics))
+    }
+
+    /// See [`Environment::storage`].
+    fn engine_queries(&self, consistency: Consistency, batch: Batch) -> EngineQueries;
 }
 
 /// An engine, and the series of a tenant.
@@ -78,11 +86,11 @@ struct EngineStorage<F> {
     outage: Arc<Outage>,
 }
 
-impl<F: Fn(Consistency, BTreeSet<String>) -> Arc<dyn Queryable> + Send + Sync + 'static> Storage for EngineStorage<F> {
-    fn queries_for(&self, consistency: Consistency, metrics: BTreeSet<String>) -> EngineQueries {
+impl<F: Fn(Consistency, Batch) -> Arc<dyn Queryable> + Send + Sync + 'static> Storage for EngineStorage<F> {
+    fn engine_queries(&self, consistency: Consistency, batch: Batch) -> EngineQueries {
         EngineQueries {
             engine: self.engine.clone(),
-            storage: (self.storage)(consistency, metrics),
+            storage: (self.storage)(consistency, batch),
             memory: self.memory,
             max_results: self.max_results,
             outage: self.outage.clone(),
@@ -100,7 +108,8 @@ pub struct Environment<F> {
     pub engine: Engine,
     /// The memory limit of an expression.
     pub query_memory: ByteSize,
-    /// Returns the series of the tenant for a consistency, and for the metrics that the next queries select, as far as they are known.
+    /// Returns the series of the tenant for a consistency. If the queries are a batch, which needs the consistency only as of its
+    /// first query, it also gets the metrics that they are known to select.
     pub storage: F,
     /// Sends alerts.
     pub notifier: Notifier,
@@ -139,7 +148,7 @@ impl Ruler {
     /// A ruler without groups, which joins the cluster at once.
     pub fn start<F>(config: Config, environment: Environment<F>) -> Self
     where
-        F: Fn(Consistency, BTreeSet<String>) -> Arc<dyn Queryable> + Send + Sync + 'static,
+        F: Fn(Consistency, Batch) -> Arc<dyn Queryable> + Send + Sync + 'static,
     {
         let Environment { cluster, sink, engine, query_memory, storage, notifier, clock, registry, tasks } =
             environment;

@@ -11,12 +11,12 @@ use proto::ingest;
 use proto::ingest::append_reply::Reply;
 use proto::ingest::ingest_client::IngestClient;
 use querier::{CacheLimits, Querier, QuerierEnv};
-use series::{Budget, Consistency, Hints, QueryError, Queryable, Samples, Select};
+use series::{Budget, Consistency, Hints, LocalShards, QueryError, Queryable, Samples, Select};
 use stdx::{Clock, Tasks};
 use telemetry::Registry;
 use transport::{Nodes, RequestIdentity};
 
-use crate::World;
+use crate::{Node, World};
 
 /// A client on a machine of its own.
 pub struct Outsider {
@@ -35,6 +35,15 @@ const PAUSE: Duration = Duration::from_millis(50);
 impl World {
     /// Starts a client on a machine of its own.
     pub fn outsider(&self) -> Outsider {
+        self.client(None)
+    }
+
+    /// The same for a client that can read the replicas of a node directly, like a ruler in the node's process.
+    pub fn outsider_with(&self, node: &Node) -> Outsider {
+        self.client(Some(node.ingester.local_shards()))
+    }
+
+    fn client(&self, local: Option<Arc<dyn LocalShards>>) -> Outsider {
         let tasks = Tasks::new();
         let nodes = Nodes::new(self.wires.at("outsider"), RequestIdentity::new());
         let config = cluster_state::ClientConfig {
@@ -49,6 +58,7 @@ impl World {
         let querier = Querier::new(QuerierEnv {
             client: client.clone(),
             nodes: nodes.clone(),
+            local,
             bucket: self.bucket.clone(),
             cache: CacheLimits::default(),
             clock: self.clock.clone(),

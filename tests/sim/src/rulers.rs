@@ -86,7 +86,10 @@ impl Rulers {
             sink: Arc::new(sink),
             engine: Engine::new(EngineOptions::default(), clock.clone(), CpuPool::inline()),
             query_memory: ByteSize(64 << 20),
-            storage: move |consistency, metrics| querier.storage_for(&tenant, consistency, metrics),
+            storage: move |consistency, batch| match batch {
+                Some(metrics) => querier.storage_for(&tenant, consistency, metrics),
+                None => querier.storage(&tenant, consistency),
+            },
             notifier,
             clock: clock.clone(),
             registry,

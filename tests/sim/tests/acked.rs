@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster_state::{ClusterParams, ClusterState, NodeState};
+use futures::TryStreamExt;
 use model::{Matcher, NodeId, ShardId, TimeRange};
-use series::Consistency;
+use series::{Budget, Consistency, Hints, QueryError, Select};
 use sim::{FakeTarget, Outsider, World, is_stored, virtual_clock};
 
 /// The wall time at which the tests begin: some time in 2026.
@@ -239,4 +240,41 @@ async fn a_lost_node_is_replaced_and_refused_when_it_returns() {
         node.kill().await;
     }
     outsider.stop().await;
+}
+
+/// The number of series that a batch of queries finds with a strong read.
+async fn count_in_batch(reader: &Outsider) -> Result<usize, QueryError> {
+    let select =
+        Select { matchers: [Matcher::equal("job", "fake")].into(), range: TimeRange::ALL, hints: Hints::default() };
+    let series = reader.storage_for(Consistency::Strong, &["m0"]).select(select, &Budget::unlimited()).await?;
+    Ok(series.try_concat().await?.len())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_in_the_process_of_a_node_needs_no_requests_unless_its_replicas_are_behind() {
+    let world = World::new(&["a", "b", "c"], params(7_200_000), virtual_clock(START_MS));
+    let nodes = world.start_all().await;
+    let (writer, reader) = (world.outsider(), world.outsider_with(&nodes[0]));
+    let targets: Vec<_> = (0..6).map(|number| FakeTarget::new(number, 3)).collect();
+    scrape_all(&writer, &targets[..5], START_MS, &mut Readable::new()).await;
+    reader.client.watch().wait_for(|state| state.shard_map.is_some()).await.unwrap();
+
+    for node in ["a", "b", "c"] {
+        world.wires.cut("outsider", node);
+    }
+    assert_eq!(count_in_batch(&reader).await.unwrap(), 15);
+    for node in ["a", "b", "c"] {
+        world.wires.restore("outsider", node);
+    }
+
+    for (from, to) in [("a", "b"), ("a", "c"), ("b", "a"), ("c", "a")] {
+        world.wires.cut(from, to);
+    }
+    scrape_all(&writer, &targets, START_MS + 1000, &mut Readable::new()).await;
+    assert_eq!(count_in_batch(&reader).await.unwrap(), 18);
+    for node in nodes {
+        node.kill().await;
+    }
+    writer.stop().await;
+    reader.stop().await;
 }

@@ -76,7 +76,7 @@ async fn counters_are_continuous_while_their_slots_move_and_old_owners_ship_thei
     let params = ClusterParams { shards: SHARDS, replication: 1, block_window_ms: 60_000 };
     let world = World::new(&["a"], params, clock.clone());
     let nodes = world.start_all().await;
-    let outsider = world.outsider();
+    let (outsider, local) = (world.outsider(), world.outsider_with(&nodes[0]));
     let targets: Vec<_> = (0..TARGETS).map(|number| FakeTarget::new(number, 2)).collect();
     for round in 0..80 {
         for target in &targets {
@@ -95,8 +95,10 @@ async fn counters_are_continuous_while_their_slots_move_and_old_owners_ship_thei
         clock.sleep(Duration::from_millis(u64::try_from(next - clock.wall_ms()).unwrap())).await;
         if round > 14 && round % 6 == 0 {
             check_rates(&outsider, &clock).await;
+            check_rates(&local, &clock).await;
         }
     }
+    local.stop().await;
     let state = outsider.client.state();
     let moved = state.shard_map.as_ref().unwrap().last_move;
     assert!(state.blocks.len() > 6 && moved > 30, "{} blocks, {moved} moves", state.blocks.len());

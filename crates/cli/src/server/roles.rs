@@ -200,12 +200,13 @@ pub(super) fn web_security(flags: &ServerFlags) -> Result<Option<WebSecurity>, S
 }
 
 /// The querier, if the process has that role, or evaluates rules.
-pub(super) fn querier(process: &Process, client: &Client) -> Option<Querier> {
+pub(super) fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> Option<Querier> {
     let page_bytes = process.flags.query_cache_bytes.bytes();
     (process.has(Role::Querier) || process.has(Role::Ruler)).then(|| {
         Querier::new(QuerierEnv {
             client: client.clone(),
             nodes: process.nodes.clone(),
+            local: ingester.map(Ingester::local_shards),
             bucket: process.bucket.clone(),
             cache: CacheLimits { page_bytes, index_bytes: page_bytes as usize / 2 },
             clock: process.clock.clone(),
@@ -308,7 +309,10 @@ pub(super) fn ruler(
         sink: distributor.clone(),
         engine: engine.clone(),
         query_memory: flags.query_memory_limit,
-        storage: move |consistency, metrics| querier.storage_for(&tenant, consistency, metrics),
+        storage: move |consistency, batch| match batch {
+            Some(metrics) => querier.storage_for(&tenant, consistency, metrics),
+            None => querier.storage(&tenant, consistency),
+        },
         notifier: notifier.clone(),
         clock: clock.clone(),
         registry: registry.clone(),

@@ -1,0 +1,44 @@
+//! Reads replicas of the same process.
+//!
+//! Most selectors of rules find few series or none, and a request costs many times more than reading them.
+
+use std::sync::Arc;
+
+use futures::future::join_all;
+use model::ShardId;
+use series::{Consistency, LocalShard, LocalShards};
+use stdx::Clock;
+use tokio::sync::OnceCell;
+
+use crate::shards::GROUPED_TIMEOUT;
+
+type Opened = Vec<(ShardId, Arc<dyn LocalShard>)>;
+
+/// The local replicas for a batch of queries, which wait for the required consistency only once.
+pub(crate) struct LocalReplicas {
+    shards: Arc<dyn LocalShards>,
+    consistency: Consistency,
+    opened: OnceCell<Option<Opened>>,
+}
+
+impl LocalReplicas {
+    pub(crate) fn new(shards: Arc<dyn LocalShards>, consistency: Consistency) -> Self {
+        Self { shards, consistency, opened: OnceCell::new() }
+    }
+
+    /// The replicas of these shards. `None` unless all of them could be opened at the first call.
+    pub(crate) async fn of(&self, shards: &[ShardId], clock: &Clock) -> Option<&[(ShardId, Arc<dyn LocalShard>)]> {
+        let opened = self.opened.get_or_init(|| self.open(shards, clock)).await.as_deref()?;
+        // Shards may have been added or retired since then.
+        opened.iter().map(|(shard, _)| shard).eq(shards).then_some(opened)
+    }
+
+    async fn open(&self, shards: &[ShardId], clock: &Clock) -> Option<Opened> {
+        if !shards.iter().all(|shard| self.shards.has(*shard)) {
+            return None;
+        }
+        let opening = shards.iter().map(|shard| self.shards.open(*shard, self.consistency));
+        let opened = clock.timeout(GROUPED_TIMEOUT, join_all(opening)).await?;
+        shards.iter().zip(opened).map(|(shard, replica)| Some((*shard, replica?))).collect()
+    }
+}
