@@ -11,7 +11,7 @@ use raftlog::{LogId, term_of};
 use stdx::Clock;
 use tokio::time::Instant;
 
-use crate::group::role_of;
+use crate::status::role_of;
 use crate::{Group, RaftRole, StateMachine};
 
 /// A leader without a quorum's acknowledgement for this long sends no coalesced heartbeats: openraft may have stopped working

@@ -1,6 +1,6 @@
 //! A group on this node.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::future::Future;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, Fatal, ForwardToLeader, InitializeError, LinearizableReadError, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
-use openraft::{EmptyNode, Instant, Raft, RaftMetrics, ReadPolicy, ServerState};
+use openraft::{EmptyNode, Instant, Raft, ReadPolicy};
 use raftlog::{Command, GroupLog, LogDevice, TypeConfig, Write};
 use stdx::{Clock, CpuPool, Disk, Tasks, Throttle};
 use tokio::sync::watch;
@@ -24,6 +24,7 @@ use crate::network::Peers;
 use crate::pace::Pace;
 use crate::rejoin_guard::RejoinGuard;
 use crate::retention::Retention;
+use crate::status::{GroupStatus, RaftRole, role_of, status_of};
 use crate::{GroupError, Network, ProposeError, SnapshotFolder, StateMachine, Timing};
 
 /// The dependencies that a node gives each of its groups.
@@ -53,55 +54,6 @@ pub struct GroupEnv {
     pub receiving: Throttle,
 }
 
-/// The Raft role of a replica.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RaftRole {
-    /// Accepts proposals.
-    Leader,
-    /// Has a vote and follows.
-    Follower,
-    /// Campaigns in an election.
-    Candidate,
-    /// Follows without a vote.
-    Learner,
-    /// The group has stopped on this node.
-    Stopped,
-}
-
-/// The state of a group, as one of its replicas sees it.
-#[derive(Clone, Debug, PartialEq)]
-pub struct GroupStatus {
-    /// The role of this replica.
-    pub role: RaftRole,
-    /// The leader, as far as this replica knows.
-    pub leader: Option<NodeId>,
-    /// The current term.
-    pub term: u64,
-    /// How many entries the log has, purged ones included.
-    pub log_count: u64,
-    /// How many entries are committed, as far as this replica knows.
-    pub committed_count: u64,
-    /// How many entries this replica has applied.
-    pub applied_count: u64,
-    /// How many entries the last snapshot holds.
-    pub snapshot_count: u64,
-    /// How many entries are purged from the log.
-    pub purged_count: u64,
-    /// The voters; of both configurations while the membership changes.
-    pub voters: BTreeSet<NodeId>,
-    /// The replicas without a vote.
-    pub learners: BTreeSet<NodeId>,
-    /// On the leader: how many entries each other replica has, by its last answer.
-    pub replicated_count: Vec<(NodeId, u64)>,
-    /// On the leader: the time since each other replica last answered. A replica that never did is missing.
-    pub answered_age: BTreeMap<NodeId, Duration>,
-    /// On the leader: the time since openraft last had an acknowledgement of a quorum. About a second in an idle group; see
-    /// [`Group::bounded_read_index`].
-    pub quorum_age: Option<Duration>,
-    /// Whether a joint configuration is in force.
-    pub is_joint: bool,
-}
-
 /// The progress of a membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
@@ -109,28 +61,6 @@ pub enum Step {
     Done,
     /// A step was taken or is under way; the text describes it.
     Waiting(String),
-}
-
-/// A replica that lacks at most this many committed entries has caught up: it receives the rest within one heartbeat.
-pub const CAUGHT_UP_ENTRIES: u64 = 64;
-
-impl GroupStatus {
-    /// How many entries of the log a node has, as this replica knows it. Only a leader knows it of other nodes.
-    pub fn entries_on(&self, node: NodeId) -> u64 {
-        self.replicated_count.iter().find(|(id, _)| *id == node).map_or(0, |(_, count)| *count)
-    }
-
-    /// Whether a node has caught up with the committed entries. One that needs a snapshot has not.
-    pub fn is_caught_up(&self, node: NodeId) -> bool {
-        self.entries_on(node) >= self.committed_count.saturating_sub(CAUGHT_UP_ENTRIES).max(self.purged_count)
-    }
-
-    /// The voters other than `own` that leadership can be transferred to, the one with the longest log first.
-    pub fn transfer_targets(&self, own: NodeId) -> Vec<NodeId> {
-        let mut targets: Vec<NodeId> = self.voters.iter().copied().filter(|node| *node != own).collect();
-        targets.sort_by_key(|node| std::cmp::Reverse(self.entries_on(*node)));
-        targets
-    }
 }
 
 /// A replica whose last answer is younger than this is reachable.
@@ -542,42 +472,6 @@ impl<S: StateMachine> Group<S> {
 
     pub(crate) fn installing(&self) -> &CpuPool {
         &self.shared.pools.installing
-    }
-}
-
-pub(crate) fn role_of(metrics: &RaftMetrics<TypeConfig>) -> RaftRole {
-    match (&metrics.running_state, metrics.state) {
-        (Err(_), _) | (_, ServerState::Shutdown) => RaftRole::Stopped,
-        (_, ServerState::Leader) => RaftRole::Leader,
-        (_, ServerState::Follower) => RaftRole::Follower,
-        (_, ServerState::Candidate) => RaftRole::Candidate,
-        (_, ServerState::Learner) => RaftRole::Learner,
-    }
-}
-
-/// How many entries there are up to and including this one.
-pub(crate) fn count_of(last: Option<raftlog::LogId>) -> u64 {
-    last.map_or(0, |last| last.index() + 1)
-}
-
-fn status_of(metrics: &RaftMetrics<TypeConfig>) -> GroupStatus {
-    let membership = metrics.membership_config.membership();
-    let (replication, answered) = (metrics.replication.iter().flatten(), metrics.heartbeat.iter().flatten());
-    GroupStatus {
-        role: role_of(metrics),
-        leader: metrics.current_leader.map(NodeId),
-        term: metrics.current_term,
-        log_count: metrics.last_log_index.map_or(0, |last| last + 1),
-        committed_count: count_of(metrics.local_committed),
-        applied_count: count_of(metrics.last_applied),
-        snapshot_count: count_of(metrics.snapshot),
-        purged_count: count_of(metrics.purged),
-        voters: membership.voter_ids().map(NodeId).collect(),
-        learners: membership.learner_ids().map(NodeId).collect(),
-        replicated_count: replication.map(|(node, matched)| (NodeId(*node), count_of(*matched))).collect(),
-        answered_age: answered.filter_map(|(node, at)| Some((NodeId(*node), at.as_ref()?.elapsed()))).collect(),
-        quorum_age: metrics.last_quorum_acked.map(|at| at.elapsed()),
-        is_joint: membership.get_joint_config().len() > 1,
     }
 }
 

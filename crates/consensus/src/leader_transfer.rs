@@ -11,8 +11,7 @@ use model::NodeId;
 use parking_lot::Mutex;
 use stdx::{Clock, Tasks};
 
-use crate::group::{Group, RaftRole};
-use crate::{ProposeError, StateMachine};
+use crate::{Group, ProposeError, RaftRole, StateMachine};
 
 /// How long a target has to become the leader before the next one is asked.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);

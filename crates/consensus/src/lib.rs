@@ -28,15 +28,17 @@ mod retention;
 mod serve;
 mod snapshot;
 mod state_machine;
+mod status;
 mod wire;
 
 pub use check::{SnapshotCheck, SnapshotFault, check_snapshot};
 pub use config::{LOG_TAIL, Timing};
 pub use error::{GroupError, ProposeError};
 pub use files::{SnapshotFolder, SnapshotReader, SnapshotSummary, SnapshotWriter};
-pub use group::{CAUGHT_UP_ENTRIES, Group, GroupEnv, GroupStatus, Proposed, RaftRole, Step};
+pub use group::{Group, GroupEnv, Proposed, Step};
 pub use groups::Groups;
 pub use grpc_network::RaftNetwork;
 pub use grpc_service::RaftService;
 pub use network::{AppendStream, Duplex, Network, SnapshotStream, Unreachable};
 pub use state_machine::{StateMachine, TooNew};
+pub use status::{CAUGHT_UP_ENTRIES, GroupStatus, RaftRole};

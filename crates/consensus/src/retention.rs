@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 use openraft::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 
-use crate::group::count_of;
+use crate::status::count_of;
 use crate::{Group, StateMachine};
 
 /// For this many steps of the timer after a transfer, its entries are still kept. By then openraft replicates them, and does

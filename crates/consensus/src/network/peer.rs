@@ -23,9 +23,9 @@ use stdx::Clock;
 
 use super::{AppendStream, Network, Unreachable, send_snapshot};
 use crate::SnapshotFolder;
-use crate::group::count_of;
 use crate::retention::Retention;
 use crate::snapshot::SnapshotData;
+use crate::status::count_of;
 use crate::wire;
 
 type RpcError = RPCError<TypeConfig>;

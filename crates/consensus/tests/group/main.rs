@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::{Cluster, SHARD, words};
-use consensus::{ProposeError, RaftRole, Step, Timing};
+use consensus::{GroupStatus, LOG_TAIL, ProposeError, RaftRole, Step, Timing};
 use prost::Message;
 use proto::raft::{self, reply::Reply};
 use raftlog::{LogDevice, MemoryDevice, Write};
@@ -333,5 +333,6 @@ async fn take_snapshot_on(cluster: &Cluster, node: model::NodeId) {
     let group = &cluster.node(node).group;
     let count = group.status().applied_count;
     group.snapshot().await.unwrap();
-    group.wait_for(|status| status.snapshot_count >= count).await.unwrap();
+    let is_purged = |status: &GroupStatus| status.snapshot_count >= count && status.purged_count + LOG_TAIL >= count;
+    group.wait_for(is_purged).await.unwrap();
 }
