@@ -309,7 +309,11 @@ impl Leader {
             match shard.phase() {
                 Phase::Recovering => self.end_recovery(*id, shard).await,
                 Phase::Rebuilding => self.readd_rebuilt(*id, shard).await,
-                Phase::Moving => self.step((*id, shard), leaders.get(id), map.epoch).await,
+                Phase::Moving => {
+                    if !self.rebuild_damaged_joiner(*id, shard).await {
+                        self.step((*id, shard), leaders.get(id), map.epoch).await;
+                    }
+                }
                 Phase::Stable if self.membership_differs(*id, shard) => {
                     self.step((*id, shard), leaders.get(id), map.epoch).await;
                 }

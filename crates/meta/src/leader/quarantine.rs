@@ -37,6 +37,24 @@ impl Leader {
         }
     }
 
+    /// Rebuilds a damaged replica that is joining a shard, if the other wanted ones are a majority. It would never catch up, and
+    /// its move would never end. Returns whether the shard was changed.
+    pub(super) async fn rebuild_damaged_joiner(&self, id: ShardId, shard: &Shard) -> bool {
+        let heartbeats = self.heartbeats();
+        let damage_of = |node: &NodeId| {
+            let report = heartbeats.get(node)?.request.replicas.iter().find(|report| report.shard == id.0)?;
+            (!report.damage.is_empty() && self.is_reachable(*node)).then(|| (*node, report.damage.clone()))
+        };
+        let Some((node, why)) = shard.joining.iter().find_map(damage_of) else { return false };
+        let wanted = shard.wanted();
+        let intact = wanted.iter().filter(|other| self.has_intact(**other, id)).count();
+        let is_changed = 2 * intact > wanted.len() && self.set_replicas(id, &with_rebuilt_joiner(shard, node)).await;
+        if is_changed {
+            tracing::error!(shard = %id, %node, why, "a joining replica is damaged; rebuilding it");
+        }
+        is_changed
+    }
+
     /// The reported state of all replicas, by shard.
     fn reports(&self) -> BTreeMap<ShardId, BTreeMap<NodeId, meta::ReplicaStatus>> {
         let mut reports: BTreeMap<ShardId, BTreeMap<NodeId, meta::ReplicaStatus>> = BTreeMap::new();
@@ -47,6 +65,18 @@ impl Leader {
         }
         reports
     }
+}
+
+/// The shard in which a joining node leaves first, since it may have a vote already, and joins again without its data.
+fn with_rebuilt_joiner(shard: &Shard, node: NodeId) -> Shard {
+    let mut next = shard.clone();
+    next.joining.retain(|other| *other != node);
+    for nodes in [&mut next.replicas, &mut next.leaving, &mut next.rebuilding] {
+        if !nodes.contains(&node) {
+            nodes.push(node);
+        }
+    }
+    next
 }
 
 /// An unreliable replica of a shard, and the reason.
@@ -69,6 +99,18 @@ mod tests {
 
     fn report(digest: &'static [u8], damage: &str) -> meta::ReplicaStatus {
         meta::ReplicaStatus { digest: digest.into(), digest_count: 9, damage: damage.to_owned(), ..Default::default() }
+    }
+
+    #[test]
+    fn a_damaged_joiner_leaves_before_it_is_rebuilt() {
+        let ids = |ids: &[u64]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
+        // A new node, and one that joins again because its move was reversed.
+        for replicas in [ids(&[1, 2, 3]), ids(&[1, 2, 3, 4])] {
+            let shard = Shard { joining: ids(&[4]), leaving: ids(&[1]), ..Shard::initial(replicas) };
+            let next = with_rebuilt_joiner(&shard, NodeId(4));
+            assert_eq!((next.wanted(), next.replicas), (ids(&[2, 3]), ids(&[1, 2, 3, 4])));
+            assert_eq!((next.joining, next.leaving, next.rebuilding), (ids(&[]), ids(&[1, 4]), ids(&[4])));
+        }
     }
 
     #[test]
