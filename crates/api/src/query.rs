@@ -133,11 +133,14 @@ async fn answer(
     let logged = LoggedQuery { text: request.text.clone(), times };
     let trace = request.budget.trace().clone();
     let query = app.engine.prepare(request)?;
-    app.usage.count(query.expr(), &caller.tenant, app.now());
+    let is_unlisted = params.is_set("unlisted")?;
+    if !is_unlisted {
+        app.usage.count(query.expr(), &caller.tenant, app.now());
+    }
     let start = app.clock.now();
     let estimate = if compares_costs { Some(cost::estimate(app, caller, &query, longest).await) } else { None };
     let left = longest.saturating_sub(app.clock.now().saturating_duration_since(start));
-    let mut result = evaluate(app, caller, logged, query, left).await?;
+    let mut result = evaluate(app, caller, logged, query, left, is_unlisted).await?;
     let mut annotations = Annotations::new(std::mem::take(&mut result.annotations));
     trace.warnings().into_iter().for_each(|warning| annotations.warn(warning));
     if limit > 0 && truncate(&mut result.value, limit) {
@@ -197,6 +200,7 @@ async fn evaluate(
     logged: LoggedQuery,
     query: Query,
     limit: Duration,
+    is_unlisted: bool,
 ) -> Result<QueryResult, ApiError> {
     if limit.is_zero() {
         return Err(QueryError::Timeout { during: EXECUTION, limit }.into());
@@ -204,6 +208,7 @@ async fn evaluate(
     let (turn, waited) = app.gate.enter(&caller.tenant, &app.clock, limit, &app.metrics).await?;
     let running = app.backend.query_began(&logged.text, &caller.tenant);
     let mut listed = app.queries.add(&logged.text, &caller.tenant, &app.clock);
+    listed.is_kept = !is_unlisted;
     let storage = caller.storage_with_remote(app);
     let left = limit.saturating_sub(waited);
     let result = tokio::select! {

@@ -140,6 +140,7 @@ impl ToJson for BuildInfo {
             json.member("buildUser", &self.build_user);
             json.member("buildDate", &self.build_date);
             json.member("goVersion", &self.compiler);
+            json.member("ringwoodVersion", env!("CARGO_PKG_VERSION"));
         });
     }
 }

@@ -134,6 +134,8 @@ const TIMEOUT: Parameter = may("timeout", Duration, "The evaluation timeout, whi
 const LOOKBACK: Parameter = may("lookback_delta", Duration, "The lookback delta: the maximum age of samples.");
 const STATS: Parameter = may("stats", Text, "Whether to include query statistics: true or all.");
 const READS: Parameter = may("reads", Bool, "Whether to include the time waited for each shard and for blocks.");
+const UNLISTED: Parameter =
+    may("unlisted", Bool, "Whether to leave it out of the slowest queries and the use of metrics.");
 const COLUMNS: Parameter = may("columns", Bool, "Whether series may have a column with a number for each step.");
 const FIRST_STEP: Parameter = must("start", Time, "The start of the range, inclusive.");
 const LAST_STEP: Parameter = must("end", Time, "The end of the range, inclusive.");
@@ -180,6 +182,7 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
                 LIMIT,
                 LOOKBACK,
                 STATS,
+                UNLISTED,
             ],
             "The result type and the result.",
         )
@@ -189,7 +192,7 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
         ..get_or_post(
             "/query_range",
             "Evaluate a range query.",
-            &[QUERY, FIRST_STEP, LAST_STEP, STEP, TIMEOUT, LIMIT, LOOKBACK, STATS, READS],
+            &[QUERY, FIRST_STEP, LAST_STEP, STEP, TIMEOUT, LIMIT, LOOKBACK, STATS, UNLISTED, READS],
             "The result type, which is matrix, and the result.",
         )
     },

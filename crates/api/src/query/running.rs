@@ -49,6 +49,8 @@ pub(crate) struct Listed<'a> {
     clock: &'a Clock,
     id: u64,
     canceled: oneshot::Receiver<()>,
+    /// Whether it may be among the slowest queries afterwards.
+    pub(crate) is_kept: bool,
 }
 
 impl Queries {
@@ -59,7 +61,7 @@ impl Queries {
         state.next_id += 1;
         let running = Running { text: text.to_owned(), tenant: tenant.clone(), since: clock.now(), _keep: keep };
         state.running.insert(id, running);
-        Listed { queries: self, clock, id, canceled }
+        Listed { queries: self, clock, id, canceled, is_kept: true }
     }
 
     /// Cancels a query of a tenant. Returns whether it was running.
@@ -119,7 +121,7 @@ impl Listed<'_> {
 impl Drop for Listed<'_> {
     fn drop(&mut self) {
         let mut state = self.queries.0.lock();
-        if let Some(query) = state.running.remove(&self.id) {
+        if let Some(query) = state.running.remove(&self.id).filter(|_| self.is_kept) {
             state.end(query, self.clock.now());
         }
     }

@@ -215,6 +215,20 @@ fn queries_are_canceled_when_the_client_disconnects() {
 }
 
 #[test]
+fn unlisted_queries_are_neither_among_the_slowest_nor_a_use_of_metrics() {
+    let server = Server::with_series(0);
+    block_on(async {
+        for path in ["query?query=of_page&unlisted=true", "query?query=of_user"] {
+            assert_eq!(server.get(&format!("/api/v1/{path}")).await.status, 200);
+        }
+        for path in ["/api/v1/status/queries", "/api/v1/status/metric_usage"] {
+            let listed = server.get(path).await.body;
+            assert!(listed.contains("of_user") && !listed.contains("of_page"), "{listed}");
+        }
+    });
+}
+
+#[test]
 fn running_queries_are_listed_and_can_be_canceled() {
     let server = Server::new(Process { answers_never: true, ..Process::default() }, ApiConfig::default());
     block_on(async {

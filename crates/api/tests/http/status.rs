@@ -15,7 +15,12 @@ fn status_endpoints_return_the_state_of_the_process() {
         ("status/flags", r#"{"log.level":"info"}"#),
         (
             "status/buildinfo",
-            r#"{"version":"3.16.0","revision":"","branch":"","buildUser":"","buildDate":"","goVersion":""}"#,
+            concat!(
+                r#"{"version":"3.16.0","revision":"","branch":"","buildUser":"","buildDate":"","goVersion":"","#,
+                r#""ringwoodVersion":""#,
+                env!("CARGO_PKG_VERSION"),
+                r#""}"#
+            ),
         ),
         (
             "status/runtimeinfo",
