@@ -260,15 +260,16 @@ impl Settings {
         let outcome = self.try_reload();
         self.state.lock().is_good = outcome.is_ok();
         self.last_success.set(if outcome.is_ok() { 1.0 } else { 0.0 });
+        let file = self.file.as_ref().map(|file| tracing::field::display(file.display()));
         match &outcome {
             Ok(()) => {
                 let now = Timestamp(self.clock.wall_ms());
                 self.state.lock().since = now;
                 self.last_success_time.set(now.as_ms() as f64 / 1000.0);
-                tracing::info!(file = ?self.file, "configuration loaded");
+                tracing::info!(file, "configuration loaded");
             }
             Err(why) => {
-                tracing::error!(file = ?self.file, why, "can't load the configuration; the previous one stays active")
+                tracing::error!(file, why, "can't load the configuration; the previous one stays active")
             }
         }
         outcome

@@ -137,7 +137,8 @@ async fn serve(flags: ServerFlags) -> Result<ExitCode, String> {
         () = stop.next() => return Ok(ExitCode::SUCCESS),
     };
     shutdown::watch_node_exporter(&running.process, &running.settings);
-    tracing::info!(address = %running.process.flags.web_listen_address, roles = ?running.process.flags.role, "serving");
+    let flags = &running.process.flags;
+    tracing::info!(address = %flags.web_listen_address, roles = flags.shown.get("role"), "serving");
     running.run_until_stopped(stop).await
 }
 

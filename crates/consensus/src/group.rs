@@ -397,6 +397,7 @@ impl<S: StateMachine> Group<S> {
         let is_there =
             |node: &&NodeId| **node == own || status.answered_age.get(*node).is_some_and(|age| *age < IN_TOUCH);
         if 2 * wanted.iter().filter(is_there).count() <= wanted.len() {
+            let wanted: Vec<u64> = wanted.iter().map(|node| node.0).collect();
             return Ok(Step::Waiting(format!("most of the nodes {wanted:?} are unreachable")));
         }
         let leaves = status.leader.filter(|leader| !wanted.contains(leader));

@@ -27,6 +27,7 @@ use tokio::time::Instant;
 use transport::{ErrorKind, RpcError};
 
 use crate::machine::MetaMachine;
+use crate::placement::ids;
 use crate::{placement, time};
 
 pub use slots::GiveSlot;
@@ -298,7 +299,7 @@ impl Leader {
         for (id, shard) in &changes {
             // The new replicas must see the map before the leader contacts them, so the first step is taken at the next check.
             if self.set_replicas(*id, shard).await {
-                tracing::info!(shard = %id, from = ?shard.replicas, to = ?shard.wanted(), "moving the replicas of a shard");
+                tracing::info!(shard = %id, from = ?ids(&shard.replicas), to = ?ids(&shard.wanted()), "moving the replicas of a shard");
             }
         }
         for (id, shard) in map.shards.iter().filter(|(id, _)| !changes.contains_key(id)) {
@@ -356,7 +357,7 @@ impl Leader {
             Ok(Step::Done) => {
                 let done = Shard { replicas: wanted, joining: Vec::new(), leaving: Vec::new(), ..shard.clone() };
                 if self.set_replicas(id, &done).await {
-                    tracing::info!(shard = %id, replicas = ?done.replicas, "replicas have changed");
+                    tracing::info!(shard = %id, replicas = ?ids(&done.replicas), "replicas have changed");
                 }
             }
             Ok(Step::Waiting(what)) => tracing::debug!(shard = %id, what, "replicas are changing"),
@@ -391,7 +392,7 @@ impl Leader {
         let rebuilding = shard.rebuilding.iter().copied().filter(|node| !joining.contains(node)).collect();
         let back = Shard { joining, rebuilding, ..shard.clone() };
         if self.set_replicas(id, &back).await {
-            tracing::info!(shard = %id, nodes = ?back.joining, "rebuilding replicas");
+            tracing::info!(shard = %id, nodes = ?ids(&back.joining), "rebuilding replicas");
         }
     }
 

@@ -10,7 +10,7 @@ use cluster_state::{ClusterState, Node, NodeState};
 use model::{NodeId, ShardId};
 use ring::{Phase, Shard};
 
-pub(crate) use by_hand::ordered;
+pub(crate) use by_hand::{ids, ordered};
 pub(crate) use slots::{ShardLoad, hot_shards, ordered as slot_ordered, settled, slot_to_move};
 pub(crate) use tenants::slot_count;
 

@@ -140,7 +140,9 @@ fn silence(since_heartbeat_ms: i64) -> String {
 }
 
 fn mebibytes(bytes: u64) -> String {
-    format!("{:.1} MiB", bytes as f64 / 1_048_576.0)
+    // A head with few series is not empty.
+    let decimals = if (1..1 << 20).contains(&bytes) { 3 } else { 1 };
+    format!("{:.decimals$} MiB", bytes as f64 / 1_048_576.0)
 }
 
 /// The shards as a table, with a row for each replica.

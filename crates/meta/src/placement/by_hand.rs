@@ -147,6 +147,7 @@ fn holds(id: ShardId, shard: &Shard, node: NodeId) -> Result<(), String> {
     }
 }
 
-fn ids(nodes: &[NodeId]) -> Vec<u64> {
+/// The numbers of nodes, for messages.
+pub(crate) fn ids(nodes: &[NodeId]) -> Vec<u64> {
     nodes.iter().map(|node| node.0).collect()
 }
