@@ -1,7 +1,7 @@
 /** Why a message about an alert has come or not: what each Alertmanager does with it. */
 
 import type { Alert } from "../api/types.ts";
-import { Ago, Failure, Loading, Remarks } from "../parts/basics.tsx";
+import { Ago, Code, Failure, Loading, Remarks } from "../parts/basics.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { selector } from "../text/series.ts";
 import { type ManagedAlert, reasonOf } from "./muting.ts";
@@ -41,7 +41,7 @@ export function Delivery({ alert }: { alert: Alert }) {
       {answer.data.length === 0 && <p>No Alertmanager is configured or discovered.</p>}
       {answer.data.map(({ url, state, receivedAt, status, routes, error }) => (
         <div key={url}>
-          <code>{url}</code> {STATES[state]} {receivedAt && <Ago time={receivedAt} />}
+          <Code text={url} /> {STATES[state]} {receivedAt && <Ago time={receivedAt} />}
           <Remarks warnings={error ? [error] : []} infos={status && reasonOf(status) ? [`No message is sent: the alert is ${reasonOf(status)}.`] : []} />
           <ul>
             {routes?.map((route, index) => (

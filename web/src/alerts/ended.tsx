@@ -14,7 +14,7 @@ export function EndedAlerts({ silence }: { silence: Silence }) {
   const [time] = useState(() => Math.min(Date.now() / 1000, readTime(silence.endsAt) ?? Infinity));
   const firing = `ALERTS{alertstate="firing", ${matchersText(silence.matchers)}}`;
   const query = `${firing} @ ${readTime(silence.startsAt)} unless ${firing}`;
-  const { answer, error, cancel } = useAnswer<{ result: InstantSeries[] }>("query", { query, time });
+  const { answer, error, cancel } = useAnswer<{ result: InstantSeries[] }>("query", { query, time, unlisted: true });
   if (error) return <Failure error={error} />;
   if (!answer) return <Loading cancel={cancel} />;
   return (
@@ -23,7 +23,7 @@ export function EndedAlerts({ silence }: { silence: Silence }) {
       rows={answer.data.result}
       name={({ metric }) => selector(metric)}
       empty="No alert that fired before this silence has ended during it."
-      columns={[{ title: "Their incidents may still be open", cell: ({ metric }) => <LabelList labels={metric} without={["__name__", "alertstate"]} /> }]}
+      columns={[{ title: "Their incidents may still be open", share: 100, cell: ({ metric }) => <LabelList labels={metric} without={["__name__", "alertstate"]} /> }]}
     />
   );
 }

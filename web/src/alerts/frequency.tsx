@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 
 import type { InstantSeries } from "../api/types.ts";
-import { Failure, Loading, PageLink } from "../parts/basics.tsx";
+import { Failure, Loading, PageLink, Wrapped } from "../parts/basics.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { roughDuration } from "../text/duration.ts";
@@ -13,7 +13,7 @@ const FIRING = 'ALERTS{alertstate="firing"}';
 
 /** The number of minutes of the last week in which an expression had a result, by alert name. */
 function useMinutes(expression: string, time: number) {
-  const loaded = useAnswer<{ result: InstantSeries[] }>("query", { query: `sum by (alertname) (count_over_time((${expression})[1w:1m]))`, time });
+  const loaded = useAnswer<{ result: InstantSeries[] }>("query", { query: `sum by (alertname) (count_over_time((${expression})[1w:1m]))`, time, unlisted: true });
   return { ...loaded, byName: new Map(loaded.answer?.data.result.map(({ metric, value }) => [metric.alertname ?? "", Number(value?.[1])])) };
 }
 
@@ -36,7 +36,7 @@ export function AlertFrequency() {
       sorted={[1, true]}
       empty="No alert has fired in the last week."
       columns={[
-        { title: "Alert", order: (row) => row.name, cell: (row) => <PageLink page="alerts" parameters={{ search: row.name }}>{row.name}</PageLink> },
+        { title: "Alert", share: 50, order: (row) => row.name, cell: (row) => <PageLink page="alerts" parameters={{ search: row.name }}><Wrapped text={row.name} /></PageLink> },
         { title: "Times fired", isNumber: true, order: (row) => row.times, cell: (row) => whole(row.times) },
         { title: "Average length", isNumber: true, order: (row) => row.length, cell: (row) => roughDuration(row.length) },
       ]}

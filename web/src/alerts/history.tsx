@@ -3,6 +3,7 @@
 import { useMemo, useState } from "preact/hooks";
 
 import type { AlertingRule, QueryResult, RangeSeries } from "../api/types.ts";
+import { useDeclaredUnits } from "../chart/declared-units.ts";
 import { Legend } from "../chart/legend.tsx";
 import { LineChart } from "../chart/line-chart.tsx";
 import { lastRange, type Range, toPlot } from "../chart/plot.ts";
@@ -12,6 +13,7 @@ import { parseDuration } from "../text/duration.ts";
 import { type Node, threshold, toText } from "../text/expression.ts";
 import { count } from "../text/number.ts";
 import { quote } from "../text/series.ts";
+import { unitOf } from "../text/unit.ts";
 
 const POINTS = 300;
 
@@ -25,9 +27,11 @@ export function AlertHistory({ rule }: { rule: AlertingRule }) {
   }, [length, now]);
   const tree = useAnswer<Node>("parse_query", { query: rule.query }).answer?.data;
   const limit = tree && threshold(tree);
-  const values = useAnswer<QueryResult>(tree ? "query_range" : null, { query: limit ? toText(limit.lhs) : rule.query, ...range });
-  const bounds = useAnswer<QueryResult>(limit ? "query_range" : null, { query: limit ? toText(limit.rhs) : "", ...range });
-  const firing = useAnswer<QueryResult>("query_range", { query: `count(ALERTS{alertname=${quote(rule.name)}, alertstate="firing"})`, ...range });
+  const declared = useDeclaredUnits(tree);
+  const unit = tree ? unitOf(limit?.lhs ?? tree, declared) : null;
+  const values = useAnswer<QueryResult>(tree ? "query_range" : null, { query: limit ? toText(limit.lhs) : rule.query, ...range, unlisted: true });
+  const bounds = useAnswer<QueryResult>(limit ? "query_range" : null, { query: limit ? toText(limit.rhs) : "", ...range, unlisted: true });
+  const firing = useAnswer<QueryResult>("query_range", { query: `count(ALERTS{alertname=${quote(rule.name)}, alertstate="firing"})`, ...range, unlisted: true });
 
   const plot = useMemo(() => {
     const lines = toPlot((values.answer?.data.result ?? []) as RangeSeries[], range).lines;
@@ -42,8 +46,8 @@ export function AlertHistory({ rule }: { rule: AlertingRule }) {
         <span class="quiet">Fired {count(periods.length, "time")} (coloured)</span>
       </div>
       <Failure error={values.error ?? bounds.error ?? firing.error} />
-      <LineChart label={`History of ${rule.name}`} plot={plot} periods={periods} chosen={chosen} height={220} />
-      <Legend lines={plot.lines} chosen={chosen} choose={choose} />
+      <LineChart label={`History of ${rule.name}`} plot={plot} unit={unit} periods={periods} chosen={chosen} height={220} />
+      <Legend lines={plot.lines} unit={unit} chosen={chosen} choose={choose} />
     </div>
   );
 }

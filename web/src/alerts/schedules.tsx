@@ -1,6 +1,6 @@
 /** Silences that are repeated every week. */
 
-import { Failure } from "../parts/basics.tsx";
+import { Code, Failure } from "../parts/basics.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import type { Loaded } from "../state/answer.ts";
 import { formatTime, readTime } from "../text/time.ts";
@@ -60,7 +60,7 @@ export function Schedules({ loaded, remove }: { loaded: Loaded<Scheduled[]>; rem
         rows={loaded.answer.data}
         name={({ id }) => id}
         columns={[
-          { title: "Alerts", cell: ({ schedule, error }) => (schedule ? <code>{matchersText(schedule.matchers)}</code> : <span class="bad">{error}</span>) },
+          { title: "Alerts", share: 30, cell: ({ schedule, error }) => (schedule ? <Code text={matchersText(schedule.matchers)} /> : <span class="bad">{error}</span>) },
           { title: "When", cell: ({ schedule: it }) => it && `${it.weekdays.join(", ")} at ${it.start} ${it.timeZone}, for ${it.duration}` },
           { title: "Next", order: ({ next }) => next ?? "", cell: ({ next }) => next && formatTime(readTime(next) ?? 0) },
           { title: "Comment", cell: ({ schedule }) => schedule?.comment },

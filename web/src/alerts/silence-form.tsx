@@ -54,14 +54,14 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
       <fieldset>
         <legend>Alerts with these labels</legend>
         {matchers.map((matcher, index) => (
-          <div key={index} class="controls">
-            <input aria-label="Label" value={matcher.name} onInput={(event) => change(index, { name: event.currentTarget.value.trim() })} />
+          <div key={index} class="matcher">
+            <input aria-label="Label" autocapitalize="off" value={matcher.name} onInput={(event) => change(index, { name: event.currentTarget.value.trim() })} />
             <select aria-label="Operator" value={operator(matcher)} onChange={(event) => change(index, fromOperator(event.currentTarget.value))}>
               {["=", "!=", "=~", "!~"].map((each) => (
                 <option key={each}>{each}</option>
               ))}
             </select>
-            <input aria-label="Value" size={30} value={matcher.value} onInput={(event) => change(index, { value: event.currentTarget.value })} />
+            <input aria-label="Value" autocapitalize="off" value={matcher.value} onInput={(event) => change(index, { value: event.currentTarget.value })} />
             <button type="button" aria-label={`Remove the matcher for ${matcher.name}`} onClick={() => setMatchers(matchers.toSpliced(index, 1))}>
               ×
             </button>
@@ -77,7 +77,7 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
         </label>
         {weekly ? <WeeklyInput value={weekly} change={setWeekly} /> : <TimeInput label="From" value={start} change={setStart} />}
         <label>
-          for <input size={5} value={length} list="lengths" onInput={(event) => setLength(event.currentTarget.value)} />
+          for <input class="duration" autocapitalize="off" value={length} list="lengths" onInput={(event) => setLength(event.currentTarget.value)} />
         </label>
         <datalist id="lengths">
           {LENGTHS.map((each) => (
@@ -93,10 +93,10 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
         )}
       </div>
       <div class="controls">
-        <label>
+        <label class="field">
           Your name <input required value={author} onInput={(event) => setAuthor(event.currentTarget.value)} />
         </label>
-        <label class="wide">
+        <label class="field">
           Comment <input required size={50} value={comment} onInput={(event) => setComment(event.currentTarget.value)} />
         </label>
         <button type="submit" class="main" disabled={wrong !== ""}>
@@ -110,7 +110,7 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
         <details open={found.length > 0}>
           <summary>{found.length ? `Mutes ${count(found.length, "alert")} of now` : "No alert of now has these labels"}</summary>
           {found.slice(0, 50).map((alert) => (
-            <div key={JSON.stringify(alert.labels)}>
+            <div key={JSON.stringify(alert.labels)} class="muted-alert">
               <LabelList labels={alert.labels} />
             </div>
           ))}

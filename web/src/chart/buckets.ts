@@ -1,13 +1,12 @@
 /** Histograms over time as rows of buckets. */
 
 import type { RangeSeries } from "../api/types.ts";
-import { short } from "../text/number.ts";
 import { type Range, timesOf } from "./plot.ts";
 
 export interface Buckets {
   times: number[];
   /** The bounds of each row, the smallest first. */
-  rows: { name: string; counts: number[] }[];
+  rows: { from: number; to: number; counts: number[] }[];
 }
 
 /** Rows from native histograms, or from series with the label `le`. `null`: there are neither. */
@@ -32,7 +31,7 @@ export function toBuckets(result: RangeSeries[], range: Range): Buckets | null {
   }
   if (rows.size === 0) return null;
   const sorted = [...rows.values()].sort((a, b) => a.to - b.to || a.from - b.from);
-  return { times, rows: sorted.map(({ from, to, counts }) => ({ name: `${short(from)} to ${short(to)}`, counts })) };
+  return { times, rows: sorted };
 }
 
 interface Bound {

@@ -1,11 +1,19 @@
 /** The lines of a chart by name. A click shows one line alone, with Ctrl it adds or removes one. */
 
+import { useMemo } from "preact/hooks";
+
 import { useGrowing } from "../parts/growing.tsx";
 import { SeriesName } from "../parts/basics.tsx";
-import { short } from "../text/number.ts";
+import type { Unit } from "../text/unit.ts";
+import { notationOf } from "./notation.ts";
 import type { Line } from "./plot.ts";
 
-export function Legend({ lines, chosen, choose }: { lines: Line[]; chosen: ReadonlySet<string>; choose: (names: Set<string>) => void }) {
+export function Legend({ lines, unit, chosen, choose }: { lines: Line[]; unit: Unit | null; chosen: ReadonlySet<string>; choose: (names: Set<string>) => void }) {
+  const write = useMemo(() => {
+    const values = lines.map(last).filter((value) => value !== null);
+    const notation = notationOf(unit, values.reduce((most, value) => Math.max(most, Math.abs(value)), 0)).together(values);
+    return (value: number | null) => (value === null ? "" : notation(value));
+  }, [lines, unit?.base, unit?.isPerSecond]);
   const { shown, end } = useGrowing(lines, null, 50);
   const click = (name: string, isAdded: boolean) => {
     const next = isAdded ? new Set(chosen) : new Set<string>();
@@ -25,7 +33,7 @@ export function Legend({ lines, chosen, choose }: { lines: Line[]; chosen: Reado
         >
           <i class={line.isDashed ? "dashed" : ""} style={{ background: line.colour }} />
           <SeriesName labels={line.labels} />
-          <span class="quiet">{last(line)}</span>
+          <span class="last">{write(last(line))}</span>
         </button>
       ))}
       {end}
@@ -33,7 +41,6 @@ export function Legend({ lines, chosen, choose }: { lines: Line[]; chosen: Reado
   );
 }
 
-function last(line: Line): string {
-  const value = line.values.findLast((each) => each !== null);
-  return value == null ? "" : short(value);
+function last(line: Line): number | null {
+  return line.values.findLast((each) => each !== null) ?? null;
 }

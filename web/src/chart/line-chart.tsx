@@ -1,16 +1,20 @@
 /** Lines over time. */
 
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 
 import type { Exemplar } from "../api/types.ts";
 import { LabelList, SeriesName } from "../parts/basics.tsx";
+import { useWidth } from "../parts/width.ts";
 import { useSettings } from "../state/settings.ts";
-import { short } from "../text/number.ts";
 import { formatTime } from "../text/time.ts";
-import { themeColour } from "./colours.ts";
+import type { Unit } from "../text/unit.ts";
+import { themeColour, useTheme } from "./colours.ts";
+import { extentOf, limits } from "./extent.ts";
+import { type Notation, notationOf, written } from "./notation.ts";
 import { isolated, type Line, type Plot, stack } from "./plot.ts";
 import { drawRaster } from "./raster.ts";
+import { tipPlace } from "./tip.ts";
 
 export interface ChartOptions {
   isStacked?: boolean;
@@ -24,6 +28,7 @@ export interface ChartOptions {
 
 interface Props extends ChartOptions {
   plot: Plot;
+  unit: Unit | null;
   /** The lines that are drawn; all if it is empty. */
   chosen?: ReadonlySet<string>;
   zoom?: (start: number, end: number) => void;
@@ -39,9 +44,24 @@ const TICKS: uPlot.Axis.Values = [
   [28 * 86400, "{MMM}", "\n{YYYY}", null, null, null, null, null, 1],
   [86400, "{MM}-{DD}", "\n{YYYY}", null, null, null, null, null, 1],
   [60, "{HH}:{mm}", "\n{YYYY}-{MM}-{DD}", null, "\n{MM}-{DD}", null, null, null, 1],
-  [1, ":{ss}", "\n{YYYY}-{MM}-{DD} {HH}:{mm}", null, "\n{MM}-{DD} {HH}:{mm}", null, "\n{HH}:{mm}", null, 1],
-  [0.001, ":{ss}.{fff}", "\n{YYYY}-{MM}-{DD} {HH}:{mm}", null, "\n{MM}-{DD} {HH}:{mm}", null, "\n{HH}:{mm}", null, 1],
+  [1, "{HH}:{mm}:{ss}", "\n{YYYY}-{MM}-{DD}", null, "\n{MM}-{DD}", null, null, null, 1],
+  [0.001, ":{ss}.{fff}", "\n{HH}:{mm}", null, "\n{HH}:{mm}", null, "\n{HH}:{mm}", null, 1],
 ];
+const FONT = "12px system-ui, sans-serif";
+/** The least distance of two times on the axis in pixels, which is more than the width of a date. */
+const TIME_SPACE = 76;
+/** The distances of ticks in seconds. The library's own have gaps that leave a narrow chart with one time. */
+const TIME_STEPS = [
+  [0.001, 10, 100, 200, 500],
+  [1, 1, 2, 5, 10, 15, 20, 30],
+  [60, 1, 2, 3, 5, 10, 15, 20, 30],
+  [3600, 1, 2, 3, 4, 6, 8, 12],
+  [86400, 1, 2, 3, 5, 7, 10, 15],
+  [30 * 86400, 1, 2, 3, 4, 6],
+  [365 * 86400, 1, 2, 5, 10, 25, 100],
+].flatMap(([unit = 1, ...counts]) => counts.map((count) => count * unit));
+/** The seconds above and below a point in time that does not change. */
+const TIME_MARGIN = 3600;
 
 /** With more lines than this, they are one pixel wide. */
 const MAX_WIDE_LINES = 50;
@@ -51,21 +71,26 @@ const MAX_FOCUSED_POINTS = 100_000;
 const UNDRAWN: uPlot.Series = { paths: () => null, points: { show: false } };
 
 export function LineChart(props: Props) {
-  const { plot, chosen, isStacked = false, isLogarithmic = false, fromZero = false, periods, exemplars, height = 320 } = props;
+  const { plot, unit, chosen, isStacked = false, isLogarithmic = false, fromZero = false, periods, exemplars, height = 320 } = props;
   const place = useRef<HTMLDivElement>(null);
   const zoom = useRef(props.zoom);
   zoom.current = props.zoom;
   const [found, show] = useState<Found | null>(null);
-  const { zone, theme } = useSettings();
+  const { zone } = useSettings();
+  const theme = useTheme();
   const width = useWidth(place);
+  const { lines, columns, extent } = useMemo(() => {
+    const lines = chosen?.size ? plot.lines.filter((line) => chosen.has(line.name)) : plot.lines;
+    const columns = isStacked ? stack(lines) : lines.map((line) => line.values);
+    return { lines, columns, extent: extentOf(columns) };
+  }, [plot, chosen, isStacked]);
+  const notation = useMemo(() => notationOf(unit, Math.max(-extent.low, extent.high)), [unit?.base, unit?.isPerSecond, extent]);
 
   useLayoutEffect(() => {
     if (!place.current || width === 0) return;
-    const lines = chosen?.size ? plot.lines.filter((line) => chosen.has(line.name)) : plot.lines;
-    const columns = isStacked ? stack(lines) : lines.map((line) => line.values);
     const element = place.current;
     const token = (name: string) => themeColour(element, name);
-    const axis = { stroke: token("--quiet"), grid: { stroke: token("--line"), width: 1 }, ticks: { stroke: token("--line"), width: 1 } };
+    const axis = { font: FONT, stroke: token("--quiet"), grid: { stroke: token("--line"), width: 1 }, ticks: { stroke: token("--line"), width: 1, size: 5 } };
     const isSmall = plot.times.length * lines.length < MAX_FOCUSED_POINTS;
     const isRaster = !isSmall && !isStacked && lines.length > MAX_WIDE_LINES;
     const drawn = isLogarithmic ? columns.map((column) => column.map((value) => (value != null && value > 0 ? value : null))) : columns;
@@ -74,7 +99,7 @@ export function LineChart(props: Props) {
       const { left = -1, top = -1, idx } = chart.cursor;
       if (left < 0 || idx == null) return show(null);
       const exemplar = exemplars?.find((each) => Math.hypot(chart.valToPos(each.timestamp, "x") - left, exemplarTop(chart, each) - top) < 8);
-      if (exemplar) return show({ exemplar, left, top });
+      if (exemplar) return show({ exemplar, left: left + chart.over.offsetLeft, top });
       let best = Infinity;
       let nearest = -1;
       columns.forEach((column, index) => {
@@ -84,7 +109,7 @@ export function LineChart(props: Props) {
       });
       const line = lines[nearest];
       const value = line?.values[idx];
-      show(line && value != null ? { line, time: plot.times[idx] ?? 0, value, left, top } : null);
+      show(line && value != null ? { line, time: plot.times[idx] ?? 0, value, left: left + chart.over.offsetLeft, top } : null);
     };
 
     const chart = new uPlot(
@@ -105,10 +130,12 @@ export function LineChart(props: Props) {
           x: { time: true, range: [plot.times[0] ?? 0, plot.times.at(-1) ?? 1] },
           y: {
             distr: isLogarithmic ? 3 : 1,
-            range: isLogarithmic ? undefined : (_, low, high) => limits(low, high, fromZero || isStacked),
+            range: isLogarithmic ? undefined : () => limits(extent, fromZero || isStacked, notation.isTime ? TIME_MARGIN : undefined),
           },
         },
-        axes: [{ ...axis, values: TICKS }, { ...axis, size: 64, values: (_, ticks) => ticks.map((tick) => (tick == null ? "" : short(tick))) }],
+        // Half of a date may stand on each side of the plotting area.
+        padding: [10, TIME_SPACE / 2, 0, 0],
+        axes: [{ ...axis, values: TICKS, incrs: TIME_STEPS, space: TIME_SPACE, size: 44 }, { ...axis, ...valueAxis(notation, isLogarithmic, height) }],
         series: [{}, ...lines.map((line, index) => (isRaster ? UNDRAWN : seriesOptions(line, columns[index] ?? [], isStacked, lines.length)))],
         bands: isStacked ? lines.slice(1).map((_, index) => ({ series: [index + 2, index + 1] as [number, number] })) : [],
         hooks: {
@@ -131,11 +158,11 @@ export function LineChart(props: Props) {
       show(null);
       chart.destroy();
     };
-  }, [plot, chosen, width, height, isStacked, isLogarithmic, fromZero, periods, exemplars, zone, theme]);
+  }, [columns, notation, width, height, isStacked, isLogarithmic, fromZero, periods, exemplars, zone, theme]);
 
   return (
     <div class="chart" ref={place} role="img" aria-label={props.label}>
-      {found && <Tip found={found} width={width} />}
+      {found && <Tip found={found} width={width} notation={notation} />}
     </div>
   );
 }
@@ -152,24 +179,24 @@ function seriesOptions(line: Line, column: (number | null)[], isStacked: boolean
   };
 }
 
-/** The width of an element, which follows that of the window. */
-function useWidth(place: { current: HTMLElement | null }): number {
-  const [width, setWidth] = useState(0);
-  useEffect(() => {
-    if (!place.current) return;
-    const watcher = new ResizeObserver(([entry]) => entry && setWidth(Math.floor(entry.contentRect.width)));
-    watcher.observe(place.current);
-    return () => watcher.disconnect();
-  }, []);
-  return width;
-}
-
-/** The range of values, with some space, and not too small for a constant. */
-function limits(low: number | null, high: number | null, fromZero: boolean): [number, number] {
-  let [from, to] = [low ?? 0, high ?? 1];
-  if (fromZero) [from, to] = [Math.min(0, from), Math.max(0, to)];
-  const space = (to - from) * 0.05 || Math.abs(to) * 0.1 || 1;
-  return [fromZero && from === 0 ? 0 : from - space, fromZero && to === 0 ? 0 : to + space];
+/** The axis of values, as wide as its longest text. */
+function valueAxis(notation: Notation, isLogarithmic: boolean, height: number): uPlot.Axis {
+  const size: uPlot.Axis.Size = ({ ctx }, texts) => {
+    ctx.save();
+    ctx.font = FONT;
+    const longest = Math.max(0, ...(texts ?? []).map((text) => ctx.measureText(text ?? "").width));
+    ctx.restore();
+    return Math.max(TIME_SPACE / 2, Math.ceil(longest) + 14);
+  };
+  if (isLogarithmic) return { size, values: (_, ticks) => ticks.map((tick) => (tick == null ? "" : written(notation, tick))) };
+  let ticks = new Map<number, string>();
+  const splits: uPlot.Axis.Splits = (_, __, low, high) => {
+    ticks = notation.ticks(low, high, Math.max(3, (height - 50) / 36));
+    return [...ticks.keys()];
+  };
+  // The library draws no axis unless it accepts one of these steps, which are not used. Below 5, it accepts only its own.
+  const incrs: uPlot.Axis.Incrs = (_, __, low, high) => [Math.max(5, high - low)];
+  return { size, splits, incrs, space: 1, values: (_, values) => values.map((value) => ticks.get(value) ?? "") };
 }
 
 function drawPeriods(chart: uPlot, periods: readonly (readonly [number, number])[], colour: string): void {
@@ -209,15 +236,14 @@ function drawExemplars(chart: uPlot, exemplars: readonly Exemplar[], colour: str
   ctx.restore();
 }
 
-function Tip({ found, width }: { found: Found; width: number }) {
-  const isRight = found.left > width / 2;
-  const style = { top: `${found.top + 14}px`, [isRight ? "right" : "left"]: `${isRight ? width - found.left - 50 : found.left + 80}px` };
+function Tip({ found, width, notation }: { found: Found; width: number; notation: Notation }) {
   return (
-    <div class="tip" style={style}>
+    <div class="tip" style={tipPlace(found.left, found.top, width)}>
       {"line" in found ? (
         <>
           <div>
-            <i style={{ background: found.line.colour }} /> <b>{String(found.value)}</b>
+            <i style={{ background: found.line.colour }} /> <b>{written(notation, found.value)}</b>{" "}
+            {written(notation, found.value) !== String(found.value) && <span class="quiet">{found.value}</span>}
           </div>
           <div class="quiet">{formatTime(found.time)}</div>
           <SeriesName labels={found.line.labels} />

@@ -1,6 +1,6 @@
 /** The Alertmanagers that get alerts. */
 
-import { Failure, State } from "../parts/basics.tsx";
+import { Failure, State, Wrapped } from "../parts/basics.tsx";
 import { useAnswer } from "../state/answer.ts";
 
 interface Alertmanagers {
@@ -20,13 +20,13 @@ export default function AlertmanagersPage() {
           <li key={url}>
             <State kind="good">gets alerts</State>{" "}
             <a href={new URL("../..", url).href} target="_blank" rel="noreferrer">
-              {url}
+              <Wrapped text={url} />
             </a>
           </li>
         ))}
         {droppedAlertmanagers.map(({ url }) => (
           <li key={url}>
-            <State kind="quiet">dropped by relabelling</State> {url}
+            <State kind="quiet">dropped by relabelling</State> <Wrapped text={url} />
           </li>
         ))}
       </ul>

@@ -3,17 +3,21 @@
 import { useMemo, useState } from "preact/hooks";
 
 import type { Alert, AlertingRule, Labels, RuleGroup } from "../api/types.ts";
+import { countAlerts, isWatchdog } from "../alerts/counting.ts";
 import { Delivery } from "../alerts/delivery.tsx";
 import { AlertFrequency } from "../alerts/frequency.tsx";
 import { AlertHistory } from "../alerts/history.tsx";
 import { type ManagedAlert, type Muting, mutingOf } from "../alerts/muting.ts";
-import { Ago, Failure, Filter, LabelList, LinkedText, matcher, PageLink, queryParameters, Remarks, State } from "../parts/basics.tsx";
+import { Ago, Code, Failure, Filter, LabelList, LinkedText, PageLink, queryParameters, Remarks, State, Wrapped } from "../parts/basics.tsx";
 import { Disclosure } from "../parts/disclosure.tsx";
+import { NoMatch, Nothing, Toggles } from "../parts/filters.tsx";
 import { GrowingTable, useGrowing } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
-import { useParameter } from "../state/location.ts";
+import { usePublishedCount } from "../state/counts.ts";
+import { useListParameter, useParameter } from "../state/location.ts";
 import { formatDuration } from "../text/duration.ts";
-import { count, short } from "../text/number.ts";
+import { search } from "../text/filter.ts";
+import { count, plain, whole } from "../text/number.ts";
 import { selector } from "../text/series.ts";
 
 const STATES = ["firing", "pending", "inactive", "unknown"] as const;
@@ -22,45 +26,39 @@ const KINDS = { firing: "bad", pending: "warning", inactive: "good", unknown: "q
 interface Row {
   rule: AlertingRule;
   group: RuleGroup;
+  /** The alerts of the rule that pass the filters. */
+  alerts: Alert[];
 }
 
 export default function AlertsPage() {
   const { answer, error, again } = useAnswer<{ groups: RuleGroup[] }>("rules", { type: "alert", lint: true }, 15);
   const managed = useAnswer<ManagedAlert[]>("alertmanagers/alerts", {}, 30);
   const [filter, setFilter] = useParameter("search");
-  const [state, setState] = useParameter("state");
+  const [states, setStates] = useListParameter("state", STATES);
   const [week, setWeek] = useParameter("week");
   const rows = useMemo(() => {
-    const all = (answer?.data.groups ?? []).flatMap((group) => group.rules.map((rule): Row => ({ rule: rule as AlertingRule, group })));
-    return all.sort((a, b) => STATES.indexOf(a.rule.state) - STATES.indexOf(b.rule.state));
+    const all = (answer?.data.groups ?? []).flatMap((group) => (group.rules as AlertingRule[]).map((rule): Row => ({ rule, group, alerts: rule.alerts ?? [] })));
+    const rank = ({ rule }: Row) => (isWatchdog(rule.name) && rule.state === "firing" ? 1.5 : STATES.indexOf(rule.state));
+    return all.sort((a, b) => rank(a) - rank(b));
   }, [answer]);
-  const matches = matcher(filter);
-  const wanted = state ? state.split(",") : [];
-  const found = rows.filter(
-    ({ rule, group }) =>
-      (wanted.length === 0 || wanted.includes(rule.state)) &&
-      matches([rule.name, rule.query, group.name, group.file, ...(rule.alerts ?? [rule]).map((each) => Object.values(each.labels).join(" "))].join(" ")),
-  );
-  const { shown, end } = useGrowing(found, filter + state);
-  const toggle = (name: string) => setState((wanted.includes(name) ? wanted.filter((each) => each !== name) : [...wanted, name]).join(","));
+  const found = useMemo(() => narrow(rows, filter, states), [rows, filter, states.join()]);
+  const { shown, end } = useGrowing(found, filter + states.join());
+  // A rule is inactive, and an alert is pending or firing.
+  const number = (state: (typeof STATES)[number]) =>
+    state === "firing" || state === "pending" ? countAlerts(rows.flatMap((row) => row.alerts), state) : rows.filter((row) => row.rule.state === state).length;
+  usePublishedCount("firing", answer && number("firing"));
+  const offered = STATES.filter((state) => state !== "unknown" || states.includes(state) || number(state) > 0);
   return (
     <>
       <div class="controls">
         <h1>Alerts</h1>
-        <Filter value={filter} change={setFilter} placeholder="Name, label, group, expression" />
-        <span class="choice" role="group" aria-label="State">
-          {STATES.filter((name) => name !== "unknown" || rows.some((row) => row.rule.state === name)).map((name) => (
-            <button key={name} type="button" aria-pressed={wanted.includes(name)} onClick={() => toggle(name)}>
-              {rows.filter((row) => row.rule.state === name).length} {name}
-            </button>
-          ))}
-        </span>
+        <Filter value={filter} change={setFilter} placeholder="Name, text, or severity=critical" />
+        <Toggles label="State" values={states} options={offered.map((state) => [state, `${whole(number(state))} ${state}`])} change={setStates} />
         <span class="choice">
           <button type="button" aria-pressed={week !== ""} onClick={() => setWeek(week ? "" : "1")}>
             Last week
           </button>
         </span>
-        <PageLink page="silences">Silences</PageLink>
       </div>
       <Failure error={error} again={again} />
       <Remarks warnings={answer?.warnings} infos={answer?.infos} />
@@ -69,36 +67,61 @@ export default function AlertsPage() {
         <RuleView key={`${row.group.file};${row.group.name};${row.rule.name};${selector(row.rule.labels)};${row.rule.query}`} {...row} managed={managed.answer?.data ?? []} />
       ))}
       {end}
-      {answer && rows.length === 0 && <p class="quiet">There are no alerting rules. The configuration names them in rule_files.</p>}
-      {rows.length > 0 && found.length === 0 && <p class="quiet">No alert matches.</p>}
+      {answer && rows.length === 0 && <Nothing what="alerting rules">The configuration names them in rule_files.</Nothing>}
+      {rows.length > 0 && found.length === 0 && <NoMatch what="alert" />}
     </>
   );
 }
 
-function RuleView({ rule, group, managed }: Row & { managed: ManagedAlert[] }) {
-  const [isOpen, open] = useState(rule.state === "firing");
+/** The rules with the alerts that pass the filters. A rule without alerts passes by its own labels and state. */
+function narrow(rows: Row[], filter: string, states: string[]): Row[] {
+  const items = rows.flatMap((row) => (row.alerts.length ? row.alerts : [undefined]).map((alert) => ({ row, alert })));
+  const inState = items.filter(({ row, alert }) => states.length === 0 || states.includes((alert ?? row.rule).state));
+  const passed = search(filter, inState, ({ row: { rule, group }, alert }) => ({
+    texts: [rule.query, group.name, group.file, rule.lastError, ...Object.values((alert ?? rule).annotations)],
+    labels: { alertname: rule.name, ...(alert ?? rule).labels },
+  }));
+  const found = new Map<Row, Row>();
+  for (const { row, alert } of passed) {
+    const narrowed = found.get(row) ?? { ...row, alerts: [] };
+    found.set(row, narrowed);
+    if (alert) narrowed.alerts.push(alert);
+  }
+  return [...found.values()];
+}
+
+function RuleView({ rule, group, alerts, managed }: Row & { managed: ManagedAlert[] }) {
+  const [isOpen, open] = useState(rule.state === "firing" && !isWatchdog(rule.name));
   const [hasHistory, showHistory] = useState(false);
-  const alerts = rule.alerts ?? [];
+  const all = rule.alerts?.length ?? 0;
   const mutings = useMemo(() => new Map(alerts.map((alert) => [alert, mutingOf(alert.labels, managed)])), [alerts, managed]);
   const muted = [...mutings.values()].filter((muting) => muting?.isMuted).length;
   return (
     <details class="rule" open={isOpen} onToggle={(event) => open(event.currentTarget.open)}>
       <summary>
-        <State kind={KINDS[rule.state]}>{rule.state}</State> <b>{rule.name}</b> <LabelList labels={rule.labels} />{" "}
-        {alerts.length > 0 && <span class="quiet">{count(alerts.length, "alert")}</span>} {muted > 0 && <State kind="quiet">{muted} muted</State>}
-        <span class="quiet right">{group.name}</span>
+        {isWatchdog(rule.name) && rule.state === "firing" ? <State kind="good">always fires</State> : <State kind={KINDS[rule.state]}>{rule.state}</State>}
+        <b>
+          <Wrapped text={rule.name} />
+        </b>
+        <LabelList labels={rule.labels} />
+        {all > 0 && <span class="quiet">{`${alerts.length < all ? `${whole(alerts.length)} of ` : ""}${count(all, "alert")}`}</span>}
+        {muted > 0 && <State kind="quiet">{muted} muted</State>}
+        {rule.health === "err" && <State kind="bad">evaluation fails</State>}
+        <span class="quiet aside optional">
+          <Wrapped text={group.name} />
+        </span>
       </summary>
       {isOpen && (
         <div class="body">
           <p>
             <PageLink page="query" parameters={{ ...queryParameters(rule.query), "g0.threshold": "1" }}>
-              <code>{rule.query}</code>
+              <Code text={rule.query} />
             </PageLink>
             {rule.duration > 0 && <span class="quiet"> for {formatDuration(rule.duration)}</span>}
             {rule.keepFiringFor > 0 && <span class="quiet"> keeps firing for {formatDuration(rule.keepFiringFor)}</span>}
             <span class="quiet">
               {" "}
-              · {group.file} · evaluated <Ago time={rule.lastEvaluation} />
+              · <Wrapped text={group.file} /> · evaluated <Ago time={rule.lastEvaluation} />
             </span>{" "}
             <button type="button" aria-pressed={hasHistory} onClick={() => showHistory(!hasHistory)}>
               History
@@ -115,33 +138,30 @@ function RuleView({ rule, group, managed }: Row & { managed: ManagedAlert[] }) {
 }
 
 function AlertTable({ rule, alerts, mutings }: { rule: AlertingRule; alerts: Alert[]; mutings: Map<Alert, Muting | null> }) {
-  const own = ["alertname", ...Object.keys(rule.labels)];
+  // A label of the rule with a template has another value in each alert.
+  const own = (alert: Alert) => ["alertname", ...Object.keys(rule.labels).filter((name) => rule.labels[name] === alert.labels[name])];
   return (
     <GrowingTable
       label={`Alerts of ${rule.name}`}
       rows={alerts}
       name={(alert) => selector(alert.labels)}
+      below={(alert) => (
+        <>
+          <Annotations annotations={alert.annotations} />
+          <Disclosure title="Notifications">
+            <Delivery alert={alert} />
+          </Disclosure>
+        </>
+      )}
       columns={[
-        {
-          title: "Alert",
-          order: (alert) => selector(alert.labels),
-          cell: (alert) => (
-            <>
-              <LabelList labels={alert.labels} without={own} />
-              <Annotations annotations={alert.annotations} />
-              <Disclosure title="Notifications">
-                <Delivery alert={alert} />
-              </Disclosure>
-            </>
-          ),
-        },
+        { title: "Alert", share: 55, order: (alert) => selector(alert.labels), cell: (alert) => <LabelList labels={alert.labels} without={own(alert)} /> },
         { title: "State", order: (alert) => alert.state, cell: (alert) => <AlertState alert={alert} muting={mutings.get(alert) ?? null} /> },
         { title: "Since", order: (alert) => alert.activeAt, cell: (alert) => <Ago time={alert.activeAt} /> },
-        { title: "Value", isNumber: true, order: (alert) => Number(alert.value), cell: (alert) => <span title={String(Number(alert.value))}>{short(Number(alert.value))}</span> },
+        { title: "Value", isNumber: true, order: (alert) => Number(alert.value), cell: (alert) => <span title={String(Number(alert.value))}>{plain(Number(alert.value))}</span> },
         {
           title: "",
           cell: (alert) => (
-            <PageLink page="silences" parameters={{ new: JSON.stringify(alert.labels) }}>
+            <PageLink page="silences" class="button" parameters={{ new: JSON.stringify(alert.labels) }}>
               Silence
             </PageLink>
           ),
@@ -154,20 +174,16 @@ function AlertTable({ rule, alerts, mutings }: { rule: AlertingRule; alerts: Ale
 function AlertState({ alert, muting }: { alert: Alert; muting: Muting | null }) {
   return (
     <>
-      <State kind={KINDS[alert.state]}>{alert.state}</State>
-      {alert.keepFiringSince && <div class="quiet">condition no longer met</div>}
-      {muting?.isMuted && (
-        <div>
-          <State kind="quiet">{muting.reason}</State>
-        </div>
-      )}
-      {muting && muting.receivers.length > 0 && <div class="quiet">to {muting.receivers.join(", ")}</div>}
+      <State kind={KINDS[alert.state]}>{alert.state}</State> {muting?.isMuted && <State kind="quiet">{muting.reason}</State>}{" "}
+      {alert.keepFiringSince && <span class="quiet">although the condition is not met</span>}{" "}
+      {muting && muting.receivers.length > 0 && <span class="quiet">to {muting.receivers.join(", ")}</span>}
     </>
   );
 }
 
 function Annotations({ annotations }: { annotations: Labels }) {
-  const entries = Object.entries(annotations);
+  const rank = (name: string) => (name === "summary" ? 0 : name === "description" ? 1 : 2);
+  const entries = Object.entries(annotations).sort(([a], [b]) => rank(a) - rank(b));
   if (entries.length === 0) return null;
   return (
     <dl class="annotations">

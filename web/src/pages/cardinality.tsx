@@ -3,7 +3,8 @@
 import { useState } from "preact/hooks";
 
 import type { Count, TsdbStatus } from "../api/types.ts";
-import { Failure, Filter, PageLink, queryParameters, Remarks } from "../parts/basics.tsx";
+import { Code, Failure, Filter, PageLink, queryParameters, Remarks, Wrapped } from "../parts/basics.tsx";
+import { TenantRemark } from "../parts/filters.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useParameter } from "../state/location.ts";
@@ -47,14 +48,15 @@ export default function CardinalityPage() {
         columns={[
           {
             title: what,
+            share: 55,
             order: (row) => row.name,
             cell: (row) =>
               narrowing ? (
                 <button type="button" class="plain code" title="Only these series" onClick={() => narrow(narrowing(row.name))}>
-                  {row.name}
+                  <Wrapped text={row.name} />
                 </button>
               ) : (
-                <code>{row.name}</code>
+                <Code text={row.name} />
               ),
           },
           { title: title.startsWith("Memory") ? "Bytes" : "Number", isNumber: true, order: (row) => row.value, cell: (row) => (title.startsWith("Memory") ? bytes(row.value) : whole(row.value)) },
@@ -92,6 +94,7 @@ export default function CardinalityPage() {
               </>
             )}
           </p>
+          {data.headStats.numSeries === 0 && !match && <TenantRemark>has no series.</TenantRemark>}
           <div class="columns">
             {table("Series of each metric", data.seriesCountByMetricName, before?.seriesCountByMetricName, "Metric", (name) => `__name__=${quote(name)}`, {
               title: "Last query",

@@ -3,11 +3,14 @@
 import { useMemo, useState } from "preact/hooks";
 
 import type { Labels, RelabelStep, Targets } from "../api/types.ts";
-import { Choice, Failure, Filter, LabelList, matcher, PageLink, Remarks, State } from "../parts/basics.tsx";
+import { Code, Failure, Filter, LabelList, PageLink, Remarks, State, Wrapped } from "../parts/basics.tsx";
+import { NoMatch, Nothing, PoolChoice, Toggles, usePool } from "../parts/filters.tsx";
 import { useGrowing } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
-import { useParameter } from "../state/location.ts";
+import { useListParameter, useParameter } from "../state/location.ts";
+import { search } from "../text/filter.ts";
 import { whole } from "../text/number.ts";
+import { quote } from "../text/series.ts";
 
 interface Found {
   pool: string;
@@ -17,10 +20,9 @@ interface Found {
 }
 
 export default function DiscoveryPage() {
-  const [pool, setPool] = useParameter("scrapePool");
+  const pool = usePool();
   const [filter, setFilter] = useParameter("search");
-  const [state, setState] = useParameter("state", "any");
-  const pools = useAnswer<{ scrapePools: string[] }>("scrape_pools");
+  const [state, setState] = useListParameter("state", ["active", "dropped"]);
   const { answer, error, again } = useAnswer<Targets>("targets", { state: "any", scrapePool: pool || undefined }, 30);
   const all = useMemo((): Found[] => {
     const { activeTargets = [], droppedTargets = [] } = answer?.data ?? {};
@@ -30,10 +32,9 @@ export default function DiscoveryPage() {
     ];
   }, [answer]);
   const found = useMemo(() => {
-    const matches = matcher(filter);
-    const isWanted = (target: Found) => state === "any" || (state === "dropped") === (target.labels === null);
-    return all.filter((target) => isWanted(target) && (!filter || matches([target.pool, ...Object.entries(target.discovered).flat()].join(" "))));
-  }, [all, filter, state]);
+    const wanted = all.filter((target) => state.length === 0 || state.includes(target.labels ? "active" : "dropped"));
+    return search(filter, wanted, (target) => ({ texts: [target.pool], labels: { ...target.discovered, ...target.labels } }));
+  }, [all, filter, state.join()]);
   const { shown, end } = useGrowing(found, pool + filter + state, 50);
   const counted = Object.values(answer?.data.droppedTargetCounts ?? {}).reduce((a, b) => a + b, 0);
   const dropped = all.filter((target) => target.labels === null).length;
@@ -41,20 +42,9 @@ export default function DiscoveryPage() {
     <>
       <div class="controls">
         <h1>Service discovery</h1>
-        <label>
-          Pool{" "}
-          <select value={pool} onChange={(event) => setPool(event.currentTarget.value)}>
-            <option value="">all</option>
-            {pools.answer?.data.scrapePools.map((name) => <option key={name}>{name}</option>)}
-          </select>
-        </label>
-        <Filter value={filter} change={setFilter} placeholder="Address, pod, any discovered label" />
-        <Choice
-          label="State"
-          value={state}
-          options={[["any", "All"], ["active", `${whole(all.length - dropped)} scraped`], ["dropped", `${whole(counted)} dropped`]]}
-          change={setState}
-        />
+        <PoolChoice />
+        <Filter value={filter} change={setFilter} placeholder="Address, pod, or any label=value" />
+        <Toggles label="State" values={state} options={[["active", `${whole(all.length - dropped)} scraped`], ["dropped", `${whole(counted)} dropped`]]} change={setState} />
       </div>
       <p class="quiet">If a target is in no list, service discovery has not found it: check the pool's configuration, and the permissions of the scraper.</p>
       <Failure error={error} again={again} />
@@ -64,7 +54,7 @@ export default function DiscoveryPage() {
       ))}
       {end}
       {counted > dropped && !pool && <p class="quiet">{whole(counted - dropped)} dropped targets are not listed. Choose a pool to see more.</p>}
-      {answer && found.length === 0 && <p class="quiet">No target matches.</p>}
+      {answer && found.length === 0 && (all.length || pool ? <NoMatch what="target" /> : <Nothing what="targets" />)}
     </>
   );
 }
@@ -76,7 +66,13 @@ function Target({ target }: { target: Found }) {
   return (
     <details class="rule" onToggle={(event) => open(event.currentTarget.open)}>
       <summary>
-        {target.labels ? <State kind="good">scraped</State> : <State kind="quiet">dropped</State>} <b>{address || about || "no address"}</b> <span class="quiet">{target.pool}</span>{" "}
+        {target.labels ? <State kind="good">scraped</State> : <State kind="quiet">dropped</State>}
+        <b>
+          <Wrapped text={address || about || "no address"} />
+        </b>
+        <span class="quiet">
+          <Wrapped text={target.pool} />
+        </span>
         {target.labels ? <LabelList labels={target.labels} without={["job"]} /> : about && <span class="quiet">{about}</span>}
       </summary>
       {isOpen && <Steps target={target} />}
@@ -97,7 +93,7 @@ function Steps({ target }: { target: Found }) {
       <ol class="steps">
         {steps.map((step, index) => (
           <li key={index}>
-            <code>{ruleText(step.rule)}</code> {step.keep ? <Changes before={inputs[index] ?? {}} after={step.output} /> : <State kind="bad">drops the target</State>}
+            <Code text={ruleText(step.rule)} /> {step.keep ? <Changes before={inputs[index] ?? {}} after={step.output} /> : <State kind="bad">drops the target</State>}
           </li>
         ))}
       </ol>
@@ -106,7 +102,7 @@ function Steps({ target }: { target: Found }) {
       )}
       {target.labels && (
         <p>
-          <PageLink page="targets" parameters={{ scrapePool: target.pool, search: target.labels.instance ?? "" }}>
+          <PageLink page="targets" parameters={{ pool: target.pool, search: `instance=${quote(target.labels.instance ?? "")}` }}>
             Its scrapes
           </PageLink>
         </p>
@@ -129,7 +125,7 @@ function Changes({ before, after }: { before: Labels; after: Labels }) {
   if (Object.keys(changed).length + removed.length === 0) return <span class="quiet">changes nothing</span>;
   return (
     <>
-      <LabelList labels={changed} /> {removed.length > 0 && <span class="quiet">removes {removed.join(", ")}</span>}
+      <LabelList labels={changed} /> {removed.length > 0 && <span class="quiet">removes <Wrapped text={removed.join(", ")} /></span>}
     </>
   );
 }

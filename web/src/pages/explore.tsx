@@ -5,13 +5,15 @@ import { useMemo, useState } from "preact/hooks";
 import type { Metadata, QueryResult, RangeSeries } from "../api/types.ts";
 import { LineChart } from "../chart/line-chart.tsx";
 import { lastRange, type Range, toPlot } from "../chart/plot.ts";
-import { Choice, Failure, Filter, matcher, PageLink, queryParameters } from "../parts/basics.tsx";
+import { Choice, Code, Failure, Filter, PageLink, queryParameters } from "../parts/basics.tsx";
 import { useGrowing } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { setParameters, useParameter } from "../state/location.ts";
 import { formatDuration, parseDuration } from "../text/duration.ts";
+import { search } from "../text/filter.ts";
 import { count } from "../text/number.ts";
 import { selector } from "../text/series.ts";
+import { perSecond, unitOfMetric } from "../text/unit.ts";
 
 const POINTS = 100;
 /** A graph with more lines is not readable at this size. */
@@ -36,9 +38,8 @@ export default function ExplorePage() {
   const instances = useAnswer<string[]>("label/instance/values", { ...time, "match[]": job ? [selector({ job })] : [], limit: 1000 });
   const names = useAnswer<string[]>(chosen.length ? "label/__name__/values" : null, { ...time, "match[]": chosen });
   const metadata = useAnswer<Record<string, Metadata[]>>("metadata", { limit: 5000, limit_per_metric: 1 });
-  const matches = matcher(filter);
   // Buckets alone say little: the sum and the count of a histogram are there, too.
-  const found = (names.answer?.data ?? []).filter((name) => !name.endsWith("_bucket") && matches(name));
+  const found = search(filter, names.answer?.data ?? [], (name) => ({ texts: [name] })).filter((name) => !name.endsWith("_bucket"));
   const { shown, end } = useGrowing(found, `${job} ${instance} ${filter}`, 12);
   const about = (name: string) => {
     const all = metadata.answer?.data ?? {};
@@ -48,15 +49,15 @@ export default function ExplorePage() {
     <>
       <div class="controls">
         <h1>Explore</h1>
-        <label>
-          Job{" "}
+        <label class="field">
+          Job
           <select value={job} onChange={(event) => setParameters({ job: event.currentTarget.value, instance: "" })}>
             <option value="">choose one</option>
             {jobs.answer?.data.map((each) => <option key={each}>{each}</option>)}
           </select>
         </label>
-        <label>
-          Instance{" "}
+        <label class="field">
+          Instance
           <select value={instance} onChange={(event) => setInstance(event.currentTarget.value)}>
             <option value="">all</option>
             {instances.answer?.data.map((each) => <option key={each}>{each}</option>)}
@@ -82,18 +83,19 @@ function SmallGraph({ name, labels, range, about }: { name: string; labels: Reco
   const isCounter = about ? about.type === "counter" || /_(count|sum)$/.test(name) : /_(total|count|sum)$/.test(name);
   const series = selector({ __name__: name, ...labels });
   const query = isCounter ? `rate(${series}[${formatDuration(Math.max(MIN_RATE, range.step * 4))}])` : series;
-  const { answer, error } = useAnswer<QueryResult>("query_range", { query, ...range, limit: MAX_LINES });
+  const { answer, error } = useAnswer<QueryResult>("query_range", { query, ...range, limit: MAX_LINES, unlisted: true });
+  const unit = unitOfMetric(name, { [name]: about?.unit });
   const plot = useMemo(() => toPlot((answer?.data.result ?? []) as RangeSeries[], range), [answer]);
   return (
     <section>
       <PageLink page="query" parameters={queryParameters(query)}>
-        <code>{name}</code>
+        <Code text={name} />
       </PageLink>
       <div class="quiet" title={about?.help}>
-        {isCounter ? "per second" : about?.type} {about?.help}
+        {[isCounter ? "per second" : about?.type, about?.help].filter(Boolean).join(" · ")}
       </div>
       <Failure error={error} />
-      <LineChart label={name} plot={plot} height={120} />
+      <LineChart label={name} plot={plot} unit={about?.type === "histogram" && !isCounter ? null : isCounter ? perSecond(unit) : unit} height={140} />
     </section>
   );
 }

@@ -1,15 +1,15 @@
 /** The command-line flags of this process. */
 
-import { Failure, Filter, matcher } from "../parts/basics.tsx";
+import { Code, Failure, Filter } from "../parts/basics.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useParameter } from "../state/location.ts";
+import { search } from "../text/filter.ts";
 
 export default function FlagsPage() {
   const { answer, error, again } = useAnswer<Record<string, string>>("status/flags");
   const [filter, setFilter] = useParameter("search");
-  const matches = matcher(filter);
-  const rows = Object.entries(answer?.data ?? {}).filter((row) => matches(row.join(" ")));
+  const rows = search(filter, Object.entries(answer?.data ?? {}), ([name, value]) => ({ texts: [`--${name}=${value}`] }));
   return (
     <>
       <div class="controls">
@@ -25,8 +25,8 @@ export default function FlagsPage() {
           sorted={[0, false]}
           empty="No flag matches."
           columns={[
-            { title: "Flag", order: ([name]) => name, cell: ([name]) => <code>--{name}</code> },
-            { title: "Value", order: ([, value]) => value, cell: ([, value]) => <code>{value}</code> },
+            { title: "Flag", share: 40, order: ([name]) => name, cell: ([name]) => <Code text={`--${name}`} /> },
+            { title: "Value", share: 60, order: ([, value]) => value, cell: ([, value]) => value && <Code text={value} /> },
           ]}
         />
       )}

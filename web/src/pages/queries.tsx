@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 
 import { tell } from "../api/client.ts";
-import { Failure, PageLink, queryParameters } from "../parts/basics.tsx";
+import { Code, Failure, PageLink, queryParameters } from "../parts/basics.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { roughDuration } from "../text/duration.ts";
@@ -28,13 +28,13 @@ export default function QueriesPage() {
   };
   const query = (row: { query: string }) => (
     <PageLink page="query" parameters={queryParameters(row.query)}>
-      <code>{row.query}</code>
+      <Code text={row.query} />
     </PageLink>
   );
   return (
     <>
       <h1>Queries</h1>
-      <p class="quiet">Those of this querier.</p>
+      <p class="quiet">Those of this querier. What the pages ask for themselves is not among the slowest.</p>
       <Failure error={error ?? failure} />
       <h2>Running</h2>
       <GrowingTable
@@ -43,7 +43,7 @@ export default function QueriesPage() {
         name={(row) => String(row.id)}
         empty="No query is running."
         columns={[
-          { title: "Query", cell: query },
+          { title: "Query", share: 60, cell: query },
           { title: "Tenant", order: (row) => row.tenant, cell: (row) => row.tenant },
           { title: "Runs for", isNumber: true, order: (row) => row.seconds, cell: (row) => roughDuration(row.seconds) },
           {
@@ -63,7 +63,7 @@ export default function QueriesPage() {
         name={(row) => `${row.tenant} ${row.query}`}
         empty="There was no query yet."
         columns={[
-          { title: "Query", cell: query },
+          { title: "Query", share: 60, cell: query },
           { title: "Tenant", order: (row) => row.tenant, cell: (row) => row.tenant },
           { title: "Times", isNumber: true, order: (row) => row.count, cell: (row) => whole(row.count) },
           { title: "Longest", isNumber: true, order: (row) => row.maxSeconds, cell: (row) => roughDuration(row.maxSeconds) },

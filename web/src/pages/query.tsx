@@ -37,7 +37,7 @@ export default function QueryPage() {
   const replace = (index: number, ...replacement: PanelState[]) => show(panels.toSpliced(index, 1, ...replacement));
   return (
     <>
-      <div class="controls">
+      <div class="controls quiet-controls">
         <h1>Query</h1>
         <label>
           Refresh{" "}
@@ -50,7 +50,7 @@ export default function QueryPage() {
           </select>
         </label>
         <button type="button" onClick={() => show([...panels, NEW_PANEL])}>
-          Add query
+          Add panel
         </button>
         <ShortLink target={`query?${parameters}`} />
       </div>

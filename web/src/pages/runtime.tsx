@@ -1,11 +1,14 @@
 /** The build and the state of this process. */
 
-import { Failure } from "../parts/basics.tsx";
+import { Failure, Wrapped } from "../parts/basics.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useSettings } from "../state/settings.ts";
 import { formatTime, readTime } from "../text/time.ts";
 
+/** The rows, in their order. */
 const NAMES: Record<string, string> = {
+  ringwoodVersion: "Ringwood",
+  version: "Compatible with Prometheus",
   startTime: "Started",
   CWD: "Working directory",
   hostname: "Host",
@@ -16,7 +19,6 @@ const NAMES: Record<string, string> = {
   goroutineCount: "Tasks",
   GOMAXPROCS: "Threads",
   storageRetention: "Retention",
-  version: "Compatible with Prometheus",
   revision: "Commit",
   branch: "Branch",
   buildUser: "Built by",
@@ -28,7 +30,8 @@ export default function RuntimePage() {
   useSettings();
   const runtime = useAnswer<Record<string, unknown>>("status/runtimeinfo", {}, 15);
   const build = useAnswer<Record<string, unknown>>("status/buildinfo");
-  const rows = Object.entries({ ...runtime.answer?.data, ...build.answer?.data }).filter(([name, value]) => NAMES[name] && value !== "");
+  const values = { ...runtime.answer?.data, ...build.answer?.data };
+  const rows = Object.keys(NAMES).filter((name) => (values[name] ?? "") !== "");
   const show = (name: string, value: unknown) => {
     if (typeof value === "boolean") return value ? "yes" : "no";
     const time = /Time$/.test(name) ? readTime(String(value)) : null;
@@ -38,12 +41,14 @@ export default function RuntimePage() {
     <>
       <h1>Runtime</h1>
       <Failure error={runtime.error ?? build.error} again={runtime.again} />
-      <table>
+      <table class="facts">
         <tbody>
-          {rows.map(([name, value]) => (
+          {rows.map((name) => (
             <tr key={name}>
               <th scope="row">{NAMES[name]}</th>
-              <td>{show(name, value)}</td>
+              <td>
+                <Wrapped text={show(name, values[name])} />
+              </td>
             </tr>
           ))}
         </tbody>

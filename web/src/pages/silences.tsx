@@ -8,12 +8,13 @@ import { EndedAlerts } from "../alerts/ended.tsx";
 import { type Scheduled, Schedules } from "../alerts/schedules.tsx";
 import { matchersText, muted, type Silence } from "../alerts/silence.ts";
 import { SilenceForm } from "../alerts/silence-form.tsx";
-import { Choice, Failure, Filter, matcher, State } from "../parts/basics.tsx";
+import { Choice, Code, Failure, Filter, State } from "../parts/basics.tsx";
 import { Disclosure } from "../parts/disclosure.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { setParameters, useParameter } from "../state/location.ts";
 import { useSettings } from "../state/settings.ts";
+import { filterFault, search } from "../text/filter.ts";
 import { formatTime, readTime } from "../text/time.ts";
 
 const KINDS = { active: "good", pending: "warning", expired: "quiet" } as const;
@@ -27,11 +28,12 @@ export default function SilencesPage() {
   const [state, setState] = useParameter("state", "current");
   const [filter, setFilter] = useParameter("search");
   const [error, setError] = useState<Error>();
-  const matches = matcher(filter);
   const text = (silence: Silence) => matchersText(silence.matchers);
-  const found = (silences.answer?.data ?? []).filter(
-    (silence) => (state === "expired") === (silence.status.state === "expired") && matches(`${text(silence)} ${silence.comment} ${silence.createdBy}`),
-  );
+  const inState = (silences.answer?.data ?? []).filter((silence) => (state === "expired") === (silence.status.state === "expired"));
+  const found = search(filter, inState, (silence) => ({
+    texts: [text(silence), silence.comment, silence.createdBy, silence.id],
+    labels: Object.fromEntries(silence.matchers.filter((matcher) => matcher.isEqual).map(({ name, value }) => [name, value])),
+  }));
   const reload = () => [silences, schedules].forEach((each) => each.again());
   const remove = async (kind: "silences" | "schedules", id: string) => {
     try {
@@ -46,7 +48,7 @@ export default function SilencesPage() {
     <>
       <div class="controls">
         <h1>Silences</h1>
-        <Filter value={filter} change={setFilter} placeholder="Label, comment, name" />
+        <Filter value={filter} change={setFilter} placeholder="Text, or job=node" />
         <Choice label="State" value={state} options={[["current", "Current"], ["expired", "Expired"]]} change={setState} />
         <button type="button" aria-expanded={wanted !== ""} onClick={() => setParameters({ new: wanted ? "" : "{}" })}>
           New silence
@@ -69,15 +71,16 @@ export default function SilencesPage() {
           label="Silences"
           rows={found}
           name={(silence) => silence.id}
-          empty={filter ? "No silence matches." : "There are no silences."}
+          empty={filter ? filterFault(filter) || "No silence matches." : "There are no silences."}
           columns={[
             { title: "State", order: (silence) => silence.status.state, cell: ({ status }) => <State kind={KINDS[status.state]}>{status.state}</State> },
             {
               title: "Alerts",
+              share: 32,
               order: text,
               cell: (silence) => (
                 <>
-                  <code>{text(silence)}</code>
+                  <Code text={text(silence)} />
                   {silence.status.state !== "pending" && (
                     <Disclosure title="Ended while silenced">
                       <EndedAlerts silence={silence} />
@@ -91,7 +94,7 @@ export default function SilencesPage() {
               isNumber: true,
               cell: (silence) => (silence.status.state === "active" ? muted(silence.matchers, alerts).length || <span title="It may be forgotten.">none</span> : ""),
             },
-            { title: "Comment", cell: (silence) => silence.comment },
+            { title: "Comment", share: 22, cell: (silence) => silence.comment },
             { title: "By", order: (silence) => silence.createdBy, cell: (silence) => silence.createdBy },
             { title: "Until", order: (silence) => silence.endsAt, cell: (silence) => formatTime(Math.round(readTime(silence.endsAt) ?? 0)) },
             {

@@ -3,54 +3,52 @@
 import { useMemo, useState } from "preact/hooks";
 
 import type { ActiveTarget, Targets } from "../api/types.ts";
-import { Ago, Choice, Failure, Filter, LabelList, matcher, PageLink, Remarks, State } from "../parts/basics.tsx";
+import { Ago, Failure, Filter, LabelList, PageLink, Remarks, State, Wrapped } from "../parts/basics.tsx";
+import { NoMatch, Nothing, PoolChoice, Toggles, usePool } from "../parts/filters.tsx";
 import { GrowingTable, useGrowing } from "../parts/growing.tsx";
 import { PoolConfiguration } from "../parts/pool-configuration.tsx";
 import { useAnswer } from "../state/answer.ts";
-import { useParameter } from "../state/location.ts";
+import { usePublishedCount } from "../state/counts.ts";
+import { useListParameter, useParameter } from "../state/location.ts";
 import { roughDuration } from "../text/duration.ts";
+import { search } from "../text/filter.ts";
 import { whole } from "../text/number.ts";
 
 const KINDS = { up: "good", down: "bad", unknown: "quiet" } as const;
+const HEALTHS = ["down", "unknown", "up"] as const;
 
 export default function TargetsPage() {
-  const [pool, setPool] = useParameter("scrapePool");
+  const pool = usePool();
   const [filter, setFilter] = useParameter("search");
-  const [health, setHealth] = useParameter("health", "all");
-  const pools = useAnswer<{ scrapePools: string[] }>("scrape_pools");
+  const [health, setHealth] = useListParameter("health", HEALTHS);
   const { answer, error, again } = useAnswer<Targets>("targets", { state: "active", owners: true, scrapePool: pool || undefined }, 10);
   const targets = answer?.data.activeTargets ?? [];
   const byPool = useMemo(() => {
-    const matches = matcher(filter);
     const found = new Map<string, { all: number; up: number; shown: ActiveTarget[] }>();
     for (const target of targets) {
       const entry = found.get(target.scrapePool) ?? { all: 0, up: 0, shown: [] };
       found.set(target.scrapePool, entry);
       entry.all++;
       if (target.health === "up") entry.up++;
-      const isWanted = health === "all" || target.health === health;
-      if (isWanted && (!filter || matches([target.scrapePool, target.scrapeUrl, target.lastError, target.ring, target.scraper, ...Object.values(target.labels)].join(" ")))) entry.shown.push(target);
     }
+    const wanted = HEALTHS.filter((each) => health.length === 0 || health.includes(each)).flatMap((each) => targets.filter((target) => target.health === each));
+    const passed = search(filter, wanted, (target) => ({ texts: [target.scrapePool, target.scrapeUrl, target.lastError, target.ring, target.scraper], labels: target.labels }));
+    for (const target of passed) found.get(target.scrapePool)?.shown.push(target);
     return [...found].filter(([, entry]) => entry.shown.length > 0).sort(([a, x], [b, y]) => Number(x.up === x.all) - Number(y.up === y.all) || a.localeCompare(b));
-  }, [answer, filter, health]);
+  }, [answer, filter, health.join()]);
   const { shown, end } = useGrowing(byPool, pool + filter + health, 10);
-  const number = (state: string) => whole(targets.filter((target) => target.health === state).length);
+  const number = (state: string) => targets.filter((target) => target.health === state).length;
+  usePublishedCount("down", answer && !pool ? number("down") : undefined);
   return (
     <>
       <div class="controls">
         <h1>Targets</h1>
-        <label>
-          Pool{" "}
-          <select value={pool} onChange={(event) => setPool(event.currentTarget.value)}>
-            <option value="">all</option>
-            {pools.answer?.data.scrapePools.map((name) => <option key={name}>{name}</option>)}
-          </select>
-        </label>
-        <Filter value={filter} change={setFilter} placeholder="Address, label, error, ring, scraper" />
-        <Choice
+        <PoolChoice />
+        <Filter value={filter} change={setFilter} placeholder='Address, error, or job="node"' />
+        <Toggles
           label="State"
-          value={health}
-          options={[["all", "All"], ["up", `${number("up")} up`], ["down", `${number("down")} down`], ["unknown", `${number("unknown")} not scraped yet`]]}
+          values={health}
+          options={[["up", `${whole(number("up"))} up`], ["down", `${whole(number("down"))} down`], ["unknown", `${whole(number("unknown"))} not scraped yet`]]}
           change={setHealth}
         />
         <PageLink page="service-discovery">Is a target missing?</PageLink>
@@ -61,7 +59,7 @@ export default function TargetsPage() {
         <Pool key={name} name={name} {...entry} reset={filter + health} />
       ))}
       {end}
-      {answer && byPool.length === 0 && <p class="quiet">{targets.length ? "No target matches." : "There are no targets."}</p>}
+      {answer && byPool.length === 0 && (targets.length || pool ? <NoMatch what="target" /> : <Nothing what="targets" />)}
     </>
   );
 }
@@ -71,10 +69,13 @@ function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: 
   return (
     <details class="rule" open>
       <summary>
-        <b>{name}</b> <State kind={up === all ? "good" : "bad"}>{`${up} of ${all} up`}</State>
+        <b>
+          <Wrapped text={name} />
+        </b>
+        <State kind={up === all ? "good" : "bad"}>{`${up} of ${all} up`}</State>
       </summary>
-      <div class="corner">
-        <PageLink page="service-discovery" parameters={{ scrapePool: name }}>
+      <div class="pool-links">
+        <PageLink page="service-discovery" parameters={{ pool: name }}>
           Discovered labels
         </PageLink>
         <button type="button" class="plain" onClick={() => show(true)}>
@@ -87,26 +88,23 @@ function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: 
         rows={shown}
         reset={reset}
         name={(target) => `${target.ring} ${target.scrapeUrl} ${JSON.stringify(target.labels)}`}
+        below={({ lastError }) => lastError && <div class="bad"><Wrapped text={lastError} /></div>}
         columns={[
           {
             title: "Endpoint",
+            share: 26,
             order: (target) => target.scrapeUrl,
             cell: (target) => (
               <a href={target.globalUrl} target="_blank" rel="noreferrer">
-                {target.scrapeUrl}
+                <Wrapped text={target.scrapeUrl} />
               </a>
             ),
           },
-          { title: "Labels", cell: (target) => <LabelList labels={target.labels} without={["job"]} /> },
+          { title: "Labels", share: 36, cell: (target) => <LabelList labels={target.labels} without={target.labels.job === name ? ["job"] : []} /> },
           {
             title: "State",
             order: (target) => target.health,
-            cell: (target) => (
-              <>
-                <State kind={KINDS[target.health]}>{target.health === "unknown" ? "not scraped yet" : target.health}</State>
-                {target.lastError && <div class="bad">{target.lastError}</div>}
-              </>
-            ),
+            cell: (target) => <State kind={KINDS[target.health]}>{target.health === "unknown" ? "not scraped yet" : target.health}</State>,
           },
           {
             title: "Scraper",

@@ -1,6 +1,6 @@
 /** Small parts that all pages share. */
 
-import type { ComponentChildren } from "preact";
+import { type ComponentChildren, Fragment } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
 import type { Labels } from "../api/types.ts";
@@ -9,6 +9,7 @@ import { useSettings } from "../state/settings.ts";
 import { selectorParts } from "../text/series.ts";
 import { formatTime, readTime } from "../text/time.ts";
 import { roughDuration } from "../text/duration.ts";
+import { pieces } from "../text/wrapping.ts";
 
 /** A link to another page of the application. */
 export function PageLink(props: {
@@ -37,13 +38,39 @@ export function queryParameters(expression: string, tab: "graph" | "table" = "gr
   return { "g0.expr": expression, "g0.tab": tab };
 }
 
+/** Text whose long names and addresses continue on the next line at their punctuation. */
+export function Wrapped({ text }: { text: string }) {
+  return (
+    <>
+      {pieces(text).map((piece, index) => (
+        <Fragment key={index}>
+          {index > 0 && <wbr />}
+          {piece}
+        </Fragment>
+      ))}
+    </>
+  );
+}
+
+/** An expression, or the name of a metric. */
+export function Code({ text }: { text: string }) {
+  return (
+    <code>
+      <Wrapped text={text} />
+    </code>
+  );
+}
+
 /** The name of a series, with its labels. */
 export function SeriesName({ labels }: { labels: Labels }) {
   const { name, matchers } = selectorParts(labels);
   return (
     <span class="series">
-      <b>{name}</b>
-      {(matchers.length > 0 || !name) && `{${matchers.join(", ")}}`}
+      <b>
+        <Wrapped text={name} />
+      </b>
+      <wbr />
+      {(matchers.length > 0 || !name) && <Wrapped text={`{${matchers.join(", ")}}`} />}
     </span>
   );
 }
@@ -55,7 +82,10 @@ export function LabelList({ labels, without = [] }: { labels: Labels; without?: 
     <span class="labels">
       {shown.map(([name, value]) => (
         <span key={name} class="label">
-          {name}=<b>{value}</b>
+          <Wrapped text={name} />=<wbr />
+          <b>
+            <Wrapped text={value} />
+          </b>
         </span>
       ))}
     </span>
@@ -87,10 +117,10 @@ export function LinkedText({ text }: { text: string }) {
       {parts.map((part, index) =>
         index % 2 ? (
           <a key={index} href={part} target="_blank" rel="noreferrer">
-            {part}
+            <Wrapped text={part} />
           </a>
         ) : (
-          part
+          <Wrapped key={index} text={part} />
         ),
       )}
     </>
@@ -101,7 +131,7 @@ export function Failure({ error, again }: { error?: Error; again?: () => void })
   if (!error) return null;
   return (
     <div class="remark bad" role="alert">
-      {error.message}
+      <Wrapped text={error.message} />
       {again && (
         <button type="button" class="plain" onClick={again}>
           Try again
@@ -128,12 +158,12 @@ export function Remarks({ warnings = [], infos = [] }: { warnings?: string[]; in
     <>
       {warnings.map((text) => (
         <p key={text} class="remark warning">
-          {text}
+          <Wrapped text={text} />
         </p>
       ))}
       {infos.map((text) => (
         <p key={text} class="remark">
-          {text}
+          <Wrapped text={text} />
         </p>
       ))}
     </>
@@ -178,6 +208,8 @@ export function Filter(props: { value: string; change: (value: string) => void; 
     <input
       type="search"
       class="filter"
+      autocapitalize="off"
+      spellcheck={false}
       aria-label={props.label ?? "Filter"}
       placeholder={props.placeholder}
       value={text}
@@ -189,15 +221,6 @@ export function Filter(props: { value: string; change: (value: string) => void; 
       }}
     />
   );
-}
-
-/** Tests texts against all words of a filter, without regard to case. */
-export function matcher(filter: string): (text: string) => boolean {
-  const words = filter.toLowerCase().split(/\s+/).filter(Boolean);
-  return (text) => {
-    const lower = text.toLowerCase();
-    return words.every((word) => lower.includes(word));
-  };
 }
 
 /** Buttons of which one is pressed. */

@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 
 import { root, submit } from "../api/client.ts";
-import { CopyButton, Failure } from "./basics.tsx";
+import { CopyButton, Failure, Wrapped } from "./basics.tsx";
 
 /** `target` is a page with its parameters. */
 export function ShortLink({ target }: { target: string }) {
@@ -16,7 +16,9 @@ export function ShortLink({ target }: { target: string }) {
   const { link, error } = made?.target === target ? made : {};
   return link ? (
     <>
-      <a href={link}>{link}</a>
+      <a href={link}>
+        <Wrapped text={link} />
+      </a>
       <CopyButton text={() => link}>Copy</CopyButton>
     </>
   ) : (

@@ -17,7 +17,7 @@ export function TimeInput({ label, value, change }: { label: string; value: numb
     if (time !== undefined && time !== value) change(time);
   };
   return (
-    <label>
+    <label class={value === null ? "moment" : "moment fixed"}>
       {label}{" "}
       <input
         size={19}

@@ -37,7 +37,7 @@ export function AsAlert({ state, now }: { state: PanelState; now: number }) {
         empty=""
         sorted={[1, true]}
         columns={[
-          { title: "Series", cell: (firing) => <SeriesName labels={firing.labels} /> },
+          { title: "Series", share: 60, cell: (firing) => <SeriesName labels={firing.labels} /> },
           { title: "From", order: (firing) => firing.start, cell: (firing) => formatTime(firing.start) },
           { title: "Lasted", isNumber: true, order: length, cell: (firing) => `${firing.end === null ? "at least " : ""}${roughDuration(length(firing))}` },
         ]}

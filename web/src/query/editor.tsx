@@ -5,7 +5,7 @@ import { defaultKeymap, history, historyKeymap, insertNewlineAndIndent } from "@
 import { bracketMatching, HighlightStyle, syntaxHighlighting, syntaxTree } from "@codemirror/language";
 import { lintKeymap } from "@codemirror/lint";
 import { EditorState, Prec } from "@codemirror/state";
-import { EditorView, hoverTooltip, keymap, placeholder } from "@codemirror/view";
+import { Decoration, EditorView, hoverTooltip, keymap, placeholder } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { PromQLExtension } from "@prometheus-io/codemirror-promql";
 import { useEffect, useRef } from "preact/hooks";
@@ -41,6 +41,7 @@ const colours = HighlightStyle.define([
 
 const look = EditorView.theme({
   "&": { color: "var(--text)", backgroundColor: "var(--field)", fontSize: "14px" },
+  ".break::after": { content: '"\\200b"' },
   "&.cm-focused": { outline: "2px solid var(--accent)", outlineOffset: "1px" },
   ".cm-content": { fontFamily: "ui-monospace, monospace", padding: "8px 4px", caretColor: "var(--text)" },
   ".cm-cursor": { borderLeftColor: "var(--text)" },
@@ -52,6 +53,12 @@ const look = EditorView.theme({
   ".cm-tooltip-autocomplete ul li[aria-selected]": { backgroundColor: "var(--accent)", color: "var(--page)" },
   ".cm-completionDetail": { color: "inherit", opacity: "0.75" },
   ".cm-completionInfo, .help": { maxWidth: "30em", padding: "4px 8px", fontFamily: "system-ui, sans-serif", fontSize: "13px" },
+});
+
+/** Lets a long expression continue on the next line after its punctuation, and not within a name. */
+const breaks = EditorView.decorations.compute(["doc"], ({ doc }) => {
+  const mark = Decoration.mark({ class: "break" });
+  return Decoration.set([...doc.toString().matchAll(/[({,/*+|](?=\S)/g)].map(({ index }) => mark.range(index, index + 1)));
 });
 
 /** Explains the function or metric below the pointer. */
@@ -106,6 +113,7 @@ export function Editor(props: Props) {
           syntaxHighlighting(colours),
           look,
           help,
+          breaks,
           EditorView.lineWrapping,
           EditorView.contentAttributes.of({ "aria-label": props.label }),
           placeholder("Expression (Enter runs it, Shift+Enter begins a new line)"),

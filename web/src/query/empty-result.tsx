@@ -4,8 +4,11 @@ import { useEffect, useState } from "preact/hooks";
 
 import { ask } from "../api/client.ts";
 import type { QueryResult } from "../api/types.ts";
-import { type Node, selectors, toText } from "../text/expression.ts";
+import { Code, Wrapped } from "../parts/basics.tsx";
+import { TenantRemark } from "../parts/filters.tsx";
+import { children, type Node, selectors, toText, vectorMatching } from "../text/expression.ts";
 import { quote } from "../text/series.ts";
+import type { PanelState } from "./panel-state.ts";
 
 interface Reason {
   selector: string;
@@ -13,48 +16,70 @@ interface Reason {
   similar: string[];
 }
 
-export function EmptyResult({ expression, time, replace }: { expression: string; time: number; replace: (expression: string) => void }) {
-  const [reasons, show] = useState<Reason[] | null>(null);
+interface Findings {
+  reasons: Reason[];
+  /** Whether an operator matches the series of two sides. */
+  hasMatching: boolean;
+}
+
+export function EmptyResult({ expression, time, change }: { expression: string; time: number; change: (change: Partial<PanelState>) => void }) {
+  const [found, show] = useState<Findings | null>(null);
   useEffect(() => {
     const ending = new AbortController();
     show(null);
     explain(expression, time, ending.signal).then(show, () => {});
     return () => ending.abort();
   }, [expression, time]);
-  if (!reasons) return <p class="quiet">No result.</p>;
+  if (!found) return <p class="quiet">No result.</p>;
+  const { reasons, hasMatching } = found;
+  if (reasons.length === 0 && hasMatching) {
+    return (
+      <p>
+        No result. Each selector has series, but the two sides of an operator do not match, or no series meets the conditions.{" "}
+        <button type="button" class="plain" onClick={() => change({ tab: "explain" })}>
+          Show why
+        </button>
+      </p>
+    );
+  }
   if (reasons.length === 0) return <p>No result. There are matching series, but none meets the conditions of the expression.</p>;
   return (
     <div>
       {reasons.map(({ selector, similar }) => (
         <p key={selector}>
-          No series matched <code>{selector}</code>.
+          No series matched <Code text={selector} />.
           {similar.length > 0 && (
             <span class="similar">
               Similar metrics:
               {similar.map((name) => (
-                <button key={name} type="button" class="plain code" onClick={() => replace(name)}>
-                  {name}
+                <button key={name} type="button" class="plain code" onClick={() => change({ expression: name })}>
+                  <Wrapped text={name} />
                 </button>
               ))}
             </span>
           )}
         </p>
       ))}
+      <TenantRemark>is chosen: other tenants may have these series.</TenantRemark>
     </div>
   );
 }
 
-async function explain(expression: string, time: number, signal: AbortSignal): Promise<Reason[]> {
+async function explain(expression: string, time: number, signal: AbortSignal): Promise<Findings> {
   const { data: tree } = await ask<Node>("parse_query", { query: expression }, signal);
   const unmatched = await Promise.all(
     selectors(tree).map(async (node): Promise<Reason[]> => {
       const selector = toText(node);
       const counted = node.type === "matrixSelector" ? `count(last_over_time(${selector}))` : `count(${selector})`;
-      const { data } = await ask<QueryResult>("query", { query: counted, time }, signal);
+      const { data } = await ask<QueryResult>("query", { query: counted, time, unlisted: true }, signal);
       return data.result.length > 0 ? [] : [{ selector, similar: node.name ? await similarNames(node.name, time, signal) : [] }];
     }),
   );
-  return unmatched.flat();
+  return { reasons: unmatched.flat(), hasMatching: hasMatching(tree) };
+}
+
+function hasMatching(node: Node): boolean {
+  return vectorMatching(node) !== null || children(node).some(hasMatching);
 }
 
 /** Names that have most words with the metric in common. */

@@ -1,9 +1,10 @@
 /** Finds metrics by name and help text, and builds a selector by clicks. */
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 
 import type { Metadata } from "../api/types.ts";
-import { Failure, Filter } from "../parts/basics.tsx";
+import { Code, Failure, Filter, Wrapped } from "../parts/basics.tsx";
+import { Dialog } from "../parts/dialog.tsx";
 import { useGrowing } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { whole } from "../text/number.ts";
@@ -13,26 +14,19 @@ const MAX_NAMES = 1000;
 const RECENT = 3 * 3600;
 
 export function Explorer({ close, use }: { close: () => void; use: (text: string) => void }) {
-  const dialog = useRef<HTMLDialogElement>(null);
   const [search, setSearch] = useState("");
   const [metric, setMetric] = useState("");
-  useEffect(() => dialog.current?.showModal(), []);
+  const header = metric ? (
+    <button type="button" onClick={() => setMetric("")}>
+      All metrics
+    </button>
+  ) : (
+    <Filter value={search} change={setSearch} placeholder="Search in names" label="Search metrics" />
+  );
   return (
-    <dialog ref={dialog} onClose={close} class="explorer" aria-label="Metrics">
-      <header>
-        {metric ? (
-          <button type="button" onClick={() => setMetric("")}>
-            All metrics
-          </button>
-        ) : (
-          <Filter value={search} change={setSearch} placeholder="Search in names" label="Search metrics" />
-        )}
-        <button type="button" onClick={() => dialog.current?.close()}>
-          Close
-        </button>
-      </header>
+    <Dialog label="Metrics" class="explorer" header={header} close={close}>
       {metric ? <LabelChoice metric={metric} use={use} /> : <Metrics search={search} choose={setMetric} />}
-    </dialog>
+    </Dialog>
   );
 }
 
@@ -58,10 +52,10 @@ function Metrics({ search, choose }: { search: string; choose: (metric: string) 
         {shown.map((name) => (
           <li key={name}>
             <button type="button" class="plain code" onClick={() => choose(name)}>
-              {name}
+              <Wrapped text={name} />
             </button>
             <span class="quiet">
-              {about(name)?.type} {about(name)?.help}
+              {[about(name)?.type, about(name)?.help].filter(Boolean).join(" · ")}
             </span>
           </li>
         ))}
@@ -82,7 +76,7 @@ function LabelChoice({ metric, use }: { metric: string; use: (text: string) => v
   return (
     <>
       <p class="controls">
-        <code>{text}</code>
+        <Code text={text} />
         <button type="button" class="main" onClick={() => use(text)}>
           Use
         </button>
@@ -112,7 +106,7 @@ function Values(props: { name: string; text: string; start: number; chosen?: str
       <b>{props.name}</b>{" "}
       {values.map((value) => (
         <button key={value} type="button" class="label" aria-pressed={props.chosen === value} onClick={() => props.choose(props.chosen === value ? undefined : value)}>
-          {value}
+          <Wrapped text={value} />
         </button>
       ))}
       {values.length === 200 && <span class="quiet"> and more</span>}

@@ -1,18 +1,21 @@
 /** A range query as a chart. */
 
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 
 import type { Parameters } from "../api/client.ts";
 import type { ExemplarSeries, QueryResult, RangeSeries } from "../api/types.ts";
 import { toBuckets } from "../chart/buckets.ts";
+import { useDeclaredUnits } from "../chart/declared-units.ts";
 import { HeatMap } from "../chart/heat-map.tsx";
 import { Legend } from "../chart/legend.tsx";
 import { LineChart } from "../chart/line-chart.tsx";
 import { type Line, lastRange, type Plot, type Range, toPlot } from "../chart/plot.ts";
-import { Failure, Loading, Remarks } from "../parts/basics.tsx";
+import { Code, Failure, Loading, Remarks } from "../parts/basics.tsx";
 import { type Loaded, useAnswer } from "../state/answer.ts";
 import { formatDuration } from "../text/duration.ts";
 import { type Node, selectors, threshold, toText } from "../text/expression.ts";
+import { observedUnit, unitOf } from "../text/unit.ts";
+import { Cost } from "./cost.tsx";
 import { EmptyResult } from "./empty-result.tsx";
 import { type PanelState, stepOf } from "./panel-state.ts";
 
@@ -43,8 +46,6 @@ export function Graph(props: {
   state: PanelState;
   now: number;
   change: (change: Partial<PanelState>) => void;
-  /** Shows how the answer came about. */
-  report: (took: number, data: QueryResult) => void;
 }) {
   const { state, now, change } = props;
   const range = rangeOf(state, now);
@@ -58,9 +59,11 @@ export function Graph(props: {
   const [chosen, choose] = useState(NOTHING);
 
   const { answer, plot } = main;
-  useEffect(() => {
-    if (answer) props.report(main.took, answer.data);
-  }, [answer]);
+  const declared = useDeclaredUnits(tree);
+  const drawn = state.hasUnits ? (hasLimit ? limit.lhs : tree) : undefined;
+  // The line of a native histogram is its number of observations.
+  const hasHistograms = (answer?.data.result as RangeSeries[] | undefined)?.some((series) => series.histograms);
+  const unit = drawn && !hasHistograms ? unitOf(drawn, declared) : null;
   const all = useMemo(() => plot && { ...plot, lines: [...plot.lines, ...named(bound.plot, "limit"), ...named(earlier.plot, "")] }, [plot, bound.plot, earlier.plot]);
   const buckets = useMemo(
     () => (state.mode === "heatmap" && answer ? toBuckets(answer.data.result as RangeSeries[], range) : null),
@@ -75,22 +78,17 @@ export function Graph(props: {
       {main.isLoading && <Loading cancel={main.cancel} />}
       <Remarks warnings={answer.warnings} infos={[...answer.infos, ...stepRemarks(tree, range.step)]} />
       <Failure error={bound.error ?? earlier.error ?? exemplars.error} />
-      {limit && (
-        <label class="remark">
-          <input type="checkbox" checked={state.hasThreshold} onChange={(event) => change({ hasThreshold: event.currentTarget.checked })} /> Show all
-          values of <code>{toText(limit.lhs)}</code> with the limit, not only those that meet the condition
-        </label>
-      )}
       {all.lines.length === 0 ? (
-        <EmptyResult expression={state.expression} time={range.end} replace={(expression) => change({ expression })} />
+        <EmptyResult expression={state.expression} time={range.end} change={change} />
       ) : state.mode === "heatmap" && !buckets ? (
         !main.isLoading && <p class="remark">A heat map needs histograms, or series with the label le.</p>
       ) : buckets ? (
-        <HeatMap buckets={buckets} />
+        <HeatMap buckets={buckets} unit={drawn ? observedUnit(drawn, declared) : null} isPerSecond={tree !== undefined && unitOf(tree, declared)?.isPerSecond === true} />
       ) : (
         <LineChart
           label={`Graph of ${state.expression}`}
           plot={all}
+          unit={unit}
           chosen={chosen}
           isStacked={state.mode === "stacked"}
           isLogarithmic={state.isLogarithmic}
@@ -99,9 +97,26 @@ export function Graph(props: {
           zoom={(start, end) => change({ range: Math.max(1, Math.round(end - start)), end: Math.round(end), step: null })}
         />
       )}
-      {!buckets && <Legend lines={all.lines} chosen={chosen} choose={choose} />}
+      {limit && (
+        <label class="threshold">
+          <input type="checkbox" checked={state.hasThreshold} onChange={(event) => change({ hasThreshold: event.currentTarget.checked })} /> Show all values
+          with the limit <Code text={toText(limit.rhs)} />, not only those that meet the condition
+        </label>
+      )}
+      {!buckets && <Legend lines={all.lines} unit={unit} chosen={chosen} choose={choose} />}
+      <Cost took={main.took} data={answer.data} notes={notes(state, range.step)} />
     </>
   );
+}
+
+/** The settings that one must know to read the graph. */
+function notes(state: PanelState, step: number): string[] {
+  return [
+    `step ${formatDuration(step)}`,
+    state.mode === "stacked" && "stacked",
+    state.isLogarithmic && "logarithmic",
+    state.compare > 0 && `dashed: ${formatDuration(state.compare)} earlier`,
+  ].filter((note) => note !== false);
 }
 
 /** Lines of a second query; a number without labels gets a name. */

@@ -17,6 +17,8 @@ export interface PanelState {
   fromZero: boolean;
   isLogarithmic: boolean;
   hasExemplars: boolean;
+  /** Writes values in the unit that the metrics have. */
+  hasUnits: boolean;
   /** Draws the same query of this many seconds earlier, too. */
   compare: number;
   /** Draws the left side of a comparison with its limit, instead of only what is beyond it. */
@@ -37,6 +39,7 @@ export const NEW_PANEL: PanelState = {
   fromZero: false,
   isLogarithmic: false,
   hasExemplars: false,
+  hasUnits: true,
   compare: 0,
   hasThreshold: false,
   hold: 0,
@@ -79,6 +82,7 @@ function readPanel(value: (name: string) => string | null): PanelState {
     fromZero: value("y_axis_min") === "0",
     isLogarithmic: value("y_log") === "1",
     hasExemplars: value("show_exemplars") === "1",
+    hasUnits: value("units") !== "0",
     compare: parseDuration(value("compare") ?? "") ?? 0,
     hasThreshold: value("threshold") === "1",
     hold: parseDuration(value("for") ?? "") ?? 0,
@@ -102,6 +106,7 @@ export function writePanels(panels: PanelState[]): URLSearchParams {
     put("y_axis_min", panel.fromZero && "0");
     put("y_log", panel.isLogarithmic && "1");
     put("show_exemplars", panel.hasExemplars && "1");
+    put("units", !panel.hasUnits && "0");
     put("compare", panel.compare > 0 && formatDuration(panel.compare));
     put("threshold", panel.hasThreshold && "1");
     put("for", panel.hold > 0 && formatDuration(panel.hold));

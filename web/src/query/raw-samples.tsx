@@ -3,7 +3,7 @@
 import { useMemo, useState } from "preact/hooks";
 
 import type { QueryResult, RangeSeries } from "../api/types.ts";
-import { Choice, Failure, Loading, Remarks, SeriesName } from "../parts/basics.tsx";
+import { Choice, Failure, Loading, Remarks, SeriesName, Wrapped } from "../parts/basics.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { formatDuration } from "../text/duration.ts";
@@ -28,7 +28,7 @@ export function RawSamples({ expression, time, range }: { expression: string; ti
   return (
     <>
       <div class="controls">
-        <Choice label="Selector" value={query} options={[...new Set(queries)].map((each) => [each, each] as const)} change={choose} />
+        <Choice label="Selector" value={query} options={[...new Set(queries)].map((each) => [each, <Wrapped text={each} />] as const)} change={choose} />
         {answer && <span class="quiet">{count(rows.length, "stored sample")}</span>}
       </div>
       {isLoading && <Loading cancel={cancel} />}
@@ -42,7 +42,7 @@ export function RawSamples({ expression, time, range }: { expression: string; ti
           reset={query}
           empty="There are no samples in this range."
           columns={[
-            { title: "Series", cell: (row) => <SeriesName labels={row.metric} /> },
+            { title: "Series", share: 55, cell: (row) => <SeriesName labels={row.metric} /> },
             { title: "Time", order: (row) => row.time, cell: (row) => formatTime(row.time) },
             { title: "After", isNumber: true, order: (row) => row.gap, cell: (row) => (row.gap ? formatDuration(row.gap) : "") },
             { title: "Value", isNumber: true, order: (row) => parseFloat(row.value) || 0, cell: (row) => <span class="value">{row.value}</span> },

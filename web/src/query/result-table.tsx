@@ -1,21 +1,24 @@
 /** The result of an instant query. */
 
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 
 import type { Histogram, HistogramPoint, InstantSeries, Labels, Point, QueryResult } from "../api/types.ts";
 import { SeriesName } from "../parts/basics.tsx";
 import { type Column, GrowingTable } from "../parts/growing.tsx";
-import { count } from "../text/number.ts";
 import { labelNames, selector } from "../text/series.ts";
 import { formatTime } from "../text/time.ts";
 
-export function ResultTable({ data }: { data: QueryResult }) {
+export function ResultTable({ data, cost }: { data: QueryResult; cost: ComponentChildren }) {
   const [hasColumns, setColumns] = useState(false);
   if (data.resultType === "scalar" || data.resultType === "string") {
     return (
-      <p>
-        {data.resultType} <b class="value">{data.result[1]}</b>
-      </p>
+      <>
+        <p>
+          <b class="value">{data.result[1]}</b>
+        </p>
+        {cost}
+      </>
     );
   }
   const rows: InstantSeries[] | { metric: Labels; values?: Point[]; histograms?: HistogramPoint[] }[] = data.result;
@@ -26,7 +29,7 @@ export function ResultTable({ data }: { data: QueryResult }) {
     order: (row) => Number("value" in row ? row.value?.[1] : "histogram" in row ? row.histogram?.[1].count : 0),
     cell: (row) => <Value row={row} />,
   };
-  const series: Column<(typeof rows)[number]> = { title: "Series", order: (row) => selector(row.metric), cell: (row) => <SeriesName labels={row.metric} /> };
+  const series: Column<(typeof rows)[number]> = { title: "Series", share: 80, order: (row) => selector(row.metric), cell: (row) => <SeriesName labels={row.metric} /> };
   const labels = names.map((name): Column<(typeof rows)[number]> => ({
     title: name === "__name__" ? "metric" : name,
     order: (row) => row.metric[name] ?? "",
@@ -34,13 +37,13 @@ export function ResultTable({ data }: { data: QueryResult }) {
   }));
   return (
     <>
-      <div class="controls">
-        <span class="quiet">{count(rows.length, "series", "series")}</span>
-        <label>
+      <div class="controls spread">
+        {cost}
+        <label class="quiet">
           <input type="checkbox" checked={hasColumns} onChange={(event) => setColumns(event.currentTarget.checked)} /> A column for each label
         </label>
       </div>
-      <GrowingTable label="Result" columns={[...(hasColumns ? labels : [series]), value]} rows={rows} name={(row) => selector(row.metric)} reset={data} />
+      <GrowingTable label="Result" columns={[...(hasColumns ? labels : [series]), value]} rows={rows} name={(row) => selector(row.metric)} reset={data} keepsColumns={hasColumns} />
     </>
   );
 }

@@ -14,18 +14,15 @@ import { SettingsDialog } from "./settings-dialog.tsx";
 export function App() {
   const { page: path } = useLocation();
   const name = ALIASES[path] ?? path;
-  const { theme } = useSettings();
+  const { tenant } = useSettings();
   const badges = useBadges();
   const [isOpen, open] = useState(false);
   const [hasSettings, showSettings] = useState(false);
   const page = PAGES[name];
 
   useEffect(() => {
-    document.documentElement.style.colorScheme = theme === "system" ? "light dark" : theme;
-  }, [theme]);
-  useEffect(() => {
-    document.title = `${badges.firing ? `(${badges.firing}) ` : ""}${page?.title ?? "Page not found"} - Ringwood`;
-  }, [page, badges.firing]);
+    document.title = `${badges.firing ? `(${badges.firing}) ` : ""}${page?.title ?? "Page not found"}${tenant && ` - ${tenant}`} - Ringwood`;
+  }, [page, badges.firing, tenant]);
   useEffect(() => open(false), [path]);
   useEffect(() => {
     const focus = (event: KeyboardEvent) => {
@@ -48,6 +45,9 @@ export function App() {
         <PageLink page="query" class="brand">
           Ringwood
         </PageLink>
+        <button type="button" class={tenant ? "tenant chosen" : "tenant"} title="Change the tenant" onClick={() => showSettings(true)}>
+          Tenant <b>{tenant || "default"}</b>
+        </button>
         <button type="button" class="menu-button" aria-expanded={isOpen} aria-controls="menu" onClick={() => open(!isOpen)}>
           Menu
         </button>

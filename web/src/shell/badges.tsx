@@ -1,20 +1,17 @@
 /** Numbers in the menu of what needs attention. */
 
-import type { QueryResult } from "../api/types.ts";
+import { countAlerts } from "../alerts/counting.ts";
+import type { Alert, InstantSeries } from "../api/types.ts";
 import { useAnswer } from "../state/answer.ts";
+import { type Counts, useCountsOfPage } from "../state/counts.ts";
 import { whole } from "../text/number.ts";
 
-export interface Counts {
-  firing: number;
-  down: number;
-}
-
-/** Firing alerts and targets that are down. Watchdog always fires. */
+/** Firing alerts and targets that are down. The list of targets is too long to be loaded for a number. */
 export function useBadges(): Counts {
-  const firing = useAnswer<QueryResult>("query", { query: 'count(ALERTS{alertstate="firing", alertname!="Watchdog"})' }, 30);
-  const down = useAnswer<QueryResult>("query", { query: "count(up == 0)" }, 30);
-  const number = (data?: QueryResult) => (data?.resultType === "vector" ? Number(data.result[0]?.value?.[1] ?? 0) : 0);
-  return { firing: number(firing.answer?.data), down: number(down.answer?.data) };
+  const page = useCountsOfPage();
+  const alerts = useAnswer<{ alerts: Alert[] }>("alerts", {}, 30, page.firing).answer?.data.alerts ?? [];
+  const down = useAnswer<{ result: InstantSeries[] }>("query", { query: "count(up == 0)", unlisted: true }, 30, page.down).answer?.data.result;
+  return { firing: page.firing ?? countAlerts(alerts, "firing"), down: page.down ?? Number(down?.[0]?.value?.[1] ?? 0) };
 }
 
 export function Badges({ page, badges }: { page: string; badges: Counts }) {

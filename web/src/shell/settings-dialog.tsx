@@ -1,28 +1,19 @@
 /** The settings of this browser. */
 
-import { useEffect, useRef } from "preact/hooks";
-
 import { Choice } from "../parts/basics.tsx";
+import { Dialog } from "../parts/dialog.tsx";
 import { changeSettings, useSettings } from "../state/settings.ts";
 import { formatOffset } from "../text/time.ts";
 
 export function SettingsDialog({ close }: { close: () => void }) {
-  const dialog = useRef<HTMLDialogElement>(null);
   const settings = useSettings();
-  useEffect(() => dialog.current?.showModal(), []);
   const box = (name: "completion" | "linter", text: string) => (
     <label>
       <input type="checkbox" checked={settings[name]} onChange={(event) => changeSettings({ [name]: event.currentTarget.checked })} /> {text}
     </label>
   );
   return (
-    <dialog ref={dialog} onClose={close} aria-label="Settings">
-      <header>
-        <b>Settings</b>
-        <button type="button" onClick={() => dialog.current?.close()}>
-          Close
-        </button>
-      </header>
+    <Dialog label="Settings" close={close}>
       <p>
         Theme{" "}
         <Choice
@@ -43,12 +34,12 @@ export function SettingsDialog({ close }: { close: () => void }) {
       </p>
       <p>
         <label>
-          Tenant <input value={settings.tenant} placeholder="default" onChange={(event) => changeSettings({ tenant: event.currentTarget.value.trim() })} />
+          Tenant <input value={settings.tenant} placeholder="default" autocapitalize="off" onChange={(event) => changeSettings({ tenant: event.currentTarget.value.trim() })} />
         </label>
       </p>
       <p>{box("completion", "Complete expressions while typing")}</p>
       <p>{box("linter", "Mark mistakes in expressions")}</p>
       <p class="quiet">Kept in this browser.</p>
-    </dialog>
+    </Dialog>
   );
 }

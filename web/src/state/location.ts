@@ -47,11 +47,11 @@ export function useLocation(): { page: string; parameters: URLSearchParams } {
 }
 
 /** Replaces parameters of the URL; those with an empty value are removed. */
-export function setParameters(changes: Record<string, string>): void {
+export function setParameters(changes: Record<string, string | readonly string[]>): void {
   const parameters = new URLSearchParams(location.search);
   for (const [name, value] of Object.entries(changes)) {
-    if (value) parameters.set(name, value);
-    else parameters.delete(name);
+    parameters.delete(name);
+    for (const each of [value].flat()) if (each) parameters.append(name, each);
   }
   history.replaceState(null, "", pageAddress(pageName(), parameters));
   notify();
@@ -61,4 +61,10 @@ export function setParameters(changes: Record<string, string>): void {
 export function useParameter(name: string, otherwise = ""): [string, (value: string) => void] {
   const { parameters } = useLocation();
   return [parameters.get(name) ?? otherwise, (value) => setParameters({ [name]: value === otherwise ? "" : value })];
+}
+
+/** The known values of a parameter that is repeated, as in Prometheus' links, or has commas. */
+export function useListParameter<T extends string>(name: string, known: readonly T[]): [T[], (values: readonly T[]) => void] {
+  const given = useLocation().parameters.getAll(name).flatMap((value) => value.split(","));
+  return [known.filter((value) => given.includes(value)), (values) => setParameters({ [name]: values })];
 }

@@ -23,7 +23,13 @@ export function currentSettings(): Settings {
 export function changeSettings(change: Partial<Settings>): void {
   settings = { ...settings, ...change };
   remember("settings", settings);
+  // Before charts are drawn again, since they read their colours from the page.
+  applyTheme();
   changed.dispatchEvent(new Event("change"));
+}
+
+export function applyTheme(): void {
+  document.documentElement.style.colorScheme = settings.theme === "system" ? "light dark" : settings.theme;
 }
 
 /** The settings; renders again when they change. */

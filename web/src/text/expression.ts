@@ -124,6 +124,11 @@ export function threshold(node: Node): Binary | null {
   return node.type === "binaryExpr" && COMPARISONS.includes(node.op) && !node.bool ? node : null;
 }
 
+/** How an operator matches series; `null` unless both of its sides are series. */
+export function vectorMatching(node: Node): Matching | null {
+  return node.type === "binaryExpr" && !isScalar(node.lhs) && !isScalar(node.rhs) ? node.matching : null;
+}
+
 /** Whether the value is a number or a string, and not a set of series. */
 export function isScalar(node: Node): boolean {
   switch (node.type) {

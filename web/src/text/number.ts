@@ -1,24 +1,22 @@
 /** Numbers for people. */
 
 const PREFIXES = ["", "k", "M", "G", "T", "P", "E"];
-const SMALL = ["", "m", "µ", "n", "p"];
 
-/** At most four digits, with a prefix: `12.3k`, `250µ`. */
+/** At most four digits, and a prefix for large numbers: `12.3k`. */
 export function short(value: number): string {
+  const size = Math.abs(value);
+  if (!(size >= 1000 && size < 1e21)) return plain(value);
+  const step = Math.floor(Math.log10(size) / 3 + 1e-9);
+  return `${plain(value / 1000 ** step)}${PREFIXES[step]}`;
+}
+
+/** Without a prefix: `0.000355`, `1,234,568`. It has `digits` significant digits, or all before the point. */
+export function plain(value: number, digits = 4): string {
   if (!Number.isFinite(value)) return value > 0 ? "+Inf" : value < 0 ? "-Inf" : "NaN";
   const size = Math.abs(value);
   if (size === 0) return "0";
-  if (size >= 1000) {
-    const step = Math.min(PREFIXES.length - 1, Math.floor(Math.log10(size) / 3 + 1e-9));
-    return size >= 1e21 ? value.toExponential(2) : `${trim(value / 1000 ** step)}${PREFIXES[step]}`;
-  }
-  if (size >= 0.01) return trim(value);
-  const step = Math.ceil(-Math.log10(size) / 3 - 1e-9);
-  return step >= SMALL.length ? value.toExponential(2) : `${trim(value * 1000 ** step)}${SMALL[step]}`;
-}
-
-function trim(value: number): string {
-  return String(Number(value.toPrecision(4)));
+  if (size < 1e-7 || size >= 1e15) return Number(value.toPrecision(digits)).toExponential();
+  return value.toLocaleString("en-US", size >= 10 ** digits ? { maximumFractionDigits: 0 } : { maximumSignificantDigits: digits });
 }
 
 /** With separators: `1,234,567`. */

@@ -1,6 +1,7 @@
+import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { open, sees } from "./open.js";
+import { isReadable, open, PHONE, sees } from "./open.js";
 
 test("a firing alert is silenced, and the silence is ended", () =>
   open("alerts?state=firing", async (page) => {
@@ -18,9 +19,11 @@ test("a firing alert is silenced, and the silence is ended", () =>
     await page.locator("details.rule", { hasText: "TargetDown" }).getByText("Notifications").click();
     await sees(page, "No message is sent: the alert is silenced.");
     await sees(page, "is notified 30s after the first alert of a group");
-    await page.getByRole("link", { name: "Silences" }).first().click();
+    await page.getByRole("link", { name: "Silences" }).click();
     await page.getByText("Ended while silenced").click();
     await sees(page, "No alert that fired before this silence has ended during it.");
+    await page.setViewportSize(PHONE);
+    await isReadable(page);
     await page.getByRole("button", { name: "End", exact: true }).click();
     await sees(page, "There are no silences.");
   }));
@@ -58,4 +61,32 @@ test("a recording rule is backfilled", () =>
     await page.getByLabel("The last").blur();
     await page.getByRole("button", { name: "Start" }).click();
     await page.getByText(/[1-9]\d* samples stored. Done./).waitFor();
+  }));
+
+test("the menu and the page count alerts alike, and a filter finds single alerts, also on a phone", () =>
+  open("flags", async (page) => {
+    const common = { health: "ok", evaluationTime: 0.01, lastEvaluation: "2026-12-22T12:00:00Z" };
+    const annotations = { runbook_url: "https://runbooks.example.org/runbooks/kubernetes/kubepersistentvolumefillingup" };
+    const alert = (alertname, state, labels) => ({ labels: { alertname, ...labels }, annotations, state, activeAt: common.lastEvaluation, value: "1.5e+10" });
+    const rule = (name, ...alerts) => {
+      const query = 'kubelet_volume_stats_available_bytes{job="kubelet",metrics_path="/metrics"}/kubelet_volume_stats_capacity_bytes<0.03';
+      return { ...common, type: "alerting", state: "firing", name, query, labels: {}, annotations, alerts: alerts.map((each) => alert(name, ...each)) };
+    };
+    const rules = [
+      rule("Watchdog", ["firing", {}]),
+      rule("AlertmanagerClusterFailedToSendAlerts", ["firing", { severity: "critical", id: "f".repeat(64) }], ["firing", { severity: "warning" }], ["pending", { severity: "info" }]),
+    ];
+    const answer = (data) => (route) => route.fulfill({ json: { status: "success", data } });
+    await page.route("**/api/v1/rules?*", answer({ groups: [{ ...common, name: "g", file: "f", interval: 30, rules }] }));
+    await page.route("**/api/v1/alerts", answer({ alerts: rules.flatMap((each) => each.alerts) }));
+    await page.reload();
+    await page.getByRole("link", { name: "Alerts 2 firing" }).click();
+    await page.getByRole("button", { name: "2 firing" }).waitFor();
+    await page.getByRole("button", { name: "1 pending" }).waitFor();
+    await isReadable(page);
+    await page.setViewportSize(PHONE);
+    await page.getByRole("searchbox").fill("severity=critical");
+    await sees(page, "1 of 3 alerts");
+    assert.equal(await page.getByRole("link", { name: "Silence", exact: true }).count(), 1);
+    await isReadable(page);
   }));

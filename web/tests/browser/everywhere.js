@@ -6,37 +6,69 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { open, sees } from "./open.js";
+import { isReadable, open, PHONE, sees } from "./open.js";
+import { layoutFaults } from "./layout.js";
 import { PAGES } from "./pages.js";
 
 const axe = await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 const screenshots = process.env.RINGWOOD_SCREENSHOTS;
 
+async function save(page, name) {
+  if (!screenshots) return;
+  await mkdir(screenshots, { recursive: true });
+  await page.screenshot({ path: join(screenshots, `${name.replace(/\W+/g, "-")}.png`) });
+}
+
 for (const [path, text] of Object.entries(PAGES)) {
-  test(`${path.split("?")[0]} is accessible in both themes, and fits on a narrow screen`, () =>
+  test(`${path.split("?")[0]} is accessible in both themes, and readable on a wide and a narrow screen`, () =>
     open(path, async (page) => {
       await sees(page, text);
+      await isReadable(page);
       // The debugger's evaluation is not subject to the page's policy.
       await page.evaluate(axe);
       for (const colorScheme of ["light", "dark"]) {
         await page.emulateMedia({ colorScheme });
-        if (screenshots) {
-          await mkdir(screenshots, { recursive: true });
-          await page.screenshot({ path: join(screenshots, `${path.replace(/\W+/g, "-")}-${colorScheme}.png`) });
-        }
+        await save(page, `${path}-${colorScheme}`);
         // Themes differ in their colours only.
         const options = colorScheme === "dark" ? { runOnly: ["color-contrast"] } : {};
         const { violations } = await page.evaluate((options) => window.axe.run(options), options);
         const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
         assert.deepEqual(serious.map(({ id, nodes }) => [id, nodes.map((node) => node.html).slice(0, 3)]), []);
       }
-      await page.setViewportSize({ width: 390, height: 800 });
-      const [width, visible] = await page.evaluate(() => [document.documentElement.scrollWidth, innerWidth]);
-      assert.ok(width <= visible, `the page is ${width} pixels wide`);
+      await page.setViewportSize(PHONE);
+      await isReadable(page);
+      await save(page, `${path}-phone`);
       await page.getByRole("button", { name: "Menu" }).click();
       await page.getByRole("link", { name: "Cluster" }).waitFor();
     }));
 }
+
+test("the measurement finds broken words and overflows", () =>
+  open(
+    "flags",
+    async (page) => {
+      await sees(page, "--config.file");
+      await page.locator("h1").evaluate((heading) => (heading.style.width = "2em"));
+      await page.locator("td").first().evaluate((cell) => (cell.style.cssText = "white-space: nowrap; letter-spacing: 5em"));
+      const faults = (await page.evaluate(layoutFaults)).join("\n");
+      assert.match(faults, /the word Flags is broken/);
+      assert.match(faults, /overflows/);
+    },
+    { viewport: PHONE },
+  ));
+
+test("the chosen tenant is shown, and named where it has nothing", () =>
+  open("rules", async (page) => {
+    await page.getByRole("button", { name: "Tenant default" }).click();
+    await page.getByRole("dialog").getByLabel("Tenant").fill("team-b");
+    await page.getByRole("dialog").getByRole("button", { name: "Close" }).click();
+    await page.setViewportSize(PHONE);
+    await page.getByRole("button", { name: "Tenant team-b" }).waitFor();
+    await sees(page, "The tenant team-b has no rules.");
+    await isReadable(page);
+    await page.getByRole("button", { name: "Use the default tenant" }).click();
+    await sees(page, "TargetDown");
+  }));
 
 test("settings apply to all pages", () =>
   open("status", async (page) => {

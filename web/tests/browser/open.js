@@ -5,6 +5,8 @@ import { after } from "node:test";
 
 import { chromium } from "playwright-core";
 
+import { layoutFaults, recordCanvasTexts } from "./layout.js";
+
 /** The address of the server, which ends with a slash. */
 export const base = process.env.RINGWOOD_URL;
 
@@ -21,8 +23,9 @@ const EXPECTED = /^(Failed to load resource|Applying inline style)/;
  * Opens a page, and fails if it has an error at the end.
  */
 export async function open(path, work, options = {}) {
-  const context = await browser.newContext({ viewport: { width: 1360, height: 900 }, timezoneId: "UTC", reducedMotion: "reduce", ...options });
+  const context = await browser.newContext({ viewport: { width: 1366, height: 900 }, timezoneId: "UTC", reducedMotion: "reduce", ...options });
   context.setDefaultTimeout(30_000);
+  await context.addInitScript(recordCanvasTexts);
   const page = await context.newPage();
   const errors = [];
   page.on("pageerror", (error) => errors.push(error.stack ?? String(error)));
@@ -41,4 +44,11 @@ export async function open(path, work, options = {}) {
 /** Waits until an element with this text is visible. */
 export async function sees(page, text) {
   await page.getByText(text).first().waitFor();
+}
+
+export const PHONE = { width: 390, height: 800 };
+
+/** Fails if a word is broken, or something overflows or overlaps. */
+export async function isReadable(page) {
+  assert.deepEqual(await page.evaluate(layoutFaults), [], `${page.url()} at ${page.viewportSize().width} pixels`);
 }

@@ -3,7 +3,7 @@
 export const PAGES = {
   "query?g0.expr=up": "3 series",
   "query?g0.expr=node_load1&g0.tab=graph": "node_load1{",
-  "query?g0.expr=sum(up)&g0.tab=explain": "The sum over all series.",
+  "query?g0.expr=sum(up)/node_load1&g0.tab=explain": "Only the right side has the labels instance, job.",
   "query?g0.expr=rate(up[1m])&g0.tab=raw": /[1-9]\d* stored samples/,
   "query?g0.expr=up%3D%3D0&g0.tab=alert": /would have fired [1-9]/,
   "explore?job=node&search=node_load1": "node_load1",
@@ -18,5 +18,5 @@ export const PAGES = {
   "alertmanager-discovery": "gets alerts",
   config: "scrape_configs",
   flags: "--config.file",
-  status: "Threads",
+  status: /^Ringwood\d+\.\d+/,
 };

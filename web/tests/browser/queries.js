@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 
-import { open, sees } from "./open.js";
+import { isReadable, open, PHONE, sees } from "./open.js";
 
 async function type(page, text) {
   await page.locator(".cm-content").first().click();
@@ -38,7 +38,7 @@ test("a part of a graph is enlarged, and a line is isolated", () =>
 
 test("an old link of Prometheus shows the same", () =>
   open("graph?g0.expr=up%20%3D%3D%200&g0.tab=0&g0.range_input=2h", async (page) => {
-    await page.getByLabel(/Show all values of up with the limit/).check();
+    await page.getByLabel(/Show all values with the limit 0/).check();
     await page.locator(".legend").getByText("limit").waitFor();
     await page.waitForURL(/query\?.*threshold=1/);
   }));
@@ -87,7 +87,7 @@ test("the metrics of a job are small graphs", () =>
 
 test("results are saved with their labels", () =>
   open('query?g0.expr=up{job="node"}', async (page) => {
-    await page.getByText("Export").click();
+    await page.getByRole("button", { name: "More" }).click();
     const [download] = await Promise.all([page.waitForEvent("download"), page.getByRole("button", { name: "CSV" }).click()]);
     const text = await readFile(await download.path(), "utf8");
     assert.match(text, /^__name__,instance,job,time,value\r\nup,node-127\.0\.0\.1,node,[\d.]+,1\r\n$/);
@@ -101,4 +101,48 @@ test("a short link shows the same query, whose cost names the shards", () =>
     await page.goto(link);
     await page.locator(".cost summary", { hasText: "3 series" }).click();
     await page.getByRole("table", { name: "Reads" }).getByText("shard 1").waitFor();
+  }));
+
+const graph = (expression, more = "") => `query?g0.tab=graph&g0.expr=${encodeURIComponent(expression)}${more}`;
+const axisTexts = (page) => page.locator("canvas").evaluate(({ texts }) => texts.map(({ text }) => text).join(" "));
+
+test("a graph on a phone has units, few controls, and the others one click away", () =>
+  open(
+    graph("node_memory_MemTotal_bytes", "&g0.range_input=1m"),
+    async (page) => {
+      await page.locator(".legend").getByText(/\d [MGT]iB$/).waitFor();
+      assert.match(await axisTexts(page), /\d [MGT]iB/);
+      assert.ok((await page.locator("canvas").boundingBox()).y < PHONE.height / 2);
+      assert.ok((await page.locator(".panel :is(button, input, select):not(.legend *):visible").count()) <= 10);
+      await page.getByRole("button", { name: "More" }).click();
+      await page.getByLabel("Units").uncheck();
+      await page.locator(".legend").getByText(/\d,\d{3},\d{3}$/).waitFor();
+      await isReadable(page);
+      await page.getByRole("button", { name: "History" }).click();
+      await sees(page, "Add this query to the favourites");
+      await isReadable(page);
+    },
+    { viewport: PHONE },
+  ));
+
+test("a heat map has a scale", () =>
+  open(
+    graph('label_replace(vector(3), "le", "0.5", "", "") or label_replace(vector(11), "le", "+Inf", "", "")', "&g0.display_mode=heatmap"),
+    async (page) => {
+      await page.getByRole("group", { name: "Scale" }).getByText("8", { exact: true }).waitFor();
+      assert.match(await axisTexts(page), /≤ 0.5 ≤ \+Inf/);
+      await isReadable(page);
+    },
+    { viewport: PHONE },
+  ));
+
+test("an empty result leads to the reason why two sides do not match, and to a matching that works", () =>
+  open("query?g0.expr=node_cpu_seconds_total/node_load1", async (page) => {
+    await page.getByRole("button", { name: "Show why" }).click();
+    await sees(page, "Only the left side has the labels cpu, mode.");
+    await page.getByRole("link", { name: "/ on (instance, job) group_left ()" }).click();
+    await page.getByRole("table", { name: "Result" }).waitFor();
+    await page.getByRole("link", { name: "Queries" }).click();
+    await page.getByRole("table", { name: "Slowest queries" }).waitFor();
+    assert.equal(await page.getByText(/^count\((up == 0|node_load1)\)$/).count(), 0);
   }));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { open, sees } from "./open.js";
+import { base, isReadable, open, PHONE, sees } from "./open.js";
 
 test("a target that is down has its error, and its pool a configuration", () =>
   open("targets?health=down", async (page) => {
@@ -9,6 +9,34 @@ test("a target that is down has its error, and its pool a configuration", () =>
     await page.getByRole("cell", { name: "first-scraper", exact: true }).waitFor();
     await page.getByRole("button", { name: "Configuration" }).click();
     await page.getByRole("dialog").getByText("job_name: broken").waitFor();
+  }));
+
+test("links of Prometheus and label matchers choose targets", () =>
+  open("targets#pool-node", async (page) => {
+    const hasOnly = (pool) => page.waitForFunction((pool) => [...document.querySelectorAll(".rule > summary > b")].map((each) => each.textContent).join() === pool, pool);
+    await hasOnly("node");
+    for (const [link, pool] of [["pool=ringwood", "ringwood"], ["health=unknown&health=down", "broken"], ["scrapePool=ringwood", "ringwood"], ['search=job="node"', "node"]]) {
+      await page.evaluate((link) => (history.pushState(null, "", `?${link}`), dispatchEvent(new Event("popstate"))), link);
+      await hasOnly(pool);
+    }
+  }));
+
+test("a long error leaves the other columns as they are", () =>
+  open("targets", async (page) => {
+    const { data } = await (await page.request.get(`${base}api/v1/targets?owners=true`)).json();
+    await page.route("**/api/v1/targets?*", (route) => route.fulfill({ json: { status: "success", data } }));
+    await sees(page, "connection refused");
+    const widthsWith = async (lastError) => {
+      Object.assign(data.activeTargets.find((target) => target.health === "down"), { lastError, lastScrape: "0001-01-01T00:00:00Z" });
+      await page.evaluate(() => dispatchEvent(new Event("ready")));
+      await sees(page, lastError);
+      return page.getByRole("table", { name: "Targets of broken" }).locator("th").evaluateAll((all) => all.map((each) => each.offsetWidth));
+    };
+    const long = 'Get "https://prometheus-node-exporter.monitoring.svc.cluster.local:9100/metrics": x509: certificate signed by unknown authority; '.repeat(5).trim();
+    assert.deepEqual(await widthsWith("timeout"), await widthsWith(long));
+    await isReadable(page);
+    await page.setViewportSize(PHONE);
+    await isReadable(page);
   }));
 
 test("a missing target is found with the rule that drops it", () =>
@@ -87,7 +115,7 @@ test("5,000 rules can be filtered, also in one group", () =>
     const rules = Array.from({ length: 5000 }, (_, number) => ({ ...rule, name: `Rule${number}` }));
     const groups = [{ ...common, name: "g", file: "f", interval: 30, rules }];
     await page.route("**/api/v1/rules?*", (route) => route.fulfill({ json: { status: "success", data: { groups } } }));
-    for (const [name, text] of [["Rules", "5,000 rules"], ["Alerts", "5000 inactive"]]) {
+    for (const [name, text] of [["Rules", "5,000 rules"], ["Alerts", "5,000 inactive"]]) {
       await page.getByRole("navigation").getByRole("link", { name }).click();
       await sees(page, text);
       assert.ok((await page.locator("tr, details").count()) < 500);

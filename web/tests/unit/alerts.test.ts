@@ -39,9 +39,9 @@ test("cumulative buckets become counts of each", () => {
   const series = (le: string, value: string) => ({ metric: { le }, values: [[0, value]] as [number, string][] });
   const buckets = toBuckets([series("+Inf", "10"), series("1", "4"), series("5", "9")], { start: 0, end: 0, step: 1 });
   assert.deepEqual(buckets?.rows, [
-    { name: "0 to 1", counts: [4] },
-    { name: "1 to 5", counts: [5] },
-    { name: "5 to +Inf", counts: [1] },
+    { from: 0, to: 1, counts: [4] },
+    { from: 1, to: 5, counts: [5] },
+    { from: 5, to: Infinity, counts: [1] },
   ]);
 });
 

@@ -27,6 +27,7 @@ test("panels come back from their URL", () => {
       fromZero: true,
       isLogarithmic: true,
       hasExemplars: true,
+      hasUnits: false,
       compare: 604800,
       hasThreshold: true,
       hold: 300,

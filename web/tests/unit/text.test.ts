@@ -5,6 +5,7 @@ import { formatDuration, parseDuration, roughDuration } from "../../src/text/dur
 import { bytes, short } from "../../src/text/number.ts";
 import { selector } from "../../src/text/series.ts";
 import { formatTime, parseTime } from "../../src/text/time.ts";
+import { pieces } from "../../src/text/wrapping.ts";
 
 test("durations are those of Prometheus", () => {
   for (const [text, seconds] of [["1h30m", 5400], ["10d", 864000], ["2w", 1209600], ["500ms", 0.5], ["0s", 0]] as const) {
@@ -17,8 +18,17 @@ test("durations are those of Prometheus", () => {
 });
 
 test("numbers are short", () => {
-  assert.deepEqual([0, 999, 1234567, 0.25, 0.00052, -1e-7, Infinity].map(short), ["0", "999", "1.235M", "0.25", "520µ", "-100n", "+Inf"]);
+  assert.deepEqual([0, 999, 1234567, 0.25, 0.00052, -1e-7, Infinity].map(short), ["0", "999", "1.235M", "0.25", "0.00052", "-0.0000001", "+Inf"]);
   assert.deepEqual([0, 1023, 1536, 3e9].map(bytes), ["0 B", "1020 B", "1.5 KiB", "2.79 GiB"]);
+});
+
+test("only long words have places for a line break, at their punctuation", () => {
+  const marked = (text: string) => pieces(text).join("¦");
+  assert.equal(marked("node_cpu_seconds_total is short"), "node_cpu_seconds_total is short");
+  assert.equal(marked('rate(node_network_transmit_packets_total{device="eth0"}[5m]) > 0'), 'rate(¦node_network_transmit_packets_total{¦device="eth0"}[5m]) > 0');
+  assert.equal(marked("http://exporter.example.org:9100/metrics"), "http://¦exporter.example.org:9100/¦metrics");
+  assert.equal(marked("PrometheusErrorSendingAlertsToSomeAlertmanagers"), "PrometheusErrorSendingAlertsTo¦SomeAlertmanagers");
+  assert.deepEqual(pieces("f".repeat(64)).map((piece) => piece.length), [30, 30, 4]);
 });
 
 test("selectors are quoted where necessary", () => {

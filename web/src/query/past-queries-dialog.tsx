@@ -1,16 +1,17 @@
-/** The menu of earlier and marked queries. */
+/** Earlier and marked queries. */
 
 import { useState } from "preact/hooks";
 
+import { Wrapped } from "../parts/basics.tsx";
+import { Dialog } from "../parts/dialog.tsx";
 import { markFavourite, pastQueries } from "./past-queries.ts";
 
-export function PastQueriesMenu({ current, use }: { current: string; use: (expression: string) => void }) {
+export function PastQueriesDialog({ current, use, close }: { current: string; use: (expression: string) => void; close: () => void }) {
   const [past, show] = useState(pastQueries);
-  const update = () => show(pastQueries());
   const isMarked = past.favourites.includes(current);
   const mark = (expression: string, marked: boolean) => {
     markFavourite(expression, marked);
-    update();
+    show(pastQueries());
   };
   const list = (title: string, expressions: string[], isRemovable: boolean) =>
     expressions.length > 0 && (
@@ -19,7 +20,7 @@ export function PastQueriesMenu({ current, use }: { current: string; use: (expre
         {expressions.map((expression) => (
           <span key={expression} class="past">
             <button type="button" class="plain code" onClick={() => use(expression)}>
-              {expression}
+              <Wrapped text={expression} />
             </button>
             {isRemovable && (
               <button type="button" class="plain" aria-label={`Remove ${expression}`} onClick={() => mark(expression, false)}>
@@ -31,9 +32,8 @@ export function PastQueriesMenu({ current, use }: { current: string; use: (expre
       </>
     );
   return (
-    <details class="menu wide" onToggle={update}>
-      <summary>History</summary>
-      <div>
+    <Dialog label="History" close={close}>
+      <div class="past-queries">
         {current.trim() && (
           <button type="button" onClick={() => mark(current, !isMarked)}>
             {isMarked ? "Remove this query from the favourites" : "Add this query to the favourites"}
@@ -43,6 +43,6 @@ export function PastQueriesMenu({ current, use }: { current: string; use: (expre
         {list("Recent", past.recent, false)}
         {past.recent.length + past.favourites.length === 0 && <span class="quiet">No queries yet.</span>}
       </div>
-    </details>
+    </Dialog>
   );
 }

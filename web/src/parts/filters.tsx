@@ -1,0 +1,87 @@
+/** Controls that narrow a list, and what a page says if the list is empty. */
+
+import type { ComponentChildren } from "preact";
+
+import { useAnswer } from "../state/answer.ts";
+import { setParameters, useLocation } from "../state/location.ts";
+import { changeSettings, useSettings } from "../state/settings.ts";
+import { filterFault } from "../text/filter.ts";
+
+/** Buttons of which any number are pressed. None means all. */
+export function Toggles<T extends string>(props: {
+  label: string;
+  values: readonly T[];
+  options: readonly (readonly [T, ComponentChildren])[];
+  change: (values: T[]) => void;
+}) {
+  const { values, change } = props;
+  return (
+    <span class="choice" role="group" aria-label={props.label}>
+      {props.options.map(([value, text]) => (
+        <button key={value} type="button" aria-pressed={values.includes(value)} onClick={() => change(values.includes(value) ? values.filter((each) => each !== value) : [...values, value])}>
+          {text}
+        </button>
+      ))}
+    </span>
+  );
+}
+
+/** The scrape pool of the URL: `pool` as in Prometheus 3, or `scrapePool` as in Prometheus 2. */
+export function usePool(): string {
+  const { parameters } = useLocation();
+  return parameters.get("pool") ?? parameters.get("scrapePool") ?? "";
+}
+
+export function PoolChoice() {
+  const pool = usePool();
+  const pools = useAnswer<{ scrapePools: string[] }>("scrape_pools").answer?.data.scrapePools ?? [];
+  return (
+    <label class="field">
+      Pool
+      <select value={pool} onChange={(event) => setParameters({ pool: event.currentTarget.value, scrapePool: "" })}>
+        <option value="">all</option>
+        {(pool && !pools.includes(pool) ? [pool, ...pools] : pools).map((name) => (
+          <option key={name}>{name}</option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+/** Says that the filters of the URL leave nothing, and removes them. */
+export function NoMatch({ what }: { what: string }) {
+  const { parameters } = useLocation();
+  return (
+    <p class="quiet">
+      {filterFault(parameters.get("search") ?? "") || `No ${what} matches.`}{" "}
+      <button type="button" class="plain" onClick={() => setParameters({ search: "", state: "", health: "", pool: "", scrapePool: "" })}>
+        Remove the filters
+      </button>
+    </p>
+  );
+}
+
+/** Says that there is nothing, and of which tenant if one is chosen. `children` is the advice for the default tenant. */
+export function Nothing({ what, children }: { what: string; children?: ComponentChildren }) {
+  const { tenant } = useSettings();
+  if (tenant) return <TenantRemark>has no {what}.</TenantRemark>;
+  return (
+    <p class="quiet">
+      There are no {what}. {children}
+    </p>
+  );
+}
+
+/** A sentence about the chosen tenant; nothing for the default one. */
+export function TenantRemark({ children }: { children: ComponentChildren }) {
+  const { tenant } = useSettings();
+  if (!tenant) return null;
+  return (
+    <p class="remark warning">
+      The tenant <b>{tenant}</b> {children}{" "}
+      <button type="button" class="plain" onClick={() => changeSettings({ tenant: "" })}>
+        Use the default tenant
+      </button>
+    </p>
+  );
+}
