@@ -265,8 +265,18 @@ impl Client {
         self.ask(limit, |mut client| async move { client.status(meta::StatusRequest {}).await }).await
     }
 
-    /// Sends a request to the leader of the metadata group. It must be idempotent: it is retried if its outcome is unknown.
     async fn ask<T, F>(&self, limit: Duration, call: impl Fn(MetaClient<Connection>) -> F) -> Result<T, RpcError>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        self.ask_leader(limit, |leader| call(MetaClient::new(leader).max_decoding_message_size(MESSAGE_BYTES))).await
+    }
+
+    /// Sends a request to the leader of the metadata group. It must be idempotent: it is retried if its outcome is unknown.
+    ///
+    /// # Errors
+    /// If the request is rejected, or has no answer within `limit`.
+    pub async fn ask_leader<T, F>(&self, limit: Duration, call: impl Fn(Connection) -> F) -> Result<T, RpcError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
@@ -281,8 +291,7 @@ impl Client {
                 if left.is_zero() {
                     return Err(failed);
                 }
-                let client = MetaClient::new(candidate).max_decoding_message_size(MESSAGE_BYTES);
-                match deadline(clock, TRY_LIMIT.min(left), call(client)).await {
+                match deadline(clock, TRY_LIMIT.min(left), call(candidate)).await {
                     Ok(reply) => return Ok(reply),
                     Err(error @ RpcError { kind: ErrorKind::Rejected | ErrorKind::Bug, .. }) => return Err(error),
                     Err(error) => {

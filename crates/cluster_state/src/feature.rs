@@ -19,6 +19,8 @@ pub const MOVING_SLOTS: u32 = 2;
 pub const NAMED_RINGS: u32 = 3;
 /// Since this level small tenants have few slots, and their blocks share objects in the bucket.
 pub const SMALL_TENANTS: u32 = 4;
+/// Since this level meta keeps the state that several processes change, and rulers and senders have a ring for each tenant.
+pub const SHARED_STATE: u32 = 5;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

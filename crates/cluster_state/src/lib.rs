@@ -14,10 +14,10 @@ pub mod wire;
 
 pub use client::{Client, ClientConfig};
 pub use feature::{
-    FEATURE_LEVEL, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, SMALL_TENANTS, check_level, how_to_raise, is_at_birth,
-    level_of,
+    FEATURE_LEVEL, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, SHARED_STATE, SMALL_TENANTS, check_level, how_to_raise,
+    is_at_birth, level_of,
 };
 pub use mend::CatalogMend;
 pub use outside::{GATEWAY, ThroughGateway};
-pub use scrapers::{Ring, ScraperId, ScraperMember, Scrapers};
+pub use scrapers::{Ring, ScraperId, ScraperMember, Scrapers, ring_of_tenant};
 pub use state::{Block, Change, ClusterParams, ClusterState, Node, NodeState};

@@ -24,6 +24,7 @@ mod retained;
 mod scrub;
 mod select_service;
 mod shard_steps;
+mod shared;
 mod ship;
 mod slots;
 mod snapshots;

@@ -100,9 +100,9 @@ impl Metrics {
         // A ring that was removed has no metric.
         self.ring_scrapers.clear();
         // The ring of senders is empty whenever no `remote_write` is configured, which is no reason for an alert.
-        for (name, ring) in scrapers.rings().filter(|(name, _)| name.as_str() != transport::SENDERS) {
-            let label = [("ring", name.as_str().to_owned())];
-            self.ring_scrapers.get_or_create(&label).set(ring.members.len() as i64);
+        let rings = scrapers.rings().map(|(name, ring)| (transport::without_tenant(name.as_str()), ring));
+        for (name, ring) in rings.filter(|(name, _)| *name != transport::SENDERS) {
+            self.ring_scrapers.get_or_create(&[("ring", name.to_owned())]).inc_by(ring.members.len() as i64);
         }
     }
 }

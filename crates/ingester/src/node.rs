@@ -39,6 +39,7 @@ use crate::replicas::{Replicas, ReplicasEnv};
 use crate::retained::RetainedCatalog;
 use crate::select_service::SelectService;
 use crate::shard_steps::shard_steps;
+use crate::shared::keep_shared_state;
 use crate::ship::Shipper;
 use crate::snapshots::{ReplayLimit, take_snapshots};
 use crate::time::ClusterTime;
@@ -183,6 +184,7 @@ impl Ingester {
         let deferred = DeferredServices::new();
         let routes = Routes::new(RaftService::new(groups.clone(), losses))
             .add_service(service.clone().into_server())
+            .add_service(service.shared_state_server())
             .add_service(IngestServer::new(deferred.ingest()).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(SelectServer::new(deferred.select()).max_encoding_message_size(MESSAGE_BYTES));
         let nodes = env.nodes.clone();
@@ -222,6 +224,7 @@ impl Ingester {
         let limits = config.retention.clone();
         let retention = Retention::new(catalog, env.bucket.clone(), limits, env.clock.clone(), &env.registry);
         env.tasks.spawn_until_stopped("retention", retention.run());
+        keep_shared_state(leader.clone(), meta_group.clone(), &env);
         env.tasks.spawn_until_stopped("meta-leader", async move { leader.run().await });
 
         let client = start_client(&config, &env);

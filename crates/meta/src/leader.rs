@@ -4,6 +4,7 @@ mod level;
 mod orders;
 mod quarantine;
 mod scrapers;
+mod shared_state;
 mod slots;
 mod stand_ins;
 mod tenants;

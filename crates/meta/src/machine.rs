@@ -1,11 +1,13 @@
 //! The state machine of the metadata group: applies commands to the cluster's state.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cluster_state::{Change, ClusterState, FEATURE_LEVEL, Node, NodeState, ScraperId, ScraperMember, Scrapers, wire};
+use cluster_state::{
+    Change, ClusterState, FEATURE_LEVEL, Node, NodeState, SHARED_STATE, ScraperId, ScraperMember, Scrapers, wire,
+};
 use consensus::{SnapshotReader, SnapshotWriter, StateMachine, TooNew};
 use model::{BlockId, NodeId, ShardId};
 use prost::Message;
@@ -13,6 +15,8 @@ use proto::meta;
 use proto::meta::command::Command;
 use proto::meta::place_request::Order;
 use ring::{Host, Shard, ShardMap, place};
+use shared_state::Table;
+use transport::without_tenant;
 
 use crate::placement::{self, META_VOTERS};
 
@@ -26,8 +30,10 @@ pub struct MetaMachine {
     next_node_id: u64,
     /// The last cut of each shard in the catalog, and the version that added it.
     shipped: BTreeMap<ShardId, (u64, u64)>,
+    /// The state that other processes share, from its feature level on. Watchers do not receive it.
+    shared_state: Option<Table>,
     /// The changes of the last versions, oldest first. Not part of the replicated state: they only make watches cheaper.
-    recent: VecDeque<(u64, Arc<[Change]>)>,
+    recent: imbl::Vector<(u64, Arc<[Change]>)>,
 }
 
 /// The state, and the changes that led to it.
@@ -43,6 +49,11 @@ impl MetaView {
     /// Consumes the view.
     pub fn into_state(self) -> ClusterState {
         self.0.state
+    }
+
+    /// The state that other processes share; `None` below its feature level.
+    pub fn into_shared_state(self) -> Option<Table> {
+        self.0.shared_state
     }
 
     /// The changes after `version`, one list for each later version; `None` if some of them are not kept any more.
@@ -70,6 +81,7 @@ impl StateMachine for MetaMachine {
     fn apply(&mut self, log_index: u64, bytes: Bytes) -> Result<Bytes, TooNew> {
         let length = bytes.len();
         let too_new = |what: &str| TooNew { log_index, what: what.to_owned() };
+        let mut answer = meta::CommandAnswer::default();
         let decision = match meta::Command::decode(bytes) {
             // Unknown fields are dropped by decoding, and the encoding is deterministic: a different length shows that there
             // were some.
@@ -77,11 +89,10 @@ impl StateMachine for MetaMachine {
             Ok(meta::Command { command: Some(Command::RaiseFeatureLevel(level)) }) if level > FEATURE_LEVEL => {
                 return Err(too_new(&format!("feature level {level} instead of {FEATURE_LEVEL}")));
             }
-            Ok(meta::Command { command: Some(command) }) => self.decide(command),
+            Ok(meta::Command { command: Some(command) }) => self.decide(command, &mut answer),
             Ok(meta::Command { command: None }) => return Err(too_new("a command of meta")),
             Err(error) => Err(format!("the command does not decode: {error}")),
         };
-        let mut answer = meta::CommandAnswer::default();
         match decision {
             Ok((changes, node)) => {
                 answer.node_id = node.map_or(0, |node| node.0);
@@ -128,7 +139,7 @@ impl MetaMachine {
         }
     }
 
-    fn decide(&mut self, command: Command) -> Decision {
+    fn decide(&mut self, command: Command, answer: &mut meta::CommandAnswer) -> Decision {
         match command {
             Command::Bootstrap(bootstrap) => self.bootstrap(bootstrap),
             Command::Register(request) => self.register(request),
@@ -141,7 +152,14 @@ impl MetaMachine {
             Command::AddBlocks(request) => self.add_blocks(request),
             Command::Place(request) => self.place(&request),
             Command::MendCatalog(request) => self.mend_catalog(&request),
-            Command::RaiseFeatureLevel(level) => Ok((self.raise_feature_level(level), None)),
+            Command::RaiseFeatureLevel(level) => {
+                Ok((self.raise_feature_level(level, Table::of_upgraded_cluster), None))
+            }
+            Command::SharedState(change) => {
+                let table = self.shared_state.as_mut().ok_or("the cluster has no shared state at its feature level")?;
+                answer.swapped = Some(table.apply(change)?);
+                Ok((Vec::new(), None))
+            }
             Command::MoveSlot(request) => self.move_slot(&request),
             Command::SlotMoved(moved) => Ok(self.with_map(|map| map.end_move(moved.r#move, moved.at_ms))),
             Command::ResizeTenant(request) => {
@@ -178,7 +196,7 @@ impl MetaMachine {
             Change::Node(NodeId(node_id), node)
         }));
         changes.push(Change::ShardMap(Arc::new(ShardMap::initial(shards))));
-        changes.extend(self.raise_feature_level(bootstrap.feature_level));
+        changes.extend(self.raise_feature_level(bootstrap.feature_level, Table::of_new_cluster));
         Ok((changes, None))
     }
 
@@ -330,6 +348,11 @@ impl MetaMachine {
         if !self.state.scrapers.get(&id).is_some_and(leaves) {
             return Ok((Vec::new(), None));
         }
+        // The ring of one tenant's rulers or senders goes with its last member.
+        let is_last = self.state.scrapers.ring(&id.ring).is_some_and(|ring| ring.members.len() == 1);
+        if is_last && without_tenant(id.ring.as_str()) != id.ring.as_str() && self.state.feature_level >= SHARED_STATE {
+            return Ok((self.with_scrapers(|scrapers| scrapers.remove_ring(&id.ring)), None));
+        }
         Ok((self.with_scrapers(|scrapers| scrapers.set(id, None)), None))
     }
 
@@ -394,7 +417,11 @@ impl MetaMachine {
         Ok((changes, None))
     }
 
-    fn raise_feature_level(&self, level: u32) -> Vec<Change> {
+    /// `first_table` makes the shared state that the cluster begins with, if the level has some.
+    fn raise_feature_level(&mut self, level: u32, first_table: fn() -> Table) -> Vec<Change> {
+        if level >= SHARED_STATE {
+            self.shared_state.get_or_insert_with(first_table);
+        }
         if level <= self.state.feature_level { Vec::new() } else { vec![Change::FeatureLevel(level)] }
     }
 
@@ -413,7 +440,7 @@ impl MetaMachine {
                 format!("the state of meta is of feature level {level}, this binary knows {FEATURE_LEVEL}: upgrade it");
             return Err(io::Error::new(io::ErrorKind::Unsupported, what));
         }
-        Self::from_proto(state).map_err(|error| damaged(error.to_string()))
+        Self::from_proto(state).map_err(damaged)
     }
 
     fn to_proto(&self) -> meta::State {
@@ -439,10 +466,11 @@ impl MetaMachine {
             shipped: shipped.collect(),
             adopted_before_ms: state.adopted_before_ms,
             feature_level: state.feature_level,
+            shared_state: self.shared_state.as_ref().map(Table::to_proto),
         }
     }
 
-    fn from_proto(message: meta::State) -> Result<Self, wire::WireError> {
+    fn from_proto(message: meta::State) -> Result<Self, String> {
         use meta::change::Change as Wire;
         let wires = message.cluster.map(Wire::Cluster).into_iter();
         let wires = wires.chain(message.nodes.into_iter().map(Wire::Node));
@@ -453,9 +481,11 @@ impl MetaMachine {
         let wires = wires.chain(Some(Wire::FeatureLevel(message.feature_level)));
         let changes = wires.map(|change| wire::change_from_proto(meta::Change { change: Some(change) }));
         let mut state = ClusterState::default();
-        state.apply(message.version, changes.collect::<Result<Vec<_>, _>>()?);
+        state.apply(message.version, changes.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?);
         let shipped = message.shipped.into_iter().map(|cut| (ShardId(cut.shard), (cut.cut, cut.version)));
-        Ok(Self { state, next_node_id: message.next_node_id, shipped: shipped.collect(), recent: VecDeque::new() })
+        let shared_state = message.shared_state.map(Table::from_proto).transpose()?;
+        let (next_node_id, recent) = (message.next_node_id, imbl::Vector::new());
+        Ok(Self { state, next_node_id, shipped: shipped.collect(), shared_state, recent })
     }
 }
 

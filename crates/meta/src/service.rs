@@ -1,5 +1,6 @@
 //! The gRPC service of the metadata group.
 
+mod shared_state;
 mod watchers;
 
 use std::pin::Pin;
@@ -419,8 +420,17 @@ async fn watch(
         if sender.send(Ok(reply)).await.is_err() {
             return;
         }
+        let changed = async {
+            // Changes of shared state are frequent, and watchers are not told about them.
+            while applied.changed().await.is_ok() {
+                if replica.group.view().await.1.state().version != version {
+                    return true;
+                }
+            }
+            false
+        };
         tokio::select! {
-            changed = applied.changed() => if changed.is_err() { return },
+            is_running = changed => if !is_running { return },
             () = clock.sleep(WATCH_INTERVAL) => {}
             () = sender.closed() => return,
         }

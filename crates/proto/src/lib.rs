@@ -34,4 +34,6 @@ messages! {
     raft = "ringwood.raft.v1";
     /// How queriers read from ingesters.
     select = "ringwood.select.v1";
+    /// State that several processes change.
+    state = "ringwood.state.v1";
 }

@@ -11,12 +11,14 @@ mod permissions;
 mod request_identity;
 mod server;
 mod tls;
+mod worker_rings;
 
 pub use book::{Client, Nodes};
 pub use error::{ErrorKind, RpcError, deadline};
 pub use net::{Io, Listener, MemoryNet, Net, TcpNet};
-pub use peer::{Certified, Peer, Role, SENDERS, check_writer};
+pub use peer::{Certified, Peer, Role, check_writer, may_share_state};
 pub use permissions::METHODS;
 pub use request_identity::{RequestIdentity, sender_of};
 pub use server::serve;
 pub use tls::{ClusterTls, TlsFiles, TlsNet};
+pub use worker_rings::{RECEIVERS, RULERS, SENDERS, is_reserved, without_tenant};

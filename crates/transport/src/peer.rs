@@ -7,10 +7,10 @@ use std::sync::Arc;
 use http::Extensions;
 use tonic::Status;
 
+use crate::worker_rings::{RECEIVERS, SENDERS, without_tenant};
+
 /// The scheme of the URIs in certificates that say what a process may be, such as `ringwood:scraper?ring=eu-west-1`.
 const SCHEME: &str = "ringwood:";
-/// The ring of the queriers that send samples by remote write. A certificate for the ring of receivers is valid for it, too.
-pub const SENDERS: &str = "_senders";
 
 /// What a process may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,16 +21,19 @@ pub enum Role {
     Querier,
     /// Writes the records of its ring.
     Scraper,
+    /// Writes samples that clients push. It is a scraper of the ring of receivers, which is how certificates name it.
+    Receiver,
     /// Passes on the records of scrapers in other networks.
     Gateway,
     /// Runs `ringwood ctl`.
     Operator,
 }
 
-const ROLES: [(&str, Role); 5] = [
+const ROLES: [(&str, Role); 6] = [
     ("ingester", Role::Ingester),
     ("querier", Role::Querier),
     ("scraper", Role::Scraper),
+    ("receiver", Role::Receiver),
     ("gateway", Role::Gateway),
     ("operator", Role::Operator),
 ];
@@ -79,8 +82,7 @@ impl Certified {
         let mut certified = Self::default();
         for rest in uris.filter_map(|uri| uri.strip_prefix(SCHEME)) {
             let (role, query) = rest.split_once('?').unwrap_or((rest, ""));
-            let role = role.parse()?;
-            certified.roles.insert(role);
+            let mut role = role.parse()?;
             let mut writes = Writes::default();
             for pair in query.split('&').filter(|pair| !pair.is_empty()) {
                 match pair.split_once('=') {
@@ -89,6 +91,10 @@ impl Certified {
                     _ => return Err(format!("{pair:?} in the URI {SCHEME}{rest} is not supported")),
                 }
             }
+            if role == Role::Receiver {
+                (role, writes.ring) = (Role::Scraper, RECEIVERS.to_owned());
+            }
+            certified.roles.insert(role);
             certified.writes.extend((role == Role::Scraper).then_some(writes));
         }
         if certified.roles.is_empty() {
@@ -101,6 +107,8 @@ impl Certified {
 
     /// The URI for a role.
     pub fn uri(role: Role, ring: &str, tenants: &[String]) -> String {
+        // Earlier releases refuse a certificate with the name of a role that they do not know.
+        let (role, ring) = if role == Role::Receiver { (Role::Scraper, RECEIVERS) } else { (role, ring) };
         let ring = (!ring.is_empty()).then(|| format!("ring={ring}"));
         let pairs: Vec<_> = ring.into_iter().chain(tenants.iter().map(|tenant| format!("tenant={tenant}"))).collect();
         let query = if pairs.is_empty() { String::new() } else { format!("?{}", pairs.join("&")) };
@@ -115,11 +123,16 @@ impl Certified {
     /// Whether the process may write records of a ring and a tenant. Gateways pass on those of others, and ingesters may write
     /// anything.
     fn may_write(&self, ring: &str, tenant: &str) -> bool {
+        self.is_any(&[Role::Gateway, Role::Ingester]) || self.is_member(ring, tenant)
+    }
+
+    fn is_member(&self, ring: &str, tenant: &str) -> bool {
+        let ring = without_tenant(ring);
         let allows = |writes: &Writes| {
-            let is_ring = writes.ring == ring || ring == SENDERS && writes.ring == "_receivers";
+            let is_ring = writes.ring == ring || ring == SENDERS && writes.ring == RECEIVERS;
             is_ring && (writes.tenants.is_empty() || tenant.is_empty() || writes.tenants.contains(tenant))
         };
-        self.is_any(&[Role::Gateway, Role::Ingester]) || self.writes.iter().any(allows)
+        self.writes.iter().any(allows)
     }
 }
 
@@ -159,6 +172,15 @@ pub fn check_writer(extensions: &Extensions, ring: &str, tenant: &str) -> Result
     }
 }
 
+/// Whether the sender of a request may use the shared state that the members of a ring keep for a tenant. Gateways may write records
+/// for every ring, but have no use for that state.
+pub fn may_share_state(extensions: &Extensions, ring: &str, tenant: &str) -> bool {
+    match extensions.get::<Peer>() {
+        Some(Peer::Certified(certified)) => certified.is_any(&[Role::Ingester]) || certified.is_member(ring, tenant),
+        _ => true,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -174,9 +196,13 @@ mod tests {
         let ruler = Certified::from_uris([uri.as_str(), "ringwood:scraper?ring=rules"].into_iter()).unwrap();
         assert!(ruler.may_write("east", "a") && ruler.may_write("rules", "c") && !ruler.may_write("east", "c"));
         let receiver = Certified::from_uris(["ringwood:scraper?ring=_receivers"].into_iter()).unwrap();
+        assert_eq!(Certified::uri(Role::Receiver, "", &[]), "ringwood:scraper?ring=_receivers");
+        assert_eq!(Certified::from_uris(["ringwood:receiver"].into_iter()).unwrap(), receiver);
+        assert!(!receiver.is_any(&[Role::Querier]));
         assert!(receiver.may_write(SENDERS, "a") && !ruler.may_write(SENDERS, "a"));
+        assert!(receiver.may_write("_senders.team-a", "a") && !receiver.may_write("_rulers.team-a", "a"));
         let gateway = Certified::from_uris(["ringwood:gateway"].into_iter()).unwrap();
-        assert!(gateway.may_write("west", "c"));
+        assert!(gateway.may_write("west", "c") && !gateway.is_member(RECEIVERS, "c"));
         for (uri, why) in [
             ("ringwood:king", "\"king\" is not a role"),
             ("ringwood:scraper?rong=a", "\"rong=a\" in the URI"),

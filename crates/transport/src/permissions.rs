@@ -6,7 +6,7 @@ use crate::peer::{Peer, Role};
 use Role::{Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 32] = [
+pub const METHODS: [(&str, &[Role]); 35] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -23,6 +23,9 @@ pub const METHODS: [(&str, &[Role]); 32] = [
     ("ringwood.meta.v1.Meta/Finalize", &[Operator]),
     ("ringwood.meta.v1.Meta/RemoveRing", &[Operator]),
     ("ringwood.meta.v1.Meta/Status", &[Ingester, Querier, Scraper, Gateway, Operator]),
+    ("ringwood.state.v1.SharedState/Get", &[Ingester, Scraper]),
+    ("ringwood.state.v1.SharedState/List", &[Ingester, Scraper]),
+    ("ringwood.state.v1.SharedState/Swap", &[Ingester, Scraper]),
     ("ringwood.ingest.v1.Ingest/Append", &[Ingester, Scraper, Gateway]),
     ("ringwood.ingest.v1.Ingest/ReadIndex", &[Ingester, Querier]),
     ("ringwood.ingest.v1.Ingest/ChangeReplicas", &[Ingester]),
@@ -91,7 +94,7 @@ mod tests {
         let peer = Peer::Certified(Arc::new(scraper));
         let allowed = METHODS.iter().filter(|(method, _)| check(&format!("/{method}"), Some(&peer)).is_ok());
         let allowed: Vec<_> = allowed.map(|(method, _)| method.rsplit('/').next().unwrap_or_default()).collect();
-        assert_eq!(allowed, ["Lease", "Leave", "Watch", "Status", "Append"]);
+        assert_eq!(allowed, ["Lease", "Leave", "Watch", "Status", "Get", "List", "Swap", "Append"]);
         assert!(check("/ringwood.raft.v1.Raft/Append", Some(&Peer::Unknown)).is_ok(), "without a certificate");
         assert!(check("/ringwood.new.v1.New/Method", Some(&peer)).is_err());
     }

@@ -6,7 +6,8 @@ use super::*;
 
 const LEVEL_2: &str = "tests/data/level-2.state";
 const LEVEL_3: &str = "tests/data/level-3.state";
-const FILE: &str = "tests/data/level-4.state";
+const LEVEL_4: &str = "tests/data/level-4.state";
+const FILE: &str = "tests/data/level-5.state";
 
 /// A state with a value in every field. All fields are named, so that a new field must be added here.
 fn golden() -> meta::State {
@@ -82,13 +83,28 @@ fn golden() -> meta::State {
         blocks: vec![block],
         shipped: vec![meta::ShippedCut { shard: 1, cut: 3, version: 40 }],
         adopted_before_ms: Some(1_600_000_000_000),
-        feature_level: 4,
+        feature_level: 5,
+        shared_state: Some(golden_shared_state()),
     }
+}
+
+fn golden_shared_state() -> proto::state::Table {
+    use proto::state::{Entry, Key, Space, Table};
+    let key = Key { space: Space::Alerts.into(), tenant: "team-a".to_owned(), name: "rule".to_owned() };
+    // A zstd frame with the byte `x`.
+    let value = Bytes::from_static(b"\x28\xb5\x2f\xfd\x20\x01\x09\x00\x00x");
+    let entries = vec![Entry { key: Some(key), version: 7, value, expires_ms: 1_700_000_000_000 }];
+    Table { last_version: 9, entries, pending: vec![Space::Schedules.into()], upgraded_ms: Some(1_600_000_000_000) }
+}
+
+/// The same state as level 4 had it: without shared state.
+fn golden_of_level_4() -> meta::State {
+    meta::State { feature_level: 4, shared_state: None, ..golden() }
 }
 
 /// The same state as level 3 had it: without slots of tenants and packs.
 fn golden_of_level_3() -> meta::State {
-    let mut state = golden();
+    let mut state = golden_of_level_4();
     state.feature_level = 3;
     state.blocks[0].offset_bytes = 0;
     if let Some(map) = &mut state.shard_map {
@@ -110,7 +126,8 @@ fn golden_of_level_2() -> meta::State {
 
 #[test]
 fn states_of_all_levels_stay_readable() {
-    for (file, state) in [(LEVEL_2, golden_of_level_2()), (LEVEL_3, golden_of_level_3()), (FILE, golden())] {
+    let earlier = [(LEVEL_2, golden_of_level_2()), (LEVEL_3, golden_of_level_3()), (LEVEL_4, golden_of_level_4())];
+    for (file, state) in earlier.into_iter().chain([(FILE, golden())]) {
         let machine = MetaMachine::from_bytes(&fs::read(file).unwrap()).unwrap();
         assert_eq!(machine.to_proto(), state, "{file}");
     }
@@ -119,7 +136,7 @@ fn states_of_all_levels_stay_readable() {
 /// Another version of zstd may produce other bytes, which is harmless: then `UPDATE_EXPECT=1` rewrites the file, but keep the
 /// old one beside it and read both.
 #[test]
-fn the_state_is_written_as_level_4() {
+fn the_state_is_written_as_level_5() {
     let bytes = MetaMachine::from_proto(golden()).unwrap().to_bytes().unwrap();
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         fs::write(FILE, &bytes).unwrap();

@@ -1,0 +1,59 @@
+//! The gRPC service for the state that several processes change.
+
+use proto::state::change::Change;
+use proto::state::shared_state_server::{SharedState, SharedStateServer};
+use proto::state::{GetReply, GetRequest, ListReply, ListRequest, SwapReply, SwapRequest};
+use shared_state::{MESSAGE_BYTES, Space, Table, purpose, ring_of};
+use tonic::{Extensions, Request, Response, Status};
+use transport::{ErrorKind, RpcError, may_share_state};
+
+use super::{MetaService, Replica};
+
+impl MetaService {
+    /// The service for shared state, to be added to a server.
+    pub fn shared_state_server(&self) -> SharedStateServer<Self> {
+        SharedStateServer::new(self.clone()).max_decoding_message_size(MESSAGE_BYTES)
+    }
+
+    /// The leader and its table, if the client may use a space for a tenant, and the space is ready.
+    async fn table(&self, client: &Extensions, space: Space, tenant: &str) -> Result<(&Replica, Table), RpcError> {
+        let (what, ring) = (purpose(space), ring_of(space));
+        if !may_share_state(client, ring, tenant) {
+            let message = format!("the {what} need a certificate for the ring {ring} and the tenant {tenant:?}");
+            return Err(RpcError::new(ErrorKind::Rejected, message));
+        }
+        let replica = self.leading().await?;
+        let table = replica.group.view().await.1.into_shared_state().filter(|table| !table.is_pending(space));
+        let pending =
+            || RpcError::new(ErrorKind::Unavailable, format!("the {what} are being taken over from the bucket"));
+        Ok((replica, table.ok_or_else(pending)?))
+    }
+}
+
+#[tonic::async_trait]
+impl SharedState for MetaService {
+    async fn get(&self, request: Request<GetRequest>) -> Result<Response<GetReply>, Status> {
+        let (_, client, request) = request.into_parts();
+        let (replica, table) = self.table(&client, request.space(), &request.tenant).await?;
+        Ok(Response::new(table.get(&request, replica.leader.time_for_shared_state())))
+    }
+
+    async fn list(&self, request: Request<ListRequest>) -> Result<Response<ListReply>, Status> {
+        let (_, client, request) = request.into_parts();
+        let (_, table) = self.table(&client, request.space(), &request.tenant).await?;
+        let ring = ring_of(request.space());
+        Ok(Response::new(table.list(&request, |tenant| may_share_state(&client, ring, tenant))))
+    }
+
+    async fn swap(&self, request: Request<SwapRequest>) -> Result<Response<SwapReply>, Status> {
+        let (_, client, request) = request.into_parts();
+        let key = request.key.clone().unwrap_or_default();
+        let (replica, table) = self.table(&client, key.space(), &key.tenant).await?;
+        // What would be refused does not take room in the log. The state machine checks again.
+        let checked = table.check(&request).map_err(|why| RpcError::new(ErrorKind::Rejected, why))?;
+        if checked.version != request.expected_version {
+            return Ok(Response::new(checked));
+        }
+        Ok(Response::new(replica.leader.change_shared_state(Change::Swap(request)).await?))
+    }
+}

@@ -1,0 +1,143 @@
+//! Values as objects in the bucket: all shared state below feature level 5, and the saved settings from then on.
+//!
+//! Objects are never overwritten, so a change creates the next version, and then deletes the older ones. Settings have no versions:
+//! their name is a hash of their content.
+
+use std::collections::BTreeMap;
+
+use bucket::{Bucket, BucketError, ErrorKind};
+use bytes::Bytes;
+use model::TenantId;
+
+use crate::key::{Key, SETTINGS, Space};
+use crate::state::{Entry, StateError, Version};
+use crate::value::MAX_READ_BYTES;
+
+/// How often a value is read while others replace it.
+const ATTEMPTS: usize = 20;
+
+/// The objects of a cluster.
+pub(crate) struct InBucket {
+    pub(crate) bucket: Bucket,
+    pub(crate) cluster: u128,
+}
+
+/// A version of a value.
+pub(crate) struct Object {
+    pub(crate) key: Key,
+    pub(crate) version: u64,
+    /// Its key in the bucket.
+    pub(crate) path: String,
+    pub(crate) size_bytes: u64,
+}
+
+impl InBucket {
+    pub(crate) async fn get(&self, key: &Key) -> Result<Option<Entry>, StateError> {
+        for _ in 0..ATTEMPTS {
+            let Some(newest) = self.versions(key).await?.pop() else { return Ok(None) };
+            let version = Version::InBucket(newest.version);
+            if newest.size_bytes > MAX_READ_BYTES {
+                return Err(StateError::Damaged(version, format!("{} in the bucket is too large", newest.path)));
+            }
+            match self.bucket.read(&newest.path, MAX_READ_BYTES).await {
+                // A newer version has replaced it.
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                read => return Ok(Some(Entry { version, value: read? })),
+            }
+        }
+        Err(StateError::Unavailable(format!("other processes replace {key} all the time")))
+    }
+
+    /// The newest version of each value.
+    pub(crate) async fn list(
+        &self,
+        space: Space,
+        tenant: Option<&TenantId>,
+    ) -> Result<BTreeMap<Key, Version>, BucketError> {
+        let objects = self.objects(space, tenant.map_or("", TenantId::as_str)).await?;
+        Ok(objects.into_iter().map(|object| (object.key, Version::InBucket(object.version))).collect())
+    }
+
+    pub(crate) async fn swap(&self, key: &Key, expected: Version, value: Option<Bytes>) -> Result<Version, StateError> {
+        let before = self.versions(key).await?;
+        let newest = before.last().map(|newest| newest.version);
+        if newest.map_or(Version::Absent, Version::InBucket) != expected {
+            return Err(StateError::Conflict);
+        }
+        let (mut swapped, mut created) = (Version::Absent, None);
+        if let Some(value) = value {
+            let version = if SETTINGS.contains(&key.space) { 1 } else { newest.unwrap_or(0) + 1 };
+            let path = self.path(key, version).ok_or_else(|| StateError::Refused(format!("{key} needs meta")))?;
+            match self.bucket.create(&path, value).await {
+                Err(error) if error.kind() == ErrorKind::AlreadyExists => return Err(StateError::Conflict),
+                created => created?,
+            }
+            // Faster writers may have created this version, replaced it and deleted it. Then they have not seen this value.
+            if self.versions(key).await?.last().map(|newest| newest.version) != Some(version) {
+                return Err(StateError::Conflict);
+            }
+            (swapped, created) = (Version::InBucket(version), Some(path));
+        }
+        for old in before.iter().filter(|old| Some(&old.path) != created.as_ref()) {
+            match self.bucket.delete(&old.path).await {
+                // The next change deletes it.
+                Err(error) if created.is_some() => {
+                    tracing::warn!(%error, "can't delete an old version of shared state")
+                }
+                deleted => deleted?,
+            }
+        }
+        Ok(swapped)
+    }
+
+    /// The objects of a space below a path in its folder; those of one value with ascending versions.
+    pub(crate) async fn objects(&self, space: Space, below: &str) -> Result<Vec<Object>, BucketError> {
+        let Some(folder) = self.folder(space) else { return Ok(Vec::new()) };
+        let listed = self.bucket.list(format!("{folder}/{below}").trim_end_matches('/')).await?;
+        let objects = listed.into_iter().filter_map(|object| {
+            let (tenant, rest) = object.key.strip_prefix(&folder)?.strip_prefix('/')?.split_once('/')?;
+            let (name, version) = match separator(space) {
+                Some(separator) => rest.rsplit_once(separator)?,
+                None => (rest, "1"),
+            };
+            let key = Key { space, tenant: TenantId::new(tenant)?, name: name.to_owned() };
+            Some(Object { key, version: version.parse().ok()?, size_bytes: object.size_bytes, path: object.key })
+        });
+        Ok(objects.collect())
+    }
+
+    /// The key of a version in the bucket; `None` if the bucket has nothing of this space.
+    pub(crate) fn path(&self, Key { space, tenant, name }: &Key, version: u64) -> Option<String> {
+        let version = separator(*space).map_or_else(String::new, |separator| format!("{separator}{version:020}"));
+        Some(format!("{}/{tenant}/{name}{version}", self.folder(*space)?))
+    }
+
+    async fn versions(&self, key: &Key) -> Result<Vec<Object>, BucketError> {
+        let own = format!("{}/{}", key.tenant, key.name);
+        let has_folder = separator(key.space) == Some('/');
+        let folder = own.rsplit_once('/').filter(|_| !has_folder).map_or(&*own, |(parent, _)| parent);
+        let mut objects = self.objects(key.space, folder).await?;
+        objects.retain(|object| object.key == *key);
+        Ok(objects)
+    }
+
+    fn folder(&self, space: Space) -> Option<String> {
+        let of_cluster = |folder| Some(format!("{folder}/{:032x}", self.cluster));
+        match space {
+            Space::BatchJobs => of_cluster("pushed"),
+            Space::RemoteWrite => of_cluster("remote-write"),
+            Space::RingRules => of_cluster("ring-rules"),
+            Space::Schedules => Some("silence-schedules".to_owned()),
+            Space::Alerts => None,
+        }
+    }
+}
+
+/// What stands between the name and the version of an object; `None` if it has no version.
+fn separator(space: Space) -> Option<char> {
+    match space {
+        Space::BatchJobs | Space::RingRules => Some('/'),
+        Space::RemoteWrite => Some('-'),
+        Space::Schedules | Space::Alerts => None,
+    }
+}

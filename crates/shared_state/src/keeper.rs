@@ -1,0 +1,144 @@
+//! The work of meta's leader with the bucket: it takes over the state that is there, and saves the settings.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bucket::Bucket;
+use futures::future::{BoxFuture, join_all};
+use futures::{StreamExt, TryStreamExt, stream};
+use proto::state::SwapRequest;
+use proto::state::change::Change;
+use stdx::{Clock, CpuPool};
+use transport::RpcError;
+
+use crate::in_bucket::InBucket;
+use crate::key::{Key, SETTINGS, SPACES, Space, purpose};
+use crate::state::StateError;
+use crate::table::{MESSAGE_BYTES, Table};
+use crate::value::{MAX_PLAIN_BYTES, compress, decompress};
+
+/// The time between two looks at the table. They cause no requests unless there is something to do.
+const INTERVAL: Duration = Duration::from_millis(200);
+/// The pause after a failure.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+/// How many objects are read or deleted at once, unless one of them is large.
+const CONCURRENCY: usize = 16;
+
+/// The replica of meta on this node.
+pub trait Leader: Send + Sync {
+    /// The id of the cluster and its table, if this replica is the leader and the cluster has reached the feature level.
+    fn table(&self) -> BoxFuture<'_, Option<(u128, Table)>>;
+
+    /// Returns once the table has all committed changes. Fails if this replica is not the leader any more.
+    fn confirm(&self) -> BoxFuture<'_, Result<(), RpcError>>;
+
+    /// Commits a change.
+    fn change(&self, change: Change) -> BoxFuture<'_, Result<(), RpcError>>;
+}
+
+/// Takes over what is in the bucket, and saves settings there, while its replica of meta is the leader.
+pub struct Keeper {
+    /// The replica.
+    pub leader: Arc<dyn Leader>,
+    /// The bucket.
+    pub bucket: Bucket,
+    /// Compresses values.
+    pub cpu: CpuPool,
+    /// The clock.
+    pub clock: Clock,
+}
+
+impl Keeper {
+    /// Never returns.
+    pub async fn run(self) {
+        // A space that fails delays no other.
+        join_all(SPACES.map(|space| self.keep(space))).await;
+    }
+
+    async fn keep(&self, space: Space) {
+        // The version of the space when the bucket was last found to be as it should.
+        let mut finished = None;
+        loop {
+            let Some((cluster, table)) = self.leader.table().await else {
+                finished = None;
+                self.clock.sleep_about(INTERVAL).await;
+                continue;
+            };
+            let (objects, version) = (InBucket { bucket: self.bucket.clone(), cluster }, table.version_of(space));
+            let outcome = match SETTINGS.contains(&space) {
+                _ if table.is_pending(space) => self.take_over(&objects, space).await.map(|()| None),
+                true if finished != Some(version) => self.save(&objects, space).await.map(|()| Some(version)),
+                false if finished.is_none() && table.is_upgraded() => {
+                    delete(&objects, space).await.map(|()| Some(version))
+                }
+                false => return,
+                true => Ok(finished),
+            };
+            match outcome {
+                Ok(version) => finished = version,
+                Err(error) => {
+                    tracing::warn!(state = purpose(space), %error, "can't take over or save shared state in the bucket");
+                    self.clock.sleep(RETRY_PAUSE).await;
+                }
+            }
+            self.clock.sleep_about(INTERVAL).await;
+        }
+    }
+
+    async fn take_over(&self, objects: &InBucket, space: Space) -> Result<(), StateError> {
+        let sizes: BTreeMap<Key, u64> =
+            objects.objects(space, "").await?.into_iter().map(|object| (object.key, object.size_bytes)).collect();
+        let has_large = sizes.values().any(|bytes| *bytes > MAX_PLAIN_BYTES);
+        let work: Vec<_> = sizes.keys().map(|key| self.take_over_value(objects, key)).collect();
+        stream::iter(work).buffer_unordered(if has_large { 1 } else { CONCURRENCY }).try_collect::<()>().await?;
+        self.leader.change(Change::TakenOver(space.into())).await?;
+        if !sizes.is_empty() {
+            tracing::info!(state = purpose(space), count = sizes.len(), "shared state was taken over from the bucket");
+        }
+        Ok(())
+    }
+
+    async fn take_over_value(&self, objects: &InBucket, key: &Key) -> Result<(), StateError> {
+        let value = match objects.get(key).await {
+            Ok(None) => return Ok(()),
+            Ok(Some(entry)) => Some(self.cpu.run(move || compress(&entry.value)).await),
+            Err(StateError::Damaged(..)) => None,
+            Err(error) => return Err(error),
+        };
+        let request = SwapRequest { key: Some(key.to_proto()), ..SwapRequest::default() };
+        let is_valid = Key::from_proto(request.key.as_ref()).is_some();
+        let Some(value) = value.filter(|value| is_valid && value.len() < MESSAGE_BYTES / 4 * 3) else {
+            tracing::error!(%key, "a value in the bucket is too large to be taken over, and is dropped");
+            return Ok(());
+        };
+        Ok(self.leader.change(Change::TakeOver(SwapRequest { value, ..request })).await?)
+    }
+
+    /// Makes the settings in the bucket those of the table.
+    async fn save(&self, objects: &InBucket, space: Space) -> Result<(), StateError> {
+        let mut saved: BTreeMap<Key, String> =
+            objects.objects(space, "").await?.into_iter().map(|object| (object.key, object.path)).collect();
+        // The table must be newer than the listing, or a former leader would delete what its successor has saved.
+        self.leader.confirm().await?;
+        let replaced = || StateError::Unavailable("another node leads meta".to_owned());
+        let (_, table) = self.leader.table().await.ok_or_else(replaced)?;
+        let missing: Vec<_> = table.values(space).filter(|(key, _)| saved.remove(key).is_none()).collect();
+        for (key, value) in missing {
+            if let Some((path, plain)) = objects.path(&key, 1).zip(decompress(value)) {
+                objects.bucket.create(&path, plain).await?;
+            }
+        }
+        for path in saved.values() {
+            objects.bucket.delete(path).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Deletes the objects of a space that is taken over.
+async fn delete(objects: &InBucket, space: Space) -> Result<(), StateError> {
+    let listed = objects.objects(space, "").await?;
+    let work: Vec<_> = listed.iter().map(|object| objects.bucket.delete(&object.path)).collect();
+    Ok(stream::iter(work).buffer_unordered(CONCURRENCY).try_collect().await?)
+}

@@ -1,0 +1,76 @@
+//! The keys of values.
+
+use std::fmt;
+
+use model::TenantId;
+use proto::state;
+pub use proto::state::Space;
+use transport::{RECEIVERS, RULERS, SENDERS};
+
+/// All spaces.
+pub(crate) const SPACES: [Space; 5] =
+    [Space::BatchJobs, Space::RemoteWrite, Space::RingRules, Space::Schedules, Space::Alerts];
+/// The spaces with what users have set. They are also saved in the bucket, and outlive the cluster.
+pub(crate) const SETTINGS: [Space; 1] = [Space::Schedules];
+/// The maximum length of a name.
+const MAX_NAME_BYTES: usize = 256;
+
+/// Names a value.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Key {
+    /// What the value is for.
+    pub space: Space,
+    /// The tenant that it belongs to.
+    pub tenant: TenantId,
+    /// Its name, unique in the space and the tenant.
+    pub name: String,
+}
+
+impl Key {
+    pub(crate) fn to_proto(&self) -> state::Key {
+        state::Key { space: self.space.into(), tenant: self.tenant.as_str().to_owned(), name: self.name.clone() }
+    }
+
+    /// `None` if the key is missing or invalid.
+    pub fn from_proto(key: Option<&state::Key>) -> Option<Self> {
+        let key = key.filter(|key| (1..=MAX_NAME_BYTES).contains(&key.name.len()))?;
+        Some(Self { space: key.space.try_into().ok()?, tenant: TenantId::new(&key.tenant)?, name: key.name.clone() })
+    }
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of the {} of tenant {}", self.name, purpose(self.space), self.tenant)
+    }
+}
+
+/// What a space has, for messages.
+pub fn purpose(space: Space) -> &'static str {
+    match space {
+        Space::BatchJobs => "groups of batch jobs",
+        Space::RemoteWrite => "checkpoints of remote write",
+        Space::RingRules => "rules of rings",
+        Space::Schedules => "schedules of silences",
+        Space::Alerts => "states of alerts",
+    }
+}
+
+/// The name of a space in metrics.
+pub fn label_of(space: Space) -> &'static str {
+    match space {
+        Space::BatchJobs => "batch_jobs",
+        Space::RemoteWrite => "remote_write",
+        Space::RingRules => "ring_rules",
+        Space::Schedules => "schedules",
+        Space::Alerts => "alerts",
+    }
+}
+
+/// The ring whose members use a space. A certificate for that ring allows it.
+pub fn ring_of(space: Space) -> &'static str {
+    match space {
+        Space::BatchJobs => RECEIVERS,
+        Space::RemoteWrite => SENDERS,
+        Space::RingRules | Space::Schedules | Space::Alerts => RULERS,
+    }
+}

@@ -1,0 +1,24 @@
+//! State that several processes change: values with compare-and-swap, replicated by meta.
+//!
+//! [`SharedState`] reads and changes values by their [`Key`]. [`Table`] is the part of meta's state machine that has them.
+//! Below feature level 5 the values are objects in the bucket, as earlier releases keep them; [`Keeper`] takes these over when the
+//! level rises, and saves settings in the bucket. `docs/formats/shared-state.md` has the limits.
+
+mod in_bucket;
+mod keeper;
+mod key;
+mod memory;
+mod meta;
+mod state;
+mod table;
+#[cfg(test)]
+mod tests;
+mod value;
+
+pub use keeper::{Keeper, Leader};
+pub use key::{Key, Space, label_of, purpose, ring_of};
+pub use memory::MemoryMeta;
+pub use meta::Meta;
+pub use state::{Entry, Found, Listing, SharedState, StateError, Version};
+pub use table::{MESSAGE_BYTES, Table};
+pub use value::MAX_PLAIN_BYTES;

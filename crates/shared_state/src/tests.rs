@@ -1,0 +1,217 @@
+//! Clients, the table and the keeper together, in virtual time.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bucket::{Bucket, BucketConfig, Fault, Faults, Operation};
+use bytes::Bytes;
+use futures::future::join_all;
+use model::TenantId;
+use proto::state::change::Change;
+use proto::state::{self, SwapRequest};
+use stdx::{Clock, CpuPool, Rng, Tasks};
+use telemetry::Registry;
+
+use crate::value::compress;
+use crate::{Keeper, Key, Listing, MAX_PLAIN_BYTES, MemoryMeta, SharedState, Space, StateError, Table, Version};
+
+/// Delays each request at random, so that concurrent writers overtake each other.
+struct Jitter(Rng);
+
+impl Faults for Jitter {
+    fn next(&self, _: Operation, _: &str) -> Fault {
+        Fault::Slow(Duration::from_millis(1 << self.0.below(8)))
+    }
+}
+
+struct World {
+    meta: Arc<MemoryMeta>,
+    bucket: Bucket,
+    state: SharedState,
+    clock: Clock,
+    tasks: Tasks,
+}
+
+impl World {
+    fn new(meta: fn(Clock) -> MemoryMeta, seed: u64) -> Self {
+        let (clock, rng) = (Clock::system(), Rng::from_seed(seed));
+        let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &Registry::new()).unwrap();
+        Self::with_bucket(meta, bucket.with_faults(Arc::new(Jitter(rng))))
+    }
+
+    fn with_bucket(meta: fn(Clock) -> MemoryMeta, bucket: Bucket) -> Self {
+        let (clock, tasks) = (Clock::system(), Tasks::new());
+        let meta = Arc::new(meta(clock.clone()));
+        let keeper =
+            Keeper { leader: meta.clone(), bucket: bucket.clone(), cpu: CpuPool::inline(), clock: clock.clone() };
+        tasks.spawn_until_stopped("keeper", keeper.run());
+        Self {
+            state: SharedState::new(meta.clone(), &bucket, CpuPool::inline(), clock.clone()),
+            meta,
+            bucket,
+            clock,
+            tasks,
+        }
+    }
+
+    async fn wait(&self) {
+        self.clock.sleep(Duration::from_secs(10)).await;
+    }
+
+    async fn objects(&self) -> Vec<String> {
+        self.bucket.list("").await.unwrap().into_iter().map(|object| object.key).collect()
+    }
+
+    async fn value(&self, key: &Key) -> Option<Bytes> {
+        self.state.get(key).await.unwrap().map(|entry| entry.value)
+    }
+
+    /// Adds a number to the set in a value.
+    async fn add(&self, key: &Key, number: u8) {
+        loop {
+            if let Ok(current) = self.state.get(key).await {
+                let (version, value) = current.map_or_else(Default::default, |entry| (entry.version, entry.value));
+                let numbers: BTreeSet<u8> = value.iter().copied().chain([number]).collect();
+                if self.state.swap(key, version, Some(numbers.into_iter().collect())).await.is_ok() {
+                    return;
+                }
+            }
+            self.clock.sleep(Duration::from_millis(5)).await;
+        }
+    }
+}
+
+fn key(space: Space, tenant: &str, name: &str) -> Key {
+    Key { space, tenant: TenantId::new(tenant).unwrap(), name: name.to_owned() }
+}
+
+/// Bytes that do not compress.
+fn noise(length: usize) -> Bytes {
+    let rng = Rng::from_seed(1);
+    (0..length / 8).flat_map(|_| rng.u64().to_le_bytes()).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_concurrent_change_is_lost_before_during_or_after_the_takeover() {
+    for seed in 0..20 {
+        let (world, key) = (&World::new(MemoryMeta::of_previous_release, seed), &key(Space::BatchJobs, "a", "group"));
+        let writers = (0..8).map(|writer| async move {
+            for step in 0..10 {
+                world.add(key, writer * 10 + step).await;
+            }
+        });
+        let finalizing = async {
+            world.clock.sleep(Duration::from_secs(seed)).await;
+            world.meta.finalize();
+        };
+        futures::join!(join_all(writers), finalizing);
+        world.wait().await;
+        assert_eq!(world.value(key).await.unwrap(), (0..80).collect::<Vec<u8>>(), "seed {seed}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn objects_of_the_previous_release_are_taken_over_and_only_settings_stay_in_the_bucket() {
+    let world = World::new(MemoryMeta::of_previous_release, 1);
+    let (cluster, version) = (format!("{:032x}", 1), format!("{:020}", 1));
+    let values = [
+        (key(Space::BatchJobs, "a", "07"), format!("pushed/{cluster}/a/07/{version}")),
+        (key(Space::RemoteWrite, "a", "0e/3"), format!("remote-write/{cluster}/a/0e/3-{version}")),
+        (key(Space::RingRules, "b-c", "ring-d-1"), format!("ring-rules/{cluster}/b-c/ring-d-1/{version}")),
+        (key(Space::Schedules, "a", "ff"), "silence-schedules/a/ff".to_owned()),
+    ];
+    for (key, path) in &values {
+        world.state.put(key, Some(path.clone().into())).await.unwrap();
+    }
+    assert_eq!(world.objects().await, values.clone().map(|(_, path)| path));
+    world.meta.finalize();
+    world.wait().await;
+    for (key, path) in &values {
+        assert_eq!(world.value(key).await.unwrap(), path);
+    }
+    assert_eq!(world.objects().await, ["silence-schedules/a/ff"]);
+
+    world.state.put(&values[3].0, None).await.unwrap();
+    world.state.put(&key(Space::Schedules, "b", "ee"), Some("new".into())).await.unwrap();
+    world.wait().await;
+    assert_eq!(world.objects().await, ["silence-schedules/b/ee"]);
+    world.tasks.stop();
+    let next = World::with_bucket(MemoryMeta::of_previous_release, world.bucket.clone());
+    next.meta.finalize();
+    next.wait().await;
+    assert_eq!(next.value(&key(Space::Schedules, "b", "ee")).await.unwrap(), "new");
+}
+
+#[tokio::test(start_paused = true)]
+async fn versions_are_never_used_again_and_repeated_requests_succeed() {
+    let (world, key) = (World::new(MemoryMeta::new, 1), key(Space::Alerts, "a", "rule"));
+    let swap =
+        async |expected, value: Option<&'static str>| world.state.swap(&key, expected, value.map(Bytes::from)).await;
+    let first = swap(Version::Absent, Some("1")).await.unwrap();
+    assert_eq!(swap(Version::Absent, Some("1")).await, Ok(first));
+    assert_eq!(swap(Version::Absent, Some("2")).await, Err(StateError::Conflict));
+    assert_eq!([swap(first, None).await, swap(first, None).await], [Ok(Version::Absent), Ok(Version::Absent)]);
+    assert!(swap(Version::Absent, Some("1")).await.unwrap() > first);
+    assert_eq!(swap(first, Some("3")).await, Err(StateError::Conflict));
+}
+
+#[tokio::test(start_paused = true)]
+async fn limits_name_themselves_and_concern_one_tenant_and_space() {
+    let world = World::new(MemoryMeta::new, 1);
+    let put = async |space, tenant, name: usize, value: &Bytes| {
+        let put = world.state.put(&key(space, tenant, &name.to_string()), Some(value.clone())).await;
+        put.map_err(|error| error.to_string())
+    };
+    for too_large in [noise(5 << 20), vec![0; MAX_PLAIN_BYTES as usize + 1].into()] {
+        let error = put(Space::BatchJobs, "a", 0, &too_large).await.unwrap_err();
+        assert!(error.starts_with("one of the groups of batch jobs may have 64MB, and 4MB compressed"), "{error}");
+    }
+    let large = noise(3 << 20);
+    for name in 0..10 {
+        put(Space::BatchJobs, "a", name, &large).await.unwrap();
+    }
+    let full = "the groups of batch jobs of tenant a have reached their limit of 32MB";
+    assert_eq!(put(Space::BatchJobs, "a", 10, &large).await.unwrap_err(), full);
+    put(Space::BatchJobs, "b", 0, &large).await.unwrap();
+    put(Space::Alerts, "a", 0, &large).await.unwrap();
+    put(Space::BatchJobs, "a", 0, &Bytes::from("small")).await.unwrap();
+    put(Space::BatchJobs, "a", 10, &large).await.unwrap();
+    let names = (0..12).map(|name| name.to_string()).collect();
+    let found = world.state.get_many(Space::BatchJobs, &TenantId::new("a").unwrap(), names).await.unwrap();
+    assert_eq!(found.entries.len(), 11, "values that exceed one message come in several");
+}
+
+#[tokio::test(start_paused = true)]
+async fn listings_come_in_pages_and_only_after_changes() {
+    let world = World::new(MemoryMeta::new, 1);
+    let keys: Vec<Key> = (0..9).map(|at| key(Space::BatchJobs, ["a", "b"][at / 6], &at.to_string())).collect();
+    for key in keys.iter().chain([&key(Space::RemoteWrite, "a", "0")]) {
+        world.state.put(key, Some("x".into())).await.unwrap();
+    }
+    let (mut all, mut of_a) = (Listing::default(), Listing::default());
+    assert_eq!(world.state.list(Space::BatchJobs, None, &mut all).await, Ok(true));
+    assert_eq!(world.state.list(Space::BatchJobs, None, &mut all).await, Ok(false));
+    assert!(all.versions.keys().eq(&keys));
+    world.state.list(Space::BatchJobs, Some(&keys[0].tenant), &mut of_a).await.unwrap();
+    assert!(of_a.versions.keys().eq(&keys[..6]));
+    world.state.put(&keys[8], None).await.unwrap();
+    assert_eq!(world.state.list(Space::BatchJobs, None, &mut all).await, Ok(true));
+    assert!(all.versions.keys().eq(&keys[..8]));
+}
+
+#[test]
+fn expired_values_leave_nothing_behind_also_after_a_snapshot() {
+    let mut table = Table::of_new_cluster();
+    for now_ms in 1..1000 {
+        let key = Some(key(Space::Alerts, &format!("t{now_ms}"), "rule").to_proto());
+        let request = SwapRequest { key, expected_version: 0, value: compress(b"x"), keep_for_ms: 9 };
+        table.apply(state::Change { now_ms, change: Some(Change::Swap(request)) }).unwrap();
+        if now_ms == 500 {
+            table = Table::from_proto(table.to_proto()).unwrap();
+        }
+    }
+    assert_eq!(table.to_proto().entries.len(), 10);
+    table.apply(state::Change { now_ms: 2000, change: Some(Change::TakenOver(Space::Schedules.into())) }).unwrap();
+    assert!(table.usage().all(|(_, used)| used == 0.0));
+}
