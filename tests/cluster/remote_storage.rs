@@ -150,11 +150,15 @@ fn histograms_are_written_and_read_and_a_loop_is_refused() {
     };
     let (_, error) = reload(&config.replace("{name: v2,", "{headers: {'a b': c},"));
     assert!(error.contains("remote_write[1]: invalid value for header a b"), "{error}");
-    let progress = folders[1].path().join("data/bucket/remote-write");
-    assert!(has_files(&progress) && reload(&reading).0 == 200);
-    wait_until("the progress is deleted", TIMEOUT, || (!has_files(&progress)).then_some(()));
-}
-
-fn has_files(path: &Path) -> bool {
-    path.is_file() || fs::read_dir(path).into_iter().flatten().flatten().any(|entry| has_files(&entry.path()))
+    let has_progress = || {
+        let (_, page) = get(own, "/metrics").unwrap();
+        let usage = page
+            .lines()
+            .find_map(|line| line.strip_prefix(r#"ringwood_shared_state_usage_ratio{space="remote_write"} "#));
+        usage.unwrap().parse::<f64>().unwrap() > 0.0
+    };
+    wait_until("the progress is saved", TIMEOUT, || has_progress().then_some(()));
+    assert_eq!(reload(&reading).0, 200);
+    wait_until("the progress is deleted", TIMEOUT, || (!has_progress()).then_some(()));
+    assert!(!folders[1].path().join("data/bucket/remote-write").try_exists().unwrap());
 }

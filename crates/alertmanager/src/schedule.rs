@@ -9,7 +9,7 @@ use model::{MatchOp, Matcher, parse_duration};
 use serde::{Deserialize, Serialize};
 
 /// The maximum size of a schedule as JSON.
-pub(crate) const MAX_BYTES: usize = 64 << 10;
+const MAX_BYTES: usize = 64 << 10;
 const WEEK: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 /// A valid schedule.

@@ -1,44 +1,40 @@
-//! Keeps schedules in the bucket, and creates their silences: see `docs/formats/silence-schedules.md`.
+//! Keeps schedules as shared state, and creates their silences: see `docs/formats/silence-schedules.md`.
 
 use std::time::Duration;
 
-use bucket::{Bucket, BucketError, ErrorKind};
-use futures::{StreamExt, stream};
 use model::TenantId;
 use notifier::Notifier;
 use serde_json::{Value, json};
+use shared_state::{Key, Listing, SharedState, Space};
 use stdx::{Clock, Rng};
 
 use crate::client::{comment_of, end_silence, list, now, put_silence};
-use crate::schedule::{MAX_BYTES, Schedule};
+use crate::schedule::Schedule;
 
-/// How long before its window a silence is created. An outage of rulers or of the bucket that is shorter has no effect.
+/// How long before its window a silence is created. An outage of rulers or of meta that is shorter has no effect.
 const LEAD: Duration = Duration::from_secs(24 * 3600);
 /// The longest time between two checks. It is random, so that two rulers rarely create the same silence.
 const INTERVAL_MS: u64 = 600_000;
-/// How long the bucket is retried.
-const DEADLINE: Duration = Duration::from_secs(5);
-const CONCURRENT_READS: usize = 16;
 
 /// The schedules of a tenant.
 #[derive(Clone)]
 pub struct Schedules {
-    bucket: Bucket,
-    folder: String,
+    state: SharedState,
+    tenant: TenantId,
     notifier: Notifier,
     clock: Clock,
 }
 
 impl Schedules {
     /// The schedules for the Alertmanagers of `notifier`.
-    pub fn new(bucket: &Bucket, tenant: &TenantId, notifier: Notifier, clock: Clock) -> Self {
-        Self { bucket: bucket.with_deadline(DEADLINE), folder: format!("silence-schedules/{tenant}"), notifier, clock }
+    pub fn new(state: SharedState, tenant: TenantId, notifier: Notifier, clock: Clock) -> Self {
+        Self { state, tenant, notifier, clock }
     }
 
     /// All schedules as JSON, each with its id and its next window. One that can't be read has only `id` and `error`.
     ///
     /// # Errors
-    /// If the bucket can't be listed.
+    /// If they can't be read.
     pub async fn list(&self) -> Result<Value, String> {
         let shown = |(id, schedule): (String, Result<Schedule, String>)| match schedule {
             Ok(schedule) => {
@@ -53,15 +49,13 @@ impl Schedules {
     /// Adds a schedule, and creates the silences that are due. Returns its id. Repeating the call has no further effect.
     ///
     /// # Errors
-    /// If the bucket or Alertmanager fails.
+    /// If meta or Alertmanager fails.
     pub async fn add(&self, schedule: &Schedule) -> Result<String, String> {
         let (mut silences, json) = (list(&self.notifier, "silences").await?, schedule.spec.to_json());
         let id = format!("{:016x}", xxhash_rust::xxh3::xxh3_64(json.as_bytes()));
-        match self.bucket.create(&format!("{}/{id}", self.folder), json.into()).await {
-            Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(failed(&error)),
-            // The same schedule may have been removed a moment ago.
-            _ => silences.retain(|silence| !has_expired(silence)),
-        }
+        self.state.put(&self.key(&id), Some(json.into())).await.map_err(|error| error.to_string())?;
+        // The same schedule may have been removed a moment ago.
+        silences.retain(|silence| !has_expired(silence));
         self.create_due(&id, schedule, &silences).await?;
         Ok(id)
     }
@@ -69,13 +63,13 @@ impl Schedules {
     /// Removes a schedule, and ends its silences.
     ///
     /// # Errors
-    /// If the bucket or Alertmanager fails.
+    /// If meta or Alertmanager fails.
     pub async fn remove(&self, id: &str) -> Result<(), String> {
         let (silences, mark) = (list(&self.notifier, "silences").await?, mark_of(id));
         for silence in silences.iter().filter(|it| comment_of(it).contains(&mark) && !has_expired(it)) {
             end_silence(&self.notifier, silence).await?;
         }
-        self.bucket.delete(&format!("{}/{id}", self.folder)).await.map_err(|error| failed(&error))
+        self.state.put(&self.key(id), None).await.map_err(|error| error.to_string())
     }
 
     /// Creates silences before their windows. Never returns.
@@ -125,12 +119,16 @@ impl Schedules {
     }
 
     async fn load(&self) -> Result<Vec<(String, Result<Schedule, String>)>, String> {
-        let listed = self.bucket.list(&self.folder).await.map_err(|error| failed(&error))?;
-        let reads = stream::iter(listed).map(|object| async move {
-            let json = self.bucket.read(&object.key, MAX_BYTES as u64).await.map_err(|error| failed(&error));
-            (object.key.rsplit('/').next().unwrap_or_default().to_owned(), json.and_then(|json| Schedule::parse(&json)))
-        });
-        Ok(reads.buffered(CONCURRENT_READS).collect().await)
+        let mut listing = Listing::default();
+        self.state.list(Space::Schedules, Some(&self.tenant), &mut listing).await.map_err(|error| error.to_string())?;
+        let ids = listing.versions.into_keys().map(|key| key.name).collect();
+        let found =
+            self.state.get_many(Space::Schedules, &self.tenant, ids).await.map_err(|error| error.to_string())?;
+        Ok(found.entries.into_iter().map(|(id, entry)| (id, Schedule::parse(&entry.value))).collect())
+    }
+
+    fn key(&self, id: &str) -> Key {
+        Key { space: Space::Schedules, tenant: self.tenant.clone(), name: id.to_owned() }
     }
 }
 
@@ -141,8 +139,4 @@ fn mark_of(id: &str) -> String {
 
 fn has_expired(silence: &Value) -> bool {
     silence["status"]["state"] == "expired"
-}
-
-fn failed(error: &BucketError) -> String {
-    stdx::error_chain(error)
 }

@@ -31,11 +31,12 @@ use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection, W
 use scraper::PoolTargets;
 use series::{Consistency, QueryError, Queryable};
 use telemetry::Registry;
+use transport::{RULERS, is_reserved, without_tenant};
 
 use crate::ctl::ClusterStatus;
 use crate::external_url::ExternalUrl;
 use crate::features::features;
-use crate::flags::{ServerFlags, is_reserved, span};
+use crate::flags::{ServerFlags, span};
 use crate::peers::Peers;
 use crate::queries::ActiveQueries;
 use crate::reload::Settings;
@@ -412,8 +413,11 @@ impl Parts {
     {
         let state = self.client.state();
         let others = state.scrapers.iter().filter(|(id, _)| is_other(id)).map(|(id, member)| {
-            let what =
-                if id.ring.as_str() == ruler::RULERS { format!("ruler {}", id.name) } else { format!("scraper {id}") };
+            let what = if without_tenant(id.ring.as_str()) == RULERS {
+                format!("ruler {}", id.name)
+            } else {
+                format!("scraper {id}")
+            };
             let silent = move |error| format!("{what} at {} did not answer: {error}", member.address);
             ask(member.address.clone()).map_err(silent)
         });

@@ -420,25 +420,17 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
 
 fn ring(text: &str) -> Result<RingName, String> {
     let most = RingName::MAX_LENGTH;
-    if text == ruler::RULERS {
+    if text == transport::RULERS {
         return Err("this is the ring of rulers".to_owned());
     }
     RingName::new(text).ok_or_else(|| format!("a ring name has up to {most} letters, digits and the characters - _ ."))
 }
 
 fn scrape_ring(text: &str) -> Result<RingName, String> {
-    if text == receiver::RECEIVERS {
-        return Err("this is the ring of receivers".to_owned());
-    }
-    if text == transport::SENDERS {
-        return Err("this is the ring of the senders of remote write".to_owned());
+    if transport::is_reserved(text) {
+        return Err("this is a ring of rulers, of receivers, or of the senders of remote write".to_owned());
     }
     ring(text)
-}
-
-/// Whether a ring is one of other processes than scrapers.
-pub(crate) fn is_reserved(ring: &str) -> bool {
-    [ruler::RULERS, receiver::RECEIVERS, transport::SENDERS].contains(&ring)
 }
 
 pub(crate) fn tenant(text: &str) -> Result<TenantId, String> {

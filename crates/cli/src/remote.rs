@@ -43,7 +43,7 @@ impl Remote {
             (process.clock.clone(), std::thread::available_parallelism().map_or(1, std::num::NonZero::get));
         let environment = remote_write::Environment {
             storage: local.clone(),
-            bucket: process.bucket.clone(),
+            state: process.shared_state(client),
             // Catching up after an outage leaves cores for queries.
             cpu: CpuPool::new(cores.div_ceil(2)),
             clock: clock.clone(),

@@ -1,7 +1,6 @@
 //! The PrometheusRule objects of rings: scrapers offer them, and rulers fetch them. See `docs/formats/ring-rules.md`.
 
 mod fetch;
-mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
 

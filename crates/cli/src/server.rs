@@ -11,7 +11,7 @@ use std::sync::atomic::AtomicBool;
 
 use api::{ApiConfig, BuildInfo, ServeConfig};
 use bucket::{Bucket, BucketConfig};
-use cluster_state::ScraperId;
+use cluster_state::{Client, ScraperId};
 use distributor::Distributor;
 use engine::{Engine, EngineOptions, Features};
 use futures::{FutureExt, Stream, StreamExt};
@@ -22,6 +22,7 @@ use model::{Labels, Timestamp};
 use promql::ParseOptions;
 use pushgateway::Pushgateway;
 use retention::Limits;
+use shared_state::SharedState;
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::{Gauge, Registry, init_logging};
 use tokio::sync::watch;
@@ -54,6 +55,13 @@ pub(crate) struct Process {
     pub(crate) retention: watch::Sender<Limits>,
 }
 
+impl Process {
+    /// The state that this process shares with others.
+    pub(crate) fn shared_state(&self, client: &Client) -> SharedState {
+        SharedState::new(Arc::new(client.clone()), &self.bucket, self.pools.scraping.clone(), self.clock.clone())
+    }
+}
+
 /// The pools for CPU-bound work, each with as many threads as there are cores. Two kinds of work must not share a pool: a query
 /// waits for reads and a read for applies, and a waiting task occupies its thread.
 pub(crate) struct Pools {
@@ -63,7 +71,7 @@ pub(crate) struct Pools {
     pub(crate) reading: CpuPool,
     /// Evaluates queries.
     pub(crate) evaluating: CpuPool,
-    /// Parses scrape responses.
+    /// Parses scrape responses, and encodes shared state.
     pub(crate) scraping: CpuPool,
 }
 

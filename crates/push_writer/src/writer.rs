@@ -8,10 +8,11 @@ use futures::future::try_join;
 use model::{Metadata, RingName, TenantId};
 use proto::entry::record::Record as Body;
 use proto::entry::{Families, Outcome, Record, RecordAnswer};
-use receiver::{RECEIVERS, Rejection, WriteError, Written};
+use receiver::{Rejection, WriteError, Written};
 use record::{POSTPONED, PUSH_OPTIONS, PushedBatch};
 use stdx::Clock;
 use telemetry::{Counter, Registry};
+use transport::RECEIVERS;
 
 use crate::metadata::StoredMetadata;
 use crate::pairs::{PairLabels, Paired};

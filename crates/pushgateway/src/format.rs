@@ -1,4 +1,4 @@
-//! The objects of groups: docs/formats/pushed.md.
+//! The values of groups: docs/formats/pushed.md.
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Keeps the metrics that batch jobs push, as Pushgateway does.
 //!
-//! A group of pushed metrics is an object in the bucket, so that it survives every process. The receivers share the groups like
+//! A group of pushed metrics is a value of the shared state, so that it survives every process. The receivers share the groups like
 //! scrapers share targets: each group has one owner, which stores its last values in every interval until it is deleted.
 
 mod format;

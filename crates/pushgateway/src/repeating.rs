@@ -9,10 +9,9 @@ use futures::stream::iter;
 use model::{RingName, TargetId};
 use scraper::{Assignment, ComputedSeries, ComputedTick, ItemWork, RingMember, Sink};
 use stdx::Clock;
-use telemetry::{Counter, Gauge};
+use telemetry::Counter;
 
-use crate::pushgateway::Known;
-use crate::store::{Store, Versioned};
+use crate::store::{Known, Versioned};
 
 /// How many groups are stored at once.
 const CONCURRENCY: usize = 64;
@@ -21,12 +20,9 @@ const CONCURRENCY: usize = 64;
 pub(crate) struct Repeating {
     pub(crate) ring: RingName,
     pub(crate) interval_ms: i64,
-    pub(crate) store: Store,
-    pub(crate) cluster_id: Arc<dyn Fn() -> Option<u128> + Send + Sync>,
     pub(crate) known: Arc<Known>,
     pub(crate) sink: Arc<dyn Sink>,
     pub(crate) clock: Clock,
-    pub(crate) groups: Gauge,
     pub(crate) failures: Counter,
 }
 
@@ -46,7 +42,6 @@ impl Repeating {
                 () = member.changed() => drop(self.assign(&mut member)),
                 () = self.known.changed.notified() => drop(self.assign(&mut member)),
                 () = self.clock.sleep(pause) => {
-                    self.refresh().await;
                     let (items, assignment) = self.assign(&mut member);
                     self.store_all(&items, &assignment, next, &mut stored).await;
                     // Missed intervals are left out.
@@ -58,29 +53,6 @@ impl Repeating {
 
     fn tick_before(&self, time_ms: i64) -> i64 {
         time_ms - time_ms.rem_euclid(self.interval_ms)
-    }
-
-    /// Reads the changes of other receivers. If that fails, the known groups stay.
-    async fn refresh(&self) {
-        let Some(cluster) = (self.cluster_id)() else { return };
-        let known = self.known.groups.lock().clone();
-        match self.store.all(cluster, &known).await {
-            Ok(mut all) => {
-                let mut groups = self.known.groups.lock();
-                // This process may have changed groups in the meantime.
-                for (id, own) in &*groups {
-                    let is_newer = known.get(id).is_none_or(|before| before.version != own.version);
-                    if is_newer && all.get(id).is_none_or(|other| other.version < own.version) {
-                        all.insert(*id, own.clone());
-                    }
-                }
-                self.groups.set(all.values().filter(|known| known.group.deleted_ms.is_none()).count() as i64);
-                *groups = all;
-            }
-            Err(error) => {
-                tracing::warn!(error = stdx::error_chain(&error), "can't read pushed metrics from the bucket")
-            }
-        }
     }
 
     fn assign(&self, member: &mut RingMember) -> (Vec<TargetId>, Assignment) {

@@ -32,6 +32,6 @@ pub use influx::{Precision, read_influx};
 pub use otlp::{DeltaTotals, Deltas, OtlpEncoding, OtlpSettings, Promoted, TenantTotals, read_otlp};
 pub use prompb::{CLUSTER_HEADER, FloatSample, HistogramSample};
 pub use pushgateway::{GroupChange, GroupLabels, PushedFamily, PushedGroup, read_group, read_pushed};
-pub use received::{Counts, Protocol, RECEIVERS, Received, Rejection, WriteError, Written};
+pub use received::{Counts, Protocol, Received, Rejection, WriteError, Written};
 pub use refusal::{MAX_REQUEST_BYTES, Refusal, decompress_gzip};
 pub use remote_write::read_remote_write;

@@ -1,6 +1,6 @@
 //! Requests of Pushgateway's API: groups, and the metrics that are pushed to them.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -9,8 +9,9 @@ use model::{Labels, LabelsBuilder, METRIC_NAME, MetricType, Value, is_legacy_lab
 
 /// Ends the name of a label whose value is in base64.
 const BASE64: &str = "@base64";
-/// Samples of a family may have the family's name with one of these.
-const SUFFIXES: [&str; 4] = ["_bucket", "_sum", "_count", "_total"];
+/// The most that the labels of all series of a group may have together. Each series has those of its group, so a short push can have
+/// far more than its own size.
+const MAX_LABEL_BYTES: usize = 48 << 20;
 
 /// The time of the last successful push to a group, which is stored with its metrics.
 const PUSH_TIME: &str = "push_time_seconds";
@@ -63,20 +64,20 @@ pub enum GroupChange {
 
 impl PushedGroup {
     /// The group after a change at a time in ms.
-    pub fn changed(self, change: &GroupChange, now_ms: i64) -> Self {
-        match change {
+    ///
+    /// # Errors
+    /// If it would have a series twice, or be too large.
+    pub fn changed(self, change: &GroupChange, now_ms: i64) -> Result<Self, String> {
+        Ok(match change {
             GroupChange::Replace(families) => {
                 Self { families: families.clone(), pushed_ms: now_ms, deleted_ms: None, ..self }
             }
             GroupChange::Merge(pushed) => {
-                let is_kept = |family: &PushedFamily| pushed.iter().all(|pushed| pushed.name != family.name);
-                let mut families: Vec<PushedFamily> = self.families.into_iter().filter(is_kept).collect();
-                families.extend(pushed.iter().cloned());
-                Self { families, pushed_ms: now_ms, deleted_ms: None, ..self }
+                Self { families: merge(self.families, pushed)?, pushed_ms: now_ms, deleted_ms: None, ..self }
             }
             GroupChange::Fail => Self { failed_ms: now_ms, deleted_ms: None, ..self },
             GroupChange::Delete => Self { labels: self.labels, deleted_ms: Some(now_ms), ..Self::default() },
-        }
+        })
     }
 
     /// The times of the last pushes as series.
@@ -93,6 +94,46 @@ impl PushedGroup {
             return Vec::new();
         }
         self.families.iter().flat_map(|family| family.series.iter().cloned()).chain(self.times()).collect()
+    }
+}
+
+/// The pushed families, and those with other names.
+fn merge(mut families: Vec<PushedFamily>, pushed: &[PushedFamily]) -> Result<Vec<PushedFamily>, String> {
+    let names: HashSet<&str> = pushed.iter().map(|family| family.name.as_str()).collect();
+    families.retain(|family| !names.contains(family.name.as_str()));
+    // Earlier releases have kept series such as `x_total` in the family `x`.
+    for family in families.iter_mut().filter(|family| parts_of(family.metric_type).is_empty()) {
+        family.series.retain(|(labels, _)| !names.contains(labels.metric()));
+    }
+    families.retain(|family| !family.series.is_empty());
+    families.extend(pushed.iter().cloned());
+    let mut seen = Seen::default();
+    families.iter().flat_map(|family| &family.series).try_for_each(|(labels, _)| seen.add(labels))?;
+    Ok(families)
+}
+
+/// The series of a group.
+#[derive(Default)]
+struct Seen {
+    series: HashSet<Labels>,
+    label_bytes: usize,
+}
+
+impl Seen {
+    fn add(&mut self, labels: &Labels) -> Result<(), String> {
+        self.label_bytes += labels.size_bytes();
+        if self.label_bytes > MAX_LABEL_BYTES {
+            return Err(format!(
+                "the labels of all series of a group may have {} MiB together, counting those of the group for each series; \
+                 the first {} series of this group have more",
+                MAX_LABEL_BYTES >> 20,
+                self.series.len() + 1
+            ));
+        }
+        if !self.series.insert(labels.clone()) {
+            return Err(format!("pushed metrics are invalid or inconsistent: {labels} was collected before"));
+        }
+        Ok(())
     }
 }
 
@@ -135,12 +176,11 @@ pub fn read_pushed(page: &[u8], content_type: &str, group: &GroupLabels) -> Resu
     let is_protobuf = content_type.trim_start().starts_with("application/vnd.google.protobuf");
     let format = if is_protobuf { Format::Protobuf } else { Format::Text };
     let mut parser = Parser::new(page, format, Options::default());
-    let mut families: Vec<PushedFamily> = Vec::new();
-    let mut seen = HashSet::new();
+    let (mut families, mut seen) = (Families::default(), Seen::default());
     while let Some(item) = parser.next().map_err(|error| error.to_string())? {
         match item {
-            Item::Type { family, metric_type } => family_of(&mut families, &family).metric_type = metric_type,
-            Item::Help { family, help } => family_of(&mut families, &family).help = help.into_owned(),
+            Item::Type { family, metric_type } => families.named(&family).metric_type = metric_type,
+            Item::Help { family, help } => families.named(&family).help = help.into_owned(),
             Item::Sample(sample) => {
                 let metric = sample.series.metric().into_owned();
                 if sample.timestamp.is_some() {
@@ -154,16 +194,13 @@ pub fn read_pushed(page: &[u8], content_type: &str, group: &GroupLabels) -> Resu
                     return Err(format!("{metric}: label {name} is repeated"));
                 }
                 let labels = with_group(&sample.series.labels(), group);
-                if !seen.insert(labels.clone()) {
-                    return Err(format!("pushed metrics are invalid or inconsistent: {labels} was collected before"));
-                }
-                family_of_sample(&mut families, &metric).series.push((labels, sample.value));
+                seen.add(&labels)?;
+                families.of_sample(&metric).series.push((labels, sample.value));
             }
             Item::Unit { .. } | Item::Comment(_) => {}
         }
     }
-    families.retain(|family| !family.series.is_empty());
-    Ok(families)
+    Ok(families.all.into_iter().filter(|family| !family.series.is_empty()).collect())
 }
 
 /// The labels of a series of a group.
@@ -175,28 +212,40 @@ fn with_group(labels: &Labels, group: &GroupLabels) -> Labels {
     builder.build()
 }
 
-/// The last family if it has this name, or else a new one.
-fn family_of<'f>(families: &'f mut Vec<PushedFamily>, name: &str) -> &'f mut PushedFamily {
-    let at = families.iter().position(|family| family.name == name).unwrap_or_else(|| {
-        let (metric_type, help) = (MetricType::Unknown, String::new());
-        families.push(PushedFamily { name: name.to_owned(), metric_type, help, series: Vec::new() });
-        families.len() - 1
-    });
-    &mut families[at]
+/// The families of a push, in their order.
+#[derive(Default)]
+struct Families {
+    all: Vec<PushedFamily>,
+    positions: HashMap<String, usize>,
 }
 
-/// The family that a sample of this name belongs to.
-fn family_of_sample<'f>(families: &'f mut Vec<PushedFamily>, metric: &str) -> &'f mut PushedFamily {
-    let is_of = |family: &PushedFamily| {
-        let rest = metric.strip_prefix(family.name.as_str());
-        rest.is_some_and(|rest| {
-            rest.is_empty() || family.metric_type != MetricType::Unknown && SUFFIXES.contains(&rest)
-        })
-    };
-    // Samples follow their family's type.
-    match families.iter().rposition(is_of) {
-        Some(at) => &mut families[at],
-        None => family_of(families, metric),
+impl Families {
+    /// The family with a name. It is added if there is none.
+    fn named(&mut self, name: &str) -> &mut PushedFamily {
+        let at = self.positions.get(name).copied().unwrap_or_else(|| {
+            let (metric_type, help) = (MetricType::Unknown, String::new());
+            self.positions.insert(name.to_owned(), self.all.len());
+            self.all.push(PushedFamily { name: name.to_owned(), metric_type, help, series: Vec::new() });
+            self.all.len() - 1
+        });
+        &mut self.all[at]
+    }
+
+    /// The family of a sample: the one with its name, or else the histogram or summary that it is a part of.
+    fn of_sample(&mut self, metric: &str) -> &mut PushedFamily {
+        let whole = metric.rsplit_once('_').filter(|(name, suffix)| {
+            self.positions.get(*name).is_some_and(|at| parts_of(self.all[*at].metric_type).contains(suffix))
+        });
+        self.named(whole.filter(|_| !self.positions.contains_key(metric)).map_or(metric, |(name, _)| name))
+    }
+}
+
+/// The endings of the names of the series that a metric of a type consists of.
+fn parts_of(metric_type: MetricType) -> &'static [&'static str] {
+    match metric_type {
+        MetricType::Histogram | MetricType::GaugeHistogram => &["bucket", "sum", "count"],
+        MetricType::Summary => &["sum", "count"],
+        _ => &[],
     }
 }
 
@@ -254,5 +303,27 @@ mod tests {
             let error = read_pushed(page.as_bytes(), "", &group).unwrap_err();
             assert!(error.contains(fault), "{page}: {error}");
         }
+    }
+
+    #[test]
+    fn a_post_replaces_only_the_families_with_its_names() {
+        let labels = read_group("job/a").unwrap();
+        let post = |group: PushedGroup, page: &str| {
+            group.changed(&GroupChange::Merge(read_pushed(page.as_bytes(), "", &labels).unwrap()), 1)
+        };
+        let page = "# TYPE x gauge\nx 1\nx_total 1\nx_count 1\n# TYPE s summary\ns_sum 1\ns_count 1\ns_bucket 1\n";
+        let group = post(post(PushedGroup::default(), page).unwrap(), "x 2\n# TYPE s summary\ns_count 2\n").unwrap();
+        let metrics: Vec<String> = group.series().iter().map(|(labels, _)| labels.metric().to_owned()).collect();
+        assert_eq!(metrics[..5], ["x_total", "x_count", "s_bucket", "x", "s_count"]);
+        let error = post(group, "s_count 3\n").unwrap_err();
+        assert!(error.ends_with("s_count{job=\"a\"} was collected before"), "{error}");
+    }
+
+    #[test]
+    fn the_labels_of_the_group_count_for_each_series() {
+        let labels = read_group(&format!("job/{}", "x".repeat(1 << 20))).unwrap();
+        let page: String = (0..100).map(|number| format!("m{number} 1\n")).collect();
+        let error = read_pushed(page.as_bytes(), "", &labels).unwrap_err();
+        assert!(error.contains("may have 48 MiB") && error.contains("the first 48 series"), "{error}");
     }
 }

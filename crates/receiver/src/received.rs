@@ -8,8 +8,6 @@ use record::{PushedBatch, SentExemplar};
 use crate::refusal::MAX_MEMORY_BYTES;
 use crate::{Faults, FloatSample};
 
-/// The ring of all processes that receive samples, which scrapers can't join.
-pub const RECEIVERS: &str = "_receivers";
 /// How far samples may be ahead of this server's clock, in ms.
 const AHEAD_MS: i64 = 600_000;
 const EARLY: &str = "out of bounds: timestamp is too far in the future";

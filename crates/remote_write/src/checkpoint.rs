@@ -1,19 +1,28 @@
-//! The progress of partitions in the bucket: see `docs/formats/remote-write.md`.
+//! The saved progress of partitions: see `docs/formats/remote-write.md`.
 
-use std::collections::{BTreeMap, HashMap};
-use std::time::Duration;
+use std::collections::HashMap;
 
-use bucket::{Bucket, BucketError};
-use bytes::Buf;
+use bytes::{Buf, Bytes};
 use prost::Message;
+use shared_state::{Key, SharedState, Space, StateError, Version};
+use xxhash_rust::xxh3::xxh3_64;
 
+use crate::census::{CLASSES, Census};
 use crate::endpoint::Endpoint;
 use crate::progress::Progress;
+use crate::selection::PARTITIONS;
 
-/// The maximum size of a checkpoint: about ninety million series.
-const MAX_BYTES: u64 = 1 << 30;
-/// How long the bucket is retried. Sending waits for it.
-const DEADLINE: Duration = Duration::from_secs(5);
+/// How many of its own checkpoints a sender recognizes. One whose answer was lost may be the current one.
+const OWN_CHECKPOINTS: usize = 64;
+
+/// What a checkpoint says about sent samples.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Detail {
+    /// The newest one of each series, which the previous release needs.
+    Series,
+    /// The census.
+    Census,
+}
 
 /// What the writer of a checkpoint may do after it.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -42,6 +51,20 @@ struct Stored {
     metrics: Vec<u32>,
     #[prost(uint64, repeated, tag = "8")]
     counts: Vec<u64>,
+    #[prost(message, optional, tag = "9")]
+    census: Option<StoredCensus>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredCensus {
+    #[prost(int64, tag = "1")]
+    complete_from_ms: i64,
+    #[prost(int64, tag = "2")]
+    recent_from_ms: i64,
+    #[prost(int64, repeated, tag = "3")]
+    starts_ms: Vec<i64>,
+    #[prost(uint64, repeated, tag = "4")]
+    counts: Vec<u64>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -52,23 +75,27 @@ struct Newest {
     ages_ms: Vec<i64>,
 }
 
-pub(crate) fn encode(progress: &Progress, claim: Claim) -> Vec<u8> {
+pub(crate) fn encode(progress: &Progress, claim: Claim, detail: Detail) -> Vec<u8> {
     let newest = |times: &HashMap<u64, i64>| {
         let (series, ages_ms) =
             times.iter().map(|(series, ms)| (*series, progress.position_ms.wrapping_sub(*ms))).unzip();
         Newest { series, ages_ms }
     };
-    let (slices, metrics) = progress.tally.keys().copied().unzip();
-    let stored = Stored {
-        floor_ms: progress.floor_ms,
-        claimed_until_ms: claim.until_ms,
-        is_released: claim.is_released,
-        samples: newest(&progress.samples),
-        exemplars: newest(&progress.exemplars),
-        slices,
-        metrics,
-        counts: progress.tally.values().copied().collect(),
-    };
+    let Claim { until_ms: claimed_until_ms, is_released } = claim;
+    let mut stored = Stored { floor_ms: progress.floor_ms, claimed_until_ms, is_released, ..Stored::default() };
+    match detail {
+        Detail::Series => {
+            (stored.samples, stored.exemplars) = (newest(&progress.samples), newest(&progress.exemplars));
+            (stored.slices, stored.metrics) = progress.tally.keys().copied().unzip();
+            stored.counts = progress.tally.values().copied().collect();
+        }
+        Detail::Census => {
+            let Census { complete_from_ms, recent_from_ms, ref periods } = progress.census;
+            let (starts_ms, counts) =
+                (periods.keys().copied().collect(), periods.values().flatten().copied().collect());
+            stored.census = Some(StoredCensus { complete_from_ms, recent_from_ms, starts_ms, counts });
+        }
+    }
     let mut bytes = progress.position_ms.to_le_bytes().to_vec();
     stored.encode(&mut bytes).expect("a vector grows");
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
@@ -76,7 +103,7 @@ pub(crate) fn encode(progress: &Progress, claim: Claim) -> Vec<u8> {
 }
 
 /// `None` if the bytes are damaged.
-fn decode(bytes: &[u8]) -> Option<(Progress, Claim)> {
+fn decode(bytes: &[u8]) -> Option<(Progress, Claim, Detail)> {
     let (mut content, checksum) = bytes.split_last_chunk()?;
     if crc32c::crc32c(content) != u32::from_le_bytes(*checksum) {
         return None;
@@ -86,92 +113,91 @@ fn decode(bytes: &[u8]) -> Option<(Progress, Claim)> {
     let times = |Newest { series, ages_ms }| {
         series.into_iter().zip(ages_ms).map(|(series, age)| (series, position_ms.wrapping_sub(age))).collect()
     };
+    let (census, detail) = match stored.census {
+        Some(StoredCensus { complete_from_ms, recent_from_ms, starts_ms, counts }) => {
+            let periods = starts_ms.into_iter().zip(counts.as_chunks::<CLASSES>().0.iter().copied()).collect();
+            (Census { complete_from_ms, recent_from_ms, periods }, Detail::Census)
+        }
+        None => (Census::starting_at(position_ms, position_ms), Detail::Series),
+    };
     let progress = Progress {
+        census,
+        inherited_ms: 0,
         position_ms,
         floor_ms: stored.floor_ms,
         samples: times(stored.samples),
         exemplars: times(stored.exemplars),
         tally: stored.slices.into_iter().zip(stored.metrics).zip(stored.counts).collect(),
     };
-    Some((progress, Claim { until_ms: stored.claimed_until_ms, is_released: stored.is_released }))
+    Some((progress, Claim { until_ms: stored.claimed_until_ms, is_released: stored.is_released }, detail))
 }
 
-/// The checkpoints of one partition.
-pub(crate) struct Checkpoints {
-    bucket: Bucket,
-    /// The folder of the endpoint.
-    folder: String,
-    partition: u32,
-    /// The versions that are known to exist, ascending.
-    versions: Vec<u64>,
+/// The checkpoint of one partition.
+pub(crate) struct Checkpoint {
+    state: SharedState,
+    key: Key,
+    /// The names of the checkpoints of the endpoint's other partitions.
+    others: Vec<String>,
+    version: Version,
+    /// The hashes of the one that was loaded or saved last, and of those that may have been saved since.
+    own: Vec<u64>,
 }
 
-impl Checkpoints {
-    pub(crate) fn new(endpoint: &Endpoint, cluster: u128, partition: u32) -> Self {
-        let shared = &endpoint.shared;
-        let folder = format!("remote-write/{cluster:032x}/{}/{:032x}", shared.config.tenant, endpoint.settings.id);
-        Self { bucket: shared.env.bucket.with_deadline(DEADLINE), folder, partition, versions: Vec::new() }
-    }
-
-    /// The newest checkpoint, if there is one.
-    pub(crate) async fn load(&mut self) -> Result<Option<(Progress, Claim)>, String> {
-        let fail = |error: BucketError| format!("read the progress: {}", stdx::error_chain(&error));
-        self.versions = self.list().await.map_err(fail)?.remove(&self.partition).unwrap_or_default();
-        let Some(version) = self.versions.last() else { return Ok(None) };
-        let key = self.key(self.partition, *version);
-        let bytes = self.bucket.read(&key, MAX_BYTES).await.map_err(fail)?;
-        decode(&bytes)
-            .map(Some)
-            .ok_or_else(|| format!("{key} in the bucket is damaged: delete it to continue with new samples"))
-    }
-
-    /// Creates the next version, and deletes the others. If that version exists, another sender has the partition.
-    pub(crate) async fn save(&mut self, bytes: Vec<u8>) -> Result<(), BucketError> {
-        let version = self.versions.last().map_or(1, |last| last + 1);
-        self.bucket.create(&self.key(self.partition, version), bytes.into()).await?;
-        self.versions.push(version);
-        while let [oldest, _, ..] = self.versions[..] {
-            self.bucket.delete(&self.key(self.partition, oldest)).await?;
-            self.versions.remove(0);
+impl Checkpoint {
+    pub(crate) fn new(endpoint: &Endpoint, partition: u32) -> Self {
+        let (shared, name) = (&endpoint.shared, |partition| format!("{:032x}/{partition}", endpoint.settings.id));
+        Self {
+            state: shared.env.state.clone(),
+            key: Key { space: Space::RemoteWrite, tenant: shared.config.tenant.clone(), name: name(partition) },
+            others: (0..PARTITIONS).filter(|other| *other != partition).map(name).collect(),
+            version: Version::Absent,
+            own: Vec::new(),
         }
+    }
+
+    /// Reads it, if there is one.
+    ///
+    /// # Errors
+    /// After [`StateError::Damaged`], it can be replaced.
+    pub(crate) async fn load(&mut self) -> Result<Option<(Progress, Claim, Detail)>, StateError> {
+        let Some(entry) = self.state.get(&self.key).await? else { return Ok(None) };
+        (self.version, self.own) = (entry.version, vec![xxh3_64(&entry.value)]);
+        let damaged = || StateError::Damaged(entry.version, "the checkpoint is damaged".to_owned());
+        decode(&entry.value).map(Some).ok_or_else(damaged)
+    }
+
+    /// Replaces it.
+    ///
+    /// # Errors
+    /// [`StateError::Conflict`] if another sender has the partition.
+    pub(crate) async fn save(&mut self, bytes: Bytes) -> Result<(), StateError> {
+        let hash = xxh3_64(&bytes);
+        if self.own.len() >= OWN_CHECKPOINTS {
+            self.own.remove(1);
+        }
+        self.own.push(hash);
+        let mut swapped = self.state.swap(&self.key, self.version, Some(bytes.clone())).await;
+        if swapped == Err(StateError::Conflict) {
+            // The version also changes if an answer was lost, and when meta takes the checkpoint over from the bucket.
+            let current = self.state.get(&self.key).await?;
+            if current.as_ref().is_none_or(|current| self.own.contains(&xxh3_64(&current.value))) {
+                swapped =
+                    self.state.swap(&self.key, current.map_or(Version::Absent, |it| it.version), Some(bytes)).await;
+            }
+        }
+        (self.version, self.own) = (swapped?, vec![hash]);
         Ok(())
     }
 
-    pub(crate) async fn delete(&self) -> Result<(), BucketError> {
-        for version in self.list().await?.remove(&self.partition).unwrap_or_default() {
-            self.bucket.delete(&self.key(self.partition, version)).await?;
-        }
-        Ok(())
+    pub(crate) async fn delete(&self) -> Result<(), StateError> {
+        self.state.put(&self.key, None).await
     }
 
     /// The lowest position of the endpoint's other partitions.
-    pub(crate) async fn slowest_other_ms(&self) -> Result<i64, BucketError> {
-        let mut slowest = i64::MAX;
-        for (partition, versions) in self.list().await? {
-            if let Some(version) = versions.last().filter(|_| partition != self.partition) {
-                let mut position = self.bucket.read_range(&self.key(partition, *version), 0..8).await?;
-                slowest = slowest.min(position.get_i64_le());
-            }
-        }
-        Ok(slowest)
-    }
-
-    /// The versions of each partition, ascending.
-    async fn list(&self) -> Result<BTreeMap<u32, Vec<u64>>, BucketError> {
-        let parse = |key: &str| {
-            let (partition, version) = key.rsplit('/').next()?.split_once('-')?;
-            partition.parse().ok().zip(version.parse().ok())
-        };
-        let mut all: BTreeMap<u32, Vec<u64>> = BTreeMap::new();
-        for (partition, version) in self.bucket.list(&self.folder).await?.iter().filter_map(|object| parse(&object.key))
-        {
-            all.entry(partition).or_default().push(version);
-        }
-        Ok(all)
-    }
-
-    fn key(&self, partition: u32, version: u64) -> String {
-        format!("{}/{partition}-{version:020}", self.folder)
+    pub(crate) async fn slowest_other_ms(&self) -> Result<i64, StateError> {
+        let others = self.state.get_many(Space::RemoteWrite, &self.key.tenant, self.others.clone()).await?;
+        let positions = others.entries.into_values().filter_map(|mut entry| entry.value.try_get_i64_le().ok());
+        Ok(positions.min().unwrap_or(i64::MAX))
     }
 }
 
@@ -179,27 +205,31 @@ impl Checkpoints {
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_format_is_stable_and_damage_is_found() {
-        let progress = Progress {
-            position_ms: 1000,
-            floor_ms: 5,
-            samples: [(7, 990)].into(),
-            exemplars: [(7, 980)].into(),
-            tally: [((0, 9), 3)].into(),
-        };
+    #[track_caller]
+    fn check(progress: Progress, detail: Detail, golden: &str) {
         let claim = Claim { until_ms: 1100, is_released: true };
-        let bytes = encode(&progress, claim);
-        let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        assert_eq!(
-            hex,
-            "e803000000000000080510cc081801220d0a0807000000000000001201142a0d0a0807000000000000001201283201003a040900000042010382f7712e"
-        );
-        assert_eq!(decode(&bytes), Some((progress, claim)));
+        let bytes = encode(&progress, claim, detail);
+        assert_eq!(bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>(), golden);
+        assert_eq!(decode(&bytes), Some((progress, claim, detail)));
         for at in 0..bytes.len() {
             let mut damaged = bytes.clone();
             damaged[at] ^= 1;
             assert_eq!((decode(&damaged), decode(&bytes[..at])), (None, None));
         }
+    }
+
+    #[test]
+    fn the_formats_are_stable_and_damage_is_found() {
+        let empty =
+            Progress { position_ms: 1000, floor_ms: 5, census: Census::starting_at(1000, 1000), ..Progress::default() };
+        let (samples, exemplars, tally) = ([(7, 990)].into(), [(7, 980)].into(), [((0, 9), 3)].into());
+        check(
+            Progress { samples, exemplars, tally, ..empty.clone() },
+            Detail::Series,
+            "e803000000000000080510cc081801220d0a0807000000000000001201142a0d0a0807000000000000001201283201003a040900000042010382f7712e",
+        );
+        let mut census = Census { complete_from_ms: 1, recent_from_ms: 5000, ..Census::default() };
+        census.add(2, &[980, 990]);
+        check(Progress { census, ..empty }, Detail::Census, "");
     }
 }

@@ -11,6 +11,7 @@ use model::Timestamp;
 use receiver::CLUSTER_HEADER;
 
 use crate::batch::{Batch, Counts, Outgoing, convert, divide, divide_by_time, retain};
+use crate::census::target_of;
 use crate::endpoint::Endpoint;
 use crate::messages::{encode_v1, encode_v2};
 use crate::metadata::Families;
@@ -95,10 +96,15 @@ async fn deliver_batch(endpoint: &Endpoint, mut batch: Batch, families: &Arc<Fam
 /// Delivers what is new among samples of different series.
 ///
 /// The former sender was killed between two requests, each of which had a run of series in the order of storage. So the endpoint may
-/// have more of the series at one end of `part` than at the other, and bisection finds the border.
+/// have more of the series at one end of `part` than at the other, and bisection finds the border. Whole targets may be new, too, if
+/// their samples were stored late.
 async fn send_new_runs(endpoint: &Endpoint, mut part: Batch, families: &Arc<Families>) {
-    part.sort_by(|a, b| a.stored.cmp(&b.stored));
-    let mut parts = vec![part];
+    if send(endpoint, &mut part, families).await.is_ok() {
+        return;
+    }
+    part.sort_by_cached_key(|series| (target_of(&series.stored), series.stored.clone()));
+    let targets = part.chunk_by(|a, b| target_of(&a.stored) == target_of(&b.stored));
+    let mut parts: Vec<Batch> = targets.map(<[Outgoing]>::to_vec).collect();
     while let Some(mut part) = parts.pop() {
         let Err(rejected) = send(endpoint, &mut part, families).await else { continue };
         let mut has_new = false;

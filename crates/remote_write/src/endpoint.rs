@@ -30,7 +30,7 @@ const MAX_RESPONSE_BYTES: u64 = 1 << 20;
 /// Everything in a configuration that concerns an endpoint.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Settings {
-    /// Names the progress in the bucket: see `docs/formats/remote-write.md`.
+    /// Names the progress: see `docs/formats/remote-write.md`.
     pub(crate) id: u128,
     pub(crate) remote: RemoteWrite,
     pub(crate) external_labels: Labels,

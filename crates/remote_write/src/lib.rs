@@ -1,10 +1,11 @@
 //! Sends stored samples to the `remote_write` endpoints of the configuration.
 //!
 //! There is no queue: samples are read from storage when the endpoint can take them. The series of an endpoint are divided into
-//! partitions, which all senders share like scrapers share targets. The progress of a partition is kept in the bucket.
+//! partitions, which all senders share like scrapers share targets. The progress of a partition is saved as shared state.
 //! `docs/remote-storage.md` describes the guarantees.
 
 mod batch;
+mod census;
 mod checkpoint;
 mod classic;
 mod cloud;
@@ -17,6 +18,7 @@ mod metrics;
 mod partition;
 mod progress;
 mod reader;
+mod rebuild;
 mod scan;
 mod selection;
 mod sender;

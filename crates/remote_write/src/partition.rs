@@ -3,21 +3,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket::ErrorKind;
 use parking_lot::Mutex;
 use series::QueryError;
+use shared_state::StateError;
 use stdx::{Instant, Tasks};
 
-use crate::checkpoint::{Checkpoints, Claim, encode};
+use crate::checkpoint::{Checkpoint, Claim, Detail, encode};
 use crate::endpoint::Endpoint;
 use crate::metadata::send_periodically;
 use crate::progress::{Progress, SLICE_MS, slice_of};
 use crate::reader::Reader;
+use crate::rebuild::rebuild;
 use crate::selection::of_partition;
 
 /// How long a sender that loses a partition may take to finish its requests, and how long the next one waits for that.
 pub(crate) const RELEASE_LIMIT: Duration = Duration::from_secs(5);
-/// The shortest time between two reads, and between two looks at the bucket.
+/// The shortest time between two reads, and between two looks at a checkpoint.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after storage has returned. Scrapers deliver their backlog after their newest samples, which must not be sent first.
 const RECOVERY_PAUSE: Duration = Duration::from_secs(15);
@@ -56,10 +57,9 @@ pub(crate) async fn run(endpoint: Arc<Endpoint>, number: u32, stop: Tasks) {
     }
     shared.metrics.set_position(&endpoint.labels, number, None);
     if endpoint.is_removed()
-        && let Some(cluster) = shared.env.storage.cluster_id()
-        && let Err(error) = Checkpoints::new(&endpoint, cluster, number).delete().await
+        && let Err(error) = Checkpoint::new(&endpoint, number).delete().await
     {
-        endpoint.warn(format!("delete the progress: {}", stdx::error_chain(&error)));
+        endpoint.warn(format!("delete the progress: {error}"));
     }
 }
 
@@ -71,10 +71,12 @@ struct Partition {
     endpoint: Arc<Endpoint>,
     number: u32,
     reader: Reader,
-    checkpoints: Checkpoints,
+    checkpoint: Checkpoint,
     /// No later sample is sent before the next checkpoint.
     claimed_until_ms: i64,
-    /// Whether the last checkpoint reached the bucket.
+    /// No later sample has been read. That is after the position if a read has failed.
+    read_until_ms: i64,
+    /// Whether the last checkpoint was saved.
     is_saved: bool,
     last_audit: Instant,
     audited_slice: i64,
@@ -85,19 +87,23 @@ impl Partition {
     async fn take_over(endpoint: &Arc<Endpoint>, number: u32, start_ms: i64, stop: &Tasks) -> Option<Self> {
         let deadline = endpoint.clock().now() + RELEASE_LIMIT;
         while !stop.is_stopped() {
-            if let Some(cluster) = endpoint.shared.env.storage.cluster_id() {
-                let mut checkpoints = Checkpoints::new(endpoint, cluster, number);
-                match checkpoints.load().await {
-                    Ok(None) => {
-                        return Some(Self::new(endpoint, number, checkpoints, Progress::starting_at(start_ms), 0));
+            let mut checkpoint = Checkpoint::new(endpoint, number);
+            match checkpoint.load().await {
+                Ok(None) => return Some(Self::new(endpoint, number, checkpoint, Progress::starting_at(start_ms), 0)),
+                Ok(Some((progress, claim, detail))) if claim.is_released || endpoint.clock().now() > deadline => {
+                    let mut partition = Self::new(endpoint, number, checkpoint, progress, claim.until_ms);
+                    match partition.complete(detail).await {
+                        Ok(()) => return Some(partition),
+                        Err(error) => endpoint.warn(format!("read samples: {error}")),
                     }
-                    Ok(Some((progress, claim))) if claim.is_released || endpoint.clock().now() > deadline => {
-                        return Some(Self::new(endpoint, number, checkpoints, progress, claim.until_ms));
-                    }
-                    Err(error) if endpoint.clock().now() > deadline => endpoint.warn(error),
-                    // The former owner is still at work, and may have replaced the version that was listed.
-                    Ok(Some(_)) | Err(_) => {}
                 }
+                // The former owner is still at work.
+                Ok(Some(_)) => {}
+                Err(error @ StateError::Damaged(..)) => {
+                    endpoint.warn(format!("{error}; partition {number} continues with new samples"));
+                    return Some(Self::new(endpoint, number, checkpoint, Progress::starting_at(start_ms), 0));
+                }
+                Err(error) => endpoint.warn(format!("read the progress: {error}")),
             }
             pause(endpoint, POLL_INTERVAL, stop).await;
         }
@@ -107,7 +113,7 @@ impl Partition {
     fn new(
         endpoint: &Arc<Endpoint>,
         number: u32,
-        checkpoints: Checkpoints,
+        checkpoint: Checkpoint,
         progress: Progress,
         uncertain_until_ms: i64,
     ) -> Self {
@@ -122,12 +128,27 @@ impl Partition {
             endpoint: endpoint.clone(),
             number,
             reader,
-            checkpoints,
+            checkpoint,
             claimed_until_ms: i64::MIN,
+            read_until_ms: i64::MIN,
             is_saved: true,
             last_audit: endpoint.clock().now(),
             audited_slice: i64::MIN,
         }
+    }
+
+    /// Adds the state of each series to the progress of a checkpoint that lacks it.
+    async fn complete(&mut self, detail: Detail) -> Result<(), QueryError> {
+        if detail == Detail::Census {
+            let saved = self.reader.progress.lock().clone();
+            self.endpoint.shared.metrics.set_position(&self.endpoint.labels, self.number, Some(saved.position_ms));
+            let (progress, has_late) = rebuild(&self.reader, &saved).await?;
+            *self.reader.progress.lock() = progress;
+            if has_late {
+                self.reader.uncertain_until_ms = self.reader.uncertain_until_ms.max(saved.position_ms);
+            }
+        }
+        Ok(())
     }
 
     /// Sends until the task is stopped, or another sender has saved a checkpoint.
@@ -156,6 +177,7 @@ impl Partition {
                     return;
                 }
             }
+            self.read_until_ms = self.read_until_ms.max(end_ms);
             // The position is in the future if the clock was set back.
             if let Err(error) = self.advance(position_ms.min(now_ms), end_ms.min(now_ms)).await {
                 endpoint.warn(format!("read samples: {error}"));
@@ -167,7 +189,9 @@ impl Partition {
                 pause(&endpoint, interval.saturating_sub(elapsed), stop).await;
             }
         }
-        self.save(Claim { until_ms: uncertain_until_ms, is_released: true }).await;
+        let position_ms = self.reader.progress.lock().position_ms;
+        let read_beyond_ms = if self.read_until_ms > position_ms { self.read_until_ms } else { 0 };
+        self.save(Claim { until_ms: uncertain_until_ms.max(read_beyond_ms), is_released: true }).await;
     }
 
     /// Sends the samples up to `end_ms`, and from time to time looks for late ones: in the recent past, and in one slice after another.
@@ -201,31 +225,29 @@ impl Partition {
     }
 
     async fn is_far_ahead(&self, position_ms: i64) -> bool {
-        // While the bucket can't be written, the positions in it are out of date.
+        // While checkpoints can't be saved, their positions are out of date.
         if !self.is_saved {
             return false;
         }
-        match self.checkpoints.slowest_other_ms().await {
-            Ok(slowest_ms) => position_ms - MAX_LEAD_MS > slowest_ms,
-            // A checkpoint was replaced after it was listed.
-            Err(error) if error.kind() == ErrorKind::NotFound => true,
-            Err(error) => {
-                self.endpoint.warn(format!("read the progress: {}", stdx::error_chain(&error)));
-                false
-            }
-        }
+        let slowest_ms = self.checkpoint.slowest_other_ms().await;
+        let slowest_ms = slowest_ms.inspect_err(|error| self.endpoint.warn(format!("read the progress: {error}")));
+        slowest_ms.is_ok_and(|slowest_ms| position_ms - MAX_LEAD_MS > slowest_ms)
     }
 
-    /// Returns false if another sender has the partition. A failure of the bucket does not stop the sending.
+    /// Returns false if another sender has the partition. Another failure does not stop the sending.
     async fn save(&mut self, claim: Claim) -> bool {
-        let progress = self.reader.progress.clone();
-        let bytes = self.endpoint.shared.env.cpu.run(move || encode(&progress.lock(), claim)).await;
-        let saved = self.checkpoints.save(bytes).await;
+        let (env, progress) = (&self.endpoint.shared.env, self.reader.progress.clone());
+        let saving = async {
+            let detail = if env.state.is_replicated().await? { Detail::Census } else { Detail::Series };
+            let bytes = env.cpu.run(move || encode(&progress.lock(), claim, detail)).await;
+            self.checkpoint.save(bytes.into()).await
+        };
+        let saved = saving.await;
         self.is_saved = saved.is_ok();
         match saved {
             Ok(()) => {}
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => return false,
-            Err(error) => self.endpoint.warn(format!("save the progress: {}", stdx::error_chain(&error))),
+            Err(StateError::Conflict) => return false,
+            Err(error) => self.endpoint.warn(format!("save the progress: {error}")),
         }
         true
     }

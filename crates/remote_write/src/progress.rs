@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use model::{TimeRange, Timestamp};
+use model::{Labels, TimeRange, Timestamp};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::census::Census;
 
 /// The length of the slices of time in which samples are counted. It is part of the format of checkpoints.
 pub(crate) const SLICE_MS: i64 = 15 * 60_000;
@@ -24,11 +27,15 @@ pub(crate) struct Progress {
     pub(crate) exemplars: HashMap<u64, i64>,
     /// How many samples were sent. If storage has more among those that count as sent, some were stored out of order.
     pub(crate) tally: Tally,
+    /// The same in the form that checkpoints have.
+    pub(crate) census: Census,
+    /// Former owners have sent the exemplars before this time that came with the samples they sent.
+    pub(crate) inherited_ms: i64,
 }
 
 impl Progress {
     pub(crate) fn starting_at(start_ms: i64) -> Self {
-        Self { position_ms: start_ms, floor_ms: start_ms, ..Self::default() }
+        Self { position_ms: start_ms, floor_ms: start_ms, census: Census::starting_at(start_ms, 0), ..Self::default() }
     }
 
     /// Moves the position, and forgets the slices that have left the window for late samples.
@@ -43,6 +50,7 @@ impl Progress {
             self.exemplars.retain(|_, sent_ms| *sent_ms >= self.floor_ms);
             self.tally = self.tally.split_off(&(first, 0));
         }
+        self.census.advance(position_ms, self.floor_ms);
     }
 
     /// The part of a time range whose samples are to be sent.
@@ -54,4 +62,9 @@ impl Progress {
 /// The number of the slice with this time.
 pub(crate) fn slice_of(time_ms: i64) -> i64 {
     time_ms.div_euclid(SLICE_MS)
+}
+
+/// The hash by which the samples of a series are counted in a [`Tally`].
+pub(crate) fn metric_of(labels: &Labels) -> u32 {
+    xxh3_64(labels.metric().as_bytes()) as u32
 }

@@ -11,6 +11,7 @@ use model::{Matcher, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use series::{Budget, ExemplarQuery, Hints, QueryError, Queryable, Select};
 
+use crate::census::Counts;
 use crate::delivery::{Repeats, deliver};
 use crate::endpoint::Endpoint;
 use crate::progress::{Progress, SLICE_MS, Tally};
@@ -35,15 +36,15 @@ pub(crate) struct Reader {
 
 impl Reader {
     /// Sends the samples of a time range that are newer than the sent ones of their series, after all earlier ones of these series.
-    /// Returns how many others there are.
-    pub(crate) async fn send_new(&self, start_ms: i64, end_ms: i64) -> Result<Tally, QueryError> {
+    /// Returns how many others there are, by metric and by class.
+    pub(crate) async fn send_new(&self, start_ms: i64, end_ms: i64) -> Result<(Tally, Counts), QueryError> {
         let range = self.range(start_ms, end_ms);
         let scan = self.pass(&self.matchers, Scan::new(range, Wanted::Unsent)).await?;
         let before = self.range(i64::MIN, range.start().as_ms());
         let new_from = if self.has_samples(&scan.new, before).await? { before.start() } else { range.start() };
         self.send_deferred(scan.resumed, scan.resumed_from_ms, end_ms).await?;
         self.send_deferred(scan.new, new_from.as_ms(), end_ms).await?;
-        Ok(scan.seen)
+        Ok((scan.seen, scan.seen_classes))
     }
 
     /// Sends everything of a slice that is not sent yet. A metric with samples that were stored out of order is sent again as a
@@ -52,13 +53,20 @@ impl Reader {
         let (start_ms, end_ms) = (slice * SLICE_MS, (slice + 1) * SLICE_MS);
         let sent: Tally =
             self.progress.lock().tally.range((slice, 0)..(slice + 1, 0)).map(|(key, count)| (*key, *count)).collect();
-        let seen = self.send_new(start_ms, end_ms).await?;
+        let counted = self.progress.lock().census.counts(start_ms);
+        let (seen, seen_classes) = self.send_new(start_ms, end_ms).await?;
         let incomplete = seen.iter().filter(|(key, count)| Some(*count) > sent.get(key));
         let metrics: BTreeSet<u32> = incomplete.map(|((_, metric), _)| *metric).collect();
         if !metrics.is_empty() {
             let scan = Scan::new(self.range(start_ms, end_ms), Wanted::SentOf(metrics));
             let repeated = self.pass(&self.matchers, scan).await?.seen;
             self.progress.lock().tally.extend(repeated);
+        }
+        // Everything that was seen is sent. A slice that still has short periods is corrected by its next audit.
+        let census = &mut self.progress.lock().census;
+        if end_ms <= census.recent_from_ms {
+            let missing = seen_classes.into_iter().zip(counted).map(|(seen, counted)| seen.saturating_sub(counted));
+            census.counts_mut(start_ms).iter_mut().zip(missing).for_each(|(count, missing)| *count += missing);
         }
         Ok(())
     }

@@ -4,10 +4,10 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use model::{Exemplar, Labels, TimeRange};
 use series::{QueryError, Samples, Series};
-use xxhash_rust::xxh3::xxh3_64;
 
 use crate::batch::Outgoing;
-use crate::progress::{Progress, Tally, slice_of};
+use crate::census::{CLASSES, Counts, class_of};
+use crate::progress::{Progress, Tally, metric_of, slice_of};
 use crate::selection::SeriesSet;
 
 /// Which samples a scan collects.
@@ -34,6 +34,8 @@ pub(crate) struct Scan {
     pub(crate) resumed_from_ms: i64,
     /// The samples that counted as sent when they were seen.
     pub(crate) seen: Tally,
+    /// The same by class.
+    pub(crate) seen_classes: Counts,
     /// The size of what was collected.
     pub(crate) bytes: usize,
     collected: Vec<Outgoing>,
@@ -51,6 +53,7 @@ impl Scan {
             resumed: SeriesSet::default(),
             resumed_from_ms: range.start().as_ms(),
             seen: Tally::new(),
+            seen_classes: [0; CLASSES],
             bytes: 0,
             collected: Vec::new(),
             last: None,
@@ -82,7 +85,7 @@ impl Scan {
         progress: &mut Progress,
     ) -> Result<(), QueryError> {
         let labels = &series.labels;
-        let (hash, metric) = (labels.series_hash().0, xxh3_64(labels.metric().as_bytes()) as u32);
+        let (hash, metric) = (labels.series_hash().0, metric_of(labels));
         match &self.wanted {
             Wanted::UnsentOf(hashes) if !hashes.contains(&hash) => return Ok(()),
             Wanted::SentOf(metrics) if !metrics.contains(&metric) => return Ok(()),
@@ -91,7 +94,8 @@ impl Scan {
         let newest_ms = progress.samples.get(&hash).copied();
         let columns = [&samples.float_times, &samples.histogram_times];
         let columns = columns.map(|times| times.split_at(times.partition_point(|time| Some(*time) <= newest_ms)));
-        let sent_count = columns.iter().map(|(sent, _)| sent.len()).sum();
+        let (sent_count, class) = (columns.iter().map(|(sent, _)| sent.len()).sum(), class_of(labels));
+        self.seen_classes[class] += sent_count as u64;
         columns.iter().for_each(|(sent, _)| count(&mut self.seen, metric, sent));
         if let Wanted::SentOf(_) = self.wanted {
             self.collect(Outgoing::new(labels.clone(), samples.iter_with_starts().take(sent_count).collect()));
@@ -103,11 +107,15 @@ impl Scan {
             self.defer(labels, newest_ms);
             return Ok(());
         }
-        columns.iter().for_each(|(_, unsent)| count(&mut progress.tally, metric, unsent));
+        for (_, unsent) in columns {
+            count(&mut progress.tally, metric, unsent);
+            progress.census.add(class, unsent);
+        }
         progress.samples.insert(hash, *last_ms);
         let mut exemplars = self.exemplars.remove(&hash).unwrap_or_default();
-        // The progress forgets sent exemplars that are older than its floor.
-        let sent_ms = progress.exemplars.get(&hash).copied().or(newest_ms.map(|_| progress.floor_ms - 1));
+        // The progress forgets sent exemplars that are older than its floor, and does not know those of former owners.
+        let assumed_ms = newest_ms.map(|newest_ms| newest_ms.min(progress.inherited_ms).max(progress.floor_ms - 1));
+        let sent_ms = progress.exemplars.get(&hash).copied().or(assumed_ms);
         exemplars.retain(|exemplar| Some(exemplar.timestamp.as_ms()) > sent_ms);
         progress.exemplars.extend(exemplars.last().map(|exemplar| (hash, exemplar.timestamp.as_ms())));
         let mut all = samples.iter_with_starts();

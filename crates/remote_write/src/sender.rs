@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket::Bucket;
+use cluster_state::{ClusterState, ring_of_tenant};
+use futures::FutureExt;
 use futures::future::BoxFuture;
-use model::{Labels, RingName, TargetId, TenantId};
+use model::{Labels, TargetId, TenantId};
 use scraper::{Cluster, ItemWork, RingMember, RingMemberConfig};
 use series::{QueryError, Queryable};
+use shared_state::SharedState;
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
@@ -50,7 +52,7 @@ pub struct Environment {
     /// Has the samples.
     pub storage: Arc<dyn Storage>,
     /// Has the progress.
-    pub bucket: Bucket,
+    pub state: SharedState,
     /// Decodes samples, and encodes requests.
     pub cpu: CpuPool,
     /// The clock.
@@ -150,22 +152,30 @@ struct Assigning {
 
 impl Assigning {
     async fn run(mut self, cluster: Arc<dyn Cluster>, tasks: Tasks) {
+        let (mut states, tenant) = (cluster.watch(), self.shared.config.tenant.clone());
+        let ring_in = |state: &ClusterState| ring_of_tenant(SENDERS, &tenant, state.feature_level);
         while !self.stop.is_stopped() {
+            let is_ready = async {
+                let is_known = states.wait_for(|state| state.version > 0).await.is_ok();
+                is_known && self.configured.wait_for(|endpoints| !endpoints.0.is_empty()).await.is_ok()
+            };
             tokio::select! {
-                found = self.configured.wait_for(|endpoints| !endpoints.0.is_empty()) => if found.is_err() { return },
+                is_ready = is_ready => if !is_ready { return },
                 () = self.stop.stopped() => return,
             }
-            let Config { name, address, .. } = self.shared.config.clone();
-            let ring = RingName::new(SENDERS).expect("the name is valid");
-            let config = RingMemberConfig { ring, name, incarnation: self.shared.env.rng.u64(), address };
+            let (Config { name, address, .. }, ring) = (self.shared.config.clone(), ring_in(&states.borrow()));
+            let config = RingMemberConfig { ring: ring.clone(), name, incarnation: self.shared.env.rng.u64(), address };
             let mut member = RingMember::join(config, cluster.clone(), self.shared.env.clock.clone(), &tasks);
             while !self.stop.is_stopped() && self.assign(&mut member) {
                 tokio::select! {
                     () = member.changed() => {}
                     changed = self.configured.changed() => if changed.is_err() { self.stop.stop() },
+                    // The ring of a tenant changes with the feature level.
+                    true = states.wait_for(|state| ring_in(state) != ring).map(|state| state.is_ok()) => break,
                     () = self.stop.stopped() => {}
                 }
             }
+            std::mem::take(&mut self.running).into_values().for_each(|(_, stop)| stop.stop());
             member.leaving().leave(RELEASE_LIMIT).await;
         }
     }

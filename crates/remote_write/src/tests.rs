@@ -12,6 +12,7 @@ use std::time::Duration;
 use bucket::{Bucket, BucketConfig};
 use http_client::HttpClient;
 use model::TenantId;
+use shared_state::{MemoryMeta, SharedState};
 use stdx::{Clock, CpuPool, Instant, Rng, Tasks, TimeSource};
 use telemetry::Registry;
 
@@ -38,6 +39,8 @@ impl TimeSource for Wall {
 /// What outlives a sender.
 struct World {
     shared: Arc<Shared>,
+    meta: Arc<MemoryMeta>,
+    bucket: Bucket,
     stored: Stored,
     server: Arc<Server>,
     registry: Registry,
@@ -64,14 +67,22 @@ impl Drop for Process {
 
 impl World {
     fn new() -> Self {
+        Self::with_meta(MemoryMeta::new)
+    }
+
+    fn with_meta(meta: fn(Clock) -> MemoryMeta) -> Self {
         let (clock, rng) = (Clock::new(Wall(Clock::system(), Clock::system().now())), Rng::from_seed(1));
         let (stored, registry, server) = (Stored::default(), Registry::new(), Arc::new(Server::new(clock.clone())));
         let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &registry).unwrap();
-        let env = Environment { storage: Arc::new(stored.clone()), bucket, cpu: CpuPool::inline(), clock, rng };
+        let meta = Arc::new(meta(clock.clone()));
+        let state = SharedState::new(meta.clone(), &bucket, CpuPool::inline(), clock.clone());
+        let env = Environment { storage: Arc::new(stored.clone()), state, cpu: CpuPool::inline(), clock, rng };
         let late_window = Duration::from_secs(3 * 3600);
         let config = Config { name: "a".into(), address: String::new(), tenant: TenantId::default(), late_window };
         Self {
             shared: Arc::new(Shared { config, env, metrics: Metrics::register(&registry) }),
+            meta,
+            bucket,
             stored,
             server,
             registry,

@@ -138,7 +138,7 @@ impl<'a> LateGroup<'a> {
         for (id, rule) in ids_of(group).into_iter().zip(&group.rules) {
             let _permit = shared.late_permits.acquire().await.expect("the semaphore is never closed");
             let mut state = RuleState::new(shared, late_id(id));
-            state.restore(rule, order, at, shared, &queries).await?;
+            state.restore_from_series(rule, order, at, shared, &queries).await?;
             let before = match state.results(rule, group, at, shared, &queries).await {
                 Ok(series) => series.into_iter().map(|(labels, _)| labels).collect(),
                 Err(failure) if failure.is_temporary => return Err(failure),

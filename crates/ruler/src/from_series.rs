@@ -1,4 +1,5 @@
-//! Restores the alerts of a rule from the series that are stored with its results.
+//! Restores the alerts of a rule from the series that are stored with its results: for times that have passed, and for rules that an
+//! earlier release has evaluated last.
 
 use std::collections::{BTreeMap, BTreeSet};
 

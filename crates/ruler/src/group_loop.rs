@@ -11,16 +11,20 @@ use parking_lot::Mutex;
 use rules::{Context, Group, Restoring, Rule};
 use scraper::Sink;
 use series::Consistency;
+use shared_state::SharedState;
 use stdx::Clock;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::catch_up::{self, CaughtUp, Request, at};
+use crate::configured::Configured;
+use crate::ending::Ending;
 use crate::lint;
 use crate::metrics::{Metrics, of_group};
 use crate::outage::Outage;
 use crate::plan::Plan;
 use crate::progress::Progress;
-use crate::rule_state::{RuleState, Tick, group_id, ids_of};
+use crate::restore;
+use crate::rule_state::{RuleState, Tick, group_id};
 use crate::ruler::Storage;
 use crate::schedule::Schedule;
 use crate::scope::with_scope;
@@ -40,6 +44,8 @@ pub(crate) struct Shared {
     pub(crate) clock: Clock,
     pub(crate) sink: Arc<dyn Sink>,
     pub(crate) storage: Arc<dyn Storage>,
+    /// Has the states of alerts.
+    pub(crate) state: SharedState,
     pub(crate) notifier: Notifier,
     pub(crate) metrics: Metrics,
     pub(crate) outage: Arc<Outage>,
@@ -75,8 +81,7 @@ pub(crate) struct Order {
     /// The version of the membership in which this ruler owns the group, or owned it last.
     pub(crate) owner_epoch: u64,
     pub(crate) group: Arc<Group>,
-    /// The names of alerting rules that several rules have.
-    pub(crate) ambiguous: Arc<BTreeSet<String>>,
+    pub(crate) configured: Arc<Configured>,
 }
 
 impl Order {
@@ -86,7 +91,7 @@ impl Order {
             outage_tolerance: shared.outage_tolerance,
             grace_period: shared.grace_period,
             interval: self.group.interval,
-            is_ambiguous: self.ambiguous.contains(&rule.name),
+            is_ambiguous: self.configured.is_ambiguous(rule, &self.group.scope),
         }
     }
 }
@@ -112,9 +117,23 @@ pub(crate) struct GroupLoop {
 /// What a group's loop keeps between two ticks.
 struct State {
     rules: BTreeMap<TargetId, RuleState>,
+    /// The rules that were removed, until their series have ended.
+    ending: Vec<Ending>,
     progress: Progress,
     /// How many evaluations in a row took longer than an interval.
     slow_in_a_row: u32,
+}
+
+impl State {
+    /// Begins to end the rules of a former plan that the current one lacks; all of them if the group was removed.
+    fn remove_rules(&mut self, former: &Plan, current: Option<&Plan>, tick: Tick) {
+        let kept: BTreeSet<&TargetId> = current.iter().flat_map(|plan| &plan.ids).collect();
+        for (id, rule) in former.ids.iter().zip(&former.group.rules).filter(|(id, _)| !kept.contains(id)) {
+            let Some(state) = self.rules.remove(id) else { continue };
+            let (rule, scope) = (rule.clone(), former.group.scope.clone());
+            self.ending.push(Ending { id: *id, rule, scope, state, tick, is_of_removed_group: current.is_none() });
+        }
+    }
 }
 
 impl GroupLoop {
@@ -143,7 +162,7 @@ impl GroupLoop {
         // The former owner may have ended before it evaluated the last tick. If it did, the result is a duplicate.
         let mut last_tick = if self.takes_over { last - schedule.interval_ms } else { last };
         let progress = Progress::new(&self.shared, group_id(&order.group));
-        let mut state = State { rules: BTreeMap::new(), progress, slow_in_a_row: 0 };
+        let mut state = State { rules: BTreeMap::new(), ending: Vec::new(), progress, slow_in_a_row: 0 };
         let mut plan = Plan::new(order.group.clone());
         loop {
             let schedule = Schedule::of(&order.group);
@@ -174,8 +193,11 @@ impl GroupLoop {
                 owner_epoch: order.owner_epoch,
             };
             if order.work == Work::End {
-                self.end(&mut state, tick).await;
-                return;
+                self.end(&plan, &mut state, tick).await;
+                if self.end_removed(&order, &mut state, tick).await {
+                    return;
+                }
+                continue;
             }
             self.note_missed(&order.group, &mut state, missed);
             if let Ok(CaughtUp { until_ms, alerts }) = caught_up.try_recv() {
@@ -183,16 +205,18 @@ impl GroupLoop {
                     state.rules.entry(id).and_modify(|rule| rule.correct(&before, until_ms));
                 }
             }
-            if state.rules.is_empty() {
-                let taken_over = |id| (id, RuleState::taken_over(&self.shared, id));
-                state.rules = ids_of(&order.group).into_iter().map(taken_over).collect();
+            if !Arc::ptr_eq(&plan.group, &order.group) {
+                let former = std::mem::replace(&mut plan, Plan::new(order.group.clone()));
+                state.remove_rules(&former, Some(&plan), tick);
+            }
+            for (id, rule) in plan.ids.iter().zip(&plan.group.rules) {
+                state.rules.entry(*id).or_insert_with(|| RuleState::taken_over(&self.shared, *id, rule));
             }
             let started = clock.now();
-            self.restore(&order, &mut state.rules, tick).await;
-            if !Arc::ptr_eq(&plan.group, &order.group) {
-                plan = Plan::new(order.group.clone());
-            }
+            restore::restore(&plan, &order, &mut state.rules, tick, &self.shared).await;
             let is_complete = self.evaluate(&plan, &mut state.rules, tick).await;
+            restore::save(&plan, &order, &mut state.rules, tick, &self.shared).await;
+            self.end_removed(&order, &mut state, tick).await;
             let was_slow = clock.now().duration_since(started) > order.group.interval;
             state.slow_in_a_row = if was_slow { state.slow_in_a_row.saturating_add(1) } else { 0 };
             if self.may_have_gaps(&order.group, &mut state.progress, is_complete, tick).await {
@@ -201,11 +225,20 @@ impl GroupLoop {
         }
     }
 
-    /// Ends the series of a group that was removed.
-    async fn end(&self, state: &mut State, tick: Tick) {
-        for rule in state.rules.values_mut() {
-            rule.end(tick, &self.shared).await;
+    /// Ends the series of removed rules, as far as it is time for that. Returns whether all have ended.
+    async fn end_removed(&self, order: &Order, state: &mut State, tick: Tick) -> bool {
+        for mut ending in std::mem::take(&mut state.ending) {
+            // A rule that is back writes the same target again.
+            if !state.rules.contains_key(&ending.id) && !ending.advance(&order.configured, tick, &self.shared).await {
+                state.ending.push(ending);
+            }
         }
+        state.ending.is_empty()
+    }
+
+    /// Begins to end a group that was removed.
+    async fn end(&self, plan: &Plan, state: &mut State, tick: Tick) {
+        state.remove_rules(plan, None, tick);
         if !self.shared.max_catch_up.is_zero()
             && let Err(error) = state.progress.end(tick.without_offset(), &self.shared).await
         {
@@ -259,40 +292,13 @@ impl GroupLoop {
         recorded.unwrap_or(false)
     }
 
-    /// Restores the alerts that another ruler, or a former process, has stored.
-    async fn restore(&self, order: &Order, states: &mut BTreeMap<TargetId, RuleState>, tick: Tick) {
-        if !states.values().any(RuleState::needs_restoring) {
-            return;
-        }
-        let group = &order.group;
-        let rules: BTreeMap<TargetId, &Rule> = ids_of(group).into_iter().zip(&group.rules).collect();
-        let queries = crate::restore::queries(&self.shared);
-        let waiting = states.iter_mut().filter(|(_, state)| state.needs_restoring());
-        let restored = waiting.filter_map(|(id, state)| Some((state, *rules.get(id)?))).map(|(state, rule)| {
-            let (shared, queries) = (&self.shared, &queries);
-            async move {
-                let _permit = shared.permits.acquire().await.expect("the semaphore is never closed");
-                if let Err(error) = state.restore(rule, order, tick.at, shared, queries).await {
-                    tracing::warn!(rule = rule.name, %error, "can't restore the state of alerts");
-                }
-            }
-        });
-        join_all(restored).await;
-    }
-
     /// Evaluates all rules. Returns false if storage was unavailable for one of them.
     async fn evaluate(&self, plan: &Plan, states: &mut BTreeMap<TargetId, RuleState>, tick: Tick) -> bool {
         let (shared, started) = (&self.shared, self.shared.clock.now());
         let started_ms = shared.clock.wall_ms();
         let Plan { group, ids, .. } = plan;
-        let mut before = std::mem::take(states);
-        let mut current: Vec<RuleState> = Vec::with_capacity(ids.len());
-        for id in ids {
-            current.push(before.remove(id).unwrap_or_else(|| RuleState::new(shared, *id)));
-        }
-        for mut removed in before.into_values() {
-            removed.end(tick, shared).await;
-        }
+        let mut current: Vec<RuleState> =
+            ids.iter().map(|id| states.remove(id).expect("each rule of the plan has a state")).collect();
         let is_complete = self.evaluate_stages(plan, &mut current, tick).await;
         let labels = of_group(&group.file, &group.name);
         let failures = current.iter().filter(|state| !state.status.last_error.is_empty()).count();

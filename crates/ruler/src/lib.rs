@@ -2,12 +2,15 @@
 //!
 //! All rulers know all groups, and share them like scrapers share targets: each group has one owner, and another ruler takes over
 //! within seconds if it ends. A rule is stored like a target whose series are computed, so that each of its ticks is stored once,
-//! whichever rulers evaluate it. The states of alerts are restored from the series that tell about them. Ticks that were missed
+//! whichever rulers evaluate it. The states of alerts are saved in meta after each evaluation. Ticks that were missed
 //! because no ruler or no storage was there are evaluated late, beside the present ones.
 
 mod backfill;
 mod catch_up;
+mod configured;
+mod ending;
 mod failure;
+mod from_series;
 mod group_loop;
 mod links;
 mod lint;
@@ -19,11 +22,12 @@ mod queries;
 mod restore;
 mod rule_state;
 mod ruler;
+mod saved;
 mod schedule;
 mod scope;
 mod status;
 
 pub use backfill::Backfill;
 pub use links::graph_link;
-pub use ruler::{Config, Environment, RULERS, Ruler};
+pub use ruler::{Config, Environment, Ruler};
 pub use status::{GroupStatus, Health, RuleStatus};

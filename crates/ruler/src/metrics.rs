@@ -42,6 +42,14 @@ impl Metrics {
             groups: registry.register("rule_groups", "Current number of rule groups of this ruler", Gauge::default()),
         }
     }
+
+    /// Removes the metrics of a group.
+    pub(crate) fn remove(&self, labels: &OfGroup) {
+        for counters in [&self.evaluations, &self.failures, &self.missed, &self.caught_up] {
+            counters.remove(labels);
+        }
+        self.last_duration.remove(labels);
+    }
 }
 
 /// The labels of a group's metrics.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use model::{Labels, TargetId, Value};
 use rules::{Alerts, At, Group, Rule};
 use scraper::{ComputedSeries, ComputedTick, Stored};
+use shared_state::StateError;
 use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::Xxh3;
 
@@ -15,6 +16,7 @@ use crate::failure::Failure;
 use crate::group_loop::{Order, Shared};
 use crate::links::graph_link;
 use crate::queries::{EngineQueries, RuleQueries};
+use crate::saved::{Loaded, Saved};
 use crate::status::{Health, RuleStatus};
 
 /// How long alerts wait for the answer that tells whether another ruler has stored their tick, and sends them.
@@ -25,8 +27,13 @@ const ANSWER_LIMIT: Duration = Duration::from_millis(250);
 pub(crate) struct RuleState {
     series: ComputedSeries,
     alerts: Alerts,
-    /// Whether another ruler, or a former process, may have stored alerts that are not known yet.
+    /// Whether another ruler, or a former process, may have had alerts that are not known yet.
     needs_restoring: bool,
+    saved: Saved,
+    /// The tick that the alerts are of; earlier ones are not evaluated.
+    alerts_tick_ms: i64,
+    /// The time of the samples of the last result, unless that was empty.
+    last_result_ms: Option<i64>,
     /// Whether this ruler has sent the rule's alerts before.
     has_notified: bool,
     pub(crate) status: RuleStatus,
@@ -74,9 +81,14 @@ pub(crate) fn group_id(group: &Group) -> TargetId {
 
 /// The id under which late results are stored.
 pub(crate) fn late_id(id: TargetId) -> TargetId {
+    derived_id(id, "late")
+}
+
+/// The id of another target that writes the series of a rule for a purpose.
+pub(crate) fn derived_id(id: TargetId, purpose: &str) -> TargetId {
     let mut hash = Xxh3::new();
     hash.update(&id.0.to_le_bytes());
-    add(&mut hash, "late");
+    add(&mut hash, purpose);
     TargetId(hash.digest128())
 }
 
@@ -87,7 +99,7 @@ fn group_hash(group: &Group) -> Xxh3 {
     hash
 }
 
-fn add(hash: &mut Xxh3, text: &str) {
+pub(crate) fn add(hash: &mut Xxh3, text: &str) {
     hash.update(&(text.len() as u64).to_le_bytes());
     hash.update(text.as_bytes());
 }
@@ -95,13 +107,21 @@ fn add(hash: &mut Xxh3, text: &str) {
 impl RuleState {
     pub(crate) fn new(shared: &Shared, id: TargetId) -> Self {
         let series = ComputedSeries::new(shared.ring.clone(), shared.tenant.clone(), id).written_by(shared.writer);
-        let status = RuleStatus::default();
-        Self { series, alerts: Alerts::default(), needs_restoring: false, has_notified: false, status }
+        Self {
+            series,
+            alerts: Alerts::default(),
+            needs_restoring: false,
+            saved: Saved::default(),
+            alerts_tick_ms: i64::MIN,
+            last_result_ms: None,
+            has_notified: false,
+            status: RuleStatus::default(),
+        }
     }
 
-    /// The same for a rule that another ruler, or a former process, may have evaluated before.
-    pub(crate) fn taken_over(shared: &Shared, id: TargetId) -> Self {
-        Self { needs_restoring: true, ..Self::new(shared, id) }
+    /// The same for a rule that may have been evaluated before: by another ruler, by a former process, or in another group.
+    pub(crate) fn taken_over(shared: &Shared, id: TargetId, rule: &Rule) -> Self {
+        Self { needs_restoring: rule.alerting().is_some(), ..Self::new(shared, id) }
     }
 
     /// Whether alerts have to be restored before the next evaluation.
@@ -109,11 +129,44 @@ impl RuleState {
         self.needs_restoring
     }
 
+    /// Continues with saved alerts.
+    pub(crate) fn resume(&mut self, Loaded { saved, alerts, tick_ms }: Loaded) {
+        (self.saved, self.alerts, self.alerts_tick_ms, self.needs_restoring) = (saved, alerts, tick_ms, false);
+    }
+
+    /// Records that there is nothing to restore.
+    pub(crate) fn begin_without_alerts(&mut self) {
+        self.needs_restoring = false;
+    }
+
+    /// Whether the rule has alerts, or had some when it was saved.
+    pub(crate) fn has_something_to_save(&self) -> bool {
+        self.saved.exists() || self.alerts.iter().next().is_some()
+    }
+
+    /// Saves the alerts, if they are those of this tick.
+    pub(crate) async fn save(
+        &mut self,
+        rule: &Rule,
+        tick: Tick,
+        order: &Order,
+        shared: &Shared,
+    ) -> Result<(), StateError> {
+        if self.alerts_tick_ms != tick.at.tick_ms {
+            return Ok(());
+        }
+        self.saved.save((rule, &self.alerts), tick.at.tick_ms, order, shared).await
+    }
+
+    pub(crate) fn last_result_ms(&self) -> Option<i64> {
+        self.last_result_ms
+    }
+
     /// Restores the alerts of an alerting rule from their series.
     ///
     /// # Errors
     /// If these can't be read. The next evaluation begins here again.
-    pub(crate) async fn restore(
+    pub(crate) async fn restore_from_series(
         &mut self,
         rule: &Rule,
         order: &Order,
@@ -122,7 +175,7 @@ impl RuleState {
         queries: &EngineQueries,
     ) -> Result<(), Failure> {
         if rule.alerting().is_some() {
-            self.alerts = crate::restore::restore(rule, order, now, shared, queries).await?;
+            self.alerts = crate::from_series::restore(rule, order, now, shared, queries).await?;
         }
         self.needs_restoring = false;
         Ok(())
@@ -152,16 +205,27 @@ impl RuleState {
         queries: &EngineQueries,
         turns: &Semaphore,
     ) -> bool {
+        // A group that has taken a rule over may have an earlier tick than the last one of that rule.
+        if (1..=tick.interval_ms).contains(&self.alerts_tick_ms.saturating_sub(tick.at.tick_ms)) {
+            self.show_alerts(rule);
+            return true;
+        }
         let started = shared.clock.now();
         self.status.last_evaluation_ms = Some(shared.clock.wall_ms());
-        let evaluated = {
+        let evaluated = if self.needs_restoring {
+            // An evaluation would take alerts that fire for new ones.
+            Err(Failure::temporary("the state of the alerts is not restored yet"))
+        } else {
             let _turn = turns.acquire().await.expect("the semaphore is never closed");
             let _permit = shared.permits.acquire().await.expect("the semaphore is never closed");
             self.results(rule, group, tick.at, shared, queries).await
         };
+        if !evaluated.as_ref().is_err_and(|error| error.is_temporary) {
+            self.alerts_tick_ms = tick.at.tick_ms;
+        }
         let outcome = match evaluated {
             Ok(series) => {
-                self.needs_restoring = false;
+                self.last_result_ms = (!series.is_empty()).then_some(tick.at.time_ms);
                 match rule.alerting() {
                     Some(_) => self.store_and_notify(series, rule, group, tick, shared).await,
                     None => self.store(series, tick, shared).await,
@@ -177,8 +241,7 @@ impl RuleState {
         };
         self.status.evaluation_time = shared.clock.now().duration_since(started);
         shared.metrics.evaluation_seconds.observe(self.status.evaluation_time.as_secs_f64());
-        self.status.state = rule.alerting().map(|_| self.alerts.state());
-        self.status.alerts = self.alerts.active().cloned().collect();
+        self.show_alerts(rule);
         self.status.health = if outcome.is_ok() { Health::Good } else { Health::Bad };
         match &outcome {
             Ok(()) => {}
@@ -193,6 +256,11 @@ impl RuleState {
         }
         self.status.last_error = outcome.as_ref().err().map_or_else(String::new, ToString::to_string);
         !outcome.is_err_and(|error| error.is_temporary)
+    }
+
+    fn show_alerts(&mut self, rule: &Rule) {
+        self.status.state = rule.alerting().map(|_| self.alerts.state());
+        self.status.alerts = self.alerts.active().cloned().collect();
     }
 
     /// Evaluates the rule. Returns the series to store, and updates the alerts.
@@ -212,13 +280,6 @@ impl RuleState {
         })?;
         series.extend(self.alerts.keep_firing_series(rule));
         Ok(series)
-    }
-
-    /// Ends the series of a rule that was removed.
-    pub(crate) async fn end(&mut self, tick: Tick, shared: &Shared) {
-        if let Err(error) = self.store(Vec::new(), tick, shared).await {
-            tracing::warn!(%error, "can't end the series of a removed rule");
-        }
     }
 
     /// Stores the result of an alerting rule, and sends its alerts unless another ruler has stored the tick first.

@@ -4,30 +4,34 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_state::{ClusterState, ring_of_tenant};
 use engine::Engine;
-use model::{Labels, Matcher, RingName, TargetId, TenantId, TimeRange};
+use model::{Matcher, RingName, TargetId, TenantId, TimeRange};
 use notifier::Notifier;
 use parking_lot::Mutex;
 use receiver::WriteError;
 use rules::{Context, Group};
-use scraper::{Cluster, ItemWork, Leaving, RingMember, RingMemberConfig, Sink};
+use scraper::{Cluster, ItemWork, RingMember, RingMemberConfig, Sink};
 use series::{Consistency, Queryable};
+use shared_state::SharedState;
 use stdx::{ByteSize, Clock, Tasks};
 use telemetry::Registry;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::Instant;
+use transport::RULERS;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::backfill::Backfill;
+use crate::configured::Configured;
 use crate::group_loop::{GroupLoop, Order, Shared, Work};
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, of_group};
 use crate::outage::{Outage, watch as watch_outage};
 use crate::queries::EngineQueries;
 use crate::rule_state::group_id;
 use crate::status::GroupStatus;
 
-/// The ring of all rulers, which scrapers can't join.
-pub const RULERS: &str = "_rulers";
+/// How long a ruler that changes its ring waits for others to take its groups over. They change their ring, too.
+const CHANGE_LIMIT: Duration = Duration::from_secs(1);
 /// How long after its start a ruler does not assume that other rulers have evaluated its groups until then.
 const FIRST_MOMENTS: Duration = Duration::from_secs(10);
 
@@ -104,6 +108,8 @@ pub struct Environment<F> {
     pub cluster: Arc<dyn Cluster>,
     /// The destination of results.
     pub sink: Arc<dyn Sink>,
+    /// Has the states of alerts.
+    pub state: SharedState,
     /// Evaluates expressions.
     pub engine: Engine,
     /// The memory limit of an expression.
@@ -126,7 +132,8 @@ pub struct Ruler {
     shared: Arc<Shared>,
     groups: Arc<Mutex<Groups>>,
     changed: Arc<Notify>,
-    leaving: Leaving,
+    /// Set to the time limit of the hand-over when the ruler is to leave.
+    leaving: watch::Sender<Option<Duration>>,
     /// The task that follows assignments.
     assigning: Tasks,
 }
@@ -134,7 +141,7 @@ pub struct Ruler {
 #[derive(Default)]
 struct Groups {
     entries: BTreeMap<TargetId, Entry>,
-    ambiguous: Arc<BTreeSet<String>>,
+    configured: Arc<Configured>,
 }
 
 struct Entry {
@@ -150,12 +157,11 @@ impl Ruler {
     where
         F: Fn(Consistency, Batch) -> Arc<dyn Queryable> + Send + Sync + 'static,
     {
-        let Environment { cluster, sink, engine, query_memory, storage, notifier, clock, registry, tasks } =
+        let Environment { cluster, sink, state, engine, query_memory, storage, notifier, clock, registry, tasks } =
             environment;
         let ring = RingName::new(RULERS).expect("the name is valid");
         let Config { name, incarnation, address, .. } = config.clone();
         let member = RingMemberConfig { ring: ring.clone(), name: name.clone(), incarnation, address };
-        let member = RingMember::join(member, cluster, clock.clone(), &tasks);
         let outage = Arc::new(Outage::default());
         let shared = Arc::new(Shared {
             writer: xxh3_64_with_seed(name.as_bytes(), incarnation).max(1),
@@ -163,6 +169,7 @@ impl Ruler {
             ring,
             tenant: config.tenant,
             sink,
+            state,
             storage: Arc::new(EngineStorage {
                 engine,
                 memory: query_memory,
@@ -187,16 +194,17 @@ impl Ruler {
             clock,
         });
         tasks.spawn_until_stopped("storage-outage", watch_outage(shared.clone()));
-        let (work, leaving) = (member.work().clone(), member.leaving());
+        let (leaving, left) = watch::channel(None);
         let ruler = Self { shared, groups: Arc::default(), changed: Arc::default(), leaving, assigning: tasks.child() };
         let assigning = Assigning {
             shared: ruler.shared.clone(),
             groups: ruler.groups.clone(),
             changed: ruler.changed.clone(),
             started: ruler.shared.clock.now(),
-            work,
+            cluster,
+            tasks,
         };
-        ruler.assigning.spawn_until_stopped("ruler", assigning.run(member));
+        ruler.assigning.spawn_until_stopped("ruler", assigning.run(member, left));
         ruler
     }
 
@@ -204,7 +212,8 @@ impl Ruler {
     pub fn apply(&self, groups: Vec<Group>, context: Context) {
         *self.shared.context.lock() = context;
         let mut state = self.groups.lock();
-        state.ambiguous = Arc::new(repeated_alerts(&groups));
+        state.configured = Arc::new(Configured::new(&groups));
+        self.shared.metrics.groups.set(groups.len() as i64);
         state.entries.values_mut().for_each(|entry| entry.is_configured = false);
         for group in groups.into_iter().map(Arc::new) {
             let status = || Arc::new(Mutex::new(GroupStatus::new(group.clone())));
@@ -216,7 +225,6 @@ impl Ruler {
             });
             (entry.group, entry.is_configured) = (group, true);
         }
-        self.shared.metrics.groups.set(state.entries.len() as i64);
         self.changed.notify_one();
     }
 
@@ -252,26 +260,10 @@ impl Ruler {
 
     /// Hands over all groups to other rulers, for at most `limit`, and sends the queued alerts.
     pub async fn drain(&self, limit: Duration) {
-        self.leaving.leave(limit).await;
-        self.assigning.stop();
+        self.leaving.send_replace(Some(limit));
         self.assigning.wait().await;
         self.shared.notifier.drain(limit).await;
     }
-}
-
-/// The names that several alerting rules have whose stored alerts can't be told apart by their scope.
-fn repeated_alerts(groups: &[Group]) -> BTreeSet<String> {
-    let (mut seen, mut repeated) = (BTreeMap::<&str, Vec<&Labels>>::new(), BTreeSet::new());
-    for Group { rules, scope, .. } in groups {
-        for rule in rules.iter().filter(|rule| rule.alerting().is_some()) {
-            let scopes = seen.entry(&rule.name).or_default();
-            if scopes.iter().any(|other| *other == scope || other.is_empty() || scope.is_empty()) {
-                repeated.insert(rule.name.clone());
-            }
-            scopes.push(scope);
-        }
-    }
-    repeated
 }
 
 /// Starts and stops the loops of groups.
@@ -280,13 +272,43 @@ struct Assigning {
     groups: Arc<Mutex<Groups>>,
     changed: Arc<Notify>,
     started: Instant,
-    work: Tasks,
+    cluster: Arc<dyn Cluster>,
+    tasks: Tasks,
 }
 
 impl Assigning {
-    async fn run(self, mut member: RingMember) {
+    /// Evaluates groups as a member of its tenant's ring until it has left. That ring changes with the feature level.
+    async fn run(self, config: RingMemberConfig, mut leaving: watch::Receiver<Option<Duration>>) {
+        let mut states = self.cluster.watch();
+        let ring_in = |state: &ClusterState| ring_of_tenant(RULERS, &self.shared.tenant, state.feature_level);
+        let mut is_leaving = tokio::select! {
+            _ = states.wait_for(|state| state.version > 0 || state.feature_level > 0) => false,
+            _ = leaving.wait_for(Option::is_some) => true,
+        };
+        while !is_leaving {
+            let ring = ring_in(&states.borrow());
+            let config = RingMemberConfig { ring: ring.clone(), ..config.clone() };
+            let mut member = RingMember::join(config, self.cluster.clone(), self.shared.clock.clone(), &self.tasks);
+            let handle = member.leaving();
+            let leave = async {
+                let limit = tokio::select! {
+                    limit = leaving.wait_for(Option::is_some) => limit.map_or(Some(Duration::ZERO), |limit| *limit),
+                    Ok(_) = states.wait_for(|state| ring_in(state) != ring) => None,
+                };
+                handle.leave(limit.unwrap_or(CHANGE_LIMIT)).await;
+                limit.is_some()
+            };
+            is_leaving = tokio::select! {
+                is_leaving = leave => is_leaving,
+                () = self.follow(&mut member) => true,
+            };
+        }
+    }
+
+    /// Never returns.
+    async fn follow(&self, member: &mut RingMember) {
         loop {
-            self.assign(&mut member);
+            self.assign(member);
             tokio::select! {
                 () = member.changed() => {}
                 () = self.changed.notified() => {}
@@ -296,7 +318,7 @@ impl Assigning {
 
     fn assign(&self, member: &mut RingMember) {
         let mut state = self.groups.lock();
-        let Groups { entries, ambiguous } = &mut *state;
+        let Groups { entries, configured } = &mut *state;
         let items: Vec<TargetId> = entries.keys().copied().collect();
         let assignment = member.assign(&items);
         for (entry, work) in entries.values_mut().zip(&assignment.work) {
@@ -309,24 +331,34 @@ impl Assigning {
                 ItemWork::HandOver if entry.orders.is_some() => Work::Evaluate,
                 ItemWork::HandOver | ItemWork::Stop => Work::Stop,
             };
-            let order =
-                Order { work, owner_epoch: assignment.epoch, group: entry.group.clone(), ambiguous: ambiguous.clone() };
+            let order = Order {
+                work,
+                owner_epoch: assignment.epoch,
+                group: entry.group.clone(),
+                configured: configured.clone(),
+            };
             match &entry.orders {
                 Some(orders) => drop(orders.send_replace(order)),
-                None if work == Work::Evaluate => entry.orders = Some(self.start(order, entry.status.clone())),
+                None if work == Work::Evaluate => {
+                    entry.orders = Some(self.start(order, entry.status.clone(), member.work()))
+                }
                 None => {}
             }
         }
-        entries.retain(|_, entry| entry.is_configured || entry.orders.is_some());
-        member.begun(&items, &assignment);
+        for (_, removed) in entries.extract_if(.., |_, entry| !entry.is_configured && entry.orders.is_none()) {
+            self.shared.metrics.remove(&of_group(&removed.group.file, &removed.group.name));
+        }
+        // Only its owner still knows a removed group, which is no difference between the rules of rulers.
+        let configured: Vec<TargetId> = entries.iter().filter(|(_, it)| it.is_configured).map(|(id, _)| *id).collect();
+        member.begun(&configured, &assignment);
     }
 
-    fn start(&self, order: Order, status: Arc<Mutex<GroupStatus>>) -> watch::Sender<Order> {
+    fn start(&self, order: Order, status: Arc<Mutex<GroupStatus>>, work: &Tasks) -> watch::Sender<Order> {
         let (sender, orders) = watch::channel(order);
         let takes_over = self.shared.clock.now().duration_since(self.started) > FIRST_MOMENTS;
         let group_loop = GroupLoop { shared: self.shared.clone(), orders, status, takes_over };
-        let (tasks, changed) = (self.work.clone(), self.changed.clone());
-        self.work.spawn("rule-group", async move {
+        let (tasks, changed) = (work.clone(), self.changed.clone());
+        work.spawn("rule-group", async move {
             tokio::select! {
                 () = group_loop.run() => changed.notify_one(),
                 () = tasks.stopped() => {}

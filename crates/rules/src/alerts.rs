@@ -16,7 +16,7 @@ mod tests;
 pub use restore::{Restoring, StoredAlert};
 
 /// The metric of active alerts.
-pub(crate) const ALERTS: &str = "ALERTS";
+pub const ALERTS: &str = "ALERTS";
 /// The metric with the times since which alerts are active.
 pub const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
 /// The metric with the times since which alerts fire only because of `keep_firing_for`. Prometheus has no such series.
@@ -72,11 +72,11 @@ pub struct Alert {
     pub last_sent_ms: Option<i64>,
     /// The time up to which it was sent as firing.
     pub valid_until_ms: i64,
-    /// Whether it was restored from a series that may be of another rule with the same name. It only counts once the expression has
-    /// a result for it.
+    /// Whether it was restored from a series that may be of another rule or server. It only counts once the expression has a result
+    /// for it.
     pub(crate) is_assumed: bool,
     /// Since when the left side of its comparison has had no sample, if the rule looks at that.
-    pub(crate) no_data_since_ms: Option<i64>,
+    pub no_data_since_ms: Option<i64>,
 }
 
 /// The alerts of a rule: active ones, and those that were resolved recently.
@@ -97,6 +97,11 @@ impl Alerts {
     /// All alerts, by their labels.
     pub fn iter(&self) -> impl Iterator<Item = &Alert> {
         self.alerts.values()
+    }
+
+    /// All alerts that are known to be of this rule.
+    pub fn confirmed(&self) -> impl Iterator<Item = &Alert> {
+        self.iter().filter(|alert| !alert.is_assumed)
     }
 
     /// The pending and firing alerts.
@@ -165,6 +170,12 @@ impl Alerts {
     }
 }
 
+impl FromIterator<Alert> for Alerts {
+    fn from_iter<I: IntoIterator<Item = Alert>>(alerts: I) -> Self {
+        Self { alerts: alerts.into_iter().map(|alert| (alert.labels.clone(), alert)).collect() }
+    }
+}
+
 /// What happens to an alert for which the expression has no result.
 enum Absent {
     /// It keeps firing for a while.
@@ -176,7 +187,8 @@ enum Absent {
 }
 
 impl Alert {
-    fn pending(labels: Labels, annotations: BTreeMap<String, String>, value: f64, now_ms: i64) -> Self {
+    /// An alert that becomes active at a time in ms.
+    pub fn pending(labels: Labels, annotations: BTreeMap<String, String>, value: f64, now_ms: i64) -> Self {
         Self {
             state: AlertState::Pending,
             labels,
@@ -233,9 +245,8 @@ impl Alert {
     fn is_due(&self, now_ms: i64, resend_delay_ms: i64) -> bool {
         let sent_ms = self.last_sent_ms.unwrap_or(i64::MIN);
         let is_news = self.resolved_at_ms.is_some_and(|resolved| resolved > sent_ms);
-        let is_unproven = self.is_assumed && self.state == AlertState::Inactive;
         self.state != AlertState::Pending
-            && !is_unproven
+            && !self.is_assumed
             && (is_news || sent_ms.saturating_add(resend_delay_ms) < now_ms)
     }
 

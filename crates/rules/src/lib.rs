@@ -26,8 +26,8 @@ mod lint;
 mod mistake;
 
 pub use alerts::{
-    ALERTNAME, ALERTS_FOR_STATE, Alert, AlertState, Alerts, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS, Restoring,
-    StoredAlert,
+    ALERTNAME, ALERTS, ALERTS_FOR_STATE, Alert, AlertState, Alerts, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS,
+    Restoring, StoredAlert,
 };
 pub use dependencies::{needs, selected_metrics};
 pub use evaluate::{At, Context, Queries, RuleError};

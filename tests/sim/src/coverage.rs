@@ -60,6 +60,10 @@ pub enum Event {
     GatewayKilled,
     /// A ruler was killed.
     RulerKilled,
+    /// A rule group was renamed.
+    GroupRenamed,
+    /// The push of a batch job was answered.
+    PushAnswered,
     /// A scrape of a ring behind a gateway was found in the cluster.
     RemoteScrapeRead,
     /// A write was acknowledged.

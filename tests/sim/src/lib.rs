@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
+mod batch_jobs;
 mod bucket;
 mod bugs;
 mod campaign;

@@ -89,6 +89,9 @@ pub struct Plan {
     /// Whether rulers evaluate rules.
     #[serde(default)]
     pub has_rulers: bool,
+    /// Whether batch jobs push metrics.
+    #[serde(default)]
+    pub has_batch_jobs: bool,
     /// The faults.
     pub faults: Vec<Planned>,
 }
@@ -180,6 +183,7 @@ impl Plan {
             local_retention,
             has_remote_ring,
             has_rulers,
+            has_batch_jobs: seed.is_multiple_of(7),
             faults,
         }
     }

@@ -1,5 +1,5 @@
-//! Two rulers and an Alertmanager. The rulers are killed in turn, while the cluster has faults of its own. Afterwards every tick must
-//! be recorded, and an alert that always fires must never have been resolved.
+//! Two rulers of a tenant and an Alertmanager. The rulers are killed in turn and a group is renamed, while the cluster has faults of its
+//! own. Afterwards every tick must be recorded, and alerts that always fire must never have been resolved or begun again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +17,7 @@ use ruler::Ruler;
 use rules::{Context, Defaults, FileOptions, Group};
 use serde_json::Value;
 use series::Consistency;
+use shared_state::{Listing, SharedState, Space};
 use stdx::{ByteSize, CpuPool, Instant};
 use telemetry::Registry;
 
@@ -25,8 +26,12 @@ use crate::{Event, Outsider};
 
 /// The second rule reads the result of the first one.
 const RULES: &str = "groups: [{name: g, rules: [
-    {record: first, expr: vector(time())}, {record: second, expr: first or absent_metric}, {alert: Always, expr: vector(1)}]}]";
-const TENANT: &str = "rules";
+    {record: first, expr: vector(time())}, {record: second, expr: first or absent_metric}, {alert: Always, expr: vector(1)}]},
+    {name: NAME, rules: [{alert: Renamed, expr: vector(1)}]}]";
+/// The alerts of these rules.
+const ALERTS: [&str; 2] = ["Always", "Renamed"];
+/// Their rulers have the same rules.
+pub(crate) const TENANTS: [&str; 2] = ["rules", "other-rules"];
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The longest time between two kills.
 const LONGEST_LIFE: Duration = Duration::from_secs(20);
@@ -35,8 +40,13 @@ const CATCH_UP_LIMIT: Duration = Duration::from_secs(60);
 
 pub(crate) struct Rulers {
     shared: Shared,
+    tenant: TenantId,
     alertmanager: Arc<Alertmanager>,
     running: Vec<(Outsider, Ruler)>,
+    /// How often the group was renamed.
+    renames: u32,
+    /// A time at which all alerts had been saved.
+    saved_ms: Option<i64>,
 }
 
 /// Keeps the alerts that it receives.
@@ -56,8 +66,10 @@ impl Transport for Alertmanager {
 
 impl Rulers {
     /// Starts the rulers, and replaces the older one again and again until a time.
-    pub(crate) async fn run_until(shared: &Shared, until: Instant) -> Self {
-        let mut rulers = Self { shared: shared.clone(), alertmanager: Arc::default(), running: Vec::new() };
+    pub(crate) async fn run_until(shared: &Shared, tenant: &str, until: Instant) -> Self {
+        let (tenant, alertmanager) = (TenantId::new(tenant).unwrap(), Arc::default());
+        let mut rulers =
+            Self { shared: shared.clone(), tenant, alertmanager, running: Vec::new(), renames: 0, saved_ms: None };
         rulers.start(0);
         for number in 1.. {
             rulers.start(number);
@@ -68,6 +80,12 @@ impl Rulers {
             shared.trace.note(format!("ruler {} is killed", number - 1));
             shared.world.coverage.note(Event::RulerKilled);
             rulers.running.remove(0).0.stop().await;
+            rulers.note_saved().await;
+            if shared.rng.below(2) == 0 {
+                shared.world.coverage.note(Event::GroupRenamed);
+                rulers.renames += 1;
+                rulers.running.iter().for_each(|(_, ruler)| rulers.load(ruler));
+            }
         }
         rulers
     }
@@ -79,9 +97,10 @@ impl Rulers {
         let sink = Distributor::new(Default::default(), nodes, client.clone(), clock.clone(), rng, &registry, tasks);
         let notifier = Notifier::with_transport(clock.clone(), &registry, tasks, self.alertmanager.clone());
         add_alertmanager(&notifier);
-        let config = config(number);
+        let config = config(number, &self.tenant);
         let tenant = config.tenant.clone();
         let environment = ruler::Environment {
+            state: SharedState::new(client.clone(), &self.shared.world.bucket, CpuPool::inline(), clock.clone()),
             cluster: client,
             sink: Arc::new(sink),
             engine: Engine::new(EngineOptions::default(), clock.clone(), CpuPool::inline()),
@@ -96,15 +115,33 @@ impl Rulers {
             tasks: tasks.clone(),
         };
         let ruler = Ruler::start(config, environment);
+        self.load(&ruler);
+        self.running.push((process, ruler));
+    }
+
+    fn load(&self, ruler: &Ruler) {
         let defaults = Defaults {
             interval: INTERVAL,
             query_offset: Duration::ZERO,
             syntax: Default::default(),
             names: NameScheme::Utf8,
         };
-        let file = rules::read_file(RULES, &FileOptions::default()).unwrap();
-        ruler.apply(vec![Group::new("rules.yml", &file.groups[0], &defaults).unwrap()], Context::default());
-        self.running.push((process, ruler));
+        let file =
+            rules::read_file(&RULES.replace("NAME", &format!("r{}", self.renames)), &FileOptions::default()).unwrap();
+        let groups = file.groups.iter().map(|group| Group::new("rules.yml", group, &defaults).unwrap());
+        ruler.apply(groups.collect(), Context::default());
+    }
+
+    async fn note_saved(&mut self) {
+        let Shared { outsider, world, clock, .. } = &self.shared;
+        let state =
+            SharedState::new(Arc::new(outsider.client.clone()), &world.bucket, CpuPool::inline(), clock.clone());
+        let (state, mut listing) = (state.with_limit(Duration::from_millis(100)), Listing::default());
+        if state.list(Space::Alerts, Some(&self.tenant), &mut listing).await.is_ok()
+            && listing.versions.len() == ALERTS.len()
+        {
+            self.saved_ms.get_or_insert(clock.wall_ms());
+        }
     }
 
     /// Checks the results and the alerts, and stops the rulers.
@@ -120,11 +157,17 @@ impl Rulers {
             shared.clock.sleep(Duration::from_secs(1)).await;
         }
         let mut alerts = std::mem::take(&mut *self.alertmanager.0.lock());
-        alerts.retain(|alert| alert["labels"]["alertname"] == "Always");
+        alerts.retain(|alert| ALERTS.iter().any(|name| alert["labels"]["alertname"] == *name));
         // A firing alert ends four resend delays ahead, which is on another day.
         let day = |time: &Value| time.as_str().map(|time| time[..10].to_owned());
         if alerts.is_empty() || alerts.iter().any(|alert| day(&alert["startsAt"]) == day(&alert["endsAt"])) {
             shared.violated(format!("an alert that always fires was not sent, or was resolved: {alerts:?}"));
+        }
+        let rules = self.running.iter().flat_map(|(_, ruler)| ruler.groups()).flat_map(|group| group.rules);
+        for alert in rules.flat_map(|rule| rule.alerts) {
+            if self.saved_ms.is_some_and(|saved_ms| alert.active_at_ms > saved_ms) {
+                shared.violated(format!("{} began again at {}, after it was saved", alert.labels, alert.active_at_ms));
+            }
         }
         for (process, _ruler) in self.running {
             process.stop().await;
@@ -134,9 +177,11 @@ impl Rulers {
     /// Checks that both recording rules have their time as the result of each tick, from the first finished one up to `end_ms`.
     async fn check_results(&self, end_ms: i64) -> Result<(), String> {
         let read = async |metric| {
-            let (tenant, matcher) = (TenantId::new(TENANT).unwrap(), Matcher::equal("__name__", metric));
-            let read = self.shared.outsider.read_tenant(&tenant, matcher, TimeRange::ALL, Consistency::Strong).await;
-            let series = read.map_err(|error| error.to_string())?.pop();
+            let matcher = Matcher::equal("__name__", metric);
+            let read =
+                self.shared.outsider.read_tenant(&self.tenant, matcher, TimeRange::ALL, Consistency::Strong).await;
+            // The group with these rules has the first name.
+            let series = read.map_err(|error| error.to_string())?.into_iter().next();
             series.map(|(_, samples)| samples).ok_or_else(|| format!("{metric} was never recorded"))
         };
         let first_ms = read("RULE_GROUP_EVALUATED").await?[0].0;
@@ -153,13 +198,13 @@ impl Rulers {
     }
 }
 
-fn config(number: u64) -> ruler::Config {
+fn config(number: u64, tenant: &TenantId) -> ruler::Config {
     let hour = Duration::from_secs(3600);
     ruler::Config {
         name: format!("ruler-{number}"),
         incarnation: number + 1,
         address: String::new(),
-        tenant: TenantId::new(TENANT).unwrap(),
+        tenant: tenant.clone(),
         max_concurrency: 4,
         max_results: 0,
         max_catch_up: hour,

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cluster_state::ClusterParams;
-use futures::future::{OptionFuture, join, join_all, join4};
+use futures::future::{OptionFuture, join, join_all};
 use model::{Matcher, NodeId, Slot, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use proto::entry::{Outcome, Record};
@@ -13,6 +13,7 @@ use series::Consistency;
 use stdx::{Clock, Rng, Tasks};
 use tokio::runtime::{Builder, RngSeed};
 
+use crate::batch_jobs::BatchJobs;
 use crate::cluster::Cluster;
 use crate::invariants::Watcher;
 use crate::nemesis::Nemesis;
@@ -20,7 +21,7 @@ use crate::oracle::{Fate, SERIES};
 use crate::outsider::Appended;
 use crate::plan::{SHARDS, TARGETS};
 use crate::remote_ring::RemoteRing;
-use crate::rulers::Rulers;
+use crate::rulers::{self, Rulers};
 use crate::{Bug, Coverage, Event, FakeTarget, Oracle, Outsider, Plan, Trace, World, virtual_clock};
 
 /// The wall time at which simulations begin: some time in 2026.
@@ -141,16 +142,18 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     let (writing, nemesis) = (Writers::new(shared.clone()), Nemesis::new(shared.clone(), cluster.clone()));
     let until = shared.clock.now() + plan.lasts;
     let remote = OptionFuture::from(plan.has_remote_ring.then(|| RemoteRing::run_until(shared, until)));
-    let rulers = OptionFuture::from(plan.has_rulers.then(|| Rulers::run_until(shared, until)));
-    let ((), (), remote, rulers) = join4(writing.run_until(until), nemesis.run(&plan), remote, rulers).await;
+    let tenants = rulers::TENANTS.into_iter().filter(|_| plan.has_rulers);
+    let rulers = join_all(tenants.map(|tenant| Rulers::run_until(shared, tenant, until)));
+    let jobs = OptionFuture::from(plan.has_batch_jobs.then(|| BatchJobs::run_until(shared, until)));
+    let ((), (), remote, rulers, jobs) =
+        futures::join!(writing.run_until(until), nemesis.run(&plan), remote, rulers, jobs);
     shared.trace.note("all faults are over");
     join_all((0..plan.machines).map(|machine| cluster.heal(machine))).await;
     if !shared.is_over() {
         recover(shared, &writing).await;
     }
-    if let Some(rulers) = rulers {
-        rulers.finish().await;
-    }
+    join_all(rulers.into_iter().map(Rulers::finish)).await;
+    OptionFuture::from(jobs.map(BatchJobs::finish)).await;
     if let Some(remote) = remote {
         remote.finish().await;
     }

@@ -293,7 +293,7 @@ impl Backend for Process {
     ) -> BoxFuture<'a, Result<(), WriteError>> {
         let mut groups = self.writes.as_ref().unwrap().groups.lock().unwrap();
         let group = groups.remove(labels).unwrap_or(PushedGroup { labels: labels.clone(), ..PushedGroup::default() });
-        groups.insert(labels.clone(), group.changed(&change, NOW_MS));
+        groups.insert(labels.clone(), group.changed(&change, NOW_MS).unwrap());
         Box::pin(async { Ok(()) })
     }
 

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use api::{Alert, AlertingRule, Rule, RuleGroup, RuleGroups, Scope};
 use cluster_state::ScraperId;
 use model::{TenantId, Timestamp};
-use ruler::{GroupStatus, Health, RULERS, RuleStatus};
+use ruler::{GroupStatus, Health, RuleStatus};
+use transport::{RULERS, without_tenant};
 
 use super::Parts;
 use crate::ruling::Ruling;
@@ -34,7 +35,8 @@ impl Parts {
             return RuleGroups { groups: groups.into_values().collect(), warnings };
         }
         let is_other = |id: &ScraperId| {
-            id.ring.as_str() == RULERS && !(self.settings.ruling().is_some() && id.name == self.scraper.name)
+            without_tenant(id.ring.as_str()) == RULERS
+                && !(self.settings.ruling().is_some() && id.name == self.scraper.name)
         };
         let ask = |address: String| async move { self.peers.rule_groups(&address, tenant).await };
         let (answers, mut warnings) = self.ask_others(is_other, ask).await;

@@ -5,11 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use cluster_state::NAMED_RINGS;
 use model::{NodeId, ShardId};
 use proto::meta::{self as wire, NodeState, StatusReply};
-use ruler::RULERS;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-use crate::flags::is_reserved;
+use transport::{RULERS, is_reserved, without_tenant};
 
 use super::rings::{RingStatus, rings_of, warnings_of};
 use super::tenants::{TenantStatus, tenants_of};
@@ -169,8 +167,8 @@ impl From<&StatusReply> for ClusterStatus {
         let moves = map.into_iter().flat_map(|map| &map.moves);
         let (rulers, scrapers): (Vec<_>, Vec<_>) = scrapers_of(reply)
             .into_iter()
-            .filter(|member| member.ring == RULERS || !is_reserved(&member.ring))
-            .partition(|member| member.ring == RULERS);
+            .filter(|member| without_tenant(&member.ring) == RULERS || !is_reserved(&member.ring))
+            .partition(|member| without_tenant(&member.ring) == RULERS);
         let named = reply.scrapers.iter().flat_map(|scrapers| &scrapers.rings).map(|ring| ring.name.clone());
         let named = named.filter(|name| !is_reserved(name));
         let rings = rings_of(named, &scrapers);

@@ -83,13 +83,13 @@ pub(crate) enum ToolCommand {
 /// The arguments of `ringwood tool certificate`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Certificate {
-    /// Roles of the process: ingester, querier, scraper, gateway or operator (for `ringwood ctl`).
+    /// Roles of the process: ingester, querier, scraper, receiver, gateway or operator (for `ringwood ctl`).
     #[arg(required = true, value_parser = clap::value_parser!(transport::Role))]
     pub(crate) roles: Vec<transport::Role>,
     /// Ring of a scraper.
     #[arg(long, default_value = "", hide_default_value = true, value_parser = super::ring)]
     pub(crate) ring: model::RingName,
-    /// Tenant that a scraper may write for. Can be specified multiple times. Default: all.
+    /// Tenant that a scraper or receiver may write for. Can be specified multiple times. Default: all.
     #[arg(long = "tenant", value_parser = super::tenant)]
     pub(crate) tenants: Vec<model::TenantId>,
     /// Whether the process evaluates rules.

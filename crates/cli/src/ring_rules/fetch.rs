@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket::Bucket;
 use cluster_state::Client;
 use futures::future::join_all;
 use model::{RingName, TenantId};
+use shared_state::{Key, SharedState, Space};
+use transport::is_reserved;
 
-use super::store::Store;
 use super::{Offer, RingRules};
 use crate::ctl::ClusterStatus;
-use crate::flags::is_reserved;
 use crate::peers::Peers;
 use crate::reload::Settings;
 use crate::server::Process;
@@ -33,7 +32,7 @@ pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings
     let fetcher = Fetcher {
         client: client.clone(),
         peers: Peers::new(process.flags.http_config_file.as_deref(), process.clock.clone())?,
-        bucket: process.bucket.clone(),
+        state: process.shared_state(client),
         tenant: process.flags.scrape_tenant.clone(),
     };
     let (settings, clock, cpu) = (settings.clone(), process.clock.clone(), process.pools.evaluating.clone());
@@ -59,7 +58,7 @@ struct Known {
     rules: Arc<RingRules>,
     /// The hash of the last offer that was taken.
     hash: String,
-    /// Whether a scraper or the bucket was read.
+    /// Whether a scraper or the shared state was read.
     is_loaded: bool,
     needs_saving: bool,
     /// Why the offered rules are not evaluated.
@@ -69,7 +68,8 @@ struct Known {
 struct Fetcher {
     client: Client,
     peers: Peers,
-    bucket: Bucket,
+    /// Has the last rules of each ring, for rulers that start while the ring can't be reached.
+    state: SharedState,
     tenant: TenantId,
 }
 
@@ -90,14 +90,18 @@ impl Fetcher {
     }
 
     async fn update(&self, name: &RingName, known: &mut Known) -> Result<(), String> {
-        let store = Store::new(&self.bucket, self.client.state().cluster_id, &self.tenant, name);
+        let key = Key { space: Space::RingRules, tenant: self.tenant.clone(), name: format!("ring-{name}") };
         let fetched = self.fetch(name, known).await;
         if !known.is_loaded {
-            known.rules = Arc::new(store.load().await?);
+            if let Some(saved) = self.state.get(&key).await.map_err(|error| format!("read the last ones: {error}"))? {
+                let rules = serde_json::from_slice(&saved.value).map_err(|error| format!("{key}: {error}"))?;
+                known.rules = Arc::new(rules);
+            }
             known.is_loaded = true;
         }
         if known.needs_saving {
-            store.save(&known.rules).await.map_err(|error| stdx::error_chain(&error))?;
+            let json = (!known.rules.files.is_empty()).then(|| known.rules.to_json().into());
+            self.state.put(&key, json).await.map_err(|error| format!("they are evaluated, but not saved: {error}"))?;
             known.needs_saving = false;
         }
         fetched

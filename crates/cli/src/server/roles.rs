@@ -301,12 +301,14 @@ pub(super) fn ruler(
     if renews_silences {
         tasks.spawn_until_stopped("silences", renew_silences(notifier.clone(), clock.clone(), resend_delay));
     }
-    let schedules = Schedules::new(&process.bucket, &flags.scrape_tenant, notifier.clone(), clock.clone());
+    let state = process.shared_state(client);
+    let schedules = Schedules::new(state.clone(), flags.scrape_tenant.clone(), notifier.clone(), clock.clone());
     tasks.spawn_until_stopped("silence-schedules", schedules.clone().run(process.rng.fork()));
     let (querier, tenant) = (querier.clone(), flags.scrape_tenant.clone());
     let environment = ruler::Environment {
         cluster: Arc::new(client.clone()),
         sink: distributor.clone(),
+        state,
         engine: engine.clone(),
         query_memory: flags.query_memory_limit,
         storage: move |consistency, batch| match batch {
@@ -340,7 +342,6 @@ pub(super) fn pushgateway(
     interval: Duration,
 ) -> Option<Arc<Pushgateway>> {
     let distributor = distributor.filter(|_| process.flags.web_enable_pushgateway)?;
-    let state = client.clone();
     let config = pushgateway::Config {
         name: scraper_name(&process.flags),
         incarnation: process.rng.u64(),
@@ -349,9 +350,10 @@ pub(super) fn pushgateway(
     };
     let environment = pushgateway::Environment {
         cluster: Arc::new(client.clone()),
-        cluster_id: Arc::new(move || Some(state.state().cluster_id).filter(|id| *id != 0)),
         sink: distributor.clone(),
-        bucket: process.bucket.clone(),
+        state: process.shared_state(client),
+        cpu: process.pools.scraping.clone(),
+        rng: process.rng.fork(),
         clock: process.clock.clone(),
         registry: process.registry.clone(),
         tasks: process.tasks.clone(),

@@ -11,9 +11,8 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     SanType,
 };
-use ruler::RULERS;
 use stdx::Clock;
-use transport::{Certified, Role};
+use transport::{Certified, RULERS, Role};
 
 use crate::flags::Certificate;
 

@@ -6,11 +6,9 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use kubernetes::Requests;
-use receiver::RECEIVERS;
-use ruler::RULERS;
 use serde_json::{Value, json};
 use stdx::Clock;
-use transport::{Certified, Role};
+use transport::{Certified, RECEIVERS, RULERS, Role};
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use model::{Labels, Sample, Timestamp, Value};
+use shared_state::{Keeper, Listing, MemoryMeta, Space};
+use stdx::{CpuPool, Tasks};
 
 use super::World;
 use crate::batch::Outgoing;
@@ -33,8 +35,8 @@ async fn an_outage_of_the_receiver_may_be_longer_than_the_window_for_late_sample
     assert_sent_once(&world);
 }
 
-#[tokio::test(start_paused = true)]
-async fn late_samples_are_sent_once_and_in_order_also_by_the_next_owner() {
+/// A ring returns some seconds after its partition has changed its owner.
+async fn late_samples_after_a_hand_over(seconds: u64) -> World {
     let world = World::new();
     world.stored.add("up/near", (0..3000).step_by(15));
     world.stored.add("up/seldom", (0..3000).step_by(600));
@@ -43,12 +45,88 @@ async fn late_samples_are_sent_once_and_in_order_also_by_the_next_owner() {
     world.wait(2400).await;
     process.stop().await;
     let _process = world.start(SELDOM);
-    // A ring returns, with series that go on, began, and began and ended during its outage.
+    if seconds > 0 {
+        world.wait(seconds).await;
+    }
+    // Its series go on, began, and began and ended during its outage.
     world.stored.add("up/far", (105..3000).step_by(15));
     world.stored.add("up/began", (500..3000).step_by(15));
     world.stored.add("up/ended", (700..1100).step_by(15));
     world.wait(700).await;
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_samples_are_sent_once_and_in_order_also_by_the_next_owner() {
+    assert_sent_once(&late_samples_after_a_hand_over(1).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_samples_that_are_stored_during_a_hand_over_are_not_lost() {
+    late_samples_after_a_hand_over(0).await.assert_complete();
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_targets_lose_nothing_in_a_hand_over() {
+    let world = World::new();
+    let add = |target: i64, seconds: std::ops::Range<i64>| {
+        ["m1", "m2"]
+            .iter()
+            .for_each(|metric| world.stored.add(&format!("{metric}/{target}"), seconds.clone().step_by(5)));
+    };
+    (0..100).for_each(|target| add(target, 0..if target % 10 == 5 { 80 } else { 150 }));
+    let process = world.start("");
+    world.wait(100).await;
+    process.stop().await;
+    (5..100).step_by(10).for_each(|target| add(target, 80..150));
+    let _process = world.start("");
+    world.wait(100).await;
+    world.assert_complete();
+    assert_eq!(world.counter("samples_failed"), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn checkpoints_do_not_grow_with_the_series_and_the_bucket_is_not_used() {
+    let mut sizes = Vec::new();
+    for series in [300, 3000] {
+        let world = World::new();
+        (0..series).for_each(|number| world.stored.add(&format!("m{number:04}/{number}"), [1, 16]));
+        let process = world.start("");
+        world.wait(30).await;
+        process.stop().await;
+        let (state, mut listing) = (&world.shared.env.state, Listing::default());
+        state.list(Space::RemoteWrite, None, &mut listing).await.unwrap();
+        let mut bytes = 0;
+        for key in listing.versions.keys() {
+            bytes += state.get(key).await.unwrap().unwrap().value.len();
+        }
+        sizes.push(bytes);
+        assert_eq!(world.bucket.list("").await.unwrap(), []);
+    }
+    assert!(sizes[0] == sizes[1] && sizes[0] < 1000, "{sizes:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_progress_in_the_bucket_is_taken_over_without_a_repeat() {
+    let (world, tasks) = (World::with_meta(MemoryMeta::of_previous_release), Tasks::new());
+    let (bucket, clock) = (world.bucket.clone(), world.shared.env.clock.clone());
+    tasks.spawn_until_stopped(
+        "keeper",
+        Keeper { leader: world.meta.clone(), bucket, cpu: CpuPool::inline(), clock }.run(),
+    );
+    world.stored.add("up", (0..500).step_by(3));
+    for step in 0..4 {
+        let process = world.start("");
+        world.wait(70).await;
+        if step == 1 {
+            assert_eq!(world.bucket.list("remote-write").await.unwrap().len(), 8);
+            world.meta.finalize();
+        }
+        world.wait(70).await;
+        process.stop().await;
+    }
     assert_sent_once(&world);
+    assert_eq!(world.bucket.list("").await.unwrap(), []);
 }
 
 #[tokio::test(start_paused = true)]
@@ -80,7 +158,6 @@ async fn a_killed_sender_loses_nothing_although_repeats_are_rejected() {
     world.wait(200).await;
     world.assert_complete();
     assert!(world.counter("repeats_rejected") > 0 && world.counter("samples_failed") == 0);
-    assert_eq!(world.shared.env.bucket.list("remote-write").await.unwrap().len(), 8, "old checkpoints are deleted");
 }
 
 #[tokio::test(start_paused = true)]

@@ -30,7 +30,7 @@ impl FakeCluster {
     }
 
     fn set(&self, name: &str, member: Option<ScraperMember>) {
-        let id = ScraperId { ring: RingName::new(ruler::RULERS).unwrap(), name: name.to_owned() };
+        let id = ScraperId { ring: RingName::new(transport::RULERS).unwrap(), name: name.to_owned() };
         self.state.send_if_modified(|state| {
             let is_news = state.scrapers.get(&id) != member.as_ref();
             if is_news {

@@ -8,6 +8,7 @@ mod cluster;
 mod on_call;
 mod order;
 mod outage;
+mod renames;
 mod restore;
 mod storage;
 mod writers;
@@ -15,6 +16,7 @@ mod writers;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bucket::{Bucket, BucketConfig};
 use engine::{Engine, EngineOptions, QueryRequest, Value};
 use http_client::HttpClientConfig;
 use model::{Labels, NameScheme, TenantId};
@@ -22,7 +24,8 @@ use notifier::Notifier;
 use promql::ParseOptions;
 use ruler::{Config, Environment, Ruler};
 use rules::{Context, Defaults, FileOptions, Group, read_file};
-use stdx::{ByteSize, Clock, CpuPool, Instant, Tasks, TimeSource};
+use shared_state::{MemoryMeta, SharedState};
+use stdx::{ByteSize, Clock, CpuPool, Instant, Rng, Tasks, TimeSource};
 use telemetry::Registry;
 
 use alertmanager::FakeAlertmanager;
@@ -50,6 +53,8 @@ impl TimeSource for Wall {
 struct World {
     clock: Clock,
     cluster: Arc<FakeCluster>,
+    meta: Arc<MemoryMeta>,
+    bucket: Bucket,
     storage: Arc<FakeStorage>,
     alertmanager: Arc<FakeAlertmanager>,
 }
@@ -63,11 +68,19 @@ struct Running {
 
 impl World {
     fn new() -> Self {
+        Self::with_meta(MemoryMeta::new)
+    }
+
+    fn with_meta(meta: fn(Clock) -> MemoryMeta) -> Self {
         let _ = tracing_subscriber::fmt().with_test_writer().try_init();
         let clock = Clock::system();
         let began = clock.now();
+        let clock = Clock::new(Wall { clock, began });
+        let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &Rng::from_seed(1), &Registry::new());
         Self {
-            clock: Clock::new(Wall { clock, began }),
+            meta: Arc::new(meta(clock.clone())),
+            bucket: bucket.unwrap(),
+            clock,
             cluster: FakeCluster::new(),
             storage: FakeStorage::new(),
             alertmanager: Arc::default(),
@@ -110,6 +123,7 @@ impl World {
         let environment = Environment {
             cluster: self.cluster.clone(),
             sink: self.storage.clone(),
+            state: SharedState::new(self.meta.clone(), &self.bucket, CpuPool::inline(), clock.clone()),
             engine: self.engine(),
             query_memory: ByteSize(64 << 20),
             storage: move |consistency, _| storage.read(consistency),
@@ -118,17 +132,9 @@ impl World {
             registry: registry.clone(),
             tasks: tasks.clone(),
         };
-        let ruler = Ruler::start(config, environment);
-        let defaults = Defaults {
-            interval: INTERVAL,
-            query_offset: Duration::ZERO,
-            syntax: ParseOptions::default(),
-            names: NameScheme::Utf8,
-        };
-        let file = read_file(&format!("groups: [{{name: g, rules: [{rules}]}}]"), &FileOptions::default()).unwrap();
-        let groups = file.groups.iter().map(|group| Group::new("rules.yml", group, &defaults).unwrap()).collect();
-        ruler.apply(groups, Context::default());
-        Running { ruler, tasks, registry }
+        let running = Running { ruler: Ruler::start(config, environment), tasks, registry };
+        running.load(&format!("{{name: g, rules: [{rules}]}}"));
+        running
     }
 
     fn engine(&self) -> Engine {
@@ -167,6 +173,19 @@ impl World {
 }
 
 impl Running {
+    /// Replaces the groups.
+    fn load(&self, groups: &str) {
+        let defaults = Defaults {
+            interval: INTERVAL,
+            query_offset: Duration::ZERO,
+            syntax: ParseOptions::default(),
+            names: NameScheme::Utf8,
+        };
+        let file = read_file(&format!("groups: [{groups}]"), &FileOptions::default()).unwrap();
+        let groups = file.groups.iter().map(|group| Group::new("rules.yml", group, &defaults).unwrap()).collect();
+        self.ruler.apply(groups, Context::default());
+    }
+
     /// Ends the ruler like a crash: nothing is handed over.
     async fn kill(self) {
         self.tasks.stop();

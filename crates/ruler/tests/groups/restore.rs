@@ -3,7 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::World;
+use rules::AlertState;
+use shared_state::MemoryMeta;
+use stdx::Clock;
+
+use crate::{Running, World};
 
 const RULES: &str = "\
     {alert: Kept, expr: 'vector(time()) < 1700000120', for: 20s, keep_firing_for: 3m, annotations: {last: '{{ $value }}'}}, \
@@ -11,8 +15,8 @@ const RULES: &str = "\
     {alert: Pending, expr: 'vector(time()) < 1700000400', for: 5m, labels: {empty: '{{ $labels.none }}'}}";
 
 /// What Alertmanager gets from the tenth minute on, when all alerts are resolved.
-async fn resolved_alerts(killed_in_minute: Option<u64>) -> BTreeSet<String> {
-    let world = World::new();
+async fn resolved_alerts(meta: fn(Clock) -> MemoryMeta, killed_in_minute: Option<u64>) -> BTreeSet<String> {
+    let world = World::with_meta(meta);
     let mut running = world.start(RULES, Duration::ZERO);
     for minute in 0..10 {
         if Some(minute) == killed_in_minute {
@@ -28,9 +32,74 @@ async fn resolved_alerts(killed_in_minute: Option<u64>) -> BTreeSet<String> {
 
 #[tokio::test(start_paused = true)]
 async fn times_labels_and_annotations_are_those_of_an_undisturbed_run() {
-    let expected = resolved_alerts(None).await;
+    let expected = resolved_alerts(MemoryMeta::new, None).await;
     assert_eq!(expected.len(), 3, "{expected:?}");
-    for minute in [1, 2, 4, 8] {
-        assert_eq!(resolved_alerts(Some(minute)).await, expected, "killed in minute {minute}");
+    for meta in [MemoryMeta::new, MemoryMeta::of_previous_release] {
+        for minute in [1, 2, 4, 8] {
+            assert_eq!(resolved_alerts(meta, Some(minute)).await, expected, "killed in minute {minute}");
+        }
+    }
+}
+
+/// The active alerts of all rules, without the times at which they were sent.
+fn alerts(running: &Running) -> Vec<(AlertState, i64, String)> {
+    let alerts = running.ruler.groups().into_iter().flat_map(|group| group.rules).flat_map(|rule| rule.alerts);
+    alerts.map(|alert| (alert.state, alert.active_at_ms, format!("{} {:?}", alert.labels, alert.annotations))).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_that_fails_is_repeated() {
+    const RULE: &str = "{alert: Down, expr: 'vector(1)', for: 2m}";
+    for meta in [MemoryMeta::new, MemoryMeta::of_previous_release] {
+        let world = World::with_meta(meta);
+        let running = world.start(RULE, Duration::ZERO);
+        world.sleep(3).await;
+        let before = alerts(&running);
+        assert_eq!(before[0].0, AlertState::Firing);
+        running.kill().await;
+        world.meta.set_away(true);
+        world.storage.set_away(true);
+        let running = world.start(RULE, Duration::ZERO);
+        world.sleep(1).await;
+        world.storage.set_away(false);
+        world.sleep(1).await;
+        world.meta.set_away(false);
+        world.sleep(1).await;
+        assert_eq!(alerts(&running), before);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn alerts_without_data_keep_their_annotations_and_their_end() {
+    let rule = |limit, severity| {
+        format!(
+            "{{alert: Full, expr: '(vector(1) and vector(time()) < 1700000100) > {limit}', labels: {{severity: {severity}}}, \
+             annotations: {{summary: 'at {{{{ $value }}}}', ringwood_keep_firing_without_data: 5m}}}}"
+        )
+    };
+    let (world, rules) = (World::new(), [rule(0, "page"), rule(2, "page"), rule(3, "ticket")].join(", "));
+    let running = world.start(&rules, Duration::ZERO);
+    world.sleep(4).await;
+    let before = alerts(&running);
+    assert!(before.len() == 1 && before[0].2.contains("no_data") && before[0].2.contains("at 1"), "{before:?}");
+    running.kill().await;
+    let running = world.start(&rules, Duration::ZERO);
+    world.sleep(2).await;
+    assert_eq!(alerts(&running), before);
+    world.sleep(2).await;
+    assert_eq!(alerts(&running), [], "the five minutes do not begin again");
+}
+
+#[tokio::test(start_paused = true)]
+async fn series_of_other_servers_are_no_alerts() {
+    let pushed = "{record: ALERTS_FOR_STATE, expr: 'vector(1699990000)', labels: {alertname: Down, cluster: edge}}";
+    for meta in [MemoryMeta::new, MemoryMeta::of_previous_release] {
+        let (world, rules) = (World::with_meta(meta), format!("{pushed}, {{alert: Down, expr: 'up == 0'}}"));
+        let running = world.start(&rules, Duration::ZERO);
+        world.sleep(2).await;
+        running.kill().await;
+        let running = world.start(&rules, Duration::ZERO);
+        world.sleep(2).await;
+        assert_eq!((alerts(&running), world.alertmanager.take()), (Vec::new(), Vec::new()));
     }
 }

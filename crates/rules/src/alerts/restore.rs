@@ -1,4 +1,4 @@
-//! Restores the states of alerts from the series that tell about them.
+//! Continues alerts after a restart: saved ones, or those that series tell about.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub struct Restoring {
     pub grace_period: Duration,
     /// The time between two evaluations.
     pub interval: Duration,
-    /// Whether another rule has the same name, so that the stored alerts may be those of the other one.
+    /// Whether another rule has the same name, so that series of alerts may be those of the other one.
     pub is_ambiguous: bool,
 }
 
@@ -39,6 +39,20 @@ pub struct StoredAlert {
 /// After this many intervals without an evaluation, there was an outage.
 const OUTAGE_INTERVALS: i64 = 3;
 
+impl Restoring {
+    /// Since when a pending alert counts as active if the evaluations between `last_ms` and `now_ms` are missing: the time of an
+    /// outage does not count for `for`.
+    fn pending_since(&self, since_ms: i64, hold: Duration, last_ms: i64, now_ms: i64) -> i64 {
+        let (hold_ms, grace_ms, outage_ms) = (milliseconds(hold), milliseconds(self.grace_period), now_ms - last_ms);
+        let left_ms = hold_ms - (last_ms - since_ms);
+        match outage_ms > OUTAGE_INTERVALS * milliseconds(self.interval).max(1) {
+            false => since_ms,
+            true if left_ms < grace_ms && hold_ms >= grace_ms => now_ms + grace_ms - hold_ms,
+            true => since_ms + outage_ms,
+        }
+    }
+}
+
 impl Rule {
     /// The selector of the series of a metric from which the alerts of this rule can be restored.
     pub fn stored_alerts(&self, metric: &str) -> String {
@@ -53,7 +67,23 @@ impl Rule {
 }
 
 impl Alerts {
-    /// Restores an alert of a rule. `now_ms` is the time of the next evaluation. Returns whether the alert is to be sent.
+    /// Continues the alerts that a rule had after its evaluation at `last_ms`. Their states follow from their times. `now_ms` is the
+    /// time of the next evaluation.
+    pub fn resume(rule: &Rule, alerts: Vec<Alert>, last_ms: i64, now_ms: i64, restoring: &Restoring) -> Self {
+        let is_recent = now_ms - last_ms <= milliseconds(restoring.outage_tolerance);
+        let Some(settings) = rule.alerting().filter(|_| is_recent) else { return Self::default() };
+        let resumed = alerts.into_iter().map(|alert| match (alert.resolved_at_ms, alert.fired_at_ms) {
+            (Some(_), _) => Alert { state: AlertState::Inactive, ..alert },
+            (None, Some(_)) => Alert { state: AlertState::Firing, ..alert },
+            (None, None) => {
+                let active_at_ms = restoring.pending_since(alert.active_at_ms, settings.hold, last_ms, now_ms);
+                Alert { state: AlertState::Pending, active_at_ms, ..alert }
+            }
+        });
+        resumed.collect()
+    }
+
+    /// Restores an alert of a rule from its series. `now_ms` is the time of the next evaluation. Returns whether the alert is to be sent.
     ///
     /// An alert that was firing goes on firing, and one that was resolved is sent again. After an outage, the time without
     /// evaluations does not count for `for`.
@@ -74,14 +104,10 @@ impl Alerts {
         if has_ended && !was_firing {
             return false;
         }
-        let grace_ms = milliseconds(restoring.grace_period);
-        let left_ms = hold_ms - (sample_ms - since_ms);
-        let active_at_ms = match outage_ms > OUTAGE_INTERVALS * interval_ms {
-            _ if was_firing => since_ms,
-            false => since_ms,
-            true if left_ms < grace_ms && hold_ms >= grace_ms => now_ms + grace_ms - hold_ms,
-            true => since_ms + outage_ms,
-        };
+        let active_at_ms =
+            if was_firing { since_ms } else { restoring.pending_since(since_ms, settings.hold, sample_ms, now_ms) };
+        // No evaluation can show that an alert without data is of this rule.
+        let is_trusted = settings.comparison.as_ref().is_some_and(|it| !it.keep_without_data.is_zero());
         // The series has the text of a template that expands to nothing.
         let is_template =
             |name: &str, value: &str| value.contains("{{") && rule.labels.get(name).is_some_and(|it| it == value);
@@ -97,8 +123,9 @@ impl Alerts {
             fired_at_ms: was_firing.then(|| tick_from(since_ms + hold_ms)),
             resolved_at_ms: has_ended.then_some(sample_ms + interval_ms),
             keep_firing_since_ms,
-            // Without its annotations, a resolved alert would replace a better one in Alertmanager.
-            is_assumed: restoring.is_ambiguous || has_ended,
+            // Other servers may have pushed the series. And without its annotations, a resolved alert would replace a better one
+            // in Alertmanager.
+            is_assumed: !is_trusted || restoring.is_ambiguous || has_ended,
             ..Alert::pending(labels.clone(), BTreeMap::new(), 0.0, active_at_ms)
         };
         self.alerts.entry(labels).or_insert(alert);

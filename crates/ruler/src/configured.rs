@@ -1,0 +1,101 @@
+//! What a rule has in common with the other rules of the configuration.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use model::Labels;
+use rules::{Group, Rule};
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::rule_state::add;
+
+/// The rules of all groups, by name.
+#[derive(Debug, Default)]
+pub(crate) struct Configured(BTreeMap<String, Vec<Namesake>>);
+
+#[derive(Debug)]
+struct Namesake {
+    identity: Identity,
+    scope: Labels,
+    interval: Duration,
+    is_alerting: bool,
+}
+
+/// Identifies a rule whatever its group and its file are called.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Identity {
+    /// The hash of its name and labels. As in Prometheus, a rule keeps its alerts while these stay the same.
+    pub(crate) general: u128,
+    /// The same with its expression and durations, which tell rules with the same name and labels apart.
+    pub(crate) exact: u128,
+}
+
+/// Whether another rule goes on writing the series of one that was removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Successor {
+    /// No rule has its name.
+    None,
+    /// Some have its name. The longest of their intervals.
+    Possible(Duration),
+    /// One is the same rule. The longest interval of all with its name.
+    Certain(Duration),
+}
+
+impl Identity {
+    pub(crate) fn of(rule: &Rule) -> Self {
+        let mut hash = Xxh3::new();
+        add(&mut hash, &rule.name);
+        rule.labels.iter().flat_map(|(name, value)| [name, value]).for_each(|text| add(&mut hash, text));
+        let general = hash.digest128();
+        add(&mut hash, &rule.query);
+        for duration in rule.alerting().into_iter().flat_map(|alerting| [alerting.hold, alerting.keep_firing_for]) {
+            hash.update(&duration.as_millis().to_le_bytes());
+        }
+        Self { general, exact: hash.digest128() }
+    }
+}
+
+impl Configured {
+    pub(crate) fn new(groups: &[Group]) -> Self {
+        let mut rules: BTreeMap<String, Vec<Namesake>> = BTreeMap::new();
+        for Group { rules: of_group, scope, interval, .. } in groups {
+            for rule in of_group {
+                let (identity, is_alerting) = (Identity::of(rule), rule.alerting().is_some());
+                let namesake = Namesake { identity, scope: scope.clone(), interval: *interval, is_alerting };
+                rules.entry(rule.name.clone()).or_default().push(namesake);
+            }
+        }
+        Self(rules)
+    }
+
+    /// The hash under which the alerts of a rule are saved: the general one, unless a different rule has that too.
+    pub(crate) fn key_of(&self, rule: &Rule, own: Identity) -> u128 {
+        let is_shared = self.namesakes(rule).any(|it| it.identity.general == own.general && it.identity != own);
+        if is_shared { own.exact } else { own.general }
+    }
+
+    /// Whether the series of a rule's alerts can't be told from those of another rule by their name and scope.
+    pub(crate) fn is_ambiguous(&self, rule: &Rule, scope: &Labels) -> bool {
+        self.namesakes(rule).filter(|other| may_overlap(&other.scope, scope)).count() > 1
+    }
+
+    /// The successor of a rule that is not configured any more.
+    pub(crate) fn successor_of(&self, rule: &Rule, scope: &Labels) -> Successor {
+        let (own, others) =
+            (Identity::of(rule), || self.namesakes(rule).filter(|other| may_overlap(&other.scope, scope)));
+        match others().map(|other| other.interval).max() {
+            None => Successor::None,
+            Some(interval) if others().any(|other| other.identity == own) => Successor::Certain(interval),
+            Some(interval) => Successor::Possible(interval),
+        }
+    }
+
+    fn namesakes(&self, rule: &Rule) -> impl Iterator<Item = &Namesake> {
+        let is_alerting = rule.alerting().is_some();
+        self.0.get(&rule.name).into_iter().flatten().filter(move |other| other.is_alerting == is_alerting)
+    }
+}
+
+fn may_overlap(scope: &Labels, other: &Labels) -> bool {
+    scope == other || scope.is_empty() || other.is_empty()
+}

@@ -1,0 +1,100 @@
+//! Ends the series of rules that were removed, except those that another rule goes on writing.
+//!
+//! A rule whose group or file is renamed is another target, and may have other ticks. Staleness markers of the former one would
+//! interrupt its series, and resolve alerts that read them. So they wait for its first results, as in Prometheus.
+
+use std::time::Duration;
+
+use model::{Labels, METRIC_NAME, STALE_NAN, TargetId, Value, quote};
+use rules::{ALERTNAME, ALERTS, ALERTS_FOR_STATE, KEEP_FIRING_SINCE, Rule};
+use series::Consistency;
+
+use crate::configured::{Configured, Successor};
+use crate::failure::Failure;
+use crate::group_loop::Shared;
+use crate::rule_state::{RuleState, Tick, derived_id};
+
+/// The longest wait for a successor. By then the series have left the default lookback of queries without a marker.
+const LONGEST_WAIT: Duration = Duration::from_secs(300);
+
+/// A rule that was removed.
+pub(crate) struct Ending {
+    pub(crate) id: TargetId,
+    pub(crate) rule: Rule,
+    pub(crate) scope: Labels,
+    pub(crate) state: RuleState,
+    /// The first tick without the rule, which is the time of the markers.
+    pub(crate) tick: Tick,
+    /// Whether its whole group was removed. A renamed PrometheusRule object may be created after the former one was deleted.
+    pub(crate) is_of_removed_group: bool,
+}
+
+impl Ending {
+    /// Ends the series if it is time for that. Returns whether nothing is left to do.
+    pub(crate) async fn advance(&mut self, configured: &Configured, now: Tick, shared: &Shared) -> bool {
+        let waited = Duration::from_millis((now.at.tick_ms - self.tick.at.tick_ms).max(0).unsigned_abs());
+        match self.try_end(configured.successor_of(&self.rule, &self.scope), waited, now, shared).await {
+            Ok(is_done) => is_done,
+            Err(error) if error.is_temporary && waited < LONGEST_WAIT => false,
+            Err(error) => {
+                tracing::warn!(rule = self.rule.name, %error, "can't end the series of a removed rule");
+                true
+            }
+        }
+    }
+
+    async fn try_end(
+        &mut self,
+        successor: Successor,
+        waited: Duration,
+        now: Tick,
+        shared: &Shared,
+    ) -> Result<bool, Failure> {
+        let own = Duration::from_millis(self.tick.interval_ms.unsigned_abs());
+        let interval = match successor {
+            Successor::None if !self.is_of_removed_group => Duration::ZERO,
+            Successor::None => own,
+            Successor::Possible(other) | Successor::Certain(other) => own.max(other),
+        };
+        if waited < LONGEST_WAIT.min(2 * interval) {
+            return Ok(false);
+        }
+        let (ended, has_continued) = match self.state.last_result_ms().filter(|_| successor != Successor::None) {
+            Some(last_ms) => self.series_since(last_ms, now, shared).await?,
+            None => (Vec::new(), false),
+        };
+        if has_continued {
+            // A final record would end all series of the target.
+            let markers = ended.into_iter().map(|labels| (labels, Value::Float(STALE_NAN))).collect();
+            RuleState::new(shared, derived_id(self.id, "ended")).store(markers, self.tick, shared).await?;
+        } else if !ended.is_empty() && matches!(successor, Successor::Certain(_)) && waited < LONGEST_WAIT {
+            // The owner of the successor may not have loaded it yet.
+            return Ok(false);
+        } else {
+            self.state.store(Vec::new(), self.tick, shared).await?;
+        }
+        Ok(true)
+    }
+
+    /// Of the series with a sample at the time of the last result: those without a later one, and whether there are others.
+    async fn series_since(&self, last_ms: i64, now: Tick, shared: &Shared) -> Result<(Vec<Labels>, bool), Failure> {
+        let name = quote(&self.rule.name);
+        let matchers = match self.rule.alerting() {
+            Some(_) => format!("{METRIC_NAME}=~\"{ALERTS}|{ALERTS_FOR_STATE}|{KEEP_FIRING_SINCE}\",{ALERTNAME}={name}"),
+            None => format!("{METRIC_NAME}={name}"),
+        };
+        let selector = format!("{{{matchers}}}[{}ms]", (now.at.tick_ms - last_ms).max(0) + 1);
+        let found = shared.storage.queries(Consistency::Strong).matrix(&selector, now.at.tick_ms).await?;
+        let (mut ended, mut has_continued) = (Vec::new(), false);
+        for series in found.iter() {
+            let floats = series.floats.iter().map(|(time, _)| *time);
+            let times: Vec<i64> = floats.chain(series.histograms.iter().map(|(time, _)| *time)).collect();
+            if times == [last_ms] {
+                ended.push(series.labels);
+            } else {
+                has_continued |= times.contains(&last_ms);
+            }
+        }
+        Ok((ended, has_continued))
+    }
+}

@@ -1,0 +1,153 @@
+//! The alerts of a rule as shared state, from which the next ruler continues.
+
+mod format;
+
+use std::time::Duration;
+
+use model::TenantId;
+use rules::{Alerts, Rule};
+use shared_state::{Entry, Found, Key, SharedState, Space, StateError, Version};
+
+use self::format::{Times, decode, encode, essence};
+use crate::configured::Identity;
+use crate::group_loop::{Order, Shared};
+
+/// The rate at which alerts are saved while only their values and annotations change. Few alerts are saved at every tick.
+const BYTES_PER_SECOND: u64 = 1 << 10;
+/// The longest time between two saves of active alerts.
+const LONGEST_PAUSE: Duration = Duration::from_secs(600);
+
+/// What was saved of a rule's alerts.
+#[derive(Debug, Default)]
+pub(crate) struct Saved {
+    /// The hash in the key of the value, and its version; `None` if there is no value.
+    place: Option<(u128, Version)>,
+    /// The [`essence`] of the saved alerts.
+    essence: u64,
+    /// The tick from which active alerts are saved again although their essence is the same.
+    due_ms: i64,
+}
+
+/// The alerts that a former ruler has saved.
+pub(crate) struct Loaded {
+    pub(crate) saved: Saved,
+    pub(crate) alerts: Alerts,
+    /// The tick after which they were saved.
+    pub(crate) tick_ms: i64,
+}
+
+/// Reads whatever is saved for these rules.
+pub(crate) async fn read<'a>(
+    rules: impl Iterator<Item = &'a Rule>,
+    state: &SharedState,
+    tenant: &TenantId,
+) -> Result<Found, StateError> {
+    let names = rules.map(Identity::of).flat_map(|identity| [identity.general, identity.exact]).map(name_of);
+    state.get_many(Space::Alerts, tenant, names.collect()).await
+}
+
+/// The alerts of a rule for the tick `now_ms`, if some are saved.
+pub(crate) fn load(found: &Found, rule: &Rule, order: &Order, now_ms: i64, shared: &Shared) -> Option<Loaded> {
+    let identity = Identity::of(rule);
+    let own = order.configured.key_of(rule, identity);
+    // The rule had the other key if a rule with its name and labels has been added or removed since.
+    [own, identity.general, identity.exact].into_iter().find_map(|hash| {
+        let Entry { version, value } = found.entries.get(&name_of(hash))?;
+        let Some((times, exact, alerts)) = decode(value) else {
+            tracing::error!(rule = rule.name, "the saved alerts of a rule are damaged");
+            return None;
+        };
+        if hash != own && exact != identity.exact {
+            return None;
+        }
+        // Ticks before the one at which the next save was due may have been evaluated.
+        let last_ms = times.tick_ms.max(times.due_ms.min(now_ms) - order.group.interval.as_millis() as i64);
+        let alerts = Alerts::resume(rule, alerts, last_ms, now_ms, &order.restoring(rule, shared));
+        let saved = Saved { place: Some((hash, *version)), ..Saved::default() };
+        Some(Loaded { saved, alerts, tick_ms: times.tick_ms })
+    })
+}
+
+impl Saved {
+    pub(crate) fn exists(&self) -> bool {
+        self.place.is_some()
+    }
+
+    /// Saves the alerts as of a tick, if that is needed.
+    pub(crate) async fn save(
+        &mut self,
+        (rule, alerts): (&Rule, &Alerts),
+        tick_ms: i64,
+        order: &Order,
+        shared: &Shared,
+    ) -> Result<(), StateError> {
+        let is_empty = alerts.confirmed().next().is_none();
+        if is_empty && self.place.is_none() {
+            return Ok(());
+        }
+        let (identity, essence) = (Identity::of(rule), essence(alerts));
+        let hash = order.configured.key_of(rule, identity);
+        let is_due = tick_ms >= self.due_ms && alerts.active().next().is_some();
+        if !is_due && essence == self.essence && self.place.is_some_and(|(saved, _)| saved == hash) {
+            return Ok(());
+        }
+        let longest = LONGEST_PAUSE.min(shared.outage_tolerance / 2);
+        let pause = |bytes: usize| Duration::from_secs(bytes as u64 / BYTES_PER_SECOND).min(longest);
+        let (value, due_ms) = encode(alerts, identity.exact, |bytes| Times {
+            tick_ms,
+            due_ms: tick_ms + pause(bytes).as_millis() as i64,
+        });
+        let writer = Writer { shared, tick_ms, keep_for: shared.outage_tolerance + longest + order.group.interval };
+        let (former, current) = self.place.map_or((None, Version::Absent), |place @ (saved, version)| {
+            if saved == hash { (None, version) } else { (Some(place), Version::Absent) }
+        });
+        let Some(version) = writer.write(hash, current, (!is_empty).then_some(value)).await? else { return Ok(()) };
+        *self = Self { place: (version != Version::Absent).then_some((hash, version)), essence, due_ms };
+        let Some((hash, version)) = former else { return Ok(()) };
+        match shared.state.swap(&writer.key(hash), version, None).await {
+            // A conflict means that another rule has that key.
+            Ok(_) | Err(StateError::Conflict) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+struct Writer<'a> {
+    shared: &'a Shared,
+    tick_ms: i64,
+    keep_for: Duration,
+}
+
+impl Writer<'_> {
+    /// Returns the new version; `None` if another ruler has saved a later tick.
+    async fn write(
+        &self,
+        hash: u128,
+        expected: Version,
+        value: Option<Vec<u8>>,
+    ) -> Result<Option<Version>, StateError> {
+        let (state, key, value) = (&self.shared.state, self.key(hash), value.map(Into::into));
+        match state.swap_expiring(&key, expected, value.clone(), self.keep_for).await {
+            Err(StateError::Conflict) => {}
+            swapped => return swapped.map(Some),
+        }
+        // Two rulers evaluate a group during its hand-over.
+        let current = state.get(&key).await?;
+        let other_tick_ms = current.as_ref().and_then(|entry| decode(&entry.value)).map(|(times, ..)| times.tick_ms);
+        if other_tick_ms > Some(self.tick_ms) {
+            return Ok(None);
+        }
+        match state.swap_expiring(&key, current.map_or(Version::Absent, |it| it.version), value, self.keep_for).await {
+            Err(StateError::Conflict) => Ok(None),
+            swapped => swapped.map(Some),
+        }
+    }
+
+    fn key(&self, hash: u128) -> Key {
+        Key { space: Space::Alerts, tenant: self.shared.tenant.clone(), name: name_of(hash) }
+    }
+}
+
+fn name_of(hash: u128) -> String {
+    format!("{hash:032x}")
+}
