@@ -230,6 +230,8 @@ mod tests {
         );
         let mut census = Census { complete_from_ms: 1, recent_from_ms: 5000, ..Census::default() };
         census.add(2, &[980, 990]);
-        check(Progress { census, ..empty }, Detail::Census, "");
+        let golden =
+            format!("e803000000000000080510cc08180122002a004a4a08011088271a01002240000002{}637e2c02", "00".repeat(61));
+        check(Progress { census, ..empty }, Detail::Census, &golden);
     }
 }

@@ -94,7 +94,8 @@ pub(super) fn essence(alerts: &Alerts) -> u64 {
 mod tests {
     use super::*;
 
-    const GOLDEN: &str = "";
+    const GOLDEN: &str = "080610071a100000000000000000000000000000000922290a0c0901616c6572746e616d654112060a016b1201761900\
+                          0000000000f83f20012802300338044000";
 
     #[test]
     fn the_format_is_stable() {
