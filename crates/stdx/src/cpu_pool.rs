@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::task::JoinError;
 
 use crate::Driven;
 
@@ -112,7 +113,8 @@ impl CpuPool {
 
     /// Runs `work` and returns its result.
     ///
-    /// Work that has started runs to completion even if the returned future is dropped.
+    /// Work that has started runs to completion even if the returned future is dropped. Never returns if the runtime shuts
+    /// down before the work has started.
     ///
     /// # Panics
     /// If `work` panics, with its panic.
@@ -138,7 +140,12 @@ impl CpuPool {
                 Driven::new(async move { begin(waiting.await).await }).await
             }
         };
-        worked.unwrap_or_else(|error| resume_unwind(error.into_panic()))
+        match worked.map_err(JoinError::try_into_panic) {
+            Ok(result) => result,
+            Err(Ok(panic)) => resume_unwind(panic),
+            // The runtime is shutting down: it has cancelled the work, and drops the caller next.
+            Err(Err(_)) => std::future::pending().await,
+        }
     }
 }
 
@@ -190,6 +197,15 @@ mod tests {
             sum += pool.run(move || number).await;
         }
         assert_eq!(sum, 190);
+    }
+
+    #[test]
+    fn work_that_a_shutdown_cancels_is_no_panic() {
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        let handle = runtime.handle().clone();
+        drop(runtime);
+        let _entered = handle.enter();
+        assert_eq!(futures::FutureExt::now_or_never(CpuPool::new(1).run(|| 7)), None);
     }
 
     #[tokio::test]
