@@ -1,6 +1,7 @@
 //! Conversion of TLS settings to those of the TLS library.
 
 mod authorities;
+mod chain;
 mod pem;
 mod trust_all;
 

@@ -209,6 +209,43 @@ async fn self_signed_certificates_can_be_trusted() {
 }
 
 #[tokio::test]
+async fn certificates_with_the_ca_flag_are_checked_like_others() {
+    let tasks = Tasks::new();
+    let (trusted, other) = (authority("name.example"), authority("name.example"));
+    let mut constrained = CertificateParams::new(Vec::new()).unwrap();
+    constrained.is_ca = IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let permitted_subtrees = vec![rcgen::GeneralSubtree::DnsName("other.example".to_owned())];
+    constrained.name_constraints = Some(rcgen::NameConstraints { permitted_subtrees, excluded_subtrees: Vec::new() });
+    let constrained = CertifiedIssuer::self_signed(constrained, KeyPair::generate().unwrap()).unwrap();
+    let ask = async |ca: String, issuer: &CertifiedIssuer<'static, KeyPair>, change: fn(&mut CertificateParams)| {
+        let key = KeyPair::generate().unwrap();
+        let mut params = CertificateParams::new(vec!["name.example".to_owned()]).unwrap();
+        params.is_ca = IsCa::Ca(rcgen::BasicConstraints::Constrained(0));
+        change(&mut params);
+        let pem = params.signed_by(&key, issuer).unwrap().pem();
+        let url = format!("https://{}/", serve(&tasks, Some(server(&pem, &key, None))).await);
+        let server_name = Some("name.example".to_owned());
+        let tls = TlsConfig { ca: Some(Source::Text(ca)), server_name, ..TlsConfig::default() };
+        echoed(&client(with_tls(tls)), get(&url)).await.err().map(|error| error.message()).unwrap_or_default()
+    };
+    let ca = || trusted.pem.clone();
+    assert_eq!(ask(ca(), &trusted.issuer, |_| ()).await, "");
+    let expired = |params: &mut CertificateParams| params.not_after = rcgen::date_time_ymd(2001, 1, 1);
+    let renamed = |params: &mut CertificateParams| params.subject_alt_names.clear();
+    let for_clients =
+        |params: &mut CertificateParams| params.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ClientAuth];
+    for (error, expected) in [
+        (ask(ca(), &other.issuer, |_| ()).await, "BadSignature"),
+        (ask(ca(), &trusted.issuer, expired).await, "expired"),
+        (ask(ca(), &trusted.issuer, renamed).await, "not valid for"),
+        (ask(ca(), &trusted.issuer, for_clients).await, "extended key usage"),
+        (ask(constrained.pem(), &constrained, |_| ()).await, "NameConstraintViolation"),
+    ] {
+        assert!(error.contains(expected), "{expected}: {error}");
+    }
+}
+
+#[tokio::test]
 async fn skipping_verification_accepts_invalid_certificates() {
     let tasks = Tasks::new();
     let key = PrivateKeyDer::from_pem_slice(KeyPair::generate().unwrap().serialize_pem().as_bytes()).unwrap();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WebPkiServerVerifier, verify_server_name};
+use rustls::client::verify_server_name;
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -11,17 +11,16 @@ use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, Sign
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::{ASN1Time, FromDer};
 
-use super::pem;
+use super::{chain, pem};
 use crate::error::HttpError;
 
 /// Trusts certificates signed by an authority, and those that are among the given ones.
 ///
-/// The second is for exporters with a self-signed certificate, which users set as `ca_file`. Go accepts it; the library's own check
-/// does not, because it refuses an authority's certificate as that of a server.
+/// The second is for exporters with a self-signed certificate, which users set as `ca_file`.
 #[derive(Debug)]
 pub(super) struct Authorities {
     given: Vec<CertificateDer<'static>>,
-    signers: Arc<WebPkiServerVerifier>,
+    signers: Arc<RootCertStore>,
     provider: Arc<CryptoProvider>,
 }
 
@@ -39,12 +38,11 @@ impl Authorities {
             let why = if ca.is_some() { "no certificate in it can be read" } else { "the system has none" };
             return Err(HttpError::TlsSettings(format!("unable to use specified CA cert: {why}")));
         }
-        let signers = signers(store, &provider).map_err(HttpError::TlsSettings)?;
-        Ok(Self { given, signers, provider })
+        Ok(Self { given, signers: Arc::new(store), provider })
     }
 
     /// The authorities that are valid at this time: the library does not check their dates.
-    fn signers_at(&self, now: UnixTime) -> Result<Arc<WebPkiServerVerifier>, Error> {
+    fn signers_at(&self, now: UnixTime) -> Result<Arc<RootCertStore>, Error> {
         if self.given.iter().all(|certificate| check_dates(certificate, now).is_ok()) {
             return Ok(self.signers.clone());
         }
@@ -54,13 +52,8 @@ impl Authorities {
         if store.is_empty() {
             return Err(CertificateError::Expired.into());
         }
-        signers(store, &self.provider).map_err(Error::General)
+        Ok(Arc::new(store))
     }
-}
-
-fn signers(store: RootCertStore, provider: &Arc<CryptoProvider>) -> Result<Arc<WebPkiServerVerifier>, String> {
-    let builder = WebPkiServerVerifier::builder_with_provider(Arc::new(store), provider.clone());
-    builder.build().map_err(|error| format!("unable to use specified CA cert: {error}"))
 }
 
 fn check_dates(certificate: &CertificateDer<'_>, now: UnixTime) -> Result<(), CertificateError> {
@@ -80,15 +73,17 @@ impl ServerCertVerifier for Authorities {
         end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         server_name: &ServerName<'_>,
-        ocsp_response: &[u8],
+        _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         if self.given.contains(end_entity) {
             check_dates(end_entity, now)?;
-            verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
-            return Ok(ServerCertVerified::assertion());
+        } else {
+            let algorithms = self.provider.signature_verification_algorithms.all;
+            chain::verify(end_entity, intermediates, &*self.signers_at(now)?, now, algorithms)?;
         }
-        self.signers_at(now)?.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
+        verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
