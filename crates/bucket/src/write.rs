@@ -133,7 +133,7 @@ impl Bucket {
         Err(self.error(Operation::Upload, key, Failure::Vanished))
     }
 
-    async fn upload_parts(&self, key: &str, parts: &[Bytes], length: u64) -> Result<(), BucketError> {
+    pub(crate) async fn upload_parts(&self, key: &str, parts: &[Bytes], length: u64) -> Result<(), BucketError> {
         let part_bytes = self.core.config.part_bytes;
         let rounds = u32::try_from(length.div_ceil((part_bytes * PARTS_AT_ONCE) as u64)).unwrap_or(u32::MAX);
         let Timeouts { attempt, total } = self.timeouts();

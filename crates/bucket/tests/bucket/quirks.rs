@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use bucket::{Bucket, BucketConfig, ErrorKind, Usability, contract};
+use bucket::{Bucket, BucketConfig, BucketProbe, ErrorKind, Usability, contract};
 use bytes::Bytes;
 use tempfile::TempDir;
 
@@ -41,6 +41,23 @@ async fn a_probe_reports_the_capabilities_of_a_store() {
         bucket.create("x", "first".into()).await.unwrap();
         let again = bucket.create("x", "again".into()).await.unwrap_err();
         assert_eq!((again.kind(), bucket.read("x", 10).await.unwrap()), (ErrorKind::AlreadyExists, "first".into()));
+    }
+}
+
+#[tokio::test]
+async fn a_probe_finds_each_missing_permission() {
+    for (quirk, usability, expected) in [
+        (Quirk::DeniesListBucket, Usability::Unusable, "s3:ListBucket"),
+        (Quirk::Denies("PUT", ""), Usability::Unusable, "can't be written"),
+        (Quirk::Denies("GET", ""), Usability::Unusable, "can't be read"),
+        (Quirk::Denies("GET", "list-type"), Usability::Limited, "does not list objects"),
+        (Quirk::Denies("POST", "uploads"), Usability::Limited, "refuses multipart uploads"),
+        (Quirk::Denies("DELETE", "uploadId"), Usability::Limited, "does not abort multipart uploads"),
+    ] {
+        let (_folder, _server, bucket) = start(quirk, |_| ()).await;
+        let probe = bucket.probe("1-a").await;
+        assert!(probe.usability == usability && probe.message.contains(expected), "{quirk:?}: {probe:?}");
+        assert_eq!(BucketProbe::reports_usable(&probe.message), usability == Usability::Limited, "{probe:?}");
     }
 }
 

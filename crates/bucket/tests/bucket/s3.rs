@@ -30,6 +30,10 @@ pub(crate) enum Quirk {
     IgnoresConditions,
     /// An upload is completed without a response, and a retry returns `NoSuchUpload`.
     LosesCompletions,
+    /// The client lacks `s3:ListBucket`: listings are denied, and so are requests for missing objects.
+    DeniesListBucket,
+    /// Requests with this method, and this text in their query, are denied.
+    Denies(&'static str, &'static str),
 }
 
 /// An S3 server in this process. The subdirectories of its directory are the buckets. It stops when it is dropped.
@@ -74,7 +78,11 @@ async fn answer(
 ) -> Result<Response<s3s::Body>, s3s::HttpError> {
     let is_conditional = request.headers().contains_key(header::IF_NONE_MATCH);
     let completes = request.method() == Method::POST && request.uri().query().is_some_and(|it| it.contains("uploadId"));
+    let denied = || Ok(refusal(StatusCode::FORBIDDEN, "AccessDenied", "Access Denied"));
+    let query = request.uri().query().unwrap_or_default();
     match quirk {
+        Quirk::DeniesListBucket if query.contains("list-type") => return denied(),
+        Quirk::Denies(method, text) if request.method() == method && query.contains(text) => return denied(),
         Quirk::RefusesConditions if is_conditional => {
             return Ok(refusal(StatusCode::NOT_IMPLEMENTED, "NotImplemented", "If-None-Match is not implemented."));
         }
@@ -87,6 +95,9 @@ async fn answer(
         _ => {}
     }
     let answer = service.call(request.map(s3s::Body::from)).await;
+    if quirk == Quirk::DeniesListBucket && answer.as_ref().is_ok_and(|it| it.status() == StatusCode::NOT_FOUND) {
+        return denied();
+    }
     if quirk == Quirk::LosesCompletions && completes {
         std::future::pending::<()>().await;
     }
