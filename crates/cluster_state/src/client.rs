@@ -1,5 +1,7 @@
 //! Follows the cluster's state and sends requests to the metadata group, for every role.
 
+mod status;
+
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
@@ -10,7 +12,7 @@ use parking_lot::RwLock;
 use proto::meta;
 use proto::meta::meta_client::MetaClient;
 use ring::ShardMap;
-use stdx::{Backoff, Clock, Rng, Tasks};
+use stdx::{Backoff, Clock, Instant, Rng, Tasks};
 use tokio::sync::watch;
 use tonic::{Response, Status};
 use transport::{Client as Connection, ErrorKind, Nodes, RpcError, deadline};
@@ -20,6 +22,8 @@ use crate::mend::CatalogMend;
 use crate::outside::ThroughGateway;
 use crate::state::{ClusterState, NodeState};
 use crate::wire;
+
+pub use status::{KnownStatus, status_without_leader};
 
 /// The timeout of one attempt of a call.
 const TRY_LIMIT: Duration = Duration::from_secs(2);
@@ -53,13 +57,21 @@ pub struct Client {
     leaders: Arc<RwLock<BTreeMap<ShardId, NodeId>>>,
     /// The metadata node that failed to answer last. It is tried after the others.
     unresponsive: Arc<RwLock<Option<NodeId>>>,
+    /// When the last message of a watch arrived.
+    received_at: Arc<RwLock<Option<Instant>>>,
 }
 
 impl Client {
     /// Starts to follow the state.
     pub fn start(config: ClientConfig, tasks: &Tasks) -> Self {
         let (sender, state) = watch::channel(Arc::new(ClusterState::default()));
-        let client = Self { config: Arc::new(config), state, leaders: Arc::default(), unresponsive: Arc::default() };
+        let client = Self {
+            config: Arc::new(config),
+            state,
+            leaders: Arc::default(),
+            unresponsive: Arc::default(),
+            received_at: Arc::default(),
+        };
         tasks.spawn_until_stopped("meta-client", client.clone().follow(sender));
         client
     }
@@ -102,7 +114,7 @@ impl Client {
     /// Registers an ingester with its address.
     ///
     /// # Errors
-    /// [`ErrorKind::Rejected`] if its identity has ended; other kinds when no leader answered within `limit`.
+    /// [`ErrorKind::Rejected`] if its identity has ended or its binary is too old; other kinds when no leader answered within `limit`.
     pub async fn register(
         &self,
         request: meta::RegisterRequest,
@@ -262,7 +274,7 @@ impl Client {
     /// # Errors
     /// When no leader answered within `limit`.
     pub async fn status(&self, limit: Duration) -> Result<meta::StatusReply, RpcError> {
-        self.ask(limit, |mut client| async move { client.status(meta::StatusRequest {}).await }).await
+        self.ask(limit, |mut client| async move { client.status(meta::StatusRequest::default()).await }).await
     }
 
     async fn ask<T, F>(&self, limit: Duration, call: impl Fn(MetaClient<Connection>) -> F) -> Result<T, RpcError>
@@ -407,6 +419,7 @@ impl Client {
         for hint in reply.leaders {
             self.set_leader_hint(ShardId(hint.shard), Some(NodeId(hint.node_id)));
         }
+        *self.received_at.write() = Some(self.config.clock.now());
         let old = self.state();
         if reply.version < old.version {
             // This replica lags behind the one before, so its state is already known.

@@ -12,7 +12,7 @@ mod state;
 #[expect(missing_docs, reason = "each function converts the type in its name")]
 pub mod wire;
 
-pub use client::{Client, ClientConfig};
+pub use client::{Client, ClientConfig, KnownStatus, status_without_leader};
 pub use feature::{
     FEATURE_LEVEL, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, SHARED_STATE, SMALL_TENANTS, check_level, how_to_raise,
     is_at_birth, level_of,

@@ -140,6 +140,9 @@ pub enum IngesterError {
         "the cluster no longer accepts this node: {0}. Move its data directory away, and it comes back as a new node"
     )]
     Ended(String),
+    /// The cluster refuses the node for another reason, such as a binary that is too old. Its data are still needed.
+    #[error("the cluster does not accept this node: {0}")]
+    Refused(String),
 }
 
 /// A running ingester.
@@ -473,7 +476,14 @@ async fn register(
                 return Ok(());
             }
             Err(error) if error.kind == transport::ErrorKind::Rejected => {
-                return Err(IngesterError::Ended(error.message));
+                // The state tells why, with every version of meta.
+                match client.is_removed(identity.node, REGISTER_LIMIT).await {
+                    Ok(true) => return Err(IngesterError::Ended(error.message)),
+                    Err(error) if error.kind != transport::ErrorKind::Rejected => {
+                        tracing::info!(%error, "waiting for meta")
+                    }
+                    Ok(false) | Err(_) => return Err(IngesterError::Refused(error.message)),
+                }
             }
             Err(error) => tracing::info!(%error, "waiting for meta"),
         }

@@ -1,5 +1,6 @@
 //! The gRPC service of the metadata group.
 
+mod contact;
 mod shared_state;
 mod watchers;
 
@@ -27,6 +28,7 @@ use crate::bootstrap::{Belonging, Bootstrap, BootstrapError, Formation, identity
 use crate::identity::{Founding, Identity};
 use crate::leader::{LEASE, Leader, Lease};
 use crate::machine::{MetaMachine, founders_of};
+use contact::LastContact;
 use watchers::Watchers;
 
 /// The interval of messages without changes, which tell a watcher that the stream is alive.
@@ -60,6 +62,7 @@ struct Inner {
 struct Replica {
     group: Group<MetaMachine>,
     leader: Arc<Leader>,
+    contact: LastContact,
 }
 
 impl MetaService {
@@ -107,7 +110,8 @@ impl MetaService {
     /// # Panics
     /// If it is called twice.
     pub fn serve(&self, group: Group<MetaMachine>, leader: Arc<Leader>) {
-        let set = self.0.replica.set(Replica { group, leader });
+        let contact = LastContact::follow(group.clone(), &self.0.clock, &self.0.tasks);
+        let set = self.0.replica.set(Replica { group, leader, contact });
         assert!(set.is_ok(), "a node has one meta replica");
     }
 
@@ -379,7 +383,12 @@ impl Meta for MetaService {
         Ok(Response::new(replica.leader.move_slot(&state, request.into_inner()).await?))
     }
 
-    async fn status(&self, _: Request<meta::StatusRequest>) -> Result<Response<meta::StatusReply>, Status> {
+    async fn status(&self, request: Request<meta::StatusRequest>) -> Result<Response<meta::StatusReply>, Status> {
+        let replica = self.replica()?;
+        if request.get_ref().stale_ok && !contact::leads(&replica.group).await {
+            let state = replica.group.view().await.1.into_state();
+            return Ok(Response::new(cluster_state::status_without_leader(&state, replica.contact.age())));
+        }
         let replica = self.leading().await?;
         let state = replica.group.view().await.1.into_state();
         Ok(Response::new(status(&state, replica, self.0.identity.get().map_or(0, |identity| identity.node.0))))
@@ -481,23 +490,12 @@ fn status(state: &ClusterState, replica: &Replica, own: u64) -> meta::StatusRepl
         discovered_hash: request.discovered_hash,
         feature_level: level_of(request.feature_level),
     });
-    let cluster = state.params.map(|params| meta::Cluster {
-        cluster_id: wire::id_to_proto(state.cluster_id),
-        params: Some(wire::params_to_proto(params)),
-        founders: state.founders.iter().map(|node| node.0).collect(),
-    });
     meta::StatusReply {
-        version: state.version,
         leader: own,
-        cluster,
         nodes: nodes.collect(),
-        shard_map: state.shard_map.as_deref().map(wire::shard_map_to_proto),
-        scrapers: Some(wire::scrapers_to_proto(&state.scrapers)),
         scraper_status: scrapers.collect(),
-        block_count: state.blocks.len() as u64,
-        block_bytes: state.blocks.values().map(|block| block.size_bytes).sum(),
         supported_level: replica.leader.supported_level(state),
         raised_in_ms: replica.leader.raised_in(state).map(|left| left.as_millis() as i64),
-        feature_level: level_of(state.feature_level),
+        ..cluster_state::status_without_leader(state, None)
     }
 }

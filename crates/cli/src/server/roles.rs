@@ -110,10 +110,8 @@ pub(super) async fn ingester(process: &Process, scaling: Option<&Scaling>) -> Re
         Err(IngesterError::Group(GroupError::Damaged(group, what))) => {
             format!("the snapshot of group {group} is damaged: {what}")
         }
-        // The data of a pod that fails at each start can't be moved. Meta also refuses old binaries, whose data are still needed.
-        Err(IngesterError::Ended(why)) if scaling.is_some() && why.contains("has ended") => {
-            "the cluster has removed this node".to_owned()
-        }
+        // The data of a pod that fails at each start can't be moved.
+        Err(IngesterError::Ended(_)) if scaling.is_some() => "the cluster has removed this node".to_owned(),
         Err(error) => return Err(stdx::error_chain(&error)),
     };
     let aside = end_identity(process, &folder, &lost)?;

@@ -1,0 +1,127 @@
+//! The status of the cluster, also while meta has no leader.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::future::join_all;
+use model::NodeId;
+use proto::meta::meta_client::MetaClient;
+use proto::meta::{self, StatusReply};
+use transport::{ErrorKind, RpcError, deadline};
+
+use super::{Client, MESSAGE_BYTES};
+use crate::state::ClusterState;
+use crate::{level_of, wire};
+
+/// How long a node may take to answer when all are asked.
+const NODE_LIMIT: Duration = Duration::from_secs(1);
+/// A watch sends a message every second while meta has a leader. After this silence, no time is spent on waiting for one.
+const LEADERLESS_AFTER: Duration = Duration::from_secs(2);
+
+/// What is known about the cluster.
+#[derive(Clone, Debug)]
+pub enum KnownStatus {
+    /// The report of meta's leader.
+    Current(StatusReply),
+    /// No leader of meta has answered.
+    WithoutLeader {
+        /// The newest state that this process or a node has, without what nodes report to the leader; `None` if there is none.
+        newest: Option<StatusReply>,
+        /// Whether each ingester answers, by address. Empty behind a gateway, where they can't be asked.
+        answers: BTreeMap<String, bool>,
+    },
+}
+
+/// The status that follows from the replicated state alone. `age` is the time since it was known to be current.
+pub fn status_without_leader(state: &ClusterState, age: Option<Duration>) -> StatusReply {
+    let nodes = state.nodes.iter().map(|(id, node)| meta::NodeStatus {
+        node: Some(wire::node_to_proto(*id, node)),
+        silent_ms: -1,
+        ..meta::NodeStatus::default()
+    });
+    let cluster = state.params.map(|params| meta::Cluster {
+        cluster_id: wire::id_to_proto(state.cluster_id),
+        params: Some(wire::params_to_proto(params)),
+        founders: state.founders.iter().map(|node| node.0).collect(),
+    });
+    StatusReply {
+        version: state.version,
+        cluster,
+        nodes: nodes.collect(),
+        shard_map: state.shard_map.as_deref().map(wire::shard_map_to_proto),
+        scrapers: Some(wire::scrapers_to_proto(&state.scrapers)),
+        block_count: state.blocks.len() as u64,
+        block_bytes: state.blocks.values().map(|block| block.size_bytes).sum(),
+        feature_level: level_of(state.feature_level),
+        age_ms: age.map(|age| age.as_millis() as i64),
+        ..StatusReply::default()
+    }
+}
+
+impl Client {
+    /// Whether the cluster has removed a node for good.
+    ///
+    /// # Errors
+    /// When no leader answered within `limit`.
+    pub async fn is_removed(&self, node: NodeId, limit: Duration) -> Result<bool, RpcError> {
+        let mut nodes = self.status(limit).await?.nodes.into_iter().filter_map(|status| status.node);
+        Ok(nodes.any(|known| known.node_id == node.0 && known.state() == meta::NodeState::Gone))
+    }
+
+    /// The status from the leader of meta. If that does not answer within `limit`, all nodes are asked for what they have, which
+    /// takes up to two more seconds.
+    ///
+    /// # Errors
+    /// If the request is rejected.
+    pub async fn known_status(&self, limit: Duration) -> Result<KnownStatus, RpcError> {
+        let is_direct = self.config.gateway.is_none();
+        if !is_direct || self.age().is_none_or(|age| age < LEADERLESS_AFTER) {
+            match self.status(limit).await {
+                Ok(status) => return Ok(KnownStatus::Current(status)),
+                Err(error) if error.kind == ErrorKind::Rejected => return Err(error),
+                Err(_) => {}
+            }
+        }
+        let state = self.state();
+        let mut newest = state.shard_map.is_some().then(|| status_without_leader(&state, self.age()));
+        let mut answers = BTreeMap::new();
+        // The first answers may name further nodes.
+        for _ in 0..if is_direct { 2 } else { 0 } {
+            let mut addresses = newest.as_ref().map_or_else(|| self.config.seeds.clone(), addresses_of);
+            addresses.retain(|address| !answers.contains_key(address));
+            let replies = join_all(addresses.iter().map(|address| self.status_at(address))).await;
+            for (address, reply) in addresses.into_iter().zip(replies) {
+                // A node without a replica of meta, or with an older binary, says that it does not lead.
+                let has_answered = !matches!(reply, Err(RpcError { kind: ErrorKind::Unknown, .. }));
+                answers.insert(address, has_answered);
+                match reply {
+                    Ok(reply) if reply.leader != 0 => return Ok(KnownStatus::Current(reply)),
+                    Ok(reply) if reply.shard_map.is_some() && is_newer(&reply, newest.as_ref()) => newest = Some(reply),
+                    _ => {}
+                }
+            }
+        }
+        Ok(KnownStatus::WithoutLeader { newest, answers })
+    }
+
+    /// The time since the state of this client was known to be current.
+    fn age(&self) -> Option<Duration> {
+        self.received_at.read().map(|at| self.config.clock.now().saturating_duration_since(at))
+    }
+
+    async fn status_at(&self, address: &str) -> Result<StatusReply, RpcError> {
+        let mut client = MetaClient::new(self.config.nodes.client_at(address)).max_decoding_message_size(MESSAGE_BYTES);
+        deadline(&self.config.clock, NODE_LIMIT, client.status(meta::StatusRequest { stale_ok: true })).await
+    }
+}
+
+/// The addresses of the nodes that are not removed.
+fn addresses_of(status: &StatusReply) -> Vec<String> {
+    let nodes = status.nodes.iter().filter_map(|status| status.node.as_ref());
+    nodes.filter(|node| node.state() != meta::NodeState::Gone).map(|node| node.address.clone()).collect()
+}
+
+/// Of equal versions, that of a node is preferred if it knows its age: it has the catalog, which a client may lack.
+fn is_newer(reply: &StatusReply, known: Option<&StatusReply>) -> bool {
+    known.is_none_or(|known| reply.version > known.version || reply.version == known.version && reply.age_ms.is_some())
+}
