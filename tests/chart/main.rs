@@ -56,7 +56,11 @@ fn check_configuration(config: &str) {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("prometheus.yml");
     std::fs::write(&file, config).unwrap();
-    let checked = Command::new(env!("CARGO_BIN_EXE_ringwood")).arg("check-config").arg(&file).output().unwrap();
+    let checked = Command::new(env!("CARGO_BIN_EXE_ringwood"))
+        .args(["check-config", "--syntax-only"])
+        .arg(&file)
+        .output()
+        .unwrap();
     let said = [checked.stdout, checked.stderr].concat();
     assert!(checked.status.success(), "{}\n{config}", String::from_utf8_lossy(&said));
 }

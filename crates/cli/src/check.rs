@@ -1,13 +1,17 @@
 //! `ringwood check-config`.
 
+mod references;
+
 use std::path::Path;
 use std::process::ExitCode;
 
 use crate::jobs::{ScrapeFeatures, job_of};
+use crate::server::features_of;
 use crate::settings;
+use references::Findings;
 
-/// Checks a configuration file as a server does at startup, and prints all errors.
-pub(crate) fn run(file: &Path) -> Result<ExitCode, String> {
+/// Checks a configuration file as a server does at startup, and the files that it refers to. Prints all errors.
+pub(crate) fn run(file: &Path, is_syntax_only: bool, features: &[String]) -> Result<ExitCode, String> {
     println!("Checking {}", file.display());
     let loaded = match settings::load(file) {
         Ok(loaded) => loaded,
@@ -29,8 +33,15 @@ pub(crate) fn run(file: &Path) -> Result<ExitCode, String> {
         job_of(scrape_config, ScrapeFeatures::default())
             .map_err(|error| format!("job {}: {error}", scrape_config.job_name))?;
     }
-    for notice in &loaded.notices {
-        println!("  WARNING: {notice}");
+    let findings =
+        if is_syntax_only { Findings::default() } else { Findings::of(&loaded, features_of(features).parse) };
+    for warning in loaded.notices.iter().map(ToString::to_string).chain(findings.warnings) {
+        println!("  WARNING: {warning}");
+    }
+    if !findings.mistakes.is_empty() {
+        findings.mistakes.iter().for_each(|mistake| println!("  {mistake}"));
+        println!("  FAILED: {} mistake(s)", findings.mistakes.len());
+        return Ok(ExitCode::FAILURE);
     }
     println!("  SUCCESS: {} is valid, {} scrape configuration(s)", file.display(), loaded.scrape_configs.len());
     Ok(ExitCode::SUCCESS)

@@ -38,10 +38,16 @@ pub(crate) struct Cli {
 /// The subcommands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Check if a configuration file is valid.
+    /// Check if a configuration file is valid, with its rule files, credentials, certificates and files of targets.
     CheckConfig {
         /// The configuration file.
         file: PathBuf,
+        /// Do not check the files that it refers to, which may exist only where the server runs.
+        #[arg(long)]
+        syntax_only: bool,
+        /// The features of the server, such as promql-experimental-functions, which its rules may use.
+        #[arg(long, value_delimiter = ',')]
+        enable_feature: Vec<String>,
     },
     /// Manage a cluster.
     #[command(mut_args(|arg| arg.global(true)))]

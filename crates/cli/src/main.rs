@@ -39,7 +39,9 @@ fn main() -> ExitCode {
     let cli = Cli::read();
     let outcome = match cli.command {
         None => server::run(cli.server),
-        Some(Command::CheckConfig { file }) => check::run(&file),
+        Some(Command::CheckConfig { file, syntax_only, enable_feature }) => {
+            check::run(&file, syntax_only, &enable_feature)
+        }
         Some(Command::Ctl(ctl)) => ctl::run(ctl),
         Some(Command::Tool(tool)) => tool::run(tool),
     };

@@ -1,5 +1,6 @@
 //! The server: starts, runs and stops the roles of a process.
 
+mod certificates;
 mod disk_usage;
 mod roles;
 mod scaling;
@@ -170,8 +171,11 @@ impl Running {
         let (rng, registry, tasks) = (Rng::from_entropy(), Registry::new(), Tasks::new());
         registry.register_process();
         let started = Timestamp(clock.wall_ms());
-        let net: Arc<dyn Net> =
-            if flags.is_single_process() { Arc::new(MemoryNet::default()) } else { flags.tls.net(&clock)? };
+        let net: Arc<dyn Net> = match (flags.is_single_process(), flags.tls.is_on()) {
+            (true, _) => Arc::new(MemoryNet::default()),
+            (false, true) => certificates::load_patiently(&clock, || flags.tls.net(&clock)).await?,
+            (false, false) => flags.tls.net(&clock)?,
+        };
         if !flags.is_single_process() && !flags.tls.is_on() {
             tracing::warn!("connections to other processes are plain text: set --cluster.tls-cert (SECURITY.md)");
         }
@@ -204,7 +208,7 @@ impl Running {
         }
         let client = roles::client(&process, ingester.as_deref())?;
         let gateway = roles::gateway(&process, &client).await?;
-        let security = roles::web_security(&process.flags)?;
+        let security = certificates::load_patiently(&process.clock, || roles::web_security(&process.flags)).await?;
         let querier = roles::querier(&process, &client, ingester.as_deref());
         let distributor = roles::distributor(&process, &client);
         let discovery = roles::discovery(&process);
@@ -406,7 +410,7 @@ fn connections(listener: Box<dyn Listener>) -> impl Stream<Item = Io> + Send {
     })
 }
 
-fn features_of(names: &[String]) -> Features {
+pub(crate) fn features_of(names: &[String]) -> Features {
     let mut features = Features { parse: ParseOptions::default(), ..Features::default() };
     for name in names {
         match name.as_str() {

@@ -65,9 +65,11 @@ struct SeenFile {
 
 /// Why a file has no groups.
 #[derive(Debug, thiserror::Error)]
-enum FileError {
+pub enum FileError {
+    /// It can't be read.
     #[error(transparent)]
     Unreadable(#[from] io::Error),
+    /// Its contents are invalid.
     #[error(transparent)]
     Wrong(#[from] GroupError),
 }
@@ -167,7 +169,7 @@ fn poll(patterns: &[PathBuf], stamps: &BTreeMap<PathBuf, Stamp>) -> Poll {
         for path in paths {
             match stamp(&path) {
                 Ok(stamp) => {
-                    let groups = (stamps.get(&path) != Some(&stamp)).then(|| read(&path));
+                    let groups = (stamps.get(&path) != Some(&stamp)).then(|| groups_in_file(&path));
                     poll.files.insert(path, SeenFile { stamp, groups });
                 }
                 // Removed since it was listed, or a broken link.
@@ -184,7 +186,11 @@ fn stamp(path: &Path) -> io::Result<Stamp> {
     Ok(Stamp { modified: metadata.modified().ok(), size_bytes: metadata.len() })
 }
 
-fn read(path: &Path) -> Result<Vec<TargetGroup>, FileError> {
+/// Reads the groups in a file: JSON or YAML, by its extension.
+///
+/// # Errors
+/// If it can't be read, or is invalid.
+pub fn groups_in_file(path: &Path) -> Result<Vec<TargetGroup>, FileError> {
     let bytes = fs::read(path)?;
     let name = path.to_string_lossy();
     let is_json = path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("json"));

@@ -30,6 +30,7 @@ pub use discoverer::{Context, Discovered, Discoverer, Groups, Mechanism};
 pub use dns::{DnsConfig, DnsRecordType};
 pub use docker::DockerConfig;
 pub use ec2::{AccessKey, Ec2Config};
+pub use file::{FileError, groups_in_file};
 pub use glob::matching_files;
 pub use group::{GroupError, TargetGroup, groups_from_json, groups_from_yaml};
 pub use kubernetes::{AttachMetadata, KubernetesConfig, KubernetesRole};
