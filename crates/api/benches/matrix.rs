@@ -117,7 +117,7 @@ impl Backend for Process {
         Box::pin(async { Ok(Targets::default()) })
     }
 
-    fn scrape_pools<'a>(&'a self, _: &'a TenantId) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
+    fn scrape_pools<'a>(&'a self, _: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 

@@ -28,7 +28,8 @@ pub type Features = BTreeMap<String, BTreeMap<String, bool>>;
 
 /// The data that a process provides to the API. Some of it may come from other processes.
 ///
-/// Methods with a default are optional: by default, the API responds like an empty Prometheus.
+/// Methods with a default are optional: by default, the API responds like an empty Prometheus. Where a tenant is optional, `None`
+/// stands for an operator, who sees what the process has of all tenants.
 pub trait Backend: Send + Sync + 'static {
     /// The storage of a tenant.
     fn queryable(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable>;
@@ -89,8 +90,8 @@ pub trait Backend: Send + Sync + 'static {
         r#"{"state":"off"}"#.to_owned()
     }
 
-    /// The Alertmanagers that this process sends alerts to.
-    fn alertmanagers(&self) -> Alertmanagers {
+    /// The Alertmanagers that this process sends the alerts of a tenant to.
+    fn alertmanagers(&self, _tenant: Option<&TenantId>) -> Alertmanagers {
         Alertmanagers::default()
     }
 
@@ -164,21 +165,22 @@ pub trait Backend: Send + Sync + 'static {
         Box::pin(async { None })
     }
 
-    /// The names of the scrape pools, in any order.
-    fn scrape_pools<'a>(&'a self, tenant: &'a TenantId) -> BoxFuture<'a, Result<Vec<String>, QueryError>>;
+    /// The names of the scrape pools of a tenant, in any order.
+    fn scrape_pools<'a>(&'a self, tenant: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>>;
 
-    /// The configuration of a scrape pool as YAML, without secrets; `None` if there is no such pool.
-    fn scrape_pool_config(&self, _tenant: &TenantId, _scrape_pool: &str) -> Option<String> {
+    /// The configuration of a scrape pool as YAML, without secrets; `None` if there is no such pool, or if it is also
+    /// that of another tenant.
+    fn scrape_pool_config(&self, _tenant: Option<&TenantId>, _scrape_pool: &str) -> Option<String> {
         None
     }
 
-    /// The relabelling rules of a scrape pool; `None` if there is no such pool.
-    fn relabel_rules(&self, _tenant: &TenantId, _scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
+    /// The relabelling rules of a scrape pool; `None` as for [`Self::scrape_pool_config`].
+    fn relabel_rules(&self, _tenant: Option<&TenantId>, _scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
         None
     }
 
-    /// The combined size of the heads.
-    fn head_stats<'a>(&'a self, _tenant: &'a TenantId) -> BoxFuture<'a, Result<Option<HeadStats>, QueryError>> {
+    /// The combined size of the heads, which have the series of all tenants.
+    fn head_stats(&self) -> BoxFuture<'_, Result<Option<HeadStats>, QueryError>> {
         Box::pin(async { Ok(None) })
     }
 

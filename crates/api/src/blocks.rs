@@ -10,6 +10,7 @@ use crate::answer::success;
 use crate::app::App;
 use crate::backend::BlockSize;
 use crate::caller::Caller;
+use crate::error::ApiError;
 use crate::json::{Json, ToJson};
 
 const HOUR_MS: i64 = 3_600_000;
@@ -17,9 +18,14 @@ const HOUR_MS: i64 = 3_600_000;
 const LENGTHS_MS: [i64; 4] = [2 * HOUR_MS, 24 * HOUR_MS, 7 * 24 * HOUR_MS, 28 * 24 * HOUR_MS];
 const PERIODS: i64 = 200;
 
-pub(crate) async fn over_time(State(app): State<Arc<App>>, caller: Caller) -> Response {
-    let blocks: Vec<BlockSize> = caller.tenants().flat_map(|tenant| app.backend.blocks(tenant)).collect();
-    success(periods(&blocks))
+pub(crate) async fn over_time(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
+    let mut blocks = Vec::new();
+    let keep = |found: Vec<BlockSize>| {
+        blocks.extend_from_slice(&found);
+        size_of_val(&*found)
+    };
+    caller.ask_each(&app, |tenant| Box::pin(std::future::ready(Ok(app.backend.blocks(tenant)))), keep).await?;
+    Ok(success(periods(&blocks)))
 }
 
 /// The blocks whose last sample is in a period.

@@ -3,16 +3,19 @@
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
+use futures::future::BoxFuture;
 use http::HeaderMap;
 use http::request::Parts;
 use model::{TenantId, quote};
-use series::{Consistency, Queryable};
+use series::{Budget, Consistency, QueryError, Queryable};
+use sha2::{Digest, Sha256};
 
 use crate::app::App;
+use crate::backend::Backend;
 use crate::error::ApiError;
 use crate::tenants::ManyTenants;
 
-const TENANT_HEADER: &str = "x-scope-orgid";
+pub(crate) const TENANT_HEADER: &str = "x-scope-orgid";
 const CONSISTENCY_HEADER: &str = "x-read-consistency";
 const PUSH_DOWN_HEADER: &str = "x-query-push-down";
 const START_TIMESTAMPS_HEADER: &str = "x-prometheus-use-start-timestamps";
@@ -24,6 +27,8 @@ pub(crate) struct Caller {
     pub(crate) tenant: TenantId,
     /// The other tenants whose data are queried.
     pub(crate) others: Vec<TenantId>,
+    /// Whether the request has no tenant header. Its tenant is then the default one.
+    pub(crate) is_operator: bool,
     pub(crate) consistency: Consistency,
     /// Whether storage may run aggregations itself.
     pub(crate) push_down: bool,
@@ -31,10 +36,24 @@ pub(crate) struct Caller {
     pub(crate) start_timestamps: String,
 }
 
+/// Whose a query is. A query of several tenants may say something about each, so it is not that of any one of them.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Owner {
+    One(TenantId),
+    /// A hash of their names, of which there may be thousands.
+    Several([u8; 32]),
+}
+
 impl<S: Sync> FromRequestParts<S> for Caller {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
+        let mut given = parts.headers.get_all(TENANT_HEADER).iter();
+        if given.next().is_some_and(|first| given.any(|other| other != first)) {
+            // One may be that of a client, and the other that of the proxy that is meant to limit it.
+            return Err(ApiError::bad_data("there are several different headers X-Scope-OrgID"));
+        }
+        let is_operator = !names_tenant(&parts.headers);
         let tenants = header(&parts.headers, TENANT_HEADER).unwrap_or(TenantId::DEFAULT.to_owned());
         let tenant = |name: &str| {
             let invalid = || ApiError::bad_data(format!("{} in header X-Scope-OrgID is no tenant", quote(name)));
@@ -60,7 +79,7 @@ impl<S: Sync> FromRequestParts<S> for Caller {
             }
         };
         let start_timestamps = header(&parts.headers, START_TIMESTAMPS_HEADER).unwrap_or_default();
-        Ok(Self { tenant, others, consistency, push_down, start_timestamps })
+        Ok(Self { tenant, others, is_operator, consistency, push_down, start_timestamps })
     }
 }
 
@@ -70,22 +89,85 @@ impl Caller {
         std::iter::once(&self.tenant).chain(&self.others)
     }
 
+    /// The tenant to which a route limits what it shows of the process; `None` for an operator, who sees all of it.
+    pub(crate) fn limited_to(&self) -> Option<&TenantId> {
+        (!self.is_operator).then_some(&self.tenant)
+    }
+
+    /// The tenants as a header names them.
+    pub(crate) fn names(&self) -> String {
+        self.tenants().map(TenantId::as_str).collect::<Vec<_>>().join("|")
+    }
+
+    /// The owner of this caller's queries.
+    pub(crate) fn owner(&self) -> Owner {
+        if self.others.is_empty() {
+            Owner::One(self.tenant.clone())
+        } else {
+            Owner::Several(Sha256::digest(self.names()).into())
+        }
+    }
+
+    /// Tells whether this caller may see the queries of an owner.
+    pub(crate) fn sees(&self) -> impl Fn(&Owner) -> bool {
+        let own = self.owner();
+        move |owner| match owner {
+            Owner::One(tenant) => *tenant == self.tenant || self.others.binary_search(tenant).is_ok(),
+            Owner::Several(_) => *owner == own,
+        }
+    }
+
     /// The storage to query.
     pub(crate) fn storage(&self, app: &App) -> Arc<dyn Queryable> {
-        self.combine(|tenant| app.backend.queryable(tenant, self.consistency))
+        self.combine(app, |backend, tenant, consistency| backend.queryable(tenant, consistency))
     }
 
     /// The same with the series of `remote_read` endpoints.
     pub(crate) fn storage_with_remote(&self, app: &App) -> Arc<dyn Queryable> {
-        self.combine(|tenant| app.backend.queryable_with_remote(tenant, self.consistency))
+        self.combine(app, |backend, tenant, consistency| backend.queryable_with_remote(tenant, consistency))
     }
 
-    fn combine(&self, storage: impl Fn(&TenantId) -> Arc<dyn Queryable>) -> Arc<dyn Queryable> {
+    fn combine(
+        &self,
+        app: &App,
+        storage: fn(&dyn Backend, &TenantId, Consistency) -> Arc<dyn Queryable>,
+    ) -> Arc<dyn Queryable> {
+        let (backend, consistency) = (app.backend.clone(), self.consistency);
         if self.others.is_empty() {
-            return storage(&self.tenant);
+            return storage(&*backend, &self.tenant, consistency);
         }
-        Arc::new(ManyTenants(self.tenants().map(|tenant| (tenant.clone(), storage(tenant))).collect()))
+        let storage = Box::new(move |tenant: &TenantId| storage(&*backend, tenant, consistency));
+        Arc::new(ManyTenants { tenants: self.tenants().cloned().collect(), storage })
     }
+
+    /// Asks for one tenant after the other, all within the time and the memory of one query. `keep` takes each answer, and
+    /// returns how many bytes of it stay in memory.
+    ///
+    /// # Errors
+    /// That of a tenant, or if a limit is exceeded.
+    pub(crate) async fn ask_each<'a, T>(
+        &'a self,
+        app: &App,
+        ask: impl Fn(&'a TenantId) -> BoxFuture<'a, Result<T, QueryError>>,
+        mut keep: impl FnMut(T) -> usize,
+    ) -> Result<(), QueryError> {
+        let asking = async move {
+            keep(ask(&self.tenant).await?);
+            let mut charge = Budget::new(app.config.query_memory.bytes()).charge(0, String::new)?;
+            for tenant in &self.others {
+                tokio::task::coop::consume_budget().await;
+                let bytes = keep(ask(tenant).await?);
+                charge.grow(bytes as u64, || format!("the answers for {} tenants", self.others.len() + 1))?;
+            }
+            Ok(())
+        };
+        app.in_time(asking).await
+    }
+}
+
+/// Whether a request is that of a tenant, and not that of an operator.
+pub(crate) fn names_tenant(headers: &HeaderMap) -> bool {
+    headers.contains_key(TENANT_HEADER)
 }
 
 /// The value of a header. Invalid UTF-8 is replaced with U+FFFD, which no valid value contains.

@@ -50,10 +50,11 @@ pub(crate) async fn status(State(app): State<Arc<App>>, caller: Caller, params: 
     let storage = caller.storage(&app);
     let range = TimeRange::inclusive(time.unwrap_or(app.now()).saturating_sub(SPAN), time.unwrap_or(Timestamp::MAX));
     let budget = Budget::new(app.config.query_memory.bytes());
-    let is_head = matchers.is_none() && time.is_none();
+    // The heads have the series of all tenants.
+    let is_head = caller.is_operator && matchers.is_none() && time.is_none();
     let counts = app.in_time(count(&*storage, matchers, range, &budget)).await?;
     let own = HeadStats { series: counts.series, label_pairs: counts.pairs(), ..HeadStats::default() };
-    let head = if is_head { app.in_time(app.backend.head_stats(&caller.tenant)).await? } else { None };
+    let head = if is_head { app.in_time(app.backend.head_stats()).await? } else { None };
     // Head statistics may lack the number of label pairs.
     let head = head.map_or(own, |head| HeadStats { label_pairs: head.label_pairs.max(own.label_pairs), ..head });
     Ok(success(Shown { head, counts, limit }))

@@ -28,6 +28,8 @@ pub(crate) enum ErrorKind {
     Internal,
     Unavailable,
     NotFound,
+    /// The route is not for the sender of the request.
+    Forbidden,
 }
 
 impl ApiError {
@@ -62,6 +64,7 @@ impl ErrorKind {
             Self::Internal => "internal",
             Self::Unavailable => "unavailable",
             Self::NotFound => "not_found",
+            Self::Forbidden => "forbidden",
         }
     }
 
@@ -74,6 +77,7 @@ impl ErrorKind {
             Self::Timeout => StatusCode::SERVICE_UNAVAILABLE,
             Self::Internal | Self::Unavailable => StatusCode::INTERNAL_SERVER_ERROR,
             Self::NotFound => StatusCode::NOT_FOUND,
+            Self::Forbidden => StatusCode::FORBIDDEN,
         }
     }
 }

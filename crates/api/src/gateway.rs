@@ -8,28 +8,62 @@ use axum::extract::{Path, RawQuery, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::{Request, StatusCode, header};
+use model::TenantId;
 use tower::ServiceExt;
 
 use crate::app::App;
+use crate::caller::{Caller, TENANT_HEADER};
 use crate::lifecycle::not_found;
 
 /// The largest page: the targets of a large scraper.
 const PAGE_BYTES: usize = 64 << 20;
-/// The pages that may be read: those that processes of a cluster ask each other for.
-const PAGES: [&str; 3] = ["api/v1/rules/objects", "api/v1/targets", "api/v1/targets/metadata"];
+/// The path for other tenants than the default one begins with this and their names. Older scrapers would ignore a header, and
+/// answer with the default tenant's targets; they do not know such a path.
+const OF_TENANTS: &str = "/tenants/";
 
-/// `/gateway/{scraper}/{path}`
-pub(crate) async fn page(
+/// `/gateway/{scraper}/api/v1/targets`
+pub(crate) async fn targets(
     State(app): State<Arc<App>>,
-    Path((key, path)): Path<(String, String)>,
+    caller: Caller,
+    Path(key): Path<String>,
     RawQuery(query): RawQuery,
 ) -> Response {
-    if !PAGES.contains(&path.as_str()) {
-        return not_found().await.into_response();
+    page(&app, &key, &of_tenants(&caller, "/api/v1/targets"), query).await
+}
+
+/// `/gateway/{scraper}/api/v1/targets/metadata`
+pub(crate) async fn target_metadata(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    Path(key): Path<String>,
+    RawQuery(query): RawQuery,
+) -> Response {
+    page(&app, &key, &of_tenants(&caller, "/api/v1/targets/metadata"), query).await
+}
+
+/// `/gateway/{scraper}/api/v1/rules/objects`
+pub(crate) async fn rule_objects(
+    State(app): State<Arc<App>>,
+    Path(key): Path<String>,
+    RawQuery(query): RawQuery,
+) -> Response {
+    page(&app, &key, "/api/v1/rules/objects", query).await
+}
+
+fn of_tenants(caller: &Caller, path: &str) -> String {
+    match caller.names().as_str() {
+        TenantId::DEFAULT => path.to_owned(),
+        names => format!("{OF_TENANTS}{names}{path}"),
     }
-    let path = format!("/{path}?{}", query.unwrap_or_default());
-    match app.backend.scraper_page(&key, &path).await {
+}
+
+async fn page(app: &App, key: &str, path: &str, query: Option<String>) -> Response {
+    match app.backend.scraper_page(key, &format!("{path}?{}", query.unwrap_or_default())).await {
         None => not_found().await.into_response(),
+        Some(Ok((404, _))) if path.starts_with(OF_TENANTS) => {
+            let why = "the scraper has an older version, which lists only the targets of the default tenant";
+            (StatusCode::BAD_GATEWAY, why).into_response()
+        }
         Some(Ok((status, body))) => {
             let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
             (status, [(header::CONTENT_TYPE, "application/json")], body).into_response()
@@ -42,7 +76,11 @@ pub(crate) async fn page(
 /// its gateway.
 pub async fn answer_to(router: Router, path: &str) -> (u16, Bytes) {
     let fail = |why: String| (StatusCode::INTERNAL_SERVER_ERROR.as_u16(), Bytes::from(why));
-    let request = match Request::get(path).body(Body::empty()) {
+    let request = match path.strip_prefix(OF_TENANTS).and_then(|rest| rest.split_once('/')) {
+        Some((tenants, path)) => Request::get(format!("/{path}")).header(TENANT_HEADER, tenants),
+        None => Request::get(path),
+    };
+    let request = match request.body(Body::empty()) {
         Ok(request) => request,
         Err(error) => return fail(error.to_string()),
     };

@@ -37,12 +37,21 @@ pub(crate) async fn metadata_of(
     metric: Option<&str>,
 ) -> Result<MetadataByMetric, QueryError> {
     let mut metadata = MetadataByMetric::new();
-    for tenant in caller.tenants() {
-        for (metric, found) in app.in_time(app.backend.metadata(tenant, metric)).await? {
-            metadata.entry(metric).or_default().extend(found);
+    let keep = |found: MetadataByMetric| {
+        let mut bytes = 0;
+        for (metric, found) in found {
+            let (name_bytes, known) = (metric.len(), metadata.entry(metric).or_default());
+            bytes += found.difference(known).map(|new| name_bytes + size_bytes(new)).sum::<usize>();
+            known.extend(found);
         }
-    }
+        bytes
+    };
+    caller.ask_each(app, |tenant| app.backend.metadata(tenant, metric), keep).await?;
     Ok(metadata)
+}
+
+fn size_bytes(metadata: &Metadata) -> usize {
+    size_of::<Metadata>() + metadata.help.len() + metadata.unit.len()
 }
 
 /// `/targets/metadata`
@@ -59,9 +68,13 @@ pub(crate) async fn of_targets(
     };
     let metric = Some(params.first("metric")).filter(|metric| !metric.is_empty());
     let mut found = Vec::new();
-    for tenant in caller.tenants() {
-        found.extend(app.in_time(app.backend.target_metadata(tenant, metric, scope(&params))).await?);
-    }
+    let keep = |own: Vec<TargetMetadata>| {
+        let bytes =
+            own.iter().map(|each| each.target.size_bytes() + each.metric.len() + size_bytes(&each.metadata)).sum();
+        found.extend(own);
+        bytes
+    };
+    caller.ask_each(&app, |tenant| app.backend.target_metadata(tenant, metric, scope(&params)), keep).await?;
     found.sort_unstable();
     let is_wanted =
         |found: &TargetMetadata| matchers.iter().all(|matcher: &Matcher| matcher.matches_labels(&found.target));

@@ -5,13 +5,13 @@ mod small;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::{RawQuery, State};
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::get;
 use http::{HeaderMap, StatusCode, Uri, header};
 
 use crate::app::App;
+use crate::route::Route;
 pub use assets::Asset;
 
 /// The paths of the application's pages.
@@ -35,15 +35,16 @@ pub(crate) const PAGES: [&str; 16] = [
 ];
 
 /// The routes of the pages and their parts.
-pub(crate) fn routes() -> Router<Arc<App>> {
-    let pages = PAGES.iter().fold(Router::new(), |routes, name| routes.route(&format!("/{name}"), get(page)));
-    pages
-        .route("/", get(home))
-        .route("/graph", get(graph))
-        .route("/assets/{name}", get(assets::asset))
-        .route("/favicon.ico", get(icon))
-        .route("/favicon.svg", get(icon))
-        .merge(small::routes())
+pub(crate) fn routes() -> impl Iterator<Item = Route> {
+    let pages = PAGES.iter().map(|name| Route::public(&format!("/{name}"), get(page)));
+    let others = [
+        Route::public("/", get(home)),
+        Route::public("/graph", get(graph)),
+        Route::public("/assets/{name}", get(assets::asset)),
+        Route::public("/favicon.ico", get(icon)),
+        Route::public("/favicon.svg", get(icon)),
+    ];
+    pages.chain(others).chain(small::routes())
 }
 
 async fn page(State(app): State<Arc<App>>, headers: HeaderMap, uri: Uri) -> Response {

@@ -65,7 +65,7 @@ pub(crate) async fn range(
 
 /// `GET /status/queries`: an extension of Prometheus' API.
 pub(crate) async fn list(State(app): State<Arc<App>>, caller: Caller) -> Response {
-    success(app.queries.list(&caller.tenant, app.clock.now()))
+    success(app.queries.list(&caller, app.clock.now()))
 }
 
 /// `DELETE /status/queries/{id}`
@@ -74,7 +74,7 @@ pub(crate) async fn cancel(
     caller: Caller,
     Path(id): Path<u64>,
 ) -> Result<Response, ApiError> {
-    if app.queries.cancel(id, &caller.tenant) {
+    if app.queries.cancel(id, &caller) {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
     Err(ApiError::new(ErrorKind::NotFound, format!("query {id} is not running")))
@@ -82,7 +82,7 @@ pub(crate) async fn cancel(
 
 /// `GET /status/metric_usage`: an extension of Prometheus' API.
 pub(crate) async fn metric_usage(State(app): State<Arc<App>>, caller: Caller) -> Response {
-    success(app.usage.of(&caller.tenant))
+    success(app.usage.of(&caller))
 }
 
 fn instant_request(app: &App, params: &Params) -> Result<QueryRequest, ApiError> {
@@ -135,7 +135,7 @@ async fn answer(
     let query = app.engine.prepare(request)?;
     let is_unlisted = params.is_set("unlisted")?;
     if !is_unlisted {
-        app.usage.count(query.expr(), &caller.tenant, app.now());
+        app.usage.count(query.expr(), &caller.owner(), app.now());
     }
     let start = app.clock.now();
     let estimate = if compares_costs { Some(cost::estimate(app, caller, &query, longest).await) } else { None };
@@ -207,7 +207,7 @@ async fn evaluate(
     }
     let (turn, waited) = app.gate.enter(&caller.tenant, &app.clock, limit, &app.metrics).await?;
     let running = app.backend.query_began(&logged.text, &caller.tenant);
-    let mut listed = app.queries.add(&logged.text, &caller.tenant, &app.clock);
+    let mut listed = app.queries.add(&logged.text, caller.owner(), &app.clock);
     listed.is_kept = !is_unlisted;
     let storage = caller.storage_with_remote(app);
     let left = limit.saturating_sub(waited);

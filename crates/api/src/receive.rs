@@ -1,12 +1,7 @@
 //! Requests with samples: what all receivers have in common.
 
-use std::sync::Arc;
-
-use axum::Router;
 use axum::body::Body;
-use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{post, put};
 use bytes::{Bytes, BytesMut};
 use http::{StatusCode, header};
 use http_body_util::BodyExt;
@@ -18,8 +13,6 @@ use crate::app::App;
 use crate::backend::WriteError;
 use crate::caller::Caller;
 use crate::lifecycle::failure;
-use crate::own_origin::own_origin;
-use crate::{influx, pushgateway};
 
 /// The memory for all requests that are being received. A sender repeats a request that is refused because of it.
 pub(crate) const RECEIVING_BYTES: u64 = 512 << 20;
@@ -27,20 +20,6 @@ pub(crate) const RECEIVING_BYTES: u64 = 512 << 20;
 const OVERLOAD_BYTES: u64 = RECEIVING_BYTES / 2;
 /// After how many seconds a sender should repeat a request that was refused because of too much load.
 const RETRY_AFTER_SECONDS: &str = "5";
-
-/// The routes of receivers outside of the API.
-pub(crate) fn routes(app: &App) -> Router<Arc<App>> {
-    let mut routes = Router::new();
-    if app.config.influx_is_enabled {
-        routes = routes.route("/write", post(influx::write)).route("/api/v2/write", post(influx::write));
-        routes = routes.route("/query", post(influx::query));
-    }
-    if app.config.pushgateway_is_enabled {
-        let group = put(pushgateway::replace).post(pushgateway::merge).delete(pushgateway::delete);
-        routes = routes.route("/metrics/{*group}", group);
-    }
-    routes.layer(from_fn(own_origin))
-}
 
 /// The response to a request that is not accepted.
 pub(crate) fn refuse(refusal: Refusal) -> Response {

@@ -11,10 +11,14 @@ use receiver::{Counts, Faults, Protocol, Received, Refusal, read_remote_write};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::lifecycle::{failure, no_remote_write};
+use crate::other_cluster;
 use crate::receive::{read_body, refuse, store, tenant_of};
 
 /// `/write`
 pub(crate) async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, body: Body) -> Response {
+    if other_cluster::is_own(&app, &headers) {
+        return other_cluster::refuse(body).await;
+    }
     if !app.config.remote_write_is_enabled {
         return no_remote_write().await;
     }

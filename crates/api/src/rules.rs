@@ -61,19 +61,22 @@ pub(crate) async fn backfill(
 }
 
 /// `/alertmanagers`
-pub(crate) async fn alertmanagers(State(app): State<Arc<App>>) -> Response {
-    success(app.backend.alertmanagers())
+pub(crate) async fn alertmanagers(State(app): State<Arc<App>>, caller: Caller) -> Response {
+    success(app.backend.alertmanagers(caller.limited_to()))
 }
 
 async fn all(app: &App, caller: &Caller, params: &Params) -> Result<(RuleGroups, Annotations), ApiError> {
     let mut all = RuleGroups::default();
-    for tenant in caller.tenants() {
-        let found = app.in_time(app.backend.rule_groups(tenant, scope(params))).await?;
+    let keep = |found: RuleGroups| {
+        let rules = found.groups.iter().flat_map(|group| &group.rules);
+        let bytes = rules.map(|rule| size_of::<Rule>() + rule.query.len()).sum();
         all.groups.extend(found.groups);
         all.warnings.extend(found.warnings);
-    }
-    all.warnings.sort_unstable();
-    all.warnings.dedup();
+        all.warnings.sort_unstable();
+        all.warnings.dedup();
+        bytes
+    };
+    caller.ask_each(app, |tenant| app.backend.rule_groups(tenant, scope(params)), keep).await?;
     let mut annotations = Annotations::default();
     std::mem::take(&mut all.warnings).into_iter().for_each(|warning| annotations.warn(warning));
     Ok((all, annotations))

@@ -10,10 +10,21 @@ use model::Timestamp;
 use crate::answer::success;
 use crate::app::App;
 use crate::backend::{BuildInfo, Notice, RuntimeInfo};
+use crate::caller::Caller;
 use crate::error::{ApiError, ErrorKind};
 use crate::json::{Json, Raw, ToJson, to_bytes};
 use crate::params::rfc3339;
 use crate::targets::Yaml;
+
+/// How the names of the flags begin that tenants see: those that say what a client can do. Others have names and addresses.
+const FLAGS_FOR_TENANTS: [&str; 6] = [
+    "query.",
+    "web.enable-",
+    "enable-feature",
+    "storage.tsdb.retention.",
+    "rules.enable-backfill",
+    "alertmanager.renew-silences",
+];
 
 /// `/status/config`
 pub(crate) async fn config(State(app): State<Arc<App>>) -> Response {
@@ -21,13 +32,18 @@ pub(crate) async fn config(State(app): State<Arc<App>>) -> Response {
 }
 
 /// `/status/flags`
-pub(crate) async fn flags(State(app): State<Arc<App>>) -> Response {
-    success(Texts(app.backend.flags().into_iter().collect()))
+pub(crate) async fn flags(State(app): State<Arc<App>>, caller: Caller) -> Response {
+    let is_shown = |name: &str| caller.is_operator || FLAGS_FOR_TENANTS.iter().any(|start| name.starts_with(start));
+    success(Texts(app.backend.flags().into_iter().filter(|(name, _)| is_shown(name)).collect()))
 }
 
-/// `/status/runtimeinfo`
-pub(crate) async fn runtime_info(State(app): State<Arc<App>>) -> Response {
-    success(Runtime { info: app.backend.runtime_info(), server_time: rfc3339(app.now()) })
+/// `/status/runtimeinfo`. Tenants do not see where the process runs, nor its load.
+pub(crate) async fn runtime_info(State(app): State<Arc<App>>, caller: Caller) -> Response {
+    let mut info = app.backend.runtime_info();
+    if !caller.is_operator {
+        info = RuntimeInfo { working_directory: String::new(), hostname: String::new(), task_count: 0, ..info };
+    }
+    success(Runtime { info, server_time: rfc3339(app.now()) })
 }
 
 /// `/status/buildinfo`
@@ -60,9 +76,10 @@ pub(crate) async fn cluster(State(app): State<Arc<App>>) -> Result<Response, Api
 }
 
 /// `/notifications`
-pub(crate) async fn notifications(State(app): State<Arc<App>>) -> Response {
+pub(crate) async fn notifications(State(app): State<Arc<App>>, caller: Caller) -> Response {
     let now = app.now();
-    let notices = app.backend.notices().await;
+    let mut notices = app.backend.notices().await;
+    notices.retain(|notice| caller.is_operator || notice.is_public);
     success(notices.into_iter().map(|notice| Shown { notice, now }).collect::<Vec<_>>())
 }
 

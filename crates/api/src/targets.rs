@@ -2,6 +2,7 @@
 
 mod relabel_steps;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -21,6 +22,9 @@ pub(crate) use relabel_steps::relabel_steps;
 /// Go's format of the zero time.
 pub(crate) const NO_TIME: &str = "0001-01-01T00:00:00Z";
 
+/// The warning for tenants, who do not see the names and addresses of scrapers.
+const SILENT_SCRAPERS: &str = "some scrapers did not answer, so targets may be missing";
+
 /// `/targets`
 pub(crate) async fn list(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let pool = Some(params.first("scrapePool")).filter(|pool| !pool.is_empty());
@@ -32,20 +36,30 @@ pub(crate) async fn list(State(app): State<Arc<App>>, caller: Caller, params: Pa
         _ => return Ok(success(Shown { targets: Targets::default(), states: TargetStates::Active })),
     };
     let mut targets = Targets::default();
-    for tenant in caller.tenants() {
-        let found = app.in_time(app.backend.targets(tenant, states, pool, scope(&params))).await?;
+    let mut warnings = BTreeSet::new();
+    let keep = |found: Targets| {
+        let active =
+            found.active.iter().map(|it| size_of_val(it) + it.discovered_labels.size_bytes() + it.labels.size_bytes());
+        let bytes =
+            active.chain(found.dropped.iter().map(|it| size_of_val(it) + it.discovered_labels.size_bytes())).sum();
         targets.active.extend(found.active);
         targets.dropped.extend(found.dropped);
-        targets.dropped_counts.extend(found.dropped_counts);
-        targets.warnings.extend(found.warnings);
-    }
+        for (pool, count) in found.dropped_counts {
+            *targets.dropped_counts.entry(pool).or_default() += count;
+        }
+        warnings.extend(found.warnings);
+        match caller.is_operator {
+            true => warnings.extend(found.silent_scrapers),
+            false => warnings.extend(found.silent_scrapers.first().map(|_| SILENT_SCRAPERS.to_owned())),
+        }
+        bytes
+    };
+    caller.ask_each(&app, |tenant| app.backend.targets(tenant, states, pool, scope(&params)), keep).await?;
     if !params.is_set("owners")? {
         targets.active.iter_mut().for_each(|target| target.owner = None);
     }
-    targets.warnings.sort_unstable();
-    targets.warnings.dedup();
     let mut annotations = Annotations::default();
-    std::mem::take(&mut targets.warnings).into_iter().for_each(|warning| annotations.warn(warning));
+    warnings.into_iter().for_each(|warning| annotations.warn(warning));
     Ok(success_with(Shown { targets, states }, &annotations))
 }
 
@@ -56,9 +70,14 @@ pub(crate) fn scope(params: &Params) -> Scope {
 
 /// `/scrape_pools`
 pub(crate) async fn pools(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
-    let mut pools = app.in_time(app.backend.scrape_pools(&caller.tenant)).await?;
-    pools.sort_unstable();
-    Ok(success(Pools(pools)))
+    let mut pools = BTreeSet::new();
+    let keep = |found: Vec<String>| {
+        let bytes = found.iter().filter(|pool| !pools.contains(*pool)).map(String::len).sum();
+        pools.extend(found);
+        bytes
+    };
+    caller.ask_each(&app, |tenant| app.backend.scrape_pools((!caller.is_operator).then_some(tenant)), keep).await?;
+    Ok(success(Pools(pools.into_iter().collect())))
 }
 
 /// `/scrape_pools/config`
@@ -71,7 +90,7 @@ pub(crate) async fn pool_config(
     if pool.is_empty() {
         return Err(ApiError::bad_data("no scrapePool parameter provided"));
     }
-    let yaml = app.backend.scrape_pool_config(&caller.tenant, pool).ok_or_else(|| unknown_pool(pool))?;
+    let yaml = app.backend.scrape_pool_config(caller.limited_to(), pool).ok_or_else(|| unknown_pool(pool))?;
     Ok(success(Yaml(yaml)))
 }
 

@@ -4,28 +4,38 @@
 
 use std::sync::Arc;
 
-use futures::future::{BoxFuture, try_join_all};
-use futures::{FutureExt, StreamExt};
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use model::{Labels, LabelsBuilder, METRIC_NAME, MatchOp, Matcher, TenantId};
 use series::{
-    Budget, ExemplarQuery, LabelQuery, QueryError, Queryable, Select, Series, SeriesExemplars, SeriesStream, Texts,
-    merge,
+    Budget, Charge, ExemplarQuery, LabelQuery, QueryError, Queryable, Select, Series, SeriesExemplars, SeriesStream,
+    Texts, merge,
 };
 
 /// The label with the tenant of a series.
 const TENANT: &str = "__tenant_id__";
 /// The name that a label of this name gets, which a series may have had before.
 const ORIGINAL: &str = "original___tenant_id__";
+/// How many tenants are asked at a time. Each asks all shards, which takes memory that no budget counts.
+const AT_ONCE: usize = 8;
+/// With more tenants than that, this much of each response is read ahead. Most end within it, and free their requests.
+const READ_AHEAD_BYTES: u64 = 64 << 10;
+/// What is charged for the requests of a response that stays open.
+const OPEN_RESPONSE_BYTES: u64 = 128 << 10;
 
 /// The storage of several tenants as one.
-pub(crate) struct ManyTenants(pub(crate) Vec<Tenant>);
+pub(crate) struct ManyTenants {
+    /// In ascending order.
+    pub(crate) tenants: Vec<TenantId>,
+    pub(crate) storage: StorageOf,
+}
 
-/// A tenant and its storage.
-pub(crate) type Tenant = (TenantId, Arc<dyn Queryable>);
+/// Makes the storage of a tenant.
+type StorageOf = Box<dyn Fn(&TenantId) -> Arc<dyn Queryable> + Send + Sync>;
 
 impl ManyTenants {
     /// The tenants that pass the matchers of the label, and the other matchers.
-    fn split(&self, matchers: &[Matcher]) -> (Vec<&Tenant>, Arc<[Matcher]>) {
+    fn split(&self, matchers: &[Matcher]) -> (Vec<TenantId>, Arc<[Matcher]>) {
         let (of_tenant, mut others): (Vec<Matcher>, Vec<Matcher>) =
             matchers.iter().cloned().partition(|matcher| matcher.name() == TENANT);
         if !of_tenant.is_empty() && others.iter().all(Matcher::matches_empty) {
@@ -33,25 +43,73 @@ impl ManyTenants {
             others.extend(Matcher::new(MatchOp::NotEqual, METRIC_NAME, ""));
         }
         let passes = |tenant: &TenantId| of_tenant.iter().all(|matcher| matcher.matches(tenant.as_str()));
-        (self.0.iter().filter(|(tenant, _)| passes(tenant)).collect(), others.into())
+        (self.tenants.iter().filter(|tenant| passes(tenant)).cloned().collect(), others.into())
     }
 
-    /// The union of what each tenant's storage returns.
-    async fn texts<'a, F>(
-        &'a self,
-        query: LabelQuery,
-        ask: impl Fn(&'a dyn Queryable, LabelQuery) -> F,
-    ) -> Result<Texts, QueryError>
-    where
-        F: Future<Output = Result<Texts, QueryError>>,
-    {
-        let (tenants, matchers) = self.split(&query.matchers);
-        let limit = query.limit;
-        let asked = tenants
-            .into_iter()
-            .map(|(_, storage)| ask(&**storage, LabelQuery { matchers: matchers.clone(), ..query.clone() }));
-        Ok(Texts::union(try_join_all(asked).await?, limit))
+    /// The series of a tenant, with its label.
+    async fn series_of(&self, tenant: TenantId, select: Select, budget: &Budget) -> Result<SeriesStream, QueryError> {
+        let series = (self.storage)(&tenant).select(select, budget).await?;
+        let named = move |series: Series| Series { labels: with_tenant(&series.labels, &tenant), ..series };
+        Ok(series.map_ok(move |batch| batch.into_iter().map(&named).collect()).boxed())
     }
+
+    /// The label names of a tenant, or its values of the label `name`.
+    async fn texts_of(&self, tenant: TenantId, name: Option<&str>, query: LabelQuery) -> Result<Texts, QueryError> {
+        let storage = (self.storage)(&tenant);
+        match name {
+            None => storage.label_names(query).await,
+            Some(TENANT) => {
+                let names = storage.label_names(LabelQuery { limit: 1, ..query }).await?;
+                Ok((!names.is_empty()).then_some(tenant.as_str()).into_iter().collect())
+            }
+            Some(name) => storage.label_values(name, query).await,
+        }
+    }
+
+    /// The union of [`Self::texts_of`] all tenants.
+    async fn texts(&self, name: Option<&str>, query: LabelQuery) -> Result<Texts, QueryError> {
+        let (tenants, matchers) = self.split(&query.matchers);
+        let query = LabelQuery { matchers, ..query };
+        let asked = stream::iter(tenants).map(|tenant| self.texts_of(tenant, name, query.clone()));
+        let mut asked = asked.buffer_unordered(AT_ONCE).boxed();
+        let (mut found, mut added_bytes) = (vec![Texts::default()], 0);
+        while let Some(texts) = asked.try_next().await? {
+            added_bytes += texts.size_bytes();
+            found.push(texts);
+            // Tenants have many strings in common. Uniting them at each doubling keeps the work linear.
+            if added_bytes >= found[0].size_bytes() {
+                (found, added_bytes) = (vec![Texts::union(found, query.limit)], 0);
+                query.charge(&query.budget(), &found[0])?;
+            }
+        }
+        Ok(Texts::union(found, query.limit))
+    }
+}
+
+/// Reads the beginning of a response, and charges it until it is consumed. `None`: the response is empty.
+async fn read_ahead(
+    mut series: SeriesStream,
+    budget: &Budget,
+    tenants: usize,
+) -> Result<Option<SeriesStream>, QueryError> {
+    let what = || format!("the responses for {tenants} tenants");
+    let (mut read, mut charge) = (Vec::new(), budget.charge(0, what)?);
+    while charge.bytes() < READ_AHEAD_BYTES {
+        let Some(batch) = series.try_next().await? else {
+            return Ok((!read.is_empty()).then(|| charged(stream::iter([Ok(read)]).boxed(), charge)));
+        };
+        charge.grow(batch.iter().map(Series::size_bytes).sum::<usize>() as u64, what)?;
+        read.extend(batch);
+    }
+    let rest = charged(series, budget.charge(OPEN_RESPONSE_BYTES, what)?);
+    Ok(Some(charged(stream::iter([Ok(read)]).boxed(), charge).chain(rest).boxed()))
+}
+
+/// Keeps a charge until the end of a stream.
+fn charged(series: SeriesStream, charge: Charge) -> SeriesStream {
+    let next =
+        |(mut series, charge): (SeriesStream, Charge)| async move { Some((series.next().await?, (series, charge))) };
+    stream::unfold((series, charge), next).fuse().boxed()
 }
 
 /// The labels of a series with its tenant.
@@ -68,14 +126,16 @@ impl Queryable for ManyTenants {
         let budget = budget.clone();
         async move {
             let (tenants, matchers) = self.split(&select.matchers);
-            let selected = tenants.into_iter().map(async |(tenant, storage)| {
+            let (count, budget) = (tenants.len(), &budget);
+            let selected = stream::iter(tenants).map(|tenant| {
                 let select = Select { matchers: matchers.clone(), ..select.clone() };
-                let (stream, tenant) = (storage.select(select, &budget).await?, tenant.clone());
-                let named = move |series: Series| Series { labels: with_tenant(&series.labels, &tenant), ..series };
-                let stream = stream.map(move |batch| Ok(batch?.into_iter().map(&named).collect()));
-                Ok::<_, QueryError>(stream.boxed())
+                async move {
+                    let series = self.series_of(tenant, select, budget).await?;
+                    if count <= AT_ONCE { Ok(Some(series)) } else { read_ahead(series, budget, count).await }
+                }
             });
-            Ok(merge(try_join_all(selected).await?))
+            let selected: Vec<_> = selected.buffer_unordered(AT_ONCE).boxed().try_collect().await?;
+            Ok(merge(selected.into_iter().flatten().collect()))
         }
         .boxed()
     }
@@ -83,7 +143,7 @@ impl Queryable for ManyTenants {
     fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
         async move {
             let limit = query.limit;
-            let found = self.texts(query, |storage, query| storage.label_names(query)).await?;
+            let found = self.texts(None, query).await?;
             if found.is_empty() {
                 return Ok(found);
             }
@@ -94,21 +154,7 @@ impl Queryable for ManyTenants {
 
     fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
         let name = name.to_owned();
-        async move {
-            if name != TENANT {
-                let name = name.as_str();
-                return self.texts(query, |storage, query| storage.label_values(name, query)).await;
-            }
-            let (tenants, matchers) = self.split(&query.matchers);
-            let found = tenants.into_iter().map(async |(tenant, storage)| {
-                let query = LabelQuery { matchers: matchers.clone(), limit: 1, ..query.clone() };
-                let is_there = !storage.label_names(query).await?.is_empty();
-                Ok::<_, QueryError>(is_there.then(|| tenant.as_str().to_owned()))
-            });
-            let found = try_join_all(found).await?;
-            Ok(found.into_iter().flatten().collect::<Texts>().cut(query.limit))
-        }
-        .boxed()
+        async move { self.texts(Some(&name), query).await }.boxed()
     }
 
     fn exemplars(
@@ -118,8 +164,8 @@ impl Queryable for ManyTenants {
     ) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
         let budget = budget.clone();
         async move {
-            let mut all = Vec::new();
-            for (tenant, storage) in &self.0 {
+            let (mut all, mut charge) = (Vec::new(), budget.charge(0, String::new)?);
+            for tenant in &self.tenants {
                 let selectors = query.selectors.iter().filter(|selector| {
                     let mut of_tenant = selector.iter().filter(|matcher| matcher.name() == TENANT);
                     of_tenant.all(|matcher| matcher.matches(tenant.as_str()))
@@ -131,8 +177,10 @@ impl Queryable for ManyTenants {
                 if selectors.is_empty() {
                     continue;
                 }
-                let found =
-                    storage.exemplars(ExemplarQuery { selectors: selectors.into(), ..query.clone() }, &budget).await?;
+                let query = ExemplarQuery { selectors: selectors.into(), ..query.clone() };
+                let found = (self.storage)(tenant).exemplars(query, &budget).await?;
+                let bytes: usize = found.iter().map(SeriesExemplars::size_bytes).sum();
+                charge.grow(bytes as u64, || "exemplars".to_owned())?;
                 all.extend(found.into_iter().map(|found| {
                     let labels = with_tenant(&found.labels, tenant);
                     SeriesExemplars { labels, ..found }

@@ -4,6 +4,7 @@ mod alertmanager;
 mod backfill;
 mod links;
 mod notices;
+mod pools;
 mod rules;
 mod write;
 
@@ -13,9 +14,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use api::{
-    ActiveTarget, AlertmanagerRequest, Alertmanagers, Backend, Backfilled, BlockSize, DroppedTarget, Features,
-    HeadStats, Health, MetadataByMetric, NotReady, Notice, QueryCeilings, QueryLog, RuleGroups, RuntimeInfo, Scope,
-    TargetMetadata, TargetStates, Targets, WriteError,
+    ActiveTarget, AlertmanagerRequest, Alertmanagers, Backend, Backfilled, BlockSize, Features, HeadStats, Health,
+    MetadataByMetric, NotReady, Notice, QueryCeilings, QueryLog, RuleGroups, RuntimeInfo, Scope, TargetMetadata,
+    TargetStates, Targets, WriteError,
 };
 use bucket::Bucket;
 use bytes::Bytes;
@@ -44,6 +45,8 @@ use crate::sources::{no_storage, not_a_querier};
 
 /// The timeout of a status request to meta.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
+/// How long pages and `ctl` wait for the leader of meta, before they get what is known without it.
+const LEADER_LIMIT: Duration = Duration::from_secs(2);
 
 /// The parts of this process. Roles that it does not have are `None`.
 pub(crate) struct Parts {
@@ -125,12 +128,12 @@ impl Backend for Parts {
             if scope == Scope::Cluster {
                 let ask = |address: String| async move { self.peers.targets(&address, tenant, states).await };
                 let (answers, silent) = self.ask_others(|id| self.is_other_scraper(id), ask).await;
-                all.warnings.extend(silent);
+                all.silent_scrapers.extend(silent);
                 let state = self.client.state();
                 let silent_rings =
                     state.scrapers.rings().filter(|(name, ring)| name.is_named() && ring.members.is_empty());
                 let silent_rings = silent_rings.filter(|(name, _)| !is_reserved(name.as_str()));
-                all.warnings.extend(silent_rings.map(|(name, _)| format!("ring {name} has no scraper")));
+                all.silent_scrapers.extend(silent_rings.map(|(name, _)| format!("ring {name} has no scraper")));
                 for others in answers {
                     all.active.extend(others.active);
                     all.warnings.extend(others.warnings);
@@ -162,8 +165,9 @@ impl Backend for Parts {
         self.settings.offering.answer(known)
     }
 
-    fn alertmanagers(&self) -> Alertmanagers {
-        let found = self.settings.ruling().map(|ruling| ruling.notifier.alertmanagers());
+    fn alertmanagers(&self, tenant: Option<&TenantId>) -> Alertmanagers {
+        let ruling = tenant.map_or(self.settings.ruling(), |tenant| self.ruling_of(tenant).ok());
+        let found = ruling.map(|ruling| ruling.notifier.alertmanagers());
         found
             .map_or_else(Alertmanagers::default, |found| Alertmanagers { active: found.active, dropped: found.dropped })
     }
@@ -218,16 +222,12 @@ impl Backend for Parts {
         async move { Some(self.gateway.as_ref()?.pages().get(key, path).await) }.boxed()
     }
 
-    fn scrape_pools<'a>(&'a self, _: &'a TenantId) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
-        let loaded = self.settings.current();
-        let names = loaded.scrape_configs.iter().map(|config| config.job_name.clone()).collect();
-        async move { Ok(names) }.boxed()
+    fn scrape_pools<'a>(&'a self, tenant: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
+        self.pool_names(tenant).boxed()
     }
 
-    fn scrape_pool_config(&self, _: &TenantId, scrape_pool: &str) -> Option<String> {
-        let loaded = self.settings.current();
-        let config = loaded.scrape_configs.iter().find(|config| config.job_name == scrape_pool)?;
-        Some(config.to_yaml())
+    fn scrape_pool_config(&self, tenant: Option<&TenantId>, scrape_pool: &str) -> Option<String> {
+        Some(self.pool_config(tenant, scrape_pool)?.to_yaml())
     }
 
     fn target_metadata<'a>(
@@ -249,9 +249,8 @@ impl Backend for Parts {
         .boxed()
     }
 
-    fn relabel_rules(&self, _: &TenantId, scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
-        let loaded = self.settings.current();
-        let config = loaded.scrape_configs.iter().find(|config| config.job_name == scrape_pool)?;
+    fn relabel_rules(&self, tenant: Option<&TenantId>, scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
+        let config = self.pool_config(tenant, scrape_pool)?;
         let rules = config::relabel::compile(&config.relabel_configs, config.names());
         Some(rules.expect("the configuration was checked when it was loaded"))
     }
@@ -260,12 +259,13 @@ impl Backend for Parts {
         features(&self.flags)
     }
 
-    fn head_stats<'a>(&'a self, _: &'a TenantId) -> BoxFuture<'a, Result<Option<HeadStats>, QueryError>> {
+    fn head_stats(&self) -> BoxFuture<'_, Result<Option<HeadStats>, QueryError>> {
         async move {
             let status = self.client.status(STATUS_LIMIT).await;
             let status = status.map_err(|error| QueryError::Unavailable(error.message))?;
+            let status = ClusterStatus::from(&status);
             let replicas = status.nodes.iter().flat_map(|node| &node.replicas);
-            let series = replicas.filter(|replica| replica.is_leader).map(|replica| replica.series_count).sum();
+            let series = replicas.filter(|replica| replica.is_leader).map(|replica| replica.series).sum();
             Ok(Some(HeadStats { series, ..HeadStats::default() }))
         }
         .boxed()
@@ -346,9 +346,8 @@ impl Backend for Parts {
 
     fn cluster_status(&self) -> BoxFuture<'_, Result<String, QueryError>> {
         async {
-            let status = self.client.status(STATUS_LIMIT).await;
-            let status = status.map_err(|error| QueryError::Unavailable(format!("meta: {error}")))?;
-            let mut status = ClusterStatus::from(&status);
+            let status = ClusterStatus::load(&self.client, LEADER_LIMIT).await;
+            let mut status = status.map_err(|error| QueryError::Unavailable(format!("meta: {error}")))?;
             if !self.flags.tls.is_on() && !self.flags.is_single_process() {
                 let warning = "this process has no certificate, so its connections to other processes are plain text";
                 status.warnings.push(format!("{warning}: see SECURITY.md"));
@@ -362,19 +361,17 @@ impl Backend for Parts {
 impl Parts {
     /// The targets that this process scrapes.
     fn own_targets(&self, tenant: &TenantId, states: TargetStates) -> Targets {
-        let mut targets = Targets { warnings: self.settings.rejected_monitors(), ..Targets::default() };
+        let mut targets = Targets::default();
+        if *tenant == self.flags.scrape_tenant {
+            targets.warnings = self.settings.rejected_monitors();
+        }
         let Some(scraper) = self.settings.scraper() else { return targets };
         for pool in scraper.targets() {
             if states.has_active() {
                 targets.active.extend(active_of(&pool, tenant, &self.external_url, &self.scraper));
             }
-            // Relabelling was not finished for dropped targets, so they belong to the tenant of the scraper.
-            if states.has_dropped() && *tenant == self.flags.scrape_tenant {
-                targets.dropped_counts.insert(pool.scrape_pool.clone(), pool.dropped_count as u64);
-                targets.dropped.extend(pool.dropped.into_iter().map(|discovered_labels| DroppedTarget {
-                    discovered_labels,
-                    scrape_pool: pool.scrape_pool.clone(),
-                }));
+            if states.has_dropped() {
+                pools::add_dropped(pool, tenant, &self.flags.scrape_tenant, &mut targets);
             }
         }
         targets

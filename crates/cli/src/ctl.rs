@@ -38,6 +38,14 @@ impl CommandOutput {
     fn good(data: Value, text: impl Into<String>) -> Self {
         Self { data, text: text.into(), is_good: true }
     }
+
+    /// Scripts must not take the last known state for the current one.
+    fn failed_if_stale(mut self, status: &ClusterStatus) -> Self {
+        if let Some(why) = status.staleness() {
+            (self.data["error"], self.is_good) = (why.into(), false);
+        }
+        self
+    }
 }
 
 /// Runs a command.
@@ -69,15 +77,17 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput, String> {
                 if wait { cluster::status_with_leaders(&place).await? } else { cluster::status(&place).await? };
             let text = status::text_of(&status);
             let is_good = !wait || status.leaderless().is_empty();
-            Ok(CommandOutput { data: status.to_json(), text, is_good })
+            Ok(CommandOutput { data: status.to_json(), text, is_good }.failed_if_stale(&status))
         }
         CtlCommand::Nodes => {
             let status = cluster::status(&place).await?;
-            Ok(CommandOutput::good(json!({"nodes": status.to_json()["nodes"]}), status::nodes_text(&status)))
+            let text = status::staleness_text(&status) + &status::nodes_text(&status);
+            Ok(CommandOutput::good(json!({"nodes": status.to_json()["nodes"]}), text).failed_if_stale(&status))
         }
         CtlCommand::Shards => {
             let status = cluster::status(&place).await?;
-            Ok(CommandOutput::good(status::shards_of(&status), status::shards_text(&status)))
+            let text = status::staleness_text(&status) + &status::shards_text(&status);
+            Ok(CommandOutput::good(status::shards_of(&status), text).failed_if_stale(&status))
         }
         CtlCommand::Drain { node, cancel } => {
             orders::drain(&Cluster::connect(&place).await?, NodeId(node), cancel, output).await

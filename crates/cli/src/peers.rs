@@ -26,6 +26,14 @@ pub(crate) struct Peers {
     client: HttpClient,
 }
 
+/// Why a request to another process failed.
+pub(crate) enum PeerError {
+    /// There was no response, or none that can be read.
+    NoAnswer(String),
+    /// The process answered with this status and body.
+    Status(StatusCode, String),
+}
+
 impl Peers {
     /// # Errors
     /// If the configuration file or the settings in it are invalid.
@@ -97,8 +105,8 @@ impl Peers {
             Ok(mut answer) => serde_json::from_value(answer.get_mut("data").map(Value::take).unwrap_or_default())
                 .map_err(|error| error.to_string()),
             // The scraper or its gateway has an older version.
-            Err(why) if why.starts_with(StatusCode::NOT_FOUND.as_str()) => Ok(Offer::Off),
-            Err(why) => Err(why),
+            Err(PeerError::Status(StatusCode::NOT_FOUND, _)) => Ok(Offer::Off),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -106,22 +114,31 @@ impl Peers {
     ///
     /// # Errors
     /// If the request fails, or the response is invalid.
-    pub(crate) async fn get(&self, url: &str) -> Result<Value, String> {
+    pub(crate) async fn get(&self, url: &str) -> Result<Value, PeerError> {
         self.ask(url, None).await
     }
 
-    async fn ask(&self, url: &str, tenant: Option<&TenantId>) -> Result<Value, String> {
-        let uri = url.parse().map_err(|error| format!("{url}: {error}"))?;
+    async fn ask(&self, url: &str, tenant: Option<&TenantId>) -> Result<Value, PeerError> {
+        let uri = url.parse().map_err(|error| PeerError::NoAnswer(format!("{url}: {error}")))?;
         let mut request = Request { max_bytes: ANSWER_BYTES, ..Request::get(uri, LIMIT) };
         if let Some(tenant) = tenant.and_then(|tenant| HeaderValue::from_str(tenant.as_str()).ok()) {
             request.headers.insert("x-scope-orgid", tenant);
         }
-        let response = self.client.send(request).await.map_err(|error| error.to_string())?;
-        let body = response.decoded(ANSWER_BYTES).map_err(|error| error.to_string())?;
+        let response = self.client.send(request).await.map_err(|error| PeerError::NoAnswer(error.to_string()))?;
+        let body = response.decoded(ANSWER_BYTES).map_err(|error| PeerError::NoAnswer(error.to_string()))?;
         if !response.status.is_success() {
-            return Err(format!("{}: {}", response.status, String::from_utf8_lossy(&body).trim()));
+            return Err(PeerError::Status(response.status, String::from_utf8_lossy(&body).trim().to_owned()));
         }
-        serde_json::from_slice(&body).map_err(|error| error.to_string())
+        serde_json::from_slice(&body).map_err(|error| PeerError::NoAnswer(error.to_string()))
+    }
+}
+
+impl From<PeerError> for String {
+    fn from(error: PeerError) -> Self {
+        match error {
+            PeerError::NoAnswer(why) => why,
+            PeerError::Status(status, body) => format!("{status}: {body}"),
+        }
     }
 }
 
@@ -149,7 +166,7 @@ fn targets_of(data: &Value) -> Option<Targets> {
     let dropped = data["droppedTargets"].as_array()?.iter().map(dropped_of).collect::<Option<_>>()?;
     let counts = data["droppedTargetCounts"].as_object();
     let counts = counts.into_iter().flatten().filter_map(|(pool, count)| Some((pool.clone(), count.as_u64()?)));
-    Some(Targets { active, dropped, dropped_counts: counts.collect(), warnings: Vec::new() })
+    Some(Targets { active, dropped, dropped_counts: counts.collect(), ..Targets::default() })
 }
 
 fn active_of(value: &Value) -> Option<ActiveTarget> {

@@ -1,5 +1,8 @@
 /** Rings, nodes and shards, and what is wrong with them. */
 
+import { useMemo } from "preact/hooks";
+
+import { ApiError } from "../api/client.ts";
 import { Failure, State } from "../parts/basics.tsx";
 import { Blocks } from "../parts/blocks.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
@@ -23,6 +26,8 @@ interface Node {
   address: string;
   zone: string;
   state: "up" | "draining" | "gone";
+  /** It does not answer: the rest is what it reported last. */
+  isSilent: boolean;
   sinceHeartbeatMs: number;
   memoryBytes: number;
   bucket: string;
@@ -53,6 +58,8 @@ interface Member {
 interface Status {
   clusterId: string;
   metaLeader: number;
+  /** Meta has no leader: all that processes report to it is missing, and the first warning says how old the rest is. */
+  isStale: boolean;
   featureLevel: number;
   supportedLevel: number;
   raisedInMs: number | null;
@@ -66,23 +73,41 @@ interface Status {
   blocks: { count: number; bytes: number };
 }
 
-/** A process without a heartbeat for this long is considered away. */
+/** A scraper or ruler without a heartbeat for this long is considered away. */
 const SILENT_MS = 5000;
 
 export default function ClusterPage() {
   const { answer, error, again } = useAnswer<Status>("status/cluster", {}, 5);
   const status = answer?.data;
+  const answeredAt = useMemo(() => Date.now(), [answer]);
+  if (error instanceof ApiError && error.status === 403) {
+    return (
+      <>
+        <h1>Cluster</h1>
+        <p class="remark">Nodes, shards and rings are shown only without a tenant. If you have chosen one in Settings, remove it.</p>
+        <h2>Blocks</h2>
+        <Blocks />
+      </>
+    );
+  }
   return (
     <>
       <h1>Cluster</h1>
       <Failure error={error} again={again} />
       {!status && !error && <p class="quiet">Loading…</p>}
+      {status && error && <p class="remark warning">This is the last answer, of {new Date(answeredAt).toLocaleTimeString()}.</p>}
       {status && <Overview status={status} />}
     </>
   );
 }
 
 function Overview({ status }: { status: Status }) {
+  const reported = (text: string) => (status.isStale ? "" : text);
+  const placed = (node: Node) => (status.isStale ? status.shards.filter((shard) => shard.replicas.includes(node.id)) : node.replicas).length;
+  const ofLeader = (shard: Shard, show: (replica: Replica) => string) => {
+    const replica = leader(status, shard);
+    return replica ? show(replica) : "";
+  };
   return (
     <>
       {status.warnings.map((warning) => (
@@ -109,9 +134,9 @@ function Overview({ status }: { status: Status }) {
           { title: "Address", order: (node) => node.address, cell: (node) => node.address },
           { title: "Zone", order: (node) => node.zone, cell: (node) => node.zone },
           { title: "State", order: (node) => node.state, cell: (node) => <NodeState node={node} /> },
-          { title: "Replicas", isNumber: true, order: (node) => node.replicas.length, cell: (node) => whole(node.replicas.length) },
-          { title: "Leaders", isNumber: true, order: leaders, cell: (node) => whole(leaders(node)) },
-          { title: "Memory", isNumber: true, order: (node) => node.memoryBytes, cell: (node) => bytes(node.memoryBytes) },
+          { title: "Replicas", isNumber: true, order: placed, cell: (node) => whole(placed(node)) },
+          { title: "Leaders", isNumber: true, order: leaders, cell: (node) => reported(whole(leaders(node))) },
+          { title: "Memory", isNumber: true, order: (node) => node.memoryBytes, cell: (node) => reported(bytes(node.memoryBytes)) },
           { title: "Bucket", cell: (node) => node.bucket },
         ]}
       />
@@ -124,11 +149,11 @@ function Overview({ status }: { status: Status }) {
         name={(shard) => String(shard.shard)}
         columns={[
           { title: "Shard", order: (shard) => shard.shard, cell: (shard) => (shard.shard === 0 ? "meta" : String(shard.shard)) },
-          { title: "Nodes", cell: (shard) => <Replicas shard={shard} nodes={status.nodes} /> },
-          { title: "Series", isNumber: true, order: (shard) => leader(status, shard)?.series ?? 0, cell: (shard) => whole(leader(status, shard)?.series ?? 0) },
+          { title: "Nodes", cell: (shard) => <Replicas shard={shard} status={status} /> },
+          { title: "Series", isNumber: true, order: (shard) => leader(status, shard)?.series ?? 0, cell: (shard) => ofLeader(shard, (replica) => whole(replica.series)) },
           { title: "Behind", isNumber: true, order: (shard) => lag(status, shard), cell: (shard) => (lag(status, shard) ? count(lag(status, shard), "entry", "entries") : "") },
           { title: "Newest sample", cell: (shard) => newest(leader(status, shard)) },
-          { title: "Waits for the bucket", isNumber: true, cell: (shard) => count(leader(status, shard)?.unshippedCuts ?? 0, "block") },
+          { title: "Waits for the bucket", isNumber: true, cell: (shard) => ofLeader(shard, (replica) => count(replica.unshippedCuts, "block")) },
           { title: "Slots", isNumber: true, order: (shard) => shard.slots, cell: (shard) => whole(shard.slots) },
           { title: "Changes", cell: changes },
         ]}
@@ -142,13 +167,13 @@ function Overview({ status }: { status: Status }) {
         columns={[
           { title: "Ring", order: (ring) => ring.name, cell: (ring) => ring.name || "without a name" },
           { title: "Scrapers", isNumber: true, order: (ring) => ring.scrapers, cell: (ring) => (ring.scrapers ? whole(ring.scrapers) : <State kind="bad">none</State>) },
-          { title: "Targets", isNumber: true, order: (ring) => ring.targets, cell: (ring) => whole(ring.targets) },
+          { title: "Targets", isNumber: true, order: (ring) => ring.targets, cell: (ring) => reported(whole(ring.targets)) },
           { title: "External labels", cell: (ring) => <code>{ring.externalLabels.join(" ")}</code> },
           { title: "Tenants", cell: (ring) => ring.tenants.join(", ") },
         ]}
       />
-      <Members title="Scrapers" members={status.scrapers} what="Targets" />
-      <Members title="Rulers" members={status.rulers} what="Groups" />
+      <Members title="Scrapers" members={status.scrapers} what="Targets" isStale={status.isStale} />
+      <Members title="Rulers" members={status.rulers} what="Groups" isStale={status.isStale} />
     </>
   );
 }
@@ -158,7 +183,7 @@ function leaders(node: Node): number {
 }
 
 function holders(status: Status, shard: Shard): Replica[] {
-  return status.nodes.flatMap((node) => node.replicas.filter((replica) => replica.shard === shard.shard));
+  return status.nodes.filter((node) => !node.isSilent).flatMap((node) => node.replicas.filter((replica) => replica.shard === shard.shard));
 }
 
 function leader(status: Status, shard: Shard): Replica | undefined {
@@ -185,12 +210,12 @@ function changes(shard: Shard): string {
 }
 
 function NodeState({ node }: { node: Node }) {
-  const isSilent = node.sinceHeartbeatMs < 0 || node.sinceHeartbeatMs > SILENT_MS;
+  const { isSilent } = node;
   const damaged = node.replicas.filter((replica) => replica.damage);
   return (
     <>
       <State kind={node.state !== "up" || isSilent ? "bad" : "good"}>
-        {node.state === "up" && isSilent ? `silent${node.sinceHeartbeatMs > 0 ? ` for ${roughDuration(node.sinceHeartbeatMs / 1000)}` : ""}` : node.state}
+        {isSilent ? `does not answer${node.sinceHeartbeatMs > 0 ? ` for ${roughDuration(node.sinceHeartbeatMs / 1000)}` : ""}` : node.state}
       </State>
       {damaged.map((replica) => (
         <div key={replica.shard} class="bad">
@@ -201,22 +226,26 @@ function NodeState({ node }: { node: Node }) {
   );
 }
 
-function Replicas({ shard, nodes }: { shard: Shard; nodes: Node[] }) {
-  const isLeader = (id: number) => nodes.find((node) => node.id === id)?.replicas.some((replica) => replica.shard === shard.shard && replica.isLeader);
+function Replicas({ shard, status }: { shard: Shard; status: Status }) {
+  const nodeOf = (id: number) => status.nodes.find((node) => node.id === id);
+  const isLeader = (id: number) => nodeOf(id)?.replicas.some((replica) => replica.shard === shard.shard && replica.isLeader);
+  const answers = (id: number) => nodeOf(id)?.state !== "gone" && !nodeOf(id)?.isSilent;
+  const hasMajority = 2 * shard.replicas.filter(answers).length > shard.replicas.length;
   return (
     <>
       {shard.replicas.map((id) => (
         <span key={id} class="label">
           {id}
           {isLeader(id) && <b> leader</b>}
+          {!answers(id) && " silent"}
         </span>
       ))}
-      {!shard.replicas.some(isLeader) && <State kind="bad">no leader</State>}
+      {!shard.replicas.some(isLeader) && <State kind="bad">{!hasMajority ? "no majority" : status.isStale ? "leader not known" : "no leader"}</State>}
     </>
   );
 }
 
-function Members({ title, members, what }: { title: string; members: Member[]; what: string }) {
+function Members({ title, members, what, isStale }: { title: string; members: Member[]; what: string; isStale: boolean }) {
   return (
     <>
       <h2>{title}</h2>
@@ -227,12 +256,12 @@ function Members({ title, members, what }: { title: string; members: Member[]; w
         columns={[
           { title: "Name", order: (member) => member.name, cell: (member) => member.name },
           { title: "Ring", order: (member) => member.ring, cell: (member) => (member.ring.startsWith("_") ? "" : member.ring) },
-          { title: what, isNumber: true, order: (member) => member.targets, cell: (member) => `${whole(member.targets)} of ${whole(member.discovered)}` },
+          { title: what, isNumber: true, order: (member) => member.targets, cell: (member) => (isStale ? "" : `${whole(member.targets)} of ${whole(member.discovered)}`) },
           { title: "Tenant", order: (member) => member.tenant, cell: (member) => member.tenant },
           {
             title: "State",
             cell: ({ isLeaving, sinceHeartbeatMs }) =>
-              isLeaving ? <State kind="warning">leaving</State> : sinceHeartbeatMs < 0 || sinceHeartbeatMs > SILENT_MS ? <State kind="bad">silent</State> : <State kind="good">up</State>,
+              isStale ? "not known" : isLeaving ? <State kind="warning">leaving</State> : sinceHeartbeatMs < 0 || sinceHeartbeatMs > SILENT_MS ? <State kind="bad">silent</State> : <State kind="good">up</State>,
           },
         ]}
       />

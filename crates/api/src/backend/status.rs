@@ -24,6 +24,8 @@ pub struct Notice {
     pub text: String,
     /// Since when, if that is known.
     pub since: Option<Timestamp>,
+    /// Whether tenants see it too. Its text must then name no address, and nothing of a tenant.
+    pub is_public: bool,
 }
 
 /// Runtime information about a process.

@@ -14,8 +14,10 @@ pub struct Targets {
     pub dropped: Vec<DroppedTarget>,
     /// The number of dropped targets by pool; empty if they were not requested.
     pub dropped_counts: BTreeMap<String, u64>,
-    /// Why some targets may be missing.
+    /// Why some targets of the tenant may be missing.
     pub warnings: Vec<String>,
+    /// Which scrapers and rings did not answer. They may be those of other tenants, so only operators see this.
+    pub silent_scrapers: Vec<String>,
 }
 
 /// The states of the requested targets.

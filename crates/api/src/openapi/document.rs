@@ -20,7 +20,7 @@ const COMPONENTS: &str = r#"components:
         status: {type: string, const: error}
         errorType:
           type: string
-          enum: [bad_data, execution, cost_limit, canceled, timeout, internal, unavailable, not_found, not_acceptable]
+          enum: [bad_data, execution, cost_limit, canceled, timeout, internal, unavailable, not_found, not_acceptable, forbidden]
         error: {type: string}
     Time:
       description: Seconds since the epoch, with decimals, or a time of RFC 3339.

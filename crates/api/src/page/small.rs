@@ -1,21 +1,20 @@
 //! The small page for queries.
 
-use std::sync::Arc;
-
-use axum::Router;
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::get;
 use http::{Uri, header};
 
 use super::redirect;
 use crate::app::App;
+use crate::route::Route;
 
 /// The parts of the page.
-pub(super) fn routes() -> Router<Arc<App>> {
-    Router::new()
-        .route("/page.css", get(async || part("text/css", include_str!("page.css"))))
-        .route("/page.js", get(async || part("text/javascript", include_str!("page.js"))))
-        .route("/rules.js", get(async || part("text/javascript", include_str!("rules.js"))))
+pub(super) fn routes() -> [Route; 3] {
+    [
+        Route::public("/page.css", get(async || part("text/css", include_str!("page.css")))),
+        Route::public("/page.js", get(async || part("text/javascript", include_str!("page.js")))),
+        Route::public("/rules.js", get(async || part("text/javascript", include_str!("rules.js")))),
+    ]
 }
 
 fn part(kind: &str, text: &'static str) -> Response {

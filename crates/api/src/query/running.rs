@@ -1,13 +1,14 @@
 //! The queries that run, and the slowest ones of the past.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 use std::time::Duration;
 
-use model::TenantId;
 use parking_lot::Mutex;
 use stdx::{Clock, Instant};
 use tokio::sync::oneshot;
 
+use crate::caller::{Caller, Owner};
 use crate::json::{Json, ToJson};
 
 /// The number of past queries that are kept, and that of those listed.
@@ -24,12 +25,12 @@ pub(crate) struct Queries(Mutex<State>);
 struct State {
     next_id: u64,
     running: BTreeMap<u64, Running>,
-    past: HashMap<(TenantId, String), Past>,
+    past: HashMap<(Owner, String), Past>,
 }
 
 struct Running {
     text: String,
-    tenant: TenantId,
+    owner: Owner,
     since: Instant,
     /// Dropped to cancel the query.
     _keep: oneshot::Sender<()>,
@@ -54,35 +55,41 @@ pub(crate) struct Listed<'a> {
 }
 
 impl Queries {
-    pub(crate) fn add<'a>(&'a self, text: &str, tenant: &TenantId, clock: &'a Clock) -> Listed<'a> {
+    pub(crate) fn add<'a>(&'a self, text: &str, owner: Owner, clock: &'a Clock) -> Listed<'a> {
         let (keep, canceled) = oneshot::channel();
         let mut state = self.0.lock();
         let id = state.next_id;
         state.next_id += 1;
-        let running = Running { text: text.to_owned(), tenant: tenant.clone(), since: clock.now(), _keep: keep };
+        let running = Running { text: text.to_owned(), owner, since: clock.now(), _keep: keep };
         state.running.insert(id, running);
         Listed { queries: self, clock, id, canceled, is_kept: true }
     }
 
-    /// Cancels a query of a tenant. Returns whether it was running.
-    pub(crate) fn cancel(&self, id: u64, tenant: &TenantId) -> bool {
+    /// Cancels a query that the caller may see. Returns whether it was running.
+    pub(crate) fn cancel(&self, id: u64, caller: &Caller) -> bool {
+        let sees = caller.sees();
         let mut state = self.0.lock();
-        let is_own = state.running.get(&id).is_some_and(|query| query.tenant == *tenant);
+        let is_own = state.running.get(&id).is_some_and(|query| sees(&query.owner));
         is_own && state.running.remove(&id).is_some()
     }
 
-    /// The queries of a tenant as of `now`.
-    pub(crate) fn list(&self, tenant: &TenantId, now: Instant) -> impl ToJson {
+    /// The queries that the caller may see, as of `now`.
+    pub(crate) fn list(&self, caller: &Caller, now: Instant) -> impl ToJson + use<> {
+        let (sees, names) = (caller.sees(), Arc::<str>::from(caller.names()));
+        let name_of = |owner: &Owner| match owner {
+            Owner::One(tenant) => tenant.as_str().into(),
+            Owner::Several(_) => names.clone(),
+        };
         let state = self.0.lock();
-        let own = state.running.iter().filter(|(_, query)| query.tenant == *tenant);
+        let own = state.running.iter().filter(|(_, query)| sees(&query.owner));
         let running = own.map(|(id, query)| RunningRow {
             id: *id,
             text: query.text.clone(),
-            tenant: query.tenant.clone(),
+            tenant: name_of(&query.owner),
             seconds: now.saturating_duration_since(query.since).as_secs_f64(),
         });
-        let past = state.past.iter().filter(|((owner, _), _)| owner == tenant);
-        let past = past.map(|((tenant, text), past)| (tenant.clone(), text.clone(), *past));
+        let past = state.past.iter().filter(|((owner, _), _)| sees(owner));
+        let past = past.map(|((owner, text), past)| (name_of(owner), text.clone(), *past));
         let (running, mut slowest) = (running.collect(), past.collect::<Vec<_>>());
         slowest.sort_by(|a, b| b.2.longest.cmp(&a.2.longest).then_with(|| a.1.cmp(&b.1)));
         slowest.truncate(MAX_LISTED);
@@ -96,7 +103,7 @@ impl State {
             return;
         }
         let took = now.saturating_duration_since(query.since);
-        let past = self.past.entry((query.tenant, query.text)).or_default();
+        let past = self.past.entry((query.owner, query.text)).or_default();
         past.count += 1;
         past.total += took;
         past.longest = past.longest.max(took);
@@ -129,13 +136,13 @@ impl Drop for Listed<'_> {
 
 struct List {
     running: Vec<RunningRow>,
-    slowest: Vec<(TenantId, String, Past)>,
+    slowest: Vec<(Arc<str>, String, Past)>,
 }
 
 struct RunningRow {
     id: u64,
     text: String,
-    tenant: TenantId,
+    tenant: Arc<str>,
     seconds: f64,
 }
 
@@ -147,7 +154,7 @@ impl ToJson for List {
             for (tenant, text, past) in &self.slowest {
                 json.object(|json| {
                     json.member("query", text);
-                    json.member("tenant", tenant.as_str());
+                    json.member("tenant", &**tenant);
                     json.member("count", past.count);
                     json.member("totalSeconds", past.total.as_secs_f64());
                     json.member("maxSeconds", past.longest.as_secs_f64());
@@ -163,7 +170,7 @@ impl ToJson for RunningRow {
         json.object(|json| {
             json.member("id", self.id);
             json.member("query", &self.text);
-            json.member("tenant", self.tenant.as_str());
+            json.member("tenant", &*self.tenant);
             json.member("seconds", self.seconds);
         });
     }
@@ -176,9 +183,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_slowest_queries_are_kept() {
         let (queries, clock) = (Queries::default(), Clock::system());
-        let tenant = TenantId::new(TenantId::DEFAULT).unwrap();
+        let tenant = Owner::One(model::TenantId::default());
         for number in 0..=MAX_PAST {
-            let listed = queries.add(&number.to_string(), &tenant, &clock);
+            let listed = queries.add(&number.to_string(), tenant.clone(), &clock);
             clock.sleep(Duration::from_millis(number as u64)).await;
             drop(listed);
         }

@@ -1,11 +1,12 @@
 //! Which metrics are queried, to find those that are not used.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
-use model::{TenantId, Timestamp};
+use model::Timestamp;
 use parking_lot::Mutex;
 use promql::{Descend, Expr};
 
+use crate::caller::{Caller, Owner};
 use crate::json::{Json, ToJson};
 
 /// The maximum number of metrics. Beyond it, those that were not queried for the longest time are forgotten.
@@ -16,7 +17,7 @@ const MAX_NAME_BYTES: usize = 1 << 10;
 /// The use of each metric since the process started.
 pub(crate) struct Usage {
     since: Timestamp,
-    metrics: Mutex<HashMap<(TenantId, Box<str>), Used>>,
+    metrics: Mutex<HashMap<(Owner, Box<str>), Used>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -31,7 +32,7 @@ impl Usage {
     }
 
     /// Counts a query for each metric that it names.
-    pub(crate) fn count(&self, expr: &Expr, tenant: &TenantId, now: Timestamp) {
+    pub(crate) fn count(&self, expr: &Expr, owner: &Owner, now: Timestamp) {
         let mut names: Vec<&str> = Vec::new();
         expr.walk(&mut |node, _| {
             let name = match node {
@@ -46,7 +47,7 @@ impl Usage {
         });
         let mut metrics = self.metrics.lock();
         for name in names {
-            let used = metrics.entry((tenant.clone(), name.into())).or_insert(Used { queries: 0, last: now });
+            let used = metrics.entry((owner.clone(), name.into())).or_insert(Used { queries: 0, last: now });
             used.queries += 1;
             used.last = now;
         }
@@ -58,19 +59,21 @@ impl Usage {
         }
     }
 
-    /// The metrics of a tenant.
-    pub(crate) fn of(&self, tenant: &TenantId) -> impl ToJson {
-        let metrics = self.metrics.lock();
-        let own = metrics.iter().filter(|((owner, _), _)| owner == tenant);
-        let mut rows: Vec<_> = own.map(|((_, name), used)| (name.clone(), *used)).collect();
-        rows.sort_by(|a, b| a.0.cmp(&b.0));
+    /// The metrics of the queries that the caller may see.
+    pub(crate) fn of(&self, caller: &Caller) -> impl ToJson + use<> {
+        let sees = caller.sees();
+        let mut rows = BTreeMap::new();
+        for ((_, name), used) in self.metrics.lock().iter().filter(|((owner, _), _)| sees(owner)) {
+            let all = rows.entry(name.clone()).or_insert(Used { queries: 0, ..*used });
+            *all = Used { queries: all.queries + used.queries, last: all.last.max(used.last) };
+        }
         List { since: self.since, rows }
     }
 }
 
 struct List {
     since: Timestamp,
-    rows: Vec<(Box<str>, Used)>,
+    rows: BTreeMap<Box<str>, Used>,
 }
 
 impl ToJson for List {

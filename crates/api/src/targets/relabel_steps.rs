@@ -31,7 +31,7 @@ pub(crate) async fn relabel_steps(
     let texts = read_texts(labels);
     let texts = texts.map_err(|fault| ApiError::bad_data(format!("error parsing labels: {fault}")))?;
     let labels = Labels::from_pairs(texts.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-    let rules = app.backend.relabel_rules(&caller.tenant, pool).ok_or_else(|| unknown_pool(pool))?;
+    let rules = app.backend.relabel_rules(caller.limited_to(), pool).ok_or_else(|| unknown_pool(pool))?;
     Ok(success(Shown(steps(&rules, &labels))))
 }
 

@@ -21,3 +21,4 @@ mod search;
 mod server;
 mod status;
 mod targets;
+mod tenants;

@@ -302,7 +302,7 @@ impl Backend for Process {
         groups.values().map(|group| Arc::new(group.clone())).collect()
     }
 
-    fn scrape_pools<'a>(&'a self, _: &'a TenantId) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
+    fn scrape_pools<'a>(&'a self, _: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
         let pools = self.targets.active.iter().map(|target| target.scrape_pool.clone()).collect();
         Box::pin(async move { Ok(pools) })
     }
@@ -318,7 +318,7 @@ impl Backend for Process {
         Box::pin(async move { Ok(found) })
     }
 
-    fn relabel_rules(&self, _: &TenantId, scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
+    fn relabel_rules(&self, _: Option<&TenantId>, scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
         (scrape_pool == "p").then(|| self.relabel_rules.clone())
     }
 

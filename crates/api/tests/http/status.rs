@@ -79,7 +79,7 @@ fn queried_metrics_are_counted() {
 
 #[test]
 fn notices_have_the_form_of_notifications() {
-    let notice = |text: &str, since| Notice { text: text.to_owned(), since };
+    let notice = |text: &str, since| Notice { text: text.to_owned(), since, is_public: false };
     let notices = vec![notice("a", Some(Timestamp(0))), notice("b", None)];
     let server = Server::new(Process { notices, ..Process::default() }, ApiConfig::default());
     let expected = r#"[{"text":"a","date":"1970-01-01T00:00:00Z","active":true},{"text":"b","date":"1970-01-01T00:10:00Z","active":true}]"#;

@@ -35,7 +35,7 @@ fn server() -> Server {
         active: vec![new, scraped],
         dropped: vec![dropped],
         dropped_counts: BTreeMap::from([("p".to_owned(), 1)]),
-        warnings: Vec::new(),
+        ..Targets::default()
     };
     Server::new(Process { targets, metadata, ..Process::default() }, ApiConfig::default())
 }
@@ -61,7 +61,7 @@ fn targets_are_shown_by_state_and_pool() {
 
 #[test]
 fn silent_scrapers_are_warnings() {
-    let targets = Targets { warnings: vec!["scraper a did not answer".to_owned()], ..Targets::default() };
+    let targets = Targets { silent_scrapers: vec!["scraper a did not answer".to_owned()], ..Targets::default() };
     let server = Server::new(Process { targets, ..Process::default() }, ApiConfig::default());
     let body = block_on(server.get("/api/v1/targets")).body;
     assert!(body.ends_with(r#""droppedTargetCounts":{}},"warnings":["scraper a did not answer"]}"#), "{body}");

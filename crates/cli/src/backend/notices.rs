@@ -1,11 +1,9 @@
 //! What users of the web pages should know.
 
-use std::time::Duration;
-
 use api::Notice;
-use meta::LEASE;
+use bucket::BucketProbe;
 
-use super::{Parts, STATUS_LIMIT};
+use super::{LEADER_LIMIT, Parts};
 use crate::ctl::ClusterStatus;
 
 /// One block is uploaded at a time. More than one waits only if the bucket fails.
@@ -14,18 +12,23 @@ const USUAL_CUTS: u32 = 1;
 impl Parts {
     /// The problems of this process and its cluster.
     pub(super) async fn all_notices(&self) -> Vec<Notice> {
-        let mut problems = Vec::new();
+        // Tenants see only the public ones.
+        let (mut public, mut problems) = (Vec::new(), Vec::new());
         let (config_is_loaded, _) = self.settings.last_load();
         if !config_is_loaded {
             // The text of Prometheus, which clients may look for.
-            problems.push("Configuration reload has failed.".to_owned());
+            public.push("Configuration reload has failed.".to_owned());
         }
         problems.extend(self.settings.remote().into_iter().flat_map(|remote| remote.sender.problems()));
-        match self.client.status(STATUS_LIMIT).await {
-            Ok(status) => problems.extend(problems_of(&ClusterStatus::from(&status))),
+        match ClusterStatus::load(&self.client, LEADER_LIMIT).await {
+            Ok(status) => {
+                problems.extend(problems_of(&status));
+                public.extend(outage_of(&status));
+            }
             Err(error) => problems.push(format!("The state of the cluster is not known: {error}.")),
         }
-        problems.into_iter().map(|text| Notice { text, since: None }).collect()
+        let all = public.into_iter().map(|text| (text, true)).chain(problems.into_iter().map(|text| (text, false)));
+        all.map(|(text, is_public)| Notice { text, since: None, is_public }).collect()
     }
 }
 
@@ -33,11 +36,10 @@ fn problems_of(status: &ClusterStatus) -> Vec<String> {
     let mut problems = Vec::new();
     for node in status.nodes.iter().filter(|node| node.state != "gone") {
         let name = format!("Ingester {} ({})", node.id, node.address);
-        let silent = u64::try_from(node.since_heartbeat_ms).map(Duration::from_millis);
-        if silent.is_ok_and(|silent| silent > LEASE) {
+        if node.is_silent {
             problems.push(format!("{name} does not answer."));
         }
-        if !node.bucket.is_empty() && !node.bucket.starts_with("blocks can be written") {
+        if !node.bucket.is_empty() && !BucketProbe::reports_usable(&node.bucket) {
             problems.push(format!("{name} can't use the bucket: {}.", node.bucket));
         }
         let waiting: u32 = node.replicas.iter().map(|replica| replica.unshipped_cuts).max().unwrap_or_default();
@@ -48,14 +50,21 @@ fn problems_of(status: &ClusterStatus) -> Vec<String> {
         problems
             .extend(damaged.map(|replica| format!("{name}: shard {} is damaged: {}", replica.shard, replica.damage)));
     }
+    problems
+}
+
+/// What fails for all tenants.
+fn outage_of(status: &ClusterStatus) -> Option<String> {
+    if status.is_stale {
+        return Some("The cluster has no leader, so that queries and writes may fail.".to_owned());
+    }
     // After a change of meta's leader, nodes have not reported their replicas yet.
     let is_reported = |shard: &u32| status.replicas_of(*shard).next().is_some();
     match status.leaderless().iter().filter(|shard| is_reported(shard)).count() {
-        0 => {}
-        1 => problems.push("A shard has no leader, so that some queries fail.".to_owned()),
-        count => problems.push(format!("{count} shards have no leader, so that some queries fail.")),
+        0 => None,
+        1 => Some("A shard has no leader, so that some queries fail.".to_owned()),
+        count => Some(format!("{count} shards have no leader, so that some queries fail.")),
     }
-    problems
 }
 
 #[cfg(test)]
@@ -67,7 +76,8 @@ mod tests {
     #[track_caller]
     fn check(nodes: Value, expected: &[&str]) {
         let status = json!({"nodes": nodes, "shards": [{"shard": 0}, {"shard": 1}]});
-        assert_eq!(problems_of(&ClusterStatus::from_json(status).unwrap()), expected);
+        let status = ClusterStatus::from_json(status).unwrap();
+        assert_eq!(problems_of(&status).into_iter().chain(outage_of(&status)).collect::<Vec<_>>(), expected);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use transport::{Nodes, RequestIdentity, RpcError};
 
 use super::cluster_status::ClusterStatus;
 use crate::flags::Place;
-use crate::peers::Peers;
+use crate::peers::{PeerError, Peers};
 
 /// The timeout of a request to meta.
 pub(super) const ORDER_LIMIT: Duration = Duration::from_secs(10);
@@ -84,13 +84,15 @@ impl Cluster {
     }
 }
 
-/// The state of a cluster, from the ingesters of `--cluster.peers` or else over HTTP.
+/// The state of a cluster, from the ingesters of `--cluster.peers` or else over HTTP. It may be stale.
 ///
 /// # Errors
 /// If no process answers.
 pub(super) async fn status(place: &Place) -> Result<ClusterStatus, String> {
     if !place.peers.is_empty() {
-        return Cluster::connect(place).await?.status().await;
+        let cluster = Cluster::connect(place).await?;
+        let status = ClusterStatus::load(&cluster.client, ORDER_LIMIT).await;
+        return status.map_err(|error| failed("load the cluster status from meta", &error));
     }
     status_at_url(place).await
 }
@@ -114,9 +116,13 @@ pub(super) async fn status_with_leaders(place: &Place) -> Result<ClusterStatus, 
 
 async fn status_at_url(place: &Place) -> Result<ClusterStatus, String> {
     let url = format!("{}/api/v1/status/cluster", url_of(place).trim_end_matches('/'));
-    let mut answer = Peers::new(place.http_config.as_deref(), Clock::system())?.get(&url).await.map_err(|error| {
-        format!("{url}: {error}. Is a process of the cluster running there? Set --url or --cluster.peers")
-    })?;
+    let mut answer =
+        Peers::new(place.http_config.as_deref(), Clock::system())?.get(&url).await.map_err(|error| match error {
+            PeerError::NoAnswer(why) => {
+                format!("{url}: {why}. Is a process of the cluster running there? Set --url or --cluster.peers")
+            }
+            answer @ PeerError::Status(..) => format!("{url}: {}", String::from(answer)),
+        })?;
     ClusterStatus::from_json(answer["data"].take())
         .map_err(|error| format!("{url}: read the state of the cluster: {error}"))
 }

@@ -1,5 +1,7 @@
 //! The state of the cluster as `/api/v1/status/cluster` and `ctl --output=json` show it, and as `ctl` reads it.
 
+mod liveness;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster_state::NAMED_RINGS;
@@ -20,14 +22,19 @@ const RENAMED: [(&str, &str, &str); 4] = [
     ("shards", "recovering", "forced"),
 ];
 
-/// The state of the cluster, as reported by the leader of meta.
+/// The state of the cluster, as reported by the leader of meta, or as it was last known.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(crate) struct ClusterStatus {
     pub(crate) cluster_id: String,
     /// The version of meta's state.
     pub(crate) version: u64,
+    /// 0: there is none.
     pub(crate) meta_leader: u64,
+    /// Whether meta has no leader. All that processes report to it is then missing, such as the leaders of shards.
+    pub(crate) is_stale: bool,
+    /// The age of a stale state; absent if it is not known.
+    pub(crate) age_ms: Option<i64>,
     pub(crate) feature_level: u32,
     /// The highest feature level that all processes support.
     pub(crate) supported_level: u32,
@@ -58,6 +65,8 @@ pub(crate) struct NodeStatus {
     pub(crate) zone: String,
     /// `up`, `draining` or `gone`.
     pub(crate) state: String,
+    /// Whether it does not answer. The rest is then what it reported last.
+    pub(crate) is_silent: bool,
     /// -1: no heartbeat since the leader of meta was elected.
     pub(crate) since_heartbeat_ms: i64,
     pub(crate) memory_bytes: u64,
@@ -172,10 +181,12 @@ impl From<&StatusReply> for ClusterStatus {
         let named = reply.scrapers.iter().flat_map(|scrapers| &scrapers.rings).map(|ring| ring.name.clone());
         let named = named.filter(|name| !is_reserved(name));
         let rings = rings_of(named, &scrapers);
-        Self {
+        let status = Self {
             cluster_id: cluster_id.map(|byte| format!("{byte:02x}")).collect(),
             version: reply.version,
             meta_leader: reply.leader,
+            is_stale: false,
+            age_ms: reply.age_ms,
             feature_level: reply.feature_level,
             supported_level: reply.supported_level,
             raised_in_ms: reply.raised_in_ms,
@@ -189,7 +200,8 @@ impl From<&StatusReply> for ClusterStatus {
             scrapers,
             rulers,
             blocks: Blocks { count: reply.block_count, bytes: reply.block_bytes },
-        }
+        };
+        status.with_living_leaders()
     }
 }
 
@@ -205,6 +217,7 @@ fn node_of(status: &wire::NodeStatus) -> Option<NodeStatus> {
         address: node.address.clone(),
         zone: node.zone.clone(),
         state: state.to_owned(),
+        is_silent: false,
         since_heartbeat_ms: status.silent_ms,
         memory_bytes: status.memory_bytes,
         received_bytes: status.received_bytes,
@@ -282,7 +295,7 @@ impl ClusterStatus {
                 }
             }
         }
-        serde_json::from_value(json)
+        serde_json::from_value(json).map(Self::with_living_leaders)
     }
 
     /// The shard of this number.

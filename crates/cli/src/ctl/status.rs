@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use meta::LEASE;
 use serde_json::{Value, json};
 
-use super::cluster_status::{ClusterStatus, NodeStatus, ReplicaStatus, ShardStatus};
+use super::cluster_status::{ClusterStatus, NodeStatus, ReplicaStatus, ScraperStatus, ShardStatus};
 use crate::table::Table;
 
 /// The shards as JSON, each with what its replicas report.
@@ -26,10 +25,14 @@ pub(super) fn shards_of(status: &ClusterStatus) -> Value {
 /// The state of the cluster as text.
 pub(super) fn text_of(status: &ClusterStatus) -> String {
     format!(
-        "cluster {}  version {}  meta led by node {}  feature level {}{}\n\n{}{}{}\n{}\n{}{}{}\ncatalog: {} blocks, {} bytes\n",
+        "cluster {}  version {}  {}  feature level {}{}\n\n{}{}{}\n{}\n{}{}{}\ncatalog: {} blocks, {} bytes\n",
         plain(&status.cluster_id),
         status.version,
-        status.meta_leader,
+        if status.is_stale {
+            "meta has no leader".to_owned()
+        } else {
+            format!("meta led by node {}", status.meta_leader)
+        },
         status.feature_level,
         raise_text(status),
         warnings_text(status),
@@ -52,8 +55,15 @@ fn raise_text(status: &ClusterStatus) -> String {
 }
 
 fn warnings_text(status: &ClusterStatus) -> String {
-    let lines: String = status.warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
+    let silent = status.silent_nodes().filter(|_| !status.is_stale);
+    let silent = silent.map(|silent| format!("{silent}; the column SILENT has the age of each node's report"));
+    let lines: String = silent.iter().chain(&status.warnings).map(|warning| format!("warning: {warning}\n")).collect();
     if lines.is_empty() { lines } else { lines + "\n" }
+}
+
+/// The warning above a single table, if the state is stale.
+pub(super) fn staleness_text(status: &ClusterStatus) -> String {
+    status.staleness().map_or_else(String::new, |why| format!("warning: {why}\n\n"))
 }
 
 /// The rings as a table, if one has a name.
@@ -67,7 +77,7 @@ fn rings_text(status: &ClusterStatus) -> String {
         table.row(vec![
             plain(&ring.name),
             ring.scrapers.to_string(),
-            ring.targets.to_string(),
+            reported(status, ring.targets),
             joined(&ring.tenants),
             joined(&ring.external_labels),
         ]);
@@ -88,6 +98,13 @@ fn bucket_text(status: &ClusterStatus) -> String {
 /// The shards in a few lines; `ctl shards` has a row for each replica.
 fn summary_of_shards(status: &ClusterStatus) -> String {
     const NAMED: usize = 10;
+    if status.is_stale {
+        let lost = status.shards.iter().filter(|shard| !status.has_majority(shard)).count();
+        let count = status.shards.len();
+        return format!(
+            "shards: {count}, {lost} of them without a majority of replicas; their leaders are not known\n"
+        );
+    }
     let leaderless = status.leaderless();
     let replicas: usize = status.shards.iter().map(|shard| shard.replicas.len()).sum();
     let changes =
@@ -114,25 +131,24 @@ pub(super) fn nodes_text(status: &ClusterStatus) -> String {
     let mut table =
         Table::new(&["NODE", "ADDRESS", "ZONE", "STATE", "SILENT", "MEMORY", "RECEIVED", "REPLICAS", "LEADS"]);
     for node in &status.nodes {
-        table.row(vec![
-            node.id.to_string(),
-            plain(&node.address),
-            plain(&node.zone),
-            state_of(node),
-            silence(node.since_heartbeat_ms),
-            mebibytes(node.memory_bytes),
-            mebibytes(node.received_bytes),
-            node.replicas.len().to_string(),
-            node.replicas.iter().filter(|replica| replica.is_leader).count().to_string(),
-        ]);
+        let mut row = vec![node.id.to_string(), plain(&node.address), plain(&node.zone), state_of(node)];
+        row.push(silence(node.since_heartbeat_ms));
+        if status.is_stale {
+            let placed = status.shards.iter().filter(|shard| shard.replicas.contains(&node.id)).count();
+            row.extend([plain(""), plain(""), placed.to_string(), plain("")]);
+        } else {
+            let leads = node.replicas.iter().filter(|replica| replica.is_leader).count();
+            row.extend([mebibytes(node.memory_bytes), mebibytes(node.received_bytes)]);
+            row.extend([node.replicas.len().to_string(), leads.to_string()]);
+        }
+        table.row(row);
     }
     table.to_text()
 }
 
 /// The state of a node; `silent` if its heartbeats have stopped.
 fn state_of(node: &NodeStatus) -> String {
-    let is_silent = node.since_heartbeat_ms > LEASE.as_millis() as i64;
-    if is_silent && node.state != "gone" { "silent".to_owned() } else { plain(&node.state) }
+    if node.is_silent { "silent".to_owned() } else { plain(&node.state) }
 }
 
 fn silence(since_heartbeat_ms: i64) -> String {
@@ -172,7 +188,7 @@ pub(super) fn shards_text(status: &ClusterStatus) -> String {
                 shard.shard.to_string(),
                 members(shard),
                 node.id.to_string(),
-                role_of(replica).to_owned(),
+                if node.is_silent { "silent" } else { role_of(replica) }.to_owned(),
                 replica.term.to_string(),
                 replica.committed.to_string(),
                 replica.applied.to_string(),
@@ -208,10 +224,10 @@ fn members(shard: &ShardStatus) -> String {
 fn scrapers_text(status: &ClusterStatus) -> String {
     let mut table = Table::new(&["SCRAPER", "RING", "ADDRESS", "STATE", "TARGETS", "SILENT"]);
     for scraper in &status.scrapers {
-        let state = if scraper.is_leaving { "leaving" } else { "up" };
+        let state = member_state(status, scraper);
         let silent = silence(scraper.since_heartbeat_ms);
         let (name, ring, address) = (plain(&scraper.name), plain(&scraper.ring), plain(&scraper.address));
-        table.row(vec![name, ring, address, state.to_owned(), scraper.targets.to_string(), silent]);
+        table.row(vec![name, ring, address, state.to_owned(), reported(status, scraper.targets), silent]);
     }
     table.to_text()
 }
@@ -223,12 +239,26 @@ fn rulers_text(status: &ClusterStatus) -> String {
     }
     let mut table = Table::new(&["RULER", "ADDRESS", "STATE", "RULE GROUPS", "SILENT"]);
     for ruler in &status.rulers {
-        let state = if ruler.is_leaving { "leaving" } else { "up" };
+        let state = member_state(status, ruler);
         let silent = silence(ruler.since_heartbeat_ms);
-        let row = [plain(&ruler.name), plain(&ruler.address), state.to_owned(), ruler.targets.to_string(), silent];
+        let row =
+            [plain(&ruler.name), plain(&ruler.address), state.to_owned(), reported(status, ruler.targets), silent];
         table.row(row.to_vec());
     }
     format!("\n{}", table.to_text())
+}
+
+fn member_state(status: &ClusterStatus, member: &ScraperStatus) -> &'static str {
+    match (status.is_stale, member.is_leaving) {
+        (true, _) => "unknown",
+        (false, true) => "leaving",
+        (false, false) => "up",
+    }
+}
+
+/// A number that is reported to the leader of meta.
+fn reported(status: &ClusterStatus, number: u32) -> String {
+    if status.is_stale { plain("") } else { number.to_string() }
 }
 
 fn plain(text: &str) -> String {
@@ -302,7 +332,7 @@ mod tests {
         assert!(text.contains("bucket, from nodes 1, 2, 3: blocks can be written\n"), "{text}");
         assert_eq!(status.leaderless(), [2]);
         assert!(!text.contains("silent"), "{text}");
-        status.nodes[1].since_heartbeat_ms = 9000;
+        (status.nodes[1].since_heartbeat_ms, status.nodes[1].is_silent) = (9000, true);
         assert!(nodes_text(&status).contains("silent  9000 ms"), "{}", nodes_text(&status));
         status.shards.clear();
         assert!(!status.leaderless().is_empty(), "the map is not loaded yet");

@@ -92,6 +92,9 @@ fn check_job(job: &str, targets: &[Value]) -> Finding {
 
 /// The scrapers of each ring must own as many targets together as each of them has discovered.
 fn check_owners(status: &Value) -> Finding {
+    if status["isStale"] == true {
+        return Err("meta has no leader: see `ringwood ctl status`".to_owned());
+    }
     let scrapers = status["scrapers"].as_array().ok_or("the status of the cluster has no scrapers")?;
     for scraper in scrapers {
         let of_ring = scrapers.iter().filter(|other| other["ring"] == scraper["ring"]);
