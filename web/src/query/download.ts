@@ -6,10 +6,13 @@ import { labelNames } from "../text/series.ts";
 
 /** A row for each sample: its labels, its time in seconds, and its value. */
 export function toCsv(data: QueryResult): string {
-  if (data.resultType === "scalar" || data.resultType === "string") return lines([["time", "value"], data.result.map(String)]);
+  if (data.resultType === "scalar" || data.resultType === "string") {
+    const [time, value] = data.result;
+    return lines([["time", "value"], [String(time), data.resultType === "string" ? inert(value) : value]]);
+  }
   const names = labelNames(data.result);
   const rows = data.result.flatMap((series) => {
-    const labels = names.map((name) => series.metric[name] ?? "");
+    const labels = names.map((name) => inert(series.metric[name] ?? ""));
     const points = "value" in series && series.value ? [series.value] : "values" in series ? (series.values ?? []) : [];
     const histograms = "histogram" in series && series.histogram ? [series.histogram] : "histograms" in series ? (series.histograms ?? []) : [];
     return [
@@ -17,11 +20,17 @@ export function toCsv(data: QueryResult): string {
       ...histograms.map(([time, histogram]) => [...labels, String(time), JSON.stringify(histogram)]),
     ];
   });
-  return lines([[...names, "time", "value"], ...rows]);
+  return lines([[...names.map(inert), "time", "value"], ...rows]);
+}
+
+/** Text that a spreadsheet does not take for a formula. Labels are untrusted: any target can set them. */
+function inert(text: string): string {
+  return /^(\s*[-=+@＝＋－＠]|[\t\r\n])/.test(text) ? `'${text}` : text;
 }
 
 function lines(rows: string[][]): string {
-  const field = (text: string) => (/[",\r\n]/.test(text) ? `"${text.replace(/"/g, '""')}"` : text);
+  // Some spreadsheets begin a cell after a semicolon or a tab.
+  const field = (text: string) => (/[",;\t\r\n]/.test(text) ? `"${text.replace(/"/g, '""')}"` : text);
   return rows.map((row) => `${row.map(field).join(",")}\r\n`).join("");
 }
 
