@@ -18,6 +18,7 @@ use crate::journal;
 use crate::net::Net;
 use crate::pages::Pages;
 use crate::store::Store;
+use crate::watched::{Watched, assert_all_running, last_lines};
 
 /// The timeout of all waits.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
@@ -76,7 +77,7 @@ struct Process {
     web: SocketAddr,
     /// The prefix of its command, possibly empty.
     prefix: Vec<String>,
-    child: Option<Child>,
+    child: Option<Watched>,
 }
 
 /// The binary that cargo built for this test: next to the folder of the test binary.
@@ -85,11 +86,12 @@ pub(crate) fn binary() -> PathBuf {
     test.parent().and_then(Path::parent).unwrap().join("ringwood")
 }
 
-/// Polls until there is a result.
+/// Polls until there is a result. Fails at once if a process of the test ends unplanned.
 pub(crate) fn wait_until<T>(what: &str, timeout: Duration, mut ask: impl FnMut() -> Option<T>) -> T {
     #[expect(clippy::disallowed_methods, reason = "real processes run in real time")]
     let began = Instant::now();
     loop {
+        assert_all_running();
         if let Some(answer) = ask() {
             return answer;
         }
@@ -263,7 +265,6 @@ impl Cluster {
     pub(crate) fn restart_under(&mut self, name: &str, command: Vec<String>) {
         let (data, log, journal) =
             (self.path(name), self.path(&format!("{name}.log")), self.path(&format!("{name}.journal")));
-        let log = File::options().create(true).append(true).open(log).unwrap();
         let bucket = self.bucket_flags();
         let config = self.path("prometheus.yml");
         let process = self.processes.get_mut(name).unwrap();
@@ -288,10 +289,10 @@ impl Cluster {
             .args(bucket)
             .arg("--shards=4")
             .stdout(Stdio::null())
-            .stderr(log)
+            .stderr(File::options().create(true).append(true).open(&log).unwrap())
             .spawn()
             .unwrap();
-        process.child = Some(child);
+        process.child = Some(Watched::new(child, &log));
     }
 
     /// Adds a scrape target, at `/` of a local port.
@@ -343,8 +344,13 @@ impl Cluster {
 
     /// Ends a process and starts it again from the binary that cargo built for this test.
     pub(crate) fn upgrade(&mut self, name: &str) {
+        self.replace_binary(name, binary());
+    }
+
+    /// Ends a process and starts it again from another binary.
+    pub(crate) fn replace_binary(&mut self, name: &str, binary: PathBuf) {
         self.end(name);
-        self.processes.get_mut(name).unwrap().binary = binary();
+        self.processes.get_mut(name).unwrap().binary = binary;
         self.restart(name);
     }
 
@@ -366,10 +372,7 @@ impl Cluster {
 
     /// Kills a process with SIGKILL.
     pub(crate) fn kill(&mut self, name: &str) {
-        if let Some(mut child) = self.processes.get_mut(name).unwrap().child.take() {
-            child.kill().unwrap();
-            child.wait().unwrap();
-        }
+        self.processes.get_mut(name).unwrap().child = None;
     }
 
     /// Kills all processes.
@@ -388,15 +391,13 @@ impl Cluster {
     /// Stops a process with SIGTERM, and waits until it has handed over its work and exited.
     pub(crate) fn end(&mut self, name: &str) {
         self.signal(name, "TERM");
-        let mut child = self.processes.get_mut(name).unwrap().child.take().unwrap();
-        let status = wait_until(&format!("{name} ends"), TIMEOUT, || child.try_wait().unwrap());
+        let status = self.processes.get_mut(name).unwrap().child.take().unwrap().wait_for_end(&format!("{name} ends"));
         assert!(status.success(), "{name} ended with {status}");
     }
 
     /// Waits until a process has ended by itself, because something failed.
     pub(crate) fn wait_until_failed(&mut self, name: &str) {
-        let mut child = self.processes.get_mut(name).unwrap().child.take().unwrap();
-        let status = wait_until(&format!("{name} fails"), TIMEOUT, || child.try_wait().unwrap());
+        let status = self.processes.get_mut(name).unwrap().child.take().unwrap().wait_for_end(&format!("{name} fails"));
         assert!(!status.success(), "{name} exited successfully instead of failing");
     }
 
@@ -505,7 +506,6 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        self.kill_all();
         if let Some(mut exporter) = self.exporter.take() {
             // It may have exited already.
             drop(exporter.kill());
@@ -513,12 +513,10 @@ impl Drop for Cluster {
         }
         if std::thread::panicking() {
             for name in self.processes.keys() {
-                let log = self.log(name);
-                let lines: Vec<&str> = log.lines().collect();
-                let last = lines[lines.len().saturating_sub(12)..].join("\n");
-                eprintln!("--- {name}\n{last}");
+                eprintln!("--- {name}\n{}", last_lines(&self.path(&format!("{name}.log"))));
             }
         }
+        self.kill_all();
     }
 }
 
@@ -529,7 +527,7 @@ fn start_exporter(port: u16) -> Option<Child> {
         .stderr(Stdio::null())
         .spawn();
     if exporter.is_err() {
-        eprintln!("1 real part skipped: prometheus-node-exporter is not installed");
+        testkit::skip_on_this_machine("scrapes of a real exporter", "prometheus-node-exporter is not installed");
     }
     exporter.ok()
 }

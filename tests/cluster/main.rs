@@ -42,8 +42,11 @@ mod rings;
 mod rule_objects;
 mod rules;
 mod running;
+mod status;
 mod store;
+mod tenants;
 mod upgrade;
+mod watched;
 mod web_config;
 mod zones;
 

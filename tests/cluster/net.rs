@@ -28,7 +28,11 @@ pub(crate) fn enter(test: &str) -> bool {
     let tried = ways.map(|way| (way, Command::new("unshare").args(way).args(makes_links).output()));
     let Some((way, _)) = tried.iter().find(|(_, tried)| tried.as_ref().is_ok_and(|tried| tried.status.success()))
     else {
-        eprintln!("1 test skipped: {test} needs namespaces, ip and nft: {tried:?}");
+        let why = match &tried[1].1 {
+            Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
+            Err(error) => format!("run unshare: {error}"),
+        };
+        testkit::skip_on_this_machine("the whole test", &format!("it needs namespaces, ip and nft: {why}"));
         return false;
     };
     let mut inner = Command::new("unshare");

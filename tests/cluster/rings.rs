@@ -9,8 +9,9 @@ use serde_json::Value;
 
 use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
 use crate::fleet::Fleet;
-use crate::http::get_json;
+use crate::http::{get, get_json};
 use crate::journal::query_value;
+use crate::running::Running;
 
 const TARGETS: usize = 24;
 /// How long the link to the other network is interrupted after the leases have expired.
@@ -58,8 +59,9 @@ fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
     flags.extend(["--role=gateway".to_owned(), format!("--grpc.listen-address={gateway}")]);
     cluster.add("gateway", ports[1], flags);
     cluster.wait_until_running("gateway");
+    let of_scrapers = certificate(tls.path(), "scraper", &["scraper", "--ring=east"]);
     for (number, port) in (1..).zip(&ports[2..]) {
-        let mut flags = certificate(tls.path(), "scraper", &["scraper", "--ring=east"]);
+        let mut flags = of_scrapers.clone();
         flags.extend(["--role=scraper", "--scrape.ring=east", "--cluster.tls=required"].map(str::to_owned));
         flags.push(format!("--cluster.gateway={gateway}"));
         // With little memory, scrapes are soon kept on disk.
@@ -67,10 +69,6 @@ fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
         flags.push(format!("--scrape.buffer-path={}", tls.path().join(format!("buffer-{number}")).display()));
         cluster.add(&format!("scraper-east-{number}"), *port, flags);
     }
-    // The first scraper of the ring has all targets until the second one has joined.
-    wait_until("both scrapers have joined", TIMEOUT, || {
-        (cluster.status()["data"]["rings"][1]["scrapers"] == 2).then_some(())
-    });
     let owned = |scraper| cluster.sum(scraper, "ringwood_target_scrape_pool_owned_targets{scrape_job=\"fleet\"}");
     wait_until("they share the targets", TIMEOUT, || {
         let [first, second] = ["scraper-east-1", "scraper-east-2"].map(owned);
@@ -135,4 +133,21 @@ fn a_certificate_is_for_one_ring_and_one_role() {
     assert!(!ctl(&[], "nodes").0, "plain text is refused");
     let (succeeded, why) = ctl(&west, "finalize");
     assert!(!succeeded && why.contains("may not call ringwood.meta.v1.Meta/Finalize"), "{why}");
+}
+
+#[test]
+fn a_process_starts_while_its_certificate_is_replaced() {
+    let (folder, ports) = (tempfile::tempdir().unwrap(), free_ports(2));
+    let path = |name: &str| folder.path().join(name);
+    let mut flags = certificate(folder.path(), "own", &["querier"]);
+    certificate(folder.path(), "next", &["querier"]);
+    flags.extend(["--role=querier".to_owned(), format!("--cluster.peers=127.0.0.1:{}", ports[0])]);
+    flags.push(format!("--web.listen-address=127.0.0.1:{}", ports[1]));
+    std::fs::rename(path("next-key.pem"), path("own-key.pem")).unwrap();
+    let _querier = Running::ringwood(folder.path(), &flags);
+    wait_until("it finds that the key does not match", TIMEOUT, || {
+        std::fs::read_to_string(path("log")).ok()?.contains("trying again").then_some(())
+    });
+    std::fs::rename(path("next.pem"), path("own.pem")).unwrap();
+    wait_until("it runs", TIMEOUT, || get(ports[1], "/-/healthy").filter(|(status, _)| *status == 200));
 }

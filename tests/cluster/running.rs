@@ -2,19 +2,22 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use crate::cluster::{TIMEOUT, binary, wait_until};
 use crate::http::get;
+use crate::watched::Watched;
 
 /// A process that is killed on drop. Its log is the file `log` in its folder.
-pub(crate) struct Running(Child);
+pub(crate) struct Running {
+    _process: Watched,
+}
 
 impl Running {
     pub(crate) fn start(program: &Path, folder: &Path, flags: &[String]) -> Self {
         let log = fs::File::create(folder.join("log")).unwrap();
         let command = Command::new(program).args(flags).current_dir(folder).stdout(Stdio::null()).stderr(log).spawn();
-        Self(command.unwrap())
+        Self { _process: Watched::new(command.unwrap(), &folder.join("log")) }
     }
 
     /// Starts the binary that cargo built for this test.
@@ -30,13 +33,6 @@ impl Running {
         let running = Self::ringwood(folder, &flags.collect::<Vec<_>>());
         wait_until("the process is ready", TIMEOUT, || get(port, "/-/ready").filter(|(status, _)| *status == 200));
         (running, port)
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        drop(self.0.kill());
-        drop(self.0.wait());
     }
 }
 

@@ -1,36 +1,39 @@
 //! The previous and the current binary in one cluster: `make upgrade`.
 //!
-//! `tests/upgrade/PREVIOUS` names the commit of the previous binary, and the variable `UPGRADE_FROM` has its path. Without it
-//! these tests are skipped.
+//! `tests/upgrade/PREVIOUS` names the commit of the previous binary, and the variable `UPGRADE_FROM` has its path.
+
+mod workloads;
 
 use std::path::PathBuf;
 
-use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
+use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
 use crate::fleet::Fleet;
 use crate::journal::check;
 use crate::queries::Queries;
+use workloads::{WORKERS, Workloads};
 
 const TARGETS: usize = 24;
 /// The feature level of the previous binary.
-const PREVIOUS: u64 = 3;
+const PREVIOUS: u64 = 4;
 /// The feature level of the current binary.
-const TODAY: u64 = 4;
+const TODAY: u64 = cluster_state::FEATURE_LEVEL as u64;
+
+fn previous_binary() -> PathBuf {
+    std::env::var_os("UPGRADE_FROM").expect("UPGRADE_FROM has the path of the previous binary").into()
+}
 
 /// Starts a cluster of six processes with the previous binary.
-fn start_previous_version(fleet: &Fleet) -> Option<Cluster> {
-    let Some(binary) = std::env::var_os("UPGRADE_FROM").map(PathBuf::from) else {
-        eprintln!("skipped: UPGRADE_FROM does not have the path of the previous binary (`make upgrade`)");
-        return None;
-    };
-    let cluster = Cluster::start(fleet, Options { binary, ..Options::default() });
+fn start_previous_version(fleet: &Fleet) -> Cluster {
+    let cluster = Cluster::start(fleet, Options { binary: previous_binary(), ..Options::default() });
     cluster.wait_for_scrapes(3 * TARGETS);
-    Some(cluster)
+    cluster
 }
 
 #[test]
+#[ignore = "needs the previous binary: make upgrade"]
 fn rolling_upgrades_lose_no_data_and_fail_no_query() {
     let fleet = Fleet::start(TARGETS);
-    let Some(mut cluster) = start_previous_version(&fleet) else { return };
+    let mut cluster = start_previous_version(&fleet);
     let queries = Queries::start(cluster.querier_port, TARGETS);
     for name in ["ingester-1", "scraper-1", "ingester-2", "ingester-3", "scraper-2"] {
         cluster.upgrade(name);
@@ -57,9 +60,10 @@ fn rolling_upgrades_lose_no_data_and_fail_no_query() {
 }
 
 #[test]
+#[ignore = "needs the previous binary: make upgrade"]
 fn both_versions_work_together_in_every_role() {
     let fleet = Fleet::start(TARGETS);
-    let Some(mut cluster) = start_previous_version(&fleet) else { return };
+    let mut cluster = start_previous_version(&fleet);
     cluster.use_current_binary();
     cluster.add_ingester("ingester-4", "b");
     cluster.add_scraper("scraper-3");
@@ -83,4 +87,37 @@ fn both_versions_work_together_in_every_role() {
     cluster.wait_for_more_scrapes(3 * TARGETS);
     check(&cluster, &fleet);
     assert!(cluster.feature_level() <= PREVIOUS, "most processes do not support more");
+}
+
+#[test]
+#[ignore = "needs the previous binary: make upgrade"]
+fn batch_jobs_alerts_and_remote_write_survive_an_upgrade_and_a_rollback() {
+    let fleet = Fleet::start(TARGETS);
+    let mut cluster = start_previous_version(&fleet);
+    let workloads = Workloads::start(&mut cluster);
+    let processes =
+        [WORKERS[0], "ingester-1", "scraper-1", "ingester-2", "querier", "ingester-3", WORKERS[1], "scraper-2"];
+    for (step, binary) in
+        [("the upgrade", binary()), ("the rollback", previous_binary()), ("the second upgrade", binary())]
+    {
+        for name in processes {
+            cluster.replace_binary(name, binary.clone());
+            cluster.wait_until_settled();
+        }
+        workloads.check(&cluster, step);
+        assert_eq!(cluster.feature_level(), PREVIOUS);
+    }
+    wait_until("the feature level can be raised", TIMEOUT, || (cluster.ctl(&["finalize"]).0 == 0).then_some(()));
+    cluster.wait_for_feature_level(TODAY);
+    workloads.check(&cluster, "finalize");
+    // All state must be outside of the processes that worked with it.
+    for name in WORKERS {
+        cluster.kill(name);
+    }
+    for name in WORKERS {
+        cluster.restart(name);
+    }
+    cluster.wait_until_settled();
+    workloads.check(&cluster, "a restart");
+    check(&cluster, &fleet);
 }

@@ -6,4 +6,4 @@ mod skip;
 
 pub use cases::check_cases;
 pub use shared::{read_shared, shared_files};
-pub use skip::skip;
+pub use skip::{skip, skip_on_this_machine};
