@@ -169,8 +169,8 @@ sim: ## Simulate clusters with injected faults, one run per seed: make sim SEEDS
 sim-one: ## Show the events of one simulation run: make sim-one SEED=7 WITH=--shrink.
 	cargo run --release --package ringwood-sim -- --seed=$(SEED) $(WITH)
 
-sim-bugs: ## Check that the simulator finds each of a list of injected bugs: make sim-bugs SEEDS=500.
-	cargo run --release --package ringwood-sim --features bug-injection -- --bugs --seeds=$${SEEDS:-500}
+sim-bugs: ## Check that the simulator finds each of a list of injected bugs.
+	cargo run --release --package ringwood-sim --features bug-injection -- --bugs --seeds=$${SEEDS:-30}
 
 sim-mistakes: sim-bugs
 
@@ -187,7 +187,7 @@ soak: release ## Measure memory during an hour of series churn, for a third of i
 upgrade: ## Test a rolling upgrade from the previous version, with both versions in one cluster.
 	tests/upgrade/build
 	UPGRADE_FROM=$(CURDIR)/target/upgrade/ringwood-$$(cat tests/upgrade/PREVIOUS) \
-		cargo test --package ringwood-cli --test cluster upgrade -- --nocapture --test-threads=1
+		cargo test --package ringwood-cli --test cluster upgrade:: -- --include-ignored --nocapture --test-threads=1
 
 chaos: release s3-server ## Inject faults into clusters, disks, networks and buckets, and check the data after each: make chaos ROUNDS=500 ONLY=hardware.
 	CHAOS_ROUNDS=$${ROUNDS:-100} cargo test --release --package ringwood-cli --test cluster -- --nocapture --test-threads=1 \

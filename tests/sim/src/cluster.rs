@@ -100,6 +100,11 @@ impl Cluster {
         self.places[machine].lock().await.as_ref().map(id_of)
     }
 
+    /// Reads the replicas of a machine without the network; `None` if it is down.
+    pub(crate) async fn local_shards(&self, machine: usize) -> Option<Arc<dyn series::LocalShards>> {
+        Some(self.places[machine].lock().await.as_ref()?.ingester.local_shards())
+    }
+
     /// Ends the process of a machine, and restarts it after `lasts`.
     pub(crate) async fn crash(&self, machine: usize, end: End, lasts: Duration) {
         let mut place = self.places[machine].lock().await;

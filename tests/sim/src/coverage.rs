@@ -78,6 +78,8 @@ pub enum Event {
     NewTerm,
     /// A block was added to the catalog.
     BlockShipped,
+    /// A scenario has reached all its states.
+    ScenarioCompleted,
 }
 
 /// How often each event happened. Clones share it.

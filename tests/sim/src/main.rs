@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
-use sim::{Bug, KeptPlan, Plan, Tally, note_logs, run, shrink, try_simulate};
+use sim::{Bug, KeptPlan, Plan, Tally, Verdict, detect, note_logs, run, shrink, try_simulate};
 
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
@@ -45,14 +45,16 @@ struct Options {
     /// A bug to inject.
     #[arg(long, value_parser = parse_bug, default_value = "")]
     bug: Bug,
-    /// Injects one bug after the other, each for up to --seeds seeds, and prints after how many seeds it was detected.
-    #[arg(long, conflicts_with_all = ["seed", "bug"])]
+    /// Injects one bug after the other, or only that of --bug, into up to --seeds plans that are made for it, and prints a verdict for
+    /// each. With --seed: runs that plan for --bug.
+    #[arg(long)]
     bugs: bool,
 }
 
 fn main() -> ExitCode {
     let options = Options::parse();
     match (options.seed, &options.plan) {
+        (Some(seed), _) if options.bugs => one(options.bug.plan(seed), &options),
         (Some(seed), _) => one(Plan::from_seed(seed), &options),
         (None, Some(file)) => match read_plan(file) {
             Ok(plan) => one(plan, &options),
@@ -81,17 +83,19 @@ fn parse_bug(name: &str) -> Result<Bug, String> {
 
 fn detect_bugs(options: &Options) -> ExitCode {
     let mut undetected = 0;
-    println!("| bug | noticed after so many seeds | by |\n| --- | --- | --- |");
-    for bug in Bug::all() {
-        let tally = run(options.first, options.seeds, options.jobs, bug, true, |_, _| {});
-        let (after, by) = match tally.failures.values().flatten().next() {
-            Some(violation) => (tally.seeds.to_string(), violation.as_str()),
-            None => (format!("not in {}", tally.seeds), ""),
+    println!("| bug | verdict | violation |\n| --- | --- | --- |");
+    let bugs: Vec<Bug> = Bug::all().filter(|bug| options.bug == Bug::NONE || options.bug == *bug).collect();
+    for bug in &bugs {
+        let verdict = detect(*bug, options.first..options.first + options.seeds);
+        undetected += u64::from(!matches!(verdict, Verdict::Found { .. }));
+        let (verdict, violation) = match verdict {
+            Verdict::Found { seed, violation } => (format!("found with seed {seed}"), violation),
+            Verdict::FailsWithoutBug { seed, violation } => (format!("seed {seed} FAILS WITHOUT THE BUG"), violation),
+            Verdict::Missed => (format!("MISSED in {} seeds", options.seeds), String::new()),
         };
-        undetected += u64::from(tally.failures.is_empty());
-        println!("| {} | {after} | {by} |", bug.name());
+        println!("| {} | {verdict} | {violation:.200} |", bug.name());
     }
-    println!("{} passed, {undetected} failed", Bug::all().count() as u64 - undetected);
+    println!("{} passed, {undetected} failed", bugs.len() as u64 - undetected);
     if undetected == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 

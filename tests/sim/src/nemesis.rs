@@ -96,6 +96,7 @@ impl Nemesis {
                 cluster.wipe(*machine, lasts).await;
             }
             Fault::MoveSlot { target, shard } => self.move_slot(*target, *shard).await,
+            Fault::Scenario(scenario) => scenario.run(&self.shared, cluster).await,
             Fault::Rot { machine } => {
                 cluster.note(Event::Rot);
                 cluster.rot(*machine, lasts).await;

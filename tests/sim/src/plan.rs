@@ -6,6 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stdx::Rng;
 
+use crate::Scenario;
+
 /// A fault with its time.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Planned {
@@ -59,6 +61,8 @@ pub enum Fault {
     Rot { machine: usize },
     /// An operator moves the slot of a target to another shard.
     MoveSlot { target: u32, shard: u32 },
+    /// Faults that follow the state of the cluster, and decide themselves how long they last. No seed plans these.
+    Scenario(Scenario),
 }
 
 /// Everything that the seed decides in advance. As JSON, times are in seconds.

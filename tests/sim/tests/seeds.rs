@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use sim::{Bug, KeptPlan, Plan, Tally, run, simulate, try_simulate};
+use sim::{Bug, Event, KeptPlan, Plan, Scenario, Tally, plan_of_scenario, run, simulate, try_simulate};
 
 /// How many seeds are run; `make sim` runs more.
 const FIRST: u64 = 30;
@@ -54,6 +54,18 @@ fn plans_that_have_failed_before_pass() {
         "reproduce it with `cargo run -p ringwood-sim -- --plan=FILE`:\n{}",
         failures.join("\n")
     );
+}
+
+#[test]
+fn scenarios_reach_their_states_and_pass() {
+    for scenario in Scenario::ALL {
+        let is_completed = |seed| {
+            let outcome = simulate(&plan_of_scenario(scenario, seed), Bug::NONE);
+            assert_eq!(outcome.violations, Vec::<String>::new(), "{scenario:?} with seed {seed}");
+            outcome.coverage.counts().contains_key(&Event::ScenarioCompleted)
+        };
+        assert!((1..=10).any(is_completed), "no seed completes {scenario:?}");
+    }
 }
 
 #[test]
