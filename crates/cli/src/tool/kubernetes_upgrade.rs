@@ -10,7 +10,7 @@ use kubernetes::Requests;
 use serde_json::Value;
 use stdx::Clock;
 
-use self::volumes::Resize;
+use self::volumes::{Change, Claims, Wanted};
 use crate::ctl;
 use crate::flags::{BucketSettings, setting};
 
@@ -32,6 +32,10 @@ pub(crate) struct Options {
     /// Size of the volumes of a component after the upgrade, such as ingester=30Gi. Can be specified multiple times.
     #[arg(long = "volume", value_name = "COMPONENT=SIZE", value_parser = setting)]
     volumes: Vec<(String, String)>,
+    /// Spec of the claims of a component after the upgrade as JSON, or {} for none. Pending claims that differ from it are replaced.
+    /// Can be specified multiple times.
+    #[arg(long = "claim", value_name = "COMPONENT=SPEC", value_parser = claim)]
+    claims: Vec<(String, Value)>,
     /// Accept smaller sizes. They apply only to new volumes.
     #[arg(long)]
     rollback: bool,
@@ -40,6 +44,12 @@ pub(crate) struct Options {
     bucket_url: Option<String>,
     #[command(flatten)]
     settings: BucketSettings,
+}
+
+fn claim(text: &str) -> Result<(String, Value), String> {
+    let (component, spec) = setting(text)?;
+    let spec = serde_json::from_str(&spec).map_err(|error| format!("the spec is not a JSON object: {error}"))?;
+    Ok((component, Value::Object(spec)))
 }
 
 /// A StatefulSet before the upgrade.
@@ -76,25 +86,31 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode, String> {
     {
         check_ingesters(&set.spec, wanted)?;
     }
-    let mut resizes = Vec::new();
-    for (component, size) in &options.volumes {
+    let sizes = options.volumes.iter().map(|(component, size)| (component, Wanted::Size(size)));
+    let specs = options.claims.iter().map(|(component, spec)| (component, Wanted::Spec(spec)));
+    let mut changes = Vec::new();
+    for (component, wanted) in sizes.chain(specs).collect::<Vec<_>>() {
         if let Some(set) = StatefulSet::read(&requests, options, component).await? {
-            resizes.extend(Resize::plan(set, size, options.rollback)?);
+            changes.extend(Change::plan(set, wanted, options.rollback).await?);
         }
     }
-    for resize in &resizes {
-        resize.enlarge_claims().await?;
+    for change in &changes {
+        change.enlarge_claims().await?;
     }
     if let Some(store) = StatefulSet::read(&requests, options, "store").await? {
         match &options.bucket_url {
+            Some(_) if Claims::list(&store).await?.are_all_pending() => {
+                println!("{} has never had a volume", store.name)
+            }
             Some(url) => stand_in::move_to(&ctl::open(url, &options.settings)?, &store, &clock).await?,
             // An upgrade that named a bucket may have been given up.
             None => stand_in::set_read_only(&store, false).await?,
         }
     }
     // This is last, because pods have no controller until Helm goes on.
-    for resize in &resizes {
-        resize.release_pods(&clock).await?;
+    for change in &changes {
+        change.release_pods(&clock).await?;
+        change.delete_pending_claims().await?;
     }
     println!("the release is ready for the new values");
     Ok(ExitCode::SUCCESS)
