@@ -4,9 +4,8 @@
 
 x-ringwood: &ringwood
   image: ringwood:latest
-  build:
-    context: .
-    dockerfile: deploy/Dockerfile
+  # The service `certificates` builds it.
+  pull_policy: never
   restart: unless-stopped
   depends_on:
     make-bucket:
@@ -25,6 +24,13 @@ x-environment: &environment
   AWS_REGION: us-east-1
   AWS_ACCESS_KEY_ID: ringwood
   AWS_SECRET_ACCESS_KEY: ringwood-secret
+
+# Scrapers keep samples on their volumes while ingesters are not reachable.
+x-scraper: &scraper
+  - --role=scraper
+  - --config.file=/etc/ringwood/prometheus.yml
+  - --scrape.buffer-path=/data/buffer
+  - --scrape.buffer-path-size=2GiB
 
 services:
   ingester-1:
@@ -59,19 +65,19 @@ services:
 
   scraper-1:
     <<: *ringwood
-    command: ["--role=scraper", "--config.file=/etc/ringwood/prometheus.yml"]
+    command: *scraper
     environment:
       <<: *environment
       RINGWOOD_WEB_ADVERTISE_ADDRESS: scraper-1:9090
-    volumes: ["./deploy/prometheus.yml:/etc/ringwood/prometheus.yml:ro", "tls:/tls:ro"]
+    volumes: ["scraper-1:/data", "./deploy/prometheus.yml:/etc/ringwood/prometheus.yml:ro", "tls:/tls:ro"]
 
   scraper-2:
     <<: *ringwood
-    command: ["--role=scraper", "--config.file=/etc/ringwood/prometheus.yml"]
+    command: *scraper
     environment:
       <<: *environment
       RINGWOOD_WEB_ADVERTISE_ADDRESS: scraper-2:9090
-    volumes: ["./deploy/prometheus.yml:/etc/ringwood/prometheus.yml:ro", "tls:/tls:ro"]
+    volumes: ["scraper-2:/data", "./deploy/prometheus.yml:/etc/ringwood/prometheus.yml:ro", "tls:/tls:ro"]
 
   querier:
     <<: *ringwood
@@ -79,7 +85,7 @@ services:
     environment: *environment
     volumes:
       - ./deploy/prometheus.yml:/etc/ringwood/prometheus.yml:ro
-      - ./deploy/monitoring/rules.yml:/etc/ringwood/rules/ringwood.yml:ro
+      - ./deploy/helm/ringwood/rules/ringwood.yml:/etc/ringwood/rules/ringwood.yml:ro
       - ./deploy/watchdog.yml:/etc/ringwood/rules/watchdog.yml:ro
       - tls:/tls:ro
     ports: ["9090:9090"]
@@ -100,7 +106,7 @@ services:
     ports: []
 
   store:
-    image: versity/versitygw:v1.0.18
+    image: versity/versitygw:v1.8.0
     command: ["--port", ":9000", "posix", "/store"]
     environment:
       ROOT_ACCESS_KEY: ringwood
@@ -134,12 +140,14 @@ services:
       GF_AUTH_ANONYMOUS_ORG_ROLE: Admin
     volumes:
       - ./deploy/grafana/provisioning:/etc/grafana/provisioning:ro
-      - ./deploy/monitoring/dashboards:/etc/grafana/dashboards:ro
+      - ./deploy/helm/ringwood/dashboards:/etc/grafana/dashboards:ro
     ports: ["3000:3000"]
 
 volumes:
   ingester-1:
   ingester-2:
   ingester-3:
+  scraper-1:
+  scraper-2:
   store:
   tls:
