@@ -1,4 +1,4 @@
-# For docker-compose.yml and `make cluster`. The Helm chart has this alert in monitoring/kubernetes.yml.
+# For docker-compose.yml and `make cluster`. The Helm chart has this alert in rules/kubernetes.yml.
 groups:
   - name: watchdog
     rules:

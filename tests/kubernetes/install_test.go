@@ -10,7 +10,7 @@ import (
 	"ringwood/tests/kubernetes/cluster"
 )
 
-// TestInstall installs the chart without values, in a cluster that has never had prometheus-operator.
+// TestInstall installs the chart with its defaults, in a cluster that has never had prometheus-operator.
 func TestInstall(t *testing.T) {
 	r := newCluster(t, "a", "b", "c")
 	r.install(t)
@@ -48,7 +48,7 @@ func TestShort(t *testing.T) {
 func (r *release) checkTargets(t *testing.T) {
 	jobs := map[string]int{
 		"ringwood": 7, "kubelet": 9, "apiserver": 1, "coredns": 1, "node-exporter": 3, "kube-state-metrics": 1,
-		"web": 6, "shop/web": 6,
+		"alertmanager": 2, "web": 6, "shop/web": 6,
 	}
 	for job, targets := range jobs {
 		r.waitFor(t, fmt.Sprintf("sum(up{job=%q})", job), targets)

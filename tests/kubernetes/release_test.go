@@ -111,8 +111,14 @@ func newCluster(t *testing.T, zones ...string) *release {
 
 func (r *release) install(t *testing.T, flags ...string) {
 	t.Helper()
-	r.Do(t, "helm", append([]string{"install", "ringwood", chart, "--set=" + *extraValues}, flags...)...)
+	r.beginInstall(t, flags...)
 	r.waitForRollout(t)
+}
+
+// beginInstall returns the notes. It leaves out Grafana, for which the nodes have no program.
+func (r *release) beginInstall(t *testing.T, flags ...string) string {
+	t.Helper()
+	return r.Do(t, "helm", append([]string{"install", "ringwood", chart, "--set=grafana.enabled=false", "--set=" + *extraValues}, flags...)...)
 }
 
 // connect finds the queriers, whose paths have this prefix.

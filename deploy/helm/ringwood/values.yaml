@@ -1,4 +1,5 @@
 # Names are those of kube-prometheus-stack where it has the same setting. `helm install` works without any values.
+# known/applied.yaml lists the further values of that chart that are applied.
 
 nameOverride: ""
 fullnameOverride: ""
@@ -41,8 +42,12 @@ crds:
   # Scrapers create the definitions of ServiceMonitor and the other kinds if they are missing. They never change or delete one.
   enabled: true
 
+# Whether the first generation of this chart installed the release: see the README. `helm upgrade` finds that out, Argo CD does not.
+earlierRelease: false
+
 upgradeJob:
-  # A Job before each upgrade and rollback enlarges volumes, copies the stand-in's blocks, and refuses too few ingesters.
+  # A Job before each upgrade and rollback enlarges volumes, replaces pending claims, copies the stand-in's blocks, and refuses too
+  # few ingesters.
   enabled: true
 
 edge:
@@ -82,10 +87,11 @@ ingester:
   # Ingesters keep recent samples on their volumes. 3 or more for a cluster that survives the loss of a node.
   replicas: 3
   persistentVolume:
-    # Above 80 % of it, new series are refused.
+    # Above 80 % of it, new series are refused. A size below 1Gi is taken as nominal, and limits nothing.
     size: 20Gi
     storageClassName: ""
   # With a memory limit, recent samples may take half of it. Beyond that, new series are refused.
+  # Unless you change these, prometheus.prometheusSpec.resources replaces them.
   resources:
     requests: {cpu: 200m, memory: 768Mi}
   # A pod that was removed by scaling down moves its data to the others before it stops.
@@ -109,6 +115,13 @@ scraper:
   replicas: 2
   # Whether scrapers may read Secrets and ConfigMaps, which monitors refer to for credentials.
   readSecrets: true
+  # Keeps samples on disk while ingesters are not reachable. Scrapers fill 80 % of it, and then drop the oldest.
+  buffer:
+    # With mode: edge, there is always a claim, of edge.bufferSize.
+    size: 2Gi
+    # A claim instead of an emptyDir, so that the samples outlast their pod. A change replaces all scrapers at once.
+    persistentVolume: false
+    storageClassName: ""
   resources:
     requests: {cpu: 100m, memory: 256Mi}
   autoscaling:
@@ -176,6 +189,7 @@ gateway:
 # The stand-in for object storage.
 store:
   image: {registry: "", repository: versity/versitygw, tag: v1.8.0, digest: "", pullPolicy: IfNotPresent}
+  # Unless you change these, it gets the class of prometheus.prometheusSpec.storageSpec, and its size if that is larger.
   persistentVolume: {size: 50Gi, storageClassName: ""}
   resources:
     requests: {cpu: 50m, memory: 64Mi}
@@ -246,7 +260,13 @@ alertmanager:
   config:
     route: {receiver: "null", group_by: [namespace], group_wait: 30s, group_interval: 5m, repeat_interval: 12h}
     receivers: [{name: "null"}]
-  # Files beside the configuration: `templates: [/etc/alertmanager/config/*.tmpl]`.
+    # An alert mutes the same alert of a lower severity. InfoInhibitor is an alert of kube-prometheus-stack's rules.
+    inhibit_rules:
+      - {source_matchers: [severity="critical"], target_matchers: [severity=~"warning|info"], equal: [cluster, namespace, alertname]}
+      - {source_matchers: [severity="warning"], target_matchers: [severity="info"], equal: [cluster, namespace, alertname]}
+      - {source_matchers: [alertname="InfoInhibitor"], target_matchers: [severity="info"], equal: [cluster, namespace]}
+      - {target_matchers: [alertname="InfoInhibitor"]}
+  # Files beside the configuration. Those named *.tmpl are loaded, unless it has its own `templates`.
   templateFiles: {}
   alertmanagerSpec:
     replicas: 2
@@ -254,6 +274,11 @@ alertmanager:
     externalUrl: ""
     # As in kube-prometheus-stack: {volumeClaimTemplate: {spec: ...}}. Without it, a new pod has no silences until another one sends them.
     storage: {}
+    # Names of objects that Alertmanager finds in /etc/alertmanager/secrets and /etc/alertmanager/configmaps.
+    secrets: []
+    configMaps: []
+    # A Secret with alertmanager.yaml, instead of `config`. Changes are loaded without an upgrade.
+    configSecret: ""
   ingress:
     enabled: false
     ingressClassName: ""
@@ -276,12 +301,12 @@ kubeApiServer:
         regex: (apiserver_(request_duration_seconds|request_body_size_bytes|response_sizes|watch_.+)|etcd_request_duration_seconds)_bucket
         action: drop
 coreDns: {enabled: true}
-# Managed clusters hide these.
-kubeControllerManager: {enabled: false}
-kubeScheduler: {enabled: false}
-kubeEtcd: {enabled: false}
+# These are scraped unless `enabled` is false. Where a managed cluster hides them, they have no targets and cause no alerts.
+kubeControllerManager: {}
+kubeScheduler: {}
+kubeEtcd: {}
 # Listens on 127.0.0.1 unless `metricsBindAddress` of kube-proxy is set.
-kubeProxy: {enabled: false}
+kubeProxy: {}
 
 nodeExporter:
   enabled: true
@@ -296,10 +321,10 @@ kubeStateMetrics:
   resources:
     requests: {cpu: 20m, memory: 64Mi}
 
+# Installed unless `enabled` is false. A sidecar loads the dashboards of all ConfigMaps with the label grafana_dashboard: "1".
 grafana:
-  enabled: false
   image: {registry: "", repository: grafana/grafana, tag: 12.3.0, digest: "", pullPolicy: IfNotPresent}
-  # Default: made by Grafana's own rules, admin.
+  # Default: admin.
   adminPassword: ""
   admin: {existingSecret: "", userKey: admin-user, passwordKey: admin-password}
   defaultDashboardsEnabled: true
@@ -312,7 +337,8 @@ grafana:
     labels: {}
     hosts: []
     paths: []
-    pathType: ImplementationSpecific
+    # Default: Prefix.
+    pathType: ""
     tls: []
   resources:
     requests: {cpu: 50m, memory: 128Mi}

@@ -1,1 +1,172 @@
-../../../monitoring/rules.yml
+# Alerts about Ringwood itself. They expect each process to be scraped as job="ringwood"; each has a page in docs/runbooks.
+groups:
+  - name: ringwood
+    rules:
+      - alert: RingwoodDown
+        expr: up{job="ringwood"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not respond."
+          runbook: docs/runbooks/RingwoodDown.md
+      - alert: RingwoodShardWithoutLeader
+        expr: max by (instance) (ringwood_ingester_leaderless_shards{job="ringwood"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} shards on {{ $labels.instance }} have no leader: scrapers buffer their samples."
+          runbook: docs/runbooks/RingwoodShardWithoutLeader.md
+      - alert: RingwoodFollowerLagging
+        expr: max by (instance) (ringwood_ingester_follower_lag_entries{job="ringwood"}) > 2000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A follower of a shard led by {{ $labels.instance }} lags by {{ $value }} entries."
+          runbook: docs/runbooks/RingwoodFollowerLagging.md
+      - alert: RingwoodReplicaDamaged
+        expr: max by (instance) (ringwood_ingester_damaged_shards{job="ringwood"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The replicas of {{ $value }} shards on {{ $labels.instance }} are damaged, and were not rebuilt yet."
+          runbook: docs/runbooks/RingwoodReplicaDamaged.md
+      - alert: RingwoodBucketFailing
+        expr: |
+          sum by (instance) (increase(ringwood_ingester_ship_failures_total{job="ringwood"}[15m])) > 0
+            and
+          max by (instance) (ringwood_ingester_unshipped_cuts{job="ringwood"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot upload blocks to the bucket. No data are lost as long as its disk has space."
+          runbook: docs/runbooks/RingwoodBucketFailing.md
+      - alert: RingwoodShippingStuck
+        expr: |
+          max by (instance) (ringwood_ingester_unshipped_cuts{job="ringwood"}) > 0
+            unless
+          sum by (instance) (increase(ringwood_ingester_shipped_blocks_total{job="ringwood"}[1h])) > 0
+        for: 4h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not shipped any of its waiting cuts for hours."
+          runbook: docs/runbooks/RingwoodShippingStuck.md
+      - alert: RingwoodDiskFilling
+        expr: |
+          ringwood_ingester_disk_bytes{job="ringwood"} / (ringwood_ingester_disk_limit_bytes{job="ringwood"} > 0) > 0.9
+            or
+          predict_linear(node_filesystem_avail_bytes{mountpoint=~".*ringwood.*"}[6h], 24 * 3600) < 0
+            and
+          node_filesystem_avail_bytes{mountpoint=~".*ringwood.*"} / node_filesystem_size_bytes{mountpoint=~".*ringwood.*"} < 0.3
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk {{ with $labels.mountpoint }}at {{ . }} {{ end }}of {{ $labels.instance }} is filling up."
+          runbook: docs/runbooks/RingwoodDiskFilling.md
+      - alert: RingwoodMemoryBudgetReached
+        expr: |
+          ringwood_ingester_head_memory_bytes{job="ringwood"} / ringwood_ingester_head_memory_limit_bytes{job="ringwood"} > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The heads of {{ $labels.instance }} use {{ $value | humanizePercentage }} of their memory limit; at 100 % new series are rejected."
+          runbook: docs/runbooks/RingwoodMemoryBudgetReached.md
+      - alert: RingwoodSeriesRefused
+        expr: sum(increase(ringwood_target_scrapes_refused_series_total{job="ringwood"}[5m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanize }} new series were rejected in five minutes."
+          runbook: docs/runbooks/RingwoodSeriesRefused.md
+      - alert: RingwoodScrapeBufferFilling
+        expr: |
+          ringwood_distributor_buffer_bytes{job="ringwood"} / ringwood_distributor_buffer_capacity_bytes{job="ringwood"} > 0.8
+          or ringwood_scraper_disk_buffer_bytes{job="ringwood"} / ringwood_scraper_disk_buffer_capacity_bytes{job="ringwood"} > 0.8
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The scrape buffer of {{ $labels.instance }} is {{ $value | humanizePercentage }} full; at 100 % the oldest scrapes are dropped."
+          runbook: docs/runbooks/RingwoodScrapeBufferFilling.md
+      - alert: RingwoodScrapesMissed
+        expr: sum by (instance) (rate(ringwood_scraper_missed_scrapes_total{job="ringwood"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} misses scrapes because previous ones take too long."
+          runbook: docs/runbooks/RingwoodScrapesMissed.md
+      - alert: RingwoodScraperLeaseLost
+        expr: ringwood_scraper_lease_held{job="ringwood"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} holds no scraper lease and scrapes nothing."
+          runbook: docs/runbooks/RingwoodScraperLeaseLost.md
+      - alert: RingwoodRingSilent
+        expr: max by (ring) (ringwood_ring_scrapers{job="ringwood", ring!=""}) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Ring {{ $labels.ring }} has no scraper: none of its targets is scraped."
+          runbook: docs/runbooks/RingwoodRingSilent.md
+      - alert: RingwoodTargetsDiffer
+        expr: sum by (instance) (ringwood_scraper_stand_in_targets{job="ringwood"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} scrapes {{ $value }} targets in place of their owners, which have not discovered them."
+          runbook: docs/runbooks/RingwoodTargetsDiffer.md
+      - alert: RingwoodClockSkew
+        expr: |
+          abs(ringwood_ingester_clock_offset_seconds{job="ringwood"}) > 2
+            or
+          abs(ringwood_scraper_clock_offset_seconds{job="ringwood"}) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from the cluster's time by {{ $value | humanizeDuration }}."
+          runbook: docs/runbooks/RingwoodClockSkew.md
+      - alert: RingwoodReadsFailing
+        expr: sum by (instance) (increase(ringwood_querier_shard_failures_total{job="ringwood"}[5m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read some shards from any replica: queries fail."
+          runbook: docs/runbooks/RingwoodReadsFailing.md
+      - alert: RingwoodLogSlow
+        expr: |
+          histogram_quantile(0.99, sum by (instance, le) (rate(ringwood_raftlog_sync_duration_seconds_bucket{job="ringwood"}[5m]))) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The 99th percentile of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}; leaders that cannot write lose their leadership."
+          runbook: docs/runbooks/RingwoodLogSlow.md
+      - alert: RingwoodConfigReloadFailed
+        expr: ringwood_config_last_reload_successful{job="ringwood"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} failed to reload its configuration and keeps the old one."
+          runbook: docs/runbooks/RingwoodConfigReloadFailed.md
+      - alert: RingwoodRulesFailing
+        expr: sum by (rule_group) (increase(ringwood_rule_evaluation_failures_total{job="ringwood"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Evaluations of rules in {{ $labels.rule_group }} fail."
+          runbook: docs/runbooks/RingwoodRulesFailing.md
+      - alert: RingwoodRulesMissed
+        expr: sum by (rule_group) (increase(ringwood_rule_group_iterations_missed_total{job="ringwood"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Evaluations of {{ $labels.rule_group }} take longer than its interval: some are left out."
+          runbook: docs/runbooks/RingwoodRulesMissed.md
+      - alert: RingwoodNotificationsFailing
+        expr: |
+          sum by (alertmanager) (increase(ringwood_notifications_errors_total{job="ringwood"}[5m])) > 0
+            or
+          sum by (alertmanager) (increase(ringwood_notifications_dropped_total{job="ringwood"}[5m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Alerts do not reach the Alertmanager {{ $labels.alertmanager }}."
+          runbook: docs/runbooks/RingwoodNotificationsFailing.md

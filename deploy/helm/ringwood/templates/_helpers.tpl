@@ -23,48 +23,86 @@ app.kubernetes.io/instance: {{ .root.Release.Name }}
 app.kubernetes.io/component: {{ .component }}
 {{- end -}}
 
-{{- define "ringwood.labels" -}}
+{{/* Pods lack the chart's version: Flux changes it with each commit, which would restart them. Arguments: root, component. */}}
+{{- define "ringwood.podLabels" -}}
 {{ include "ringwood.selector" . }}
-app.kubernetes.io/version: {{ .root.Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "ringwood.labelValue" .root.Chart.AppVersion }}
 app.kubernetes.io/part-of: ringwood
 app.kubernetes.io/managed-by: {{ .root.Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version }}
 {{- with .root.Values.commonLabels }}
 {{ toYaml . }}
 {{- end }}
 {{- end -}}
 
-{{/* The metadata of an object. Arguments: root, component, name. */}}
-{{- define "ringwood.metadata" -}}
-name: {{ .name }}
-namespace: {{ include "ringwood.namespace" .root }}
-labels:
-  {{- include "ringwood.labels" . | nindent 2 }}
+{{- define "ringwood.labels" -}}
+{{ include "ringwood.podLabels" . }}
+helm.sh/chart: {{ include "ringwood.labelValue" (printf "%s-%s" .root.Chart.Name .root.Chart.Version) }}
 {{- end -}}
 
-{{/* Arguments: root, image, and its default registry if that is not Docker Hub. */}}
+{{- define "ringwood.labelValue" -}}
+{{- replace "+" "_" . | trunc 63 | trimAll "-_." | quote -}}
+{{- end -}}
+
+{{/* The metadata of an object. Arguments: root, component, name; optional: namespace, and extra with labels and annotations. */}}
+{{- define "ringwood.metadata" -}}
+name: {{ .name }}
+namespace: {{ .namespace | default (include "ringwood.namespace" .root) }}
+labels:
+  {{- merge (include "ringwood.labels" . | fromYaml) ((.extra).labels | default dict) | toYaml | nindent 2 }}
+{{- with (.extra).annotations }}
+annotations:
+  {{- include "ringwood.expand" (list $.root .) | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{/* A value as YAML, with the templates in it evaluated if they refer to the release. The argument is the list of root and value. */}}
+{{- define "ringwood.expand" -}}
+{{- $text := toYaml (last .) -}}
+{{- if regexMatch `\{\{[^}]*(\.Release|\.Values|"kube-prometheus-stack\.)` $text }}{{ tpl $text (first .) }}{{ else }}{{ $text }}{{ end -}}
+{{- end -}}
+
+{{/* Templates in values files use these names. */}}
+{{- define "kube-prometheus-stack.name" }}{{ include "ringwood.name" . }}{{ end -}}
+{{- define "kube-prometheus-stack.fullname" }}{{ include "ringwood.fullname" . }}{{ end -}}
+{{- define "kube-prometheus-stack.namespace" }}{{ include "ringwood.namespace" . }}{{ end -}}
+
+{{/* Whether a switch is on that is on unless it is false. */}}
+{{- define "ringwood.isOn" -}}
+{{- if ne (toString .) "false" }}yes{{ end -}}
+{{- end -}}
+
+{{/* Arguments: root, image; optional: the default registry and tag. */}}
 {{- define "ringwood.image" -}}
 {{- $registry := .image.registry | default .root.Values.global.imageRegistry | default .registry | default "" -}}
-{{- $tag := .image.tag | default .root.Chart.AppVersion -}}
+{{- $tag := .image.tag | default .tag | default .root.Chart.AppVersion -}}
 {{- $name := ternary (printf "%s/%s" $registry .image.repository) .image.repository (ne $registry "") -}}
-{{- if .image.digest }}{{ printf "%s@%s" $name .image.digest }}{{ else }}{{ printf "%s:%v" $name $tag }}{{ end -}}
+{{- $digest := .image.digest | default (and .image.sha (printf "sha256:%s" (trimPrefix "sha256:" .image.sha))) -}}
+{{- if $digest }}{{ printf "%s@%s" $name $digest }}{{ else }}{{ printf "%s:%v" $name $tag }}{{ end -}}
+{{- end -}}
+
+{{/* The service account of Ringwood's pods: {create, name}. An earlier release keeps the account that its bucket trusts. */}}
+{{- define "ringwood.account" -}}
+{{- $account := .Values.serviceAccount -}}
+{{- $theirs := .Values.prometheus.serviceAccount -}}
+{{- if and ($theirs).name (not $account.name) (not (include "ringwood.isEarlier" .)) -}}
+{{- $account = dict "name" $theirs.name "create" (and $account.create (include "ringwood.isOn" $theirs.create)) -}}
+{{- end -}}
+{{- $name := $account.name | default (empty $account.create | ternary "default" (include "ringwood.fullname" .)) -}}
+{{- dict "create" $account.create "name" $name | toYaml -}}
 {{- end -}}
 
 {{- define "ringwood.serviceAccountName" -}}
-{{- if .Values.serviceAccount.create -}}
-{{- default (include "ringwood.fullname" .) .Values.serviceAccount.name -}}
-{{- else -}}
-{{- default "default" .Values.serviceAccount.name -}}
-{{- end -}}
-{{- end -}}
-
-{{- define "ringwood.accountAnnotations" -}}
-{{- merge (dict) .Values.serviceAccount.annotations ((.Values.prometheus.serviceAccount | default dict).annotations | default dict) | toYaml -}}
+{{- (include "ringwood.account" . | fromYaml).name -}}
 {{- end -}}
 
 {{/* Scrapers have an account of their own: only they may read the objects of the cluster. */}}
 {{- define "ringwood.scraperAccountName" -}}
-{{- if .Values.serviceAccount.create }}{{ include "ringwood.fullname" . }}-scraper{{ else }}{{ include "ringwood.serviceAccountName" . }}{{ end -}}
+{{- $account := include "ringwood.account" . | fromYaml -}}
+{{- if $account.create }}{{ include "ringwood.fullname" . }}-scraper{{ else }}{{ $account.name }}{{ end -}}
+{{- end -}}
+
+{{- define "ringwood.accountAnnotations" -}}
+{{- merge (dict) .Values.serviceAccount.annotations ((.Values.prometheus.serviceAccount | default dict).annotations | default dict) | toYaml -}}
 {{- end -}}
 
 {{/* The gRPC addresses of the first ingesters. */}}
@@ -96,18 +134,6 @@ http://{{ include "ringwood.fullname" . }}.{{ include "ringwood.namespace" . }}.
 {{- eq (toString .Values.ipFamily) "IPv6" | ternary "[$(POD_IP)]" "$(POD_IP)" -}}
 {{- end -}}
 
-{{- define "ringwood.ingesterVolumeSize" -}}
-{{- dig "volumeClaimTemplate" "spec" "resources" "requests" "storage" .Values.ingester.persistentVolume.size (.Values.prometheus.prometheusSpec.storageSpec | default dict) -}}
-{{- end -}}
-
-{{/* A share of a Kubernetes quantity, as a size for a flag. Arguments: quantity, share. */}}
-{{- define "ringwood.shareOf" -}}
-{{- $unit := regexFind "[A-Za-z]*$" (toString .quantity) -}}
-{{- $factors := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
-{{- if not (hasKey $factors $unit) }}{{ fail (printf "%v is not a size such as 4Gi" .quantity) }}{{ end -}}
-{{- divf (mulf (toString .quantity | trimSuffix $unit) (get $factors $unit) .share) 1048576 | int64 }}MiB
-{{- end -}}
-
 {{/* The security context of a container. */}}
 {{- define "ringwood.containerSecurity" -}}
 allowPrivilegeEscalation: false
@@ -127,154 +153,6 @@ fsGroupChangePolicy: OnRootMismatch
 {{- end }}
 {{- end -}}
 
-{{- define "ringwood.pullSecrets" -}}
-{{- with .Values.global.imagePullSecrets }}
-imagePullSecrets:
-  {{- range . }}
-  - name: {{ kindIs "map" . | ternary (get (kindIs "map" . | ternary . dict) "name") . }}
-  {{- end }}
-{{- end }}
-{{- end -}}
-
-{{/* Where a pod may run. Arguments: root, own. */}}
-{{- define "ringwood.scheduling" -}}
-{{- include "ringwood.pullSecrets" .root }}
-{{- with .own.priorityClassName }}
-priorityClassName: {{ . }}
-{{- end }}
-{{- with merge (dict) (.own.nodeSelector | default dict) .root.Values.global.nodeSelector }}
-nodeSelector:
-  {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- with concat (.own.tolerations | default list) .root.Values.global.tolerations }}
-tolerations:
-  {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- with .own.affinity }}
-affinity:
-  {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- end -}}
-
-{{/* An Ingress. Arguments: root, component, name, ingress, port. */}}
-{{- define "ringwood.ingress" -}}
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata:
-  {{- include "ringwood.metadata" . | nindent 2 }}
-    {{- with .ingress.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-  {{- with .ingress.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  {{- with .ingress.ingressClassName }}
-  ingressClassName: {{ . }}
-  {{- end }}
-  rules:
-    {{- $paths := .ingress.paths | default (list (.ingress.path | default "/")) }}
-    {{- $hosts := .ingress.hosts | default (list "") }}
-    {{- range $host := $hosts }}
-    - http:
-        paths:
-          {{- range $paths }}
-          - path: {{ . | quote }}
-            pathType: {{ $.ingress.pathType | default "ImplementationSpecific" }}
-            backend:
-              service:
-                name: {{ $.name }}
-                port: {number: {{ $.port }}}
-          {{- end }}
-      {{- with $host }}
-      host: {{ tpl . $.root | quote }}
-      {{- end }}
-    {{- end }}
-  {{- with .ingress.tls }}
-  tls:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-{{- end -}}
-
-{{/* An Ingress for Grafana enables it: in kube-prometheus-stack, Grafana is on by default, so values files often have the Ingress only. */}}
-{{- define "ringwood.hasGrafana" -}}
-{{- if or .Values.grafana.enabled .Values.grafana.ingress.enabled }}yes{{ end -}}
-{{- end -}}
-
-{{/* The label selector of the PrometheusRule objects. */}}
-{{- define "ringwood.ruleLabels" -}}
-{{- $spec := .Values.prometheus.prometheusSpec -}}
-{{- $labels := dig "matchLabels" dict ($spec.ruleSelector | default dict) -}}
-{{- if and (not $labels) $spec.ruleSelectorNilUsesHelmValues -}}
-{{- $labels = dict "release" .Release.Name -}}
-{{- end -}}
-{{- $pairs := list -}}
-{{- range $name, $value := $labels }}{{ $pairs = append $pairs (printf "%s=%s" $name $value) }}{{ end -}}
-{{- range dig "matchExpressions" list ($spec.ruleSelector | default dict) -}}
-{{- $values := .values | default list | join "," -}}
-{{- $forms := dict "In" (printf "%s in (%s)" .key $values) "NotIn" (printf "%s notin (%s)" .key $values) "Exists" .key "DoesNotExist" (printf "!%s" .key) -}}
-{{- $pairs = append $pairs (get $forms .operator) -}}
-{{- end -}}
-{{- join "," $pairs -}}
-{{- end -}}
-
-{{/* Rule files by name. */}}
-{{- define "ringwood.ruleFiles" -}}
-{{- $files := dict -}}
-{{- if ne (toString .Values.defaultRules.create) "false" -}}
-{{- range $path, $text := .Files.Glob "rules/*.yml" -}}
-{{- $file := toString $text | fromYaml -}}
-{{- range $group := $file.groups -}}
-{{- $rules := list -}}
-{{- range $rule := $group.rules -}}
-{{- if $rule.alert -}}
-{{- $custom := get ($.Values.customRules | default dict) $rule.alert | default dict -}}
-{{- $labels := merge (pick $custom "severity") ($.Values.defaultRules.additionalRuleLabels | default dict) $rule.labels -}}
-{{- $rule = merge (dict "labels" $labels) (pick $custom "for") $rule -}}
-{{- end -}}
-{{- if not (get ($.Values.defaultRules.disabled | default dict) ($rule.alert | default "")) }}{{ $rules = append $rules $rule }}{{ end -}}
-{{- end -}}
-{{- $_ := set $group "rules" $rules -}}
-{{- end -}}
-{{- $_ := set $files (trimSuffix ".yml" (base $path)) $file -}}
-{{- end -}}
-{{- end -}}
-{{- range $name, $file := .Values.additionalPrometheusRulesMap | default dict -}}
-{{- $_ := set $files $name (dict "groups" $file.groups) -}}
-{{- end -}}
-{{- range .Values.additionalPrometheusRules | default list -}}
-{{- $_ := set $files .name (dict "groups" .groups) -}}
-{{- end -}}
-{{- toYaml $files -}}
-{{- end -}}
-
-{{/* The Alertmanagers that alerts are sent to. */}}
-{{- define "ringwood.alertmanagers" -}}
-{{- $spec := .Values.prometheus.prometheusSpec -}}
-{{- $all := list -}}
-{{- if .Values.alertmanager.enabled -}}
-{{- $name := printf "%s-alertmanager" (include "ringwood.fullname" .) -}}
-{{- $targets := list -}}
-{{- range $ordinal := until (int .Values.alertmanager.alertmanagerSpec.replicas) -}}
-{{- $targets = append $targets (printf "%s-%d.%s.%s.svc:9093" $name $ordinal $name (include "ringwood.namespace" $)) -}}
-{{- end -}}
-{{- $all = append $all (dict "static_configs" (list (dict "targets" $targets)) "path_prefix" (.Values.alertmanager.alertmanagerSpec.routePrefix | default "/")) -}}
-{{- end -}}
-{{- range $spec.alertingEndpoints | default list -}}
-{{- $host := printf "%s.%s.svc" .name (.namespace | default (include "ringwood.namespace" $)) -}}
-{{- $port := .port | default 9093 | toString -}}
-{{- $found := dict "scheme" (.scheme | default "http") "path_prefix" (.pathPrefix | default "/") -}}
-{{- if regexMatch "^[0-9]+$" $port -}}
-{{- $_ := set $found "static_configs" (list (dict "targets" (list (printf "%s:%s" $host $port)))) -}}
-{{- else -}}
-{{- $_ := set $found "dns_sd_configs" (list (dict "names" (list (printf "_%s._tcp.%s" $port $host)) "type" "SRV")) -}}
-{{- end -}}
-{{- $all = append $all $found -}}
-{{- end -}}
-{{- toYaml (concat $all ($spec.additionalAlertManagerConfigs | default list)) -}}
-{{- end -}}
-
 {{/* The retention of blocks as flags. */}}
 {{- define "ringwood.retentionArgs" -}}
 {{- $spec := .Values.prometheus.prometheusSpec -}}
@@ -283,17 +161,3 @@ spec:
 {{- with $spec.retentionSize }}{{ $args = append $args (printf "--storage.tsdb.retention.size=%s" .) }}{{ end -}}
 {{- toYaml $args -}}
 {{- end -}}
-
-{{/*
-The external label `cluster` of a cluster without a name: the UID of the namespace kube-system. A release that was installed without
-it does not get it, because that would change the labels of its alerts and of the series that it sends.
-*/}}
-{{- define "ringwood.defaultCluster" -}}
-{{- if and .Values.defaultClusterLabel (not .Values.clusterName) }}
-{{- $config := lookup "v1" "ConfigMap" (include "ringwood.namespace" .) (printf "%s-config" (include "ringwood.fullname" .)) }}
-{{- $former := $config | dig "data" "prometheus.yml" "" | fromYaml | dig "global" "external_labels" dict | default dict }}
-{{- if or (not $config) $former.cluster }}
-{{- lookup "v1" "Namespace" "" "kube-system" | dig "metadata" "uid" "" }}
-{{- end }}
-{{- end }}
-{{- end }}

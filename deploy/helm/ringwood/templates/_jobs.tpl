@@ -1,45 +1,126 @@
-{{/* Settings for servers that accept the token of the service account. */}}
+{{/* The jobs for the cluster itself. Jobs and labels have the names of kube-prometheus, for which dashboards and rules exist. */}}
+
+{{/* Settings for servers that accept the token of the service account. The argument is the monitor's values. */}}
 {{- define "ringwood.withToken" -}}
 scheme: https
 tls_config:
-  ca_file: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt
-  insecure_skip_verify: true
+  ca_file: {{ .caFile | default "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt" | quote }}
+  insecure_skip_verify: {{ kindIs "bool" .insecureSkipVerify | ternary .insecureSkipVerify (empty .caFile) }}
+  {{- range $key, $value := pick . "serverName" "certFile" "keyFile" }}
+  {{- with $value }}
+  {{ snakecase $key }}: {{ quote . }}
+  {{- end }}
+  {{- end }}
 authorization:
   credentials_file: /var/run/secrets/kubernetes.io/serviceaccount/token
 {{- end -}}
 
-{{/* Labels of a pod's target. */}}
-{{- define "ringwood.podLabels" -}}
-- {source_labels: [__meta_kubernetes_namespace], target_label: namespace}
-- {source_labels: [__meta_kubernetes_pod_name], target_label: pod}
-- {source_labels: [__meta_kubernetes_pod_container_name], target_label: container}
-- {source_labels: [__meta_kubernetes_pod_node_name], target_label: node}
+{{/* The targets of pods. Arguments: namespace, selector, and either the portName that a container declares, or a port. Optional: isBare. */}}
+{{- define "ringwood.podTargets" -}}
+kubernetes_sd_configs:
+  - role: pod
+    namespaces: {names: [{{ quote .namespace }}]}
+    selectors: [{role: pod, label: {{ quote .selector }}}]
+relabel_configs:
+  - {source_labels: [__meta_kubernetes_pod_phase], regex: (Failed|Succeeded), action: drop}
+  {{- if .port }}
+  # One target for each pod, whatever ports its containers declare.
+  - {source_labels: [__meta_kubernetes_pod_container_init], regex: "true", action: drop}
+  - {source_labels: [__meta_kubernetes_pod_ip], regex: "(.+)", target_label: __address__, replacement: {{ printf "${1}:%d" (int .port) | quote }}}
+  - {source_labels: [__meta_kubernetes_pod_ip], regex: "(.*:.*)", target_label: __address__, replacement: {{ printf "[${1}]:%d" (int .port) | quote }}}
+  {{- else }}
+  - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: {{ .portName }}, action: keep}
+  {{- end }}
+  {{- if not .isBare }}
+  - {source_labels: [__meta_kubernetes_namespace], target_label: namespace}
+  - {source_labels: [__meta_kubernetes_pod_name], target_label: pod}
+  - {source_labels: [__meta_kubernetes_pod_container_name], target_label: container}
+  - {source_labels: [__meta_kubernetes_pod_node_name], target_label: node}
+  {{- end }}
 {{- end -}}
 
-{{/* The jobs for the cluster itself. Jobs and labels have the names of kube-prometheus, for which dashboards and rules exist. */}}
-{{- define "ringwood.jobs" -}}
-{{- $release := printf "app.kubernetes.io/name=%s,app.kubernetes.io/instance=%s" (include "ringwood.name" .) .Release.Name -}}
-{{- $namespace := include "ringwood.namespace" . -}}
+{{/* The targets of pods of this release. Arguments: root, components, portName; optional: namespace, isBare. */}}
+{{- define "ringwood.ownTargets" -}}
+{{- $selector := printf "app.kubernetes.io/name=%s,app.kubernetes.io/instance=%s,app.kubernetes.io/component in (%s)" (include "ringwood.name" .root) .root.Release.Name .components -}}
+{{- include "ringwood.podTargets" (merge (omit . "root") (dict "selector" $selector "namespace" (include "ringwood.namespace" .root))) -}}
+{{- end -}}
+
+{{- define "ringwood.apiServerTargets" -}}
+kubernetes_sd_configs:
+  - role: endpointslice
+    namespaces: {names: [default]}
+relabel_configs:
+  - {source_labels: [__meta_kubernetes_service_name, __meta_kubernetes_endpointslice_port_name], regex: kubernetes;https, action: keep}
+{{- end -}}
+
+{{/* Each job has, beside its settings, `monitor` with the values of kube-prometheus-stack for it. One that `mayBeEmpty` is not tested. */}}
+{{- define "ringwood.releaseJobs" -}}
 - job_name: ringwood
-  kubernetes_sd_configs:
-    - role: pod
-      namespaces: {names: [{{ $namespace }}]}
-      selectors: [{role: pod, label: {{ printf "%s,app.kubernetes.io/component in (ingester, scraper, querier, gateway)" $release | quote }}}]
-  relabel_configs:
-    - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: http-web, action: keep}
+  monitor: {{ .Values.prometheus.serviceMonitor | default dict | toJson }}
+  {{- include "ringwood.ownTargets" (dict "root" . "components" "ingester, scraper, querier, gateway" "portName" "http-web") | nindent 2 }}
     - {source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_component], target_label: component}
     {{- with include "ringwood.routePrefix" . }}
     - {source_labels: [component], regex: querier, target_label: __metrics_path__, replacement: {{ . }}/metrics}
     {{- end }}
-    {{- include "ringwood.podLabels" . | nindent 4 }}
-{{- if .Values.kubelet.enabled }}
-{{- range $job, $path := dict "kubelet" "/metrics" "kubelet-cadvisor" "/metrics/cadvisor" "kubelet-probes" "/metrics/probes" }}
-- job_name: {{ $job }}
-  metrics_path: {{ $path }}
+{{- if and (include "ringwood.hasAlertmanager" .) (include "ringwood.isOn" (.Values.alertmanager.serviceMonitor).selfMonitor) }}
+- job_name: alertmanager
+  monitor: {{ .Values.alertmanager.serviceMonitor | default dict | toJson }}
+  mayBeEmpty: {{ not .Values.alertmanager.alertmanagerSpec.replicas }}
+  metrics_path: {{ include "ringwood.alertmanagerPrefix" . }}/metrics
+  {{- include "ringwood.ownTargets" (dict "root" . "components" "alertmanager" "portName" "http-web") | nindent 2 }}
+{{- end }}
+{{- if include "ringwood.hasGrafana" . }}
+- job_name: grafana
+  monitor: {{ .Values.grafana.serviceMonitor | default dict | toJson }}
+  metrics_path: {{ (.Values.grafana.serviceMonitor).path | default "/metrics" | quote }}
+  {{- if eq (include "ringwood.grafanaScheme" .) "https" }}
+  scheme: https
+  tls_config: {insecure_skip_verify: true}
+  {{- end }}
+  {{- include "ringwood.ownTargets" (dict "root" . "components" "grafana" "portName" "http-web") | nindent 2 }}
+{{- end }}
+{{- if .Values.nodeExporter.enabled }}
+{{- $theirs := get .Values "prometheus-node-exporter" | default dict }}
+- job_name: node-exporter
+  monitor: {{ omit (($theirs.prometheus).monitor | default .Values.nodeExporter.serviceMonitor | default dict) "enabled" | toJson }}
+  {{- include "ringwood.ownTargets" (dict "root" . "components" "node-exporter" "portName" "http-metrics" "namespace" $theirs.namespaceOverride) | nindent 2 }}
+{{- end }}
+{{- if .Values.kubeStateMetrics.enabled }}
+{{- $monitor := ((get .Values "kube-state-metrics" | default dict).prometheus).monitor | default .Values.kubeStateMetrics.serviceMonitor | default dict }}
+- job_name: kube-state-metrics
+  monitor: {{ omit (merge (deepCopy ($monitor.http | default dict)) $monitor) "enabled" | toJson }}
   honor_labels: true
-  {{- include "ringwood.withToken" $ | nindent 2 }}
+  {{- include "ringwood.ownTargets" (dict "root" . "components" "kube-state-metrics" "portName" "http" "isBare" true) | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{- define "ringwood.kubeletJobs" -}}
+{{- $monitor := .Values.kubelet.serviceMonitor | default dict }}
+{{- $parts := list
+  (dict "job" "kubelet" "path" "/metrics" "isOn" (include "ringwood.isOn" $monitor.kubelet))
+  (dict "job" "kubelet-cadvisor" "path" "/metrics/cadvisor" "key" "cAdvisor" "isOn" (include "ringwood.isOn" $monitor.cAdvisor))
+  (dict "job" "kubelet-probes" "path" "/metrics/probes" "key" "probes" "isOn" (include "ringwood.isOn" $monitor.probes))
+  (dict "job" "kubelet-resource" "path" ($monitor.resourcePath | default "/metrics/resource") "key" "resource" "isOn" $monitor.resource) }}
+{{- range $part := $parts }}
+{{- if .isOn }}
+{{- $own := deepCopy $monitor }}
+{{- with .key }}
+{{- $_ := set $own "relabelings" (get $monitor (printf "%sRelabelings" .)) }}
+{{- $_ := set $own "metricRelabelings" (get $monitor (printf "%sMetricRelabelings" .)) }}
+{{- $_ := set $own "interval" ($monitor.interval | default (get $monitor (printf "%sInterval" .))) }}
+{{- end }}
+- job_name: {{ .job }}
+  monitor: {{ toJson $own }}
+  metrics_path: {{ quote .path }}
+  honor_labels: true
+  {{- if include "ringwood.isOn" $monitor.https }}
+  {{- include "ringwood.withToken" (pick $monitor "insecureSkipVerify") | nindent 2 }}
+  {{- end }}
   kubernetes_sd_configs: [{role: node}]
   relabel_configs:
+    {{- if not (include "ringwood.isOn" $monitor.https) }}
+    - {source_labels: [__address__], regex: "(.+):[0-9]+", target_label: __address__, replacement: "${1}:10255"}
+    {{- end }}
     - {target_label: job, replacement: kubelet}
     - {source_labels: [__address__], target_label: instance}
     - {source_labels: [__metrics_path__], target_label: metrics_path}
@@ -47,87 +128,133 @@ authorization:
     - {target_label: namespace, replacement: kube-system}
     - {target_label: service, replacement: kubelet}
     - {target_label: endpoint, replacement: https-metrics}
-  {{- if eq $job "kubelet-cadvisor" }}
+  {{- if and (eq .job "kubelet-cadvisor") (not (kindIs "slice" $own.metricRelabelings)) }}
   metric_relabel_configs:
     # Series that no bundled dashboard uses.
     - {source_labels: [__name__], regex: "container_(network_(tcp|udp)6?_usage_total|tasks_state|cpu_load_average_10s|memory_failures_total)", action: drop}
   {{- end }}
 {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/* The jobs for the pods in kube-system. Managed clusters hide some of them. */}}
+{{- define "ringwood.systemJobs" -}}
+{{- $parts := list
+  (dict "key" "coreDns" "job" "coredns" "selector" "k8s-app=kube-dns" "port" 9153 "portName" "metrics")
+  (dict "key" "kubeControllerManager" "job" "kube-controller-manager" "selector" "component=kube-controller-manager" "port" 10257 "secure" true "eks" "kcm")
+  (dict "key" "kubeScheduler" "job" "kube-scheduler" "selector" "component=kube-scheduler" "port" 10259 "secure" true "eks" "ksh")
+  (dict "key" "kubeEtcd" "job" "kube-etcd" "selector" "component=etcd" "port" 2381)
+  (dict "key" "kubeProxy" "job" "kube-proxy" "selector" "k8s-app=kube-proxy" "port" 10249) }}
+{{- range $parts }}
+{{- $values := get $.Values .key | default dict }}
+{{- $monitor := $values.serviceMonitor | default dict }}
+{{- if include "ringwood.inherits" (dict "root" $ "enabled" $values.enabled "configured" (omit $values "enabled")) }}
+- job_name: {{ .job }}
+  monitor: {{ toJson $monitor }}
+  mayBeEmpty: {{ not $values.enabled }}
+  {{- if and .eks (eq (toString $.Values.platform) "eks") }}
+  metrics_path: /apis/metrics.eks.amazonaws.com/v1/{{ .eks }}/container/metrics
+  {{- include "ringwood.withToken" dict | nindent 2 }}
+  {{- include "ringwood.apiServerTargets" $ | nindent 2 }}
+  {{- else }}
+  {{- if or (eq (toString $monitor.scheme) "https") (kindIs "bool" $monitor.https | ternary $monitor.https .secure) }}
+  {{- include "ringwood.withToken" $monitor | nindent 2 }}
+  {{- end }}
+  {{- $port := int ($values.service).targetPort | default (int ($values.service).port) | default .port }}
+  {{- if $values.endpoints }}
+  static_configs:
+    - labels: {namespace: kube-system}
+      targets:
+        {{- range $values.endpoints }}
+        - {{ printf (contains ":" . | ternary "[%s]:%d" "%s:%d") . $port | quote }}
+        {{- end }}
+  {{- else }}
+  {{- $labels := list }}
+  {{- range $name, $value := ($values.service).selector }}{{ $labels = append $labels (printf "%s=%v" $name $value) }}{{ end }}
+  {{- $targets := dict "namespace" "kube-system" "selector" (join "," $labels | default .selector) "portName" .portName }}
+  {{- if or (not .portName) (ne $port .port) }}{{ $_ := set $targets "port" $port }}{{ end }}
+  {{- include "ringwood.podTargets" $targets | nindent 2 }}
+  {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "ringwood.kubernetesJobs" -}}
+{{- if .Values.kubelet.enabled }}
+{{ include "ringwood.kubeletJobs" . }}
+{{- end }}
 {{- if .Values.kubeApiServer.enabled }}
 - job_name: apiserver
-  {{- include "ringwood.withToken" . | nindent 2 }}
-  kubernetes_sd_configs:
-    - role: endpointslice
-      namespaces: {names: [default]}
-  relabel_configs:
-    - {source_labels: [__meta_kubernetes_service_name, __meta_kubernetes_endpointslice_port_name], regex: kubernetes;https, action: keep}
+  monitor: {{ .Values.kubeApiServer.serviceMonitor | default dict | toJson }}
+  {{- $tls := .Values.kubeApiServer.tlsConfig | default dict }}
+  {{- include "ringwood.withToken" (merge (pick $tls "insecureSkipVerify" "serverName") (empty $tls | ternary dict (dict "serverName" "kubernetes"))) | nindent 2 }}
+  {{- include "ringwood.apiServerTargets" . | nindent 2 }}
     - {source_labels: [__meta_kubernetes_namespace], target_label: namespace}
     - {source_labels: [__meta_kubernetes_service_name], target_label: service}
     - {target_label: endpoint, replacement: https}
-  {{- with (.Values.kubeApiServer.serviceMonitor | default dict).metricRelabelings }}
-  metric_relabel_configs:
-    {{- include "ringwood.relabelings" . | nindent 4 }}
-  {{- end }}
 {{- end }}
-{{- if .Values.coreDns.enabled }}
-- job_name: coredns
-  kubernetes_sd_configs:
-    - role: pod
-      namespaces: {names: [kube-system]}
-      selectors: [{role: pod, label: k8s-app=kube-dns}]
-  relabel_configs:
-    - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: metrics, action: keep}
-    {{- include "ringwood.podLabels" . | nindent 4 }}
-{{- end }}
-{{- $parts := list
-  (dict "values" .Values.kubeControllerManager "job" "kube-controller-manager" "label" "component=kube-controller-manager" "port" 10257 "secure" true "eks" "kcm")
-  (dict "values" .Values.kubeScheduler "job" "kube-scheduler" "label" "component=kube-scheduler" "port" 10259 "secure" true "eks" "ksh")
-  (dict "values" .Values.kubeEtcd "job" "kube-etcd" "label" "component=etcd" "port" 2381 "secure" false)
-  (dict "values" .Values.kubeProxy "job" "kube-proxy" "label" "k8s-app=kube-proxy" "port" 10249 "secure" false) }}
-{{- range $parts }}
-{{- if and .values.enabled .eks (eq (toString $.Values.platform) "eks") }}
-- job_name: {{ .job }}
-  metrics_path: /apis/metrics.eks.amazonaws.com/v1/{{ .eks }}/container/metrics
-  {{- include "ringwood.withToken" $ | nindent 2 }}
-  kubernetes_sd_configs:
-    - role: endpointslice
-      namespaces: {names: [default]}
-  relabel_configs:
-    - {source_labels: [__meta_kubernetes_service_name, __meta_kubernetes_endpointslice_port_name], regex: kubernetes;https, action: keep}
-{{- else if .values.enabled }}
-- job_name: {{ .job }}
-  {{- if .secure }}
-  {{- include "ringwood.withToken" $ | nindent 2 }}
-  {{- end }}
-  kubernetes_sd_configs:
-    - role: pod
-      namespaces: {names: [kube-system]}
-      selectors: [{role: pod, label: {{ .label }}}]
-  relabel_configs:
-    # One target for each pod, whatever ports its containers declare.
-    - {source_labels: [__meta_kubernetes_pod_ip], regex: "(.+)", target_label: __address__, replacement: {{ printf "${1}:%d" (int .port) | quote }}}
-    - {source_labels: [__meta_kubernetes_pod_ip], regex: "(.*:.*)", target_label: __address__, replacement: {{ printf "[${1}]:%d" (int .port) | quote }}}
-    {{- include "ringwood.podLabels" $ | nindent 4 }}
-{{- end }}
-{{- end }}
-{{- if .Values.nodeExporter.enabled }}
-- job_name: node-exporter
-  kubernetes_sd_configs:
-    - role: pod
-      namespaces: {names: [{{ $namespace }}]}
-      selectors: [{role: pod, label: {{ printf "%s,app.kubernetes.io/component=node-exporter" $release | quote }}}]
-  relabel_configs:
-    {{- include "ringwood.podLabels" . | nindent 4 }}
-{{- end }}
-{{- if .Values.kubeStateMetrics.enabled }}
-- job_name: kube-state-metrics
-  honor_labels: true
-  kubernetes_sd_configs:
-    - role: pod
-      namespaces: {names: [{{ $namespace }}]}
-      selectors: [{role: pod, label: {{ printf "%s,app.kubernetes.io/component=kube-state-metrics" $release | quote }}}]
-  relabel_configs:
-    - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: http, action: keep}
-{{- end }}
+{{ include "ringwood.systemJobs" . }}
+{{- end -}}
+
+{{/* The seconds of a duration such as 1m30s. */}}
+{{- define "ringwood.seconds" -}}
+{{- $factors := dict "ms" 0.001 "s" 1 "m" 60 "h" 3600 "d" 86400 "w" 604800 "y" 31536000 -}}
+{{- $sum := 0.0 -}}
+{{- range regexFindAll "[0-9]+[a-z]+" (toString .) -1 }}{{ $sum = addf $sum (mulf (regexFind "[0-9]+" .) (get $factors (regexFind "[a-z]+" .))) }}{{ end -}}
+{{- $sum -}}
+{{- end -}}
+
+{{/* A job with the values of its monitor applied. Arguments: root, job. */}}
+{{- define "ringwood.withMonitor" -}}
+{{- $job := omit .job "monitor" -}}
+{{- $monitor := include "ringwood.expand" (list .root .job.monitor) | fromYaml -}}
+{{- range $key, $value := pick $monitor "sampleLimit" "targetLimit" "labelLimit" "labelNameLengthLimit" "labelValueLengthLimit" "proxyUrl" -}}
+{{- with $value }}{{ $_ := set $job (snakecase $key) . }}{{ end -}}
+{{- end -}}
+{{- range $key, $value := pick $monitor "honorLabels" "honorTimestamps" "trackTimestampsStaleness" -}}
+{{- if kindIs "bool" $value }}{{ $_ := set $job (snakecase $key) $value }}{{ end -}}
+{{- end -}}
+{{- with $monitor.interval }}{{ $_ := set $job "scrape_interval" . }}{{ end -}}
+{{- with $monitor.scrapeTimeout -}}
+{{- /* A timeout above the interval would make the whole configuration invalid. */ -}}
+{{- $interval := $monitor.interval | default $.root.Values.prometheus.prometheusSpec.scrapeInterval | default "30s" -}}
+{{- $_ := set $job "scrape_timeout" (gt (include "ringwood.seconds" . | float64) (include "ringwood.seconds" $interval | float64) | ternary $interval .) -}}
+{{- end -}}
+{{- /* Their rules are written for the endpoints of a Service. These jobs discover pods and nodes. */ -}}
+{{- $isNode := hasPrefix "kubelet" $job.job_name -}}
+{{- $rules := include "ringwood.relabelings" ($monitor.relabelings | default list) -}}
+{{- $rules = regexReplaceAll "__meta_kubernetes_endpoint(slice_endpoint)?_node_name" $rules ($isNode | ternary "__meta_kubernetes_node_name" "__meta_kubernetes_pod_node_name") -}}
+{{- $rules = regexReplaceAll "__meta_kubernetes_endpoint(slice)?_address_target_name" $rules ($isNode | ternary "__meta_kubernetes_node_name" "__meta_kubernetes_pod_name") -}}
+{{- with fromYamlArray $rules }}{{ $_ := set $job "relabel_configs" (concat ($job.relabel_configs | default list) .) }}{{ end -}}
+{{- with $monitor.metricRelabelings }}{{ $_ := set $job "metric_relabel_configs" (include "ringwood.relabelings" . | fromYamlArray) }}{{ end -}}
+{{- toYaml $job -}}
+{{- end -}}
+
+{{- define "ringwood.additionalJobs" -}}
+{{- $jobs := .Values.prometheus.prometheusSpec.additionalScrapeConfigs | default list -}}
+{{- if kindIs "string" $jobs }}{{ $jobs = tpl $jobs . }}{{ else }}{{ $jobs = include "ringwood.expand" (list . $jobs) }}{{ end -}}
+{{- range fromYamlArray $jobs }}{{ if not (kindIs "map" .) }}{{ fail (printf "a scrape configuration is not valid YAML: %v" .) }}{{ end }}{{ end -}}
+{{- $jobs -}}
+{{- end -}}
+
+{{/* The chart's jobs. One whose name the values use, or may use in a Secret, is named builtin/NAME, and keeps its label `job`. */}}
+{{- define "ringwood.jobs" -}}
+{{- $text := include "ringwood.releaseJobs" . -}}
+{{- if include "ringwood.isOn" (.Values.kubernetesServiceMonitors).enabled }}{{ $text = printf "%s\n%s" $text (include "ringwood.kubernetesJobs" .) }}{{ end -}}
+{{- $taken := list -}}
+{{- range include "ringwood.additionalJobs" . | fromYamlArray }}{{ $taken = append $taken .job_name }}{{ end -}}
+{{- $jobs := list -}}
+{{- range fromYamlArray $text -}}
+{{- if kindIs "string" . }}{{ fail (printf "a job of the chart is not valid YAML: %s" .) }}{{ end -}}
+{{- if include "ringwood.isOn" .monitor.enabled -}}
+{{- $job := include "ringwood.withMonitor" (dict "root" $ "job" .) | fromYaml -}}
+{{- if or (has .job_name $taken) ($.Values.prometheus.prometheusSpec.additionalScrapeConfigsSecret).enabled -}}
+{{- $_ := set $job "relabel_configs" (prepend ($job.relabel_configs | default list) (dict "target_label" "job" "replacement" .job_name)) -}}
+{{- $_ := set $job "job_name" (printf "builtin/%s" .job_name) -}}
+{{- end -}}
+{{- $jobs = append $jobs $job -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $jobs -}}
 {{- end -}}

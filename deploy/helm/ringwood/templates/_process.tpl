@@ -1,18 +1,11 @@
-{{/* The pod template of a Ringwood process. Arguments: root, component, own, args, env, defaults, volumes, mounts, checksum, prefix, usesBucket, isEdge. */}}
+{{/* The pod template of a Ringwood process. Arguments: root, component, own, args, env, defaults, resources, volumes, mounts, checksum, prefix, usesBucket, isEdge. */}}
 {{- define "ringwood.pod" -}}
 {{- $values := .root.Values -}}
 {{- $keys := and .usesBucket $values.objectStorage.url $values.objectStorage.existingSecret -}}
+{{- /* A probe has its own grace period: that of an ingester is meant for moving its data, and lasts hours. */ -}}
+{{- $grace := .own.terminationGracePeriodSeconds | min 60 | max 1 -}}
 metadata:
-  labels:
-    {{- include "ringwood.labels" . | nindent 4 }}
-    {{- with merge (dict) .own.podLabels (and .usesBucket $values.objectStorage.podLabels | default dict) }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-  annotations:
-    checksum/config: {{ .checksum | default "" | sha256sum | trunc 16 }}
-    {{- with .own.podAnnotations }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "ringwood.podMetadata" (merge (dict "labels" (and .usesBucket $values.objectStorage.podLabels)) .) | nindent 2 }}
 spec:
   serviceAccountName: {{ include (eq .component "scraper" | ternary "ringwood.scraperAccountName" "ringwood.serviceAccountName") .root }}
   # The variables for Services named ringwood-… could be taken for flags.
@@ -20,20 +13,7 @@ spec:
   terminationGracePeriodSeconds: {{ .own.terminationGracePeriodSeconds }}
   securityContext:
     {{- include "ringwood.podSecurity" (dict "root" .root "user" 10001) | nindent 4 }}
-  {{- include "ringwood.scheduling" . | nindent 2 }}
-  topologySpreadConstraints:
-    {{- if .own.topologySpreadConstraints }}
-    {{- toYaml .own.topologySpreadConstraints | nindent 4 }}
-    {{- else }}
-    {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
-    - maxSkew: 1
-      topologyKey: {{ . }}
-      whenUnsatisfiable: ScheduleAnyway
-      labelSelector:
-        matchLabels:
-          {{- include "ringwood.selector" $ | nindent 10 }}
-    {{- end }}
-    {{- end }}
+  {{- include "ringwood.scheduling" (merge (dict "spread" true) .) | indent 2 }}
   containers:
     - name: ringwood
       image: {{ include "ringwood.image" (dict "root" .root "image" $values.image) }}
@@ -94,11 +74,13 @@ spec:
         httpGet: {path: {{ .prefix }}/-/healthy, port: http-web}
         periodSeconds: 5
         failureThreshold: 720
+        terminationGracePeriodSeconds: {{ $grace }}
       livenessProbe:
         httpGet: {path: {{ .prefix }}/-/healthy, port: http-web}
         periodSeconds: 15
         timeoutSeconds: 10
         failureThreshold: 8
+        terminationGracePeriodSeconds: {{ $grace }}
       readinessProbe:
         httpGet: {path: {{ .prefix }}/-/ready, port: http-web}
         periodSeconds: 5
@@ -106,7 +88,7 @@ spec:
       securityContext:
         {{- include "ringwood.containerSecurity" .root | nindent 8 }}
       resources:
-        {{- toYaml .own.resources | nindent 8 }}
+        {{- .resources | default .own.resources | toYaml | nindent 8 }}
       volumeMounts:
         - {name: tmp, mountPath: /tmp}
         {{- if and (ne $values.tls.provider "none") (not .isEdge) }}
@@ -140,7 +122,7 @@ spec:
 - {name: RINGWOOD_CLUSTER_TLS, value: required}
 {{- end -}}
 
-{{/* The flags and variables for the bucket. */}}
+{{/* The flags for the bucket. */}}
 {{- define "ringwood.bucketArgs" -}}
 - --bucket.url={{ include "ringwood.bucket" . }}
 {{- range $name, $value := .Values.objectStorage.settings }}
@@ -153,6 +135,7 @@ spec:
 {{- end }}
 {{- end -}}
 
+{{/* The keys of the stand-in. Queriers get them as flags instead: `sigv4` would sign with these variables. */}}
 {{- define "ringwood.bucketEnv" -}}
 {{- if not .Values.objectStorage.url }}
 - {name: AWS_ACCESS_KEY_ID, value: ringwood}

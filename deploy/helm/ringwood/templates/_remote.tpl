@@ -2,7 +2,7 @@
 
 {{/* A map with its keys in snake case. */}}
 {{- define "ringwood.snakeKeys" -}}
-{{- $irregular := dict "retryOnRateLimit" "retry_on_http_429" "enableHTTP2" "enable_http2" "roundRobinDNS" "round_robin_dns" "useFIPSSTSEndpoint" "use_fips_sts_endpoint" -}}
+{{- $irregular := dict "retryOnRateLimit" "retry_on_http_429" "enableHTTP2" "enable_http2" "roundRobinDNS" "round_robin_dns" "convertHistogramsToNHCB" "convert_histograms_to_nhcb" "useFIPSSTSEndpoint" "use_fips_sts_endpoint" -}}
 {{- $converted := dict -}}
 {{- range $key, $value := . }}{{ $_ := set $converted (get $irregular $key | default (snakecase $key)) $value }}{{ end -}}
 {{- toYaml $converted -}}
@@ -57,30 +57,13 @@
 {{- $sections := deepCopy (.Values.querier.extraConfig | default dict) -}}
 {{- range $key, $section := dict "remoteWrite" "remote_write" "additionalRemoteWrite" "remote_write" "remoteRead" "remote_read" "additionalRemoteRead" "remote_read" -}}
 {{- range $index, $endpoint := get $spec $key | default list -}}
-{{- $converted := include "ringwood.remote" (dict "endpoint" $endpoint "path" (printf "prometheus.prometheusSpec.%s[%d]" $key $index)) | fromYaml -}}
+{{- $converted := include "ringwood.remote" (dict "endpoint" (include "ringwood.expand" (list $ $endpoint) | fromYaml) "path" (printf "prometheus.prometheusSpec.%s[%d]" $key $index)) | fromYaml -}}
 {{- $_ := set $sections $section (append (get $sections $section | default list) $converted) -}}
 {{- end -}}
 {{- end -}}
+{{- with $spec.otlp }}{{ $sections = merge $sections (dict "otlp" (include "ringwood.snakeKeys" . | fromYaml)) }}{{ end -}}
 {{- with ($spec.tsdb | default dict).outOfOrderTimeWindow -}}
 {{- $sections = merge $sections (dict "storage" (dict "tsdb" (dict "out_of_order_time_window" .))) -}}
 {{- end -}}
 {{- toYaml $sections -}}
-{{- end -}}
-
-{{/* The configuration and the files that it refers to, at the paths of prometheus-operator: {volumes, mounts}.
-     Arguments: root, and sections, whose Secrets and ConfigMaps are mounted in addition to the listed ones. */}}
-{{- define "ringwood.files" -}}
-{{- $spec := .root.Values.prometheus.prometheusSpec -}}
-{{- $volumes := prepend ($spec.volumes | default list) (dict "name" "config" "configMap" (dict "name" (printf "%s-config" (include "ringwood.fullname" .root)))) -}}
-{{- $mounts := prepend ($spec.volumeMounts | default list) (dict "name" "config" "mountPath" "/etc/ringwood" "readOnly" true) -}}
-{{- $paths := regexFindAll "/etc/prometheus/(secrets|configmaps)/[a-z0-9.-]+" .sections -1 -}}
-{{- range $spec.secrets }}{{ $paths = append $paths (printf "/etc/prometheus/secrets/%s" .) }}{{ end -}}
-{{- range $spec.configMaps }}{{ $paths = append $paths (printf "/etc/prometheus/configmaps/%s" .) }}{{ end -}}
-{{- range $path := uniq $paths -}}
-{{- $name := printf "files-%s" (sha256sum $path | trunc 8) -}}
-{{- $source := contains "/secrets/" $path | ternary (dict "secret" (dict "secretName" (base $path))) (dict "configMap" (dict "name" (base $path))) -}}
-{{- $volumes = append $volumes (set $source "name" $name) -}}
-{{- $mounts = append $mounts (dict "name" $name "mountPath" $path "readOnly" true) -}}
-{{- end -}}
-{{- dict "volumes" $volumes "mounts" $mounts | toYaml -}}
 {{- end -}}

@@ -19,7 +19,7 @@ serviceAccountName: {{ .account }}
 enableServiceLinks: false
 securityContext:
   {{- include "ringwood.podSecurity" (dict "root" .root "user" 10001) | nindent 2 }}
-{{- include "ringwood.scheduling" (dict "root" .root "own" (pick $values.ingester "nodeSelector" "tolerations")) }}
+{{- include "ringwood.scheduling" (dict "root" .root "component" "tool" "own" (pick $values.ingester "nodeSelector" "tolerations")) }}
 containers:
   - name: ringwood
     image: {{ include "ringwood.image" (dict "root" .root "image" $values.image) }}

@@ -1,27 +1,51 @@
+{{- if include "ringwood.hasAlertmanager" . }}
 {{- $own := .Values.alertmanager }}
-{{- if and (eq .Values.mode "cluster") $own.enabled }}
 {{- $spec := $own.alertmanagerSpec }}
 {{- $name := printf "%s-alertmanager" (include "ringwood.fullname" .) }}
 {{- $domain := printf "%s.%s.svc" $name (include "ringwood.namespace" .) }}
-{{- $object := dict "root" . "component" "alertmanager" "name" $name "own" $own }}
-{{- $claim := dig "volumeClaimTemplate" "spec" dict ($spec.storage | default dict) }}
-{{- $config := deepCopy $own.config }}
-{{- if not (contains "Watchdog" (toYaml $config.route)) }}
-{{- $route := dict "receiver" "ringwood-discard" "matchers" (list "alertname=Watchdog") }}
-{{- $_ := set $config.route "routes" (append ($config.route.routes | default list) $route) }}
-{{- $_ := set $config "receivers" (append $config.receivers (dict "name" $route.receiver)) }}
+{{- $prefix := include "ringwood.alertmanagerPrefix" . }}
+{{- $object := dict "root" . "component" "alertmanager" "name" $name "own" $own "spread" true }}
+{{- $hasClaim := (include "ringwood.claims" . | fromYaml).alertmanager }}
+{{- $config := dict }}
+{{- if not $spec.configSecret }}
+{{- $config = merge (dict "alertmanager.yaml" (include "ringwood.alertmanagerConfig" .)) ($own.templateFiles | default dict) }}
 {{- end }}
-{{- $files := dict "alertmanager.yaml" (toYaml $config) }}
-{{- range $file, $text := $own.templateFiles }}
-{{- $_ := set $files $file $text }}
+{{- $paths := list }}
+{{- range $spec.secrets }}{{ $paths = append $paths (printf "/etc/alertmanager/secrets/%s" (tpl . $)) }}{{ end }}
+{{- range $spec.configMaps }}{{ $paths = append $paths (printf "/etc/alertmanager/configmaps/%s" (tpl . $)) }}{{ end }}
+{{- $configMount := dict "name" "config" "mountPath" "/etc/alertmanager/config" "readOnly" true }}
+{{- $volumes := prepend ($spec.volumes | default list) (dict "name" "config" "secret" (dict "secretName" (tpl ($spec.configSecret | default $name) .))) }}
+{{- $files := include "ringwood.mountFolders" (dict "paths" $paths "volumes" $volumes "mounts" (prepend ($spec.volumeMounts | default list) $configMount)) | fromYaml }}
+{{- $flags := dict
+  "data.retention" $spec.retention
+  "web.route-prefix" ($prefix | default "/")
+  "web.external-url" (tpl ($spec.externalUrl | default "") .)
+  "log.level" $spec.logLevel
+  "log.format" $spec.logFormat
+  "enable-feature" (join "," ($own.enableFeatures | default list))
+  "cluster.label" $spec.clusterLabel
+  "cluster.gossip-interval" $spec.clusterGossipInterval
+  "cluster.peer-timeout" $spec.clusterPeerTimeout
+  "cluster.pushpull-interval" $spec.clusterPushpullInterval }}
+{{- range $spec.additionalArgs }}{{ $_ := unset $flags .name }}{{ end }}
+{{- $account := $own.serviceAccount | default dict }}
+{{- $hasAccount := or $account.name $account.annotations }}
+{{- if and $hasAccount (include "ringwood.isOn" $account.create) }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "ringwood.metadata" (merge (dict "name" ($account.name | default $name) "extra" (pick $account "annotations")) $object) | nindent 2 }}
+---
 {{- end }}
+{{- with $config }}
 apiVersion: v1
 kind: Secret
 metadata:
-  {{- include "ringwood.metadata" $object | nindent 2 }}
+  {{- include "ringwood.metadata" (merge (dict "extra" (pick ($own.secret | default dict) "annotations")) $object) | nindent 2 }}
 stringData:
-  {{- toYaml $files | nindent 2 }}
+  {{- toYaml . | nindent 2 }}
 ---
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -34,8 +58,12 @@ spec:
     {{- include "ringwood.selector" $object | nindent 4 }}
   ports:
     - {name: http-web, port: 9093, targetPort: http-web}
-    - {name: cluster, port: 9094, targetPort: cluster}
+    - {name: cluster, port: 9094, targetPort: cluster, appProtocol: tcp}
 ---
+{{- if and $own.service (include "ringwood.isOn" $own.service.enabled) }}
+{{ include "ringwood.service" (merge (dict "name" (printf "%s-web" $name) "service" $own.service "port" 9093 "nodePort" 30903) $object) }}
+---
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -49,34 +77,39 @@ spec:
       {{- include "ringwood.selector" $object | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "ringwood.labels" $object | nindent 8 }}
-      annotations:
-        checksum/config: {{ toYaml $files | sha256sum | trunc 16 }}
+      {{- include "ringwood.podMetadata" (merge (dict "checksum" (toYaml $config)) $object) | nindent 6 }}
     spec:
+      {{- if $hasAccount }}
+      serviceAccountName: {{ $account.name | default (include "ringwood.isOn" $account.create | empty | ternary "default" $name) }}
+      {{- end }}
       automountServiceAccountToken: false
       securityContext:
         {{- include "ringwood.podSecurity" (dict "root" . "user" 65534) | nindent 8 }}
-      {{- include "ringwood.scheduling" $object | nindent 6 }}
+      {{- include "ringwood.scheduling" $object | indent 6 }}
       containers:
         - name: alertmanager
-          image: {{ include "ringwood.image" (dict "root" . "image" $own.image) }}
-          imagePullPolicy: {{ $own.image.pullPolicy }}
+          {{- include "ringwood.alertmanagerImage" . | nindent 10 }}
           args:
             - --config.file=/etc/alertmanager/config/alertmanager.yaml
             - --storage.path=/alertmanager
-            - --data.retention={{ $spec.retention }}
-            - --web.route-prefix={{ $spec.routePrefix | default "/" }}
-            {{- with $spec.externalUrl }}
-            - --web.external-url={{ . }}
+            {{- range $flag, $value := $flags }}
+            {{- with $value }}
+            - {{ printf "--%s=%v" $flag . | quote }}
             {{- end }}
-            {{- if gt (int $spec.replicas) 1 }}
+            {{- end }}
+            {{- if or (gt (int $spec.replicas) 1) $spec.additionalPeers $spec.forceEnableClusterMode }}
             - --cluster.listen-address={{ include "ringwood.podHost" . }}:9094
             {{- range $ordinal := until (int $spec.replicas) }}
             - --cluster.peer={{ $name }}-{{ $ordinal }}.{{ $domain }}:9094
             {{- end }}
+            {{- range $spec.additionalPeers }}
+            - --cluster.peer={{ . }}
+            {{- end }}
             {{- else }}
             - --cluster.listen-address=
+            {{- end }}
+            {{- range $spec.additionalArgs }}
+            - {{ list .name .value | compact | join "=" | printf "--%s" | quote }}
             {{- end }}
           env:
             - name: POD_IP
@@ -85,27 +118,42 @@ spec:
             - {name: http-web, containerPort: 9093}
             - {name: cluster, containerPort: 9094}
           readinessProbe:
-            httpGet: {path: {{ $spec.routePrefix | default "" | trimSuffix "/" }}/-/ready, port: http-web}
+            httpGet: {path: {{ $prefix }}/-/ready, port: http-web}
           securityContext:
             {{- include "ringwood.containerSecurity" . | nindent 12 }}
           resources:
             {{- toYaml ($spec.resources | default $own.resources) | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /alertmanager}
-            - {name: config, mountPath: /etc/alertmanager/config, readOnly: true}
+            {{- toYaml $files.mounts | nindent 12 }}
+        {{- if $spec.configSecret }}
+        # The Secret changes without an upgrade. A reload that fails is repeated.
+        - name: reloader
+          {{- include "ringwood.alertmanagerImage" . | nindent 10 }}
+          command:
+            - /bin/sh
+            - -c
+            - |
+              trap exit TERM
+              while :; do
+                sleep 30 & wait
+                found=$(cat /etc/alertmanager/config/* | md5sum)
+                [ "$found" = "$loaded" ] || { wget -q -O /dev/null --post-data=reload http://127.0.0.1:9093{{ $prefix }}/-/reload && loaded=$found; }
+              done
+          securityContext:
+            {{- include "ringwood.containerSecurity" . | nindent 12 }}
+          resources:
+            requests: {cpu: 1m, memory: 8Mi}
+          volumeMounts:
+            - {{ toJson $configMount }}
+        {{- end }}
       volumes:
-        - {name: config, secret: {secretName: {{ $name }}}}
-        {{- if not $claim }}
+        {{- toYaml $files.volumes | nindent 8 }}
+        {{- if not $hasClaim }}
         - {name: data, emptyDir: {}}
         {{- end }}
-  {{- with $claim }}
-  volumeClaimTemplates:
-    - metadata: {name: data}
-      spec:
-        {{- toYaml . | nindent 8 }}
+  {{- if $hasClaim }}
+  {{- include "ringwood.claimTemplate" (merge (dict "volume" "data") $object) | nindent 2 }}
   {{- end }}
-{{- if $own.ingress.enabled }}
----
-{{ include "ringwood.ingress" (merge (dict "ingress" $own.ingress "port" 9093) $object) }}
-{{- end }}
+{{- include "ringwood.entrances" (merge (dict "values" $own "port" 9093) $object) }}
 {{- end }}

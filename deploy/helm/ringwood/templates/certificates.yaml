@@ -53,13 +53,12 @@ spec:
       {{- include "ringwood.selector" $object | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "ringwood.labels" $object | nindent 8 }}
+      {{- include "ringwood.podMetadata" $object | nindent 6 }}
     spec:
       serviceAccountName: {{ $name }}
       securityContext:
         {{- include "ringwood.podSecurity" (dict "root" . "user" 10001) | nindent 8 }}
-      {{- include "ringwood.scheduling" $object | nindent 6 }}
+      {{- include "ringwood.scheduling" $object | indent 6 }}
       containers:
         - name: ringwood
           image: {{ include "ringwood.image" (dict "root" . "image" .Values.image) }}

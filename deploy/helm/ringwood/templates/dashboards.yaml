@@ -1,31 +1,29 @@
+{{- /* ConfigMaps for the sidecar of any Grafana. */ -}}
+{{- $sidecar := .Values.grafana.sidecar | default dict }}
+{{- $full := include "ringwood.fullname" . }}
 {{- if and (eq .Values.mode "cluster") .Values.grafana.defaultDashboardsEnabled }}
+{{- $labels := include "ringwood.sidecarLabel" (dict "sidecar" $sidecar.dashboards "label" "grafana_dashboard") | fromYaml }}
+{{- $extra := dict "labels" $labels "annotations" ($sidecar.dashboards).annotations }}
 {{- range $path, $_ := .Files.Glob "dashboards/*.json" }}
 {{- $file := base $path }}
-{{- $name := printf "%s-dashboard-%s" (include "ringwood.fullname" $) (trimSuffix ".json" $file) }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "ringwood.metadata" (dict "root" $ "component" "grafana" "name" $name) | nindent 2 }}
-    grafana_dashboard: "1"
+  {{- include "ringwood.metadata" (dict "root" $ "component" "grafana" "name" (printf "%s-dashboard-%s" $full (trimSuffix ".json" $file)) "extra" $extra) | nindent 2 }}
 data:
   {{ $file }}: {{ $.Files.Get $path | fromJson | toJson | quote }}
 {{- end }}
+{{- end }}
+{{- with include "ringwood.sharedDataSource" . }}
+{{- $labels := include "ringwood.sidecarLabel" (dict "sidecar" $sidecar.datasources "label" "grafana_datasource") | fromYaml }}
+{{- $extra := dict "labels" $labels "annotations" ($sidecar.datasources).annotations }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "ringwood.metadata" (dict "root" . "component" "grafana" "name" (printf "%s-datasource" (include "ringwood.fullname" .))) | nindent 2 }}
-    grafana_datasource: "1"
+  {{- include "ringwood.metadata" (dict "root" $ "component" "grafana" "name" (printf "%s-datasource" $full) "extra" $extra) | nindent 2 }}
 data:
   ringwood.yaml: |
-    apiVersion: 1
-    datasources:
-      - name: Ringwood
-        uid: prometheus
-        type: prometheus
-        access: proxy
-        url: {{ include "ringwood.url" . }}
-        isDefault: true
-        jsonData: {httpMethod: POST, timeInterval: {{ .Values.prometheus.prometheusSpec.scrapeInterval | default "30s" }}}
+    {{- dict "apiVersion" 1 "datasources" (list (fromYaml .)) | toYaml | nindent 4 }}
 {{- end }}

@@ -23,7 +23,7 @@ spec:
   selector:
     {{- include "ringwood.selector" $object | nindent 4 }}
   ports:
-    - {name: grpc, port: {{ $own.service.port }}, targetPort: grpc}
+    - {name: grpc, port: {{ $own.service.port }}, targetPort: grpc, appProtocol: {{ include "ringwood.grpcProtocol" . }}}
 ---
 apiVersion: apps/v1
 kind: Deployment

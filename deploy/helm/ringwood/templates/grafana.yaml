@@ -1,56 +1,83 @@
+{{- if include "ringwood.hasGrafana" . }}
 {{- $own := .Values.grafana }}
-{{- if and (eq .Values.mode "cluster") (include "ringwood.hasGrafana" .) }}
 {{- $full := include "ringwood.fullname" . }}
+{{- $namespace := include "ringwood.namespace" . }}
 {{- $name := printf "%s-grafana" $full }}
 {{- $object := dict "root" . "component" "grafana" "name" $name "own" $own }}
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  {{- include "ringwood.metadata" $object | nindent 2 }}
-data:
-  dashboards.yaml: |
-    apiVersion: 1
-    providers:
-      - {name: ringwood, type: file, options: {path: /etc/grafana/dashboards}}
-{{- with $own.adminPassword }}
----
+{{- $isEarlier := include "ringwood.isEarlier" . }}
+{{- $persistence := $own.persistence | default dict }}
+{{- $claim := include "ringwood.grafanaClaim" . }}
+{{- $extra := include "ringwood.grafanaVolumes" . | fromYaml }}
+{{- $hasSidecar := include "ringwood.hasDashboardSidecar" . }}
+{{- $sidecar := ($own.sidecar).dashboards | default dict }}
+{{- $files := include "ringwood.grafanaFiles" . | fromYaml }}
+{{- $secret := dict }}
+{{- range $path, $text := $files }}{{ $_ := set $secret (replace "/" "_" $path) $text }}{{ end }}
+{{- range $variable, $value := $own.envRenderSecret }}{{ $_ := set $secret (printf "env-%s" $variable) (include "ringwood.grafanaText" (list $ (toString $value))) }}{{ end }}
+{{- with $own.adminPassword }}{{ $_ := set $secret "admin-password" (kindIs "string" . | ternary . (toJson .)) }}{{ end }}
+# Settings and data sources may have passwords.
 apiVersion: v1
 kind: Secret
 metadata:
   {{- include "ringwood.metadata" $object | nindent 2 }}
 stringData:
-  admin-password: {{ . | quote }}
-{{- end }}
-{{- if $own.persistence.enabled }}
+  {{- toYaml $secret | nindent 2 }}
+{{- if eq $claim $name }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  {{- include "ringwood.metadata" $object | nindent 2 }}
+  {{- include "ringwood.metadata" (merge (dict "extra" (dict "annotations" $persistence.annotations "labels" $persistence.extraPvcLabels)) $object) | nindent 2 }}
 spec:
-  accessModes: {{ $own.persistence.accessModes | default (list "ReadWriteOnce") | toJson }}
-  {{- with $own.persistence.storageClassName }}
-  storageClassName: {{ . }}
+  accessModes: {{ $persistence.accessModes | default (list "ReadWriteOnce") | toJson }}
+  {{- with $persistence.storageClassName }}
+  storageClassName: {{ eq . "-" | ternary "" . | quote }}
+  {{- end }}
+  {{- with and (not $isEarlier) $persistence.volumeName }}
+  volumeName: {{ . }}
+  {{- end }}
+  {{- with and (not $isEarlier) $persistence.selectorLabels }}
+  selector: {matchLabels: {{ toJson . }}}
   {{- end }}
   resources:
     requests:
-      storage: {{ $own.persistence.size }}
+      storage: {{ $persistence.size }}
 {{- end }}
 ---
 apiVersion: v1
-kind: Service
+kind: ServiceAccount
 metadata:
-  {{- include "ringwood.metadata" $object | nindent 2 }}
-spec:
-  selector:
-    {{- include "ringwood.selector" $object | nindent 4 }}
-  ports:
-    - {name: http-web, port: 80, targetPort: http-web}
+  {{- include "ringwood.metadata" (merge (dict "extra" (pick ($own.serviceAccount | default dict) "annotations" "labels")) $object) | nindent 2 }}
+{{- if $hasSidecar }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $namespace }}-{{ $name }}
+  labels:
+    {{- include "ringwood.labels" $object | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [configmaps{{ if has $sidecar.resource (list "secret" "both") }}, secrets{{ end }}]
+    verbs: [get, list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $namespace }}-{{ $name }}
+  labels:
+    {{- include "ringwood.labels" $object | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $namespace }}-{{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $namespace }}}
+{{- end }}
+---
+{{ include "ringwood.service" (merge (dict "service" $own.service "port" 80) $object) }}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  {{- include "ringwood.metadata" $object | nindent 2 }}
+  {{- include "ringwood.metadata" (merge (dict "extra" (pick $own "annotations" "labels")) $object) | nindent 2 }}
 spec:
   replicas: 1
   strategy: {type: Recreate}
@@ -59,65 +86,89 @@ spec:
       {{- include "ringwood.selector" $object | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "ringwood.labels" $object | nindent 8 }}
+      {{- include "ringwood.podMetadata" (merge (dict "checksum" (toYaml $secret)) $object) | nindent 6 }}
     spec:
-      automountServiceAccountToken: false
+      serviceAccountName: {{ $name }}
+      automountServiceAccountToken: {{ not (empty $hasSidecar) }}
       securityContext:
         {{- include "ringwood.podSecurity" (dict "root" . "user" 472) | nindent 8 }}
-      {{- include "ringwood.scheduling" $object | nindent 6 }}
+      {{- include "ringwood.scheduling" $object | indent 6 }}
       containers:
         - name: grafana
-          image: {{ include "ringwood.image" (dict "root" . "image" $own.image) }}
+          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "tag" "12.3.0") }}
           imagePullPolicy: {{ $own.image.pullPolicy }}
-          env:
-            - {name: GF_USERS_DEFAULT_THEME, value: system}
-            - {name: GF_DATE_FORMATS_DEFAULT_TIMEZONE, value: {{ $own.defaultDashboardsTimezone | quote }}}
-            {{- if ($own.admin | default dict).existingSecret }}
-            - name: GF_SECURITY_ADMIN_USER
-              valueFrom: {secretKeyRef: {name: {{ $own.admin.existingSecret }}, key: {{ $own.admin.userKey }}}}
-            - name: GF_SECURITY_ADMIN_PASSWORD
-              valueFrom: {secretKeyRef: {name: {{ $own.admin.existingSecret }}, key: {{ $own.admin.passwordKey }}}}
-            {{- else if $own.adminPassword }}
-            - name: GF_SECURITY_ADMIN_PASSWORD
-              valueFrom: {secretKeyRef: {name: {{ $name }}, key: admin-password}}
-            {{- end }}
+          {{- include "ringwood.grafanaEnvironment" . | nindent 10 }}
           ports:
-            - {name: http-web, containerPort: 3000}
+            - {name: http-web, containerPort: {{ ((get $own "grafana.ini" | default dict).server).http_port | default 3000 | int }}}
           readinessProbe:
-            httpGet: {path: /api/health, port: http-web}
+            httpGet: {path: /api/health, port: http-web, scheme: {{ include "ringwood.grafanaScheme" . | upper }}}
           securityContext:
             {{- include "ringwood.containerSecurity" . | nindent 12 }}
           resources:
             {{- toYaml $own.resources | nindent 12 }}
           volumeMounts:
-            - {name: data, mountPath: /var/lib/grafana}
-            - {name: tmp, mountPath: /tmp}
-            - {name: provider, mountPath: /etc/grafana/provisioning/dashboards}
-            {{- if $own.defaultDashboardsEnabled }}
-            - {name: datasource, mountPath: /etc/grafana/provisioning/datasources}
-            - {name: dashboards, mountPath: /etc/grafana/dashboards}
+            - name: data
+              mountPath: /var/lib/grafana
+              {{- with and (or (not $isEarlier) (ne $claim $name)) $persistence.subPath }}
+              subPath: {{ quote . }}
+              {{- end }}
+            - {name: ringwood-tmp, mountPath: /tmp}
+            - {name: ringwood-search, mountPath: /var/lib/grafana-search}
+            - {name: ringwood-dashboards, mountPath: /etc/grafana/dashboards}
+            {{- range $path, $_ := $files }}
+            - {name: ringwood-config, mountPath: /etc/grafana/{{ $path }}, subPath: {{ replace "/" "_" $path }}}
             {{- end }}
+            {{- range $extra.mounts }}
+            - {{ toJson . }}
+            {{- end }}
+        {{- if $hasSidecar }}
+        {{- $image := merge (deepCopy (($own.sidecar).image | default dict)) (dict "repository" "kiwigrid/k8s-sidecar") }}
+        - name: dashboards
+          image: {{ include "ringwood.image" (dict "root" . "image" $image "tag" "2.5.0" "registry" (regexMatch "^[^/]*[.:]" $image.repository | ternary "" "quay.io")) }}
+          env:
+            - {name: METHOD, value: WATCH}
+            - {name: FOLDER, value: /etc/grafana/dashboards}
+            - {name: RESOURCE, value: {{ $sidecar.resource | default "configmap" }}}
+            - {name: NAMESPACE, value: {{ include "ringwood.grafanaText" (list . ($sidecar.searchNamespace | default "ALL" | join ",")) | quote }}}
+            - {name: LABEL, value: {{ $sidecar.label | default "grafana_dashboard" | quote }}}
+            {{- with hasKey $sidecar "labelValue" | ternary $sidecar.labelValue "1" }}
+            - {name: LABEL_VALUE, value: {{ quote . }}}
+            {{- end }}
+            {{- with $sidecar.folderAnnotation }}
+            - {name: FOLDER_ANNOTATION, value: {{ quote . }}}
+            {{- end }}
+            # ConfigMaps of different charts have files of the same name.
+            - {name: UNIQUE_FILENAMES, value: "true"}
+          securityContext:
+            {{- include "ringwood.containerSecurity" . | nindent 12 }}
+          resources:
+            {{- ($own.sidecar).resources | default (dict "requests" (dict "cpu" "10m" "memory" "80Mi")) | toYaml | nindent 12 }}
+          volumeMounts:
+            - {name: ringwood-tmp, mountPath: /tmp}
+            - {name: ringwood-dashboards, mountPath: /etc/grafana/dashboards}
+        {{- end }}
       volumes:
         - name: data
-          {{- if $own.persistence.enabled }}
-          persistentVolumeClaim: {claimName: {{ $name }}}
+          {{- if $claim }}
+          persistentVolumeClaim: {claimName: {{ $claim }}}
           {{- else }}
           emptyDir: {}
           {{- end }}
-        - {name: tmp, emptyDir: {}}
-        - {name: provider, configMap: {name: {{ $name }}}}
-        {{- if $own.defaultDashboardsEnabled }}
-        - {name: datasource, configMap: {name: {{ $full }}-datasource}}
-        - name: dashboards
+        - {name: ringwood-tmp, emptyDir: {}}
+        - {name: ringwood-search, emptyDir: {}}
+        - {name: ringwood-config, secret: {secretName: {{ $name }}}}
+        - name: ringwood-dashboards
+          {{- if and $own.defaultDashboardsEnabled (not $hasSidecar) }}
           projected:
             sources:
               {{- range $path, $_ := .Files.Glob "dashboards/*.json" }}
               - configMap: {name: {{ $full }}-dashboard-{{ trimSuffix ".json" (base $path) }}}
               {{- end }}
+          {{- else }}
+          emptyDir: {}
+          {{- end }}
+        {{- range $extra.volumes }}
+        - {{ toJson . }}
         {{- end }}
-{{- if $own.ingress.enabled }}
----
-{{ include "ringwood.ingress" (merge (dict "ingress" $own.ingress "port" 80) $object) }}
-{{- end }}
+{{- include "ringwood.entrances" (merge (dict "values" $own "port" (($own.service).port | default 80) "pathType" (empty $isEarlier | ternary "Prefix" "")) $object) }}
 {{- end }}

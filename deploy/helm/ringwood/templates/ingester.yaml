@@ -3,7 +3,6 @@
 {{- $domain := printf "%s.%s.svc" $name (include "ringwood.namespace" .) }}
 {{- $own := .Values.ingester }}
 {{- $object := dict "root" . "component" "ingester" "name" $name "own" $own }}
-{{- $claim := dig "prometheusSpec" "storageSpec" "volumeClaimTemplate" "spec" dict .Values.prometheus }}
 {{- $expect := min 3 (int $own.replicas) }}
 {{- $args := list
   "--role=ingester"
@@ -22,11 +21,16 @@
 {{- if and $own.nodeZoneLabel (not $own.zoneLabel) }}
 {{- $args = append $args (printf "--kubernetes.zone-label=%s" $own.nodeZoneLabel) }}
 {{- end }}
-{{- $defaults := dict "STORAGE_DISK_LIMIT" (include "ringwood.shareOf" (dict "quantity" (include "ringwood.ingesterVolumeSize" .) "share" 0.8)) }}
-{{- with ($own.resources.limits | default dict).memory }}
+{{- $defaults := dict }}
+{{- $size := (include "ringwood.claims" . | fromYaml).ingester.resources.requests.storage }}
+{{- if not (include "ringwood.isNominal" $size) }}
+{{- $_ := set $defaults "STORAGE_DISK_LIMIT" (include "ringwood.shareOf" (dict "quantity" $size "share" 0.8)) }}
+{{- end }}
+{{- $resources := include "ringwood.ingesterResources" . | fromYaml }}
+{{- with ($resources.limits).memory }}
 {{- $_ := set $defaults "STORAGE_MEMORY_LIMIT" (include "ringwood.shareOf" (dict "quantity" . "share" 0.5)) }}
 {{- end }}
-{{- $process := merge (dict "args" $args "env" $env "defaults" $defaults "usesBucket" true "mounts" (list (dict "name" "data" "mountPath" "/data"))) $object }}
+{{- $process := merge (dict "args" $args "env" $env "defaults" $defaults "resources" $resources "usesBucket" true "mounts" (list (dict "name" "data" "mountPath" "/data"))) $object }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -38,7 +42,7 @@ spec:
   selector:
     {{- include "ringwood.selector" $object | nindent 4 }}
   ports:
-    - {name: grpc, port: 9095, targetPort: grpc}
+    - {name: grpc, port: 9095, targetPort: grpc, appProtocol: {{ include "ringwood.grpcProtocol" . }}}
     - {name: http-web, port: 9090, targetPort: http-web}
 ---
 apiVersion: apps/v1
@@ -56,18 +60,6 @@ spec:
       {{- include "ringwood.selector" $object | nindent 6 }}
   template:
     {{- include "ringwood.pod" $process | nindent 4 }}
-  volumeClaimTemplates:
-    - metadata:
-        name: data
-        labels:
-          {{- include "ringwood.selector" $object | nindent 10 }}
-      spec:
-        accessModes: {{ $claim.accessModes | default (list "ReadWriteOnce") | toJson }}
-        {{- with $claim.storageClassName | default $own.persistentVolume.storageClassName }}
-        storageClassName: {{ . }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ include "ringwood.ingesterVolumeSize" . }}
+  {{- include "ringwood.claimTemplate" (merge (dict "volume" "data") $object) | nindent 2 }}
 {{ include "ringwood.budget" $object }}
 {{- end }}

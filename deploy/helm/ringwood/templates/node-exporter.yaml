@@ -1,6 +1,37 @@
 {{- if .Values.nodeExporter.enabled }}
-{{- $own := .Values.nodeExporter }}
-{{- $object := dict "root" . "component" "node-exporter" "name" (printf "%s-node-exporter" (include "ringwood.fullname" .)) "own" $own }}
+{{- $theirs := get .Values "prometheus-node-exporter" | default dict }}
+{{- $own := deepCopy .Values.nodeExporter }}
+{{- if not (or $own.tolerations $theirs.tolerations) }}{{ $_ := set $own "tolerations" (list (dict "operator" "Exists" "effect" "NoSchedule")) }}{{ end }}
+{{- if not (or $own.affinity $theirs.affinity) }}
+{{- $nodes := list (dict "key" "eks.amazonaws.com/compute-type" "operator" "NotIn" "values" (list "fargate")) (dict "key" "kubernetes.io/os" "operator" "In" "values" (list "linux")) }}
+{{- $_ := set $own "affinity" (dict "nodeAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (dict "nodeSelectorTerms" (list (dict "matchExpressions" $nodes))))) }}
+{{- end }}
+{{- $name := printf "%s-node-exporter" (include "ringwood.fullname" .) }}
+{{- $object := dict "root" . "component" "node-exporter" "name" $name "namespace" $theirs.namespaceOverride "own" $own "onAllNodes" true }}
+{{- $port := eq (int $own.port) 9100 | ternary (($theirs.service).port | default 9100) $own.port | int }}
+{{- $host := include "ringwood.isOn" ($theirs.service).listenOnAllInterfaces | empty | ternary (include "ringwood.podHost" .) "" }}
+{{- $hasRoot := include "ringwood.isOn" ($theirs.hostRootFsMount).enabled }}
+{{- $defaults := list (printf "--web.listen-address=%s:%d" $host $port) "--path.procfs=/host/proc" "--path.sysfs=/host/sys" }}
+{{- if $hasRoot }}{{ $defaults = concat $defaults (list "--path.rootfs=/host/root" "--path.udev.data=/host/root/run/udev/data") }}{{ end }}
+{{- /* node-exporter refuses a flag twice, and two filters of one collector. */}}
+{{- $extra := $theirs.extraArgs | default list }}
+{{- $args := list }}
+{{- range $defaults }}{{ if not (contains (regexFind "^[^=]+" .) (join " " $extra)) }}{{ $args = append $args . }}{{ end }}{{ end }}
+{{- $virtual := "^(veth.*|cali.*|lxc.*|[a-f0-9]{15})$" }}
+{{- range $pattern, $flag := dict
+  "filesystem.(mount-points-|ignored-mount-points)" "filesystem.mount-points-exclude=^/(dev|proc|sys|run/containerd/.+|var/lib/docker/.+|var/lib/kubelet/.+)($|/)"
+  "netclass.ignored-devices" (printf "netclass.ignored-devices=%s" $virtual)
+  "netdev.(device-|ignored-devices|accept-devices)" (printf "netdev.device-exclude=%s" $virtual) }}
+{{- if not (regexMatch $pattern (join " " $extra)) }}{{ $args = append $args (printf "--collector.%s" $flag) }}{{ end }}
+{{- end }}
+{{- $volumes := $theirs.extraVolumes | default list }}
+{{- $mounts := $theirs.extraVolumeMounts | default list }}
+{{- range $theirs.extraHostVolumeMounts }}{{ $volumes = append $volumes (dict "name" .name "hostPath" (merge (dict "path" .hostPath) (pick . "type"))) }}{{ end }}
+{{- range $theirs.configmaps }}{{ $volumes = append $volumes (dict "name" .name "configMap" (dict "name" .name)) }}{{ end }}
+{{- range $theirs.secrets }}{{ $volumes = append $volumes (dict "name" .name "secret" (dict "secretName" .name)) }}{{ end }}
+{{- range $key := list "extraHostVolumeMounts" "configmaps" "secrets" }}
+{{- range get $theirs $key | default list }}{{ $mounts = append $mounts (pick . "name" "mountPath" "readOnly" "mountPropagation") }}{{ end }}
+{{- end }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -13,50 +44,52 @@ spec:
     rollingUpdate: {maxUnavailable: 10%}
   template:
     metadata:
-      labels:
-        {{- include "ringwood.labels" $object | nindent 8 }}
+      {{- include "ringwood.podMetadata" $object | nindent 6 }}
     spec:
       automountServiceAccountToken: false
-      hostNetwork: true
-      hostPID: true
-      securityContext: {runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534}
-      {{- include "ringwood.pullSecrets" . | nindent 6 }}
-      tolerations:
-        {{- $own.tolerations | default (list (dict "operator" "Exists" "effect" "NoSchedule")) | toYaml | nindent 8 }}
-      affinity:
-        nodeAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            nodeSelectorTerms:
-              - matchExpressions:
-                  - {key: eks.amazonaws.com/compute-type, operator: NotIn, values: [fargate]}
-                  - {key: kubernetes.io/os, operator: In, values: [linux]}
+      hostNetwork: {{ ne (toString $theirs.hostNetwork) "false" }}
+      hostPID: {{ ne (toString $theirs.hostPID) "false" }}
+      securityContext:
+        {{- mergeOverwrite (dict "runAsNonRoot" true "runAsUser" 65534 "runAsGroup" 65534) ($theirs.securityContext | default dict) | toYaml | nindent 8 }}
+      {{- include "ringwood.scheduling" $object | indent 6 }}
       containers:
         - name: node-exporter
-          image: {{ include "ringwood.image" (dict "root" . "image" $own.image) }}
+          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "tag" "v1.9.1") }}
           imagePullPolicy: {{ $own.image.pullPolicy }}
           args:
-            - --web.listen-address=:{{ $own.port }}
-            - --path.procfs=/host/proc
-            - --path.sysfs=/host/sys
-            - --path.rootfs=/host/root
-            - --path.udev.data=/host/root/run/udev/data
-            - --collector.filesystem.mount-points-exclude=^/(dev|proc|sys|run/containerd/.+|var/lib/docker/.+|var/lib/kubelet/.+)($|/)
-            - --collector.netclass.ignored-devices=^(veth.*|cali.*|lxc.*|[a-f0-9]{15})$
-            - --collector.netdev.device-exclude=^(veth.*|cali.*|lxc.*|[a-f0-9]{15})$
+            {{- concat $args $extra | toYaml | nindent 12 }}
+          env:
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            {{- range $variable, $value := $theirs.env }}
+            - {name: {{ $variable }}, value: {{ quote $value }}}
+            {{- end }}
           ports:
-            - {name: http-metrics, containerPort: {{ $own.port }}}
+            - {name: http-metrics, containerPort: {{ $port }}}
           readinessProbe:
             httpGet: {path: /, port: http-metrics}
           securityContext:
-            {{- include "ringwood.containerSecurity" . | nindent 12 }}
+            {{- $security := include "ringwood.containerSecurity" . | fromYaml }}
+            {{- if ($theirs.containerSecurityContext).privileged }}{{ $security = omit $security "allowPrivilegeEscalation" }}{{ end }}
+            {{- mergeOverwrite $security ($theirs.containerSecurityContext | default dict) | toYaml | nindent 12 }}
           resources:
-            {{- toYaml $own.resources | nindent 12 }}
+            {{- include "ringwood.nodeExporterResources" . | nindent 12 }}
           volumeMounts:
             - {name: proc, mountPath: /host/proc, readOnly: true}
             - {name: sys, mountPath: /host/sys, readOnly: true}
-            - {name: root, mountPath: /host/root, readOnly: true, mountPropagation: HostToContainer}
+            {{- if $hasRoot }}
+            - {name: root, mountPath: /host/root, readOnly: true, mountPropagation: {{ ($theirs.hostRootFsMount).mountPropagation | default "HostToContainer" }}}
+            {{- end }}
+            {{- range $mounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - {name: proc, hostPath: {path: /proc}}
         - {name: sys, hostPath: {path: /sys}}
+        {{- if $hasRoot }}
         - {name: root, hostPath: {path: /}}
+        {{- end }}
+        {{- range $volumes }}
+        - {{ toJson . }}
+        {{- end }}
 {{- end }}

@@ -13,7 +13,7 @@
   (printf "--web.advertise-address=%s:9090%s" (include "ringwood.podHost" .) $prefix) }}
 {{- $query := $spec.query | default dict }}
 {{- $flags := dict
-  "web.external-url" $spec.externalUrl
+  "web.external-url" (tpl ($spec.externalUrl | default "") .)
   "web.route-prefix" $spec.routePrefix
   "enable-feature" (join "," ($spec.enableFeatures | default list))
   "query.lookback-delta" $query.lookbackDelta
@@ -25,40 +25,27 @@
 {{- $args = append $args (printf "--%s=%v" $flag (kindIs "float64" $value | ternary (int64 (kindIs "float64" $value | ternary $value 0)) $value)) }}
 {{- end }}
 {{- end }}
-{{- range $key, $flag := dict "enableOTLPReceiver" "web.enable-otlp-receiver" "enableRemoteWriteReceiver" "web.enable-remote-write-receiver" }}
-{{- if get $spec $key }}
-{{- $args = append $args (printf "--%s" $flag) }}
+{{- /* In Prometheus 2, the receivers are features. */}}
+{{- $features := $spec.enableFeatures | default list }}
+{{- if or $spec.enableOTLPReceiver (has "otlp-write-receiver" $features) }}
+{{- $args = append $args "--web.enable-otlp-receiver" }}
 {{- end }}
+{{- if or $spec.enableRemoteWriteReceiver (has "remote-write-receiver" $features) }}
+{{- $args = append $args "--web.enable-remote-write-receiver" }}
 {{- end }}
+{{- range $own.extraArgs }}{{ $args = without $args . }}{{ end }}
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) (include "ringwood.retentionArgs" . | fromYamlArray) }}
-{{- $files := include "ringwood.files" (dict "root" . "sections" (include "ringwood.querierSections" .)) | fromYaml }}
-{{- $checksum := include (print $.Template.BasePath "/config.yaml") . }}
-{{- $env := include "ringwood.bucketEnv" . | fromYamlArray }}
-{{- $process := merge (dict "args" $args "env" $env "usesBucket" true "checksum" $checksum "prefix" $prefix) $files $object }}
+{{- range include "ringwood.bucketEnv" . | fromYamlArray }}
+{{- $args = append $args (printf "--bucket.setting=%s=%s" (lower .name) .value) }}
+{{- end }}
+{{- $sections := cat (include "ringwood.querierSections" .) (include "ringwood.alertmanagers" .) }}
+{{- $files := include "ringwood.files" (dict "root" . "sections" $sections) | fromYaml }}
+{{- $process := merge (dict "args" $args "usesBucket" true "checksum" (include "ringwood.configFiles" .) "prefix" $prefix) $files $object }}
 {{- $service := .Values.prometheus.service }}
-{{- range prepend ($service.aliases | default list) $name }}
-apiVersion: v1
-kind: Service
-metadata:
-  {{- include "ringwood.metadata" (merge (dict "name" .) $object) | nindent 2 }}
-  {{- with $service.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  type: {{ eq . $name | ternary $service.type "ClusterIP" }}
-  {{- if and $service.loadBalancerSourceRanges (eq . $name) (eq $service.type "LoadBalancer") }}
-  loadBalancerSourceRanges: {{ toJson $service.loadBalancerSourceRanges }}
-  {{- end }}
-  selector:
-    {{- include "ringwood.selector" $object | nindent 4 }}
-  ports:
-    - name: http-web
-      port: {{ $service.port }}
-      targetPort: http-web
-      {{- if and $service.nodePort (eq . $name) (ne $service.type "ClusterIP") }}
-      nodePort: {{ $service.nodePort }}
-      {{- end }}
+{{ include "ringwood.service" (merge (dict "service" $service "port" 9090 "nodePort" 30090) $object) }}
+---
+{{- range $service.aliases }}
+{{ include "ringwood.service" (merge (dict "name" . "service" (pick $service "port" "annotations") "port" 9090) $object) }}
 ---
 {{- end }}
 apiVersion: apps/v1
@@ -74,8 +61,5 @@ spec:
     {{- include "ringwood.pod" $process | nindent 4 }}
 {{ include "ringwood.autoscaler" $object }}
 {{ include "ringwood.budget" $object }}
-{{- if .Values.prometheus.ingress.enabled }}
----
-{{ include "ringwood.ingress" (merge (dict "ingress" .Values.prometheus.ingress "port" $service.port) $object) }}
-{{- end }}
+{{- include "ringwood.entrances" (merge (dict "values" .Values.prometheus "port" $service.port) $object) }}
 {{- end }}

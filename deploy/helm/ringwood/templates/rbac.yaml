@@ -3,7 +3,7 @@
 {{- $scraper := merge (dict "name" (include "ringwood.scraperAccountName" .)) $account }}
 {{- $object := dict "root" . "component" "access" "name" $name }}
 {{- $clusterName := printf "%s-%s" (include "ringwood.namespace" .) $name }}
-{{- if .Values.serviceAccount.create }}
+{{- if (include "ringwood.account" . | fromYaml).create }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -66,6 +66,9 @@ rules:
   {{- end }}
   - nonResourceURLs: [/metrics, /metrics/cadvisor, /metrics/probes]
     verbs: [get]
+  {{- range .Values.prometheus.additionalRulesForClusterRole }}
+  - {{ toJson . }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -1,5 +1,7 @@
 {{- $isEdge := eq .Values.mode "edge" }}
-{{- $name := printf "%s-scraper" (include "ringwood.fullname" .) }}
+{{- $set := include "ringwood.scraperSet" . }}
+{{- $name := printf "%s-%s" (include "ringwood.fullname" .) $set }}
+{{- $service := printf "%s-scraper" (include "ringwood.fullname" .) }}
 {{- $own := .Values.scraper }}
 {{- $object := dict "root" . "component" "scraper" "name" $name "own" $own }}
 {{- $args := list
@@ -7,6 +9,7 @@
   "--config.file=/etc/ringwood/prometheus.yml"
   "--kubernetes.prometheus-file=/etc/ringwood/prometheus-resource.yaml"
   "--storage.path=/tmp/ringwood"
+  "--scrape.buffer-path=/buffer"
   "--scrape.name=$(POD_NAME)"
   (printf "--scrape.ring=%s" .Values.clusterName)
   (printf "--web.advertise-address=%s:9090" (include "ringwood.podHost" .)) }}
@@ -17,12 +20,21 @@
 {{- $mounts := append $files.mounts (dict "name" "monitors" "mountPath" "/etc/monitors" "readOnly" true) }}
 {{- $volumes := append $files.volumes (dict "name" "monitors" "configMap" (dict "name" (printf "%s-monitors" (include "ringwood.fullname" .)))) }}
 {{- $defaults := dict "KUBERNETES_MONITORS_PATH" "/etc/monitors" }}
+{{- $buffer := include "ringwood.buffer" . | fromYaml }}
+{{- $mounts = append $mounts (dict "name" "buffer" "mountPath" "/buffer") }}
+{{- $room := include "ringwood.bytes" $buffer.size | int64 }}
+{{- if not $buffer.persistentVolume }}
+{{- /* The kubelet evicts a pod that exceeds either limit. Logs count for that of the container, too. */}}
+{{- $volumes = append $volumes (dict "name" "buffer" "emptyDir" (dict "sizeLimit" $buffer.size)) }}
+{{- with get (($own.resources).limits | default dict) "ephemeral-storage" }}{{ $room = div (include "ringwood.bytes" .) 2 | min $room }}{{ end }}
+{{- else if include "ringwood.isNominal" $buffer.size }}
+{{- $room = include "ringwood.bytes" "1Gi" }}
+{{- end }}
+{{- $_ := set $defaults "SCRAPE_BUFFER_PATH_SIZE" (include "ringwood.shareOf" (dict "quantity" $room "share" 0.8)) }}
 {{- $env := list }}
 {{- if $isEdge }}
-{{- $args = concat $args (list (printf "--cluster.gateway=%s" .Values.edge.gateway) "--scrape.buffer-path=/buffer") }}
+{{- $args = append $args (printf "--cluster.gateway=%s" .Values.edge.gateway) }}
 {{- $args = append $args (printf "--kubernetes.rules=%s" (include "ringwood.ruleLabels" .)) }}
-{{- $mounts = append $mounts (dict "name" "buffer" "mountPath" "/buffer") }}
-{{- $_ := set $defaults "SCRAPE_BUFFER_PATH_SIZE" (include "ringwood.shareOf" (dict "quantity" .Values.edge.bufferSize "share" 0.8)) }}
 {{- with .Values.edge.tlsSecret }}
 {{- $volumes = append $volumes (dict "name" "tls" "secret" (dict "secretName" . "defaultMode" 288)) }}
 {{- $mounts = append $mounts (dict "name" "tls" "mountPath" "/tls" "readOnly" true) }}
@@ -31,12 +43,12 @@
 {{- else }}
 {{- $args = append $args (printf "--cluster.peers=%s" (include "ringwood.peers" .)) }}
 {{- end }}
-{{- $checksum := pick (include (print $.Template.BasePath "/config.yaml") . | fromYaml).data "prometheus.yml" "prometheus-resource.yaml" | toJson }}
+{{- $checksum := pick (include "ringwood.configFiles" . | fromYaml) "prometheus.yml" "prometheus-resource.yaml" | toJson }}
 {{- $process := merge (dict "args" $args "env" $env "defaults" $defaults "mounts" $mounts "volumes" $volumes "isEdge" $isEdge "checksum" $checksum) $object }}
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "ringwood.metadata" $object | nindent 2 }}
+  {{- include "ringwood.metadata" (merge (dict "name" $service) $object) | nindent 2 }}
 spec:
   clusterIP: None
   selector:
@@ -49,7 +61,7 @@ kind: StatefulSet
 metadata:
   {{- include "ringwood.metadata" $object | nindent 2 }}
 spec:
-  serviceName: {{ $name }}
+  serviceName: {{ $service }}
   {{- include "ringwood.replicas" $own | nindent 2 }}
   podManagementPolicy: Parallel
   # A new scraper reads the monitors and finds its targets before the next one is replaced.
@@ -59,17 +71,8 @@ spec:
       {{- include "ringwood.selector" $object | nindent 6 }}
   template:
     {{- include "ringwood.pod" $process | nindent 4 }}
-  {{- if $isEdge }}
-  volumeClaimTemplates:
-    - metadata:
-        name: buffer
-        labels:
-          {{- include "ringwood.selector" $object | nindent 10 }}
-      spec:
-        accessModes: [ReadWriteOnce]
-        resources:
-          requests:
-            storage: {{ .Values.edge.bufferSize }}
+  {{- if $buffer.persistentVolume }}
+  {{- include "ringwood.claimTemplate" (merge (dict "volume" "buffer" "set" $set) $object) | nindent 2 }}
   {{- end }}
 {{ include "ringwood.autoscaler" $object }}
 {{ include "ringwood.budget" $object }}

@@ -24,16 +24,15 @@ spec:
       {{- include "ringwood.selector" $object | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "ringwood.labels" $object | nindent 8 }}
+      {{- include "ringwood.podMetadata" $object | nindent 6 }}
     spec:
       automountServiceAccountToken: false
       securityContext:
         {{- include "ringwood.podSecurity" (dict "root" . "user" 10001) | nindent 8 }}
-      {{- include "ringwood.scheduling" $object | nindent 6 }}
+      {{- include "ringwood.scheduling" $object | indent 6 }}
       containers:
         - name: store
-          image: {{ include "ringwood.image" (dict "root" . "image" $own.image) }}
+          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "tag" "v1.8.0") }}
           imagePullPolicy: {{ $own.image.pullPolicy }}
           args: ["--port", ":9000", "posix", "/store"]
           env:
@@ -53,19 +52,7 @@ spec:
             - {name: data, mountPath: /store/ringwood, subPath: ringwood}
       volumes:
         - {name: root, emptyDir: {}}
-  volumeClaimTemplates:
-    - metadata:
-        name: data
-        labels:
-          {{- include "ringwood.selector" $object | nindent 10 }}
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with $own.persistentVolume.storageClassName }}
-        storageClassName: {{ . }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ $own.persistentVolume.size }}
+  {{- include "ringwood.claimTemplate" (merge (dict "volume" "data") $object) | nindent 2 }}
 ---
 # The keys of the store are no secret.
 apiVersion: networking.k8s.io/v1

@@ -5,18 +5,15 @@
 {{- $object := dict "root" . "component" "upgrade" "name" $name }}
 {{- $hook := dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $args := list "tool" "kubernetes-upgrade" (printf "--namespace=%s" (include "ringwood.namespace" .)) (printf "--prefix=%s" $full) }}
-{{- if eq .Values.mode "edge" }}
-{{- $args = append $args (printf "--volume=scraper=%s" .Values.edge.bufferSize) }}
-{{- else }}
+{{- $claims := include "ringwood.claims" . | fromYaml }}
+{{- if include "ringwood.hasAlertmanager" . }}{{ $claims = merge $claims (dict "alertmanager" dict) }}{{ end }}
+{{- range $set, $spec := $claims }}
+{{- $args = append $args (printf "--claim=%s=%s" $set (toJson $spec)) }}
+{{- end }}
+{{- if eq .Values.mode "cluster" }}
 {{- $args = append $args (printf "--ingesters=%d" (int .Values.ingester.replicas)) }}
-{{- $args = append $args (printf "--volume=ingester=%s" (include "ringwood.ingesterVolumeSize" .)) }}
 {{- if .Values.objectStorage.url }}
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) }}
-{{- else }}
-{{- $args = append $args (printf "--volume=store=%s" .Values.store.persistentVolume.size) }}
-{{- end }}
-{{- with dig "volumeClaimTemplate" "spec" "resources" "requests" "storage" "" (.Values.alertmanager.alertmanagerSpec.storage | default dict) }}
-{{- $args = append $args (printf "--volume=alertmanager=%s" .) }}
 {{- end }}
 {{- end }}
 apiVersion: v1
@@ -35,7 +32,7 @@ metadata:
 rules:
   - apiGroups: [apps]
     resources: [statefulsets]
-    resourceNames: [{{ $full }}-ingester, {{ $full }}-scraper, {{ $full }}-store, {{ $full }}-alertmanager]
+    resourceNames: [{{ $full }}-ingester, {{ $full }}-scraper, {{ $full }}-pv-scraper, {{ $full }}-store, {{ $full }}-alertmanager]
     verbs: [get, delete]
   - apiGroups: [apps]
     resources: [statefulsets]
@@ -43,7 +40,11 @@ rules:
     verbs: [patch]
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [list, patch]
+    verbs: [list, patch, delete]
+  # A pending claim is replaced together with its pod.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -1,7 +1,7 @@
 {{- if eq .Values.mode "cluster" }}
 {{- $args := list "tool" "check-cluster" (printf "--server=%s" (include "ringwood.url" .)) }}
 {{- range include "ringwood.jobs" . | fromYamlArray }}
-{{- $args = append $args (printf "--job=%s" .job_name) }}
+{{- if not .mayBeEmpty }}{{ $args = append $args (printf "--job=%s" .job_name) }}{{ end }}
 {{- end }}
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) }}
 apiVersion: v1

@@ -1,0 +1,94 @@
+{{- define "ringwood.hasAlertmanager" -}}
+{{- if and (eq .Values.mode "cluster") .Values.alertmanager.enabled }}yes{{ end -}}
+{{- end -}}
+
+{{/* The prefix of Alertmanager's paths: empty, or with a slash at its beginning only. */}}
+{{- define "ringwood.alertmanagerPrefix" -}}
+{{- with .Values.alertmanager.alertmanagerSpec.routePrefix | default "" | trimAll "/" }}/{{ . }}{{ end -}}
+{{- end -}}
+
+{{/* Whether a configuration of Alertmanager, as YAML, has a receiver that sends something. */}}
+{{- define "ringwood.notifies" -}}
+{{- range (fromYaml .).receivers }}{{ if omit . "name" }}yes{{ end }}{{ end -}}
+{{- end -}}
+
+{{- define "ringwood.usesStringConfig" -}}
+{{- $own := .Values.alertmanager -}}
+{{- if and $own.stringConfig (or $own.tplConfig (not (include "ringwood.notifies" (toYaml $own.config)))) }}yes{{ end -}}
+{{- end -}}
+
+{{/* The text of alertmanager.yaml. */}}
+{{- define "ringwood.alertmanagerConfig" -}}
+{{- $own := .Values.alertmanager -}}
+{{- $config := include "ringwood.usesStringConfig" . | empty | ternary $own.config $own.stringConfig -}}
+{{- if kindIs "map" $config -}}
+{{- $config = deepCopy $config -}}
+{{- if not $config.route }}{{ fail "alertmanager.config.route is missing" }}{{ end -}}
+{{- if and $own.templateFiles (not (hasKey $config "templates")) }}{{ $_ := set $config "templates" (list "/etc/alertmanager/config/*.tmpl") }}{{ end -}}
+{{- $receivers := $config.receivers | default list -}}
+{{- $names := list -}}
+{{- range $receivers }}{{ $names = append $names .name }}{{ end -}}
+{{- /* A list of receivers replaces the default one, to which the default route still refers. */ -}}
+{{- if and (contains `receiver: "null"` (toYaml $config.route)) (not (has "null" $names)) }}{{ $receivers = append $receivers (dict "name" "null") }}{{ end -}}
+{{- if not (contains "Watchdog" (toYaml $config.route)) -}}
+{{- $route := dict "receiver" "ringwood-discard" "matchers" (list "alertname=Watchdog") -}}
+{{- $_ := set $config.route "routes" (append ($config.route.routes | default list) $route) -}}
+{{- $receivers = append $receivers (dict "name" $route.receiver) -}}
+{{- end -}}
+{{- $config = set $config "receivers" $receivers | toYaml -}}
+{{- end -}}
+{{- if $own.tplConfig }}{{ tpl $config . }}{{ else }}{{ $config }}{{ end -}}
+{{- end -}}
+
+{{/* Whether alertmanagerSpec names a version without `matchers`, which the default configuration has. */}}
+{{- define "ringwood.alertmanagerIsTooOld" -}}
+{{- if regexMatch `^v?0\.(1?[0-9]|2[01])\.` (toString (.Values.alertmanager.alertmanagerSpec.image).tag) }}yes{{ end -}}
+{{- end -}}
+
+{{/* The image that alertmanagerSpec names, since its configuration may need that version. Otherwise the chart's own. */}}
+{{- define "ringwood.alertmanagerImage" -}}
+{{- $own := .Values.alertmanager.image -}}
+{{- $theirs := .Values.alertmanager.alertmanagerSpec.image -}}
+{{- $arguments := dict "root" . "image" $own "tag" "v0.28.1" -}}
+{{- if and $theirs (not (include "ringwood.isEarlier" .)) (not (include "ringwood.alertmanagerIsTooOld" .)) -}}
+{{- $image := merge (omit $theirs "registry") (omit $own "digest") -}}
+{{- if or $theirs.registry $theirs.repository -}}
+{{- $_ := set $image "repository" ($theirs.repository | default "prometheus/alertmanager") -}}
+{{- if not (regexMatch "^[^/]*[.:]" $image.repository) }}{{ $_ := set $arguments "registry" ($theirs.registry | default "quay.io") }}{{ end -}}
+{{- end -}}
+{{- $_ := set $arguments "image" $image -}}
+{{- end -}}
+image: {{ include "ringwood.image" $arguments }}
+imagePullPolicy: {{ $arguments.image.pullPolicy }}
+{{- end -}}
+
+{{/* The Alertmanagers that alerts are sent to. */}}
+{{- define "ringwood.alertmanagers" -}}
+{{- $spec := .Values.prometheus.prometheusSpec -}}
+{{- $all := list -}}
+{{- if .Values.alertmanager.enabled -}}
+{{- $name := printf "%s-alertmanager" (include "ringwood.fullname" .) -}}
+{{- $targets := list -}}
+{{- range $ordinal := until (int .Values.alertmanager.alertmanagerSpec.replicas) -}}
+{{- $targets = append $targets (printf "%s-%d.%s.%s.svc:9093" $name $ordinal $name (include "ringwood.namespace" $)) -}}
+{{- end -}}
+{{- $all = append $all (dict "static_configs" (list (dict "targets" $targets)) "path_prefix" (.Values.alertmanager.alertmanagerSpec.routePrefix | default "/")) -}}
+{{- end -}}
+{{- range $index, $endpoint := $spec.alertingEndpoints -}}
+{{- $client := pick . "authorization" "basicAuth" "bearerTokenFile" "tlsConfig" "timeout" "proxyUrl" "noProxy" "proxyFromEnvironment" -}}
+{{- $found := include "ringwood.remote" (dict "endpoint" $client "path" (printf "prometheus.prometheusSpec.alertingEndpoints[%d]" $index)) | fromYaml -}}
+{{- $found = merge $found (dict "scheme" (.scheme | default "http" | lower) "path_prefix" (.pathPrefix | default "/")) -}}
+{{- if hasKey . "enableHttp2" }}{{ $_ := set $found "enable_http2" .enableHttp2 }}{{ end -}}
+{{- with .alertRelabelings }}{{ $_ := set $found "alert_relabel_configs" (include "ringwood.relabelings" . | fromYamlArray) }}{{ end -}}
+{{- $host := printf "%s.%s.svc" .name (.namespace | default (include "ringwood.namespace" $)) -}}
+{{- $port := .port | default 9093 | toString -}}
+{{- if regexMatch "^[0-9]+$" $port -}}
+{{- $_ := set $found "static_configs" (list (dict "targets" (list (printf "%s:%s" $host $port)))) -}}
+{{- else -}}
+{{- $_ := set $found "dns_sd_configs" (list (dict "names" (list (printf "_%s._tcp.%s" $port $host)) "type" "SRV")) -}}
+{{- end -}}
+{{- $all = append $all $found -}}
+{{- end -}}
+{{- if $spec.disableAlerting }}{{ $all = list }}{{ end -}}
+{{- toYaml (concat $all ($spec.additionalAlertManagerConfigs | default list)) -}}
+{{- end -}}

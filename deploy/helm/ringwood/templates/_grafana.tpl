@@ -1,0 +1,222 @@
+{{- define "ringwood.hasGrafana" -}}
+{{- $own := .Values.grafana -}}
+{{- if eq .Values.mode "cluster" -}}
+{{- if and ($own.ingress).enabled (include "ringwood.isEarlier" .) -}}
+{{- /* The first generation installed Grafana for its Ingress, and --reuse-values has kept its default `enabled: false`. */ -}}
+yes
+{{- else -}}
+{{- $others := omit $own "enabled" "image" "adminPassword" "admin" "defaultDashboardsEnabled" "defaultDashboardsTimezone" "persistence" "ingress" "resources" "sidecar" "forceDeployDashboards" "forceDeployDatasources" -}}
+{{- $configured := or $others $own.adminPassword ($own.admin).existingSecret ($own.persistence).enabled -}}
+{{- include "ringwood.inherits" (dict "root" . "enabled" $own.enabled "configured" $configured) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "ringwood.grafanaScheme" -}}
+{{- has ((get .Values.grafana "grafana.ini" | default dict).server).protocol (list "https" "h2") | ternary "https" "http" -}}
+{{- end -}}
+
+{{/* A text with its templates evaluated as in Grafana's own chart. The argument is the list of root and text. */}}
+{{- define "ringwood.grafanaText" -}}
+{{- $root := first . -}}
+{{- $values := merge (deepCopy $root.Values.grafana) (dict "global" $root.Values.global "route" (dict "main" dict)) -}}
+{{- if contains "{{" (last .) }}{{ tpl (last .) (merge (dict "Values" $values) (pick $root "Release" "Chart" "Template" "Capabilities")) }}{{ else }}{{ last . }}{{ end -}}
+{{- end -}}
+
+{{/* The lines of one section of grafana.ini. The argument is the list of root and settings. */}}
+{{- define "ringwood.iniSettings" -}}
+{{- range $key, $value := last . }}
+{{- if kindIs "string" $value }}
+{{ $key }} = {{ include "ringwood.grafanaText" (list (first $) $value) }}
+{{- else if not (kindIs "map" $value) }}
+{{ $key }} = {{ if not (kindIs "invalid" $value) }}{{ toJson $value }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "ringwood.grafanaIni" -}}
+{{- $own := .Values.grafana -}}
+{{- $defaults := dict "users" (dict "default_theme" "system") "date_formats" (dict "default_timezone" $own.defaultDashboardsTimezone) -}}
+{{- with and ($own.ingress).enabled $own.ingress.hosts | default (and (($own.route).main).enabled $own.route.main.hostnames) -}}
+{{- $_ := set $defaults "server" (dict "domain" (first .)) -}}
+{{- end -}}
+{{- $ini := merge (deepCopy (get $own "grafana.ini" | default dict)) $defaults -}}
+{{- include "ringwood.iniSettings" (list . $ini) -}}
+{{- range $section, $settings := $ini }}
+{{- if kindIs "map" $settings }}
+[{{ $section }}]
+{{- include "ringwood.iniSettings" (list $ $settings) }}
+{{- end }}
+{{- end }}
+{{ end -}}
+
+{{/* The data source for the queriers. Arguments: root, and the defaults of name, uid and isDefault. */}}
+{{- define "ringwood.dataSource" -}}
+{{- $theirs := (.root.Values.grafana.sidecar).datasources | default dict -}}
+{{- $source := pick . "name" "uid" "isDefault" -}}
+{{- /* Dashboards refer to the uid, and Grafana does not start if a stored uid gets another name. */ -}}
+{{- if not .isFixed }}{{ $source = merge (pick $theirs "name" "uid") $source }}{{ end -}}
+{{- if and (kindIs "bool" $theirs.isDefaultDatasource) (or (not .isFixed) (not $theirs.isDefaultDatasource)) }}{{ $_ := set $source "isDefault" $theirs.isDefaultDatasource }}{{ end -}}
+{{- $interval := $theirs.defaultDatasourceScrapeInterval | default .root.Values.prometheus.prometheusSpec.scrapeInterval | default "30s" -}}
+{{- $data := merge (pick $theirs "httpMethod" "timeout" "customQueryParameters") (dict "httpMethod" "POST" "timeInterval" $interval) ($theirs.extraJsonData | default dict) -}}
+{{- with $theirs.exemplarTraceIdDestinations -}}
+{{- $_ := set $data "exemplarTraceIdDestinations" (list (merge (dict "name" .traceIdLabelName) (pick . "datasourceUid" "urlDisplayLabel"))) -}}
+{{- end -}}
+{{- merge $source (dict "type" "prometheus" "access" "proxy" "url" ($theirs.url | default (include "ringwood.url" .root)) "jsonData" $data) | toYaml -}}
+{{- end -}}
+
+{{/* The data source of the ConfigMap that the sidecars of other Grafanas find, or nothing. It must not collide with the one they have. */}}
+{{- define "ringwood.sharedDataSource" -}}
+{{- $own := .Values.grafana -}}
+{{- $theirs := ($own.sidecar).datasources | default dict -}}
+{{- $name := include "ringwood.fullname" . -}}
+{{- if and (eq .Values.mode "cluster") (include "ringwood.isOn" $theirs.defaultDatasourceEnabled) -}}
+{{- if and (include "ringwood.isEarlier" .) $own.defaultDashboardsEnabled -}}
+{{- include "ringwood.dataSource" (dict "root" . "name" "Ringwood" "uid" "prometheus" "isDefault" true "isFixed" true) -}}
+{{- else if or $own.forceDeployDatasources (and (not (include "ringwood.hasGrafana" .)) (include "ringwood.isOn" $theirs.enabled)) -}}
+{{- $isTaken := false -}}
+{{- if pick $theirs "uid" "name" "isDefaultDatasource" -}}
+{{- range (lookup "v1" "ConfigMap" (include "ringwood.namespace" .) "").items -}}
+{{- if and (.metadata.labels).grafana_datasource (ne .metadata.name (printf "%s-datasource" $name)) -}}
+{{- range .data }}{{ if regexMatch `uid: "?prometheus\b` . }}{{ $isTaken = true }}{{ end }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- include "ringwood.dataSource" (dict "root" . "name" (eq $name "ringwood" | ternary "Ringwood" (printf "Ringwood (%s)" .Release.Name)) "uid" $name "isDefault" false "isFixed" $isTaken) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The file with the data sources of the release's Grafana. */}}
+{{- define "ringwood.dataSources" -}}
+{{- $own := .Values.grafana -}}
+{{- $theirs := ($own.sidecar).datasources | default dict -}}
+{{- $isEarlier := include "ringwood.isEarlier" . -}}
+{{- $sources := concat ($own.additionalDataSources | default list) (tpl ($own.additionalDataSourcesString | default "") . | fromYamlArray) -}}
+{{- range $sources }}{{ if not (kindIs "map" .) }}{{ fail (printf "grafana.additionalDataSources: %v is not a data source" .) }}{{ end }}{{ end -}}
+{{- $sources = tpl (toYaml $sources) . | fromYamlArray -}}
+{{- $others := $sources -}}
+{{- range $own.datasources }}{{ $others = concat $others ((.secret | default .).datasources | default list) }}{{ end -}}
+{{- $added := list -}}
+{{- if include "ringwood.isOn" $theirs.defaultDatasourceEnabled -}}
+{{- $name := empty $isEarlier | ternary "Prometheus" "Ringwood" -}}
+{{- $added = append $added (include "ringwood.dataSource" (dict "root" . "name" $name "uid" "prometheus" "isDefault" true "isFixed" $isEarlier) | fromYaml) -}}
+{{- end -}}
+{{- $alertmanager := $theirs.alertmanager | default dict -}}
+{{- if and (or $alertmanager.url (include "ringwood.hasAlertmanager" .)) (include "ringwood.isOn" $alertmanager.enabled) -}}
+{{- $url := printf "http://%s-alertmanager.%s.svc:9093%s" (include "ringwood.fullname" .) (include "ringwood.namespace" .) (include "ringwood.alertmanagerPrefix" .) -}}
+{{- $data := merge (pick $alertmanager "implementation" "handleGrafanaManagedAlerts") (dict "implementation" "prometheus") -}}
+{{- $added = append $added (merge (pick $alertmanager "name" "uid" "url") (dict "name" "Alertmanager" "uid" "alertmanager" "url" $url "type" "alertmanager" "access" "proxy" "jsonData" $data)) -}}
+{{- end -}}
+{{- $deleted := $own.deleteDatasources | default list -}}
+{{- /* Grafana does not start with two defaults, or with a uid under two names. The data sources of the values come first. */ -}}
+{{- if not $isEarlier }}{{ $deleted = append $deleted (dict "name" "Ringwood" "orgId" 1) }}{{ end -}}
+{{- range $source := $added -}}
+{{- $isReplaced := false -}}
+{{- range $others -}}
+{{- if .isDefault }}{{ $_ := set $source "isDefault" false }}{{ end -}}
+{{- if or (eq (toString .name) $source.name) (eq (toString .uid) $source.uid) }}{{ $isReplaced = true }}{{ end -}}
+{{- end -}}
+{{- if not $isReplaced }}{{ $sources = append $sources $source }}{{ end -}}
+{{- end -}}
+{{- dict "apiVersion" 1 "datasources" $sources "deleteDatasources" $deleted "prune" (not (not $own.prune)) | toYaml -}}
+{{- end -}}
+
+{{/* Whether a sidecar loads the dashboards of labelled ConfigMaps. */}}
+{{- define "ringwood.hasDashboardSidecar" -}}
+{{- $sidecar := (.Values.grafana.sidecar).dashboards | default dict -}}
+{{- include "ringwood.inherits" (dict "root" . "enabled" $sidecar.enabled "configured" $sidecar) -}}
+{{- end -}}
+
+{{/* The label by which sidecars find ConfigMaps. Arguments: sidecar, and the default label. */}}
+{{- define "ringwood.sidecarLabel" -}}
+{{- dict ((.sidecar).label | default .label) ((.sidecar).labelValue | default "1" | toString) | toYaml -}}
+{{- end -}}
+
+{{/* The files below /etc/grafana, by path. */}}
+{{- define "ringwood.grafanaFiles" -}}
+{{- $own := .Values.grafana -}}
+{{- $provider := (($own.sidecar).dashboards).provider | default dict -}}
+{{- $options := dict "path" "/etc/grafana/dashboards" "foldersFromFilesStructure" (not (not $provider.foldersFromFilesStructure)) -}}
+{{- $provider = merge (dict "name" "ringwood" "type" "file" "options" $options) (pick $provider "folder" "folderUid" "allowUiUpdates") -}}
+{{- $files := dict
+  "grafana.ini" (include "ringwood.grafanaIni" .)
+  "provisioning/datasources/ringwood-chart.yaml" (include "ringwood.dataSources" .)
+  "provisioning/dashboards/ringwood-chart.yaml" (dict "apiVersion" 1 "providers" (list $provider) | toYaml) -}}
+{{- range $folder := list "datasources" "alerting" -}}
+{{- range $name, $file := get $own $folder | default dict -}}
+{{- if or $file.file $file.secretFile }}{{ fail (printf "grafana.%s.%s: a chart can't read your files. Put the content there" $folder $name) }}{{ end -}}
+{{- $_ := set $files (printf "provisioning/%s/%s" $folder $name) (include "ringwood.grafanaText" (list $ (toYaml ($file.secret | default $file)))) -}}
+{{- end -}}
+{{- end -}}
+{{- if and ($own.ldap).enabled $own.ldap.config }}{{ $_ := set $files "ldap.toml" (include "ringwood.grafanaText" (list . $own.ldap.config)) }}{{ end -}}
+{{- toYaml $files -}}
+{{- end -}}
+
+{{/* The claim of Grafana's database, or nothing. An earlier release keeps the one that it has, until that is deleted. */}}
+{{- define "ringwood.grafanaClaim" -}}
+{{- $persistence := .Values.grafana.persistence | default dict -}}
+{{- $name := printf "%s-grafana" (include "ringwood.fullname" .) -}}
+{{- if and $persistence.enabled $persistence.existingClaim -}}
+{{- $keeps := include "ringwood.isEarlier" . -}}
+{{- if and $keeps (include "ringwood.recordedGeneration" .) -}}
+{{- $present := lookup "v1" "PersistentVolumeClaim" (include "ringwood.namespace" .) $name -}}
+{{- $keeps = and $present (not $present.metadata.deletionTimestamp) -}}
+{{- end -}}
+{{- if $keeps }}{{ $name }}{{ else }}{{ include "ringwood.grafanaText" (list . $persistence.existingClaim) }}{{ end -}}
+{{- else if $persistence.enabled }}{{ $name }}{{ end -}}
+{{- end -}}
+
+{{/* Grafana's environment: {env, envFrom}. */}}
+{{- define "ringwood.grafanaEnvironment" -}}
+{{- $own := .Values.grafana -}}
+{{- $name := printf "%s-grafana" (include "ringwood.fullname" .) -}}
+{{- $variables := dict -}}
+{{- $keys := dict -}}
+{{- with $own.adminUser }}{{ $_ := set $variables "GF_SECURITY_ADMIN_USER" (dict "value" .) }}{{ end -}}
+{{- with $own.plugins }}{{ $_ := set $variables "GF_INSTALL_PLUGINS" (dict "value" (join "," .)) }}{{ end -}}
+{{- if ($own.admin).existingSecret -}}
+{{- $_ := set $keys "GF_SECURITY_ADMIN_USER" (list $own.admin.existingSecret $own.admin.userKey) -}}
+{{- $_ := set $keys "GF_SECURITY_ADMIN_PASSWORD" (list $own.admin.existingSecret $own.admin.passwordKey) -}}
+{{- else if $own.adminPassword -}}
+{{- $_ := set $keys "GF_SECURITY_ADMIN_PASSWORD" (list $name "admin-password") -}}
+{{- end -}}
+{{- with ($own.smtp).existingSecret -}}
+{{- $_ := set $keys "GF_SMTP_USER" (list . ($own.smtp.userKey | default "user")) -}}
+{{- $_ := set $keys "GF_SMTP_PASSWORD" (list . ($own.smtp.passwordKey | default "password")) -}}
+{{- end -}}
+{{- range $variable, $_ := $own.envRenderSecret }}{{ $_ := set $keys $variable (list $name (printf "env-%s" $variable)) }}{{ end -}}
+{{- range $variable, $key := $keys }}{{ $_ := set $variables $variable (dict "valueFrom" (dict "secretKeyRef" (dict "name" (first $key) "key" (last $key)))) }}{{ end -}}
+{{- range $variable, $source := $own.envValueFrom }}{{ $_ := set $variables $variable (dict "valueFrom" $source) }}{{ end -}}
+{{- range $variable, $value := $own.env }}{{ $_ := set $variables $variable (dict "value" (kindIs "string" $value | ternary $value (toJson $value))) }}{{ end -}}
+{{- $env := list -}}
+{{- range $variable, $source := $variables }}{{ $env = append $env (set $source "name" $variable) }}{{ end -}}
+{{- $from := list -}}
+{{- with $own.envFromSecret }}{{ $from = append $from (dict "secretRef" (dict "name" .)) }}{{ end -}}
+{{- range $own.envFromSecrets }}{{ $from = append $from (merge (dict "secretRef" (pick . "name" "optional")) (pick . "prefix")) }}{{ end -}}
+{{- range $own.envFromConfigMaps }}{{ $from = append $from (merge (dict "configMapRef" (pick . "name" "optional")) (pick . "prefix")) }}{{ end -}}
+{{- include "ringwood.grafanaText" (list . (dict "env" $env "envFrom" $from | toYaml)) -}}
+{{- end -}}
+
+{{/* The volumes that the values add to Grafana: {volumes, mounts}. */}}
+{{- define "ringwood.grafanaVolumes" -}}
+{{- $own := .Values.grafana -}}
+{{- $volumes := $own.extraContainerVolumes | default list -}}
+{{- $mounts := list -}}
+{{- range $key := list "extraSecretMounts" "extraConfigmapMounts" "extraEmptyDirMounts" "extraVolumeMounts" "extraVolumes" -}}
+{{- range get $own $key | default list -}}
+{{- if .mountPath }}{{ $mounts = append $mounts (pick . "name" "mountPath" "subPath" "readOnly") }}{{ end -}}
+{{- $source := pick . "projected" "csi" "hostPath" "configMap" "secret" "emptyDir" "persistentVolumeClaim" "nfs" -}}
+{{- if .secretName }}{{ $source = dict "secret" (pick . "secretName" "defaultMode" "optional" "items") }}{{ end -}}
+{{- if kindIs "string" .configMap }}{{ $source = dict "configMap" (merge (dict "name" .configMap) (pick . "optional" "items")) }}{{ end -}}
+{{- if .existingClaim }}{{ $source = dict "persistentVolumeClaim" (dict "claimName" .existingClaim) }}{{ end -}}
+{{- if kindIs "string" .hostPath }}{{ $source = dict "hostPath" (dict "path" .hostPath) }}{{ end -}}
+{{- if or $source (ne $key "extraVolumeMounts") }}{{ $volumes = append $volumes (set ($source | default (dict "emptyDir" dict)) "name" .name) }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- if and ($own.ldap).enabled $own.ldap.existingSecret (not $own.ldap.config) -}}
+{{- $volumes = append $volumes (dict "name" "ldap" "secret" (dict "secretName" $own.ldap.existingSecret)) -}}
+{{- $mounts = append $mounts (dict "name" "ldap" "mountPath" "/etc/grafana/ldap.toml" "subPath" "ldap-toml") -}}
+{{- end -}}
+{{- include "ringwood.grafanaText" (list . (dict "volumes" $volumes "mounts" $mounts | toYaml)) -}}
+{{- end -}}

@@ -1,0 +1,77 @@
+{{/* The value at a path with dots, as YAML below the key `value`. The argument is the list of root and path. */}}
+{{- define "ringwood.valueAt" -}}
+{{- $value := (first .).Values.AsMap -}}
+{{- range splitList "." (last .) }}{{ $value = kindIs "map" $value | ternary $value dict | dig . "" }}{{ end -}}
+{{- dict "value" $value | toYaml -}}
+{{- end -}}
+
+{{/* The parts that do not run, by the beginning of the paths of their values. */}}
+{{- define "ringwood.absentParts" -}}
+{{- $absent := list -}}
+{{- if not (include "ringwood.hasAlertmanager" .) }}{{ $absent = append $absent "alertmanager" }}{{ end -}}
+{{- if not (include "ringwood.hasGrafana" .) }}{{ $absent = append $absent "grafana" }}{{ end -}}
+{{- if not .Values.nodeExporter.enabled }}{{ $absent = append $absent "prometheus-node-exporter" }}{{ end -}}
+{{- if not .Values.kubeStateMetrics.enabled }}{{ $absent = append $absent "kube-state-metrics" }}{{ end -}}
+{{- range list "kubelet" "kubeApiServer" "coreDns" "kubeControllerManager" "kubeScheduler" "kubeEtcd" "kubeProxy" -}}
+{{- if not (and (include "ringwood.isOn" (get $.Values . | default dict).enabled) (include "ringwood.isOn" ($.Values.kubernetesServiceMonitors).enabled)) }}{{ $absent = append $absent . }}{{ end -}}
+{{- end -}}
+{{- toYaml $absent -}}
+{{- end -}}
+
+{{/*
+The values that are set, can't be applied, and without whose effect data would be lost, alerts silenced or a port opened: a list of
+{path, why, always}. Without `always`, an earlier release only gets a warning.
+*/}}
+{{- define "ringwood.refusals" -}}
+{{- $known := .Files.Get "known/refused.yaml" | fromYaml -}}
+{{- $spec := .Values.prometheus.prometheusSpec -}}
+{{- $alertmanager := .Values.alertmanager.alertmanagerSpec -}}
+{{- $always := $known.always -}}
+{{- if not .Values.objectStorage.url }}{{ $always = merge $always $known.withoutBucket }}{{ end -}}
+{{- $reasons := merge (dict) $always $known.others (eq .Values.mode "edge" | ternary $known.inEdgeMode dict) -}}
+{{- $found := dict -}}
+{{- range $path, $why := $reasons -}}
+{{- if (include "ringwood.valueAt" (list $ $path) | fromYaml).value }}{{ $_ := set $found $path $why }}{{ end -}}
+{{- end -}}
+
+{{- $proxy := "the chart runs no further containers, such as a proxy that authenticates. Authenticate at the ingress" -}}
+{{- range $path, $ports := $known.ports -}}
+{{- with (include "ringwood.valueAt" (list $ $path) | fromYaml).value -}}
+{{- $own := ((get $.Values.grafana "grafana.ini" | default dict).server).http_port -}}
+{{- if not (or (has (toString .) $ports) (and (hasPrefix "grafana" $path) (eq (toString .) (toString $own)))) }}{{ $_ := set $found $path $proxy }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- range $part := list "prometheus" "alertmanager" -}}
+{{- $values := get $.Values $part -}}
+{{- with ($values.ingress).servicePort -}}
+{{- if not (has (toString .) (list "http-web" (toString ($values.service).port) (eq $part "prometheus" | ternary "9090" "9093"))) }}{{ $_ := set $found (printf "%s.ingress.servicePort" $part) $proxy }}{{ end -}}
+{{- end -}}
+{{- range (get $values (printf "%sSpec" $part)).containers -}}
+{{- /* Containers with these names only change those that the operator makes. */ -}}
+{{- if not (and (kindIs "map" .) (has .name (list $part "config-reloader" "thanos-sidecar"))) }}{{ $_ := set $found (printf "%s.%sSpec.containers" $part $part) $proxy }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- range $spec.additionalArgs -}}
+{{- if regexMatch `^(web\.(config|listen|enable-.*receiver)|enable-feature)` (toString .name) -}}
+{{- $_ := set $found "prometheus.prometheusSpec.additionalArgs" (printf "--%s would be missing. Use querier.extraArgs" .name) -}}
+{{- end -}}
+{{- end -}}
+{{- range $index, $endpoint := $spec.alertingEndpoints -}}
+{{- range $key, $value := pick $endpoint "sigv4" "relabelings" "proxyConnectHeader" -}}
+{{- with $value }}{{ $_ := set $found (printf "prometheus.prometheusSpec.alertingEndpoints[%d].%s" $index $key) "alerts might not arrive. Use additionalAlertManagerConfigs" }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- if and $alertmanager.useExistingSecret (not $alertmanager.configSecret) -}}
+{{- $_ := set $found "alertmanager.alertmanagerSpec.useExistingSecret" "no notification would be sent. Name the Secret in alertmanagerSpec.configSecret" -}}
+{{- end -}}
+{{- if regexMatch `--web\.config` ((get .Values "prometheus-node-exporter" | default dict).extraArgs | default list | join " ") -}}
+{{- $_ := set $found "prometheus-node-exporter.extraArgs" "with --web.config.file, the chart's job can't scrape it. Set nodeExporter.enabled: false, and install that chart beside this one" -}}
+{{- end -}}
+
+{{- $absent := include "ringwood.absentParts" . | fromYamlArray -}}
+{{- $refusals := list -}}
+{{- range $path, $why := $found -}}
+{{- if not (has (splitList "." $path | first) $absent) }}{{ $refusals = append $refusals (dict "path" $path "why" $why "always" (hasKey $always $path)) }}{{ end -}}
+{{- end -}}
+{{- toYaml $refusals -}}
+{{- end -}}

@@ -1,0 +1,135 @@
+//! A value is applied, refused, or listed as without effect.
+
+use crate::release::{Release, UPGRADE};
+
+/// The part of the notes below a heading.
+fn section<'a>(release: &'a Release, heading: &str) -> &'a str {
+    let (_, rest) = release.notes.split_once(heading).unwrap_or_else(|| panic!("no {heading:?} in {}", release.notes));
+    rest.split("\n\n").nth(1).unwrap()
+}
+
+fn paths(section: &str) -> Vec<&str> {
+    section.lines().map(|line| line.trim().split(':').next().unwrap()).collect()
+}
+
+#[test]
+fn values_without_effect_are_listed_at_any_depth() {
+    let values = "
+additionalPrometheusRulesMap: {mine: {groups: [], additionalLabels: {team: a}}}
+defaultRules: {disabled: {KubeJobFailed: true, JobFailed: true}}
+grafana: {persistence: {enabled: true, inMemory: {enabled: true}}}
+ingester: {resources: {limits: {memory: 2Gi}}, persistentVolume: {annotations: {backup: daily}}}
+kube-state-metrics: {collectors: [pods, verticalpodautoscalers]}
+kubeEtcd: {enabled: false, endpoints: [192.0.2.1]}
+thanosRuler: {enabled: false, thanosRulerSpec: {replicas: 3}}
+prometheus:
+  service: {loadBalancerIP: 192.0.2.7}
+  prometheusSpec:
+    replicas: 1
+    walCompression: false
+    query: {timeout: 1m}
+    resources: {limits: {memory: 1Gi}}
+    storageSpec: {volumeClaimTemplate: {metadata: {name: db}, spec: {storageClassName: fast}}}";
+    let Some(release) = Release::new(values) else { return };
+    let expected = [
+        "additionalPrometheusRulesMap.mine.additionalLabels.team",
+        "defaultRules.disabled.KubeJobFailed",
+        "grafana.persistence.inMemory.enabled",
+        "ingester.persistentVolume.annotations.backup",
+        "kube-state-metrics.collectors[verticalpodautoscalers]",
+        "kubeEtcd.endpoints",
+        "prometheus.prometheusSpec.resources.limits.memory",
+        "prometheus.prometheusSpec.storageSpec.volumeClaimTemplate.metadata.name",
+        "prometheus.prometheusSpec.walCompression",
+        "prometheus.service.loadBalancerIP",
+    ];
+    assert_eq!(paths(section(&release, "These values have no effect here:")), expected);
+    assert_eq!(
+        section(&release, "These have no effect either").trim(),
+        "prometheus.prometheusSpec.replicas, thanosRuler"
+    );
+}
+
+#[test]
+fn all_defaults_of_the_chart_are_applied() {
+    let Some(release) = Release::new("") else { return };
+    assert!(!release.notes.contains("no effect"), "{}", release.notes);
+}
+
+#[test]
+fn a_new_release_is_refused_what_an_earlier_one_is_warned_of() {
+    let values = "
+alertmanager:
+  networkPolicy: {enabled: true}
+  alertmanagerSpec: {alertmanagerConfiguration: {name: routes}, useExistingSecret: true}
+prometheus:
+  service: {targetPort: 8081}
+  prometheusSpec:
+    additionalAlertManagerConfigsSecret: {name: others, key: all}
+    containers: [{name: oauth2-proxy}]
+    tolerations: [{key: monitoring, operator: Exists}]
+windowsMonitoring: {enabled: true}";
+    let refused = [
+        "alertmanager.alertmanagerSpec.alertmanagerConfiguration",
+        "alertmanager.alertmanagerSpec.useExistingSecret",
+        "alertmanager.networkPolicy.enabled",
+        "prometheus.prometheusSpec.additionalAlertManagerConfigsSecret.name",
+        "prometheus.prometheusSpec.containers",
+        "prometheus.service.targetPort",
+        "windowsMonitoring.enabled",
+    ];
+    let Some(rendered) = Release::render(values, &[], "0.1.0") else { return };
+    let error = rendered.err().unwrap();
+    assert!(refused.iter().all(|path| error.contains(&format!("{path} is not supported"))), "{error}");
+
+    let upgraded = Release::with(values, UPGRADE).unwrap();
+    assert_eq!(paths(section(&upgraded, "a new release would be refused")), refused);
+    assert!(paths(section(&upgraded, "newly take effect")).contains(&"prometheus.prometheusSpec.tolerations"));
+    let with_argo = Release::with(values, &["--set", "earlierRelease=true"]).unwrap();
+    assert_eq!(with_argo.manifest, upgraded.manifest);
+}
+
+#[test]
+fn keys_are_in_no_config_map() {
+    for values in [
+        "{objectStorage: {url: 's3://a'}, prometheus: {prometheusSpec: {thanos: {objectStorageConfig: {secret: {key: sesame}}}}}}",
+        "prometheus: {prometheusSpec: {additionalScrapeConfigs: [{job_name: a, basic_auth: {username: a, password: sesame}}]}}",
+        "prometheus: {prometheusSpec: {remoteWrite: [{url: 'https://a:sesame@example.org'}]}}",
+        "prometheus: {prometheusSpec: {remoteWrite: [{url: 'https://example.org', headers: {X-Auth: sesame}}]}}",
+        "grafana: {grafana.ini: {smtp: {password: sesame}}, additionalDataSources: [{name: a, basicAuthPassword: sesame}]}",
+    ] {
+        let Some(release) = Release::new(values) else { return };
+        let mut shown = release.objects.iter().filter(|object| object["kind"] != "Secret");
+        assert!(
+            !shown.any(|object| object.to_string().contains("sesame")) && !release.notes.contains("sesame"),
+            "{values}"
+        );
+        let is_secret = release.volume_at("-scraper", "/etc/ringwood")["secret"].is_object();
+        assert_eq!(is_secret, release.find("Secret", "-config").is_some(), "{values}");
+    }
+}
+
+#[test]
+fn mistakes_in_values_are_named() {
+    for (values, message) in [
+        ("ingester.replica=3", "'replica' not allowed"),
+        ("prometheus.prometheusSpec.scrapeIntervall=5s", "'scrapeIntervall' not allowed"),
+        ("server.retention=5d", "this is a value of the chart `prometheus`"),
+        ("ingester.replicas=2", "the loss of one stops the cluster"),
+        ("prometheus.prometheusSpec.remoteWrite[0].uri=a", "'uri' not allowed"),
+        (
+            "prometheus.prometheusSpec.additionalRemoteWrite[0].basicAuth.password=a",
+            "[0].basicAuth.password: must have",
+        ),
+        ("prometheus.prometheusSpec.listenLocal=true", "the API would be open"),
+        ("prometheus.prometheusSpec.thanos.objectStorageConfig.name=a", "Set objectStorage.url"),
+        ("ingester.resources.limits.memory=4GB", "4GB is not a size"),
+        ("scraper.buffer.size=1Mi", "needs at least 64Mi"),
+        ("mode=edge", "mode: edge needs edge.gateway"),
+        ("prometheus.prometheusSpec.additionalScrapeConfigs=a: [", "not valid YAML"),
+    ] {
+        let Some(rendered) = Release::render("", &["--set", values], "0.1.0") else { return };
+        let said = rendered.err().unwrap_or_default();
+        assert!(said.contains(message), "{values}: {said}");
+    }
+}

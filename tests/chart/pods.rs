@@ -1,0 +1,82 @@
+//! Where pods run, what they get, and how they are reached.
+
+use serde_json::json;
+
+use crate::release::{Release, UPGRADE, items, with};
+
+#[test]
+fn the_values_for_the_pod_of_prometheus_reach_those_of_ringwood() {
+    let values = "
+prometheus:
+  prometheusSpec:
+    resources: {limits: {memory: 4Gi}}
+    nodeSelector: {pool: monitoring}
+    tolerations: [{key: monitoring, operator: Exists}]
+    podAntiAffinity: hard
+alertmanager: {alertmanagerSpec: {tolerations: [{key: alerts, operator: Exists}]}}";
+    let Some(release) = Release::new(values) else { return };
+    for pod in ["-ingester", "-scraper", "", "-store", "-certificates", "-upgrade"].map(|ending| release.pod(ending)) {
+        assert_eq!(
+            json!([pod["nodeSelector"]["pool"], pod["tolerations"][0]["key"]]),
+            json!(["monitoring", "monitoring"])
+        );
+    }
+    assert_eq!(release.pod("-alertmanager")["tolerations"], json!([{"key": "alerts", "operator": "Exists"}]));
+    assert_eq!(release.container("-ingester")["resources"], json!({"limits": {"memory": "4Gi"}}));
+    assert_eq!(release.variable("-ingester", "RINGWOOD_STORAGE_MEMORY_LIMIT"), "2048MiB");
+    let required =
+        &release.pod("-ingester")["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+    assert_eq!(required[0]["labelSelector"]["matchLabels"]["app.kubernetes.io/component"], "ingester");
+}
+
+#[test]
+fn ingesters_are_spread_without_zones_and_killed_soon_when_they_hang() {
+    let Some(release) = Release::new("") else { return };
+    let pod = release.pod("-ingester");
+    let keys: Vec<_> = items(&pod["topologySpreadConstraints"]).map(|constraint| &constraint["topologyKey"]).collect();
+    assert_eq!(keys, ["kubernetes.io/hostname"]);
+    let preferred = &pod["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"];
+    let keys: Vec<_> = items(preferred).map(|term| &term["podAffinityTerm"]["topologyKey"]).collect();
+    assert_eq!(keys, ["kubernetes.io/hostname", "topology.kubernetes.io/zone"]);
+    for probe in ["startupProbe", "livenessProbe"] {
+        assert_eq!(release.container("-ingester")[probe]["terminationGracePeriodSeconds"], 60);
+    }
+    assert_eq!(with(&release.object("Service", "-ingester")["spec"]["ports"], "name", "grpc")["appProtocol"], "tls");
+}
+
+#[test]
+fn queriers_do_not_sign_with_the_keys_of_the_stand_in() {
+    let Some(release) = Release::new("") else { return };
+    assert!(release.variable("", "AWS_ACCESS_KEY_ID").is_null());
+    assert!(items(&release.container("")["args"]).any(|flag| flag == "--bucket.setting=aws_access_key_id=ringwood"));
+}
+
+#[test]
+fn services_and_routes_are_applied() {
+    let values = "
+prometheus:
+  service: {type: LoadBalancer, loadBalancerIP: 192.0.2.7, clusterIP: 10.96.0.9}
+  route: {main: {enabled: true, hostnames: [metrics.example.org], parentRefs: [{name: internal}]}}
+alertmanager:
+  service: {type: NodePort}
+  route: {plain: {enabled: true, httpsRedirect: true}}
+grafana:
+  service: {port: 3000}
+  route: {main: {enabled: true}}";
+    let Some(release) = Release::new(values) else { return };
+    let spec = |kind, ending| &release.object(kind, ending)["spec"];
+    assert_eq!(
+        json!([spec("Service", "")["loadBalancerIP"], spec("Service", "")["clusterIP"]]),
+        json!(["192.0.2.7", "10.96.0.9"])
+    );
+    assert_eq!(spec("Service", "-alertmanager-web")["ports"][0]["nodePort"], 30903);
+    assert_eq!(spec("HTTPRoute", "")["hostnames"], json!(["metrics.example.org"]));
+    assert_eq!(spec("HTTPRoute", "")["rules"][0]["backendRefs"][0]["name"], "r-ringwood");
+    assert_eq!(spec("HTTPRoute", "-grafana")["rules"][0]["backendRefs"][0]["port"], 3000);
+    assert_eq!(spec("HTTPRoute", "-alertmanager-plain")["rules"][0]["filters"][0]["type"], "RequestRedirect");
+
+    // The address of a Service can't change.
+    let upgraded = Release::with(values, UPGRADE).unwrap();
+    assert!(upgraded.object("Service", "")["spec"]["clusterIP"].is_null());
+    assert!(upgraded.notes.contains("prometheus.service.clusterIP: this release keeps"));
+}

@@ -1,0 +1,91 @@
+//! Claims, and the scrapers' buffer.
+
+use serde_json::{Value, json};
+
+use crate::release::{Release, UPGRADE, items};
+
+fn claim<'a>(release: &'a Release, ending: &str) -> &'a Value {
+    &release.object("StatefulSet", ending)["spec"]["volumeClaimTemplates"][0]["spec"]
+}
+
+fn storage_spec(spec: &str) -> String {
+    format!("prometheus: {{prometheusSpec: {{storageSpec: {{volumeClaimTemplate: {{spec: {{{spec}}}}}}}}}}}\n")
+}
+
+fn spec(size: &str, class: Option<&str>) -> Value {
+    let mut spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}});
+    if let Some(class) = class {
+        spec["storageClassName"] = class.into();
+    }
+    spec
+}
+
+#[test]
+fn class_and_size_reach_the_history_unless_the_release_is_an_earlier_one() {
+    let values = storage_spec("storageClassName: safe, resources: {requests: {storage: 200Gi}}");
+    let Some(release) = Release::new(&values) else { return };
+    assert_eq!(*claim(&release, "-store"), spec("200Gi", Some("safe")));
+
+    let own =
+        Release::new(&format!("{values}store: {{persistentVolume: {{size: 1Ti, storageClassName: slow}}}}")).unwrap();
+    assert_eq!(*claim(&own, "-store"), spec("1Ti", Some("slow")));
+
+    let upgraded = Release::with(&values, UPGRADE).unwrap();
+    assert_eq!(*claim(&upgraded, "-store"), spec("50Gi", None));
+    assert_eq!(*claim(&upgraded, "-ingester"), spec("200Gi", Some("safe")));
+}
+
+#[test]
+fn a_certain_volume_keeps_the_history() {
+    let values = storage_spec("storageClassName: '', volumeName: nas, resources: {requests: {storage: 5Gi}}");
+    let Some(release) = Release::new(&values) else { return };
+    let mut expected = spec("5Gi", Some(""));
+    expected["volumeName"] = "nas".into();
+    assert_eq!([claim(&release, "-store"), claim(&release, "-ingester")], [&expected, &spec("5Gi", None)]);
+}
+
+#[test]
+fn a_nominal_size_limits_nothing() {
+    for (size, limit) in [("1Mi", Value::Null), ("10Gi", json!("8192MiB"))] {
+        let Some(release) = Release::new(&storage_spec(&format!("resources: {{requests: {{storage: {size}}}}}")))
+        else {
+            return;
+        };
+        assert_eq!(*release.variable("-ingester", "RINGWOOD_STORAGE_DISK_LIMIT"), limit);
+    }
+}
+
+#[test]
+fn the_claim_of_alertmanager_gets_an_access_mode() {
+    let values = "alertmanager: {alertmanagerSpec: {storage: {volumeClaimTemplate: {spec: {resources: {requests: {storage: 1Gi}}}}}}}";
+    let Some(release) = Release::new(values) else { return };
+    assert_eq!(*claim(&release, "-alertmanager"), spec("1Gi", None));
+}
+
+#[test]
+fn the_buffer_stays_below_the_limits_of_its_pod() {
+    for (values, size) in [("", "1638MiB"), ("scraper: {resources: {limits: {ephemeral-storage: 1Gi}}}", "409MiB")] {
+        let Some(release) = Release::new(values) else { return };
+        assert!(items(&release.container("-scraper")["args"]).any(|flag| flag == "--scrape.buffer-path=/buffer"));
+        assert_eq!(release.volume_at("-scraper", "/buffer")["emptyDir"]["sizeLimit"], "2Gi");
+        assert_eq!(release.variable("-scraper", "RINGWOOD_SCRAPE_BUFFER_PATH_SIZE"), size);
+        assert!(claim(&release, "-scraper").is_null());
+    }
+}
+
+#[test]
+fn scrapers_with_claims_are_another_stateful_set() {
+    let values =
+        "scraper: {buffer: {persistentVolume: true, size: 5Gi, storageClassName: fast}, autoscaling: {enabled: true}}";
+    let Some(release) = Release::new(values) else { return };
+    assert!(release.find("StatefulSet", "-scraper").is_none());
+    assert_eq!(*claim(&release, "-pv-scraper"), spec("5Gi", Some("fast")));
+    assert_eq!(release.variable("-pv-scraper", "RINGWOOD_SCRAPE_BUFFER_PATH_SIZE"), "4096MiB");
+    assert_eq!(
+        release.object("HorizontalPodAutoscaler", "-pv-scraper")["spec"]["scaleTargetRef"]["name"],
+        "r-ringwood-pv-scraper"
+    );
+
+    let edge = Release::new("{mode: edge, clusterName: a, edge: {gateway: 'b:9095'}}").unwrap();
+    assert_eq!(*claim(&edge, "-scraper"), spec("10Gi", None));
+}
