@@ -11,5 +11,5 @@ mod retention;
 mod sweep;
 
 pub use limits::Limits;
-pub use records::{confirm, removed_blocks};
+pub use records::{confirm, removed_blocks, withdraw_confirmation};
 pub use retention::{Catalog, Retention, RetentionError};

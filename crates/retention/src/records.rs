@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! retention/<cluster>/confirmed                                    blocks may be deleted
+//! retention/<cluster>/adopted                                      adopted blocks need a confirmation of their own
 //! retention/<cluster>/removed/<time in ms>/<tenant>/<ULID>         a removed block
 //! retention/<cluster>/removed/<time in ms>/<tenant>/<ULID>/<ULID>  the same, and the pack that has it
 //! ```
@@ -16,6 +17,7 @@ use cluster_state::Block;
 use model::{BlockId, TenantId};
 
 const CONFIRMED: &str = "confirmed";
+const ADOPTED: &str = "adopted";
 const REMOVED: &str = "removed";
 
 /// The records of a cluster.
@@ -23,6 +25,8 @@ const REMOVED: &str = "removed";
 pub(crate) struct Records {
     /// Whether blocks may be deleted.
     pub(crate) is_confirmed: bool,
+    /// Whether the cluster adopts blocks, or has adopted some since the last confirmation.
+    pub(crate) is_adopting: bool,
     /// The removed blocks.
     pub(crate) removed: BTreeMap<BlockId, Removed>,
 }
@@ -48,6 +52,8 @@ impl Records {
             let Some(name) = object.key.strip_prefix(&folder).and_then(|rest| rest.strip_prefix('/')) else { continue };
             if name == CONFIRMED {
                 records.is_confirmed = true;
+            } else if name == ADOPTED {
+                records.is_adopting = true;
             } else if let Some((id, parsed)) = parse(name) {
                 let at_ms = parsed.at_ms;
                 let removed = records.removed.entry(id).or_insert(parsed);
@@ -55,6 +61,7 @@ impl Records {
                 removed.keys.push(object.key);
             }
         }
+        records.is_confirmed &= !records.is_adopting;
         Ok(records)
     }
 }
@@ -74,7 +81,23 @@ pub(crate) async fn record(
 /// # Errors
 /// If the store can't be asked, or refuses.
 pub async fn confirm(bucket: &Bucket, cluster_id: u128) -> Result<(), BucketError> {
+    confirm_own(bucket, cluster_id).await?;
+    bucket.delete(&format!("{}/{ADOPTED}", folder(cluster_id))).await
+}
+
+/// Allows the cluster to delete blocks, unless it adopts some: that may have begun since the records were read.
+pub(crate) async fn confirm_own(bucket: &Bucket, cluster_id: u128) -> Result<(), BucketError> {
     create(bucket, &format!("{}/{CONFIRMED}", folder(cluster_id))).await
+}
+
+/// Withdraws the confirmation of a cluster that is about to adopt blocks: it was given without knowing them.
+///
+/// # Errors
+/// If the store can't be asked, or refuses.
+pub async fn withdraw_confirmation(bucket: &Bucket, cluster_id: u128) -> Result<(), BucketError> {
+    create(bucket, &format!("{}/{ADOPTED}", folder(cluster_id))).await?;
+    // Earlier versions read only this record.
+    bucket.delete(&format!("{}/{CONFIRMED}", folder(cluster_id))).await
 }
 
 /// The blocks that some cluster has removed from its catalog, and whose files will be deleted.

@@ -125,9 +125,13 @@ impl Retention {
         if unconfirmed > 0 {
             self.warn_unconfirmed(&beyond, limits);
         } else if limits.is_set() {
-            if !records.is_confirmed {
-                // Nothing was there before the limits that would be lost.
-                records::confirm(&self.bucket, state.cluster_id).await?;
+            // Without a confirmation, nothing was there before the limits that would be lost.
+            match (records.is_adopting, state.adopted_before_ms) {
+                // The catalog does not have all adopted blocks yet.
+                (true, None) => return Ok(()),
+                (true, Some(_)) => records::confirm(&self.bucket, state.cluster_id).await?,
+                (false, _) if !records.is_confirmed => records::confirm_own(&self.bucket, state.cluster_id).await?,
+                (false, _) => {}
             }
             self.remove(state.cluster_id, beyond, now_ms).await?;
             self.sweep(state, &records, now_ms).await?;

@@ -54,6 +54,12 @@ pub(super) async fn bucket(
         progress(output, &line);
     }
     confirm(yes, &format!("The cluster will adopt {} blocks.", blocks.len()))?;
+    let withdrawn = retention::withdraw_confirmation(&store, state.cluster_id).await;
+    withdrawn.map_err(|error| format!("protect the blocks from the retention: {}", stdx::error_chain(&error)))?;
+    progress(
+        output,
+        "if blocks are beyond this cluster's retention, none is deleted until `ringwood ctl retention confirm`",
+    );
     let entries = blocks.iter().map(entry_of).collect();
     repair_catalog(cluster, CatalogMend { blocks: entries, removed: Vec::new(), adopted_before_ms: Some(before_ms) })
         .await?;

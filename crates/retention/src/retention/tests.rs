@@ -192,3 +192,25 @@ async fn a_pack_is_deleted_an_hour_after_its_last_block_was_removed() {
         assert_eq!(crate::removed_blocks(&fixture.bucket).await.unwrap().len(), records, "hour {hour}");
     }
 }
+
+#[tokio::test]
+async fn adopted_blocks_need_a_confirmation_of_their_own() {
+    let mut fixture = Fixture::new(0).await;
+    fixture.catalog.0.lock().cluster_id = CLUSTER;
+    fixture.limits.send_replace(hours(3));
+    // The new cluster has no blocks, so that it confirms its limits by itself: before the adoption, and again while that runs.
+    fixture.check(5 * HOUR_MS).await;
+    crate::withdraw_confirmation(&fixture.bucket, CLUSTER).await.unwrap();
+    fixture.check(5 * HOUR_MS).await;
+    for hour in 0..4 {
+        let (id, block) = upload(&fixture.bucket, hour).await;
+        fixture.catalog.0.lock().apply(1, [Change::Block(id, Arc::new(block))]);
+    }
+    fixture.catalog.0.lock().adopted_before_ms = Some(4 * HOUR_MS);
+    fixture.check(5 * HOUR_MS).await;
+    assert_eq!((fixture.blocks().await, fixture.retention.metrics.unconfirmed_blocks.get()), ((4, 4), 2));
+
+    crate::confirm(&fixture.bucket, CLUSTER).await.unwrap();
+    fixture.check(5 * HOUR_MS).await;
+    assert_eq!(fixture.blocks().await, (2, 4));
+}
