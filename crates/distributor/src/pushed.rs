@@ -92,6 +92,9 @@ pub(crate) fn records<'a>(
             if !gathering.has_room_for(&sample.value) {
                 records.push(std::mem::take(&mut gathering).record(envelope)?);
                 gathering.begin(labels);
+            } else if matches!(value, Value::Float(_)) && gathering.histogram_counts.last() != Some(&0) {
+                // Shards append the floats of an entry before its histograms, so a later float needs another entry.
+                gathering.begin(labels);
             }
             gathering.samples.push(&sample, start_ms);
             gathering.note(&sample.value);
@@ -266,4 +269,29 @@ fn starts(samples: &Samples) -> bytes::Bytes {
     starts.extend(&samples.histogram_starts);
     starts.resize(samples.len(), 0);
     column(&starts)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    #[test]
+    fn floats_and_histograms_of_a_series_reach_their_shard_in_order() {
+        let mut batch = PushedBatch::default();
+        batch.begin(Labels::from_pairs([("__name__", "a")]).borrowed());
+        for time in 1..6 {
+            let value = if time % 2 == 0 { Value::Histogram(Arc::new(Histogram::stale())) } else { Value::Float(1.0) };
+            batch.add_sample(time, value, 0);
+        }
+        let envelope = Envelope { tenant: &TenantId::default(), ring: "", settings: PushSettings::default() };
+        let records = records(envelope, batch.iter()).unwrap();
+        let [(entry::Record { record: Some(Body::Samples(samples)), .. }, 5)] = &records[..] else {
+            panic!("{records:?}")
+        };
+        let decoded = record::decode_samples(samples).unwrap();
+        let times: Vec<i64> = decoded.iter().flat_map(|series| series.samples).map(|(time, _)| *time).collect();
+        assert_eq!(times, [1, 2, 3, 4, 5]);
+    }
 }

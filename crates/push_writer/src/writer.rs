@@ -107,6 +107,7 @@ impl Writer {
         settings: PushSettings,
     ) -> Result<Vec<Rejection>, WriteError> {
         let ring = RingName::new(RECEIVERS).expect("the name is valid");
+        let pushed = pushed.in_order();
         let sent = self.distributor.push_batch(tenant, &ring, &pushed, settings);
         let answers = answers(sent.map_err(|error| WriteError::Invalid(error.to_string()))?).await?;
         if answers.iter().flat_map(|answer| &answer.rejected).any(|rejected| rejected.reason == POSTPONED) {

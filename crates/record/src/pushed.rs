@@ -1,5 +1,7 @@
 //! Pushed series.
 
+use std::collections::HashMap;
+
 use model::{Labels, LabelsList, LabelsRef, Value};
 
 use crate::row::SentExemplar;
@@ -110,6 +112,46 @@ impl PushedBatch {
         }
     }
 
+    /// The batch in an order in which shards accept all of it: the samples of each series ascend in time, also if it was added
+    /// several times. Of samples with the same time, the one that was added first stays first.
+    pub fn in_order(self) -> Self {
+        if self.is_in_order() {
+            return self;
+        }
+        let (mut entries, mut places) = (Vec::<Vec<PushedRef<'_>>>::new(), HashMap::new());
+        for series in self.iter() {
+            let place = *places.entry(series.labels.canonical_bytes()).or_insert(entries.len());
+            entries.resize_with(entries.len().max(place + 1), Vec::new);
+            entries[place].push(series);
+        }
+        let mut sorted = Self::default();
+        for of_series in entries {
+            let mut samples: Vec<_> = of_series.iter().flat_map(|series| series.samples_with_starts()).collect();
+            samples.sort_by_key(|(time, ..)| *time);
+            sorted.begin(of_series[0].labels);
+            samples.into_iter().for_each(|(time, value, start)| sorted.add_sample(time, value.clone(), start));
+            // Shards sort the exemplars of an entry.
+            sorted.exemplars.extend(of_series.iter().flat_map(|series| series.exemplars).cloned());
+        }
+        sorted
+    }
+
+    fn is_in_order(&self) -> bool {
+        if self.samples.is_sorted_by_key(|(time, _)| *time) && self.exemplars.len() <= 1 {
+            return true;
+        }
+        // The times of the newest sample and exemplar of each series so far.
+        let mut newest = foldhash::HashMap::default();
+        newest.reserve(self.firsts.len());
+        self.iter().all(|series| {
+            let (sample_ms, exemplar_ms) = newest.entry(series.labels.canonical_bytes()).or_insert((i64::MIN, None));
+            let exemplar_times = || series.exemplars.iter().map(|sent| Some(sent.exemplar.timestamp.as_ms()));
+            let exemplars_follow = exemplar_times().all(|time| time > *exemplar_ms);
+            *exemplar_ms = exemplar_times().fold(*exemplar_ms, Option::max);
+            exemplars_follow && series.samples.iter().all(|(time, _)| std::mem::replace(sample_ms, *time) <= *time)
+        })
+    }
+
     /// Whether there are no series.
     pub fn is_empty(&self) -> bool {
         self.firsts.is_empty()
@@ -141,5 +183,42 @@ impl PushedBatch {
     #[inline]
     pub fn iter(&self) -> impl ExactSizeIterator<Item = PushedRef<'_>> {
         (0..self.firsts.len()).map(|at| self.get(at))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{Exemplar, Timestamp};
+
+    use super::*;
+
+    /// The name of a series, and the times of its samples and exemplars.
+    type Entry<'a> = (&'a str, &'a [i64], &'a [i64]);
+
+    fn batch(entries: &[Entry<'_>]) -> PushedBatch {
+        let mut batch = PushedBatch::default();
+        for (name, samples, exemplars) in entries {
+            batch.begin(Labels::from_pairs([("__name__", *name)]).borrowed());
+            samples.iter().for_each(|time| batch.add_sample(*time, Value::Float(*time as f64), time + 100));
+            for time in *exemplars {
+                let exemplar = Exemplar { labels: Labels::empty(), value: 0.0, timestamp: Timestamp(*time) };
+                batch.add_exemplar(SentExemplar { exemplar, is_timed: true });
+            }
+        }
+        batch
+    }
+
+    #[track_caller]
+    fn check(sent: &[Entry<'_>], expected: &[Entry<'_>]) {
+        assert_eq!(format!("{:?}", batch(sent).in_order()), format!("{:?}", batch(expected)));
+    }
+
+    #[test]
+    fn entries_of_a_series_are_merged_if_they_are_out_of_order() {
+        let in_order: &[Entry<'_>] = &[("a", &[5], &[5]), ("b", &[1], &[]), ("a", &[6], &[7, 6])];
+        check(in_order, in_order);
+        check(&[("a", &[3], &[]), ("b", &[9], &[]), ("a", &[1, 4], &[])], &[("a", &[1, 3, 4], &[]), ("b", &[9], &[])]);
+        check(&[("a", &[2, 1], &[])], &[("a", &[1, 2], &[])]);
+        check(&[("a", &[1], &[2]), ("a", &[2], &[1])], &[("a", &[1, 2], &[2, 1])]);
     }
 }

@@ -51,6 +51,23 @@ struct Total {
     received_ms: i64,
 }
 
+/// The points of one entry of a metric with delta temporality.
+struct DeltaPoints<'a, P> {
+    /// The hash of the metric, and its name.
+    metric: (u128, &'a str),
+    points: &'a mut Vec<P>,
+}
+
+impl<'a, P> DeltaPoints<'a, P> {
+    /// Marks a metric as cumulative; `None` unless it has deltas.
+    fn take(metric: (u128, &'a str), temporality: &mut i32, points: &'a mut Vec<P>) -> Option<Self> {
+        (*temporality == DELTA).then(|| {
+            *temporality = CUMULATIVE;
+            Self { metric, points }
+        })
+    }
+}
+
 /// Why a point is left out.
 enum Skipped {
     /// Its time is part of the total already, or it belongs to an earlier run of its sender. Prometheus reports no error.
@@ -71,14 +88,37 @@ impl TenantTotals {
         let mut totals = self.all.0.lock();
         totals.sweep(received.now_ms());
         let tenant = xxh3_128(self.tenant.as_str().as_bytes());
+        let (mut numbers, mut explicit, mut exponential) = (Vec::new(), Vec::new(), Vec::new());
         for metrics in &mut request.resource_metrics {
             let resource = with_attributes(tenant, metrics.resource.as_ref().map_or(&[], |it| &it.attributes));
             for of_scope in &mut metrics.scope_metrics {
                 let scope = of_scope.scope.clone().unwrap_or_default();
                 let scope = with_attributes(with_texts(resource, &[&scope.name, &scope.version]), &scope.attributes);
-                of_scope.metrics.iter_mut().for_each(|metric| totals.convert(scope, metric, received));
+                for Metric { name, unit, sum, histogram, exponential_histogram, .. } in &mut of_scope.metrics {
+                    let (name, unit) = (name.as_str(), unit.as_str());
+                    let of_kind = |kind: &str| (with_texts(scope, &[name, unit, kind]), name);
+                    if let Some(it) = sum {
+                        let metric = of_kind(if it.is_monotonic { "counter" } else { "sum" });
+                        numbers.extend(DeltaPoints::take(metric, &mut it.aggregation_temporality, &mut it.data_points));
+                    }
+                    if let Some(it) = histogram {
+                        let metric = of_kind("explicit");
+                        explicit.extend(DeltaPoints::take(
+                            metric,
+                            &mut it.aggregation_temporality,
+                            &mut it.data_points,
+                        ));
+                    }
+                    if let Some(it) = exponential_histogram {
+                        let (metric, points) = (of_kind("exponential"), &mut it.data_points);
+                        exponential.extend(DeltaPoints::take(metric, &mut it.aggregation_temporality, points));
+                    }
+                }
             }
         }
+        totals.convert(numbers, received);
+        totals.convert(explicit, received);
+        totals.convert(exponential, received);
     }
 }
 
@@ -91,46 +131,24 @@ impl Totals {
         }
     }
 
-    fn convert(&mut self, scope: u128, metric: &mut Metric, received: &mut Received) {
-        let Metric { name, unit, sum, histogram, exponential_histogram, .. } = metric;
-        let of_kind = |kind: &str| (with_texts(scope, &[name, unit, kind]), name.as_str());
-        if let Some(sum) = sum {
-            let kind = if sum.is_monotonic { "counter" } else { "sum" };
-            self.convert_points(of_kind(kind), &mut sum.aggregation_temporality, &mut sum.data_points, received);
+    /// Replaces deltas by totals, the oldest first: several entries of a request may have points of one stream.
+    fn convert<P: Additive>(&mut self, mut entries: Vec<DeltaPoints<'_, P>>, received: &mut Received) {
+        let mut all = Vec::new();
+        for (at, entry) in entries.iter_mut().enumerate() {
+            all.extend(entry.points.drain(..).map(|point| (at, point)));
         }
-        if let Some(it) = histogram {
-            self.convert_points(of_kind("explicit"), &mut it.aggregation_temporality, &mut it.data_points, received);
-        }
-        if let Some(it) = exponential_histogram {
-            self.convert_points(of_kind("exponential"), &mut it.aggregation_temporality, &mut it.data_points, received);
-        }
-    }
-
-    fn convert_points<P: Additive>(
-        &mut self,
-        (metric, name): (u128, &str),
-        temporality: &mut i32,
-        points: &mut Vec<P>,
-        received: &mut Received,
-    ) {
-        if *temporality != DELTA {
-            return;
-        }
-        *temporality = CUMULATIVE;
-        points.sort_by_key(P::time);
-        points.retain_mut(|point| {
+        all.sort_by_key(|(_, point)| point.time());
+        for (at, mut point) in all {
+            let (metric, name) = entries[at].metric;
             // Such a point is rejected later. In the total, it would make all following ones outdated.
-            if point.is_end() || received.is_early(to_ms(point.time())) {
-                return true;
-            }
-            let added = self.add(with_attributes(metric, point.attributes()), point, received);
-            match added {
-                Ok(()) => {}
+            let is_left = point.is_end() || received.is_early(to_ms(point.time()));
+            let stream = with_attributes(metric, point.attributes());
+            match if is_left { Ok(()) } else { self.add(stream, &mut point, received) } {
+                Ok(()) => entries[at].points.push(point),
                 Err(Skipped::Outdated) => received.rejected += 1,
                 Err(Skipped::Refused(why)) => received.reject(1, format!("{why}, for metric {}", quote(name))),
             }
-            added.is_ok()
-        });
+        }
     }
 
     /// Adds a delta to the total of its stream, and gives the point the new total.

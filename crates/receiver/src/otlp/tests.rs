@@ -82,6 +82,17 @@ fn deltas_are_added_once_for_each_tenant_until_their_stream_is_forgotten() {
 }
 
 #[test]
+fn deltas_in_several_entries_are_added_in_the_order_of_their_times() {
+    let entry = |ms: i64| {
+        let point = format!(r#"{{"startTimeUnixNano":"{}000000","timeUnixNano":"{ms}000000","asInt":3}}"#, ms - 10);
+        format!(r#"{{"name":"a","sum":{{"aggregationTemporality":1,"isMonotonic":true,"dataPoints":[{point}]}}}}"#)
+    };
+    let request = metrics(&[30, 20].map(entry).join(","));
+    let (series, faults) = read_with(&request, &OtlpSettings { deltas: Deltas::Summed, ..settings() }, &totals(), 0);
+    assert_eq!([series.join(", "), faults], ["a_total 6@30^10, a_total 3@20^10", ""]);
+}
+
+#[test]
 fn exponential_deltas_that_are_far_apart_get_a_lower_scale() {
     let point = |time: u32, offset: i32| {
         format!(
