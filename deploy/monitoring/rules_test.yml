@@ -137,7 +137,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: s, job: ringwood}
             exp_annotations:
-              summary: "s holds no scraper lease and scrapes nothing."
+              summary: "s holds no scraper lease: it has lost meta, or its clock is wrong."
               runbook: docs/runbooks/RingwoodScraperLeaseLost.md
       - eval_time: 20m
         alertname: RingwoodConfigReloadFailed

@@ -248,9 +248,9 @@ fn late_and_repeated_samples_have_the_outcome_of_prometheus() {
     assert_eq!(write(port, a, &[(7.0, at(-60)), (2.0, at(-40))], &[]), refused("out of order sample", "a"));
     assert_eq!(write(port, a, &[(7.0, at(-40))], &[]), refused("duplicate sample for timestamp", "a"));
     assert_eq!(write(port, a, &[(7.0, at(-2 * 3600))], &[]), refused("out of bounds", "a"));
-    // Another series may be late by half a block.
-    assert_eq!(write(port, &[("__name__", "b")], &[(1.0, at(-3500))], &[]), stored);
-    assert_eq!(write(port, &[("__name__", "c")], &[(1.0, at(-3700))], &[]), refused("out of bounds", "c"));
+    // Unlike in Prometheus, another series may have a backlog of days.
+    assert_eq!(write(port, &[("__name__", "b")], &[(1.0, at(-3 * 86_400))], &[]), stored);
+    assert_eq!(write(port, &[("__name__", "c")], &[(1.0, at(-8 * 86_400))], &[]), refused("out of bounds", "c"));
     let query = |query: &str| value(port, &format!("{query}&time={}", now as f64 / 1000.0));
     assert_eq!(query("count_over_time(a%5B10m%5D)"), 302.0);
     assert_eq!(query("sum_over_time(a%5B90s%5D)"), 3.0);

@@ -266,9 +266,9 @@ pub(crate) struct ServerFlags {
     /// Maximum memory for scrapes that are not yet delivered to ingesters.
     #[arg(long = "scrape.buffer", env = "RINGWOOD_SCRAPE_BUFFER", default_value = "256MiB")]
     pub(crate) scrape_buffer: ByteSize,
-    /// Directory in which a scraper behind a gateway keeps scrapes that are not delivered within a minute. After a restart they are
-    /// delivered, and the scraper continues with its last targets even if the gateway is not reachable.
-    #[arg(long = "scrape.buffer-path", env = "RINGWOOD_SCRAPE_BUFFER_PATH", requires = "cluster_gateway")]
+    /// Directory in which a scraper keeps scrapes that are not delivered within five seconds. After a restart they are delivered,
+    /// and the scraper continues with its last targets even if the cluster is not reachable.
+    #[arg(long = "scrape.buffer-path", env = "RINGWOOD_SCRAPE_BUFFER_PATH")]
     pub(crate) scrape_buffer_path: Option<PathBuf>,
     /// Maximum size of the files in `--scrape.buffer-path`.
     #[arg(long = "scrape.buffer-path-size", env = "RINGWOOD_SCRAPE_BUFFER_PATH_SIZE", default_value = "8GiB")]

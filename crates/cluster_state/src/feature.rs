@@ -21,6 +21,8 @@ pub const NAMED_RINGS: u32 = 3;
 pub const SMALL_TENANTS: u32 = 4;
 /// Since this level meta keeps the state that several processes change, and rulers and senders have a ring for each tenant.
 pub const SHARED_STATE: u32 = 5;
+/// Since this level the shard map and the shards forget tenants that have no series.
+pub const FORGOTTEN_TENANTS: u32 = 5;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

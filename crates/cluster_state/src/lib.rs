@@ -14,8 +14,8 @@ pub mod wire;
 
 pub use client::{Client, ClientConfig, KnownStatus, status_without_leader};
 pub use feature::{
-    FEATURE_LEVEL, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, SHARED_STATE, SMALL_TENANTS, check_level, how_to_raise,
-    is_at_birth, level_of,
+    FEATURE_LEVEL, FORGOTTEN_TENANTS, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, SHARED_STATE, SMALL_TENANTS,
+    check_level, how_to_raise, is_at_birth, level_of,
 };
 pub use mend::CatalogMend;
 pub use outside::{GATEWAY, ThroughGateway};

@@ -30,7 +30,7 @@ impl ClusterState {
             map.moves.clear();
             map.moved.clear();
             // The gateway routes the records of resized tenants. Else new records could overtake those of an outage.
-            (map.tenants, map.resizing) = Default::default();
+            (map.tenants, map.resizing, map.forgotten_resize) = Default::default();
             Arc::new(map)
         });
         let gateway =

@@ -110,6 +110,7 @@ pub fn shard_map_to_proto(map: &ShardMap) -> meta::ShardMap {
         moves: map.moves.iter().map(|it| slot_move_to_proto(it, 0)).collect(),
         moved: map.moved.values().map(|(it, since_ms)| slot_move_to_proto(it, *since_ms)).collect(),
         last_move: map.last_move,
+        forgotten_resize: map.forgotten_resize,
         tenants: map.tenants.iter().map(tenant_slots_to_proto).collect(),
         resizing: map.resizing.as_ref().map(|(tenant, slots)| tenant_slots_to_proto((tenant, slots))),
     }
@@ -147,6 +148,7 @@ pub fn shard_map_from_proto(message: &meta::ShardMap) -> Result<ShardMap, WireEr
     map.moves = message.moves.iter().map(slot_move_from_proto).collect::<Result<_, _>>()?;
     map.moved = moved.collect::<Result<_, _>>()?;
     map.last_move = message.last_move;
+    map.forgotten_resize = message.forgotten_resize;
     map.tenants = message.tenants.iter().map(tenant_slots_from_proto).collect::<Result<_, _>>()?;
     map.resizing = message.resizing.as_ref().map(tenant_slots_from_proto).transpose()?;
     Ok(map)

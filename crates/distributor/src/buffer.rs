@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::ShardId;
 use parking_lot::Mutex;
@@ -16,15 +17,6 @@ use crate::metrics::Metrics;
 /// Half of the largest message that an ingester accepts. A larger record would break every stream that it is sent on.
 const MAX_RECORD_BYTES: usize = 32 << 20;
 
-/// One of the two lanes of a shard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lane {
-    /// Recent records, in order.
-    Fresh,
-    /// Records that could not be sent for a while, the newest first.
-    Backlog,
-}
-
 /// The queued and in-flight records of all shards, bounded in bytes.
 #[derive(Debug)]
 pub(crate) struct Buffer {
@@ -38,24 +30,26 @@ pub(crate) struct Buffer {
 
 #[derive(Debug, Default)]
 struct State {
-    shards: BTreeMap<ShardId, Shard>,
+    shards: BTreeMap<ShardId, Queue>,
     /// The size of all records, including in-flight ones.
     held_bytes: usize,
     records: usize,
     stopped: bool,
 }
 
-/// The queued records of one shard. Both lanes are sorted by age, the oldest in front.
+/// The queued records of one shard.
 #[derive(Debug, Default)]
-struct Shard {
-    fresh: VecDeque<Waiting>,
-    fresh_bytes: usize,
-    backlog: VecDeque<Waiting>,
-    /// Notified when one of the lanes may have a new batch.
+struct Queue {
+    /// Sorted by age, the oldest in front.
+    records: VecDeque<Waiting>,
+    bytes: usize,
+    /// When the oldest record of the batch in flight was appended.
+    in_flight_since: Option<Instant>,
+    /// Notified when there may be a new batch.
     changed: Arc<Notify>,
 }
 
-/// The result of checking a lane for a batch.
+/// The result of checking a queue for a batch.
 enum NextBatch {
     Ready(Batch),
     /// A batch is due at this time.
@@ -71,6 +65,12 @@ impl Buffer {
     /// The used share of the buffer, from 0 to 1.
     pub(crate) fn fill_ratio(&self) -> f64 {
         self.state.lock().held_bytes as f64 / self.config.buffer.bytes().max(1) as f64
+    }
+
+    /// How long the oldest record that is being sent has waited for its answer.
+    pub(crate) fn longest_wait(&self) -> Duration {
+        let oldest = self.state.lock().shards.values().filter_map(|queue| queue.in_flight_since).min();
+        oldest.map_or(Duration::ZERO, |since| self.clock.now().duration_since(since))
     }
 
     /// Adds a record, and drops the oldest ones if the buffer is full. Returns whether this is the first record of its shard.
@@ -102,10 +102,10 @@ impl Buffer {
         state.records += 1;
         self.metrics.count_in(&waiting);
         let is_new = !state.shards.contains_key(&shard);
-        let lanes = state.shards.entry(shard).or_default();
-        lanes.fresh_bytes += waiting.bytes;
-        lanes.fresh.push_back(waiting);
-        lanes.changed.notify_waiters();
+        let queue = state.shards.entry(shard).or_default();
+        queue.bytes += waiting.bytes;
+        queue.records.push_back(waiting);
+        queue.changed.notify_waiters();
         is_new
     }
 
@@ -115,20 +115,13 @@ impl Buffer {
         waiting.finish(Err(dropped));
     }
 
-    /// Waits for the next batch of a lane. The caller hands it to [`Self::finish`] or [`Self::give_back`].
-    pub(crate) async fn next_batch(&self, shard: ShardId, lane: Lane) -> Batch {
+    /// Waits for the next batch of a shard. The caller hands it to [`Self::finish`] or [`Self::give_back`].
+    pub(crate) async fn next_batch(&self, shard: ShardId) -> Batch {
         let changed = self.state.lock().shards.entry(shard).or_default().changed.clone();
         loop {
             // Registered before the check, so that no change in between is missed.
             let change = changed.notified();
-            let next = {
-                let mut state = self.state.lock();
-                let lanes = state.shards.entry(shard).or_default();
-                match lane {
-                    Lane::Fresh => lanes.next_fresh(self.clock.now(), &self.config),
-                    Lane::Backlog => lanes.next_backlog(&self.config),
-                }
-            };
+            let next = self.state.lock().shards.entry(shard).or_default().next_batch(self.clock.now(), &self.config);
             match next {
                 NextBatch::Ready(batch) => return batch,
                 NextBatch::At(time) => {
@@ -166,11 +159,11 @@ impl Buffer {
             return false;
         }
         let is_new = !state.shards.contains_key(&shard);
-        let lanes = state.shards.entry(shard).or_default();
-        lanes.fresh_bytes += waiting.bytes;
-        let place = lanes.fresh.partition_point(|other| other.since <= waiting.since);
-        lanes.fresh.insert(place, waiting);
-        lanes.changed.notify_waiters();
+        let queue = state.shards.entry(shard).or_default();
+        queue.bytes += waiting.bytes;
+        let place = queue.records.partition_point(|other| other.since <= waiting.since);
+        queue.records.insert(place, waiting);
+        queue.changed.notify_waiters();
         is_new
     }
 
@@ -184,9 +177,9 @@ impl Buffer {
     /// Returns a batch that could not be sent before the distributor stopped: see [`Self::stop`].
     pub(crate) fn give_back(&self, shard: ShardId, batch: Batch) {
         let mut state = self.state.lock();
-        let lanes = state.shards.entry(shard).or_default();
-        lanes.fresh_bytes += batch.bytes;
-        batch.records.into_iter().rev().for_each(|waiting| lanes.fresh.push_front(waiting));
+        let queue = state.shards.entry(shard).or_default();
+        queue.bytes += batch.bytes;
+        batch.records.into_iter().rev().for_each(|waiting| queue.records.push_front(waiting));
     }
 
     /// Waits until every record has its answer.
@@ -222,68 +215,36 @@ impl State {
         // This scans a few hundred shards at most, and only when the buffer is full.
         let oldest = self.shards.values_mut().filter(|shard| shard.oldest().is_some());
         let shard = oldest.min_by_key(|shard| shard.oldest())?;
-        let waiting = match shard.backlog.pop_front() {
-            Some(waiting) => waiting,
-            None => {
-                let waiting = shard.fresh.pop_front()?;
-                shard.fresh_bytes -= waiting.bytes;
-                waiting
-            }
-        };
+        let waiting = shard.records.pop_front()?;
+        shard.bytes -= waiting.bytes;
         self.remove_size(&waiting);
         Some(waiting)
     }
 }
 
-impl Shard {
+impl Queue {
     fn oldest(&self) -> Option<Instant> {
-        self.backlog.front().or(self.fresh.front()).map(|waiting| waiting.since)
+        self.records.front().map(|waiting| waiting.since)
     }
 
-    /// The next batch of recent records; older ones are moved to the backlog.
-    fn next_fresh(&mut self, now: Instant, config: &Config) -> NextBatch {
-        let is_old = |waiting: &Waiting| now.duration_since(waiting.since) >= config.backlog_after;
-        let old = self.fresh.iter().take_while(|waiting| is_old(waiting)).count();
-        if old > 0 {
-            self.fresh_bytes -= self.fresh.iter().take(old).map(|waiting| waiting.bytes).sum::<usize>();
-            self.backlog.extend(self.fresh.drain(..old));
-            self.changed.notify_waiters();
-        }
-        let Some(first) = self.fresh.front() else { return NextBatch::None };
-        let due = first.since + config.linger;
-        if self.fresh_bytes < config.batch.bytes() as usize && now < due {
+    /// The next batch. It is requested when the one before is answered.
+    fn next_batch(&mut self, now: Instant, config: &Config) -> NextBatch {
+        self.in_flight_since = None;
+        let Some(since) = self.oldest() else { return NextBatch::None };
+        let due = since + config.linger;
+        if self.bytes < config.batch.bytes() as usize && now < due {
             return NextBatch::At(due);
         }
         let mut batch = Batch::default();
-        while let Some(next) = self.fresh.front() {
+        while let Some(next) = self.records.front() {
             if !batch.records.is_empty() && batch.bytes + next.bytes > config.batch.bytes() as usize {
                 break;
             }
-            self.fresh_bytes -= next.bytes;
-            batch.records.reserve(self.fresh.len().min(64));
-            batch.push(self.fresh.pop_front().expect("the queue has a front"));
+            self.bytes -= next.bytes;
+            batch.records.reserve(self.records.len().min(64));
+            batch.push(self.records.pop_front().expect("the queue has a front"));
         }
-        // The backlog is sent when there are fewer recent records.
-        self.changed.notify_waiters();
+        self.in_flight_since = Some(since);
         NextBatch::Ready(batch)
-    }
-
-    /// The next batch of the backlog, unless there are enough recent records for a batch.
-    fn next_backlog(&mut self, config: &Config) -> NextBatch {
-        let limit = config.batch.bytes() as usize;
-        if self.backlog.is_empty() || self.fresh_bytes >= limit {
-            return NextBatch::None;
-        }
-        let mut count = 0;
-        let mut bytes = 0;
-        for waiting in self.backlog.iter().rev() {
-            if count > 0 && bytes + waiting.bytes > limit {
-                break;
-            }
-            count += 1;
-            bytes += waiting.bytes;
-        }
-        let records = self.backlog.drain(self.backlog.len() - count..).collect();
-        NextBatch::Ready(Batch { records, bytes })
     }
 }

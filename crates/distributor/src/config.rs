@@ -15,11 +15,6 @@ pub struct Config {
     pub linger: Duration,
     /// The timeout of a batch, after which its outcome is unknown and it is sent again.
     pub deadline: Duration,
-    /// The age at which an undelivered record is moved to the backlog, which recent records overtake. [`Duration::MAX`]: never.
-    ///
-    /// A scraper behind a gateway sends everything in order. After an outage of the link its shards then append all rows as usual;
-    /// if the newest ones came first, the others would be late, and refused beyond ten minutes.
-    pub backlog_after: Duration,
 }
 
 impl Config {
@@ -31,18 +26,10 @@ impl Config {
     pub const LINGER: Duration = Duration::from_millis(5);
     /// Well above an election with its fsyncs, well below the shortest sensible scrape interval.
     pub const DEADLINE: Duration = Duration::from_secs(2);
-    /// Longer than a change of leaders takes, so that an election does not reorder the rows of a target.
-    pub const BACKLOG_AFTER: Duration = Duration::from_secs(10);
 }
 
 impl Default for Config {
     fn default() -> Self {
-        Self {
-            buffer: Self::BUFFER,
-            batch: Self::BATCH,
-            linger: Self::LINGER,
-            deadline: Self::DEADLINE,
-            backlog_after: Self::BACKLOG_AFTER,
-        }
+        Self { buffer: Self::BUFFER, batch: Self::BATCH, linger: Self::LINGER, deadline: Self::DEADLINE }
     }
 }

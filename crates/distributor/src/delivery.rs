@@ -1,4 +1,4 @@
-//! Delivers the batches of one lane to their shard.
+//! Delivers the batches of one shard.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use proto::entry::RecordAnswer;
 use stdx::{Backoff, Clock, Rng, Tasks};
 
 use crate::batch::Batch;
-use crate::buffer::{Buffer, Lane};
+use crate::buffer::Buffer;
 use crate::link::{Failure, Links};
 use crate::metrics::Metrics;
 use crate::moved::follow;
@@ -18,7 +18,7 @@ use crate::route::{Round, Routes};
 const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// The state that the lanes of all shards share.
+/// The state that the senders of all shards share.
 pub(crate) struct Shared {
     pub(crate) buffer: Buffer,
     pub(crate) links: Arc<Links>,
@@ -28,21 +28,20 @@ pub(crate) struct Shared {
     pub(crate) tasks: Tasks,
 }
 
-/// Sends the records of one lane of one shard. It has one batch in flight at a time, which keeps records in order, and lets the
+/// Sends the records of one shard. It has one batch in flight at a time, which keeps records in order, and lets the
 /// next batch grow meanwhile.
 pub(crate) struct Sender {
     shared: Arc<Shared>,
     shard: ShardId,
-    lane: Lane,
     round: Round,
     backoff: Backoff,
     rng: Rng,
 }
 
 impl Sender {
-    pub(crate) fn new(shared: Arc<Shared>, shard: ShardId, lane: Lane, rng: Rng) -> Self {
+    pub(crate) fn new(shared: Arc<Shared>, shard: ShardId, rng: Rng) -> Self {
         let backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, rng.fork());
-        Self { shared, shard, lane, round: Round::default(), backoff, rng }
+        Self { shared, shard, round: Round::default(), backoff, rng }
     }
 
     /// Delivers one batch after another until the distributor stops.
@@ -50,7 +49,7 @@ impl Sender {
         let shared = self.shared.clone();
         loop {
             let batch = tokio::select! {
-                batch = shared.buffer.next_batch(self.shard, self.lane) => batch,
+                batch = shared.buffer.next_batch(self.shard) => batch,
                 () = shared.tasks.stopped() => return,
             };
             tokio::select! {

@@ -21,7 +21,7 @@ use crate::config::Config;
 use crate::delivery::Shared;
 use crate::link::Links;
 use crate::metrics::Metrics;
-use crate::moved::start_lanes;
+use crate::moved::start_sender;
 use crate::pushed::{self, Envelope, PushSettings, PushedSeries};
 use crate::route::Routes;
 
@@ -75,6 +75,11 @@ impl Distributor {
     /// their requests should refuse them before that.
     pub fn fill_ratio(&self) -> f64 {
         self.shared.buffer.fill_ratio()
+    }
+
+    /// How long the oldest record that is being sent has waited for its answer; zero if there is none.
+    pub fn longest_wait(&self) -> Duration {
+        self.shared.buffer.longest_wait()
     }
 
     /// Queues records for delivery. They are delivered even if the returned future is dropped.
@@ -138,7 +143,7 @@ impl Distributor {
             };
             let is_new = self.shared.buffer.push(shard, waiting);
             if is_new {
-                start_lanes(&self.shared, &self.rng, shard);
+                start_sender(&self.shared, &self.rng, shard);
             }
         }
         Appended::of(pending)

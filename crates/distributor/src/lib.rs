@@ -4,8 +4,8 @@
 //! over one stream per node, and finds the current leader. Failed batches are retried, because records are idempotent: a record
 //! is answered by its shard, or counted as dropped because the buffer is full.
 //!
-//! A record is queued in one of two lanes of its shard. Recent records are sent in order. Older ones are moved to the backlog
-//! lane, so that they do not delay recent ones. When the buffer is full, the oldest records are dropped.
+//! The records of a shard are sent in order, also after an outage: docs/adr/0006-outages.md. When the buffer is full, the oldest
+//! records are dropped.
 
 mod batch;
 mod buffer;

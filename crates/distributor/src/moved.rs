@@ -9,7 +9,6 @@ use ring::ShardMap;
 use stdx::Rng;
 
 use crate::batch::{Dropped, Waiting};
-use crate::buffer::Lane;
 use crate::delivery::{Sender, Shared};
 use crate::distributor::Appended;
 use crate::pushed;
@@ -47,16 +46,13 @@ async fn newer_map(shared: &Shared, than: u64) {
 
 fn send_again(shared: &Arc<Shared>, rng: &Rng, shard: ShardId, waiting: Waiting) {
     if shared.buffer.push_again(shard, waiting) {
-        start_lanes(shared, rng, shard);
+        start_sender(shared, rng, shard);
     }
 }
 
-/// Starts the senders of a shard's lanes, before its first record.
-pub(crate) fn start_lanes(shared: &Arc<Shared>, rng: &Rng, shard: ShardId) {
-    for lane in [Lane::Fresh, Lane::Backlog] {
-        let sender = Sender::new(shared.clone(), shard, lane, rng.fork());
-        shared.tasks.spawn("append-lane", sender.run());
-    }
+/// Starts the sender of a shard, before its first record.
+pub(crate) fn start_sender(shared: &Arc<Shared>, rng: &Rng, shard: ShardId) {
+    shared.tasks.spawn("append-shard", Sender::new(shared.clone(), shard, rng.fork()).run());
 }
 
 /// Splits a pushed record into records for the current shards of its series.
@@ -71,7 +67,7 @@ fn split_by_shard(shared: &Arc<Shared>, rng: &Rng, map: &ShardMap, waiting: Wait
         let (part, delivery) = Waiting::new(waiting.routed, record, samples, waiting.since);
         pending.push(delivery);
         if shared.buffer.push(shard, part) {
-            start_lanes(shared, rng, shard);
+            start_sender(shared, rng, shard);
         }
     }
     let tasks = shared.tasks.clone();

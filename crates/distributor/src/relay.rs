@@ -108,7 +108,7 @@ impl Relay {
 }
 
 fn is_resized(map: &ShardMap, tenant: &str) -> bool {
-    map.tenants.contains_key(tenant) || map.resizing.as_ref().is_some_and(|(resizing, _)| resizing.as_str() == tenant)
+    map.slots_of(tenant).resize() > 0 || map.resizing.as_ref().is_some_and(|(resizing, _)| resizing.as_str() == tenant)
 }
 
 /// The record with its shard, or its parts if it has pushed series.

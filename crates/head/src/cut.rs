@@ -1,6 +1,6 @@
 //! Cuts windows, and drops shipped data.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use proto::entry::Shipped;
@@ -9,6 +9,21 @@ use crate::group::Group;
 use crate::head::{CutGroups, Head, HeadLimits};
 use crate::members::NONE;
 use crate::tenant::{Owned, Owner, Place, TenantHead};
+
+/// Decides which data are dropped.
+struct Dropping {
+    end_ms: i64,
+    /// Whether series are kept that have open samples before that time.
+    keep_uncut: bool,
+    /// The addresses of the groups that are not shipped yet. They are kept regardless of their time.
+    unshipped: HashSet<*const Group>,
+}
+
+impl Dropping {
+    fn drops(&self, group: &Arc<Group>) -> bool {
+        group.range().end().as_ms() <= self.end_ms && !self.unshipped.contains(&Arc::as_ptr(group))
+    }
+}
 
 impl Head {
     /// The number of the last cut; 0: none yet.
@@ -63,34 +78,46 @@ impl Head {
     /// Marks a cut as shipped: its blocks are in the bucket, and in the catalog from `catalog_version` on. Drops the data of
     /// shipped cuts that end before `drop_before_ms`. Cuts are shipped in order; repeating a shipped one only drops data.
     pub fn shipped(&mut self, shipped: &Shipped) -> bool {
-        let Shipped { cut, catalog_version, drop_before_ms, keep_uncut } = *shipped;
+        let Shipped { cut, catalog_version, drop_before_ms, keep_uncut, drop_around_unshipped } = *shipped;
         if cut > self.last_shipped + 1 || cut > self.last_cut {
             return false;
         }
         self.cuts.remove(&cut);
         self.last_shipped = self.last_shipped.max(cut);
-        // Data that are in no cut, or in one that is not shipped, are kept regardless of their time.
-        let unshipped = self.cuts.values().flat_map(|cut| cut.tenants.iter().flat_map(|(_, groups)| groups.iter()));
-        let uncut = self.tenants.values().flat_map(|tenant| tenant.uncut.iter());
-        let first_needed = unshipped.chain(uncut).map(|owned| owned.group.range().start().as_ms()).min();
-        let drop_before = drop_before_ms.min(first_needed.unwrap_or(i64::MAX));
-        if drop_before > self.held_from_ms {
-            self.drop_before(drop_before, keep_uncut);
-            self.held_from_ms = drop_before;
-            self.held_version = catalog_version;
+        if drop_around_unshipped {
+            // The cut may have had a backlog from before `held_from_ms`, which is dropped at once.
+            let end_ms = drop_before_ms.max(self.held_from_ms);
+            let unshipped = self.unshipped_groups().map(Arc::as_ptr).collect();
+            self.drop_data(&Dropping { end_ms, keep_uncut, unshipped });
+            (self.held_from_ms, self.held_version) = (end_ms, catalog_version.max(self.held_version));
+            return true;
+        }
+        let first_needed = self.unshipped_groups().map(|group| group.range().start().as_ms()).min();
+        let end_ms = drop_before_ms.min(first_needed.unwrap_or(i64::MAX));
+        if end_ms > self.held_from_ms {
+            self.drop_data(&Dropping { end_ms, keep_uncut, unshipped: HashSet::new() });
+            (self.held_from_ms, self.held_version) = (end_ms, catalog_version);
         }
         true
     }
 
-    fn drop_before(&mut self, end_ms: i64, keep_uncut: bool) {
+    /// The groups that are in no cut, or in one that is not shipped.
+    fn unshipped_groups(&self) -> impl Iterator<Item = &Arc<Group>> {
+        let in_cuts = self.cuts.values().flat_map(|cut| cut.tenants.iter().flat_map(|(_, groups)| groups.iter()));
+        let uncut = self.tenants.values().flat_map(|tenant| tenant.uncut.iter());
+        in_cuts.chain(uncut).map(|owned| &owned.group)
+    }
+
+    fn drop_data(&mut self, dropping: &Dropping) {
         for tenant in self.tenants.keys().cloned().collect::<Vec<_>>() {
             let head = Arc::make_mut(self.tenants.get_mut(&tenant).expect("it is one of the keys"));
-            head.drop_before(end_ms, keep_uncut);
+            head.drop_data(dropping);
             if head.is_empty() {
                 self.tenants.remove(&tenant);
             }
         }
-        let is_needed = |segment: &Arc<crate::Segment>| segment.ends_after(end_ms);
+        let is_needed =
+            |segment: &Arc<crate::Segment>| segment.entries.iter().any(|it| !dropping.drops(&it.owned.group));
         self.segments = self.segments.iter().filter(|segment| is_needed(segment)).cloned().collect();
     }
 }
@@ -132,13 +159,14 @@ impl TenantHead {
         }
     }
 
-    /// Drops groups that end before `end_ms`, and series and targets that are empty then.
-    fn drop_before(&mut self, end_ms: i64, keep_uncut: bool) {
+    /// Drops old groups, and series and targets that are empty then.
+    fn drop_data(&mut self, dropping: &Dropping) {
+        let end_ms = dropping.end_ms;
         for at in 0..self.standalone.len() {
-            self.drop_standalone_before(at, end_ms, keep_uncut);
+            self.drop_of_standalone(at, dropping);
         }
         for at in 0..self.targets.len() as u32 {
-            self.drop_target_before(at, end_ms, keep_uncut);
+            self.drop_of_target(at, dropping);
         }
         // After all targets, because another one may have had the last series with a pair.
         for at in 0..self.targets.len() {
@@ -164,8 +192,9 @@ impl TenantHead {
     }
 
     /// Drops the old groups of a standalone series, and the series itself if it was pushed and is empty then.
-    fn drop_standalone_before(&mut self, at: u32, end_ms: i64, keep_uncut: bool) {
-        let is_old = |group: &Arc<Group>| group.range().end().as_ms() <= end_ms;
+    fn drop_of_standalone(&mut self, at: u32, dropping: &Dropping) {
+        let Dropping { end_ms, keep_uncut, .. } = *dropping;
+        let is_old = |group: &Arc<Group>| dropping.drops(group);
         if self.standalone.get(at).is_some_and(|standalone| standalone.groups().iter().any(is_old)) {
             self.standalone.get_mut(at).extra_mut().groups.retain(|group| !is_old(group));
         }
@@ -179,10 +208,11 @@ impl TenantHead {
     }
 
     /// Drops the old groups of a target, its members without samples, and the target if it is empty then.
-    fn drop_target_before(&mut self, at: u32, end_ms: i64, keep_uncut: bool) {
+    fn drop_of_target(&mut self, at: u32, dropping: &Dropping) {
+        let Dropping { end_ms, keep_uncut, .. } = *dropping;
         let Some(mut place) = self.targets.get_mut(at as usize).and_then(Option::take) else { return };
         let target = Arc::make_mut(&mut place);
-        target.groups.retain(|group| group.range().end().as_ms() > end_ms);
+        target.groups.retain(|group| !dropping.drops(group));
         self.make_timed_dormant(target, end_ms, keep_uncut);
         // A group that is kept has all its series, including those that ended before `end_ms`.
         let first = target.first_time().unwrap_or(i64::MAX);

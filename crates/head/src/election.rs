@@ -5,6 +5,7 @@
 use model::{TargetId, TenantId};
 use proto::entry::{Claim, Term};
 use proto::head;
+use record::LONG_INTERVALS;
 use ring::TenantSlots;
 
 use crate::head::Head;
@@ -30,6 +31,8 @@ pub(crate) struct Election {
     probe: u64,
     probe_times: Vec<i64>,
     interval_ms: i64,
+    /// Formerly elected replicas that have samples after the current term, with the first and the last time of these.
+    returned: Vec<Term>,
 }
 
 impl Head {
@@ -40,12 +43,13 @@ impl Head {
         slots: TenantSlots,
         target: TargetId,
         claim: &Claim,
+        feature_level: u32,
     ) -> Option<Vec<Term>> {
         if !self.admit(tenant, slots, std::iter::once(ring::slot_of_target(target, 0))) {
             return None;
         }
         Some(self.with_tenant(tenant, |head, _| {
-            head.elections.entry(target).or_insert_with(|| Election::new(claim)).claim(claim)
+            head.elections.entry(target).or_insert_with(|| Election::new(claim)).claim(claim, feature_level)
         }))
     }
 }
@@ -53,7 +57,14 @@ impl Head {
 impl Election {
     fn new(claim: &Claim) -> Self {
         let current = Term { replica: claim.replica, first_ms: i64::MIN, last_ms: claim.newest_ms };
-        Self { past: Vec::new(), current, probe: u64::MAX, probe_times: Vec::new(), interval_ms: DEFAULT_INTERVAL_MS }
+        Self {
+            past: Vec::new(),
+            current,
+            probe: u64::MAX,
+            probe_times: Vec::new(),
+            interval_ms: DEFAULT_INTERVAL_MS,
+            returned: Vec::new(),
+        }
     }
 
     /// The time of the newest sample of the elected replica, in ms.
@@ -61,21 +72,44 @@ impl Election {
         self.current.last_ms
     }
 
-    fn claim(&mut self, claim: &Claim) -> Vec<Term> {
+    fn claim(&mut self, claim: &Claim, feature_level: u32) -> Vec<Term> {
         let ahead_ms = claim.newest_ms.saturating_sub(self.current.last_ms);
-        if claim.replica != self.current.replica && ahead_ms > self.interval_ms.saturating_mul(MISSED_INTERVALS) {
+        let is_other = claim.replica != self.current.replica;
+        let has_to_wait = is_other && ahead_ms > 0 && feature_level >= LONG_INTERVALS && self.has_to_wait(claim);
+        if is_other && !has_to_wait && ahead_ms > self.interval_ms.saturating_mul(MISSED_INTERVALS) {
             // No interval has samples of both replicas.
             let first_ms = self.current.last_ms.saturating_add(self.interval_ms);
             let term = Term { replica: claim.replica, first_ms, last_ms: claim.newest_ms };
             self.past.push(std::mem::replace(&mut self.current, term));
             keep_last(&mut self.past, TERMS);
             (self.probe, self.probe_times) = (u64::MAX, Vec::new());
+            self.returned.clear();
         }
         if claim.replica == self.current.replica {
             self.current.last_ms = self.current.last_ms.max(claim.newest_ms);
+            self.returned.retain(|returned| returned.first_ms > self.current.last_ms);
             self.measure(claim);
         }
         self.terms().filter(|term| term.replica == claim.replica).collect()
+    }
+
+    /// Whether a formerly elected replica has to scrape once more before it is elected again. As long as the interval is not measured
+    /// in the current term, the assumed one may be too short: the replicas would then be elected in turn, and never measure it. A
+    /// replica that has scraped twice since the last sample of the elected one shows that this one has missed a scrape.
+    fn has_to_wait(&mut self, claim: &Claim) -> bool {
+        if self.probe_times.len() > 1 || !self.past.iter().any(|term| term.replica == claim.replica) {
+            return false;
+        }
+        let at = self.returned.iter().position(|returned| returned.replica == claim.replica).unwrap_or_else(|| {
+            let first_ms = claim.probe_times_ms.iter().copied().find(|time| *time > self.current.last_ms);
+            let first_ms = first_ms.unwrap_or(claim.newest_ms);
+            self.returned.push(Term { replica: claim.replica, first_ms, last_ms: first_ms });
+            self.returned.len() - 1
+        });
+        let returned = &mut self.returned[at];
+        returned.last_ms = returned.last_ms.max(claim.newest_ms);
+        // Series of one scrape may have different timestamps.
+        returned.last_ms.saturating_sub(returned.first_ms) <= self.interval_ms / 2
     }
 
     fn measure(&mut self, claim: &Claim) {
@@ -107,14 +141,23 @@ impl Election {
             probe: self.probe,
             probe_times_ms: self.probe_times.clone(),
             interval_ms: self.interval_ms,
+            returned: self.returned.clone(),
         }
     }
 
     pub(crate) fn from_proto(saved: head::Election) -> Result<(TargetId, Self), SegmentError> {
-        let head::Election { target_id, terms: mut past, probe, probe_times_ms: probe_times, interval_ms, .. } = saved;
+        let head::Election {
+            target_id,
+            terms: mut past,
+            probe,
+            probe_times_ms: probe_times,
+            interval_ms,
+            returned,
+            ..
+        } = saved;
         let target = record::decode_target(&target_id, "").map_err(damaged)?;
         let current = past.pop().ok_or_else(|| damaged("an election has no term"))?;
-        Ok((target, Self { past, current, probe, probe_times, interval_ms }))
+        Ok((target, Self { past, current, probe, probe_times, interval_ms, returned }))
     }
 }
 
@@ -132,7 +175,7 @@ mod tests {
         let is_stored = |(replica, second): &(u64, i64)| {
             let time = second * 1000;
             let claim = Claim { replica: *replica, newest_ms: time, probe_times_ms: vec![time], ..Claim::default() };
-            let terms = election.get_or_insert_with(|| Election::new(&claim)).claim(&claim);
+            let terms = election.get_or_insert_with(|| Election::new(&claim)).claim(&claim, LONG_INTERVALS);
             terms.iter().any(|term| (term.first_ms..=term.last_ms).contains(&time))
         };
         scrapes.iter().copied().filter(is_stored).collect()
@@ -148,6 +191,31 @@ mod tests {
     fn one_missed_scrape_changes_neither_the_replica_nor_the_interval() {
         let scrapes = [(1, 0), (1, 10), (2, 23), (1, 30), (2, 33), (2, 53)];
         assert_eq!(stored(&scrapes), [(1, 0), (1, 10), (1, 30), (2, 53)]);
+    }
+
+    /// The scrapes of two replicas from a time on, the second one `offset` seconds later.
+    fn pair(from: i64, interval: i64, offset: i64) -> impl Iterator<Item = (u64, i64)> {
+        (0..10).flat_map(move |scrape| [(1, from + scrape * interval), (2, from + scrape * interval + offset)])
+    }
+
+    #[test]
+    fn replicas_are_not_elected_in_turn_at_any_interval_or_after_it_has_changed() {
+        let intervals = [4, 15, 60, 240, 300, 3600];
+        for (before, after) in intervals.into_iter().flat_map(|before| intervals.map(|after| (before, after))) {
+            for quarters in 1..4 {
+                let scrapes =
+                    pair(0, before, before * quarters / 4).chain(pair(10 * before, after, after * quarters / 4));
+                let stored = stored(&scrapes.collect::<Vec<_>>());
+                // Each interval that is longer than expected may cause one election.
+                assert!((20..=22).contains(&stored.len()), "{before} s, then {after} s: {stored:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_replica_is_elected_again_with_its_second_scrape_if_the_other_one_has_stopped() {
+        let scrapes = [(1, 0), (2, 150), (1, 300), (1, 301), (1, 600), (1, 900)];
+        assert_eq!(stored(&scrapes), [(1, 0), (2, 150), (1, 600), (1, 900)]);
     }
 
     #[test]

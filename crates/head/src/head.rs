@@ -14,12 +14,14 @@ use crate::slots::SlotState;
 use crate::standalone::{Bounds, Fingerprint};
 use crate::tenant::{Owned, TenantHead};
 use crate::view::HeadView;
-use record::{Outcome, PushOptions, PushedRef, RecordResult, Rejected, ScrapeRow, SentExemplar};
+use record::{BACKLOGS, Outcome, PushOptions, PushedRef, RecordResult, Rejected, ScrapeRow, SentExemplar};
 
 /// The size of a segment's groups at which it is sealed.
 const SEGMENT_BYTES: usize = 4 << 20;
 /// The approximate memory for the elections of one target.
 const ELECTION_BYTES: usize = 256;
+/// How much older than the newest sample of its tenant a backlog may be, in ms: an outage over a long weekend fits.
+const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;
 
 /// The limits of a head. Part of the replicated state, so that all replicas decide alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +50,9 @@ pub(crate) struct Rules {
     out_of_order_ms: i64,
     /// The time of the oldest accepted sample. Older data are only in the bucket, so duplicates of them can't be detected.
     pub(crate) oldest_ms: i64,
+    /// From this time on, rows and samples that are in order are accepted nevertheless. Queries read the head at all times, and
+    /// return a sample once that is in a block, too.
+    pub(crate) oldest_backlog_ms: i64,
 }
 
 impl Rules {
@@ -60,6 +65,7 @@ impl Rules {
         let takes_out_of_order = self.takes_out_of_order();
         Bounds {
             oldest_in_order: before(self.window_ms / 2),
+            oldest_backlog: self.oldest_backlog_ms,
             oldest_out_of_order: if takes_out_of_order { before(self.out_of_order_ms) } else { i64::MAX },
             takes_out_of_order,
             window_ms: self.window_ms,
@@ -110,6 +116,8 @@ pub struct Head {
     pub(crate) slots: OrdMap<Slot, SlotState>,
     /// Tenants in whose resizes this head has taken part.
     pub(crate) resizes: OrdMap<TenantId, Resize>,
+    /// All resizes up to this number are over, and may be missing from `resizes`.
+    pub(crate) resizes_over: u64,
 }
 
 /// The contents of a cut: the groups of each tenant, and the end of the cut.
@@ -144,7 +152,7 @@ impl Head {
         if !self.admit(tenant, row.slots, std::iter::once_with(|| ring::slot_of_target(row.target, row.part))) {
             return RecordResult::of(Outcome::Moved);
         }
-        let rules = self.rules();
+        let rules = self.rules(tenant, row.feature_level);
         let mut answer = self.with_tenant(tenant, |head, closed| head.scrape(row, &rules, closed));
         if answer.outcome == Outcome::Stored && !row.exemplars.is_empty() {
             let head = self.tenants.get(tenant).cloned().unwrap_or_default();
@@ -174,7 +182,7 @@ impl Head {
         ) {
             return RecordResult::of(Outcome::Moved);
         }
-        let mut rules = self.rules();
+        let mut rules = self.rules(tenant, options.feature_level);
         if options.out_of_order_ms > 0 {
             // Queries read the head at all times, and prefer the sample of a block to one that came later.
             (rules.out_of_order_ms, rules.oldest_ms) = (options.out_of_order_ms, i64::MIN);
@@ -248,9 +256,15 @@ impl Head {
         rejected
     }
 
-    fn rules(&self) -> Rules {
+    fn rules(&self, tenant: &TenantId, feature_level: u32) -> Rules {
         let HeadLimits { window_ms, tick_window_ms, out_of_order_ms, .. } = self.limits;
-        Rules { window_ms, tick_window_ms, out_of_order_ms, oldest_ms: self.held_from_ms }
+        let oldest_backlog_ms = if feature_level >= BACKLOGS {
+            let newest = self.tenants.get(tenant).and_then(|head| head.newest);
+            newest.map_or(i64::MIN, |newest| newest.saturating_sub(BACKLOG_MS))
+        } else {
+            i64::MAX
+        };
+        Rules { window_ms, tick_window_ms, out_of_order_ms, oldest_ms: self.held_from_ms, oldest_backlog_ms }
     }
 
     pub(crate) fn with_tenant<R>(

@@ -39,10 +39,20 @@ impl Head {
         Ok(true)
     }
 
+    /// Records that all resizes up to `over` are over, and drops the fences that they have left of these tenants.
+    pub fn forget_resizes(&mut self, over: u64, tenants: &[TenantId]) {
+        self.resizes_over = self.resizes_over.max(over);
+        for tenant in tenants {
+            if self.resizes.get(tenant).is_some_and(|resize| resize.id <= over) {
+                self.resizes.remove(tenant);
+            }
+        }
+    }
+
     fn resize_is_over(&self, tenant: &TenantId, id: u64) -> bool {
         let is_over = |last: &Resize| last.id > id || last.id == id && last.is_over;
         // A move that was ordered after a resize begins when that is over.
-        self.resizes.get(tenant).is_some_and(is_over) || self.has_moves_after(id)
+        id <= self.resizes_over || self.resizes.get(tenant).is_some_and(is_over) || self.has_moves_after(id)
     }
 
     /// Whether this head owns all `keys` of a record that was routed by `slots`.
@@ -65,6 +75,11 @@ impl Head {
 }
 
 impl HeadView {
+    /// The tenants that were fenced last by a resize up to `over`.
+    pub fn fenced_tenants(&self, over: u64) -> impl Iterator<Item = &TenantId> {
+        self.0.resizes.iter().filter(move |(_, resize)| resize.id <= over).map(|(tenant, _)| tenant)
+    }
+
     /// Exports a tenant that was fenced for a resize: the pieces for each new owner; none if the resize is over. `new_owner` gets
     /// the slot that a target or series has among all slots, and returns `None` unless it leaves this head.
     pub fn export_tenant(

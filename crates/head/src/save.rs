@@ -138,6 +138,7 @@ fn to_proto(head: &Head, file: impl Fn(&Segment) -> String) -> head::Head {
         exemplars: Some(exemplars_to_proto(&head.exemplars)),
         slots: head.slots.iter().map(slots::to_proto).collect(),
         resizes: head.resizes.iter().map(resizes::to_proto).collect(),
+        resizes_over: head.resizes_over,
     }
 }
 
@@ -181,6 +182,7 @@ fn from_proto(saved: head::Head, segments: imbl::Vector<Arc<Segment>>) -> Result
         exemplars: exemplars_from_proto(saved.exemplars.unwrap_or_default())?,
         slots: saved.slots.iter().map(slots::from_proto).collect::<Result<_, _>>()?,
         resizes: saved.resizes.iter().map(resizes::from_proto).collect::<Result<_, _>>()?,
+        resizes_over: saved.resizes_over,
     })
 }
 

@@ -174,11 +174,6 @@ impl Segment {
         drop(segment.file.set(file));
         Ok(segment)
     }
-
-    /// Whether it has a group that ends after a time, in ms.
-    pub(crate) fn ends_after(&self, time_ms: i64) -> bool {
-        self.entries.iter().any(|entry| entry.owned.group.range().end().as_ms() > time_ms)
-    }
 }
 
 fn read_entry(reader: &mut Reader<'_>, file: &Bytes, end: usize) -> Result<Entry, String> {

@@ -94,9 +94,11 @@ pub(crate) enum Appended {
 /// The time limits for accepting samples.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bounds {
-    /// Older samples are rejected, also if they are the newest of their series: the newest time of the head minus half a
-    /// window, or the start of the head's data.
+    /// Older samples are out of bounds, as in Prometheus: the newest time of the head minus half a window, or the start of the
+    /// head's data.
     pub(crate) oldest_in_order: i64,
+    /// From this time on, the newest sample of a series is stored nevertheless.
+    pub(crate) oldest_backlog: i64,
     /// Samples from this time on may be out of order.
     pub(crate) oldest_out_of_order: i64,
     /// Whether out-of-order samples are accepted.

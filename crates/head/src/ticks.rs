@@ -32,7 +32,8 @@ impl Ticks {
     }
 
     pub(crate) fn contains(&self, tick: i64) -> bool {
-        self.runs.iter().rev().any(|run| run.contains(tick))
+        let begun = self.runs.partition_point(|run| run.first <= tick);
+        self.runs[..begun].last().is_some_and(|run| run.contains(tick))
     }
 
     /// Adds a tick, which must not be in the set.

@@ -85,11 +85,17 @@ impl HeadView {
             let targets = tenant.targets.iter().flatten();
             let standalone = tenant.standalone.iter();
             targets
-                .filter_map(|target| target.open_start())
+                .flat_map(|target| target.late.iter().map(|frame| frame.first).chain(target.open_start()))
                 .chain(standalone.filter_map(|standalone| standalone.oldest_open()))
                 .any(|start| start < end_ms)
                 || tenant.uncut.iter().any(|owned| owned.group.range().start().as_ms() < end_ms)
         })
+    }
+
+    /// The size of the groups that are in no cut yet, and that a cut at `end_ms` would have.
+    pub fn uncut_bytes_before(&self, end_ms: i64) -> usize {
+        let uncut = self.0.tenants.values().flat_map(|tenant| tenant.uncut.iter().map(|owned| &owned.group));
+        uncut.filter(|group| group.range().end().as_ms() <= end_ms).map(|group| group.len_bytes()).sum()
     }
 
     /// Whether there is any group that ends before `end_ms`.
@@ -157,7 +163,8 @@ impl HeadView {
     pub fn time_range(&self) -> TimeRange {
         let newest = self.0.tenants.values().filter_map(|tenant| tenant.newest).max();
         newest.map_or(TimeRange::new(model::Timestamp(0), model::Timestamp(0)), |newest| {
-            TimeRange::inclusive(model::Timestamp(self.0.held_from_ms), model::Timestamp(newest))
+            // A backlog may be older than the time from which on the head has everything.
+            TimeRange::inclusive(model::Timestamp(i64::MIN), model::Timestamp(newest))
         })
     }
 }

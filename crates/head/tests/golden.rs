@@ -18,6 +18,7 @@ use record::{
 const SEGMENT: &str = "v1.seg";
 const OPEN: &str = "level-2.head";
 const OPEN_OF_LEVEL_4: &str = "level-4.head";
+const OPEN_OF_LEVEL_5: &str = "level-5.head";
 const WINDOW_MS: i64 = 1_000;
 
 fn file(name: &str) -> PathBuf {
@@ -66,7 +67,7 @@ fn scrape(head: &mut Head, target: u128, tick: i64, is_gone: bool) {
         refuse_new_series: None,
         feature_level: PARTS_ARE_KEPT,
         slots: ring::TenantSlots::default(),
-        is_remote: false,
+        is_buffered: false,
         failed_without_lease: false,
         writer: 0,
     };
@@ -101,11 +102,21 @@ fn golden_of_level_4() -> Head {
     let (mut head, tenant) = (golden(), TenantId::new("team-a").unwrap());
     for (replica, newest_ms) in [(1, 10), (1, 20), (2, 50)] {
         let claim = Claim { replica, newest_ms, probe: 3, probe_times_ms: vec![newest_ms], ..Claim::default() };
-        assert!(head.claim(&tenant, ring::TenantSlots::default(), TargetId(4), &claim).is_some());
+        assert!(head.claim(&tenant, ring::TenantSlots::default(), TargetId(4), &claim, record::PUSH_OPTIONS).is_some());
     }
     let metadata = Metadata { metric_type: MetricType::Gauge, help: "Help.".into(), unit: "bytes".into() };
     head.put_metadata(&tenant, vec![("pushed".into(), metadata)], 60);
     assert!(head.resize_tenant(&tenant, 2, &[]).unwrap());
+    head
+}
+
+/// The same with a replica that waits for its election, and forgotten resizes.
+fn golden_of_level_5() -> Head {
+    let (mut head, tenant) = (golden_of_level_4(), TenantId::new("team-a").unwrap());
+    let claim = Claim { replica: 1, newest_ms: 90, probe: 3, probe_times_ms: vec![90], ..Claim::default() };
+    let slots = ring::TenantSlots::new(2, 1).unwrap();
+    assert_eq!(head.claim(&tenant, slots, TargetId(4), &claim, record::LONG_INTERVALS).unwrap().len(), 1);
+    head.forget_resizes(2, &[]);
     head
 }
 
@@ -148,6 +159,7 @@ fn samples(head: &Head) -> Vec<String> {
 fn snapshots_of_all_levels_can_be_read() {
     check_loaded(OPEN, golden());
     check_loaded(OPEN_OF_LEVEL_4, golden_of_level_4());
+    check_loaded(OPEN_OF_LEVEL_5, golden_of_level_5());
 }
 
 fn check_loaded(open: &str, head: Head) {
@@ -171,7 +183,10 @@ fn check_loaded(open: &str, head: Head) {
 #[test]
 fn written_snapshots_match_the_golden_files() {
     let (segment, open) = save(&golden());
-    for (name, bytes) in [(SEGMENT, segment), (OPEN, open), (OPEN_OF_LEVEL_4, save(&golden_of_level_4()).1)] {
+    let (of_level_4, of_level_5) = (save(&golden_of_level_4()).1, save(&golden_of_level_5()).1);
+    for (name, bytes) in
+        [(SEGMENT, segment), (OPEN, open), (OPEN_OF_LEVEL_4, of_level_4), (OPEN_OF_LEVEL_5, of_level_5)]
+    {
         if std::env::var_os("UPDATE_EXPECT").is_some() {
             fs::write(file(name), &bytes).unwrap();
         }
@@ -187,7 +202,13 @@ fn a_loaded_head_stays_equal_when_the_ids_of_dropped_labels_are_used_again() {
         scrape(&mut head, 1, tick, is_gone);
     }
     assert!(head.cut(1, WINDOW_MS));
-    assert!(head.shipped(&Shipped { cut: 1, catalog_version: 1, drop_before_ms: WINDOW_MS, keep_uncut: true }));
+    assert!(head.shipped(&Shipped {
+        cut: 1,
+        catalog_version: 1,
+        drop_before_ms: WINDOW_MS,
+        keep_uncut: true,
+        drop_around_unshipped: false
+    }));
     assert_eq!(head.series_count(), 2);
     let mut loaded = Head::load(&head.view().open_file(), |name| panic!("{name} was dropped")).unwrap();
     for head in [&mut head, &mut loaded] {

@@ -159,7 +159,7 @@ impl World {
             refuse_new_series: None,
             feature_level: record::PARTS_ARE_KEPT,
             slots: ring::TenantSlots::default(),
-            is_remote: false,
+            is_buffered: false,
             failed_without_lease: false,
             writer: 0,
         };
@@ -326,7 +326,7 @@ fn a_resize_moves_elections_and_its_late_steps_change_nothing() {
     let (mut old, mut new) = (Head::new(LIMITS), Head::new(LIMITS));
     let terms = |head: &mut Head, slots, replica, newest_ms| {
         let claim = proto::entry::Claim { replica, newest_ms, ..Default::default() };
-        head.claim(&team, slots, TargetId(1), &claim).map(|terms| terms.len())
+        head.claim(&team, slots, TargetId(1), &claim, record::LONG_INTERVALS).map(|terms| terms.len())
     };
     assert_eq!(terms(&mut old, Default::default(), 1, 10), Some(1));
     assert!(old.resize_tenant(&team, 7, &[]).unwrap());

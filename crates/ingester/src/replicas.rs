@@ -30,6 +30,7 @@ use crate::fatal::FatalErrors;
 use crate::limits::{keep_limits, limits_of};
 use crate::metrics::Metrics;
 use crate::replica::Replica;
+use crate::resizes::forget_fences;
 use crate::scrub::scrub;
 use crate::ship::Shipper;
 use crate::snapshots::{ReplayLimit, take_snapshots};
@@ -273,6 +274,7 @@ impl Replicas {
         tasks.spawn_until_stopped("shard-scrub", scrubbing);
         let limiting = keep_limits(replica.clone(), env.max_exemplars.clone(), params.shards);
         tasks.spawn_until_stopped("shard-limits", limiting);
+        tasks.spawn_until_stopped("shard-fences", forget_fences(replica.clone(), env.shipper.client.clone()));
         tasks.spawn_until_stopped("shard-ship", env.shipper.clone().run(replica.clone()));
         self.open.write().insert(id, replica);
         tracing::info!(shard = %id, "replica opened");

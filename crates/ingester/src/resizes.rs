@@ -1,6 +1,9 @@
 //! Hands a tenant that is being resized over to other shards. Every step may be repeated, by this leader or the next one.
 
-use cluster_state::wire;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::{Client, FORGOTTEN_TENANTS, wire};
 use futures::future::try_join_all;
 use model::{NodeId, ShardId};
 use proto::entry::entry::Entry as Command;
@@ -56,6 +59,27 @@ pub(crate) async fn give(replicas: &Replicas, request: ingest::GiveTenantRequest
 pub(crate) async fn adopt(replicas: &Replicas, request: ingest::AdoptTenantRequest) -> Result<(), RpcError> {
     let piece = request.piece.ok_or_else(|| rejected("the request has no piece".to_owned()))?;
     step(&*led(replicas, ShardId(request.shard))?, piece).await
+}
+
+/// Drops the fences of tenants that the shard map has forgotten, whenever this node leads. A fence stays for at least a block window
+/// after its resize, for senders with an old shard map. Never returns.
+pub(crate) async fn forget_fences(replica: Arc<Replica>, client: Client) {
+    loop {
+        let over = client.state().shard_map.as_ref().map_or(0, |map| map.resizes_over());
+        let window_ms = replica.group.view().await.1.limits().window_ms;
+        replica.clock().sleep_about(Duration::from_millis(window_ms.unsigned_abs())).await;
+        let state = client.state();
+        let map = state.shard_map.as_ref().filter(|_| replica.leads() && state.feature_level >= FORGOTTEN_TENANTS);
+        let Some(map) = map else { continue };
+        let (_, view) = replica.group.view().await;
+        let forgotten = view.fenced_tenants(over).filter(|tenant| !map.tenants.contains_key(*tenant));
+        let tenants: Vec<String> = forgotten.map(|tenant| tenant.as_str().to_owned()).collect();
+        if !tenants.is_empty()
+            && let Err(error) = propose(&replica, Command::ForgetResizes(entry::ForgetResizes { over, tenants })).await
+        {
+            tracing::info!(shard = %replica.shard, %error, "the fences of former tenants could not be dropped yet");
+        }
+    }
 }
 
 async fn step(replica: &Replica, step: entry::ResizeTenant) -> Result<(), RpcError> {

@@ -4,6 +4,7 @@
 //! derive from it, the store keeps the first upload of an id, the catalog accepts a cut once, and `Shipped` drops only data
 //! that are in both.
 
+mod cuts;
 mod uploads;
 
 use std::collections::HashMap;
@@ -19,9 +20,10 @@ use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::{entry, meta as wire};
 use shard::ShardView;
-use stdx::{Clock, CpuPool, Instant, Rng};
+use stdx::{Clock, CpuPool, Rng};
 use transport::RpcError;
 
+use self::cuts::CutSchedule;
 use self::uploads::Uploads;
 use crate::metrics::Metrics;
 use crate::replica::Replica;
@@ -33,15 +35,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 /// The timeout for adding blocks to the catalog.
 const CATALOG_LIMIT: Duration = Duration::from_secs(30);
-/// A search for samples to cut visits every pushed series. Shards with more series are searched less often.
-const MANY_SERIES: u64 = 10_000;
-const SEARCHES_PER_WINDOW: i64 = 240;
 /// Blocks are built in parts of the size in which they are uploaded.
 const PART_BYTES: usize = BucketConfig::PART_BYTES;
-/// The most cuts during one window. Without a limit, a stream of late samples would become a block every second.
-const CUTS_PER_WINDOW: u32 = 4;
-/// How many past windows one check searches for open data.
-const WINDOWS_PER_CHECK: i64 = 1024;
 
 /// Cuts and ships the blocks of replicas. Cheap to clone.
 #[derive(Clone)]
@@ -82,14 +77,13 @@ impl Shipper {
     /// Cuts and ships blocks when they are due and this node leads. Never returns.
     pub(crate) async fn run(self, replica: Arc<Replica>) {
         let mut backoff = stdx::Backoff::new(CHECK_INTERVAL, LONGEST_PAUSE, self.rng.fork());
-        let mut late_cut_due = self.clock.now();
-        let mut searched = None;
+        let mut schedule = CutSchedule::default();
         loop {
             self.clock.sleep_about(self.rng.duration(CHECK_INTERVAL / 2, CHECK_INTERVAL)).await;
             if !replica.leads() {
                 continue;
             }
-            match self.step(&replica, &mut late_cut_due, &mut searched).await {
+            match self.step(&replica, &mut schedule).await {
                 Ok(()) => backoff.reset(),
                 Err(error) => {
                     if let ShipError::Segment(damaged) = &error {
@@ -104,24 +98,16 @@ impl Shipper {
         }
     }
 
-    /// Takes all steps that are due now. A cut that has only late samples waits until `late_cut_due`.
-    async fn step(
-        &self,
-        replica: &Replica,
-        late_cut_due: &mut Instant,
-        searched: &mut Option<i64>,
-    ) -> Result<(), ShipError> {
+    /// Takes all steps that are due now.
+    async fn step(&self, replica: &Replica, schedule: &mut CutSchedule) -> Result<(), ShipError> {
         // A window that is cut too early can't be reopened.
         if self.time.known_ms().is_none() {
             return Ok(());
         }
         let (_, view) = replica.group.view().await;
-        if let Some(cut) = due_cut(&view, self.clock.wall_ms(), searched)
-            && (view.cut_end_ms() != Some(cut.end_ms) || self.clock.now() >= *late_cut_due)
-        {
+        if let Some(cut) = schedule.due(&view, self.clock.wall_ms(), self.clock.now()) {
             propose(replica, Command::Cut(cut)).await?;
-            let window = Duration::from_millis(view.limits().window_ms.unsigned_abs());
-            *late_cut_due = self.clock.now() + window / CUTS_PER_WINDOW;
+            schedule.note_cut(self.clock.now());
             self.metrics.cuts.inc();
         }
         let (_, view) = replica.group.view().await;
@@ -203,8 +189,9 @@ impl Shipper {
     }
 
     fn shipped(&self, cut: u64, catalog_version: u64, drop_before_ms: i64) -> Command {
-        let keep_uncut = self.client.state().feature_level >= record::PUSH_OPTIONS;
-        Command::Shipped(entry::Shipped { cut, catalog_version, drop_before_ms, keep_uncut })
+        let level = self.client.state().feature_level;
+        let (keep_uncut, drop_around_unshipped) = (level >= record::PUSH_OPTIONS, level >= record::BACKLOGS);
+        Command::Shipped(entry::Shipped { cut, catalog_version, drop_before_ms, keep_uncut, drop_around_unshipped })
     }
 
     /// The time in ms before which data are dropped from this node once they are in the bucket: the start of a window.
@@ -253,28 +240,6 @@ fn catalog_entry(uploaded: &Uploaded) -> wire::Block {
         series_count: summary.series_count,
         sample_count: summary.sample_count,
     }
-}
-
-/// The cut that is due, if any: at the end of the first window with open data, once late samples of it are rejected.
-///
-/// `searched` is the last part of a window in which a search found none.
-fn due_cut(view: &ShardView, wall_ms: i64, searched: &mut Option<i64>) -> Option<entry::Cut> {
-    let limits = view.limits();
-    let window_ms = limits.window_ms;
-    let grace_ms = limits.tick_window_ms.max(limits.out_of_order_ms);
-    let latest = (wall_ms - grace_ms).div_euclid(window_ms) * window_ms;
-    let part = Some((wall_ms - grace_ms).div_euclid((window_ms / SEARCHES_PER_WINDOW).max(1)));
-    let is_costly = view.series_count() > MANY_SERIES;
-    if (is_costly && *searched == part) || !view.has_open_before(latest) {
-        *searched = part;
-        return None;
-    }
-    let after = view.cut_end_ms().unwrap_or(i64::MIN).max(latest - WINDOWS_PER_CHECK * window_ms);
-    let first = (after.div_euclid(window_ms) + 1) * window_ms;
-    let mut ends = (0..).map(|number| first + number * window_ms).take_while(|end| *end < latest);
-    let end_ms = ends.find(|end| view.has_open_before(*end)).unwrap_or(latest);
-    (view.cut_end_ms() != Some(end_ms) || view.has_open_before(end_ms))
-        .then(|| entry::Cut { cut: view.last_cuts().0 + 1, end_ms })
 }
 
 async fn propose(replica: &Replica, command: Command) -> Result<(), ShipError> {

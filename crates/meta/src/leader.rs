@@ -90,6 +90,8 @@ struct LeaderObservations {
     hot_since: BTreeMap<ShardId, Instant>,
     /// The tenants that have too many slots, and since when.
     small_since: BTreeMap<TenantId, Instant>,
+    /// The tenants in the shard map that no shard has, and since when.
+    idle_since: BTreeMap<TenantId, Instant>,
     heartbeats: BTreeMap<NodeId, Heartbeat>,
     /// When this node, as the leader, first saw each ingester.
     known_since: BTreeMap<NodeId, Instant>,
@@ -158,6 +160,7 @@ impl Leader {
             self.drop_gone_nodes(&state);
             self.observed.lock().ingesters = state.nodes.values().filter(|node| node.state != NodeState::Gone).count();
             self.expire_leases(&state, since).await;
+            self.observed.lock().drop_former_scrapers(&state, self.clock.now());
             self.remove_dead_nodes(&state).await;
             self.place_replicas(&state).await;
             self.raise_level(&state).await;

@@ -167,6 +167,7 @@ impl MetaMachine {
                 Ok(self.with_map(|map| map.begin_resize(tenant, slots.count().into())))
             }
             Command::TenantResized(id) => Ok(self.with_map(|map| map.end_resize(id))),
+            Command::ForgetTenant(tenant) => Ok(self.with_map(|map| map.forget_tenant(&tenant))),
         }
     }
 

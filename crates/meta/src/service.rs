@@ -271,12 +271,14 @@ impl Meta for MetaService {
         if state.scrapers.get(&id) != Some(&ScraperMember::asked_for(&request)) {
             replica.leader.propose(Command::ScraperJoin(replicated(&request))).await?;
         }
+        let asks_for_backlog = request.asks_for_backlog;
         let has_targets = replica.leader.renew(id.clone(), request);
         let state = replica.group.view().await.1.into_state();
         let (targets_differ, stand_in_targets) = replica.leader.stand_in_targets(&state, &id, has_targets);
         let bytes = |targets: Vec<TargetId>| targets.iter().flat_map(|target| target.0.to_be_bytes()).collect();
         Ok(Response::new(meta::LeaseReply {
             targets_differ,
+            backlog_is_pending: asks_for_backlog && replica.leader.backlog_is_pending(&state),
             stand_in_targets: stand_in_targets.map(bytes),
             epoch: state.scrapers.epoch_of(&id.ring),
             lease_ms: LEASE.as_millis() as i64,

@@ -4,17 +4,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt;
-use futures::stream::iter;
 use model::{RingName, TargetId};
-use scraper::{Assignment, ComputedSeries, ComputedTick, ItemWork, RingMember, Sink};
-use stdx::Clock;
+use scraper::{Assignment, BufferedSeries, ComputedTick, ItemWork, RingMember, Sink};
+use stdx::{Clock, Tasks};
 use telemetry::Counter;
 
 use crate::store::{Known, Versioned};
-
-/// How many groups are stored at once.
-const CONCURRENCY: usize = 64;
 
 /// The task that stores the last values of the groups that this process owns.
 pub(crate) struct Repeating {
@@ -28,7 +23,8 @@ pub(crate) struct Repeating {
 
 impl Repeating {
     pub(crate) async fn run(self, mut member: RingMember) {
-        let mut stored: HashMap<TargetId, ComputedSeries> = HashMap::new();
+        let mut stored: HashMap<TargetId, BufferedSeries> = HashMap::new();
+        member.report_backlog_of(self.sink.clone());
         self.assign(&mut member);
         let mut next = self.tick_before(self.clock.wall_ms()) + self.interval_ms;
         loop {
@@ -43,7 +39,7 @@ impl Repeating {
                 () = self.known.changed.notified() => drop(self.assign(&mut member)),
                 () = self.clock.sleep(pause) => {
                     let (items, assignment) = self.assign(&mut member);
-                    self.store_all(&items, &assignment, next, &mut stored).await;
+                    self.store_all(&items, &assignment, next, &mut stored, member.work()).await;
                     // Missed intervals are left out.
                     next = self.tick_before(self.clock.wall_ms()).max(next) + self.interval_ms;
                 }
@@ -62,13 +58,15 @@ impl Repeating {
         (items, assignment)
     }
 
-    /// Stores the last values of all owned groups, and ends the series of deleted ones.
+    /// Stores the last values of all owned groups, and ends the series of deleted ones. Does not wait for the shards: while they
+    /// are away, the values of each interval queue in the buffer.
     async fn store_all(
         &self,
         items: &[TargetId],
         assignment: &Assignment,
         tick_ms: i64,
-        stored: &mut HashMap<TargetId, ComputedSeries>,
+        stored: &mut HashMap<TargetId, BufferedSeries>,
+        tasks: &Tasks,
     ) {
         let at = ComputedTick {
             tick_ms,
@@ -77,7 +75,7 @@ impl Repeating {
             owner_epoch: assignment.epoch,
         };
         let mut before = std::mem::take(stored);
-        let mut due: Vec<(TargetId, Versioned, ComputedSeries)> = Vec::new();
+        let mut due: Vec<(TargetId, Versioned, BufferedSeries)> = Vec::new();
         {
             let groups = self.known.groups.lock();
             for (id, work) in items.iter().zip(&assignment.work) {
@@ -85,39 +83,32 @@ impl Repeating {
                 let Some(known) = known else { continue };
                 let series = match (work, series) {
                     (ItemWork::Own | ItemWork::HandOver, Some(series)) => series,
-                    (ItemWork::Own, None) => ComputedSeries::new(self.ring.clone(), known.tenant.clone(), *id),
+                    (ItemWork::Own, None) => BufferedSeries::new(self.ring.clone(), known.tenant.clone(), *id),
                     // Another receiver owns it.
                     (ItemWork::HandOver, None) | (ItemWork::Stop, _) => continue,
                 };
                 due.push((*id, known.clone(), series));
             }
         }
-        let work = due.into_iter().map(|(id, known, series)| self.store_group(id, known, series, at));
-        let finished: Vec<_> = iter(work).buffer_unordered(CONCURRENCY).collect().await;
-        stored.extend(finished);
+        for (id, known, mut series) in due {
+            self.store_group(&known, &mut series, at, tasks);
+            stored.insert(id, series);
+            tokio::task::consume_budget().await;
+        }
     }
 
-    async fn store_group(
-        &self,
-        id: TargetId,
-        known: Versioned,
-        mut series: ComputedSeries,
-        at: ComputedTick,
-    ) -> (TargetId, ComputedSeries) {
-        let limit = Duration::from_millis(self.interval_ms.unsigned_abs());
-        let storing = self.clock.timeout(limit, series.store(&self.sink, at, known.group.series())).await;
-        let fault = match storing {
-            Some(Ok(outcome)) => outcome.refused.map(|(count, why)| format!("{count} series were refused: {why}")),
-            Some(Err(fault)) => Some(fault.to_string()),
-            None => {
-                series.forget();
-                Some(format!("it took longer than {limit:?}"))
-            }
-        };
-        if let Some(fault) = fault {
-            self.failures.inc();
+    /// Sends the last values of a group, and reports earlier ones that were not stored.
+    fn store_group(&self, known: &Versioned, series: &mut BufferedSeries, at: ComputedTick, tasks: &Tasks) {
+        let outcomes = series.take_outcomes();
+        let invalid = series.send(&self.sink, tasks, at, known.group.series()).err();
+        let faults = outcomes.into_iter().chain(invalid.map(Err)).filter_map(|outcome| match outcome {
+            Ok(stored) => stored.refused.map(|(count, why)| format!("{count} series were refused: {why}")),
+            Err(fault) => Some(fault.to_string()),
+        });
+        let faults: Vec<String> = faults.collect();
+        if let Some(fault) = faults.last() {
+            self.failures.inc_by(faults.len() as u64);
             tracing::warn!(group = ?known.group.labels, fault, "can't store pushed metrics");
         }
-        (id, series)
     }
 }

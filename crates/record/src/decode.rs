@@ -54,8 +54,8 @@ pub fn decode_scrape<'a>(
         refuse_new_series,
         feature_level,
         slots: decode_slots(record)?,
-        // Only scrapers behind gateways name their level.
-        is_remote: record.feature_level > 0 && feature_level >= OUTAGES,
+        // Only senders that buffer name their level.
+        is_buffered: record.feature_level > 0 && feature_level >= OUTAGES,
         failed_without_lease: scrape.failed_without_lease && feature_level >= OUTAGES,
         writer: scrape.writer,
     })

@@ -17,6 +17,7 @@ pub use definition::{
 pub use pushed::{PushedBatch, PushedRef, PushedSeries};
 pub use routing::{METADATA_SLOT, decode_slots, encode_slots, key_slot, route};
 pub use row::{
-    LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, POSTPONED, PUSH_OPTIONS, PushOptions,
-    REFUSED_ARE_ASKED_FOR, RecordResult, Rejected, ScrapeKind, ScrapeRow, SentExemplar, reference_hash,
+    BACKLOGS, CONTINUED_SERIES, LONG_INTERVALS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, POSTPONED,
+    PUSH_OPTIONS, PushOptions, REFUSED_ARE_ASKED_FOR, RecordResult, Rejected, ScrapeKind, ScrapeRow, SentExemplar,
+    reference_hash,
 };

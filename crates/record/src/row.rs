@@ -10,10 +10,16 @@ use ring::TenantSlots;
 pub const PARTS_ARE_KEPT: u32 = 2;
 /// From this feature level on, layouts with refused series are requested again when the series may be accepted.
 pub const REFUSED_ARE_ASKED_FOR: u32 = 2;
-/// From this feature level on, [`ScrapeRow::is_remote`] and [`ScrapeRow::failed_without_lease`] have an effect.
+/// From this feature level on, [`ScrapeRow::is_buffered`] and [`ScrapeRow::failed_without_lease`] have an effect.
 pub(crate) const OUTAGES: u32 = 4;
 /// From this feature level on, receivers may send an out-of-order window, claims of HA pairs, and metadata.
 pub const PUSH_OPTIONS: u32 = 4;
+/// From this feature level on, samples that are in order for their series are stored for days, also if their time is shipped.
+pub const BACKLOGS: u32 = 5;
+/// From this feature level on, a final record may name series that another target continues, which get no staleness marker.
+pub const CONTINUED_SERIES: u32 = 5;
+/// From this feature level on, the replicas of an HA pair are not elected in turn while their interval is unknown.
+pub const LONG_INTERVALS: u32 = 5;
 
 /// The reason for refusing new series of a record whose receiver has asked for that.
 pub const POSTPONED: &str = "new series wait while the receiver is overloaded";
@@ -23,7 +29,8 @@ pub const POSTPONED: &str = "new series wait while the receiver is overloaded";
 pub enum ScrapeKind {
     /// A successful or failed scrape: series without a value in it get a staleness marker.
     Row,
-    /// The target was removed from service discovery: all its series get a staleness marker. Claims no tick.
+    /// The target was removed from service discovery: its series get a staleness marker, except for those that the record defines
+    /// ([`CONTINUED_SERIES`]). Claims no tick.
     Final,
 }
 
@@ -73,8 +80,8 @@ pub struct ScrapeRow<'a> {
     pub feature_level: u32,
     /// The slots of the tenant by which the record was routed.
     pub slots: TenantSlots,
-    /// Whether the scraper is behind a gateway, so that the row may have waited for hours.
-    pub is_remote: bool,
+    /// Whether the sender buffers its rows during outages, so that the row may have waited for hours.
+    pub is_buffered: bool,
     /// Whether the scrape failed while its scraper had no lease.
     pub failed_without_lease: bool,
     /// Identifies the ruler that has computed the row; 0: another sender.
@@ -148,6 +155,8 @@ pub struct PushOptions {
     pub slots: TenantSlots,
     /// How much older than the tenant's newest sample the samples may be, in ms; 0: the limit of the shard applies.
     pub out_of_order_ms: i64,
+    /// The feature level that applies: see [`BACKLOGS`].
+    pub feature_level: u32,
 }
 
 /// An exemplar as it was sent.

@@ -115,6 +115,17 @@ fn the_entries_of_all_levels_are_read() {
     }
 }
 
+#[test]
+fn the_commands_of_level_5_keep_their_bytes() {
+    let shipped = entry::Shipped { cut: 1, drop_around_unshipped: true, ..entry::Shipped::default() };
+    let forget = Command::ForgetResizes(entry::ForgetResizes { over: 7, tenants: vec!["a".to_owned()] });
+    for (command, bytes) in
+        [(Command::Shipped(shipped), &[0x1a, 4, 8, 1, 0x28, 1][..]), (forget, &[0x4a, 5, 8, 7, 0x12, 1, b'a'])]
+    {
+        assert_eq!(entry::Entry { entry: Some(command) }.encode_to_vec(), bytes);
+    }
+}
+
 fn as_float(value: &Value) -> Option<f64> {
     match value {
         Value::Float(value) => Some(*value),

@@ -153,8 +153,10 @@ pub struct ShardMap {
     pub moved: BTreeMap<Slot, (SlotMove, i64)>,
     /// The number of the last move or resize; 0 if there was none.
     pub last_move: u64,
-    /// The slots of the tenants that were ever resized. Other tenants have all slots.
+    /// The slots of the tenants that were resized and not forgotten. Other tenants have all slots.
     pub tenants: BTreeMap<TenantId, TenantSlots>,
+    /// The highest number of a resize whose tenant was forgotten; 0 if there was none.
+    pub forgotten_resize: u64,
     /// The tenant that is being resized, and its new slots. Moves that were ordered meanwhile wait for its end.
     pub resizing: Option<(TenantId, TenantSlots)>,
 }
@@ -184,7 +186,7 @@ impl ShardMap {
 
     fn unmoved(epoch: u64, slots: Vec<ShardId>, shards: BTreeMap<ShardId, Shard>) -> Self {
         let (moves, moved, tenants) = Default::default();
-        Self { epoch, slots, shards, moves, moved, last_move: 0, tenants, resizing: None }
+        Self { epoch, slots, shards, moves, moved, last_move: 0, tenants, forgotten_resize: 0, resizing: None }
     }
 
     /// A map from its parts.
@@ -223,7 +225,28 @@ impl ShardMap {
 
     /// The slots of a tenant.
     pub fn slots_of(&self, tenant: &str) -> TenantSlots {
-        self.tenants.get(tenant).copied().unwrap_or_default()
+        match self.tenants.get(tenant) {
+            Some(slots) => *slots,
+            None if tenant == TenantId::DEFAULT => TenantSlots::default(),
+            // It may be a forgotten one, whose shards refuse records that were routed before its last resize.
+            None => TenantSlots::all(self.forgotten_resize),
+        }
+    }
+
+    /// Removes a tenant that has all slots from the map. `false` if it has fewer, is being resized, or is not listed.
+    pub fn forget_tenant(&mut self, tenant: &str) -> bool {
+        let is_resizing = self.resizing.as_ref().is_some_and(|(resizing, _)| resizing.as_str() == tenant);
+        let slots = self.tenants.get(tenant).copied().filter(|slots| slots.count() == SLOT_COUNT && !is_resizing);
+        let Some(slots) = slots else { return false };
+        self.epoch += 1;
+        self.forgotten_resize = self.forgotten_resize.max(slots.resize());
+        self.tenants.remove(tenant);
+        true
+    }
+
+    /// A number up to which all resizes are over.
+    pub fn resizes_over(&self) -> u64 {
+        self.resizing.as_ref().map_or(self.last_move, |(_, slots)| slots.resize().saturating_sub(1))
     }
 
     /// The shards that own these slots of a tenant.
@@ -311,6 +334,20 @@ mod tests {
         assert_eq!((map.shard_of(slot), map.moves.len(), map.moved[&slot]), (two, 0, (sent, 77)));
         map.begin_move(slot, one);
         assert_eq!((map.epoch, map.last_move), (4, 2));
+    }
+
+    #[test]
+    fn a_forgotten_tenant_is_routed_as_after_its_last_resize() {
+        let (mut map, team) = (map(2), TenantId::new("team").unwrap());
+        assert!(map.begin_resize(team.clone(), 1) && map.end_resize(1));
+        assert!(!map.forget_tenant("team"), "its records would change their shards without a fence");
+        assert!(map.begin_resize(team, SLOT_COUNT.into()));
+        assert_eq!(map.resizes_over(), 1);
+        assert!(map.end_resize(2));
+        let before = map.slots_of("team");
+        assert!(map.forget_tenant("team") && !map.forget_tenant("team"));
+        assert_eq!((map.slots_of("team"), map.tenants.len(), map.resizes_over()), (before, 0, 2));
+        assert_eq!(map.slots_of(TenantId::DEFAULT), TenantSlots::default());
     }
 
     #[test]

@@ -14,7 +14,7 @@ pub struct TenantSlots {
 impl Default for TenantSlots {
     /// All slots, as a tenant has them that was never resized.
     fn default() -> Self {
-        Self { resize: 0, count: SLOT_COUNT }
+        Self::all(0)
     }
 }
 
@@ -23,6 +23,11 @@ impl TenantSlots {
     pub fn new(resize: u64, count: u32) -> Option<Self> {
         let count = u16::try_from(count).ok().filter(|count| count.is_power_of_two() && *count <= SLOT_COUNT)?;
         Some(Self { resize, count })
+    }
+
+    /// All slots, as of the resize with this id.
+    pub(crate) fn all(resize: u64) -> Self {
+        Self { resize, count: SLOT_COUNT }
     }
 
     /// The id of the resize that set them; 0 if there was none.

@@ -21,7 +21,8 @@ use crate::queries::EngineQueries;
 use crate::rule_state::{RuleState, Tick, group_id, ids_of, late_id};
 use crate::schedule::Schedule;
 
-/// The pause before the first attempt: after an outage of storage, scrapers deliver the samples that they have kept, the newest first.
+/// The pause before the first attempt: after an outage of storage, scrapers deliver the samples that they have kept.
+/// Those of earlier versions do not report that.
 const SETTLE_TIME: Duration = Duration::from_secs(15);
 /// The pause before a failed attempt is repeated.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -72,6 +73,7 @@ async fn attempt(shared: &Arc<Shared>, request: &Request, results: &mpsc::Sender
     let Group { file, name, .. } = &*request.order.group;
     shared.clock.sleep(SETTLE_TIME).await;
     loop {
+        shared.outage.backlog.before_catch_up().await;
         match catch_up(shared, request).await {
             Ok((0, _)) => return,
             Ok((count, caught_up)) => {

@@ -331,7 +331,8 @@ impl GroupLoop {
             let mut strong = shared.storage.queries_for(Consistency::Strong, metrics);
             if !is_complete && shared.outage.cause().is_none() {
                 // These rules would store results that are based on those of the previous tick.
-                strong.outage = Arc::new(Outage::because("storage was unavailable for an earlier rule of the group"));
+                strong.outage =
+                    Arc::new(shared.outage.because("storage was unavailable for an earlier rule of the group"));
                 bounded.outage = strong.outage.clone();
             }
             let work = states.iter_mut().enumerate().filter(|(at, _)| stage.binary_search(at).is_ok());

@@ -6,6 +6,7 @@
 //! because no ruler or no storage was there are evaluated late, beside the present ones.
 
 mod backfill;
+mod backlog;
 mod catch_up;
 mod configured;
 mod ending;

@@ -11,6 +11,7 @@ use rules::ALERTNAME;
 use series::Consistency;
 use tokio::sync::Notify;
 
+use crate::backlog::BacklogWait;
 use crate::failure::Failure;
 use crate::group_loop::Shared;
 
@@ -26,16 +27,22 @@ const START_UP: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Whether storage is unavailable.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Outage {
+    /// The wait that follows an outage.
+    pub(crate) backlog: Arc<BacklogWait>,
     cause: Mutex<Option<Arc<str>>>,
     suspected: Notify,
 }
 
 impl Outage {
+    pub(crate) fn new(backlog: BacklogWait) -> Self {
+        Self { backlog: Arc::new(backlog), cause: Mutex::default(), suspected: Notify::new() }
+    }
+
     /// An outage that does not end, for one evaluation.
-    pub(crate) fn because(cause: &str) -> Self {
-        Self { cause: Mutex::new(Some(cause.into())), suspected: Notify::new() }
+    pub(crate) fn because(&self, cause: &str) -> Self {
+        Self { backlog: self.backlog.clone(), cause: Mutex::new(Some(cause.into())), suspected: Notify::new() }
     }
 
     /// Why storage is unavailable; `None` if it is not. Evaluations then fail at once, instead of each waiting for the storage.
@@ -55,12 +62,18 @@ impl Outage {
 
 /// Checks storage after each failure. Never returns.
 pub(crate) async fn watch(shared: Arc<Shared>) {
+    tokio::join!(shared.outage.backlog.follow(|| shared.outage.suspect()), check_storage(&shared));
+}
+
+async fn check_storage(shared: &Shared) {
     shared.clock.sleep(START_UP).await;
     shared.outage.suspect();
     loop {
         shared.outage.suspected.notified().await;
-        if let Err(cause) = probe(&shared).await {
-            last_until_over(&shared, cause).await;
+        let began = shared.clock.now();
+        match probe(shared).await {
+            Ok(()) => shared.outage.backlog.note_answer(began),
+            Err(cause) => last_until_over(shared, cause).await,
         }
     }
 }
@@ -85,6 +98,7 @@ async fn last_until_over(shared: &Shared, mut cause: Failure) {
             Err(failure) => cause = failure,
         }
     }
+    outage.backlog.begin();
     outage.set(None);
     tracing::info!("storage is available again, and rules are evaluated");
     if sent.is_some_and(|sent| sent > began) {

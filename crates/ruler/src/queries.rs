@@ -55,7 +55,7 @@ impl EngineQueries {
     async fn run(&self, request: QueryRequest, parsed: Option<&Expr>) -> Result<Value, Failure> {
         match self.outage.cause() {
             Some(cause) => Err(Failure::temporary(&*cause)),
-            None => self.run_now(request, parsed).await,
+            None => self.outage.backlog.run(self.run_now(request, parsed)).await,
         }
     }
 

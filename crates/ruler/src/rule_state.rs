@@ -246,7 +246,8 @@ impl RuleState {
         match &outcome {
             Ok(()) => {}
             // The outage is logged, which all rules have in common.
-            Err(error) if error.is_temporary && shared.outage.cause().is_some() => {}
+            Err(error)
+                if error.is_temporary && (shared.outage.cause().is_some() || shared.outage.backlog.is_waiting()) => {}
             Err(error) => {
                 tracing::warn!(file = group.file, group = group.name, rule = rule.name, %error, "evaluating a rule failed");
                 if error.is_temporary {

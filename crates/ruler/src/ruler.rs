@@ -11,7 +11,7 @@ use notifier::Notifier;
 use parking_lot::Mutex;
 use receiver::WriteError;
 use rules::{Context, Group};
-use scraper::{Cluster, ItemWork, RingMember, RingMemberConfig, Sink};
+use scraper::{Backlog, Cluster, ItemWork, RingMember, RingMemberConfig, Sink};
 use series::{Consistency, Queryable};
 use shared_state::SharedState;
 use stdx::{ByteSize, Clock, Tasks};
@@ -22,6 +22,7 @@ use transport::RULERS;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::backfill::Backfill;
+use crate::backlog::BacklogWait;
 use crate::configured::Configured;
 use crate::group_loop::{GroupLoop, Order, Shared, Work};
 use crate::metrics::{Metrics, of_group};
@@ -162,7 +163,8 @@ impl Ruler {
         let ring = RingName::new(RULERS).expect("the name is valid");
         let Config { name, incarnation, address, .. } = config.clone();
         let member = RingMemberConfig { ring: ring.clone(), name: name.clone(), incarnation, address };
-        let outage = Arc::new(Outage::default());
+        let (backlog, reported) = watch::channel(Backlog::Unknown);
+        let outage = Arc::new(Outage::new(BacklogWait::new(reported, clock.clone())));
         let shared = Arc::new(Shared {
             writer: xxh3_64_with_seed(name.as_bytes(), incarnation).max(1),
             name,
@@ -202,6 +204,7 @@ impl Ruler {
             changed: ruler.changed.clone(),
             started: ruler.shared.clock.now(),
             cluster,
+            backlog,
             tasks,
         };
         ruler.assigning.spawn_until_stopped("ruler", assigning.run(member, left));
@@ -272,6 +275,8 @@ struct Assigning {
     groups: Arc<Mutex<Groups>>,
     changed: Arc<Notify>,
     started: Instant,
+    /// Gets what meta reports of backlogs, in whichever ring this ruler is.
+    backlog: watch::Sender<Backlog>,
     cluster: Arc<dyn Cluster>,
     tasks: Tasks,
 }
@@ -288,7 +293,8 @@ impl Assigning {
         while !is_leaving {
             let ring = ring_in(&states.borrow());
             let config = RingMemberConfig { ring: ring.clone(), ..config.clone() };
-            let mut member = RingMember::join(config, self.cluster.clone(), self.shared.clock.clone(), &self.tasks);
+            let (cluster, clock) = (self.cluster.clone(), self.shared.clock.clone());
+            let mut member = RingMember::join_watching(config, cluster, clock, &self.tasks, self.backlog.clone());
             let handle = member.leaving();
             let leave = async {
                 let limit = tokio::select! {

@@ -3,15 +3,20 @@
 //! A rule is a target whose series are computed instead of scraped. So each of its ticks is stored once, even if two processes
 //! evaluate it, and a series ends when it is missing in a result, whichever process has evaluated the rule before.
 
+mod buffered;
+
 use std::sync::Arc;
 
 use chunk::histograms::MAX_CELLS;
 use distributor::Dropped;
+use futures::future::BoxFuture;
 use model::{Labels, RingName, TargetId, TenantId, Value};
 use proto::entry::{Outcome, RecordAnswer};
 
 use crate::page::{Pages, Scratch, Stamp};
-use crate::shipment::{Header, PartOrder, Shipment, Sink, ship};
+use crate::shipment::{Header, PartOrder, Shipment, Shipped, Sink, ship};
+
+pub use buffered::BufferedSeries;
 
 /// How many empty results in a row end the series of the target. More than one, because a former owner may still store a result.
 const ENDS: u32 = 3;
@@ -23,6 +28,8 @@ pub struct ComputedSeries {
     tenant: TenantId,
     target: TargetId,
     writer: u64,
+    /// The feature level in its records; 0 unless they may wait for hours.
+    record_level: u32,
     pages: Pages,
     scratch: Scratch,
     /// How many of the next empty results end the series.
@@ -70,7 +77,16 @@ pub enum NotStored {
 impl ComputedSeries {
     /// A target without series. `ring` is that of the processes that compute them.
     pub fn new(ring: RingName, tenant: TenantId, target: TargetId) -> Self {
-        Self { ring, tenant, target, writer: 0, pages: Pages::default(), scratch: Scratch::default(), ends_left: ENDS }
+        Self {
+            ring,
+            tenant,
+            target,
+            writer: 0,
+            record_level: 0,
+            pages: Pages::default(),
+            scratch: Scratch::default(),
+            ends_left: ENDS,
+        }
     }
 
     /// Names this process in its results, by a number other than 0. So it can tell a repeated record of its own from that of another one.
@@ -90,11 +106,23 @@ impl ComputedSeries {
         at: ComputedTick,
         series: Vec<(Labels, Value)>,
     ) -> Result<Stored, NotStored> {
+        let Some(sent) = self.send(sink, at, series)? else { return Ok(Stored::default()) };
+        let shipped = sent.await;
+        self.settle(shipped)
+    }
+
+    /// Sends a result, whose first records are being sent when this returns. `None` if there is nothing to send.
+    fn send(
+        &mut self,
+        sink: &Arc<dyn Sink>,
+        at: ComputedTick,
+        series: Vec<(Labels, Value)>,
+    ) -> Result<Option<BoxFuture<'static, Vec<Shipped>>>, NotStored> {
         check_histograms(&series).map_err(NotStored::Invalid)?;
         let stamp = Stamp { tick_ms: at.tick_ms, timestamp_ms: at.timestamp_ms, wall_ms: at.tick_ms };
         let header = Header {
             ring: self.ring.clone(),
-            feature_level: 0,
+            feature_level: self.record_level,
             tenant: self.tenant.clone(),
             target: self.target,
             owner_epoch: at.owner_epoch,
@@ -105,12 +133,12 @@ impl ComputedSeries {
         };
         let (shipments, order) = if series.is_empty() {
             if self.ends_left == 0 {
-                return Ok(Stored::default());
+                return Ok(None);
             }
             self.ends_left -= 1;
             let parts = self.pages.part_count().max(1);
             self.pages = Pages::default();
-            (Shipment::final_records(&header, parts), PartOrder::Together)
+            (Shipment::final_records(&header, parts, &[]), PartOrder::Together)
         } else {
             self.ends_left = ENDS;
             let rows = self.pages.computed_rows(series, stamp, &mut self.scratch);
@@ -118,8 +146,13 @@ impl ComputedSeries {
             let order = if is_confirmed { PartOrder::Together } else { PartOrder::AfterParents };
             (Shipment::rows(&header, rows), order)
         };
+        Ok(Some(ship(sink.clone(), shipments, order)))
+    }
+
+    /// Handles the answers to a result.
+    fn settle(&mut self, shipped: Vec<Shipped>) -> Result<Stored, NotStored> {
         let mut stored = Stored::default();
-        for part in ship(sink.clone(), shipments, order).await {
+        for part in shipped {
             self.pages.on_reply(part.part, &part.reply);
             match part.delivery {
                 Some(Ok(answer)) => {

@@ -1,7 +1,7 @@
 //! The disk buffer: scrapes that their shards do not accept for a while are kept in files, and delivered in order afterwards.
 //!
 //! ```text
-//! direct ──a scrape has waited for a minute, or too many wait──▶ through files ──everything is delivered──▶ direct
+//! direct ──a scrape has waited for seconds, or too many wait──▶ through files ──everything is delivered──▶ direct
 //! ```
 //!
 //! While the buffer is in use, every scrape passes through the files, behind the earlier ones. A file is removed once all of its
@@ -32,6 +32,8 @@ use crate::shipment::{PartOrder, Shipment, Shipped, Sink, StoredRecord, ship};
 
 /// How often the files are written: a process that is killed loses the scrapes of this time.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
+/// The time until the first write, in which the scrapes that wait for their answers are kept, too.
+const FIRST_SAVE_DELAY: Duration = Duration::from_millis(100);
 /// How long to wait before records that could not be sent are tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -112,6 +114,11 @@ impl DiskBuffer {
         self.config.memory.bytes() / 2
     }
 
+    /// Whether scrapes pass through the files.
+    pub(crate) fn is_in_use(&self) -> bool {
+        *self.in_use.borrow()
+    }
+
     /// Makes all scrapes pass through the files from now on.
     pub(crate) fn begin(&self) {
         let unsaved = self.unsaved.lock();
@@ -172,7 +179,7 @@ impl DiskBuffer {
         if !*self.in_use.borrow() {
             self.begun().await;
             // Scrapes that wait for their answers are kept now, too.
-            self.clock.sleep(SAVE_INTERVAL).await;
+            self.clock.sleep(FIRST_SAVE_DELAY).await;
         }
         self.clock.sleep_until(next_save).await;
     }
@@ -203,8 +210,10 @@ impl DiskBuffer {
 
     /// Writes the scrapes that are not in a file yet.
     async fn save(&self) {
-        let kept = mem::take(&mut *self.unsaved.lock());
+        let mut kept = mem::take(&mut *self.unsaved.lock());
         if !kept.is_empty() {
+            // Scrapes that waited for their answers were added in any order.
+            kept.sort_by_key(|scrape| scrape.first().map(|part| part.scrape_id().1));
             let (files, to_save) = (self.files.clone(), kept.clone());
             let saved = self.cpu.run(move || {
                 let records: Vec<StoredRecord> = to_save.into_iter().flatten().map(Shipment::into_stored).collect();

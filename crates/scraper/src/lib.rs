@@ -1,7 +1,7 @@
 //! Scrapes targets: fetches their pages, reads them, and ships them to their shards as rows.
 //!
 //! A [`Scraper`] has a [`Job`] for each `scrape_config`. All scrapers of a cluster discover all targets; each scrapes those
-//! that the ring assigns to it, while it holds its lease. A target has its own loop, which sends the layout of its page to the
+//! that the ring assigns to it, also while the cluster is away. A target has its own loop, which sends the layout of its page to the
 //! shard once; after that, each scrape is a row of values.
 //!
 //! Rules use the same way: a [`RingMember`] shares them with other processes, and [`ComputedSeries`] stores their results.
@@ -34,10 +34,10 @@ mod target;
 mod tests;
 mod url;
 
-pub use computed::{ComputedSeries, ComputedTick, NotStored, Stored};
+pub use computed::{BufferedSeries, ComputedSeries, ComputedTick, NotStored, Stored};
 pub use disk_buffer::DiskBufferConfig;
 pub use job::{Histograms, Job, Limits};
-pub use membership::Cluster;
+pub use membership::{Backlog, Cluster};
 pub use ring_member::{Assignment, ItemWork, Leaving, RingMember, RingMemberConfig};
 pub use scraper::{Config, Environment, MakeClient, Scraper};
 pub use shipment::Sink;

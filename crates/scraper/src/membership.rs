@@ -1,11 +1,12 @@
-//! Ownership of targets: the scraper's position on the hash ring, while it holds its lease.
+//! Ownership of targets: the scraper's position on the hash ring. A scraper that can't renew its lease keeps its targets,
+//! because the other members of its ring have most likely lost the connection, too.
 
 mod ownership;
 
 use std::collections::BTreeSet;
 use std::future::Future;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -22,6 +23,7 @@ use transport::RpcError;
 
 use crate::acting::Acting;
 use crate::metrics::Metrics;
+use crate::outbox::Outbox;
 
 pub(crate) use ownership::Ownership;
 
@@ -32,10 +34,13 @@ const SENDING_TARGETS: Duration = Duration::from_secs(5);
 /// How long all scrapers must have discovered the same targets before none is scraped in place of its owner. Longer than it takes
 /// meta to notice a difference, for example after scrapers have returned.
 const AGREEMENT: Duration = Duration::from_secs(30);
-/// How long a scraper that had lost its lease waits for others to return before it takes more targets.
+/// How long a scraper that had lost its lease waits for others to return before it takes more targets: as long as it was
+/// away, up to this.
 const RETURN_DELAY: Duration = Duration::from_secs(10);
+/// The same until meta's report of backlogs is trusted: meta does not know those of scrapers whose leases have expired.
+const REPORT_DELAY: Duration = Duration::from_secs(5);
 /// How long a scraper tries to get a lease after its start before it continues with the last membership that it had.
-const RESUMING_DELAY: Duration = Duration::from_secs(10);
+const RESUMING_DELAY: Duration = Duration::from_secs(2);
 /// How long one renewal may take.
 const RENEWAL_LIMIT: Duration = Duration::from_secs(1);
 /// How long this scraper waits for others to report that they scrape its former targets. A scraper that has not discovered them
@@ -74,8 +79,22 @@ impl Cluster for cluster_state::Client {
     }
 }
 
+/// What is known of the backlogs of all scrapers and receivers of the cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Backlog {
+    /// Nothing, because this process has no lease.
+    #[default]
+    Unknown,
+    /// This process has just regained its lease. Others may not have reported their backlogs yet.
+    Returning,
+    /// Some process has a backlog, or has not reported lately.
+    Pending,
+    /// No process that holds a lease has a backlog.
+    Delivered,
+}
+
 /// The identity of this scraper.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Member {
     pub(crate) ring: RingName,
     pub(crate) name: String,
@@ -84,9 +103,10 @@ pub(crate) struct Member {
     pub(crate) tenant: TenantId,
     /// Whether it reaches the cluster through a gateway.
     pub(crate) is_behind_gateway: bool,
-    /// Whether it keeps its targets while it can't renew its lease: the other members of its ring have most likely lost the connection,
-    /// too.
-    pub(crate) keeps_targets: bool,
+    /// Its way to the shards, whose backlog is reported to meta; unset if it stores nothing that rules wait for.
+    pub(crate) outbox: Arc<OnceLock<Outbox>>,
+    /// Meta is asked for the backlogs of all processes while this has receivers.
+    pub(crate) backlog: watch::Sender<Backlog>,
 }
 
 /// Renews the lease and publishes the ownership that follows from it.
@@ -109,8 +129,10 @@ pub(crate) struct Membership {
     targets_sent: Option<Instant>,
     /// Since when all scrapers have discovered the same targets.
     agreeing_since: Option<Instant>,
-    /// Until then, no further targets are taken, because this scraper was without a lease.
-    returns_until: Option<Instant>,
+    /// Since when this scraper continues without a lease.
+    cut_off_since: Option<Instant>,
+    /// When it has last regained its lease, and how long it was without one.
+    returned: Option<(Instant, Duration)>,
     /// The last membership that this scraper had before it was started, and when to continue with it.
     resuming: Option<(Instant, ScraperRing)>,
     /// Whether it was logged that the cluster does not support rings with names yet.
@@ -161,12 +183,20 @@ impl Membership {
             is_leaving: false,
             targets_sent: None,
             agreeing_since: None,
-            returns_until: None,
+            cut_off_since: None,
+            returned: None,
             resuming,
             is_ring_refused: false,
             skew: Skew::Fine,
         };
         (membership, watched)
+    }
+
+    /// Continues with the last membership, if there is one, without waiting for a lease.
+    pub(crate) fn resume_at_once(&mut self) {
+        if let Some((time, _)) = &mut self.resuming {
+            *time = self.clock.now();
+        }
     }
 
     /// Renews the lease until `stopped`, then until other scrapers have taken over all targets and the `loops` have ended. Then
@@ -210,12 +240,19 @@ impl Membership {
             self.wait_for_ring_support().await;
             let asked_ms = self.clock.wall_ms();
             let request = self.request();
-            let cluster = self.cluster.clone();
+            let (cluster, asks_for_backlog) = (self.cluster.clone(), request.asks_for_backlog);
             let reply = self.meanwhile(async move { cluster.lease(request, RENEWAL_LIMIT).await }).await;
             match reply {
                 Ok(reply) => {
                     self.metrics.count_renewal("renewed");
                     self.take(&reply, asked_ms);
+                    if asks_for_backlog {
+                        self.publish_backlog(match reply.backlog_is_pending {
+                            _ if self.is_returning(REPORT_DELAY) => Backlog::Returning,
+                            true => Backlog::Pending,
+                            false => Backlog::Delivered,
+                        });
+                    }
                 }
                 Err(error) => {
                     self.metrics.count_renewal("failed");
@@ -263,8 +300,19 @@ impl Membership {
             discovered_hash: known.targets.hash,
             known_targets: if sends_targets { self.acting.known_ids().into() } else { Bytes::new() },
             behind_gateway: is_behind_gateway,
+            has_backlog: self.member.outbox.get().is_some_and(Outbox::has_backlog),
+            asks_for_backlog: self.member.backlog.receiver_count() > 0,
             feature_level: FEATURE_LEVEL,
         }
+    }
+
+    fn publish_backlog(&self, backlog: Backlog) {
+        self.member.backlog.send_if_modified(|known| std::mem::replace(known, backlog) != backlog);
+    }
+
+    /// Whether the lease was regained less long ago than it was missing, and less than `limit` ago.
+    fn is_returning(&self, limit: Duration) -> bool {
+        self.returned.is_some_and(|(at, away)| self.clock.now() < at + away.min(limit))
     }
 
     /// Whether all nodes support leaving scrapers.
@@ -295,12 +343,10 @@ impl Membership {
                 done = &mut work => return done,
                 () = resume => self.resume(),
                 () = end => {
-                    if self.member.keeps_targets {
-                        tracing::warn!(ring = %self.member.ring, "the lease expired; keeping all targets until the cluster is reachable");
-                    } else {
-                        tracing::warn!("the scraper lease expired, scraping stops");
-                    }
+                    tracing::warn!(ring = %self.member.ring, "the lease expired; keeping all targets until the cluster is reachable");
                     self.lease = None;
+                    self.cut_off_since = until;
+                    self.publish_backlog(Backlog::Unknown);
                 }
                 Ok(()) = self.state.changed() => {}
             }
@@ -314,7 +360,8 @@ impl Membership {
         if self.is_leaving || self.ownership.borrow().is_member() {
             return;
         }
-        tracing::warn!("the cluster is not reachable; scraping the same targets as before the restart");
+        tracing::warn!("scraping the same targets as before the restart until the cluster is reachable");
+        self.cut_off_since = Some(self.clock.now());
         self.ownership.send_modify(|ownership| {
             ownership.settled = ring.epoch();
             ownership.before = ring.clone();
@@ -336,8 +383,10 @@ impl Membership {
         // A scraper that has held its lease without interruption keeps using its last membership until it receives a newer one,
         // like all others. No other scraper takes over its targets before it has reported that it applied that.
         let held = self.lease.filter(|held| held.until > now);
-        if held.is_none() && self.member.keeps_targets && self.ownership.borrow().is_member() {
-            self.returns_until = Some(now + RETURN_DELAY);
+        // A process that was paused may not have noticed the end of its lease.
+        let ended = self.lease.map(|lease| lease.until).filter(|_| held.is_none());
+        if let Some(since) = self.cut_off_since.take().or(ended) {
+            self.returned = Some((now, now.duration_since(since)));
         }
         let epoch = held.map_or(reply.epoch, |held| held.epoch);
         self.lease = Some(Lease { until, epoch });
@@ -427,10 +476,7 @@ impl Membership {
         let is_listed = listed.is_some_and(|listed| listed.incarnation == self.member.incarnation);
         let lease = self.lease.filter(|lease| is_listed && ring.epoch >= lease.epoch);
         self.metrics.lease_held.set(i64::from(lease.is_some() && self.skew != Skew::Excessive));
-        let now = self.clock.now();
-        let keeps = self.member.keeps_targets
-            && self.ownership.borrow().is_member()
-            && (lease.is_none() || self.returns_until.is_some_and(|until| now < until));
+        let keeps = self.ownership.borrow().is_member() && (lease.is_none() || self.is_returning(RETURN_DELAY));
         let is_cut_off = keeps && lease.is_none();
         self.ownership
             .send_if_modified(|ownership| std::mem::replace(&mut ownership.is_cut_off, is_cut_off) != is_cut_off);
@@ -484,7 +530,8 @@ mod tests {
             address: String::new(),
             tenant: TenantId::default(),
             is_behind_gateway: false,
-            keeps_targets: false,
+            outbox: Arc::default(),
+            backlog: watch::Sender::default(),
         };
         let metrics = Metrics::register(&Registry::new());
         let (targets, acting) = (Arc::new(AtomicU32::new(0)), Arc::new(Acting::default()));
@@ -496,10 +543,11 @@ mod tests {
         // It reported that it is leaving, and meta's reply arrived before the membership change.
         membership.take(&reply(2), 0);
         assert!(ownership.borrow().is_member(), "no other scraper has taken over its targets yet");
-        // The members changed while it held no lease: others have its targets.
+        assert!(!ownership.borrow().is_cut_off());
+        // The members changed while it held no lease. Others may have its targets, which it keeps until it has that membership.
         membership.lease = None;
         membership.take(&reply(3), 0);
-        assert!(!ownership.borrow().is_member());
+        assert!(ownership.borrow().is_member() && ownership.borrow().is_cut_off());
     }
 
     fn ring(epoch: u64, members: &[&str]) -> ScraperRing {

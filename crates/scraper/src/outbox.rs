@@ -12,8 +12,11 @@ use stdx::Clock;
 use crate::disk_buffer::DiskBuffer;
 use crate::shipment::{PartOrder, Shipment, Shipped, Sink, ship};
 
-/// How long a scrape may wait for its answer in memory, if there is a disk buffer.
-const LONGEST_WAIT: Duration = Duration::from_secs(60);
+/// How long a scrape may wait for its answer in memory, if there is a disk buffer: longer than an election takes. A process
+/// that is killed loses the scrapes of this time.
+const LONGEST_WAIT: Duration = Duration::from_secs(5);
+/// Records that wait for longer are a backlog.
+const BACKLOG_AFTER: Duration = Duration::from_secs(1);
 /// How long a stopping scraper waits until all waiting scrapes are kept.
 const KEEPING_LIMIT: Duration = Duration::from_secs(1);
 
@@ -42,6 +45,16 @@ impl Drop for WaitingBytes {
 impl Outbox {
     pub(crate) fn new(sink: Arc<dyn Sink>, clock: Clock, disk: Option<Arc<DiskBuffer>>) -> Self {
         Self { sink, clock, disk, waiting_bytes: Arc::default() }
+    }
+
+    /// Whether samples wait for shards that did not accept them in time.
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.is_on_disk() || self.sink.longest_wait() > BACKLOG_AFTER
+    }
+
+    /// Whether scrapes pass through the disk buffer.
+    pub(crate) fn is_on_disk(&self) -> bool {
+        self.disk.as_ref().is_some_and(|disk| disk.is_in_use())
     }
 
     /// Where samples are sent that do not fit into rows. They do not pass through the disk buffer.

@@ -191,6 +191,11 @@ impl Pages {
         if self.parts.is_empty() { 0 } else { self.known_parts.max(self.parts.len() as u32) }
     }
 
+    /// The series of the layouts: those of the last valid page, the report series, and possibly some of earlier pages.
+    pub(crate) fn series(&self) -> Vec<Labels> {
+        self.parts.iter().flat_map(Part::series).collect()
+    }
+
     /// Whether all parts of a tick may be sent at once, because the tick can't have been stored in fewer parts.
     pub(crate) fn parts_are_confirmed(&self, tick_ms: i64) -> bool {
         let parts = self.parts.len();

@@ -1,11 +1,13 @@
 //! The targets of one job.
 
 mod relabelled;
+mod successors;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as MapEntry;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 use discovery::Discovered;
 use http_client::HttpClient;
@@ -20,6 +22,11 @@ use crate::membership::Ownership;
 use crate::scrape_loop::{Order, ScrapeLoop, Settings, Shared, Work};
 use crate::status::{ActiveTarget, PoolTargets, SharedStatus};
 use relabelled::{Found, Relabelled};
+pub(crate) use successors::Pools;
+
+/// How long a removed target is remembered after its staleness markers were due. If its owner has died before it wrote them, the next
+/// one is known by then.
+const TAKEOVER_TIME: Duration = Duration::from_secs(15);
 
 /// State shared by the pools of a scraper.
 #[derive(Clone)]
@@ -62,8 +69,12 @@ struct State {
 struct Entry {
     settings: Arc<Settings>,
     status: SharedStatus,
-    /// Whether it is still discovered.
-    is_discovered: bool,
+    /// When it was discovered, in ms.
+    added_ms: i64,
+    /// When it was removed from discovery, in ms; `None` while it is discovered.
+    removed_ms: Option<i64>,
+    /// Whether a loop has written its staleness markers since then.
+    has_ended: bool,
     /// The channel to the target's loop, if it has one.
     orders: Option<watch::Sender<Order>>,
     /// The membership version in which another scraper became its owner.
@@ -91,6 +102,7 @@ impl Pool {
             owned: 0,
         };
         let pool = Arc::new(Self { context, state: Mutex::new(state), changed: Notify::new() });
+        pool.context.shared.pools.add(&pool);
         tasks.spawn_until_stopped("scrape-pool", pool.clone().run());
         pool
     }
@@ -127,6 +139,8 @@ impl Pool {
     pub(crate) fn remove(&self) {
         let mut state = self.state.lock();
         state.is_removed = true;
+        // A job with the same name may be added before the targets of this one have ended.
+        self.context.shared.metrics.forget_job(&state.job.name);
         state.is_stale = true;
         self.changed.notify_one();
     }
@@ -134,7 +148,7 @@ impl Pool {
     pub(crate) fn targets(&self) -> PoolTargets {
         let state = self.state.lock();
         let ownership = self.context.ownership.borrow();
-        let entries = state.entries.values().filter(|entry| entry.is_discovered);
+        let entries = state.entries.values().filter(|entry| entry.is_discovered());
         let active = entries.map(|entry| ActiveTarget {
             target: entry.settings.target.clone(),
             is_owned: ownership.owns(entry.settings.target.id),
@@ -163,23 +177,24 @@ impl Pool {
                 state.is_complete = is_complete;
                 self.sync(&mut state, &job, &client, found);
             }
-            let mut discovered = {
+            let (mut discovered, has_removed) = {
                 let mut state = self.state.lock();
                 let ownership = ownership.borrow_and_update().clone();
                 self.send_orders(&mut state, &ownership);
                 if state.is_complete && !state.is_removed {
-                    let known = state.entries.iter().filter(|(_, entry)| entry.is_discovered).map(|(id, _)| *id);
+                    let known = state.entries.iter().filter(|(_, entry)| entry.is_discovered()).map(|(id, _)| *id);
                     self.context.acting.note(&state.job.name, ownership.epoch(), known.collect());
                 }
                 if state.is_removed && state.entries.is_empty() {
                     return;
                 }
-                state.discovered.clone()
+                (state.discovered.clone(), !state.entries.values().all(Entry::is_discovered))
             };
             tokio::select! {
                 () = self.changed.notified() => {}
                 Ok(()) = ownership.changed() => {}
                 Ok(()) = discovered.changed() => {}
+                () = self.context.shared.clock.sleep(TAKEOVER_TIME), if has_removed => {}
             }
         }
     }
@@ -204,9 +219,12 @@ impl Pool {
         if forced_error.is_some() {
             self.context.shared.metrics.exceeded_target_limit.inc();
         }
-        self.context.shared.metrics.count_sync(&state.job.name, targets.len(), failed);
+        if !state.is_removed {
+            self.context.shared.metrics.count_sync(&state.job.name, targets.len(), failed);
+        }
+        let now_ms = self.context.shared.clock.wall_ms();
         for entry in state.entries.values_mut() {
-            entry.is_discovered = false;
+            entry.removed_ms.get_or_insert(now_ms);
         }
         for (id, target) in targets {
             let settings =
@@ -214,11 +232,19 @@ impl Pool {
             match state.entries.entry(id) {
                 MapEntry::Vacant(place) => {
                     let (settings, status) = (Arc::new(settings), SharedStatus::default());
-                    place.insert(Entry { settings, status, is_discovered: true, orders: None, lost: None });
+                    place.insert(Entry {
+                        settings,
+                        status,
+                        added_ms: now_ms,
+                        removed_ms: None,
+                        has_ended: false,
+                        orders: None,
+                        lost: None,
+                    });
                 }
                 MapEntry::Occupied(mut place) => {
                     let entry = place.get_mut();
-                    entry.is_discovered = true;
+                    (entry.removed_ms, entry.has_ended) = (None, false);
                     if !entry.settings.is_same(&settings) {
                         entry.settings = Arc::new(settings);
                     }
@@ -229,13 +255,16 @@ impl Pool {
 
     /// Sends each loop its orders, and starts missing loops.
     fn send_orders(self: &Arc<Self>, state: &mut State, ownership: &Ownership) {
-        let mut owned = 0;
+        let (mut owned, now_ms, is_leaving) = (0, self.context.shared.clock.wall_ms(), ownership.is_leaving());
         state.entries.retain(|id, entry| {
-            let work = entry.work(*id, ownership);
+            let work = entry.work(*id, ownership, is_leaving);
             owned += u32::from(work == Work::Scrape);
-            if entry.orders.as_ref().is_some_and(watch::Sender::is_closed) {
-                entry.orders = None;
+            if let Some(closed) = entry.orders.take_if(|orders| orders.is_closed()) {
+                entry.has_ended = !entry.is_discovered() && matches!(closed.borrow().work, Work::End { .. });
             }
+            // The owner ends a removed target even if it has never scraped it.
+            let needs_loop =
+                work == Work::Scrape || matches!(work, Work::End { .. }) && !entry.has_ended && ownership.owns(*id);
             let (owner_epoch, is_shared) = (ownership.epoch(), ownership.has_live_predecessor(*id));
             let order = Order {
                 work,
@@ -246,16 +275,14 @@ impl Pool {
             };
             match &entry.orders {
                 Some(orders) => send_order(orders, order),
-                None if work == Work::Scrape => entry.orders = Some(self.start_loop(order, entry.status.clone())),
+                None if needs_loop => entry.orders = Some(self.start_loop(order, entry.status.clone())),
                 None => {}
             }
-            entry.is_discovered || entry.orders.is_some()
+            entry.orders.is_some() || !entry.is_over(now_ms)
         });
         let before = std::mem::replace(&mut state.owned, owned);
         self.context.owned.fetch_add(owned.wrapping_sub(before), Ordering::Relaxed);
-        if state.is_removed && state.entries.is_empty() {
-            self.context.shared.metrics.forget_job(&state.job.name);
-        } else {
+        if !state.is_removed {
             self.context.shared.metrics.set_owned(&state.job.name, owned as usize);
         }
     }
@@ -275,13 +302,24 @@ impl Pool {
 }
 
 impl Entry {
+    fn is_discovered(&self) -> bool {
+        self.removed_ms.is_none()
+    }
+
+    /// Whether the target was removed, and this scraper has ended its series or will not have to.
+    fn is_over(&self, now_ms: i64) -> bool {
+        let target = &self.settings.target;
+        let kept = target.interval.saturating_mul(2).saturating_add(target.timeout).saturating_add(TAKEOVER_TIME);
+        self.removed_ms.is_some_and(|at_ms| self.has_ended || u128::from(now_ms.abs_diff(at_ms)) > kept.as_millis())
+    }
+
     /// The current work for the target.
-    fn work(&mut self, id: TargetId, ownership: &Ownership) -> Work {
+    fn work(&mut self, id: TargetId, ownership: &Ownership, is_leaving: bool) -> Work {
         if !ownership.is_member() {
             return Work::Stop;
         }
-        if !self.is_discovered {
-            return Work::End;
+        if let Some(removed_ms) = self.removed_ms {
+            return Work::End { removed_ms, is_leaving };
         }
         if ownership.owns(id) {
             self.lost = None;
@@ -301,8 +339,12 @@ impl Settings {
 /// Sends a loop its order, if it has changed.
 fn send_order(orders: &watch::Sender<Order>, next: Order) {
     orders.send_if_modified(|order| {
-        // A stopping loop keeps its last settings and membership version.
-        let next = if next.work == Work::Scrape { next } else { Order { work: next.work, ..order.clone() } };
+        let next = match next.work {
+            // Shards ignore the final records of an earlier membership version if a new owner has begun.
+            Work::Scrape | Work::End { .. } => next,
+            // A stopping loop keeps its last settings and membership version.
+            Work::HandOver | Work::Stop => Order { work: next.work, ..order.clone() },
+        };
         let is_same = order.is_same(&next);
         *order = next;
         !is_same

@@ -49,7 +49,9 @@ pub(crate) async fn keep(
 ) {
     let mut written = None;
     loop {
-        let members = ownership.borrow_and_update().members();
+        // A scraper that has left continues with the targets that it had before.
+        let members =
+            Some(ownership.borrow_and_update().clone()).filter(|it| !it.is_leaving()).and_then(|it| it.members());
         if let Some((epoch, scrapers)) = members.filter(|(epoch, _)| written != Some(*epoch)) {
             let (disk, path) = (disk.clone(), folder.join(FILE));
             let remembered = Remembered { ring: ring.as_str().to_owned(), epoch, scrapers };

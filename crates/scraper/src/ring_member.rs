@@ -1,8 +1,8 @@
 //! Membership in a ring for other work than scraping, such as evaluating rules.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use model::{RingName, TargetId, TenantId};
@@ -11,8 +11,10 @@ use telemetry::Registry;
 use tokio::sync::watch;
 
 use crate::acting::Acting;
-use crate::membership::{Cluster, Member, Membership, Ownership};
+use crate::membership::{Backlog, Cluster, Member, Membership, Ownership};
 use crate::metrics::Metrics;
+use crate::outbox::Outbox;
+use crate::shipment::Sink;
 
 /// The items of a ring count as the targets of one job.
 const JOB: &str = "items";
@@ -39,6 +41,7 @@ pub struct RingMember {
     /// The membership versions in which items were lost.
     lost: HashMap<TargetId, u64>,
     leaving: Leaving,
+    outbox: Arc<OnceLock<Outbox>>,
 }
 
 /// Ends a membership.
@@ -72,6 +75,17 @@ pub struct Assignment {
 impl RingMember {
     /// Joins a ring.
     pub fn join(config: RingMemberConfig, cluster: Arc<dyn Cluster>, clock: Clock, tasks: &Tasks) -> Self {
+        Self::join_watching(config, cluster, clock, tasks, watch::Sender::default())
+    }
+
+    /// Joins a ring, and sends to `backlog` what is known of the backlogs of all processes.
+    pub fn join_watching(
+        config: RingMemberConfig,
+        cluster: Arc<dyn Cluster>,
+        clock: Clock,
+        tasks: &Tasks,
+        backlog: watch::Sender<Backlog>,
+    ) -> Self {
         // The metrics of a membership are those of scrapers.
         let metrics = Metrics::register(&Registry::new());
         let (owned, acting) = (Arc::new(AtomicU32::new(0)), Arc::new(Acting::default()));
@@ -83,15 +97,22 @@ impl RingMember {
             address,
             tenant: TenantId::default(),
             is_behind_gateway: false,
-            keeps_targets: true,
+            outbox: Arc::default(),
+            backlog,
         };
+        let outbox = member.outbox.clone();
         let (running, ownership) =
             Membership::new(cluster, member, clock.clone(), metrics, owned.clone(), acting.clone(), None);
         let (membership, work) = (tasks.child(), tasks.child());
         let (stop, loops) = (membership.clone(), work.clone());
         membership.spawn("ring-membership", running.run(async move { stop.stopped().await }, loops));
         let leaving = Leaving { membership, work, clock };
-        Self { ownership, owned, acting, lost: HashMap::new(), leaving }
+        Self { ownership, owned, acting, lost: HashMap::new(), leaving, outbox }
+    }
+
+    /// Reports to meta while a sink has a backlog, so that rules wait for it. A member has one sink: later calls have no effect.
+    pub fn report_backlog_of(&self, sink: Arc<dyn Sink>) {
+        self.outbox.get_or_init(|| Outbox::new(sink, self.leaving.clock.clone(), None));
     }
 
     /// The tasks that work on items. The member keeps its lease until they have ended.

@@ -1,8 +1,11 @@
 //! The periodic task of one target.
 
+mod ending;
+
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_state::FEATURE_LEVEL;
 use distributor::PushedSeries;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -22,6 +25,7 @@ use crate::journal::Journal;
 use crate::metrics::Metrics;
 use crate::outbox::Outbox;
 use crate::page::{Counts, Page, PageError, Pages, PartRow, Report, Stamp, Tools};
+use crate::pool::Pools;
 use crate::schedule::Schedule;
 use crate::shipment::{Header, PartOrder, Shipment, Shipped};
 use crate::status::{Health, SharedStatus};
@@ -34,12 +38,11 @@ const HANDOVER_GRACE: Duration = Duration::from_secs(2);
 /// State shared by scrape loops.
 pub(crate) struct Shared {
     pub(crate) ring: RingName,
-    /// The feature level of this scraper's records; 0: that of the cluster.
-    pub(crate) record_level: u32,
     /// The tenant of targets that name none.
     pub(crate) tenant: TenantId,
     pub(crate) user_agent: HeaderValue,
     pub(crate) outbox: Outbox,
+    pub(crate) pools: Pools,
     pub(crate) clock: Clock,
     pub(crate) cpu: CpuPool,
     pub(crate) metrics: Metrics,
@@ -78,8 +81,9 @@ pub(crate) enum Work {
     Scrape,
     /// Another scraper owns it, but may not scrape it yet: continue.
     HandOver,
-    /// It was removed from discovery: stop, and write staleness markers.
-    End,
+    /// It was removed from discovery at this time, in ms: stop, and write staleness markers. If the scraper is leaving, it does not
+    /// wait for a successor.
+    End { removed_ms: i64, is_leaving: bool },
     /// Stop.
     Stop,
 }
@@ -139,37 +143,41 @@ impl ScrapeLoop {
     pub(crate) async fn run(mut self) {
         let clock = self.shared.clock.clone();
         let mut last_tick = clock.wall_ms() - 1;
-        let mut was_shared = false;
+        let (mut was_shared, mut has_ended) = (false, false);
         loop {
             let order = self.orders.borrow_and_update().clone();
             if std::mem::replace(&mut was_shared, order.is_shared) || order.is_shared {
                 self.shared_until = Some(clock.now() + HANDOVER_GRACE);
             }
             let schedule = Schedule::new(order.settings.target.id, order.settings.target.interval);
-            let (tick, skipped) = schedule.next(last_tick, clock.wall_ms());
-            let wait = Duration::from_millis((tick - clock.wall_ms()).max(0).unsigned_abs());
-            let is_over = match order.work {
-                Work::Scrape | Work::HandOver => false,
-                Work::End => self.pages.part_count() == 0,
-                Work::Stop => true,
-            };
-            if is_over {
-                if !self.finish().await {
-                    return;
+            let has_new_order = match order.work {
+                Work::Scrape | Work::HandOver => {
+                    has_ended = false;
+                    let (tick, skipped) = schedule.next(last_tick, clock.wall_ms());
+                    if self.wait_until(tick).await {
+                        self.shared.metrics.missed_scrapes.inc_by(skipped);
+                        last_tick = tick;
+                        self.scrape(&order, schedule, tick).await;
+                    }
+                    continue;
                 }
-                // Ticks in the meantime were not for this loop.
-                last_tick = last_tick.max(clock.wall_ms() - 1);
-                continue;
+                Work::End { removed_ms, is_leaving } if !has_ended => {
+                    let tick = schedule.at_or_after(removed_ms.max(last_tick + 1));
+                    has_ended = self.end(&order, schedule, tick, is_leaving).await;
+                    // The tick of the markers stays the same if only the order has changed.
+                    let is_back = !matches!(self.orders.borrow().work, Work::End { .. });
+                    if !is_back {
+                        continue;
+                    }
+                    true
+                }
+                Work::End { .. } | Work::Stop => self.finish().await,
+            };
+            if !has_new_order {
+                return;
             }
-            if !self.wait(wait).await {
-                continue;
-            }
-            self.shared.metrics.missed_scrapes.inc_by(skipped);
-            last_tick = tick;
-            match order.work {
-                Work::End => self.end(&order, schedule, tick),
-                _ => self.scrape(&order, schedule, tick).await,
-            }
+            // Ticks in the meantime were not for this loop.
+            last_tick = last_tick.max(clock.wall_ms() - 1);
         }
     }
 
@@ -186,9 +194,10 @@ impl ScrapeLoop {
         }
     }
 
-    /// Waits, and handles responses meanwhile. Returns false if a new order arrives.
-    async fn wait(&mut self, duration: Duration) -> bool {
+    /// Waits until a time in ms, and handles responses meanwhile. Returns false if a new order arrives.
+    async fn wait_until(&mut self, time_ms: i64) -> bool {
         let clock = self.shared.clock.clone();
+        let duration = Duration::from_millis((time_ms - clock.wall_ms()).max(0).unsigned_abs());
         let mut time = std::pin::pin!(clock.sleep(duration));
         loop {
             tokio::select! {
@@ -220,6 +229,7 @@ impl ScrapeLoop {
         });
         let Outcomes { pages, rows, separate, counts, error, duration } = outcomes.await;
         self.pages = pages;
+        self.shared.count_page(&self.pages, &rows, &separate, error.is_some());
         self.report(&counts, error.as_ref(), wall_ms, duration);
         if !separate.is_empty() {
             self.push(&order.settings.target.tenant, separate);
@@ -253,20 +263,10 @@ impl ScrapeLoop {
         }
     }
 
-    /// Writes staleness markers for a target that was removed from discovery, at the time of its next planned scrape.
-    fn end(&mut self, order: &Order, schedule: Schedule, tick_ms: i64) {
-        let timestamp_ms = tick_ms.max(self.newest_ms.map_or(tick_ms, |newest| newest + 1));
-        let stamp = Stamp { tick_ms, timestamp_ms, wall_ms: self.shared.clock.wall_ms() };
-        let header = self.header(order, schedule, stamp);
-        self.send(stamp, Shipment::final_records(&header, self.pages.part_count()), PartOrder::Together);
-        // If it is discovered again, its series start from scratch.
-        self.pages = Pages::default();
-    }
-
     fn header(&self, order: &Order, schedule: Schedule, stamp: Stamp) -> Header {
         Header {
             ring: self.shared.ring.clone(),
-            feature_level: self.shared.record_level,
+            feature_level: FEATURE_LEVEL,
             tenant: order.settings.target.tenant.clone(),
             target: order.settings.target.id,
             owner_epoch: order.owner_epoch,
@@ -383,9 +383,12 @@ impl Shared {
             }
         };
         self.tools.lock().push(tools);
-        self.metrics.count_page(if error.is_some() { "failed" } else { pages.last_read_method() });
+        Outcomes { pages, rows, separate, counts, error, duration }
+    }
+
+    fn count_page(&self, pages: &Pages, rows: &[PartRow], separate: &[PushedSeries], has_failed: bool) {
+        self.metrics.count_page(if has_failed { "failed" } else { pages.last_read_method() });
         let in_rows: u64 = rows.iter().map(|row| u64::from(row.samples)).sum();
         self.metrics.samples.inc_by(in_rows + separate.iter().map(|series| series.samples.len() as u64).sum::<u64>());
-        Outcomes { pages, rows, separate, counts, error, duration }
     }
 }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
-use cluster_state::FEATURE_LEVEL;
 use discovery::Discovered;
 use http::HeaderValue;
 use http_client::{HttpClient, HttpClientConfig, HttpError};
@@ -24,7 +23,7 @@ use crate::journal::Journal;
 use crate::membership::{Cluster, Member, Membership, Ownership};
 use crate::metrics::Metrics;
 use crate::outbox::Outbox;
-use crate::pool::{Pool, PoolContext};
+use crate::pool::{Pool, PoolContext, Pools};
 use crate::remembered;
 use crate::scrape_loop::Shared;
 use crate::shipment::Sink;
@@ -49,7 +48,7 @@ pub struct Config {
     pub version: String,
     /// The file for the log of acknowledged scrapes, for cluster tests.
     pub journal: Option<PathBuf>,
-    /// Where scrapes are kept while the cluster does not accept them; `None`: in memory. Only for scrapers behind a gateway.
+    /// Where scrapes are kept while the cluster does not accept them; `None`: in memory.
     pub disk_buffer: Option<DiskBufferConfig>,
 }
 
@@ -111,11 +110,13 @@ impl Scraper {
             address,
             tenant: tenant.clone(),
             is_behind_gateway,
-            keeps_targets: is_behind_gateway,
+            outbox: Arc::default(),
+            backlog: watch::Sender::default(),
         };
+        let reported = member.outbox.clone();
         let last = disk_buffer.as_ref().map(|config| remembered::load(&*config.disk, &config.folder, &ring));
         let last = last.transpose()?.flatten();
-        let (membership, ownership) =
+        let (mut membership, ownership) =
             Membership::new(cluster, member, clock.clone(), metrics.clone(), owned.clone(), acting.clone(), last);
         let disk = disk_buffer.map(|config| {
             let keeping = remembered::keep(
@@ -129,17 +130,20 @@ impl Scraper {
             DiskBuffer::open(config, sink.clone(), clock.clone(), cpu.clone(), metrics.clone())
         });
         let (disk, buffering) = (disk.transpose()?, tasks.child());
+        if disk.as_ref().is_some_and(|disk| disk.is_in_use()) {
+            // The process before this one has ended during an outage, which probably goes on.
+            membership.resume_at_once();
+        }
         if let Some(disk) = &disk {
             buffering.spawn("scraper-disk-buffer", disk.clone().run(buffering.clone()));
         }
         let user_agent = HeaderValue::try_from(format!("Ringwood/{version}"));
         let shared = Shared {
             ring,
-            // The level of other scrapers is at least that of the cluster.
-            record_level: if is_behind_gateway { FEATURE_LEVEL } else { 0 },
             tenant,
             user_agent: user_agent.unwrap_or(HeaderValue::from_static("Ringwood")),
-            outbox: Outbox::new(sink, clock.clone(), disk),
+            outbox: reported.get_or_init(|| Outbox::new(sink, clock.clone(), disk)).clone(),
+            pools: Pools::default(),
             clock,
             cpu,
             metrics,
@@ -226,6 +230,12 @@ impl Scraper {
         self.pools.lock().values().map(|pool| pool.targets()).collect()
     }
 
+    /// The number of current and former targets in all pools.
+    #[cfg(test)]
+    pub(crate) fn remembered_targets(&self) -> usize {
+        self.shared.pools.entry_count()
+    }
+
     /// The settings of a job.
     pub fn job(&self, name: &str) -> Option<Arc<Job>> {
         self.pools.lock().get(name).map(|pool| pool.job())
@@ -236,13 +246,29 @@ impl Scraper {
     ///
     /// No staleness markers are written. The distributor is drained afterwards.
     pub async fn drain(&self, limit: Duration) {
+        if !self.drain_unless_away(limit).await {
+            self.stop().await;
+        }
+    }
+
+    /// Like [`Self::drain`]. But if the cluster is away and there is a disk buffer, this returns false, and the scraper goes on until
+    /// [`Self::stop`]: no other one takes its targets while the rest of the process shuts down.
+    pub async fn drain_unless_away(&self, limit: Duration) -> bool {
         self.membership.stop();
-        let has_left = self.shared.clock.timeout(limit, self.membership.wait()).await.is_some();
-        if !has_left {
+        if self.shared.clock.timeout(limit, self.membership.wait()).await.is_some() {
+            self.shared.outbox.drain(limit).await;
+        } else if self.shared.outbox.is_on_disk() {
+            return false;
+        } else {
             tracing::warn!(?limit, "scraper stops before all targets were taken over and all scrapes acknowledged");
         }
-        // If the cluster is not reachable, the next process delivers what is kept on disk.
-        self.shared.outbox.drain(if has_left { limit } else { Duration::ZERO }).await;
+        self.stop().await;
+        true
+    }
+
+    /// Stops at once. The next process delivers what is kept on disk.
+    pub async fn stop(&self) {
+        self.shared.outbox.drain(Duration::ZERO).await;
         for tasks in [&self.loops, &self.membership, &self.tasks, &self.buffering] {
             tasks.stop();
             tasks.wait().await;

@@ -5,18 +5,19 @@ mod stored;
 mod tree;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use distributor::{Delivery, Distributor, Dropped, Outgoing, PushedSeries};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use model::{LayoutHash, RingName, TargetId, TenantId};
+use model::{Labels, LayoutHash, RingName, TargetId, TenantId};
 use proto::entry::{self, Outcome, Record, RecordAnswer, ScrapeKind, record};
 
 pub(crate) use stored::{StoredRecord, layout_of};
 pub(crate) use tree::ReportedParts;
 
-use crate::page::{Exchange, LayoutState, PartRow, Reply, Stamp};
+use crate::page::{Definition, Exchange, LayoutState, PartRow, Reply, Stamp};
 
 /// How often a record is resent with data that its shard lacked: the layout, the reference, each once more.
 const REPAIRS: u32 = 4;
@@ -31,6 +32,11 @@ pub trait Sink: Send + Sync + 'static {
 
     /// Whether the shards are known. Before that, records are dropped.
     fn is_ready(&self) -> bool;
+
+    /// How long the oldest record has waited for its answer. Zero for a sink that answers at once.
+    fn longest_wait(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 impl Sink for Distributor {
@@ -44,6 +50,10 @@ impl Sink for Distributor {
 
     fn is_ready(&self) -> bool {
         Distributor::is_ready(self)
+    }
+
+    fn longest_wait(&self) -> Duration {
+        Distributor::longest_wait(self)
     }
 }
 
@@ -109,13 +119,16 @@ impl Shipment {
         Self { header: header.clone(), part, parts, outgoing, exchange: Some(Exchange::new(row)) }
     }
 
-    /// The records that end the series of all parts of a target that was removed from discovery.
-    pub(crate) fn final_records(header: &Header, parts: u32) -> Vec<Self> {
-        let shipment = |part| {
-            let scrape = entry::Scrape { kind: ScrapeKind::Final.into(), ..scrape(header, part, parts) };
+    /// The records that end the series of all parts of a target, except for those that another target continues.
+    pub(crate) fn final_records(header: &Header, parts: u32, continued: &[Labels]) -> Vec<Self> {
+        let mut of_parts = vec![Vec::new(); parts as usize];
+        continued.iter().for_each(|labels| of_parts[ring::part_of(labels, parts) as usize].push(labels));
+        let shipment = |(part, continued): (u32, Vec<&Labels>)| {
+            let definition = (!continued.is_empty()).then(|| Definition::new(&continued, &[]).message);
+            let scrape = entry::Scrape { kind: ScrapeKind::Final.into(), definition, ..scrape(header, part, parts) };
             Self { header: header.clone(), part, parts, outgoing: outgoing(header, scrape, 0), exchange: None }
         };
-        (0..parts).map(shipment).collect()
+        (0..).zip(of_parts).map(shipment).collect()
     }
 
     /// The record, and the reply of a shard that says nothing about it.

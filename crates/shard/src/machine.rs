@@ -100,12 +100,12 @@ impl ShardMachine {
             }
             Some(Body::Samples(samples)) => {
                 let (slots, out_of_order_ms) = (record::decode_slots(record)?, samples.out_of_order_window_ms);
-                let options = PushOptions { refuse_new_series, slots, out_of_order_ms };
+                let options = PushOptions { refuse_new_series, slots, out_of_order_ms, feature_level };
                 self.head.append_pushed(&tenant, record::decode_samples(samples)?.iter(), &options)
             }
             Some(Body::Claim(claim)) => {
                 let target = record::decode_target(&claim.target_id, &record.ring)?;
-                match self.head.claim(&tenant, record::decode_slots(record)?, target, claim) {
+                match self.head.claim(&tenant, record::decode_slots(record)?, target, claim, feature_level) {
                     Some(terms) => return Ok(entry::RecordAnswer { terms, ..entry::RecordAnswer::default() }),
                     None => RecordResult::of(Outcome::Moved),
                 }
@@ -134,6 +134,14 @@ impl ShardMachine {
                 Ok(changed) => changed,
                 Err(why) => return vec![answer_to_proto(RecordResult::malformed(why))],
             },
+            Command::ForgetResizes(forget) => {
+                let tenants = forget.tenants.iter().map(|name| tenant_of(name));
+                match tenants.collect::<Result<Vec<_>, _>>() {
+                    Ok(tenants) => self.head.forget_resizes(forget.over, &tenants),
+                    Err(why) => return vec![answer_to_proto(RecordResult::malformed(why))],
+                }
+                true
+            }
             Command::Cut(cut) => self.head.cut(cut.cut, cut.end_ms),
             Command::Shipped(shipped) => self.head.shipped(shipped),
             Command::Limits(limits) => {

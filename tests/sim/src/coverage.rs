@@ -58,6 +58,10 @@ pub enum Event {
     RingCut,
     /// A gateway was killed.
     GatewayKilled,
+    /// A target got another address.
+    TargetMoved,
+    /// A job got another name.
+    JobRenamed,
     /// A ruler was killed.
     RulerKilled,
     /// A rule group was renamed.

@@ -81,7 +81,13 @@ impl Bug {
             "refuse before the bootstrap" => {
                 Plan { machines: 4, sync_latency: Duration::from_millis(200), ..plan(seed, 1, []) }
             }
-            _ => Plan { has_remote_ring: false, has_rulers: false, has_batch_jobs: false, ..Plan::from_seed(seed) },
+            _ => Plan {
+                has_remote_ring: false,
+                has_direct_ring: false,
+                has_rulers: false,
+                has_batch_jobs: false,
+                ..Plan::from_seed(seed)
+            },
         }
     }
 }
@@ -110,6 +116,7 @@ fn plan(seed: u64, lasts_seconds: u64, faults: impl IntoIterator<Item = Planned>
         step_latency: Duration::from_millis(2),
         local_retention: Duration::ZERO,
         has_remote_ring: false,
+        has_direct_ring: false,
         has_rulers: false,
         has_batch_jobs: false,
         faults: faults.into_iter().collect(),

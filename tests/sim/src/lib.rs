@@ -8,6 +8,7 @@ mod bugs;
 mod campaign;
 mod cluster;
 mod coverage;
+mod direct_ring;
 mod directed;
 mod disk;
 mod invariants;

@@ -90,6 +90,9 @@ pub struct Plan {
     /// Whether a ring in another network scrapes, too.
     #[serde(default)]
     pub has_remote_ring: bool,
+    /// Whether a ring in the cluster's network scrapes targets that move.
+    #[serde(default)]
+    pub has_direct_ring: bool,
     /// Whether rulers evaluate rules.
     #[serde(default)]
     pub has_rulers: bool,
@@ -175,8 +178,8 @@ impl Plan {
         let step_latency = Duration::from_micros([100, 2_000, 20_000, 200_000][rng.below(4) as usize]);
         let has_remote_ring = rng.below(4) == 0;
         let has_rulers = rng.below(6) == 0;
-        // Shards refuse scrapes and results that are older than their local retention.
-        let local_retention = if has_remote_ring || has_rulers { Duration::from_secs(3600) } else { local_retention };
+        let has_direct_ring = rng.below(4) == 0;
+        let local_retention = if has_rulers { Duration::from_secs(3600) } else { local_retention };
         Self {
             seed,
             machines,
@@ -186,6 +189,7 @@ impl Plan {
             step_latency,
             local_retention,
             has_remote_ring,
+            has_direct_ring,
             has_rulers,
             has_batch_jobs: seed.is_multiple_of(7),
             faults,

@@ -171,10 +171,8 @@ impl World {
             rng: self.rng.fork(),
         };
         let client = Client::start(config, &tasks);
-        let defaults = distributor::Config::default();
-        let backlog_after = if place.gateway.is_some() { Duration::MAX } else { defaults.backlog_after };
         let distributor = Distributor::new(
-            distributor::Config { backlog_after, ..defaults },
+            distributor::Config::default(),
             nodes,
             Arc::new(client.clone()),
             self.clock.clone(),
@@ -210,6 +208,11 @@ impl World {
 }
 
 impl ScraperNode {
+    /// Replaces the job.
+    pub fn apply(&self, job: Job, groups: watch::Receiver<Discovered>) {
+        self.scraper.apply(vec![(job, groups)]).unwrap();
+    }
+
     /// Kills the process.
     pub async fn kill(self) {
         self.tasks.stop();

@@ -15,6 +15,7 @@ use tokio::runtime::{Builder, RngSeed};
 
 use crate::batch_jobs::BatchJobs;
 use crate::cluster::Cluster;
+use crate::direct_ring::DirectRing;
 use crate::invariants::Watcher;
 use crate::nemesis::Nemesis;
 use crate::oracle::{Fate, SERIES};
@@ -145,8 +146,9 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     let tenants = rulers::TENANTS.into_iter().filter(|_| plan.has_rulers);
     let rulers = join_all(tenants.map(|tenant| Rulers::run_until(shared, tenant, until)));
     let jobs = OptionFuture::from(plan.has_batch_jobs.then(|| BatchJobs::run_until(shared, until)));
-    let ((), (), remote, rulers, jobs) =
-        futures::join!(writing.run_until(until), nemesis.run(&plan), remote, rulers, jobs);
+    let direct = OptionFuture::from(plan.has_direct_ring.then(|| DirectRing::run_until(shared, until)));
+    let ((), (), remote, direct, rulers, jobs) =
+        futures::join!(writing.run_until(until), nemesis.run(&plan), remote, direct, rulers, jobs);
     shared.trace.note("all faults are over");
     join_all((0..plan.machines).map(|machine| cluster.heal(machine))).await;
     if !shared.is_over() {
@@ -156,6 +158,9 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     OptionFuture::from(jobs.map(BatchJobs::finish)).await;
     if let Some(remote) = remote {
         remote.finish().await;
+    }
+    if let Some(direct) = direct {
+        direct.finish().await;
     }
     if !shared.is_over() {
         writing.run_until(shared.clock.now() + FINAL_WRITES).await;

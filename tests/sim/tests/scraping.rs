@@ -10,7 +10,7 @@ use std::time::Duration;
 use cluster_state::ClusterParams;
 use discovery::{Discovered, TargetGroup};
 use futures::TryStreamExt;
-use model::{Labels, Matcher, RingName, TimeRange};
+use model::{Labels, Matcher, RingName, TenantId, TimeRange};
 use scraper::Job;
 use serde_json::Value;
 use series::{Budget, Consistency, Hints, Samples, Select};
@@ -189,6 +189,110 @@ async fn an_outage_of_half_an_hour_between_two_networks_loses_no_scrape() {
         scraper.drain().await;
     }
     gateway.kill().await;
+    for ingester in ingesters {
+        ingester.kill().await;
+    }
+    outsider.stop().await;
+}
+
+fn targets(addresses: impl Iterator<Item = String>, labels: Labels) -> Discovered {
+    let addresses: Vec<String> = addresses.collect();
+    let group = TargetGroup::new("test", addresses.iter().map(String::as_str), labels);
+    Discovered { groups: [Arc::new(group)].into(), is_complete: true }
+}
+
+#[tokio::test(start_paused = true)]
+async fn ten_minutes_without_ingesters_lose_no_scrape() {
+    // The windows of the outage are cut, shipped and dropped while their scrapes arrive.
+    let params = ClusterParams { shards: 3, replication: 3, block_window_ms: 60_000 };
+    let clock = virtual_clock(START_MS);
+    let world = World::new(&["a", "b", "c"], params, clock.clone());
+    let ingesters = world.start_all().await;
+    let folder = tempfile::tempdir().unwrap();
+    let (_found, discovered) = watch::channel(targets((0..6).map(|at| format!("target-{at}:80")), Labels::empty()));
+    let job = Job { interval: INTERVAL, timeout: INTERVAL, ..Job::new("job") };
+    let start = |name: &str| world.start_scraper(name, job.clone(), discovered.clone(), folder.path().join(name));
+    let scrapers = [start("one"), start("two")];
+    clock.sleep(Duration::from_secs(100)).await;
+    for ingester in ingesters {
+        ingester.kill().await;
+    }
+    clock.sleep(Duration::from_secs(600)).await;
+    let ingesters = world.start_all().await;
+    clock.sleep(Duration::from_secs(60)).await;
+
+    let outsider = world.outsider();
+    outsider.client.reached(1).await;
+    let readable = read(&outsider, "asked_ms").await;
+    assert_honest(&readable);
+    assert_eq!((readable.len(), longest_gap(&readable)), (6, INTERVAL));
+    assert!(readable.values().all(|samples| samples.len() >= 150), "{readable:?}");
+    // Three shards, each with a block for each of 13 windows at most, and a few for the backlog.
+    let blocks = outsider.client.state().blocks.len();
+    assert!((3..=3 * 16).contains(&blocks), "{blocks}");
+    for scraper in scrapers {
+        scraper.drain().await;
+    }
+    for ingester in ingesters {
+        ingester.kill().await;
+    }
+    outsider.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn targets_that_are_removed_while_their_owner_is_dead_get_staleness_markers() {
+    let params = ClusterParams { shards: 3, replication: 3, block_window_ms: 7_200_000 };
+    let clock = virtual_clock(START_MS);
+    let world = World::new(&["a", "b", "c"], params, clock.clone());
+    let ingesters = world.start_all().await;
+    let folder = tempfile::tempdir().unwrap();
+    let (found, discovered) =
+        watch::channel(targets((0..TARGETS).map(|at| format!("target-{at}:80")), Labels::empty()));
+    let job = Job { interval: INTERVAL, timeout: INTERVAL, ..Job::new("job") };
+    let start = |name: &str| world.start_scraper(name, job.clone(), discovered.clone(), folder.path().join(name));
+    let (one, two) = (start("one"), start("two"));
+    clock.sleep(Duration::from_secs(21)).await;
+    one.kill().await;
+    found.send_replace(targets(std::iter::empty(), Labels::empty()));
+    clock.sleep(3 * INTERVAL).await;
+
+    let outsider = world.outsider();
+    outsider.client.reached(1).await;
+    let up = read(&outsider, "up").await;
+    let has_ended =
+        |samples: &&BTreeMap<i64, f64>| samples.values().last().is_some_and(|value| model::is_stale(*value));
+    assert_eq!(up.values().filter(has_ended).count(), TARGETS as usize);
+    assert!(longest_gap(&up) <= 2 * INTERVAL, "the markers have the time of the first tick after the takeover");
+    two.drain().await;
+    for ingester in ingesters {
+        ingester.kill().await;
+    }
+    outsider.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_shard_map_forgets_tenants_that_have_gone_and_takes_them_back() {
+    let params = ClusterParams { shards: 3, replication: 3, block_window_ms: 20_000 };
+    let clock = virtual_clock(START_MS);
+    let world = World::new(&["a", "b", "c"], params, clock.clone());
+    let ingesters = world.start_all().await;
+    let (folder, outsider) = (tempfile::tempdir().unwrap(), world.outsider());
+    let of_tenant =
+        |tenant: &str| targets(["target:80".to_owned()].into_iter(), Labels::from_pairs([("__tenant_id__", tenant)]));
+    let (found, discovered) = watch::channel(of_tenant("team-0"));
+    let job = Job { interval: INTERVAL, timeout: INTERVAL, ..Job::new("job") };
+    let scraper = world.start_scraper("one", job, discovered, folder.path().join("one"));
+    let listed = || outsider.client.state().shard_map.as_ref().unwrap().tenants.clone();
+    for number in (0..12).chain([0]) {
+        let (tenant, began_ms) = (TenantId::new(&format!("team-{number}")).unwrap(), clock.wall_ms());
+        found.send_replace(of_tenant(tenant.as_str()));
+        clock.sleep(Duration::from_secs(20)).await;
+        assert!(listed().contains_key(&tenant) && listed().len() <= 5, "{:?}", listed());
+        let read = outsider.read_tenant(&tenant, Matcher::equal("__name__", "up"), TimeRange::ALL, Consistency::Strong);
+        let recent = read.await.unwrap()[0].1.iter().filter(|(time, _)| *time >= began_ms).count();
+        assert!(recent >= 3, "{tenant} has {recent} samples");
+    }
+    scraper.drain().await;
     for ingester in ingesters {
         ingester.kill().await;
     }

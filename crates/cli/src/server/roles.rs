@@ -232,9 +232,7 @@ pub(super) fn distributor(process: &Process, client: &Client) -> Option<Arc<Dist
         return None;
     }
     let (flags, clock, registry, tasks) = (&process.flags, &process.clock, &process.registry, &process.tasks);
-    let defaults = distributor::Config::default();
-    let backlog_after = if flags.cluster_gateway.is_some() { Duration::MAX } else { defaults.backlog_after };
-    let config = distributor::Config { buffer: flags.scrape_buffer, backlog_after, ..defaults };
+    let config = distributor::Config { buffer: flags.scrape_buffer, ..distributor::Config::default() };
     let routes = Arc::new(client.clone());
     let distributor =
         Distributor::new(config, process.nodes.clone(), routes, clock.clone(), process.rng.fork(), registry, tasks);

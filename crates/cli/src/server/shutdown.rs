@@ -89,9 +89,8 @@ impl Running {
             }
         };
         let scraper = async {
-            if let Some(scraper) = self.settings.scraper() {
-                scraper.drain(limit).await;
-            }
+            let scraper = self.settings.scraper()?;
+            (!scraper.drain_unless_away(limit).await).then_some(scraper)
         };
         let receiver = async {
             if let Some(pushgateway) = &self.pushgateway {
@@ -103,9 +102,12 @@ impl Running {
                 remote.sender.drain(limit).await;
             }
         };
-        tokio::join!(ruler, scraper, receiver, sender);
+        let ((), still_scraping, (), ()) = tokio::join!(ruler, scraper, receiver, sender);
         if let Some(distributor) = &self.distributor {
             distributor.drain(limit).await;
+        }
+        if let Some(scraper) = still_scraping {
+            scraper.stop().await;
         }
         if let Some(ingester) = &self.ingester {
             ingester.drain(limit).await;

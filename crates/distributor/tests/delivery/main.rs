@@ -192,7 +192,7 @@ async fn a_full_buffer_drops_the_oldest_and_counts_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn recent_records_are_sent_before_the_backlog() {
+async fn a_backlog_is_sent_in_order_before_recent_records() {
     let size = prost::Message::encoded_len(&outgoing(0, 1000).record) as u64;
     let config = Config { batch: ByteSize(2 * size), ..Config::default() };
     let faults = Faults { slowest: Duration::from_millis(20), ..Faults::default() };
@@ -200,17 +200,16 @@ async fn recent_records_are_sent_before_the_backlog() {
     test.world.lock().frozen = true;
     let old = test.distributor.append((1000..1020).map(|tick| outgoing(0, tick)).collect());
     tokio::time::sleep(Duration::from_secs(30)).await;
+    assert_eq!(test.distributor.longest_wait().as_secs(), 30);
     test.world.lock().frozen = false;
     let new = test.distributor.append((2000..2004).map(|tick| outgoing(0, tick)).collect());
     new.await;
-    let order = test.world.lock().order.clone();
-    // The batches that were in flight, or taken from the backlog, before the recent records were appended.
-    assert!(order.len() <= 12, "{order:?}");
     old.await;
-    let order = test.world.lock().order.clone();
-    let backlog: Vec<_> = order.iter().copied().filter(|tick| (1002..2000).contains(tick)).collect();
-    let newest_first: Vec<_> = (0..9).rev().flat_map(|pair| [1002 + 2 * pair, 1003 + 2 * pair]).collect();
-    assert_eq!(backlog, newest_first);
+    let mut order = test.world.lock().order.clone();
+    // The batch that was in flight was repeated.
+    order.retain(|tick| *tick >= 1002);
+    assert_eq!(order, (1002..1020).chain(2000..2004).collect::<Vec<_>>());
+    assert_eq!(test.distributor.longest_wait(), Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]

@@ -25,7 +25,7 @@ impl StandaloneMut<'_> {
         let repeated =
             |other: &Timed| if sample.same_value(other) { Appended::Known } else { Appended::DuplicateTimestamp };
         let Some(last) = self.get().last().filter(|last| sample.time <= last.time) else {
-            if sample.time < bounds.oldest_in_order.min(bounds.oldest_out_of_order) {
+            if sample.time < bounds.oldest_in_order.min(bounds.oldest_out_of_order).min(bounds.oldest_backlog) {
                 return Appended::TooOld;
             }
             self.push(sample, bounds.window_ms, closed);

@@ -1,5 +1,7 @@
 //! Appends scrapes.
 
+mod end;
+
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
@@ -12,16 +14,20 @@ use crate::head::Rules;
 use crate::members::{Members, NONE};
 use crate::standalone::Timed;
 use crate::starts::Starts;
-use crate::target::{Families, Frame, Layout, Sorted, Target};
+use crate::target::{Families, Frame, GROUP_ROWS, Layout, Sorted, Target};
 use crate::{piece, row};
-use record::{LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, REFUSED_ARE_ASKED_FOR, RecordResult, ScrapeRow};
+use record::{
+    BACKLOGS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, REFUSED_ARE_ASKED_FOR, RecordResult, ScrapeRow,
+};
 
 /// The pause before a layout with refused series is requested again: this long, or this many intervals if that is longer. So a
 /// target whose series are refused costs little.
 const REQUEST_AGAIN_MS: i64 = 60_000;
 const REQUEST_AGAIN_INTERVALS: i64 = 4;
-/// How late a row from another network may be: an outage of two hours, and the time to deliver its scrapes.
-const REMOTE_TICK_WINDOW_MS: i64 = 135 * 60_000;
+/// How much older than the newest row of its target a buffered row may be: an outage of a day, and the time to deliver its scrapes.
+const BUFFERED_TICK_WINDOW_MS: i64 = 25 * 3_600_000;
+/// The same below the feature level [`BACKLOGS`].
+const SHORT_BUFFERED_TICK_WINDOW_MS: i64 = 135 * 60_000;
 
 /// A scrape that is being appended.
 pub(super) struct Scrape<'a, 'r> {
@@ -35,26 +41,6 @@ pub(super) struct Scrape<'a, 'r> {
 }
 
 impl Scrape<'_, '_> {
-    /// Writes staleness markers for all series of a target that was removed from service discovery.
-    pub(super) fn end(&mut self) -> RecordResult {
-        let (row, target) = (self.row, &mut *self.target);
-        if row.owner_epoch < target.owner_epoch {
-            return RecordResult::of(Outcome::Superseded);
-        }
-        if target.ended || target.last_time.is_none_or(|last| row.timestamp_ms <= last) {
-            target.ended = true;
-            return RecordResult::of(Outcome::Duplicate);
-        }
-        target.owner_epoch = row.owner_epoch;
-        target.ended = true;
-        self.close_other_window(row.timestamp_ms);
-        let nothing = Sorted { values: vec![0.0; self.target.columns.len()], ..Sorted::default() };
-        self.target.append(row.timestamp_ms, nothing, |_| true);
-        self.end_timed(BTreeSet::new(), &PartMembers::default());
-        self.encode_due();
-        RecordResult::default()
-    }
-
     /// Appends a row. An `Err` is the result of a record that was not stored.
     pub(super) fn append(&mut self) -> Result<RecordResult, RecordResult> {
         self.check_tick()?;
@@ -101,10 +87,10 @@ impl Scrape<'_, '_> {
 
     /// How much older than the target's newest tick this one may be.
     fn tick_window_ms(&self) -> i64 {
-        if self.row.is_remote {
-            self.rules.tick_window_ms.max(REMOTE_TICK_WINDOW_MS)
-        } else {
-            self.rules.tick_window_ms
+        match self.row {
+            ScrapeRow { is_buffered: false, .. } => self.rules.tick_window_ms,
+            row if row.feature_level >= BACKLOGS => self.rules.tick_window_ms.max(BUFFERED_TICK_WINDOW_MS),
+            _ => self.rules.tick_window_ms.max(SHORT_BUFFERED_TICK_WINDOW_MS),
         }
     }
 
@@ -120,7 +106,8 @@ impl Scrape<'_, '_> {
             return Err(RecordResult::of(Outcome::Superseded));
         }
         let oldest = ticks.newest().map(|newest| newest - self.tick_window_ms());
-        if oldest.is_some_and(|oldest| self.row.tick_ms < oldest) || self.row.timestamp_ms < self.rules.oldest_ms {
+        let oldest_ms = self.rules.oldest_ms.min(self.rules.oldest_backlog_ms);
+        if oldest.is_some_and(|oldest| self.row.tick_ms < oldest) || self.row.timestamp_ms < oldest_ms {
             return Err(RecordResult::of(Outcome::TooOld));
         }
         Ok(())
@@ -241,21 +228,7 @@ impl Scrape<'_, '_> {
         if definition.series.iter().any(overlap) {
             return Err(RecordResult::malformed("a series of a layout has a label that all of them share"));
         }
-        let members = self.target.members.clone();
-        let by_labels = members.by_labels();
-        let index = &self.tenant.index;
-        let find = |labels: &Labels| -> Option<Vec<PairId>> {
-            labels.iter().map(|(name, value)| index.find(name, value)).collect()
-        };
-        let common = find(&definition.common);
-        let found: Vec<Option<u32>> = definition
-            .series
-            .iter()
-            .map(|labels| {
-                let pairs: Vec<PairId> = common.iter().flatten().copied().chain(find(labels)?).collect();
-                common.is_some().then(|| by_labels.find(&pairs)).flatten()
-            })
-            .collect();
+        let found = self.find_members(definition);
         let mut slots = kept;
         let taken: HashSet<u32> = slots.iter().copied().filter(|member| *member != NONE).collect();
         if found.iter().flatten().any(|member| taken.contains(member)) {
@@ -276,6 +249,20 @@ impl Scrape<'_, '_> {
             });
         }
         Ok(slots)
+    }
+
+    /// The member for each series of a definition, if the target has one.
+    fn find_members(&self, definition: &LayoutDefinition) -> Vec<Option<u32>> {
+        let (by_labels, index) = (self.target.members.by_labels(), &self.tenant.index);
+        let find = |labels: &Labels| -> Option<Vec<PairId>> {
+            labels.iter().map(|(name, value)| index.find(name, value)).collect()
+        };
+        let common = find(&definition.common);
+        let member = |labels: &Labels| {
+            let pairs: Vec<PairId> = common.as_ref()?.iter().copied().chain(find(labels)?).collect();
+            by_labels.find(&pairs)
+        };
+        definition.series.iter().map(member).collect()
     }
 
     fn store(
@@ -301,7 +288,7 @@ impl Scrape<'_, '_> {
         self.target.append(time, sorted, |member| mine.has(member, index));
         self.tenant.newest = self.tenant.newest.max(Some(time));
         let timed = self.store_timed(timed, answer);
-        self.end_timed(timed, &mine);
+        self.end_timed(timed, |member, index| mine.has(member, index));
         self.encode_due();
     }
 
@@ -417,6 +404,28 @@ impl Scrape<'_, '_> {
             }
         }
         answer.stored += count;
+        if self.row.feature_level >= BACKLOGS && self.target.late.len() >= GROUP_ROWS as usize {
+            self.close_late();
+        }
+    }
+
+    /// Makes a group of the late rows of each window: as frames of their own, they take several times the memory.
+    fn close_late(&mut self) {
+        let window_ms = self.rules.window_ms;
+        while let Some(oldest) = self.target.late.iter().map(|frame| frame.first).min()
+            && let Some(group) = self.target.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)))
+        {
+            self.closed.push(Owned { owner: Owner::Target(self.at), group });
+        }
+    }
+
+    /// The rules for samples with timestamps of their own. They belong to a backlog only if their row does: a target that exposes
+    /// an old timestamp in every scrape must not have it stored again after each drop.
+    fn timed_rules(&self) -> Rules {
+        let of_row = self.row.timestamp_ms.saturating_sub(self.rules.window_ms / 2);
+        let mut rules = *self.rules;
+        rules.oldest_backlog_ms = rules.oldest_backlog_ms.max(of_row);
+        rules
     }
 
     /// The samples of a row with timestamps of their own, by member.
@@ -442,21 +451,21 @@ impl Scrape<'_, '_> {
 
     /// Stores samples with timestamps of their own, and returns their members.
     fn store_timed(&mut self, samples: Vec<(u32, Timed)>, answer: &mut RecordResult) -> BTreeSet<u32> {
-        let mut members = BTreeSet::new();
+        let (mut members, rules) = (BTreeSet::new(), self.timed_rules());
         for (member, sample) in samples {
             members.insert(member);
             let at = self.tenant.timed_place(self.target, member);
-            self.tenant.append_timed(at, sample, self.rules, self.closed).count(answer);
+            self.tenant.append_timed(at, sample, &rules, self.closed).count(answer);
         }
         members
     }
 
     /// Writes staleness markers for members with their own timestamps that are missing, if `track_timestamps_staleness` is set.
-    fn end_timed(&mut self, timed: BTreeSet<u32>, mine: &PartMembers) {
+    fn end_timed(&mut self, timed: BTreeSet<u32>, is_mine: impl Fn(u32, &Index) -> bool) {
         let tracks = self.row.track_timestamps_staleness;
         let was_alive = std::mem::replace(&mut self.target.alive_timed, if tracks { timed } else { BTreeSet::new() });
         let gone = was_alive.difference(&self.target.alive_timed).copied();
-        let gone: Vec<u32> = gone.filter(|member| mine.has(*member, &self.tenant.index)).collect();
+        let gone: Vec<u32> = gone.filter(|member| is_mine(*member, &self.tenant.index)).collect();
         for member in gone {
             let at = self.target.members.timed[&member];
             let standalone = self.tenant.standalone.get(at).expect("a timed member has samples");
@@ -485,8 +494,7 @@ impl Scrape<'_, '_> {
     }
 }
 
-/// The members of a target that belong to one of its parts. Default: all.
-#[derive(Default)]
+/// The members of a target that belong to one of its parts.
 struct PartMembers {
     /// The part, the number of parts, and the members; `None`: there is only one part, or their number has not changed.
     split: Option<(u32, u32, Arc<Members>)>,

@@ -271,7 +271,7 @@ impl World {
                 refuse_new_series: None,
                 feature_level: record::PARTS_ARE_KEPT,
                 slots: ring::TenantSlots::default(),
-                is_remote: false,
+                is_buffered: false,
                 failed_without_lease: false,
                 writer: 0,
             },
@@ -422,7 +422,7 @@ impl World {
                 refuse_new_series: None,
                 feature_level: record::PARTS_ARE_KEPT,
                 slots: ring::TenantSlots::default(),
-                is_remote: false,
+                is_buffered: false,
                 failed_without_lease: false,
                 writer: 0,
             },
@@ -505,8 +505,13 @@ impl World {
     }
 
     pub(crate) fn shipped(&mut self, cut: u64, version: u64, drop_before: i64) {
-        let shipped =
-            proto::entry::Shipped { cut, catalog_version: version, drop_before_ms: drop_before, keep_uncut: true };
+        let shipped = proto::entry::Shipped {
+            cut,
+            catalog_version: version,
+            drop_before_ms: drop_before,
+            keep_uncut: true,
+            drop_around_unshipped: false,
+        };
         assert!(self.head.shipped(&shipped));
         self.shipped = cut;
         self.may_drop_before = self.may_drop_before.max(drop_before);

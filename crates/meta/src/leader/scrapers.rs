@@ -9,7 +9,17 @@ use proto::meta::command::Command;
 use tokio::time::Instant;
 
 use super::stand_ins::known_targets;
-use super::{LEASE, Leader, Lease};
+use super::{LEASE, Leader, LeaderObservations, Lease};
+
+impl LeaderObservations {
+    /// Drops what was observed of scrapers and rings that the state does not have.
+    pub(super) fn drop_former_scrapers(&mut self, state: &ClusterState, now: Instant) {
+        // A scraper with a recent lease may have joined after this version of the state.
+        self.leases.retain(|id, lease| state.scrapers.get(id).is_some() || now.duration_since(lease.at) <= LEASE);
+        self.settled_epochs.retain(|ring, _| state.scrapers.ring(ring).is_some());
+        self.differing_since.retain(|ring, _| state.scrapers.ring(ring).is_some());
+    }
+}
 
 impl Leader {
     /// Records the renewal of a scraper's lease. Returns whether the request has the scraper's targets.
@@ -31,6 +41,13 @@ impl Leader {
 
     pub(crate) fn leases(&self) -> BTreeMap<ScraperId, Lease> {
         self.observed.lock().leases.clone()
+    }
+
+    /// Whether a member of some ring has a backlog, or may have one because it has not reported lately.
+    pub(crate) fn backlog_is_pending(&self, state: &ClusterState) -> bool {
+        let (now, observed) = (self.clock.now(), self.observed.lock());
+        let has_none = |lease: &Lease| !lease.request.has_backlog && now.duration_since(lease.at) <= LEASE;
+        state.scrapers.iter().any(|(id, _)| !observed.leases.get(&id).is_some_and(has_none))
     }
 
     /// The newest membership version of a ring whose targets are all scraped by their new owners: all scrapers had applied it
@@ -71,6 +88,34 @@ impl Leader {
                     tracing::info!(scraper = %id, "the lease of a scraper has expired");
                 }
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use cluster_state::ScraperMember;
+    use stdx::Clock;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn observations_level_off_while_scrapers_and_rings_come_and_go() {
+        let (clock, mut observed, mut state) =
+            (Clock::system(), LeaderObservations::default(), ClusterState::default());
+        for number in 0..100 {
+            let id = ScraperId { ring: RingName::new(&format!("ring-{number}")).unwrap(), name: "a".to_owned() };
+            let request = meta::LeaseRequest::default();
+            Arc::make_mut(&mut state.scrapers).set(id.clone(), Some(ScraperMember::asked_for(&request)));
+            observed.leases.insert(id.clone(), Lease { at: clock.now(), request, known: None });
+            observed.settled_epochs.insert(id.ring.clone(), 1);
+            observed.differing_since.insert(id.ring.clone(), clock.now());
+            clock.sleep(2 * LEASE).await;
+            observed.drop_former_scrapers(&state, clock.now());
+            assert_eq!([observed.leases.len(), observed.settled_epochs.len(), observed.differing_since.len()], [1; 3]);
+            Arc::make_mut(&mut state.scrapers).remove_ring(&id.ring);
         }
     }
 }

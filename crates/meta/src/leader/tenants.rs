@@ -5,7 +5,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, SMALL_TENANTS, wire};
+use cluster_state::{ClusterState, FORGOTTEN_TENANTS, SMALL_TENANTS, wire};
 use futures::future::{BoxFuture, join_all};
 use model::{NodeId, SLOT_COUNT, ShardId, TenantId};
 use proto::meta::command::Command;
@@ -30,17 +30,39 @@ pub struct TenantSizing {
 }
 
 impl Leader {
-    /// Begins to resize a tenant whose slots do not fit its number of series.
+    /// Begins to resize a tenant whose slots do not fit its number of series, or takes a step to forget one without series.
     pub(super) async fn begin_resize(&self, state: &ClusterState) {
         let Some(map) = state.shard_map.as_ref().filter(|_| state.feature_level >= SMALL_TENANTS) else { return };
         if !map.moves.is_empty() || map.resizing.is_some() {
             return;
         }
-        let Some((tenant, count)) = self.tenant_series(map).and_then(|series| self.due_resize(map, series)) else {
-            return;
+        let Some(series) = self.tenant_series(map) else { return };
+        let idle = self.idle_tenant(map, &series).filter(|_| state.feature_level >= FORGOTTEN_TENANTS);
+        let resize = |tenant: TenantId, count: u16| {
+            Command::ResizeTenant(meta::Tenant {
+                name: tenant.as_str().to_owned(),
+                resize: 0,
+                slot_count: count.into(),
+            })
         };
-        let request = meta::Tenant { name: tenant.as_str().to_owned(), resize: 0, slot_count: count.into() };
-        self.try_propose(Command::ResizeTenant(request)).await;
+        let command = match (self.due_resize(map, series), idle) {
+            (Some((tenant, count)), _) => resize(tenant, count),
+            // Tenants that are not in the map have all slots.
+            (None, Some(tenant)) if map.slots_of(tenant.as_str()).count() < SLOT_COUNT => resize(tenant, SLOT_COUNT),
+            (None, Some(tenant)) => Command::ForgetTenant(tenant.as_str().to_owned()),
+            (None, None) => return,
+        };
+        self.try_propose(command).await;
+    }
+
+    /// A tenant in the map that no shard has had for as long as it takes to shrink.
+    fn idle_tenant(&self, map: &ShardMap, series: &BTreeMap<TenantId, u64>) -> Option<TenantId> {
+        let (now, mut observed) = (self.clock.now(), self.observed.lock());
+        let before = std::mem::take(&mut observed.idle_since);
+        let idle = map.tenants.keys().filter(|tenant| !series.contains_key(*tenant));
+        observed.idle_since = idle.map(|tenant| (tenant.clone(), before.get(tenant).copied().unwrap_or(now))).collect();
+        let (tenant, since) = observed.idle_since.iter().min_by_key(|(_, since)| **since)?;
+        (now.duration_since(*since) >= self.delays.tenants.shrink_after).then(|| tenant.clone())
     }
 
     /// The next tenant to resize, and its new number of slots. Tenants that grow come first.

@@ -39,6 +39,7 @@ fn golden() -> meta::State {
         moves: vec![under_way],
         moved: vec![meta::SlotMove { r#move: 5, slot: 0, from: 2, to: 1, since_ms: 1_700_000_000_000 }],
         last_move: 6,
+        forgotten_resize: 0,
         tenants: vec![meta::Tenant { name: "team-a".to_owned(), resize: 3, slot_count: 2 }],
         resizing: Some(meta::Tenant { name: "team-b".to_owned(), resize: 4, slot_count: 1 }),
     };

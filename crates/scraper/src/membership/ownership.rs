@@ -12,7 +12,7 @@ use super::without;
 #[derive(Clone)]
 pub(crate) struct Ownership {
     pub(super) me: Arc<str>,
-    /// `None` if this scraper holds no lease and owns nothing.
+    /// `None` if this scraper owns nothing: it never held a lease, or its clock is wrong.
     pub(super) ring: Option<ScraperRing>,
     /// The last ring that all scrapers have applied.
     pub(super) before: ScraperRing,
@@ -43,7 +43,7 @@ impl Ownership {
         self.ring.as_ref().map_or(0, ScraperRing::epoch)
     }
 
-    /// The membership version, and the scrapers on the ring; `None` without a lease.
+    /// The membership version, and the scrapers on the ring; `None` unless this scraper is a member.
     pub(crate) fn members(&self) -> Option<(u64, Vec<String>)> {
         self.ring.as_ref().map(|ring| (ring.epoch(), ring.members().map(str::to_owned).collect()))
     }
@@ -51,6 +51,11 @@ impl Ownership {
     /// Whether this scraper may scrape.
     pub(crate) fn is_member(&self) -> bool {
         self.ring.is_some()
+    }
+
+    /// Whether this scraper is handing all its targets over.
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.ring.as_ref().is_some_and(|ring| !ring.members().any(|member| member == &*self.me))
     }
 
     /// Whether this scraper keeps its targets without a lease.

@@ -59,6 +59,11 @@ impl Part {
         series.filter(|(_, source)| **source != ABSENT).map(|(labels, _)| labels).collect()
     }
 
+    /// The series of its layout.
+    pub(super) fn series(&self) -> Vec<Labels> {
+        self.handshake.series()
+    }
+
     pub(super) fn reported_parts(&self) -> Option<ReportedParts> {
         self.reported_parts
     }

@@ -216,9 +216,7 @@ async fn an_outage_changes_nothing_that_is_stored() {
         for tick in 0..60 {
             match tick {
                 5 => link.interrupt(),
-                // The first scrapes are kept in memory, and in files after a minute.
-                8 => assert_eq!(scraper.metric("scraper_disk_buffer_bytes"), 0.0),
-                12 => assert!(scraper.metric("scraper_disk_buffer_bytes") > 0.0),
+                6 => assert!(scraper.metric("scraper_disk_buffer_bytes") > 0.0),
                 50 => link.repair(),
                 _ => {}
             }
@@ -247,6 +245,30 @@ async fn an_outage_changes_nothing_that_is_stored() {
         assert!(scraper.metric("scraper_disk_buffer_bytes") > 0.0);
         scraper.tasks.stop();
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn computed_series_go_on_during_an_outage() {
+    let (link, tasks) = (Link::new(), Tasks::new());
+    let sink: Arc<dyn Sink> = link.clone();
+    let mut series = crate::BufferedSeries::new(RingName::default(), TenantId::default(), TargetId(1));
+    let mut outcomes = Vec::new();
+    for tick in 0..60 {
+        match tick {
+            5 => link.interrupt(),
+            50 => link.repair(),
+            _ => {}
+        }
+        let tick_ms = stamp(tick).tick_ms;
+        let at = crate::ComputedTick { tick_ms, timestamp_ms: tick_ms, interval_ms: 15_000, owner_epoch: 1 };
+        let result = vec![(Labels::from_pairs([("__name__", "a")]), model::Value::Float(tick as f64))];
+        series.send(&sink, &tasks, at, result).unwrap();
+        Clock::system().sleep(INTERVAL).await;
+        outcomes.extend(series.take_outcomes());
+    }
+    assert_eq!(outcomes, vec![Ok(crate::Stored::default()); 60]);
+    let expected: Samples = (0..60).map(|tick| (stamp(tick).tick_ms, Some(tick as f64))).collect();
+    assert_eq!(link.shard.read().into_values().collect::<Vec<_>>(), [expected]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,5 +1,7 @@
 //! Tests of scrapers with a real HTTP server, a fake shard and a fake metadata group.
 
+mod successors;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -390,21 +392,21 @@ async fn new_owners_report_failures_after_the_former_owner() {
 }
 
 #[tokio::test]
-async fn nothing_is_scraped_without_a_lease_or_with_a_wrong_clock() {
+async fn targets_are_kept_without_a_lease_but_not_with_a_wrong_clock() {
     let world = World::new("a 1\n").await;
     let node = world.scraper("one", vec![job("j", 50)], vec![world.group()]);
     world.until("it scrapes", || world.newest("a", "j") == Some(1.0)).await;
     world.cluster.behaviour.lock().is_silent = true;
-    world.until("the lease has run out", || owned(&node) == 0).await;
+    world.until("the lease has run out", || node.metric("scraper_lease_held") == 0.0).await;
     let quiet = || async {
         world.clock.sleep(Duration::from_millis(100)).await;
         let before = world.server.asked().len();
         world.clock.sleep(Duration::from_millis(300)).await;
         world.server.asked().len() == before
     };
-    assert!(quiet().await);
+    assert!(!quiet().await && owned(&node) == 1);
     world.cluster.behaviour.lock().is_silent = false;
-    world.until("it is back", || owned(&node) == 1).await;
+    world.until("it is back", || node.metric("scraper_lease_held") == 1.0).await;
     world.cluster.behaviour.lock().skew_ms = 40_000;
     world.until("it gives up", || owned(&node) == 0).await;
     assert!(quiet().await);

@@ -147,7 +147,7 @@ fn append(shard: &mut ShardMachine, scrape: &Scrape) -> RecordAnswer {
         feature_level: 0,
     };
     let batch =
-        entry::Batch { records: vec![record], feature_level: ::record::PARTS_ARE_KEPT, ..entry::Batch::default() };
+        entry::Batch { records: vec![record], feature_level: cluster_state::FEATURE_LEVEL, ..entry::Batch::default() };
     let command = entry::Entry { entry: Some(entry::entry::Entry::Batch(batch)) };
     let answer = shard.apply(1, command.encode_to_vec().into()).unwrap();
     entry::Answer::decode(answer).unwrap().records.remove(0)

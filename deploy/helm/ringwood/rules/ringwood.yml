@@ -98,7 +98,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} holds no scraper lease and scrapes nothing."
+          summary: "{{ $labels.instance }} holds no scraper lease: it has lost meta, or its clock is wrong."
           runbook: docs/runbooks/RingwoodScraperLeaseLost.md
       - alert: RingwoodRingSilent
         expr: max by (ring) (ringwood_ring_scrapers{job="ringwood", ring!=""}) == 0

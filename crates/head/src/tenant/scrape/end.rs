@@ -1,0 +1,41 @@
+//! Ends the series of a target that was removed from service discovery.
+
+use std::collections::BTreeSet;
+
+use record::{CONTINUED_SERIES, LayoutChange, Outcome, RecordResult};
+
+use super::Scrape;
+use crate::target::Sorted;
+
+impl Scrape<'_, '_> {
+    /// Writes staleness markers for all series of the target that no other target continues.
+    pub(in crate::tenant) fn end(&mut self) -> RecordResult {
+        let (row, target) = (self.row, &mut *self.target);
+        if row.owner_epoch < target.owner_epoch {
+            return RecordResult::of(Outcome::Superseded);
+        }
+        if target.ended || target.last_time.is_none_or(|last| row.timestamp_ms <= last) {
+            // Another scraper has noticed the removal later. Its own final record has to write the markers.
+            target.ended |= row.feature_level < CONTINUED_SERIES;
+            return RecordResult::of(Outcome::Duplicate);
+        }
+        target.owner_epoch = row.owner_epoch;
+        target.ended = true;
+        self.close_other_window(row.timestamp_ms);
+        let continued = self.continued_members();
+        let nothing = Sorted { values: vec![0.0; self.target.columns.len()], ..Sorted::default() };
+        self.target.append(row.timestamp_ms, nothing, |member| !continued.contains(&member));
+        self.end_timed(BTreeSet::new(), |member, _| !continued.contains(&member));
+        self.encode_due();
+        RecordResult::default()
+    }
+
+    fn continued_members(&self) -> BTreeSet<u32> {
+        match &self.row.change {
+            LayoutChange::Defined(continued) if self.row.feature_level >= CONTINUED_SERIES => {
+                self.find_members(continued).into_iter().flatten().collect()
+            }
+            _ => BTreeSet::new(),
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! After an outage of storage, rules wait until scrapers and receivers have delivered their backlogs.
+//!
+//! Until then the newest samples are missing: results would be wrong, and `absent()` would fire. Queries first wait for a few
+//! seconds, which is usually enough. Then they fail as during the outage, so that firing alerts are still sent and the evaluations are
+//! made up for later. A backlog without an outage, such as that of a single network, delays no rule.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use scraper::Backlog;
+use stdx::{Clock, Instant};
+use tokio::sync::watch;
+
+use crate::failure::Failure;
+
+/// How long queries wait for the backlog, ...
+const WAIT_LIMIT: Duration = Duration::from_secs(8);
+/// ... and until when they fail afterwards, so that a scraper that is stuck does not stop all rules.
+const LIMIT: Duration = Duration::from_secs(60);
+/// How long missed evaluations wait for the backlog. No alert is late because of that.
+const CATCH_UP_LIMIT: Duration = Duration::from_secs(300);
+/// How long queries wait for a lease that was just lost: if this process was paused, the outage is over before it is noticed.
+const LEASE_LIMIT: Duration = Duration::from_secs(3);
+/// A query that takes this long may have waited for the end of an outage.
+const SLOW: Duration = Duration::from_secs(2);
+
+/// Makes the queries of rules wait for backlogs.
+#[derive(Debug)]
+pub(crate) struct BacklogWait {
+    backlog: watch::Receiver<Backlog>,
+    clock: Clock,
+    /// When storage has returned; `None` if all backlogs were delivered since then.
+    since: Mutex<Option<Instant>>,
+    /// When this process has last lost its lease.
+    lease_lost: Mutex<Option<Instant>>,
+}
+
+impl BacklogWait {
+    /// A wait that has begun, because the process may be starting after an outage.
+    pub(crate) fn new(backlog: watch::Receiver<Backlog>, clock: Clock) -> Self {
+        Self { backlog, since: Mutex::new(Some(clock.now())), lease_lost: Mutex::default(), clock }
+    }
+
+    /// Follows the reports of meta. Calls `lost` when this process loses its lease, which may be the only sign of an outage.
+    pub(crate) async fn follow(&self, lost: impl Fn()) {
+        let mut backlog = self.backlog.clone();
+        while backlog.changed().await.is_ok() {
+            let now = *backlog.borrow_and_update();
+            match now {
+                Backlog::Unknown => {
+                    *self.lease_lost.lock() = Some(self.clock.now());
+                    lost();
+                }
+                Backlog::Returning => self.begin(),
+                Backlog::Pending => {}
+                Backlog::Delivered => *self.since.lock() = None,
+            }
+        }
+    }
+
+    /// Reports that storage has returned.
+    pub(crate) fn begin(&self) {
+        let mut since = self.since.lock();
+        *since = (!self.is_delivered()).then(|| self.clock.now());
+    }
+
+    /// Reports that storage has answered a query that began at this time.
+    pub(crate) fn note_answer(&self, began: Instant) {
+        let (now, mut since) = (self.clock.now(), self.since.lock());
+        if now.duration_since(began) >= SLOW && !self.is_delivered() {
+            // Once the limit is over, expensive rules must not begin another wait.
+            since.get_or_insert(now);
+        }
+    }
+
+    /// Whether queries wait or fail.
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.waited().is_some()
+    }
+
+    /// Runs a query once the backlog is delivered.
+    ///
+    /// # Errors
+    /// A temporary failure if the result may lack samples of the backlog.
+    pub(crate) async fn run<T>(&self, query: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+        let missing = || Failure::temporary("scrapers are delivering the samples that they have kept during an outage");
+        self.wait_for_lease().await;
+        if let Some(waited) = self.waited()
+            && !self.delivered_within(WAIT_LIMIT.saturating_sub(waited)).await
+        {
+            return Err(missing());
+        }
+        let began = self.clock.now();
+        let result = query.await?;
+        self.note_answer(began);
+        let has_lost_lease = self.lease_lost.lock().is_some_and(|lost| lost > began);
+        if has_lost_lease || self.is_waiting() { Err(missing()) } else { Ok(result) }
+    }
+
+    async fn wait_for_lease(&self) {
+        let Some(lost) = *self.lease_lost.lock() else { return };
+        let left = (lost + LEASE_LIMIT).saturating_duration_since(self.clock.now());
+        if left.is_zero() {
+            return;
+        }
+        let mut backlog = self.backlog.clone();
+        let known = async { backlog.wait_for(|backlog| *backlog != Backlog::Unknown).await.map(|known| *known) };
+        if let Some(Ok(Backlog::Returning)) = self.clock.timeout(left, known).await {
+            // The task that follows the reports may run later.
+            self.begin();
+        }
+    }
+
+    /// Waits until missed evaluations can be made up for.
+    pub(crate) async fn before_catch_up(&self) {
+        let since = *self.since.lock();
+        if let Some(since) = since {
+            self.delivered_within(CATCH_UP_LIMIT.saturating_sub(self.clock.now().duration_since(since))).await;
+        }
+    }
+
+    /// How long the wait has lasted; `None` if it is over.
+    fn waited(&self) -> Option<Duration> {
+        let waited = self.clock.now().duration_since((*self.since.lock())?);
+        (waited < LIMIT && !self.is_delivered()).then_some(waited)
+    }
+
+    fn is_delivered(&self) -> bool {
+        *self.backlog.borrow() == Backlog::Delivered
+    }
+
+    async fn delivered_within(&self, limit: Duration) -> bool {
+        let mut backlog = self.backlog.clone();
+        let delivered = async { backlog.wait_for(|backlog| *backlog == Backlog::Delivered).await.is_ok() };
+        self.clock.timeout(limit, delivered).await == Some(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use stdx::Tasks;
+
+    use super::*;
+
+    struct Test {
+        reports: watch::Sender<Backlog>,
+        wait: Arc<BacklogWait>,
+        clock: Clock,
+    }
+
+    impl Test {
+        async fn new() -> Self {
+            let (reports, clock) = (watch::Sender::default(), Clock::system());
+            let wait = Arc::new(BacklogWait::new(reports.subscribe(), clock.clone()));
+            let following = wait.clone();
+            Tasks::new().spawn("backlog", async move { following.follow(|| ()).await });
+            let test = Self { reports, wait, clock };
+            test.report(Backlog::Delivered, 1).await;
+            test
+        }
+
+        async fn report(&self, backlog: Backlog, then_seconds: u64) {
+            self.reports.send_replace(backlog);
+            self.clock.sleep(Duration::from_secs(then_seconds)).await;
+        }
+
+        /// Whether a query that takes some seconds succeeds, and after how many.
+        async fn query(&self, seconds: u64) -> (bool, u64) {
+            let began = self.clock.now();
+            let query = async {
+                self.clock.sleep(Duration::from_secs(seconds)).await;
+                Ok(())
+            };
+            (self.wait.run(query).await.is_ok(), self.clock.now().duration_since(began).as_secs())
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_backlog_after_an_outage_delays_queries() {
+        let test = Test::new().await;
+        assert_eq!(test.query(5).await, (true, 5));
+        test.report(Backlog::Pending, 1).await;
+        assert_eq!(test.query(0).await, (true, 0));
+        test.report(Backlog::Unknown, 1).await;
+        assert_eq!([test.query(0).await, test.query(0).await], [(true, 2), (true, 0)], "only meta is away");
+        test.report(Backlog::Returning, 1).await;
+        let delivery = async {
+            test.report(Backlog::Pending, 3).await;
+            test.report(Backlog::Delivered, 0).await;
+        };
+        assert_eq!(tokio::join!(test.query(0), delivery).0, (true, 3));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_scraper_that_is_stuck_delays_queries_for_a_minute() {
+        let test = Test::new().await;
+        test.report(Backlog::Pending, 1).await;
+        assert_eq!(test.query(20).await, (false, 20), "it was answered before the backlog had arrived");
+        assert_eq!([test.query(0).await, test.query(0).await], [(false, 8), (false, 0)]);
+        test.clock.sleep(Duration::from_secs(52)).await;
+        assert_eq!([test.query(20).await, test.query(0).await], [(true, 20), (true, 0)]);
+        test.wait.begin();
+        assert_eq!(test.query(0).await, (false, 8), "the next outage has a wait of its own");
+    }
+}

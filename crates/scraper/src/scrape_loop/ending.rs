@@ -1,0 +1,101 @@
+//! Ends the series of a target that was removed from discovery, except for those that a successor writes.
+//!
+//! A target that changes its address, its parameters or its job is another target, usually with another owner and in another shard.
+//! Prometheus writes the markers of the former one an interval late, so that they are out of order in the series that go on. Shards
+//! can't know that. So the former owner waits as long, requests the page of each possible successor once, and tells the shard
+//! which series go on. Nothing of these pages is stored.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::future::join_all;
+use model::Labels;
+
+use super::{Order, Outcomes, ScrapeLoop, Settings, Shared};
+use crate::fetch::fetch;
+use crate::page::{Pages, Stamp};
+use crate::schedule::Schedule;
+use crate::shipment::{PartOrder, Shipment};
+
+/// The series that a successor writes.
+struct Continued {
+    series: Vec<Labels>,
+    /// Whether its scrape has failed, so that it has only its report series.
+    has_failed: bool,
+}
+
+impl ScrapeLoop {
+    /// Writes the staleness markers for `tick_ms`, the first tick without a scrape. Returns false if a new order arrives first.
+    pub(super) async fn end(&mut self, order: &Order, schedule: Schedule, tick_ms: i64, is_leaving: bool) -> bool {
+        let (shared, target) = (self.shared.clone(), &order.settings.target);
+        let own = self.pages.series();
+        let varying = varying_labels(&target.labels, &own);
+        if !is_leaving && !self.wait_until(tick_ms).await {
+            return false;
+        }
+        let had_successors = !shared.pools.successors(target, &varying).is_empty();
+        if !is_leaving && !self.wait_until(tick_ms.saturating_add(schedule.interval_ms())).await {
+            return false;
+        }
+        let successors = shared.pools.successors(target, &varying);
+        if successors.iter().any(|successor| successor.target.id == target.id) {
+            // Its job was removed and added again. The loop of the new job has the series.
+            self.pages = Pages::default();
+            return true;
+        }
+        let continued = self.settle_during(join_all(successors.into_iter().map(|it| shared.continued_by(it)))).await;
+        // A successor that has failed or is gone may have written the series after the tick.
+        let is_uncertain = continued.iter().any(|it| it.has_failed) || had_successors && continued.is_empty();
+        let wall_ms = shared.clock.wall_ms();
+        let timestamp_ms = if is_uncertain { wall_ms } else { tick_ms.min(wall_ms) };
+        let timestamp_ms = self.newest_ms.map_or(timestamp_ms, |newest| timestamp_ms.max(newest + 1));
+        let stamp = Stamp { tick_ms: tick_ms.min(timestamp_ms), timestamp_ms, wall_ms };
+        let continued: BTreeSet<Labels> = continued.into_iter().flat_map(|it| it.series).collect();
+        self.send_final_records(order, schedule, stamp, &Vec::from_iter(continued)).await;
+        true
+    }
+
+    /// Ends all parts of the target. If this scraper has taken it over and never scraped it, only the shards know their number.
+    async fn send_final_records(&mut self, order: &Order, schedule: Schedule, stamp: Stamp, continued: &[Labels]) {
+        let header = self.header(order, schedule, stamp);
+        // If the target is discovered again, its series start from scratch.
+        let known = std::mem::take(&mut self.pages).part_count();
+        let records = move |parts| Shipment::final_records(&header, parts, continued);
+        if known > 0 {
+            return self.send(stamp, records(known), PartOrder::Together);
+        }
+        // Part 0 of a whole target has all continued series, whichever of them it has to spare.
+        let first = self.shared.outbox.send(records(1), PartOrder::Together);
+        let mut orders = self.orders.clone();
+        let shipped = tokio::select! {
+            shipped = self.settle_during(first) => shipped,
+            // The record stays in the buffer.
+            _ = orders.wait_for(|order| order.work == super::Work::Scrape) => return,
+        };
+        let reported = shipped.iter().filter_map(|part| part.reply.reported_parts).map(|reported| reported.parts).max();
+        if let Some(parts) = reported.filter(|parts| *parts > 1 && parts.is_power_of_two()) {
+            self.send(stamp, records(parts).split_off(1), PartOrder::Together);
+        }
+    }
+}
+
+impl Shared {
+    /// Scrapes a target without storing anything.
+    async fn continued_by(self: &Arc<Self>, successor: Arc<Settings>) -> Continued {
+        let (start, wall_ms, shared) = (self.clock.now(), self.clock.wall_ms(), self.clone());
+        let stamp = Stamp { tick_ms: wall_ms, timestamp_ms: wall_ms, wall_ms };
+        let fetched = fetch(successor.clone(), self.user_agent.clone()).await;
+        let reading = self.cpu.run(move || {
+            let Outcomes { pages, error, .. } = shared.read(Pages::default(), &successor, fetched, stamp, start);
+            Continued { series: pages.series(), has_failed: error.is_some() }
+        });
+        reading.await
+    }
+}
+
+/// The names of the labels of a target that some of its series lack or have with another value, because of `honor_labels` or
+/// `metric_relabel_configs`. A target that differs in these labels may write the same series.
+fn varying_labels<'a>(target: &'a Labels, series: &[Labels]) -> Vec<&'a str> {
+    let varies = |(name, value): &(&str, &str)| series.iter().any(|labels| labels.get(name) != Some(value));
+    target.iter().filter(varies).map(|(name, _)| name).collect()
+}
