@@ -150,7 +150,16 @@ impl Index {
 
     /// The approximate size in memory. It grows as groups are loaded.
     pub(crate) fn size_bytes(&self) -> usize {
-        let groups = self.groups.iter().filter_map(OnceLock::get).map(Group::size_bytes);
+        self.size_of(self.groups.iter())
+    }
+
+    /// The same if only these groups were loaded.
+    pub(crate) fn size_with(&self, groups: &[usize]) -> usize {
+        self.size_of(groups.iter().map(|at| &self.groups[*at]))
+    }
+
+    fn size_of<'a>(&self, groups: impl Iterator<Item = &'a OnceLock<Group>>) -> usize {
+        let groups = groups.filter_map(OnceLock::get).map(Group::size_bytes);
         let directory = self.directory.get().map_or(0, Directory::size_bytes);
         self.pages.size_bytes() + self.footer.size_bytes() + groups.sum::<usize>() + directory
     }

@@ -32,6 +32,9 @@ pub(crate) struct Reads {
     batch_bytes: u64,
     /// The number of batches that are read concurrently.
     batches: usize,
+    /// Whether the query reads other blocks, too. It then pays for the index, and its series refer to no page, so that
+    /// nothing of the block stays in memory with them.
+    is_one_of_many: bool,
 }
 
 impl Reads {
@@ -47,7 +50,16 @@ impl Reads {
     pub(crate) fn beside(blocks: usize) -> Self {
         let own_bytes = Self::HELD_BYTES / blocks.max(1) as u64;
         let batches = if own_bytes >= 4 * Self::MOST_BYTES { 4 } else { 2 };
-        Self { batch_bytes: (own_bytes / batches as u64).clamp(Self::FEWEST_BYTES, Self::MOST_BYTES), batches }
+        Self {
+            batch_bytes: (own_bytes / batches as u64).clamp(Self::FEWEST_BYTES, Self::MOST_BYTES),
+            batches,
+            is_one_of_many: blocks > 1,
+        }
+    }
+
+    /// A part of a page, for a series.
+    fn part(self, page: &Bytes, range: Range<usize>) -> Bytes {
+        if self.is_one_of_many { Bytes::copy_from_slice(&page[range]) } else { page.slice(range) }
     }
 }
 
@@ -65,7 +77,8 @@ pub(crate) async fn select(
     index.load_all_of(&groups).await?;
     let mut plan = Plan::default();
     let what = what(&select);
-    let mut charge = budget.charge(0, || what.to_string())?;
+    let index_bytes = if reads.is_one_of_many { index.size_with(&groups) as u64 } else { 0 };
+    let mut charge = budget.charge(index_bytes, || what.to_string())?;
     for group in groups {
         let before = plan.size_bytes();
         plan.add_group(&index, group, &select)?;
@@ -77,9 +90,9 @@ pub(crate) async fn select(
     if select.hints.labels_only {
         return Ok(labels_only(index, plan, charge));
     }
-    let times = Columns::read(index.clone(), plan.columns(), budget.clone(), what.clone()).boxed().shared();
+    let times = Columns::read(index.clone(), plan.columns(), budget.clone(), what.clone(), reads).boxed().shared();
     let batches = plan.batches(reads.batch_bytes);
-    let reading = Arc::new(Reading { index, plan, times, budget, what, _charge: charge });
+    let reading = Arc::new(Reading { index, plan, times, budget, what, reads, _charge: charge });
     let batches = stream::iter(batches).map(move |batch| reading.clone().read(batch)).buffered(reads.batches);
     // The charge for a batch is released when the next one is requested: from then on the caller accounts for it.
     Ok(batches.map_ok(|batch| stream::iter(batch.into_parts())).try_flatten().boxed())
@@ -238,6 +251,7 @@ struct Reading {
     times: Shared<BoxFuture<'static, Result<Arc<Columns>, QueryError>>>,
     budget: Budget,
     what: Arc<str>,
+    reads: Reads,
     _charge: Charge,
 }
 
@@ -258,7 +272,7 @@ impl Reading {
     fn series(&self, pick: &Pick, pages: &HashMap<u32, Bytes, FixedState>, times: &Columns) -> Series {
         let chunk = |chunk: &PlannedChunk| Chunk::Encoded {
             times: times.0[&(chunk.column as usize)].clone(),
-            bytes: pages[&chunk.page].slice(chunk.bytes.start as usize..chunk.bytes.end as usize),
+            bytes: self.reads.part(&pages[&chunk.page], chunk.bytes.start as usize..chunk.bytes.end as usize),
         };
         Series { labels: pick.labels(&self.index), chunks: pick.chunks(&self.plan).iter().map(chunk).collect() }
     }
@@ -283,7 +297,7 @@ impl Batch {
         picks.step_by(PART_SERIES).map(move |start| {
             let picks = &reading.plan.picks[start..end.min(start + PART_SERIES)];
             let series: Vec<_> = picks.iter().map(|pick| reading.series(pick, &pages, &times)).collect();
-            // The chunks are slices of the pages.
+            // The chunks are parts of the pages.
             let size = |series: &Series| series.labels.size_bytes() + series.chunks.len() * size_of::<Chunk>();
             let bytes = page_bytes + series.iter().map(size).sum::<usize>() as u64;
             charge.resize(bytes, || reading.what.to_string())?;
@@ -304,6 +318,7 @@ impl Columns {
         columns: BTreeSet<usize>,
         budget: Budget,
         what: Arc<str>,
+        reads: Reads,
     ) -> Result<Arc<Self>, QueryError> {
         let located = index.locate_columns(columns.into_iter())?;
         let mut pages: Vec<_> = located.iter().map(|(page, _, _)| *page).collect();
@@ -313,7 +328,7 @@ impl Columns {
         let charge = budget.charge(bytes + COLUMN_BYTES * located.len() as u64, || what.to_string())?;
         let read = index.pages.read(&wanted).await?;
         let read: HashMap<usize, Bytes, FixedState> = pages.into_iter().zip(read).collect();
-        let column = |(page, column, range)| (column, Arc::new(Times::new(read[&page].slice(range))));
+        let column = |(page, column, range)| (column, Arc::new(Times::new(reads.part(&read[&page], range))));
         let found = located.into_iter().map(column).collect();
         Ok(Arc::new(Self(found, charge)))
     }

@@ -7,9 +7,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::stream::TryStreamExt;
+use futures::StreamExt;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
+use parking_lot::Mutex;
 use stdx::{Backoff, Clock, Rng};
 use telemetry::Registry;
 use tokio::sync::Semaphore;
@@ -21,6 +22,10 @@ use crate::{BucketConfig, BucketError, ErrorKind, Fault, Faults, Operation, stor
 
 const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+/// The timeout of an attempt that has timeouts of its own.
+const NO_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 3600);
+/// A store that has listed this many objects in the order of their keys is taken to list all in that order.
+const ORDERED_OBJECTS: usize = 100;
 
 /// A directory of an object store. Clones share it, and its limits.
 ///
@@ -160,23 +165,59 @@ impl Bucket {
 
     /// All objects below a directory, recursively, in order of their keys; none if it does not exist. Empty: all objects.
     ///
-    /// Needs one request per about 1,000 objects, and memory for the whole list.
+    /// Needs one request per about 1,000 objects, and memory for the whole list. Timeouts apply to each of these requests.
     ///
     /// # Errors
     /// If the request fails.
     pub async fn list(&self, folder: &str) -> Result<Vec<Listed>, BucketError> {
-        let list = |path: Path, _| async move {
-            let folder = (!path.as_ref().is_empty()).then_some(&path);
-            let objects = self.store.list(folder).map_ok(|object| Listed {
-                key: object.location.to_string(),
-                size_bytes: object.size,
-                modified_ms: object.last_modified.timestamp_millis(),
-            });
-            Ok(objects.try_collect::<Vec<_>>().await?)
-        };
-        let mut listed = self.run(Operation::List, folder, self.timeouts(), list).await?;
+        let listed = Mutex::new(Vec::new());
+        let timeouts = Timeouts { attempt: NO_TIMEOUT, ..self.timeouts() };
+        loop {
+            let before = listed.lock().len();
+            match self.run(Operation::List, folder, timeouts, |path, _| self.list_on(path, &listed)).await {
+                Ok(()) => break,
+                // A listing that advances is continued, however long it takes.
+                Err(error) if error.kind() == ErrorKind::Unavailable && self.continues_after(&listed).0 > before => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let mut listed = listed.into_inner();
         listed.sort_unstable_by(|a, b| a.key.cmp(&b.key));
         Ok(listed)
+    }
+
+    /// Lists the objects after the `listed` ones.
+    async fn list_on(&self, folder: Path, listed: &Mutex<Vec<Listed>>) -> Result<(), Failure> {
+        let folder = (!folder.as_ref().is_empty()).then_some(&folder);
+        let (_, last) = self.continues_after(listed);
+        let mut objects =
+            last.map_or_else(|| self.store.list(folder), |last| self.store.list_with_offset(folder, &last));
+        let limit = self.core.config.attempt_timeout;
+        loop {
+            match self.core.clock.timeout(limit, objects.next()).await {
+                Some(Some(Ok(object))) => listed.lock().push(Listed {
+                    key: object.location.to_string(),
+                    size_bytes: object.size,
+                    modified_ms: object.last_modified.timestamp_millis(),
+                }),
+                Some(None) => return Ok(()),
+                Some(Some(Err(error))) => return Err(error.into()),
+                None => return Err(Failure::TimedOut(limit)),
+            }
+        }
+    }
+
+    /// The number of listed objects that a listing can continue after, and the last of them. Others are dropped: local directories
+    /// and some stores list in no order, so their listings begin again.
+    fn continues_after(&self, listed: &Mutex<Vec<Listed>>) -> (usize, Option<Path>) {
+        let mut listed = listed.lock();
+        let is_ordered =
+            !self.is_folder() && listed.len() >= ORDERED_OBJECTS && listed.is_sorted_by(|a, b| a.key < b.key);
+        let last = listed.last().filter(|_| is_ordered).and_then(|last| Path::parse(&last.key).ok());
+        if last.is_none() {
+            listed.clear();
+        }
+        (listed.len(), last)
     }
 
     /// Deletes an object. Succeeds if it does not exist.
@@ -213,16 +254,21 @@ impl Bucket {
     where
         F: Future<Output = Result<T, Failure>>,
     {
-        let Core { clock, rng, metrics, .. } = &*self.core;
+        let Core { clock, rng, metrics, permits, .. } = &*self.core;
         let path = Path::parse(key).map_err(|error| self.error(operation, key, Failure::Store(error.into())))?;
         if path.as_ref() != key || key.is_empty() && operation != Operation::List {
             return Err(self.error(operation, key, Failure::Key));
         }
-        let too_late = clock.now() + timeouts.total;
+        let mut too_late = clock.now() + timeouts.total;
         let mut backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, rng.fork());
         loop {
+            // The wait for a permit is no fault of the store, so it counts for no timeout.
+            let queued = clock.now();
+            let permit = permits.acquire().await.expect("the semaphore is never closed");
             let started = clock.now();
+            too_late += started - queued;
             let tried = self.attempt(operation, key, timeouts.attempt, |fault| attempt(path.clone(), fault)).await;
+            drop(permit);
             metrics.tried(operation, clock.now() - started);
             let failure = match tried {
                 Ok(answer) => return Ok(answer),
@@ -250,7 +296,6 @@ impl Bucket {
     {
         let fault = self.faults.as_ref().map_or(Fault::None, |faults| faults.next(operation, key));
         let work = async {
-            let _permit = self.core.permits.acquire().await.expect("the semaphore is never closed");
             match fault {
                 Fault::Slow(delay) => self.core.clock.sleep(delay).await,
                 Fault::Refused => return Err(Failure::Injected("refused")),

@@ -273,7 +273,7 @@ impl Backend for Parts {
 
     fn blocks(&self, tenant: &TenantId) -> Vec<BlockSize> {
         let state = self.client.state();
-        let sizes = state.blocks_in(tenant, TimeRange::ALL).map(|(_, block)| BlockSize {
+        let sizes = state.blocks.overlapping(tenant, TimeRange::ALL).map(|(_, block)| BlockSize {
             last_ms: block.range.end().as_ms() - 1,
             bytes: block.size_bytes,
             samples: block.sample_count,

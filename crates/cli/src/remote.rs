@@ -81,7 +81,8 @@ impl Remote {
         sources.beside(local, || {
             // Prometheus' rule: two block durations after the start of the oldest block, or after now.
             let state = self.local.client.state();
-            let oldest = state.blocks_in(tenant, TimeRange::ALL).find(|(_, block)| block.shard != NO_SHARD);
+            let oldest = state.blocks.overlapping(tenant, TimeRange::ALL).filter(|(_, block)| block.shard != NO_SHARD);
+            let oldest = oldest.min_by_key(|(id, _)| *id);
             let start_ms = oldest.map_or(self.clock.wall_ms(), |(_, block)| block.range.start().as_ms());
             Timestamp(start_ms + 2 * state.params.as_ref().map_or(0, |params| params.block_window_ms))
         })

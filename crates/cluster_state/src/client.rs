@@ -29,7 +29,7 @@ pub use status::{KnownStatus, status_without_leader};
 const TRY_LIMIT: Duration = Duration::from_secs(2);
 /// A watch without a message for this long is closed: the server sends one every second.
 const WATCH_SILENCE: Duration = Duration::from_secs(4);
-/// The largest message: the whole catalog of a large cluster.
+/// The largest message: earlier releases send the whole catalog in one.
 const MESSAGE_BYTES: usize = 256 << 20;
 
 /// The configuration of a client.
@@ -395,13 +395,13 @@ impl Client {
         let mut client = MetaClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
         let (version, catalog) = (self.state().version, self.config.catalog);
         let ring = self.config.gateway.as_ref().map_or_else(String::new, |gateway| gateway.ring.as_str().to_owned());
-        let request = meta::WatchRequest { version, catalog, ring, feature_level: FEATURE_LEVEL };
+        let request = meta::WatchRequest { version, catalog, ring, takes_parts: true, feature_level: FEATURE_LEVEL };
         let mut replies = deadline(&self.config.clock, TRY_LIMIT, client.watch(request)).await?;
-        let mut received = false;
+        let (mut received, mut partial) = (false, None);
         loop {
             let reply = self.config.clock.timeout(WATCH_SILENCE, replies.message()).await;
             match reply {
-                Some(Ok(Some(reply))) => self.take(reply, sender)?,
+                Some(Ok(Some(reply))) => self.take(reply, &mut partial, sender)?,
                 Some(Err(status)) if !received => return Err(status.into()),
                 None if !received => {
                     return Err(RpcError::new(ErrorKind::Unavailable, "the watch sent no message in time"));
@@ -412,7 +412,13 @@ impl Client {
         }
     }
 
-    fn take(&self, reply: meta::WatchReply, sender: &watch::Sender<Arc<ClusterState>>) -> Result<(), RpcError> {
+    /// Applies a message. `partial` is the state of a version whose last message has not arrived yet.
+    fn take(
+        &self,
+        reply: meta::WatchReply,
+        partial: &mut Option<ClusterState>,
+        sender: &watch::Sender<Arc<ClusterState>>,
+    ) -> Result<(), RpcError> {
         let malformed = |error: wire::WireError| RpcError::new(ErrorKind::Bug, error.to_string());
         let changes = reply.changes.into_iter().map(wire::change_from_proto);
         let changes = changes.collect::<Result<Vec<_>, _>>().map_err(malformed)?;
@@ -428,8 +434,13 @@ impl Client {
         if reply.version == old.version && !reply.whole {
             return Ok(());
         }
-        let mut state = if reply.whole { ClusterState::default() } else { ClusterState::clone(&old) };
+        let begin = || if reply.whole { ClusterState::default() } else { ClusterState::clone(&old) };
+        let mut state = partial.take().unwrap_or_else(begin);
         state.apply(reply.version, changes);
+        if reply.has_more {
+            *partial = Some(state);
+            return Ok(());
+        }
         self.learn_addresses(&state);
         sender.send_replace(Arc::new(state));
         Ok(())

@@ -3,6 +3,7 @@
 //! [`ClusterState`] has the nodes, the shard map, the scrapers and the catalog of blocks. [`Client`] follows it by a stream of
 //! changes, and sends requests to the leader of the metadata group, which decides on all changes.
 
+mod catalog;
 mod client;
 mod feature;
 mod mend;
@@ -12,6 +13,7 @@ mod state;
 #[expect(missing_docs, reason = "each function converts the type in its name")]
 pub mod wire;
 
+pub use catalog::Catalog;
 pub use client::{Client, ClientConfig, KnownStatus, status_without_leader};
 pub use feature::{
     FEATURE_LEVEL, FORGOTTEN_TENANTS, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, SHARED_STATE, SMALL_TENANTS,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use model::{BlockId, NodeId, ShardId, TenantId, TimeRange};
 use ring::ShardMap;
 
+use crate::catalog::Catalog;
 use crate::scrapers::Scrapers;
 
 /// The parameters that are fixed when a cluster is formed.
@@ -90,7 +91,7 @@ pub struct ClusterState {
     /// The scrapers with a lease.
     pub scrapers: Arc<Scrapers>,
     /// The catalog: a block exists if and only if it is listed here.
-    pub blocks: imbl::OrdMap<BlockId, Arc<Block>>,
+    pub blocks: Catalog,
     /// All samples of blocks that were adopted from another cluster are before this time, in ms. `None`: there are no such
     /// blocks.
     pub adopted_before_ms: Option<i64>,
@@ -142,20 +143,16 @@ impl ClusterState {
                 }
                 Change::ShardMap(map) => self.shard_map = Some(map),
                 Change::Scrapers(scrapers) => self.scrapers = scrapers,
-                Change::Block(id, block) => {
-                    self.blocks.insert(id, block);
-                }
-                Change::RemovedBlock(id) => {
-                    self.blocks.remove(&id);
-                }
+                Change::Block(id, block) => self.blocks.insert(id, block),
+                Change::RemovedBlock(id) => self.blocks.remove(&id),
                 Change::Adopted(before_ms) => self.adopted_before_ms = Some(before_ms),
                 Change::FeatureLevel(level) => self.feature_level = level,
             }
         }
     }
 
-    /// The changes that lead from an empty state to this one.
-    pub fn whole(&self, catalog: bool) -> Vec<Change> {
+    /// The changes that lead from an empty state to this one, with or without the catalog.
+    pub fn whole(&self, catalog: bool) -> impl Iterator<Item = Change> + Send + use<> {
         let mut changes = Vec::new();
         if let Some(params) = self.params {
             changes.push(Change::Formed { cluster_id: self.cluster_id, params, founders: self.founders.clone() });
@@ -166,10 +163,8 @@ impl ClusterState {
         changes.extend(self.adopted_before_ms.map(Change::Adopted));
         // Binaries without feature levels must not receive the first one.
         changes.extend((self.feature_level > 0).then_some(Change::FeatureLevel(self.feature_level)));
-        if catalog {
-            changes.extend(self.blocks.iter().map(|(id, block)| Change::Block(*id, block.clone())));
-        }
-        changes
+        let blocks = catalog.then(|| imbl::OrdMap::clone(&self.blocks)).into_iter().flatten();
+        changes.into_iter().chain(blocks.map(|(id, block)| Change::Block(id, block)))
     }
 
     /// The nodes that are up, ascending.
@@ -181,11 +176,5 @@ impl ClusterState {
     pub fn replicas_on(&self, node: NodeId) -> usize {
         let shards = self.shard_map.iter().flat_map(|map| map.shards.values());
         shards.filter(|shard| shard.replicas.contains(&node) || shard.joining.contains(&node)).count()
-    }
-
-    /// The blocks of a tenant that have samples in a range, by id.
-    pub fn blocks_in(&self, tenant: &TenantId, range: TimeRange) -> impl Iterator<Item = (BlockId, &Arc<Block>)> {
-        let wanted = move |block: &Block| block.tenant == *tenant && block.range.overlaps(range);
-        self.blocks.iter().filter(move |(_, block)| wanted(block)).map(|(id, block)| (*id, block))
     }
 }

@@ -120,9 +120,9 @@ async fn send_state(client: Client, ring: RingName, clock: Clock, sender: mpsc::
         let state = states.borrow_and_update().for_outsiders(&ring);
         if state.version > 0 {
             let whole = ClusterState { version: state.version, ..sent } != state;
-            let changes = if whole { state.whole(false) } else { Vec::new() };
+            let changes = if whole { state.whole(false).collect() } else { Vec::new() };
             let changes = changes.iter().map(wire::change_to_proto).collect();
-            let reply = WatchReply { version: state.version, whole, changes, leaders: Vec::new() };
+            let reply = WatchReply { version: state.version, whole, changes, ..WatchReply::default() };
             if sender.send(Ok(reply)).await.is_err() {
                 return;
             }

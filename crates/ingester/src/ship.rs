@@ -5,9 +5,12 @@
 //! that are in both.
 
 mod cuts;
+mod scratch;
 mod uploads;
 
 use std::collections::HashMap;
+use std::io::Write;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,10 +23,12 @@ use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::{entry, meta as wire};
 use shard::ShardView;
-use stdx::{Clock, CpuPool, Rng};
+use stdx::{Clock, CpuPool, Disk, Rng};
+use tokio::sync::Semaphore;
 use transport::RpcError;
 
 use self::cuts::CutSchedule;
+use self::scratch::Scratch;
 use self::uploads::Uploads;
 use crate::metrics::Metrics;
 use crate::replica::Replica;
@@ -37,6 +42,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 const CATALOG_LIMIT: Duration = Duration::from_secs(30);
 /// Blocks are built in parts of the size in which they are uploaded.
 const PART_BYTES: usize = BucketConfig::PART_BYTES;
+/// How many cuts a node ships at once. All its shards cut at the same time, and each holds memory until it is uploaded.
+pub(crate) const CONCURRENT_CUTS: usize = 4;
 
 /// Cuts and ships the blocks of replicas. Cheap to clone.
 #[derive(Clone)]
@@ -48,6 +55,11 @@ pub(crate) struct Shipper {
     pub(crate) retention_ms: i64,
     /// The pool that builds blocks.
     pub(crate) building: CpuPool,
+    /// Has [`CONCURRENT_CUTS`] permits.
+    pub(crate) turns: Arc<Semaphore>,
+    pub(crate) disk: Arc<dyn Disk>,
+    /// The folder for the scratch files of large blocks.
+    pub(crate) folder: PathBuf,
     pub(crate) clock: Clock,
     pub(crate) time: ClusterTime,
     pub(crate) rng: Rng,
@@ -129,7 +141,8 @@ impl Shipper {
         }
         let state = self.client.state();
         // If the shard has cut nothing yet, the blocks with its number are from before its reset.
-        let earlier = state.blocks.values().filter(|block| last_cut == 0 && block.shard == replica.shard);
+        let blocks = (last_cut == 0).then(|| state.blocks.values()).into_iter().flatten();
+        let earlier = blocks.filter(|block| block.shard == replica.shard);
         let ends = earlier.map(|block| block.range.end().as_ms());
         let Some(drop_before_ms) = ends.chain(state.adopted_before_ms).max() else { return Ok(()) };
         let catalog_version = state.version;
@@ -137,6 +150,7 @@ impl Shipper {
     }
 
     async fn ship(&self, replica: &Replica, view: &ShardView, cut: u64, end_ms: i64) -> Result<(), ShipError> {
+        let turn = self.turns.acquire().await.expect("the semaphore is never closed");
         let reading = view.clone();
         let contents = self.building.run(move || reading.cut_contents(cut)).await?;
         let mut uploads = Uploads::new(&self.bucket, self.client.state().feature_level >= SMALL_TENANTS);
@@ -144,7 +158,8 @@ impl Shipper {
             let origin =
                 BlockOrigin { cluster_id: self.cluster_id, tenant: contents.tenant.clone(), shard: replica.shard, cut };
             let id = origin.block_id(contents.end_ms);
-            let (parts, summary) = self.building.run(move || build_block(&contents)).await?;
+            let scratch = Scratch::new(self.disk.clone(), self.folder.join(format!("block-{}.tmp", replica.shard)));
+            let (parts, summary) = self.building.run(move || build_in_scratch(&contents, scratch)).await?;
             uploads.add(BlockMeta::new(id, origin, summary), parts).await?;
         }
         let mut blocks = Vec::new();
@@ -155,6 +170,7 @@ impl Shipper {
             tracing::info!(shard = %replica.shard, cut, block = %uploaded.meta.id, bytes, "block shipped");
             blocks.push(catalog_entry(&uploaded));
         }
+        drop(turn);
         if stdx::bug_injected("drop before the catalog knows") {
             let (catalog_version, drop_before_ms) = (self.client.state().version, self.drop_before(view).min(end_ms));
             propose(replica, self.shipped(cut, catalog_version, drop_before_ms)).await?;
@@ -206,7 +222,18 @@ impl Shipper {
 /// # Errors
 /// If the contents exceed a limit of the format.
 pub fn build_block(contents: &CutContents) -> Result<(Vec<Bytes>, BlockSummary), WriteError> {
-    let mut writer = BlockWriter::new(Parts::new(PART_BYTES))?;
+    write_block(contents, Parts::new(PART_BYTES)).map(|(parts, summary)| (parts.finish(), summary))
+}
+
+/// Like [`build_block`], in bounded memory.
+fn build_in_scratch(contents: &CutContents, scratch: Scratch) -> Result<(Vec<Bytes>, BlockSummary), WriteError> {
+    let (scratch, summary) = write_block(contents, scratch)?;
+    let block = scratch.finish()?;
+    Ok((block.chunks(PART_BYTES).map(|part| block.slice_ref(part)).collect(), summary))
+}
+
+fn write_block<W: Write>(contents: &CutContents, out: W) -> Result<(W, BlockSummary), WriteError> {
+    let mut writer = BlockWriter::new(out)?;
     let mut columns: HashMap<u64, TimesRef> = HashMap::new();
     let mut chunks = Vec::new();
     for series in &contents.series {
@@ -220,8 +247,7 @@ pub fn build_block(contents: &CutContents) -> Result<(Vec<Bytes>, BlockSummary),
         }
         writer.add_series(&series.labels, &chunks)?;
     }
-    let (parts, summary) = writer.finish()?;
-    Ok((parts.finish(), summary))
+    writer.finish()
 }
 
 fn catalog_entry(uploaded: &Uploaded) -> wire::Block {

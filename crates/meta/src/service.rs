@@ -2,6 +2,7 @@
 
 mod contact;
 mod shared_state;
+mod watch;
 mod watchers;
 
 use std::pin::Pin;
@@ -30,11 +31,6 @@ use crate::leader::{LEASE, Leader, Lease};
 use crate::machine::{MetaMachine, founders_of};
 use contact::LastContact;
 use watchers::Watchers;
-
-/// The interval of messages without changes, which tell a watcher that the stream is alive.
-const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-/// A replica without contact to its group for this long closes its watches. Longer than an election takes.
-const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The Meta service of a node.
 ///
@@ -328,7 +324,7 @@ impl Meta for MetaService {
         let (clock, watchers) = (self.0.clock.clone(), self.0.watchers.clone());
         self.0.tasks.spawn_until_stopped("meta-watch", async move {
             let _counted = watchers.count(level_of(request.feature_level));
-            watch(replica, request.version, request.catalog, clock, sender).await;
+            watch::send_changes(replica, request, clock, sender).await;
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(replies))))
     }
@@ -406,62 +402,6 @@ fn scraper_id(ring: &str, name: &str) -> Result<ScraperId, RpcError> {
 fn replicated(request: &meta::LeaseRequest) -> meta::LeaseRequest {
     let meta::LeaseRequest { name, incarnation, address, leaving, ring, .. } = request.clone();
     meta::LeaseRequest { name, incarnation, address, leaving, ring, ..meta::LeaseRequest::default() }
-}
-
-/// Sends a watcher the whole state and then changes, until it disconnects or this replica loses contact to its group.
-async fn watch(
-    replica: Replica,
-    mut version: u64,
-    catalog: bool,
-    clock: Clock,
-    sender: mpsc::Sender<Result<meta::WatchReply, Status>>,
-) {
-    let mut applied = replica.group.watch_applied();
-    loop {
-        applied.borrow_and_update();
-        if !replica.group.is_in_touch(CONTACT_TIMEOUT).await {
-            // The state of this replica may be stale.
-            let lost = RpcError::new(ErrorKind::Unavailable, "this metadata replica has no contact to its group");
-            drop(sender.send(Err(lost.into())).await);
-            return;
-        }
-        let view = replica.group.view().await.1;
-        let reply = news(&view, version, catalog, &replica);
-        version = view.state().version;
-        if sender.send(Ok(reply)).await.is_err() {
-            return;
-        }
-        let changed = async {
-            // Changes of shared state are frequent, and watchers are not told about them.
-            while applied.changed().await.is_ok() {
-                if replica.group.view().await.1.state().version != version {
-                    return true;
-                }
-            }
-            false
-        };
-        tokio::select! {
-            is_running = changed => if !is_running { return },
-            () = clock.sleep(WATCH_INTERVAL) => {}
-            () = sender.closed() => return,
-        }
-    }
-}
-
-fn news(view: &crate::MetaView, version: u64, catalog: bool, replica: &Replica) -> meta::WatchReply {
-    use meta::change::Change as Wire;
-    let hint = |(shard, node): (model::ShardId, NodeId)| meta::LeaderHint { shard: shard.0, node_id: node.0 };
-    let leaders = replica.leader.shard_leaders().into_iter().map(hint).collect();
-    let is_wanted =
-        |change: &meta::Change| catalog || !matches!(change.change, Some(Wire::Block(_) | Wire::RemovedBlock(_)));
-    let (whole, changes) = match (version, view.changes_since(version)) {
-        (1.., Some(recent)) => {
-            (false, recent.iter().flat_map(|changes| changes.iter()).map(wire::change_to_proto).collect())
-        }
-        _ => (true, view.state().whole(catalog).iter().map(wire::change_to_proto).collect::<Vec<_>>()),
-    };
-    let changes = changes.into_iter().filter(is_wanted).collect();
-    meta::WatchReply { version: view.state().version, whole, changes, leaders }
 }
 
 fn status(state: &ClusterState, replica: &Replica, own: u64) -> meta::StatusReply {

@@ -1,20 +1,35 @@
-//! A cache of open blocks.
+//! Reads many blocks of the catalog for one query.
 
-use std::collections::BTreeMap;
+mod cache;
+#[cfg(test)]
+mod tests;
+
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use block::{BlockReader, ByteRanges};
 use bucket::{BlockRanges, Bucket, PageCache};
 use cluster_state::Block;
+use futures::{StreamExt, TryStreamExt, stream};
 use model::BlockId;
 use parking_lot::Mutex;
-use series::QueryError;
+use series::{Budget, Charge, Chunk, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Source, Texts};
+use stdx::Clock;
 use telemetry::Registry;
+
+use self::cache::Cache;
+use crate::timer::Timer;
 
 /// The time limit for reading from the bucket: enough for some retries if the store responds at all. After that the
 /// query fails with what is missing, and does not delay queries that need no blocks.
 const DEADLINE: Duration = Duration::from_secs(10);
+/// How many blocks a query opens at once. More would only queue for the bucket, ahead of other queries.
+const CONCURRENCY: usize = 64;
+/// The most of a block that is read ahead so that it can be closed.
+const READ_AHEAD_BYTES: u64 = 1 << 20;
+/// The approximate size of a decoded column of timestamps.
+const COLUMN_BYTES: u64 = 1 << 10;
 
 /// Cache limits for blocks.
 #[derive(Clone, Copy, Debug)]
@@ -32,61 +47,154 @@ impl Default for CacheLimits {
     }
 }
 
-/// Opens blocks, and caches the most recently used ones. Cheap to clone.
+/// A block of the catalog.
+pub(crate) type Listed = (BlockId, Arc<Block>);
+
+/// Reads blocks, and caches the most recently used ones. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Blocks {
     bucket: Bucket,
     pages: PageCache,
-    open: Arc<Mutex<Open>>,
-    index_bytes: usize,
-}
-
-#[derive(Default)]
-struct Open {
-    readers: BTreeMap<BlockId, (BlockReader, u64)>,
-    /// The use counter at the last use, for LRU eviction.
-    uses: u64,
+    open: Arc<Mutex<Cache>>,
+    clock: Clock,
 }
 
 impl Blocks {
-    pub(crate) fn new(bucket: Bucket, limits: CacheLimits, registry: &Registry) -> Self {
+    pub(crate) fn new(bucket: Bucket, limits: CacheLimits, clock: Clock, registry: &Registry) -> Self {
         let page_bytes = if bucket.is_folder() { 0 } else { limits.page_bytes };
-        let pages = PageCache::new(page_bytes, registry);
-        Self { bucket: bucket.with_deadline(DEADLINE), pages, open: Arc::default(), index_bytes: limits.index_bytes }
+        let (pages, open) =
+            (PageCache::new(page_bytes, registry), Arc::new(Mutex::new(Cache::new(limits.index_bytes))));
+        Self { bucket: bucket.with_deadline(DEADLINE), pages, open, clock }
     }
 
-    /// Opens a block of the catalog.
+    /// The series of each block that has some, in the order of the blocks.
+    ///
+    /// A merge needs the first series of all blocks before it can begin, so these are read here, for several blocks at once.
     ///
     /// # Errors
-    /// If the block can't be read or is damaged.
-    pub(crate) async fn open(&self, id: BlockId, block: &Block) -> Result<BlockReader, QueryError> {
-        if let Some(reader) = self.open.lock().used(id) {
+    /// If a block can't be read or is damaged, or the budget is exceeded.
+    pub(crate) async fn select(
+        &self,
+        blocks: &[Listed],
+        select: &Select,
+        budget: &Budget,
+    ) -> Result<Vec<SeriesStream>, QueryError> {
+        let begin = |at: usize| async move {
+            self.begin(&blocks[at], blocks.len(), select, budget).await.map(|begun| (at, begun))
+        };
+        let begun = stream::iter(0..blocks.len()).map(begin).buffer_unordered(CONCURRENCY);
+        let mut streams: Vec<(usize, Option<SeriesStream>)> = begun.try_collect().await?;
+        streams.sort_unstable_by_key(|(at, _)| *at);
+        Ok(streams.into_iter().filter_map(|(_, stream)| stream).collect())
+    }
+
+    /// Begins to read one of `count` blocks; `None` if it has no series.
+    ///
+    /// Of most blocks, a long query needs less than their index takes. So these are read to their end, and closed.
+    async fn begin(
+        &self,
+        listed: &Listed,
+        count: usize,
+        select: &Select,
+        budget: &Budget,
+    ) -> Result<Option<SeriesStream>, QueryError> {
+        let reader = Timer::new(&self.clock, budget, Source::BlockIndexes).wait(self.open(listed)).await?;
+        let timer = Timer::of_block(&self.clock, budget, &reader);
+        let rest = timer.wait(reader.beside(count).select(select.clone(), budget)).await;
+        let index_bytes = self.keep(listed.0, reader);
+        let (mut rest, mut ahead) = (timer.stream(rest?), ReadAhead::new(budget)?);
+        while let Some(batch) = rest.try_next().await? {
+            ahead.add(batch, count)?;
+            if ahead.charge.bytes() > READ_AHEAD_BYTES.min(index_bytes as u64) {
+                return Ok(Some(ahead.into_stream().chain(rest).boxed()));
+            }
+        }
+        Ok((!ahead.series.is_empty()).then(|| ahead.into_stream()))
+    }
+
+    /// The label names, or the values of one label, of some blocks and of `texts`, which are charged to the request's `budget`.
+    ///
+    /// # Errors
+    /// As [`Self::select`].
+    pub(crate) async fn texts(
+        &self,
+        blocks: &[Listed],
+        (name, query): (Option<&str>, &LabelQuery),
+        mut texts: Vec<Texts>,
+        budget: &Budget,
+    ) -> Result<Texts, QueryError> {
+        let read = |at: usize| async move {
+            let reader = self.open(&blocks[at]).await?;
+            let texts = match name {
+                Some(name) => reader.label_values(name, query.clone()).await,
+                None => reader.label_names(query.clone()).await,
+            };
+            self.keep(blocks[at].0, reader);
+            texts
+        };
+        let (mut found, mut charges) =
+            (stream::iter(0..blocks.len()).map(read).buffer_unordered(CONCURRENCY), Vec::new());
+        while let Some(more) = found.try_next().await? {
+            charges.push(query.charge(budget, &more)?);
+            texts.push(more);
+            // Blocks mostly have the same texts, so their union does not grow with their number.
+            if charges.len() == CONCURRENCY {
+                texts = vec![Texts::union(texts, query.limit)];
+                charges.clear();
+                charges.push(query.charge(budget, &texts[0])?);
+            }
+        }
+        Ok(Texts::union(texts, query.limit))
+    }
+
+    async fn open(&self, (id, block): &Listed) -> Result<BlockReader, QueryError> {
+        if let Some(reader) = self.open.lock().get(*id) {
             return Ok(reader);
         }
         let ranges = BlockRanges::new(self.bucket.clone(), self.pages.clone(), &block.key, block.size_bytes);
         let source: Arc<dyn ByteRanges> = Arc::new(ranges.at(block.offset_bytes));
-        let reader = BlockReader::open(&block.key, source).await?;
-        self.open.lock().keep(id, reader.clone(), self.index_bytes);
-        Ok(reader)
+        BlockReader::open(&block.key, source).await
+    }
+
+    /// Caches a reader after its use, and returns its size.
+    fn keep(&self, id: BlockId, reader: BlockReader) -> usize {
+        let size_bytes = reader.memory_bytes();
+        self.open.lock().keep(id, reader, size_bytes);
+        size_bytes
     }
 }
 
-impl Open {
-    fn used(&mut self, id: BlockId) -> Option<BlockReader> {
-        self.uses += 1;
-        let (reader, used) = self.readers.get_mut(&id)?;
-        *used = self.uses;
-        Some(reader.clone())
+/// The first series of a block.
+struct ReadAhead {
+    series: Vec<Series>,
+    /// The addresses of their columns of timestamps, which series share.
+    columns: HashSet<usize>,
+    charge: Charge,
+}
+
+impl ReadAhead {
+    fn new(budget: &Budget) -> Result<Self, QueryError> {
+        Ok(Self { series: Vec::new(), columns: HashSet::new(), charge: budget.charge(0, String::new)? })
     }
 
-    /// Caches a reader, and evicts the least recently used ones while the cache exceeds its limit.
-    fn keep(&mut self, id: BlockId, reader: BlockReader, limit: usize) {
-        self.readers.insert(id, (reader, self.uses));
-        let mut held: usize = self.readers.values().map(|(reader, _)| reader.memory_bytes()).sum();
-        while held > limit && self.readers.len() > 1 {
-            let oldest = self.readers.iter().min_by_key(|(_, (_, used))| *used).map(|(id, _)| *id);
-            let Some((gone, _)) = oldest.and_then(|id| self.readers.remove(&id)) else { return };
-            held = held.saturating_sub(gone.memory_bytes());
+    fn add(&mut self, batch: Vec<Series>, blocks: usize) -> Result<(), QueryError> {
+        let mut bytes = batch.iter().map(Series::size_bytes).sum::<usize>() as u64;
+        for chunk in batch.iter().flat_map(|series| &series.chunks) {
+            if let Chunk::Encoded { times, .. } = chunk
+                && self.columns.insert(Arc::as_ptr(times).addr())
+            {
+                bytes += COLUMN_BYTES;
+            }
         }
+        self.series.extend(batch);
+        self.charge.grow(bytes, || format!("the series of {blocks} blocks"))
+    }
+
+    /// The charge ends when the next batch is requested.
+    fn into_stream(self) -> SeriesStream {
+        let batches = stream::unfold((self.series, self.charge), |(series, charge)| async move {
+            (!series.is_empty()).then_some((Ok(series), (Vec::new(), charge)))
+        });
+        batches.fuse().boxed()
     }
 }

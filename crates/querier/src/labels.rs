@@ -6,7 +6,7 @@ use futures::future::{join_all, try_join_all};
 use model::{ShardId, TenantId};
 use proto::select as wire;
 use proto::select::select_client::SelectClient;
-use series::{Consistency, LabelQuery, QueryError, Queryable, Texts};
+use series::{Consistency, LabelQuery, QueryError, Texts};
 use transport::Client as Connection;
 
 use crate::exemplars::MESSAGE_BYTES;
@@ -29,19 +29,9 @@ pub(crate) async fn texts(querier: &Querier, source: LabelSource<'_>, query: Lab
     }));
     let answers = answers.await?;
     let held: Vec<(ShardId, Held)> = answers.iter().map(|(_, held, _)| *held).collect();
-    let blocks = querier.open_blocks(source.tenant, query.range, &held).await?;
-    let from_blocks = try_join_all(blocks.iter().map(async |block| {
-        let texts = match source.name {
-            Some(name) => block.label_values(name, query.clone()).await?,
-            None => block.label_names(query.clone()).await?,
-        };
-        let charge = query.charge(&budget, &texts)?;
-        Ok::<_, QueryError>((texts, charge))
-    }));
-    let from_blocks = from_blocks.await?;
-    let (texts, _charges): (Vec<Texts>, Vec<_>) =
-        answers.into_iter().map(|(texts, _, charge)| (texts, charge)).chain(from_blocks).unzip();
-    Ok(Texts::union(texts, query.limit))
+    let blocks = querier.needed_blocks(source.tenant, query.range, &held).await?;
+    let (texts, _charges): (Vec<Texts>, Vec<_>) = answers.into_iter().map(|(texts, _, charge)| (texts, charge)).unzip();
+    querier.blocks.texts(&blocks, (source.name, &query), texts, &budget).await
 }
 
 /// The request to each shard.

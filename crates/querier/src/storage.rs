@@ -4,24 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use block::BlockReader;
 use bucket::Bucket;
 use cluster_state::{Block, Client, ClusterState};
 use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
-use model::{BlockId, METRIC_NAME, Metadata, ShardId, TenantId, TimeRange, Timestamp};
+use model::{METRIC_NAME, Metadata, ShardId, TenantId, TimeRange, Timestamp};
 use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use series::{
     Budget, Consistency, CountParts, CountRequest, ExemplarQuery, LabelQuery, LocalSelection, LocalShard, LocalShards,
-    PartialAggregates, PushDownRequest, QueryError, Queryable, Select, SeriesExemplars, SeriesStream, Source, Texts,
-    merge,
+    PartialAggregates, PushDownRequest, QueryError, Queryable, Select, SeriesExemplars, SeriesStream, Texts, merge,
 };
 use stdx::{Clock, Rng};
 use telemetry::Registry;
 use transport::Nodes;
 
-use crate::blocks::{Blocks, CacheLimits};
+use crate::blocks::{Blocks, CacheLimits, Listed};
 use crate::exemplars::exemplars;
 use crate::frames::prefetch;
 use crate::labels::{self, LabelSource};
@@ -30,7 +28,6 @@ use crate::metric_locations::MetricLocations;
 use crate::metrics::Metrics;
 use crate::shard_stream::{Held, ShardSelection, ShardStream};
 use crate::shards::{ReplicaError, Shards};
-use crate::timer::Timer;
 
 /// How long a query waits for the version of the catalog that a shard requires.
 const CATALOG_LIMIT: Duration = Duration::from_secs(5);
@@ -64,14 +61,14 @@ pub struct QuerierEnv {
 pub struct Querier {
     shards: Shards,
     local: Option<Arc<dyn LocalShards>>,
-    blocks: Blocks,
+    pub(crate) blocks: Blocks,
 }
 
 impl Querier {
     /// Creates a querier for the cluster that the client follows.
     pub fn new(env: QuerierEnv) -> Self {
         let QuerierEnv { client, nodes, local, bucket, cache, clock, rng, registry } = env;
-        let blocks = Blocks::new(bucket, cache, &registry);
+        let blocks = Blocks::new(bucket, cache, clock.clone(), &registry);
         Self { shards: Shards { client, nodes, clock, rng, metrics: Metrics::new(&registry) }, local, blocks }
     }
 
@@ -166,14 +163,14 @@ impl Querier {
         })
     }
 
-    /// Opens the blocks that a query needs beside the shards: those of each shard with samples before the time from
+    /// The blocks that a query needs beside the shards: those of each shard with samples before the time from
     /// which on the shard holds everything. Earlier cuts come first: they take precedence if a sample is in several.
-    pub(crate) async fn open_blocks(
+    pub(crate) async fn needed_blocks(
         &self,
         tenant: &TenantId,
         range: TimeRange,
         held: &[(ShardId, Held)],
-    ) -> Result<Vec<BlockReader>, QueryError> {
+    ) -> Result<Vec<Listed>, QueryError> {
         let needs_blocks = held.iter().any(|(_, held)| held.from_ms > range.start().as_ms());
         if !needs_blocks && !self.has_blocks_beside_shards(tenant, range)? {
             return Ok(Vec::new());
@@ -185,21 +182,16 @@ impl Querier {
             let end = from.get(&block.shard).map_or(i64::MAX, |from| *from);
             block.range.overlaps(range.intersection(TimeRange::new(Timestamp(i64::MIN), Timestamp(end))))
         };
-        let mut blocks: Vec<(BlockId, &Arc<Block>)> =
-            state.blocks_in(tenant, range).filter(|(_, block)| wanted(block)).collect();
+        let blocks = state.blocks.overlapping(tenant, range).filter(|(_, block)| wanted(block));
+        let mut blocks: Vec<Listed> = blocks.map(|(id, block)| (id, block.clone())).collect();
         blocks.sort_by_key(|(id, block)| (block.shard, block.cut, *id));
         self.shards.metrics.blocks.inc_by(blocks.len() as u64);
-        try_join_all(blocks.into_iter().map(|(id, block)| self.blocks.open(id, block))).await
+        Ok(blocks)
     }
-}
 
-impl Querier {
     /// Whether there are blocks of [`NO_SHARD`] with samples in a range.
     fn has_blocks_beside_shards(&self, tenant: &TenantId, range: TimeRange) -> Result<bool, QueryError> {
-        let state = self.state()?;
-        // The id of a block begins with the end of its cut, and all its samples are before that.
-        let mut blocks = state.blocks.range(BlockId::new(range.start().as_ms().max(0), 0)..);
-        Ok(blocks.any(|(_, block)| block.shard == NO_SHARD && block.tenant == *tenant && block.range.overlaps(range)))
+        Ok(self.state()?.blocks.overlapping(tenant, range).any(|(_, block)| block.shard == NO_SHARD))
     }
 }
 
@@ -289,18 +281,8 @@ impl Storage {
 
     async fn select_all(&self, select: Select, budget: Budget) -> Result<SeriesStream, QueryError> {
         let (held, opened) = self.open_shards(&select, &budget).await?;
-        let clock = &self.querier.shards.clock;
-        let started = clock.now();
-        let blocks = self.querier.open_blocks(&self.tenant, select.range, &held).await?;
-        if !blocks.is_empty() {
-            budget.trace().add_read(&Source::BlockIndexes, clock.now() - started, 0);
-        }
-        let selecting = blocks.iter().map(|block| async {
-            let timer = Timer::of_block(clock, &budget, block);
-            let series = timer.wait(block.beside(blocks.len()).select(select.clone(), &budget)).await;
-            series.map(|series| timer.stream(series))
-        });
-        let mut streams = try_join_all(selecting).await?;
+        let blocks = self.querier.needed_blocks(&self.tenant, select.range, &held).await?;
+        let mut streams = self.querier.blocks.select(&blocks, &select, &budget).await?;
         streams.extend(opened.into_iter().map(ShardStream::into_series));
         Ok(merge(streams))
     }

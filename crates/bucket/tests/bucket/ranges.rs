@@ -178,3 +178,12 @@ async fn a_shorter_deadline_reports_an_unavailable_store_sooner() {
     assert!(wait(bucket.with_deadline(Duration::from_secs(10))).await <= Duration::from_secs(10));
     assert!(wait(bucket).await > Duration::from_secs(60));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_wait_for_a_permit_is_no_timeout() {
+    let attempt_timeout = Duration::from_secs(2);
+    let bucket = open(BucketConfig { concurrency: 1, attempt_timeout, ..BucketConfig::new("memory://") }).unwrap();
+    bucket.create("key", Bytes::from_static(b"x")).await.unwrap();
+    let bucket = bucket.with_faults(Arc::new(Slow)).with_deadline(attempt_timeout);
+    futures::future::try_join_all((0..20).map(|_| bucket.read("key", 1))).await.unwrap();
+}

@@ -228,8 +228,9 @@ pub(super) mod tests {
             let (id, entry) = entry_of(of);
             state.blocks.insert(id, Arc::new(entry));
         }
-        let changed = state.blocks.get_mut(&blocks[1].meta.id).unwrap();
-        Arc::make_mut(changed).size_bytes += 1;
+        let (id, mut changed) = entry_of(&blocks[1]);
+        changed.size_bytes += 1;
+        state.blocks.insert(id, Arc::new(changed));
         // The file of cut 8 exists, but its meta.json can't be read.
         let difference = Difference::of(&state, &blocks, |block| block.key != "7/9");
         assert_eq!(ids(&difference.missing), [block(7, 9).meta.id]);

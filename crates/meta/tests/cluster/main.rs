@@ -242,3 +242,22 @@ async fn an_expired_scraper_is_removed_and_others_survive_a_leader_change() {
         .unwrap();
     assert!(watch.wait_for(|state| state.scrapers.iter().next().is_none()).await.is_ok());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_large_catalog_arrives_in_parts_and_counts_only_as_a_whole() {
+    const BLOCKS: usize = 12_000;
+    let nodes = World::new(&["a", "b", "c"]).start_all(3).await;
+    let block = |number: usize| wire::Block {
+        id: (number as u128).to_be_bytes().to_vec().into(),
+        tenant: "a".to_owned(),
+        shard: 1,
+        cut: 1,
+        hash: vec![0; 16].into(),
+        ..wire::Block::default()
+    };
+    let mut states = nodes[1].client.watch();
+    let seen = async { states.wait_for(|state| !state.blocks.is_empty()).await.unwrap().blocks.len() };
+    let request = wire::AddBlocksRequest { shard: 1, cut: 1, blocks: (0..BLOCKS).map(block).collect() };
+    let (seen, added) = tokio::join!(seen, nodes[0].client.add_blocks(request, SOON));
+    assert_eq!((seen, nodes[2].client.reached(added.unwrap()).await.blocks.len()), (BLOCKS, BLOCKS));
+}

@@ -1,0 +1,91 @@
+//! A thousand blocks in a slow bucket, in virtual time.
+
+use block::{BlockWriter, ChunkRef};
+use bucket::{BucketConfig, Fault, Faults, Operation};
+use model::{Labels, Matcher, ShardId, TenantId, TimeRange};
+use series::{Hints, merge};
+use stdx::Rng;
+
+use super::*;
+
+const BLOCKS: usize = 1000;
+const LATENCY: Duration = Duration::from_millis(50);
+
+struct Slow;
+
+impl Faults for Slow {
+    fn next(&self, _: Operation, _: &str) -> Fault {
+        Fault::Slow(LATENCY)
+    }
+}
+
+/// Blocks that all have the same 2,000 series, and so take several requests each.
+async fn blocks() -> (Blocks, Vec<Listed>) {
+    let (clock, rng, registry) = (Clock::system(), Rng::from_seed(1), Registry::new());
+    let mut writer = BlockWriter::new(Vec::new()).unwrap();
+    for number in 0..2000 {
+        let (mut samples, mut times, mut bytes) = (chunk::Samples::<f64>::default(), Vec::new(), Vec::new());
+        (0..8).for_each(|_| samples.push(Some(f64::from_bits(rng.u64() >> 2))));
+        samples.encode(&mut bytes);
+        chunk::times::encode(&[0, 1, 2, 3, 4, 5, 6, 7], &mut times);
+        let (times, id) = (writer.add_times(&times).unwrap(), format!("{number:04}"));
+        writer
+            .add_series(&Labels::from_pairs([("__name__", "m"), ("id", &id)]), &[ChunkRef { times, bytes: &bytes }])
+            .unwrap();
+    }
+    let (file, summary) = writer.finish().unwrap();
+    let (bucket, file) = (
+        Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &registry).unwrap(),
+        bytes::Bytes::from(file),
+    );
+    let mut listed = Vec::new();
+    for number in 0..BLOCKS {
+        let block = Block {
+            tenant: TenantId::default(),
+            shard: ShardId(1),
+            cut: number as u64,
+            range: summary.range,
+            key: number.to_string(),
+            offset_bytes: 0,
+            size_bytes: summary.size_bytes,
+            hash: summary.hash,
+            series_count: summary.series_count,
+            sample_count: summary.sample_count,
+        };
+        bucket.create(&block.key, file.clone()).await.unwrap();
+        listed.push((BlockId(number as u128), Arc::new(block)));
+    }
+    let limits = CacheLimits { page_bytes: 0, index_bytes: 1 << 20 };
+    (Blocks::new(bucket.with_faults(Arc::new(Slow)), limits, clock, &registry), listed)
+}
+
+fn select(matcher: Matcher) -> Select {
+    Select { matchers: [matcher].into(), range: TimeRange::ALL, hints: Hints::default() }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_series_takes_few_dependent_round_trips_and_keeps_no_block_open() {
+    let ((blocks, listed), budget) = (blocks().await, Budget::new(32 << 20));
+    let started = blocks.clock.now();
+    let streams = blocks.select(&listed, &select(Matcher::equal("id", "0007")), &budget).await.unwrap();
+    assert!(budget.used() < 2 << 20, "{budget:?}");
+    let series: Vec<Series> = merge(streams).try_concat().await.unwrap();
+    assert_eq!((series.len(), series[0].chunks.len(), budget.used()), (1, BLOCKS, 0));
+    let trips = (blocks.clock.now() - started).div_duration_f64(LATENCY);
+    assert!(trips < 4.0 * (BLOCKS / CONCURRENCY) as f64, "{trips}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn open_blocks_count_for_the_budget() {
+    let ((blocks, listed), budget) = (blocks().await, Budget::new(8 << 20));
+    let selected = blocks.select(&listed, &select(Matcher::equal("__name__", "m")), &budget).await;
+    assert!(matches!(selected, Err(QueryError::OverBudget { .. })));
+}
+
+#[tokio::test(start_paused = true)]
+async fn label_values_count_once_however_many_blocks_have_them() {
+    let (blocks, listed) = blocks().await;
+    let query = LabelQuery { matchers: [].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 2 << 20 };
+    let texts = blocks.texts(&listed[..300], (Some("id"), &query), Vec::new(), &query.budget()).await.unwrap();
+    assert_eq!(texts.len(), 2000);
+}
