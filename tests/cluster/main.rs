@@ -14,6 +14,7 @@ mod cluster;
 mod dist;
 mod doors;
 mod elastic;
+mod flags;
 mod fleet;
 mod flips;
 mod growth;

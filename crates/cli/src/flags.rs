@@ -2,6 +2,8 @@
 
 mod ctl;
 mod kubernetes;
+mod listen;
+mod prometheus;
 mod rules;
 mod shown;
 mod tool;
@@ -17,6 +19,8 @@ use model::{RingName, TenantId};
 use rocks_device::Durability;
 use stdx::{ByteSize, Clock};
 use transport::{ClusterTls, Net, TcpNet, TlsFiles, TlsNet};
+
+use self::listen::listen_address;
 
 pub(crate) use ctl::{
     BucketPlace, BucketSettings, CatalogCommand, Ctl, CtlCommand, Place, RecoverCommand, RetentionCommand,
@@ -63,9 +67,10 @@ pub(crate) struct ServerFlags {
     /// running.
     #[arg(long = "config.file", env = "RINGWOOD_CONFIG_FILE")]
     pub(crate) config_file: Option<PathBuf>,
-    /// Address to listen on for the HTTP API, the web page and metrics.
-    #[arg(long = "web.listen-address", env = "RINGWOOD_WEB_LISTEN_ADDRESS", default_value = "0.0.0.0:9090")]
-    pub(crate) web_listen_address: SocketAddr,
+    /// Address to listen on for the HTTP API, the web page and metrics. Can be specified multiple times; other processes use
+    /// the first one.
+    #[arg(long = "web.listen-address", env = "RINGWOOD_WEB_LISTEN_ADDRESS", default_value = "0.0.0.0:9090", value_parser = listen_address)]
+    pub(crate) web_listen_addresses: Vec<SocketAddr>,
     /// Web configuration file, as in Prometheus: TLS, client certificates, users, headers. It is read again when it changes.
     #[arg(long = "web.config.file", env = "RINGWOOD_WEB_CONFIG_FILE")]
     pub(crate) web_config_file: Option<PathBuf>,
@@ -73,7 +78,7 @@ pub(crate) struct ServerFlags {
     /// TLS settings, if these have a web configuration file.
     #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE")]
     pub(crate) http_config_file: Option<PathBuf>,
-    /// URL under which this process is reachable from outside, for links. Default: `http://`, the host name and the port.
+    /// URL under which this process is reachable from outside, for links; or only its path. Default: `http://`, the host name and the port.
     #[arg(long = "web.external-url", env = "RINGWOOD_WEB_EXTERNAL_URL")]
     pub(crate) web_external_url: Option<String>,
     /// Prefix of all HTTP paths.
@@ -104,7 +109,8 @@ pub(crate) struct ServerFlags {
         long = "otlp.grpc.listen-address",
         env = "RINGWOOD_OTLP_GRPC_LISTEN_ADDRESS",
         num_args = 0..=1,
-        default_missing_value = "0.0.0.0:4317"
+        default_missing_value = "0.0.0.0:4317",
+        value_parser = listen_address
     )]
     pub(crate) otlp_grpc_listen_address: Option<SocketAddr>,
     /// Accept metrics of batch jobs at `/metrics/job/…`, as Pushgateway does, and store their last values in every scrape interval.
@@ -278,7 +284,7 @@ pub(crate) struct ServerFlags {
     #[command(flatten)]
     pub(crate) rules: RuleFlags,
     /// Address to listen on for the other processes of the cluster.
-    #[arg(long = "grpc.listen-address", env = "RINGWOOD_GRPC_LISTEN_ADDRESS", default_value = "0.0.0.0:9095")]
+    #[arg(long = "grpc.listen-address", env = "RINGWOOD_GRPC_LISTEN_ADDRESS", default_value = "0.0.0.0:9095", value_parser = listen_address)]
     pub(crate) grpc_listen_address: SocketAddr,
     /// Object storage for blocks: file:///directory, s3://bucket/prefix, gs://…, az://…. Default: the directory `bucket` in
     /// `--storage.path`.
@@ -340,6 +346,9 @@ pub(crate) struct ServerFlags {
     /// All flags by name, as `/api/v1/status/flags` shows them.
     #[arg(skip)]
     pub(crate) shown: BTreeMap<String, String>,
+    /// What is logged about flags of Prometheus that have no effect.
+    #[arg(skip)]
+    pub(crate) warnings: Vec<String>,
 }
 
 /// TLS between the processes of a cluster.
@@ -456,6 +465,11 @@ pub(crate) fn setting(text: &str) -> Result<(String, String), String> {
 }
 
 impl ServerFlags {
+    /// The first address of the HTTP server.
+    pub(crate) fn web_listen_address(&self) -> SocketAddr {
+        self.web_listen_addresses[0]
+    }
+
     /// Whether the process has a role.
     pub(crate) fn has(&self, role: Role) -> bool {
         self.role.iter().any(|own| *own == role || *own == Role::All && role != Role::Gateway)

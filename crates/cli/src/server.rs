@@ -105,6 +105,7 @@ impl Pools {
 pub(crate) fn run(flags: ServerFlags) -> Result<ExitCode, String> {
     let format = flags.log_format.parse().map_err(|error| format!("--log.format: {error}"))?;
     init_logging(&flags.log_level, format).map_err(|error| format!("--log.level: {error}"))?;
+    flags.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     check_flags(&flags)?;
     if let Some(file) = &flags.config_file {
         // Checked first, so that a process with an invalid configuration creates no files.
@@ -137,8 +138,8 @@ fn check_flags(flags: &ServerFlags) -> Result<(), String> {
 }
 
 async fn serve(flags: ServerFlags) -> Result<ExitCode, String> {
-    let http = TcpNet.listen(&flags.web_listen_address.to_string()).await;
-    let http = http.map_err(|error| format!("listen on {}: {error}", flags.web_listen_address))?;
+    let http = TcpNet.listen(&flags.web_listen_address().to_string()).await;
+    let http = http.map_err(|error| format!("listen on {}: {error}", flags.web_listen_address()))?;
     // An ingester can wait long for its cluster, and process 1 of a container gets no signal without a handler.
     let mut stop = shutdown::StopSignals::listen()?;
     let running = tokio::select! {
@@ -147,7 +148,7 @@ async fn serve(flags: ServerFlags) -> Result<ExitCode, String> {
     };
     shutdown::watch_node_exporter(&running.process, &running.settings);
     let flags = &running.process.flags;
-    tracing::info!(address = %flags.web_listen_address, roles = flags.shown.get("role"), "serving");
+    tracing::info!(address = %flags.web_listen_address(), roles = flags.shown.get("role"), "serving");
     running.run_until_stopped(stop).await
 }
 
@@ -216,7 +217,7 @@ impl Running {
         let engine = engine(&process)?;
         let ruling = roles::ruler(&process, &client, distributor.as_ref(), discovery, querier.as_ref(), &engine);
         let own_address = OwnAddress {
-            host: format!("localhost:{}", process.flags.web_listen_address.port()),
+            host: format!("localhost:{}", process.flags.web_listen_address().port()),
             has_tls: security.as_ref().is_some_and(WebSecurity::has_tls),
         };
         if process.flags.config_file.is_none() && security.as_ref().is_some_and(WebSecurity::has_users) {
@@ -374,7 +375,12 @@ async fn serve_http(
         ..ServeConfig::default()
     };
     let otlp = otlp_listener(flags).await?.map(|listener| (listener, otlp_grpc));
-    for (listener, router) in otlp.into_iter().chain([(http, router)]) {
+    let mut listeners = vec![http];
+    for address in &flags.web_listen_addresses[1..] {
+        let listener = TcpNet.listen(&address.to_string()).await;
+        listeners.push(listener.map_err(|error| format!("listen on {address}: {error}"))?);
+    }
+    for (listener, router) in otlp.into_iter().chain(listeners.into_iter().map(|http| (http, router.clone()))) {
         match security.clone() {
             None => api::serve(connections(listener), router, serving, &process.clock, &process.tasks),
             Some(security) => {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::{ArgMatches, Command, CommandFactory, FromArgMatches};
 use stdx::ByteSize;
 
+use super::prometheus::{Translated, translate};
 use super::{Cli, Role, ServerFlags, span};
 
 /// Flags whose environment variable was renamed with them: the argument, its variable, and the former variable.
@@ -26,9 +27,10 @@ impl Cli {
 
     fn read_from(arguments: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
         let command = with_former_variables(Self::command());
+        let Translated { arguments, warnings } = translate(arguments.into_iter().collect(), &command);
         let matches = command.clone().try_get_matches_from(arguments)?;
         let mut cli = Self::from_arg_matches(&matches)?;
-        cli.server.shown = shown(&command, &matches);
+        (cli.server.shown, cli.server.warnings) = (shown(&command, &matches), warnings);
         if cli.server.role.contains(&Role::Receiver) {
             enable_receivers(&mut cli.server);
         }
@@ -36,7 +38,7 @@ impl Cli {
     }
 }
 
-/// Sets the flags that the role `receiver` implies: those of the protocols that need neither the bucket nor another port.
+/// Sets the flags that the role `receiver` implies: those of the protocols that need neither state nor another port.
 fn enable_receivers(flags: &mut ServerFlags) {
     for (name, flag) in [
         ("web.enable-remote-write-receiver", &mut flags.web_enable_remote_write_receiver),

@@ -422,18 +422,21 @@ fn http_address(flags: &ServerFlags) -> String {
 }
 
 fn host_and_port(flags: &ServerFlags) -> String {
-    flags.web_advertise_address.clone().unwrap_or_else(|| reachable(flags.web_listen_address))
+    flags.web_advertise_address.clone().unwrap_or_else(|| reachable(flags.web_listen_address()))
 }
 
 /// The external URL of this process.
 pub(super) fn external_url(flags: &ServerFlags) -> Result<ExternalUrl, String> {
-    ExternalUrl::new(&external_address(flags), flags.web_listen_address.port())
+    ExternalUrl::new(&external_address(flags), flags.web_listen_address().port())
         .map_err(|error| format!("--web.external-url: {error}"))
 }
 
 fn external_address(flags: &ServerFlags) -> String {
-    let port = flags.web_listen_address.port();
-    flags.web_external_url.clone().unwrap_or_else(|| format!("http://{}:{port}/", hostname()))
+    let port = flags.web_listen_address().port();
+    match flags.web_external_url.as_deref().unwrap_or_default() {
+        url if url.contains("://") => url.to_owned(),
+        path => format!("http://{}:{port}/{}", hostname(), path.trim_start_matches('/')),
+    }
 }
 
 pub(super) fn scraper_name(flags: &ServerFlags) -> String {

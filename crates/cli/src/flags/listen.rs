@@ -1,0 +1,31 @@
+//! Addresses to listen on, as Go programs take them.
+
+use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
+
+/// Reads `host:port`. The host is an IP address or a name; without one, the address is that of all interfaces.
+pub(crate) fn listen_address(text: &str) -> Result<SocketAddr, String> {
+    let invalid = || "an address has the form host:port, such as :9090, localhost:9090 or [::1]:9090".to_owned();
+    let (host, port) = text.rsplit_once(':').ok_or_else(invalid)?;
+    let port: u16 = port.parse().map_err(|_| invalid())?;
+    if host.is_empty() {
+        return Ok((Ipv4Addr::UNSPECIFIED, port).into());
+    }
+    let found = text.to_socket_addrs().map_err(|error| format!("look up {host}: {error}"))?;
+    // Like Go, this prefers IPv4 for a name that has both kinds of addresses.
+    found.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| format!("{host} has no address"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_host_may_be_missing_or_a_name() {
+        for (text, address) in [(":9090", "0.0.0.0:9090"), ("localhost:1", "127.0.0.1:1"), ("[::1]:2", "[::1]:2")] {
+            assert_eq!(listen_address(text).unwrap().to_string(), address);
+        }
+        for text in ["9090", "localhost", "localhost:", ":70000"] {
+            assert!(listen_address(text).unwrap_err().contains("host:port"), "{text}");
+        }
+    }
+}
