@@ -1,11 +1,11 @@
-//! `/write` and `/api/v2/write`: the receiver of Influx line protocol.
+//! The receiver of Influx line protocol, and what its clients ask before they write.
 
 use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::{RawQuery, State};
 use axum::response::{IntoResponse, Response};
-use http::{HeaderMap, StatusCode, header};
+use http::{HeaderMap, HeaderName, StatusCode, header};
 use receiver::{Faults, Precision, Protocol, Received, Refusal, decompress_gzip, read_influx};
 
 use crate::app::App;
@@ -13,6 +13,9 @@ use crate::caller::Caller;
 use crate::lifecycle::failure;
 use crate::params::Params;
 use crate::receive::{read_body, refuse, store, tenant_of};
+
+/// The version of InfluxDB that has both paths for writes. Clients read it in this header.
+const VERSION: (HeaderName, &str) = (HeaderName::from_static("x-influxdb-version"), "1.8.0");
 
 /// `/write` and `/api/v2/write`
 pub(crate) async fn write(
@@ -29,9 +32,35 @@ pub(crate) async fn write(
     }
 }
 
-/// `POST /query`: Telegraf creates its database first, which is not necessary.
-pub(crate) async fn query() -> Response {
-    ([(header::CONTENT_TYPE, "application/json")], "{\"results\":[]}").into_response()
+/// `POST /query`
+pub(crate) async fn query(params: Params) -> Response {
+    answer_to(params.first("q"))
+}
+
+/// The answer to a statement of InfluxQL. Clients list or create their database first, which is not necessary: any name can be written.
+pub(crate) fn answer_to(statement: &str) -> Response {
+    let words = statement.trim().trim_end_matches(';').split_whitespace().map(str::to_ascii_lowercase);
+    let body = match words.eq(["show", "databases"]) {
+        true => {
+            r#"{"results":[{"statement_id":0,"series":[{"name":"databases","columns":["name"],"values":[["_internal"]]}]}]}"#
+        }
+        false => r#"{"results":[{"statement_id":0}]}"#,
+    };
+    ([(header::CONTENT_TYPE, "application/json"), VERSION], body).into_response()
+}
+
+/// `/ping`
+pub(crate) async fn ping() -> Response {
+    (StatusCode::NO_CONTENT, [VERSION]).into_response()
+}
+
+/// `/health`
+pub(crate) async fn health() -> Response {
+    let body = format!(
+        r#"{{"name":"influxdb","message":"ready for writes","status":"pass","checks":[],"version":"{}"}}"#,
+        VERSION.1
+    );
+    ([(header::CONTENT_TYPE, "application/json"), VERSION], body).into_response()
 }
 
 /// Stores what is valid of a request.

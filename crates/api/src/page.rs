@@ -48,6 +48,13 @@ pub(crate) fn routes() -> impl Iterator<Item = Route> {
 }
 
 async fn page(State(app): State<Arc<App>>, headers: HeaderMap, uri: Uri) -> Response {
+    // Influx clients send their statements to the path of the query page, which has no parameter `q`.
+    if app.config.influx_is_enabled && uri.path().ends_with("/query") {
+        let params = crate::params::Params::of_url(uri.query().unwrap_or_default());
+        if !params.first("q").is_empty() {
+            return crate::influx::answer_to(params.first("q"));
+        }
+    }
     match app.config.assets.iter().find(|asset| asset.path == "index.html") {
         Some(index) => index.answer(&headers),
         None => small::page(&app, &uri),

@@ -28,6 +28,9 @@ use crate::route::router_of;
 use crate::routes::{self, API};
 use crate::{otlp, page, receive};
 
+/// Where data sources that were set up for Mimir or Cortex expect the API.
+const MIMIR_API: &str = "/prometheus/api/v1";
+
 /// Why the configuration of the API is invalid.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum InvalidApiConfig {
@@ -92,7 +95,8 @@ pub fn routers(
     let app = Arc::new(app);
     let otlp_grpc = otlp::grpc::routes().layer(from_fn_with_state(app.clone(), count)).with_state(app.clone());
     let api = router_of(routes::of_api(), &app).fallback(not_found).method_not_allowed_fallback(method_not_allowed);
-    let routes = router_of(routes::outside_of_api(), &app).nest(API, api.layer(from_fn_with_state(origins, cors)));
+    let api = api.layer(from_fn_with_state(origins, cors));
+    let routes = router_of(routes::outside_of_api(), &app).nest(API, api.clone()).nest(MIMIR_API, api);
     let at = |prefix| below(prefix, routes.clone()).fallback(not_found).method_not_allowed_fallback(method_not_allowed);
     let mut all = at(&prefix);
     if app.config.public_prefix() != prefix {

@@ -121,6 +121,11 @@ pub(crate) fn outside_of_api() -> Vec<Route> {
         Route::of_tenant("/write", post(influx::write)).changing().only_if(|config| config.influx_is_enabled),
         Route::of_tenant("/api/v2/write", post(influx::write)).changing().only_if(|config| config.influx_is_enabled),
         Route::public("/query", post(influx::query)).changing().only_if(|config| config.influx_is_enabled),
+        Route::public("/ping", get(influx::ping)).only_if(|config| config.influx_is_enabled),
+        Route::public("/health", get(influx::health)).only_if(|config| config.influx_is_enabled),
+        // The paths of Mimir and Cortex.
+        Route::of_tenant("/api/v1/push", post(remote_write::write)).changing(),
+        Route::of_tenant("/otlp/v1/metrics", post(otlp::write)).changing(),
         Route::public("/-/ready", get(ready::probe)),
     ];
     let always = [

@@ -15,6 +15,18 @@ const DATABASE: &str = "db";
 /// The memory of a field in relation to its text, which has at least four bytes.
 const MEMORY_PER_BYTE: u64 = 16;
 
+/// How far a line may go on behind its first line break. InfluxDB allows texts of 64 KiB.
+const MAX_QUOTED_BYTES: usize = 64 << 10;
+
+/// A part of a line.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    /// The measurement and the tags, where a quote is an ordinary character.
+    Key,
+    /// The fields, whose values may be in quotes.
+    Fields,
+}
+
 /// The unit of timestamps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Precision {
@@ -89,16 +101,37 @@ pub fn read_influx(
     charge: &mut Charge,
 ) -> Result<(), Refusal> {
     charge_memory(charge, body.len() as u64 * MEMORY_PER_BYTE)?;
-    for (number, line) in (1..).zip(body.split(|byte| *byte == b'\n')) {
-        let line = line.strip_suffix(b"\r").unwrap_or(line).trim_ascii();
-        if line.is_empty() || line[0] == b'#' {
-            continue;
-        }
-        if let Err(fault) = read_line(line, database, precision, now, received) {
+    let (mut rest, mut number) = (body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body), 1);
+    while !rest.is_empty() {
+        let (whole, later) = rest.split_at(line_length(rest));
+        let line = whole.trim_ascii();
+        if line.first().is_some_and(|first| *first != b'#')
+            && let Err(fault) = read_line(line, database, precision, now, received)
+        {
             received.reject(1, format!("line {number}: {fault}: {}", quote_bytes(&line[..line.len().min(100)])));
         }
+        (rest, number) = (later, number + whole.iter().filter(|byte| **byte == b'\n').count());
     }
     charge_memory(charge, received.text_bytes)
+}
+
+/// The length of the first line with its line break. The value of a field may have line breaks in its quotes.
+fn line_length(text: &[u8]) -> usize {
+    let plain = text.iter().position(|byte| *byte == b'\n').map_or(text.len(), |at| at + 1);
+    let start = plain - text[..plain].trim_ascii_start().len();
+    if !text[..plain].contains(&b'"') || text[start] == b'#' {
+        return plain;
+    }
+    let Some(key) = find(&text[start..plain], b' ', Part::Key) else { return plain };
+    // A quote that is never closed costs only its own line. The limit keeps the time linear if there are many of them.
+    let (fields, end) = (start + key, text.len().min(plain + MAX_QUOTED_BYTES));
+    let is_closed =
+        |length: usize| find(&[&text[fields..fields + length], b"\n"].concat(), b'\n', Part::Fields).is_some();
+    match find(&text[fields..end], b'\n', Part::Fields) {
+        Some(at) => fields + at + 1,
+        None if end == text.len() && is_closed(end - fields) => end,
+        None => plain,
+    }
 }
 
 fn read_line(
@@ -109,20 +142,20 @@ fn read_line(
     received: &mut Received,
 ) -> Result<(), String> {
     let line = std::str::from_utf8(line).map_err(|_| "not valid UTF-8")?;
-    let (key, rest) = split(line, b' ').ok_or("no fields")?;
+    let (key, rest) = split(line, b' ', Part::Key).ok_or("no fields")?;
     let rest = rest.trim_start();
-    let (fields, time) = split(rest, b' ').unwrap_or((rest, ""));
+    let (fields, time) = split(rest, b' ', Part::Fields).unwrap_or((rest, ""));
     let time = match time.trim() {
         "" => now.as_ms(),
         time => precision.to_ms(time.parse().map_err(|_| format!("invalid timestamp {time:?}"))?),
     };
-    let (measurement, mut tags) = split(key, b',').unwrap_or((key, ""));
+    let (measurement, mut tags) = split(key, b',', Part::Key).unwrap_or((key, ""));
     let measurement = unescape(measurement);
     let mut labels: Vec<(Cow<'_, str>, Cow<'_, str>)> = Vec::new();
     while !tags.is_empty() {
-        let (tag, others) = split(tags, b',').unwrap_or((tags, ""));
+        let (tag, others) = split(tags, b',', Part::Key).unwrap_or((tags, ""));
         tags = others;
-        let (name, value) = split(tag, b'=').ok_or_else(|| format!("tag {tag:?} has no value"))?;
+        let (name, value) = split(tag, b'=', Part::Key).ok_or_else(|| format!("tag {tag:?} has no value"))?;
         labels.push((unescape(name), unescape(value)));
     }
     if !database.is_empty() && labels.iter().all(|(name, _)| name != DATABASE) {
@@ -131,9 +164,9 @@ fn read_line(
     let mut fields = fields;
     let mut values = Vec::new();
     while !fields.is_empty() {
-        let (field, others) = split(fields, b',').unwrap_or((fields, ""));
+        let (field, others) = split(fields, b',', Part::Fields).unwrap_or((fields, ""));
         fields = others;
-        let (name, value) = split(field, b'=').ok_or_else(|| format!("field {field:?} has no value"))?;
+        let (name, value) = split(field, b'=', Part::Key).ok_or_else(|| format!("field {field:?} has no value"))?;
         values.push((unescape(name), number(value)?));
     }
     for (field, value) in values {
@@ -149,15 +182,22 @@ fn read_line(
     Ok(())
 }
 
-/// Splits a text at the first separator that is neither escaped nor in quotes.
-fn split(text: &str, separator: u8) -> Option<(&str, &str)> {
-    let (mut is_escaped, mut is_quoted) = (false, false);
-    for (at, byte) in text.bytes().enumerate() {
+/// Splits a text at the first separator that is neither escaped nor in the quotes of a value.
+fn split(text: &str, separator: u8, part: Part) -> Option<(&str, &str)> {
+    find(text.as_bytes(), separator, part).map(|at| (&text[..at], &text[at + 1..]))
+}
+
+fn find(text: &[u8], separator: u8, part: Part) -> Option<usize> {
+    let (mut is_escaped, mut is_quoted, mut begins_value) = (false, false, false);
+    for (at, byte) in text.iter().copied().enumerate() {
+        let follows_equals = std::mem::take(&mut begins_value);
         match byte {
-            _ if is_escaped => is_escaped = false,
+            _ if std::mem::take(&mut is_escaped) && byte != b'\n' => {}
             b'\\' => is_escaped = true,
-            b'"' => is_quoted = !is_quoted,
-            _ if byte == separator && !is_quoted => return Some((&text[..at], &text[at + 1..])),
+            b'"' if is_quoted || follows_equals => is_quoted = !is_quoted,
+            _ if is_quoted => {}
+            _ if byte == separator => return Some(at),
+            b'=' => begins_value = part == Part::Fields,
             _ => {}
         }
     }
@@ -250,6 +290,17 @@ mod tests {
         ]) {
             assert!(fault.starts_with(expected), "{expected}: {fault}");
         }
+    }
+
+    #[test]
+    fn quotes_have_a_meaning_only_around_the_values_of_fields() {
+        let lines = b"\xef\xbb\xbftv\",size=55\",a=\"b w\"=1\nlog text=\"a\n# b\nc d=2\",n=3\nbad\nend text=\"\n\",n=4";
+        let (series, faults) = read(lines, "");
+        let values: Vec<&str> = series.iter().filter_map(|shown| shown.rsplit(' ').next()?.split('@').next()).collect();
+        assert_eq!(values, ["1", "0", "3", "0", "4"], "{series:?}");
+        assert!(series[0].contains(r#"a="\"b", size="55\"""#), "{series:?}");
+        assert_eq!(faults, "line 5: no fields: \"bad\"");
+        assert_eq!(read(b"a b=\"1\nc d=2\n", "").0, ["c_d 2@1700000000000"], "a quote is never closed");
     }
 
     proptest! {

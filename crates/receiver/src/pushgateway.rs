@@ -1,11 +1,12 @@
 //! Requests of Pushgateway's API: groups, and the metrics that are pushed to them.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use exposition::{Format, Item, Options, Parser};
-use model::{Labels, LabelsBuilder, METRIC_NAME, MetricType, Value, is_legacy_label_name, quote};
+use model::{BUCKET_LABEL, Labels, LabelsBuilder, METRIC_NAME, MetricType, Value, is_legacy_label_name, quote};
 
 /// Ends the name of a label whose value is in base64.
 const BASE64: &str = "@base64";
@@ -174,8 +175,9 @@ fn decode(name: &str, value: &str) -> Result<String, String> {
 /// What is wrong: nothing of the push is valid then.
 pub fn read_pushed(page: &[u8], content_type: &str, group: &GroupLabels) -> Result<Vec<PushedFamily>, String> {
     let is_protobuf = content_type.trim_start().starts_with("application/vnd.google.protobuf");
-    let format = if is_protobuf { Format::Protobuf } else { Format::Text };
-    let mut parser = Parser::new(page, format, Options::default());
+    let (format, page) =
+        if is_protobuf { (Format::Protobuf, Cow::from(page)) } else { (Format::Text, strict(page).into()) };
+    let mut parser = Parser::new(&page, format, Options { keep_classic_histograms: true, ..Options::default() });
     let (mut families, mut seen) = (Families::default(), Seen::default());
     while let Some(item) = parser.next().map_err(|error| error.to_string())? {
         match item {
@@ -200,7 +202,45 @@ pub fn read_pushed(page: &[u8], content_type: &str, group: &GroupLabels) -> Resu
             Item::Unit { .. } | Item::Comment(_) => {}
         }
     }
+    for family in families.all.iter_mut().filter(|family| family.metric_type == MetricType::Histogram) {
+        add_last_buckets(family, &mut seen)?;
+    }
     Ok(families.all.into_iter().filter(|family| !family.series.is_empty()).collect())
+}
+
+/// Text as the parser for scrapes takes it. Pushgateway also takes indented lines, and types in capitals.
+fn strict(page: &[u8]) -> Vec<u8> {
+    let mut text = Vec::with_capacity(page.len() + 1);
+    for line in page.strip_prefix(b"\xef\xbb\xbf").unwrap_or(page).split(|byte| *byte == b'\n') {
+        let line = line.strip_suffix(b"\r").unwrap_or(line).trim_ascii_start();
+        let comment = line.strip_prefix(b"#").map(<[u8]>::trim_ascii_start);
+        match comment.filter(|comment| comment.starts_with(b"TYPE ") || comment.starts_with(b"TYPE\t")) {
+            Some(comment) => {
+                let comment = comment.trim_ascii_end();
+                let (name, metric_type) =
+                    comment.split_at(comment.iter().rposition(u8::is_ascii_whitespace).unwrap_or(0));
+                text.extend([b"# ", name, &metric_type.to_ascii_lowercase()].concat());
+            }
+            None => text.extend_from_slice(line),
+        }
+        text.push(b'\n');
+    }
+    text
+}
+
+/// Gives each classic histogram without a bucket for `+Inf` one with its count, as Pushgateway does.
+fn add_last_buckets(family: &mut PushedFamily, seen: &mut Seen) -> Result<(), String> {
+    let (count, bucket) = (format!("{}_count", family.name), format!("{}_bucket", family.name));
+    let mut missing = Vec::new();
+    for (labels, value) in family.series.iter().filter(|(labels, _)| labels.metric() == count) {
+        let last = LabelsBuilder::from(labels).set(METRIC_NAME, &bucket).set(BUCKET_LABEL, "+Inf").build();
+        if !seen.series.contains(&last) {
+            seen.add(&last)?;
+            missing.push((last, value.clone()));
+        }
+    }
+    family.series.extend(missing);
+    Ok(())
 }
 
 /// The labels of a series of a group.
@@ -303,6 +343,15 @@ mod tests {
             let error = read_pushed(page.as_bytes(), "", &group).unwrap_err();
             assert!(error.contains(fault), "{page}: {error}");
         }
+    }
+
+    #[test]
+    fn text_is_read_as_leniently_as_by_pushgateway() {
+        let page = "\u{feff}  #TYPE h HISTOGRAM\r\n\th_bucket{le=\"1\"} 2\r\n  h_count 3\n   x {a=\"b\"} 1\n    ";
+        let families = read_pushed(page.as_bytes(), "", &GroupLabels::new()).unwrap();
+        let series: Vec<String> =
+            families.iter().flat_map(|it| &it.series).map(|(labels, _)| labels.to_string()).collect();
+        assert_eq!(series, ["h_bucket{le=\"1.0\"}", "h_count", "h_bucket{le=\"+Inf\"}", "x{a=\"b\"}"]);
     }
 
     #[test]

@@ -116,7 +116,15 @@ fn lines_are_accepted() {
     assert_eq!(stored(&writes), ["a_b"]);
     let answer = send(&server, ("POST", "/write?precision=x"), &[], b"");
     assert_eq!((answer.status.as_u16(), answer.body.as_str()), (400, "invalid parameter \"precision\": x\n"));
-    assert_eq!(send(&server, ("POST", "/query?q=CREATE+DATABASE+d"), &[], b"").body, "{\"results\":[]}");
+    assert_eq!(
+        send(&server, ("POST", "/query?q=CREATE+DATABASE+d"), &[], b"").body,
+        r#"{"results":[{"statement_id":0}]}"#
+    );
+    for method in ["GET", "POST"] {
+        let databases = send(&server, (method, "/query?q=show++DATABASES"), &[], b"").body;
+        assert!(databases.contains(r#""name":"databases""#), "{databases}");
+    }
+    assert_eq!(["/ping", "/health"].map(|path| block_on(server.get(path)).status), [204, 200]);
     assert_eq!(block_on(server.get("/query")).status, 200, "the web page");
 }
 

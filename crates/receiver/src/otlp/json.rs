@@ -5,8 +5,8 @@ use std::marker::PhantomData;
 use std::str::FromStr;
 
 use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
-use serde::de::{Error, SeqAccess, Visitor};
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer};
 
 /// A number, or a string that holds one: JSON's own numbers are too small for 64 bits.
@@ -52,7 +52,7 @@ macro_rules! integers {
     ($($name:ty),*) => {$(
         impl Parse for $name {
             fn parse(text: &str) -> Option<Self> {
-                Self::from_str(text).ok()
+                Self::from_str(text).ok().or_else(|| Self::of_float(f64::parse(text)?))
             }
 
             fn of_float(value: f64) -> Option<Self> {
@@ -63,7 +63,7 @@ macro_rules! integers {
     )*};
 }
 
-integers!(i32, i64, u64);
+integers!(i32, u32, i64, u64);
 
 impl Parse for f64 {
     fn parse(text: &str) -> Option<Self> {
@@ -81,8 +81,8 @@ impl Parse for f64 {
 }
 
 #[expect(private_bounds, reason = "the trait is a detail of this module")]
-pub(super) fn number<'de, D: Deserializer<'de>, T: Parse>(deserializer: D) -> Result<T, D::Error> {
-    Number::deserialize(deserializer).map(|number| number.0)
+pub(super) fn number<'de, D: Deserializer<'de>, T: Parse + Default>(deserializer: D) -> Result<T, D::Error> {
+    optional_number(deserializer).map(Option::unwrap_or_default)
 }
 
 #[expect(private_bounds, reason = "the trait is a detail of this module")]
@@ -92,23 +92,15 @@ pub(super) fn optional_number<'de, D: Deserializer<'de>, T: Parse>(deserializer:
 
 #[expect(private_bounds, reason = "the trait is a detail of this module")]
 pub(super) fn numbers<'de, D: Deserializer<'de>, T: Parse>(deserializer: D) -> Result<Vec<T>, D::Error> {
-    struct Numbers<T>(PhantomData<T>);
-    impl<'de, T: Parse> Visitor<'de> for Numbers<T> {
-        type Value = Vec<T>;
+    let numbers: Vec<Number<T>> = or_default(deserializer)?;
+    Ok(numbers.into_iter().map(|number| number.0).collect())
+}
 
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("a list of numbers")
-        }
-
-        fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Self::Value, A::Error> {
-            let mut numbers = Vec::new();
-            while let Some(Number(number)) = elements.next_element()? {
-                numbers.push(number);
-            }
-            Ok(numbers)
-        }
-    }
-    deserializer.deserialize_seq(Numbers(PhantomData))
+/// A value, or its default for `null`.
+pub(super) fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }
 
 /// The number of an aggregation temporality, or its name.
@@ -119,20 +111,20 @@ pub(super) fn temporality<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
         Number(i32),
         Name(String),
     }
-    match Temporality::deserialize(deserializer)? {
+    match Option::deserialize(deserializer)?.unwrap_or(Temporality::Number(0)) {
         Temporality::Number(number) => Ok(number),
         Temporality::Name(name) => match name.as_str() {
             "AGGREGATION_TEMPORALITY_UNSPECIFIED" => Ok(0),
             "AGGREGATION_TEMPORALITY_DELTA" => Ok(super::messages::DELTA),
             "AGGREGATION_TEMPORALITY_CUMULATIVE" => Ok(super::messages::CUMULATIVE),
-            _ => Err(D::Error::custom(format!("{name:?} is not an aggregation temporality"))),
+            _ => name.parse().map_err(|_| D::Error::custom(format!("{name:?} is not an aggregation temporality"))),
         },
     }
 }
 
 /// The bytes of an id.
 pub(super) fn hex_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Error> {
-    let text = String::deserialize(deserializer)?;
+    let text: String = or_default(deserializer)?;
     let digits: Option<Vec<u8>> = text.chars().map(|digit| digit.to_digit(16).map(|digit| digit as u8)).collect();
     let digits = digits.filter(|digits| digits.len().is_multiple_of(2));
     let digits = digits.ok_or_else(|| D::Error::custom(format!("{text:?} is not a hexadecimal id")))?;
@@ -141,6 +133,7 @@ pub(super) fn hex_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Ve
 
 pub(super) fn base64_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<u8>>, D::Error> {
     let Some(text) = Option::<String>::deserialize(deserializer)? else { return Ok(None) };
-    let decoded = STANDARD.decode(&text).or_else(|_| STANDARD_NO_PAD.decode(&text));
+    // Both alphabets are valid, with and without padding.
+    let decoded = STANDARD_NO_PAD.decode(text.trim_end_matches('=').replace('-', "+").replace('_', "/"));
     decoded.map(Some).map_err(|error| D::Error::custom(format!("bytesValue: {error}")))
 }

@@ -1,11 +1,12 @@
 //! The used parts of `ExportMetricsServiceRequest` of OTLP 1.11, in protobuf and JSON.
 //!
-//! The alternatives of a `oneof` are optional fields: their encoding is the same.
+//! The alternatives of a `oneof` are optional fields: their encoding is the same. In JSON, a field has its name in camel case or as in
+//! the `.proto` files, and `null` is its default.
 
 use prost::Message;
 use serde::Deserialize;
 
-use super::json::{base64_bytes, hex_bytes, number, numbers, optional_number, temporality};
+use super::json::{base64_bytes, hex_bytes, number, numbers, optional_number, or_default, temporality};
 use crate::footprint::{Part, Shape};
 
 /// The bit of a data point's flags that says that the series has ended.
@@ -19,6 +20,7 @@ pub(super) const DELTA: i32 = 1;
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct ExportRequest {
     #[prost(message, repeated, tag = "1")]
+    #[serde(alias = "resource_metrics", deserialize_with = "or_default")]
     pub(super) resource_metrics: Vec<ResourceMetrics>,
 }
 
@@ -28,6 +30,7 @@ pub(super) struct ResourceMetrics {
     #[prost(message, optional, tag = "1")]
     pub(super) resource: Option<Resource>,
     #[prost(message, repeated, tag = "2")]
+    #[serde(alias = "scope_metrics", deserialize_with = "or_default")]
     pub(super) scope_metrics: Vec<ScopeMetrics>,
 }
 
@@ -35,6 +38,7 @@ pub(super) struct ResourceMetrics {
 #[serde(default)]
 pub(super) struct Resource {
     #[prost(message, repeated, tag = "1")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) attributes: Vec<Attribute>,
 }
 
@@ -44,8 +48,10 @@ pub(super) struct ScopeMetrics {
     #[prost(message, optional, tag = "1")]
     pub(super) scope: Option<Scope>,
     #[prost(message, repeated, tag = "2")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) metrics: Vec<Metric>,
     #[prost(string, tag = "3")]
+    #[serde(alias = "schema_url", deserialize_with = "or_default")]
     pub(super) schema_url: String,
 }
 
@@ -53,10 +59,13 @@ pub(super) struct ScopeMetrics {
 #[serde(default)]
 pub(super) struct Scope {
     #[prost(string, tag = "1")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) name: String,
     #[prost(string, tag = "2")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) version: String,
     #[prost(message, repeated, tag = "3")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) attributes: Vec<Attribute>,
 }
 
@@ -65,10 +74,13 @@ pub(super) struct Scope {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Metric {
     #[prost(string, tag = "1")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) name: String,
     #[prost(string, tag = "2")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) description: String,
     #[prost(string, tag = "3")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) unit: String,
     #[prost(message, optional, tag = "5")]
     pub(super) gauge: Option<Gauge>,
@@ -77,6 +89,7 @@ pub(super) struct Metric {
     #[prost(message, optional, tag = "9")]
     pub(super) histogram: Option<ExplicitHistogram>,
     #[prost(message, optional, tag = "10")]
+    #[serde(alias = "exponential_histogram")]
     pub(super) exponential_histogram: Option<ExponentialHistogram>,
     #[prost(message, optional, tag = "11")]
     pub(super) summary: Option<Summary>,
@@ -86,6 +99,7 @@ pub(super) struct Metric {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Gauge {
     #[prost(message, repeated, tag = "1")]
+    #[serde(alias = "data_points", deserialize_with = "or_default")]
     pub(super) data_points: Vec<NumberPoint>,
 }
 
@@ -93,11 +107,13 @@ pub(super) struct Gauge {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Sum {
     #[prost(message, repeated, tag = "1")]
+    #[serde(alias = "data_points", deserialize_with = "or_default")]
     pub(super) data_points: Vec<NumberPoint>,
     #[prost(int32, tag = "2")]
-    #[serde(deserialize_with = "temporality")]
+    #[serde(alias = "aggregation_temporality", deserialize_with = "temporality")]
     pub(super) aggregation_temporality: i32,
     #[prost(bool, tag = "3")]
+    #[serde(alias = "is_monotonic", deserialize_with = "or_default")]
     pub(super) is_monotonic: bool,
 }
 
@@ -105,9 +121,10 @@ pub(super) struct Sum {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct ExplicitHistogram {
     #[prost(message, repeated, tag = "1")]
+    #[serde(alias = "data_points", deserialize_with = "or_default")]
     pub(super) data_points: Vec<ExplicitPoint>,
     #[prost(int32, tag = "2")]
-    #[serde(deserialize_with = "temporality")]
+    #[serde(alias = "aggregation_temporality", deserialize_with = "temporality")]
     pub(super) aggregation_temporality: i32,
 }
 
@@ -115,9 +132,10 @@ pub(super) struct ExplicitHistogram {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct ExponentialHistogram {
     #[prost(message, repeated, tag = "1")]
+    #[serde(alias = "data_points", deserialize_with = "or_default")]
     pub(super) data_points: Vec<ExponentialPoint>,
     #[prost(int32, tag = "2")]
-    #[serde(deserialize_with = "temporality")]
+    #[serde(alias = "aggregation_temporality", deserialize_with = "temporality")]
     pub(super) aggregation_temporality: i32,
 }
 
@@ -125,6 +143,7 @@ pub(super) struct ExponentialHistogram {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Summary {
     #[prost(message, repeated, tag = "1")]
+    #[serde(alias = "data_points", deserialize_with = "or_default")]
     pub(super) data_points: Vec<SummaryPoint>,
 }
 
@@ -132,22 +151,25 @@ pub(super) struct Summary {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct NumberPoint {
     #[prost(message, repeated, tag = "7")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) attributes: Vec<Attribute>,
     #[prost(fixed64, tag = "2")]
-    #[serde(deserialize_with = "number")]
+    #[serde(alias = "start_time_unix_nano", deserialize_with = "number")]
     pub(super) start_time_unix_nano: u64,
     #[prost(fixed64, tag = "3")]
-    #[serde(deserialize_with = "number")]
+    #[serde(alias = "time_unix_nano", deserialize_with = "number")]
     pub(super) time_unix_nano: u64,
     #[prost(double, optional, tag = "4")]
-    #[serde(deserialize_with = "optional_number")]
+    #[serde(alias = "as_double", deserialize_with = "optional_number")]
     pub(super) as_double: Option<f64>,
     #[prost(sfixed64, optional, tag = "6")]
-    #[serde(deserialize_with = "optional_number")]
+    #[serde(alias = "as_int", deserialize_with = "optional_number")]
     pub(super) as_int: Option<i64>,
     #[prost(message, repeated, tag = "5")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) exemplars: Vec<PointExemplar>,
     #[prost(uint32, tag = "8")]
+    #[serde(deserialize_with = "number")]
     pub(super) flags: u32,
 }
 
@@ -155,12 +177,13 @@ pub(super) struct NumberPoint {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct ExplicitPoint {
     #[prost(message, repeated, tag = "9")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) attributes: Vec<Attribute>,
     #[prost(fixed64, tag = "2")]
-    #[serde(deserialize_with = "number")]
+    #[serde(alias = "start_time_unix_nano", deserialize_with = "number")]
     pub(super) start_time_unix_nano: u64,
     #[prost(fixed64, tag = "3")]
-    #[serde(deserialize_with = "number")]
+    #[serde(alias = "time_unix_nano", deserialize_with = "number")]
     pub(super) time_unix_nano: u64,
     #[prost(fixed64, tag = "4")]
     #[serde(deserialize_with = "number")]
@@ -169,14 +192,16 @@ pub(super) struct ExplicitPoint {
     #[serde(deserialize_with = "optional_number")]
     pub(super) sum: Option<f64>,
     #[prost(fixed64, repeated, tag = "6")]
-    #[serde(deserialize_with = "numbers")]
+    #[serde(alias = "bucket_counts", deserialize_with = "numbers")]
     pub(super) bucket_counts: Vec<u64>,
     #[prost(double, repeated, tag = "7")]
-    #[serde(deserialize_with = "numbers")]
+    #[serde(alias = "explicit_bounds", deserialize_with = "numbers")]
     pub(super) explicit_bounds: Vec<f64>,
     #[prost(message, repeated, tag = "8")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) exemplars: Vec<PointExemplar>,
     #[prost(uint32, tag = "10")]
+    #[serde(deserialize_with = "number")]
     pub(super) flags: u32,
 }
 
@@ -184,12 +209,13 @@ pub(super) struct ExplicitPoint {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct ExponentialPoint {
     #[prost(message, repeated, tag = "1")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) attributes: Vec<Attribute>,
     #[prost(fixed64, tag = "2")]
-    #[serde(deserialize_with = "number")]
+    #[serde(alias = "start_time_unix_nano", deserialize_with = "number")]
     pub(super) start_time_unix_nano: u64,
     #[prost(fixed64, tag = "3")]
-    #[serde(deserialize_with = "number")]
+    #[serde(alias = "time_unix_nano", deserialize_with = "number")]
     pub(super) time_unix_nano: u64,
     #[prost(fixed64, tag = "4")]
     #[serde(deserialize_with = "number")]
@@ -201,15 +227,17 @@ pub(super) struct ExponentialPoint {
     #[serde(deserialize_with = "number")]
     pub(super) scale: i32,
     #[prost(fixed64, tag = "7")]
-    #[serde(deserialize_with = "number")]
+    #[serde(alias = "zero_count", deserialize_with = "number")]
     pub(super) zero_count: u64,
     #[prost(message, optional, tag = "8")]
     pub(super) positive: Option<Buckets>,
     #[prost(message, optional, tag = "9")]
     pub(super) negative: Option<Buckets>,
     #[prost(uint32, tag = "10")]
+    #[serde(deserialize_with = "number")]
     pub(super) flags: u32,
     #[prost(message, repeated, tag = "11")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) exemplars: Vec<PointExemplar>,
 }
 
@@ -220,7 +248,7 @@ pub(super) struct Buckets {
     #[serde(deserialize_with = "number")]
     pub(super) offset: i32,
     #[prost(uint64, repeated, tag = "2")]
-    #[serde(deserialize_with = "numbers")]
+    #[serde(alias = "bucket_counts", deserialize_with = "numbers")]
     pub(super) bucket_counts: Vec<u64>,
 }
 
@@ -228,12 +256,13 @@ pub(super) struct Buckets {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct SummaryPoint {
     #[prost(message, repeated, tag = "7")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) attributes: Vec<Attribute>,
     #[prost(fixed64, tag = "2")]
-    #[serde(deserialize_with = "number")]
+    #[serde(alias = "start_time_unix_nano", deserialize_with = "number")]
     pub(super) start_time_unix_nano: u64,
     #[prost(fixed64, tag = "3")]
-    #[serde(deserialize_with = "number")]
+    #[serde(alias = "time_unix_nano", deserialize_with = "number")]
     pub(super) time_unix_nano: u64,
     #[prost(fixed64, tag = "4")]
     #[serde(deserialize_with = "number")]
@@ -242,8 +271,10 @@ pub(super) struct SummaryPoint {
     #[serde(deserialize_with = "number")]
     pub(super) sum: f64,
     #[prost(message, repeated, tag = "6")]
+    #[serde(alias = "quantile_values", deserialize_with = "or_default")]
     pub(super) quantile_values: Vec<QuantileValue>,
     #[prost(uint32, tag = "8")]
+    #[serde(deserialize_with = "number")]
     pub(super) flags: u32,
 }
 
@@ -262,21 +293,22 @@ pub(super) struct QuantileValue {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct PointExemplar {
     #[prost(message, repeated, tag = "7")]
+    #[serde(alias = "filtered_attributes", deserialize_with = "or_default")]
     pub(super) filtered_attributes: Vec<Attribute>,
     #[prost(fixed64, tag = "2")]
-    #[serde(deserialize_with = "number")]
+    #[serde(alias = "time_unix_nano", deserialize_with = "number")]
     pub(super) time_unix_nano: u64,
     #[prost(double, optional, tag = "3")]
-    #[serde(deserialize_with = "optional_number")]
+    #[serde(alias = "as_double", deserialize_with = "optional_number")]
     pub(super) as_double: Option<f64>,
     #[prost(sfixed64, optional, tag = "6")]
-    #[serde(deserialize_with = "optional_number")]
+    #[serde(alias = "as_int", deserialize_with = "optional_number")]
     pub(super) as_int: Option<i64>,
     #[prost(bytes = "vec", tag = "4")]
-    #[serde(deserialize_with = "hex_bytes")]
+    #[serde(alias = "span_id", deserialize_with = "hex_bytes")]
     pub(super) span_id: Vec<u8>,
     #[prost(bytes = "vec", tag = "5")]
-    #[serde(deserialize_with = "hex_bytes")]
+    #[serde(alias = "trace_id", deserialize_with = "hex_bytes")]
     pub(super) trace_id: Vec<u8>,
 }
 
@@ -285,6 +317,7 @@ pub(super) struct PointExemplar {
 #[serde(default)]
 pub(super) struct Attribute {
     #[prost(string, tag = "1")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) key: String,
     #[prost(message, optional, tag = "2")]
     pub(super) value: Option<AnyValue>,
@@ -295,21 +328,25 @@ pub(super) struct Attribute {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct AnyValue {
     #[prost(string, optional, tag = "1")]
+    #[serde(alias = "string_value")]
     pub(super) string_value: Option<String>,
     #[prost(bool, optional, tag = "2")]
+    #[serde(alias = "bool_value")]
     pub(super) bool_value: Option<bool>,
     #[prost(int64, optional, tag = "3")]
-    #[serde(deserialize_with = "optional_number")]
+    #[serde(alias = "int_value", deserialize_with = "optional_number")]
     pub(super) int_value: Option<i64>,
     #[prost(double, optional, tag = "4")]
-    #[serde(deserialize_with = "optional_number")]
+    #[serde(alias = "double_value", deserialize_with = "optional_number")]
     pub(super) double_value: Option<f64>,
     #[prost(message, optional, tag = "5")]
+    #[serde(alias = "array_value")]
     pub(super) array_value: Option<ArrayValue>,
     #[prost(message, optional, tag = "6")]
+    #[serde(alias = "kvlist_value")]
     pub(super) kvlist_value: Option<KeyValueList>,
     #[prost(bytes = "vec", optional, tag = "7")]
-    #[serde(deserialize_with = "base64_bytes")]
+    #[serde(alias = "bytes_value", deserialize_with = "base64_bytes")]
     pub(super) bytes_value: Option<Vec<u8>>,
 }
 
@@ -317,6 +354,7 @@ pub(super) struct AnyValue {
 #[serde(default)]
 pub(super) struct ArrayValue {
     #[prost(message, repeated, tag = "1")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) values: Vec<AnyValue>,
 }
 
@@ -324,6 +362,7 @@ pub(super) struct ArrayValue {
 #[serde(default)]
 pub(super) struct KeyValueList {
     #[prost(message, repeated, tag = "1")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) values: Vec<Attribute>,
 }
 

@@ -164,6 +164,15 @@ fn exemplars_belong_to_their_buckets() {
 }
 
 #[test]
+fn json_may_have_both_spellings_nulls_and_numbers_as_strings() {
+    let request = r#"{"resource_metrics": [{"resource": {"attributes": null}, "scope_metrics": [{"schema_url": null, "metrics": [
+        {"name": "a", "unit": null, "sum": {"aggregation_temporality": "2", "is_monotonic": null, "data_points": [
+            {"attributes": [{"key": "k", "value": {"string_value": "v"}}], "start_time_unix_nano": null,
+             "time_unix_nano": "5e9", "as_double": "1.5", "flags": "0", "exemplars": null}]}}]}]}]}"#;
+    assert_eq!(read(request), (vec![r#"a{k="v"} 1.5@5000^0"#.to_owned()], String::new()));
+}
+
+#[test]
 fn json_errors_name_the_place() {
     for (request, fault) in [
         ("{", "EOF while parsing an object at line 1 column 1"),
