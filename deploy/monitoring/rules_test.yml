@@ -16,6 +16,23 @@ tests:
             exp_annotations:
               summary: "2 shards on a have no leader: scrapers buffer their samples."
               runbook: docs/runbooks/RingwoodShardWithoutLeader.md
+  - name: shared state near a limit is one alert for all ingesters
+    interval: 1m
+    input_series:
+      - series: ringwood_shared_state_usage_ratio{job="ringwood", instance="a", space="batch_jobs"}
+        values: 0.9x20
+      - series: ringwood_shared_state_usage_ratio{job="ringwood", instance="b", space="batch_jobs"}
+        values: 0.9x20
+      - series: ringwood_shared_state_usage_ratio{job="ringwood", instance="a", space="alerts"}
+        values: 0.1x20
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: RingwoodSharedStateFilling
+        exp_alerts:
+          - exp_labels: {severity: warning, space: batch_jobs}
+            exp_annotations:
+              summary: "The shared state batch_jobs uses 90% of a limit; at 100 % it can't grow."
+              runbook: docs/runbooks/RingwoodSharedStateFilling.md
   - name: a replica that is built anew at once is no alert, one that stays damaged is
     interval: 1m
     input_series:

@@ -70,6 +70,13 @@ groups:
         annotations:
           summary: "The heads of {{ $labels.instance }} use {{ $value | humanizePercentage }} of their memory limit; at 100 % new series are rejected."
           runbook: docs/runbooks/RingwoodMemoryBudgetReached.md
+      - alert: RingwoodSharedStateFilling
+        expr: max by (space) (ringwood_shared_state_usage_ratio{job="ringwood"}) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The shared state {{ $labels.space }} uses {{ $value | humanizePercentage }} of a limit; at 100 % it can't grow."
+          runbook: docs/runbooks/RingwoodSharedStateFilling.md
       - alert: RingwoodSeriesRefused
         expr: sum(increase(ringwood_target_scrapes_refused_series_total{job="ringwood"}[5m])) > 0
         for: 5m
