@@ -74,6 +74,11 @@ impl Configured {
         if is_shared { own.exact } else { own.general }
     }
 
+    /// Whether a configured rule with the name of this one may read the alerts that are saved under a hash.
+    pub(crate) fn reads_key(&self, rule: &Rule, hash: u128) -> bool {
+        self.namesakes(rule).any(|it| [it.identity.general, it.identity.exact].contains(&hash))
+    }
+
     /// Whether the series of a rule's alerts can't be told from those of another rule by their name and scope.
     pub(crate) fn is_ambiguous(&self, rule: &Rule, scope: &Labels) -> bool {
         self.namesakes(rule).filter(|other| may_overlap(&other.scope, scope)).count() > 1

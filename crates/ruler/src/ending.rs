@@ -30,17 +30,19 @@ pub(crate) struct Ending {
 }
 
 impl Ending {
-    /// Ends the series if it is time for that. Returns whether nothing is left to do.
+    /// Ends the series and the saved alerts if it is time for that. Returns whether nothing is left to do.
     pub(crate) async fn advance(&mut self, configured: &Configured, now: Tick, shared: &Shared) -> bool {
         let waited = Duration::from_millis((now.at.tick_ms - self.tick.at.tick_ms).max(0).unsigned_abs());
         match self.try_end(configured.successor_of(&self.rule, &self.scope), waited, now, shared).await {
-            Ok(is_done) => is_done,
-            Err(error) if error.is_temporary && waited < LONGEST_WAIT => false,
-            Err(error) => {
-                tracing::warn!(rule = self.rule.name, %error, "can't end the series of a removed rule");
-                true
-            }
+            Ok(true) => {}
+            Ok(false) => return false,
+            Err(error) if error.is_temporary && waited < LONGEST_WAIT => return false,
+            Err(error) => tracing::warn!(rule = self.rule.name, %error, "can't end the series of a removed rule"),
         }
+        if let Err(error) = self.state.saved().discard(&self.rule, configured, shared).await {
+            tracing::warn!(rule = self.rule.name, %error, "the saved alerts of a removed rule stay until they expire");
+        }
+        true
     }
 
     async fn try_end(

@@ -158,6 +158,10 @@ impl RuleState {
         self.saved.save((rule, &self.alerts), tick.at.tick_ms, order, shared).await
     }
 
+    pub(crate) fn saved(&self) -> &Saved {
+        &self.saved
+    }
+
     pub(crate) fn last_result_ms(&self) -> Option<i64> {
         self.last_result_ms
     }

@@ -9,7 +9,7 @@ use rules::{Alerts, Rule};
 use shared_state::{Entry, Found, Key, SharedState, Space, StateError, Version};
 
 use self::format::{Times, decode, encode, essence};
-use crate::configured::Identity;
+use crate::configured::{Configured, Identity};
 use crate::group_loop::{Order, Shared};
 
 /// The rate at which alerts are saved while only their values and annotations change. Few alerts are saved at every tick.
@@ -103,12 +103,27 @@ impl Saved {
         });
         let Some(version) = writer.write(hash, current, (!is_empty).then_some(value)).await? else { return Ok(()) };
         *self = Self { place: (version != Version::Absent).then_some((hash, version)), essence, due_ms };
-        let Some((hash, version)) = former else { return Ok(()) };
-        match shared.state.swap(&writer.key(hash), version, None).await {
-            // A conflict means that another rule has that key.
-            Ok(_) | Err(StateError::Conflict) => Ok(()),
-            Err(error) => Err(error),
-        }
+        let Some(former) = former else { return Ok(()) };
+        delete(former, shared).await
+    }
+
+    /// Deletes the alerts of a removed rule, unless another rule continues them. If the rule is added again, it begins without alerts.
+    pub(crate) async fn discard(
+        &self,
+        rule: &Rule,
+        configured: &Configured,
+        shared: &Shared,
+    ) -> Result<(), StateError> {
+        let Some(place) = self.place.filter(|(hash, _)| !configured.reads_key(rule, *hash)) else { return Ok(()) };
+        delete(place, shared).await
+    }
+}
+
+async fn delete((hash, version): (u128, Version), shared: &Shared) -> Result<(), StateError> {
+    match shared.state.swap(&key_of(hash, shared), version, None).await {
+        // A conflict means that another rule has that key.
+        Ok(_) | Err(StateError::Conflict) => Ok(()),
+        Err(error) => Err(error),
     }
 }
 
@@ -126,7 +141,7 @@ impl Writer<'_> {
         expected: Version,
         value: Option<Vec<u8>>,
     ) -> Result<Option<Version>, StateError> {
-        let (state, key, value) = (&self.shared.state, self.key(hash), value.map(Into::into));
+        let (state, key, value) = (&self.shared.state, key_of(hash, self.shared), value.map(Into::into));
         match state.swap_expiring(&key, expected, value.clone(), self.keep_for).await {
             Err(StateError::Conflict) => {}
             swapped => return swapped.map(Some),
@@ -142,10 +157,10 @@ impl Writer<'_> {
             swapped => swapped.map(Some),
         }
     }
+}
 
-    fn key(&self, hash: u128) -> Key {
-        Key { space: Space::Alerts, tenant: self.shared.tenant.clone(), name: name_of(hash) }
-    }
+fn key_of(hash: u128, shared: &Shared) -> Key {
+    Key { space: Space::Alerts, tenant: shared.tenant.clone(), name: name_of(hash) }
 }
 
 fn name_of(hash: u128) -> String {

@@ -62,3 +62,21 @@ async fn series_that_no_rule_writes_any_more_end_at_the_next_tick() {
         assert!((90.0..=121.0).contains(&seconds), "{ended}: {seconds}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_rule_that_was_removed_and_is_added_again_begins_without_alerts() {
+    for meanwhile in [String::new(), group("a", "{record: value, expr: 'vector(1)'}")] {
+        let world = World::new();
+        let running = world.start(RULES, Duration::ZERO);
+        running.load(&group("a", RULES));
+        world.sleep(3).await;
+        let first = world.alertmanager.take().remove(0);
+        running.load(&meanwhile);
+        world.sleep(3).await;
+        world.alertmanager.take();
+        running.load(&group("a", RULES));
+        world.sleep(3).await;
+        let second = world.alertmanager.take().remove(0);
+        assert!(second["startsAt"].as_str() > first["startsAt"].as_str(), "{first} and {second}");
+    }
+}
