@@ -69,6 +69,14 @@ impl Route {
     pub(crate) fn only_if(self, is_enabled: fn(&ApiConfig) -> bool) -> Self {
         Self { is_enabled, ..self }
     }
+
+    /// The methods that have a handler. Only the debug text of a method router tells them.
+    #[cfg(test)]
+    pub(crate) fn methods(&self) -> Vec<&'static str> {
+        let handlers = format!("{:?}", self.handlers);
+        let has_handler = |method: &&str| !handlers.contains(&format!(" {method}: None"));
+        ["get", "post", "put", "delete"].into_iter().filter(has_handler).collect()
+    }
 }
 
 /// The router for those of the routes that are enabled.

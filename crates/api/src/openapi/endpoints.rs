@@ -485,35 +485,16 @@ pub(super) const ENDPOINTS: &[Endpoint] = &[
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use std::collections::BTreeMap;
 
-    /// The routes below `/api/v1` with their methods, parsed from the source of the router.
-    fn routed() -> Vec<(String, Vec<String>)> {
-        let source = include_str!("../router.rs");
-        let start = source.find("fn api(").expect("the router has a function for these paths");
-        let end = source[start..].find("\nfn pages(").expect("another one follows") + start;
-        let lines = source[start..end].lines().filter_map(|line| Some(line.split_once(".route(\"")?.1));
-        lines
-            .map(|line| {
-                let (path, handlers) = line.split_once('"').expect("a path ends with a quote");
-                let methods = ["get", "post", "put", "delete"].into_iter().filter(|method| {
-                    handlers.contains(&format!(" {method}(")) || handlers.contains(&format!(").{method}("))
-                });
-                (path.to_owned(), methods.map(str::to_owned).collect())
-            })
-            .collect()
-    }
+    use super::*;
 
     #[test]
     fn all_routes_are_described() {
-        let described: Vec<_> = ENDPOINTS
-            .iter()
-            .map(|endpoint| {
-                let methods = endpoint.methods.iter().map(|method| method.as_str().to_owned());
-                (endpoint.path.to_owned(), methods.collect::<Vec<_>>())
-            })
-            .collect();
+        let methods_of = |endpoint: &Endpoint| endpoint.methods.iter().map(|method| method.as_str()).collect();
+        let described: BTreeMap<&str, Vec<&str>> = ENDPOINTS.iter().map(|it| (it.path, methods_of(it))).collect();
+        let routes = crate::routes::of_api();
         assert!(described.len() > 30);
-        assert_eq!(described, routed());
+        assert_eq!(described, routes.iter().map(|route| (route.path.as_str(), route.methods())).collect());
     }
 }
