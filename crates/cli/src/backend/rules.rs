@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use api::{Alert, AlertingRule, Rule, RuleGroup, RuleGroups, Scope};
-use cluster_state::ScraperId;
+use cluster_state::{ScraperId, ring_of_tenant};
 use model::{TenantId, Timestamp};
 use ruler::{GroupStatus, Health, RuleStatus};
-use transport::{RULERS, without_tenant};
+use transport::RULERS;
 
 use super::Parts;
 use crate::ruling::Ruling;
@@ -34,10 +34,8 @@ impl Parts {
             let warnings = ruling.map_or_else(Vec::new, Ruling::warnings);
             return RuleGroups { groups: groups.into_values().collect(), warnings };
         }
-        let is_other = |id: &ScraperId| {
-            without_tenant(id.ring.as_str()) == RULERS
-                && !(self.settings.ruling().is_some() && id.name == self.scraper.name)
-        };
+        let ring = ring_of_tenant(RULERS, tenant, self.client.state().feature_level);
+        let is_other = |id: &ScraperId| id.ring == ring && !(ruling.is_some() && id.name == self.scraper.name);
         let ask = |address: String| async move { self.peers.rule_groups(&address, tenant).await };
         let (answers, mut warnings) = self.ask_others(is_other, ask).await;
         warnings.extend(ruling.into_iter().flat_map(Ruling::warnings));
