@@ -37,6 +37,7 @@ mod pairs;
 mod pushgateway;
 mod queries;
 mod receiver;
+mod reference;
 mod remote_storage;
 mod remote_write;
 mod rings;
