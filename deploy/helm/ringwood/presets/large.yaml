@@ -1,4 +1,4 @@
-# About ten million series, scraped every 30 seconds. The README derives the sizes. Set objectStorage.url, too.
+# About ten million series, scraped every 30 seconds. See docs/operate/sizing.md. Set objectStorage.url, too.
 ingester:
   replicas: 9
   persistentVolume: {size: 100Gi}

@@ -1,4 +1,4 @@
-# About a million series, scraped every 30 seconds. The README derives the sizes.
+# About a million series, scraped every 30 seconds. See docs/operate/sizing.md.
 ingester:
   persistentVolume: {size: 50Gi}
   resources:
