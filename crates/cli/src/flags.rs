@@ -21,6 +21,7 @@ use stdx::{ByteSize, Clock};
 use transport::{ClusterTls, Net, TcpNet, TlsFiles, TlsNet};
 
 use self::listen::listen_address;
+use self::prometheus::count;
 
 pub(crate) use ctl::{
     BucketPlace, BucketSettings, CatalogCommand, Ctl, CtlCommand, Place, RecoverCommand, RetentionCommand,
@@ -56,7 +57,7 @@ pub(crate) enum Command {
     /// Manage a cluster.
     #[command(mut_args(|arg| arg.global(true)))]
     Ctl(Ctl),
-    /// Run queries and PromQL test scripts.
+    /// Run queries, check and test rules, and make certificates.
     Tool(Tool),
 }
 
@@ -181,7 +182,7 @@ pub(crate) struct ServerFlags {
     #[arg(long = "query.max-concurrency", env = "RINGWOOD_QUERY_MAX_CONCURRENCY", default_value_t = 20)]
     pub(crate) query_max_concurrency: usize,
     /// Maximum number of samples a single query can load into memory.
-    #[arg(long = "query.max-samples", env = "RINGWOOD_QUERY_MAX_SAMPLES", default_value_t = 50_000_000)]
+    #[arg(long = "query.max-samples", env = "RINGWOOD_QUERY_MAX_SAMPLES", default_value_t = 50_000_000, value_parser = count)]
     pub(crate) query_max_samples: u64,
     /// Evaluate aggregations on the ingesters where the result is the same.
     #[arg(
@@ -202,7 +203,8 @@ pub(crate) struct ServerFlags {
     #[arg(
         long = "storage.remote.read-sample-limit",
         env = "RINGWOOD_STORAGE_REMOTE_READ_SAMPLE_LIMIT",
-        default_value_t = 50_000_000
+        default_value_t = 50_000_000,
+        value_parser = count
     )]
     pub(crate) storage_remote_read_sample_limit: u64,
     /// Maximum number of bytes in a frame of a streamed remote read; a frame has at least one chunk.

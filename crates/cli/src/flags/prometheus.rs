@@ -117,6 +117,12 @@ pub(super) fn translate(arguments: Vec<OsString>, command: &Command) -> Translat
     out
 }
 
+/// Reads a large number, which Prometheus also takes in the form `5e7`.
+pub(super) fn count(text: &str) -> Result<u64, String> {
+    let of_float = || text.parse::<f64>().ok().filter(|it| *it >= 0.0 && it.fract() == 0.0).map(|it| it as u64);
+    text.parse().ok().or_else(of_float).ok_or_else(|| "expected a whole number, such as 50000000 or 5e7".to_owned())
+}
+
 /// Whether a flag without effect takes a value, and why it has no effect.
 fn without_effect(name: &str) -> Option<(bool, &'static str)> {
     WITHOUT_EFFECT.iter().find_map(|(names, reason)| {
