@@ -7,14 +7,15 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{Stream, StreamExt};
 use model::ShardId;
+use proto::entry::{Answer, Outcome, RecordAnswer};
+use proto::ingest::append_reply::Reply;
 use proto::ingest::ingest_server::Ingest;
 use proto::ingest::{self, AppendReply, AppendRequest};
 use stdx::Tasks;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Extensions, Request, Response, Status, Streaming};
-
-use transport::check_writer;
+use transport::Forbidden;
 
 use crate::refused;
 
@@ -72,15 +73,13 @@ async fn pass_on(
     while is_open || !under_way.is_empty() {
         tokio::select! {
             request = requests.message(), if is_open => match request {
-                Ok(Some(AppendRequest { sequence, shard, map_epoch, records })) => {
-                    let allowed = records.iter().try_for_each(|it| check_writer(&writer, &it.ring, &it.tenant));
-                    if let Err(refused) = allowed {
+                Ok(Some(mut request)) => match Forbidden::take(&mut request.records, &writer, |it| (&it.ring, &it.tenant)) {
+                    Ok(forbidden) => under_way.push(pass_on_one(&relay, request, forbidden)),
+                    Err(refused) => {
                         drop(replies.send(Err(refused)).await);
                         return;
                     }
-                    let relay = relay.clone();
-                    under_way.push(async move { (sequence, relay.append(ShardId(shard), map_epoch, records).await) });
-                }
+                },
                 // The scraper repeats what has no answer, on another stream.
                 Ok(None) | Err(_) => is_open = false,
             },
@@ -91,5 +90,21 @@ async fn pass_on(
                 }
             }
         }
+    }
+}
+
+/// The sequence number of a batch, and the reply to it.
+async fn pass_on_one(relay: &Relay, request: AppendRequest, forbidden: Forbidden) -> (u64, Reply) {
+    let AppendRequest { sequence, shard, map_epoch, records } = request;
+    let refusal = |reason| RecordAnswer { outcome: Outcome::Malformed.into(), reason, ..RecordAnswer::default() };
+    let allowed = match records.is_empty() {
+        true => Reply::Answer(Answer::default()),
+        false => relay.append(ShardId(shard), map_epoch, records).await,
+    };
+    match allowed {
+        Reply::Answer(answer) => {
+            (sequence, Reply::Answer(Answer { records: forbidden.among(answer.records, refusal) }))
+        }
+        other => (sequence, other),
     }
 }

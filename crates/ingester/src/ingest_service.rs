@@ -9,13 +9,14 @@ use futures::stream::FuturesUnordered;
 use futures::{Stream, StreamExt};
 use model::{NodeId, ShardId};
 use prost::Message;
+use proto::entry::RecordAnswer;
 use proto::ingest;
 use proto::ingest::append_reply::Reply;
 use proto::ingest::ingest_server::Ingest;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Extensions, Request, Response, Status, Streaming};
-use transport::{ErrorKind, RpcError, check_writer};
+use transport::{ErrorKind, Forbidden, RpcError};
 
 use crate::batch::Outcome;
 use crate::replicas::Replicas;
@@ -137,14 +138,13 @@ async fn append(
     while open || !under_way.is_empty() {
         tokio::select! {
             request = requests.message(), if open => match request {
-                Ok(Some(request)) => {
-                    let mut records = request.records.iter();
-                    if let Err(refused) = records.try_for_each(|it| check_writer(&writer, &it.ring, &it.tenant)) {
+                Ok(Some(mut request)) => match Forbidden::take(&mut request.records, &writer, |it| (&it.ring, &it.tenant)) {
+                    Ok(forbidden) => under_way.push(append_one(&replicas, request, forbidden)),
+                    Err(refused) => {
                         drop(replies.send(Err(refused)).await);
                         return;
                     }
-                    under_way.push(append_one(&replicas, request));
-                }
+                },
                 // The client notices a broken stream, and retries the requests that have no reply.
                 Ok(None) | Err(_) => open = false,
             },
@@ -158,11 +158,12 @@ async fn append(
     }
 }
 
-async fn append_one(replicas: &Replicas, request: ingest::AppendRequest) -> ingest::AppendReply {
+async fn append_one(replicas: &Replicas, request: ingest::AppendRequest, forbidden: Forbidden) -> ingest::AppendReply {
     let ingest::AppendRequest { sequence, shard, map_epoch, records } = request;
     let bytes = records.iter().map(Message::encoded_len).sum();
     let started = replicas.clock().now();
     let outcome = match replicas.get(ShardId(shard)) {
+        Some(_) if records.is_empty() => Outcome::Answered(Vec::new()),
         Some(replica) => replica.batcher.append(records, map_epoch, bytes).await,
         None => Outcome::NotLeader(None),
     };
@@ -170,7 +171,7 @@ async fn append_one(replicas: &Replicas, request: ingest::AppendRequest) -> inge
         Outcome::Answered(records) => {
             replicas.metrics().append_seconds.observe((replicas.clock().now() - started).as_secs_f64());
             count(replicas, &records);
-            Reply::Answer(proto::entry::Answer { records })
+            Reply::Answer(proto::entry::Answer { records: forbidden.among(records, refusal) })
         }
         Outcome::NotLeader(leader) => {
             Reply::NotLeader(ingest::NotLeader { leader: leader.map_or(0, |leader| leader.0) })
@@ -181,7 +182,11 @@ async fn append_one(replicas: &Replicas, request: ingest::AppendRequest) -> inge
     ingest::AppendReply { sequence, reply: Some(reply), window_bytes: 0 }
 }
 
-fn count(replicas: &Replicas, records: &[proto::entry::RecordAnswer]) {
+fn refusal(reason: String) -> RecordAnswer {
+    RecordAnswer { outcome: proto::entry::Outcome::Malformed.into(), reason, ..RecordAnswer::default() }
+}
+
+fn count(replicas: &Replicas, records: &[RecordAnswer]) {
     for record in records {
         replicas.metrics().stored_samples.inc_by(record.stored.into());
         let refused = record.out_of_order + record.duplicate_timestamp + record.too_old + record.refused_series;

@@ -212,7 +212,7 @@ impl Metrics {
         self.out_of_bounds.inc_by(answer.too_old.into());
         self.refused_series.inc_by(answer.refused_series.into());
         if answer.outcome() == Outcome::Malformed {
-            tracing::error!(reason = answer.reason, "shard rejected a malformed row");
+            tracing::error!(reason = answer.reason, "shard refused a row");
         }
     }
 

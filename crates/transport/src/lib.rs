@@ -5,6 +5,7 @@
 
 mod book;
 mod error;
+mod forbidden;
 mod net;
 mod peer;
 mod permissions;
@@ -15,6 +16,7 @@ mod worker_rings;
 
 pub use book::{Client, Nodes};
 pub use error::{ErrorKind, RpcError, deadline};
+pub use forbidden::Forbidden;
 pub use net::{Io, Listener, MemoryNet, Net, TcpNet};
 pub use peer::{Certified, Peer, Role, check_writer, may_share_state};
 pub use permissions::METHODS;
