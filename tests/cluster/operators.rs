@@ -125,7 +125,10 @@ fn shards_without_replicas_can_be_recreated() {
     // Their initial members do not depend on the lost nodes. A shard that was moved there automatically may be moving back.
     let mut recreated = 0;
     for shard in 1..=4 {
-        let (code, answer) = cluster.ctl(&["recover", "shard", &shard.to_string(), "--empty", "--yes"]);
+        let (code, answer) = wait_until("the former replicas are removed", Duration::from_secs(60), || {
+            let (code, answer) = cluster.ctl(&["recover", "shard", &shard.to_string(), "--empty", "--yes"]);
+            (!answer.to_string().contains("is still removing")).then_some((code, answer))
+        });
         if code == 0 {
             assert!(answer["leader"].as_u64().is_some_and(|leader| !lost.contains(&leader)), "{answer}");
             recreated += 1;

@@ -41,7 +41,8 @@ impl Leader {
 
     fn check(&self, state: &ClusterState, id: ShardId, order: &Order) -> Result<(), String> {
         if let Order::Recover(order) = order {
-            return self.check_is_lost(id, NodeId(order.survivor));
+            self.check_is_lost(id, NodeId(order.survivor))?;
+            return if order.survivor == 0 { self.check_former_replicas_are_gone(state, id) } else { Ok(()) };
         }
         if id != ShardId::META && !self.shard_leaders().contains_key(&id) {
             return Err(format!("shard {id} has no leader: nothing can be changed before it has one"));
@@ -66,6 +67,18 @@ impl Leader {
             |heartbeat: &super::Heartbeat| heartbeat.request.replicas.iter().any(|it| it.shard == id.0 && it.is_leader);
         match fresh.find(|(node, heartbeat)| **node != survivor && leads(heartbeat)) {
             Some((node, _)) => Err(format!("node {node} leads shard {id}: there is nothing to recover")),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that no node has a replica from which the shard has moved away. A node keeps that for some seconds, and would join the
+    /// recreated shard with a log that its leader does not have.
+    fn check_former_replicas_are_gone(&self, state: &ClusterState, id: ShardId) -> Result<(), String> {
+        let Some(shard) = state.shard_map.as_ref().and_then(|map| map.shards.get(&id)) else { return Ok(()) };
+        let is_former = |node: &NodeId| !shard.replicas.contains(node) && !shard.joining.contains(node);
+        let mut former = state.nodes_up().map(|(node, _)| node).filter(is_former);
+        match former.find(|node| self.has_intact(*node, id)) {
+            Some(node) => Err(format!("node {node} is still removing its former replica of shard {id}: try again")),
             None => Ok(()),
         }
     }
