@@ -70,8 +70,13 @@ impl Configured {
 
     /// The hash under which the alerts of a rule are saved: the general one, unless a different rule has that too.
     pub(crate) fn key_of(&self, rule: &Rule, own: Identity) -> u128 {
-        let is_shared = self.namesakes(rule).any(|it| it.identity.general == own.general && it.identity != own);
-        if is_shared { own.exact } else { own.general }
+        if self.has_twin(rule) { own.exact } else { own.general }
+    }
+
+    /// Whether a different rule has the same name and labels.
+    pub(crate) fn has_twin(&self, rule: &Rule) -> bool {
+        let own = Identity::of(rule);
+        self.namesakes(rule).any(|it| it.identity.general == own.general && it.identity != own)
     }
 
     /// Whether a configured rule with the name of this one may read the alerts that are saved under a hash.

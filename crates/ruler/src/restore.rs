@@ -48,8 +48,10 @@ pub(crate) async fn restore(
         let found = found.as_ref().map_err(|error| Failure::temporary(error.to_string()))?;
         if let Some(loaded) = saved::load(found, rule, order, tick.at.tick_ms, shared) {
             state.resume(loaded);
-        } else if found.upgraded_ago.is_some_and(|ago| ago <= shared.outage_tolerance) {
-            // Earlier releases have left only series.
+        } else if found.upgraded_ago.is_some_and(|ago| ago <= shared.outage_tolerance)
+            || order.configured.has_twin(rule)
+        {
+            // Earlier releases have left only series, and the key of a rule with a twin changes with its expression.
             let _permit = shared.permits.acquire().await.expect("the semaphore is never closed");
             state.restore_from_series(rule, order, tick.at, shared, &queries).await?;
         } else {

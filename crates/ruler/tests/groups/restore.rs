@@ -48,6 +48,24 @@ fn alerts(running: &Running) -> Vec<(AlertState, i64, String)> {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rule_with_a_twin_keeps_its_alerts_if_its_expression_changes_at_a_restart() {
+    let rules = |limit: u32| {
+        format!(
+            "{{alert: Twin, expr: 'vector(5) > {limit}', for: 5m}}, {{alert: Twin, expr: 'vector(0) > 9', for: 5m}}"
+        )
+    };
+    let world = World::new();
+    let running = world.start(&rules(0), Duration::ZERO);
+    world.sleep(6).await;
+    let before = alerts(&running);
+    assert_eq!(before[0].0, AlertState::Firing);
+    running.kill().await;
+    let running = world.start(&rules(1), Duration::ZERO);
+    world.sleep(1).await;
+    assert_eq!(alerts(&running)[0].0, AlertState::Firing);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_restore_that_fails_is_repeated() {
     const RULE: &str = "{alert: Down, expr: 'vector(1)', for: 2m}";
     for meta in [MemoryMeta::new, MemoryMeta::of_previous_release] {
