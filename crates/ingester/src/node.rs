@@ -342,12 +342,13 @@ impl Ingester {
         count
     }
 
-    /// For each shard on this node: the time in ms before which it may have dropped data, and the first version of the catalog
-    /// that has the blocks with these data.
-    pub async fn held(&self) -> Vec<(ShardId, (i64, u64))> {
+    /// For each shard on this node: the time in ms before which it may have dropped data, the first version of the catalog
+    /// that has the blocks with these data, and its last shipped cut.
+    pub async fn held(&self) -> Vec<(ShardId, (i64, u64), u64)> {
         let mut held = Vec::new();
         for replica in self.replicas.all() {
-            held.push((replica.shard, replica.group.view().await.1.held_from()));
+            let (_, view) = replica.group.view().await;
+            held.push((replica.shard, view.held_from(), view.last_cuts().1));
         }
         held
     }

@@ -83,14 +83,14 @@ impl Cluster {
 
     /// The local data of each shard on running machines: their start, in ms, and the catalog version that has everything before
     /// it.
-    pub(crate) async fn held(&self) -> Vec<(usize, ShardId, i64, u64)> {
+    pub(crate) async fn held(&self) -> Vec<(usize, ShardId, (i64, u64), u64)> {
         let mut all = Vec::new();
         for (machine, place) in self.places.iter().enumerate() {
             // Skip machines that are being started or stopped.
             let Ok(place) = place.try_lock() else { continue };
             let Some(node) = &*place else { continue };
             let held = self.shared.clock.timeout(RETRY_PAUSE, node.ingester.held()).await.unwrap_or_default();
-            all.extend(held.into_iter().map(|(shard, (from_ms, version))| (machine, shard, from_ms, version)));
+            all.extend(held.into_iter().map(|(shard, held_from, shipped)| (machine, shard, held_from, shipped)));
         }
         all
     }

@@ -26,9 +26,13 @@ impl Catalogs {
             self.before.entry(*id).or_insert(self.version);
         }
         self.version = state.version;
-        for (machine, shard, from_ms, version) in held {
+        for (machine, shard, (from_ms, version), shipped) in held {
+            // A shard keeps a backlog from before that time until its cut is shipped.
             let gone = state.blocks.iter().filter(|(_, block)| {
-                block.shard == shard && block.range.end().as_ms() <= from_ms && !block.range.is_empty()
+                block.shard == shard
+                    && block.cut <= shipped
+                    && block.range.end().as_ms() <= from_ms
+                    && !block.range.is_empty()
             });
             for (id, block) in gone {
                 if version <= self.before[id] {
