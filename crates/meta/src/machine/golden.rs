@@ -39,7 +39,7 @@ fn golden() -> meta::State {
         moves: vec![under_way],
         moved: vec![meta::SlotMove { r#move: 5, slot: 0, from: 2, to: 1, since_ms: 1_700_000_000_000 }],
         last_move: 6,
-        forgotten_resize: 0,
+        forgotten_resize: 2,
         tenants: vec![meta::Tenant { name: "team-a".to_owned(), resize: 3, slot_count: 2 }],
         resizing: Some(meta::Tenant { name: "team-b".to_owned(), resize: 4, slot_count: 1 }),
     };
@@ -100,7 +100,11 @@ fn golden_shared_state() -> proto::state::Table {
 
 /// The same state as level 4 had it: without shared state.
 fn golden_of_level_4() -> meta::State {
-    meta::State { feature_level: 4, shared_state: None, ..golden() }
+    let mut state = meta::State { feature_level: 4, shared_state: None, ..golden() };
+    if let Some(map) = &mut state.shard_map {
+        map.forgotten_resize = 0;
+    }
+    state
 }
 
 /// The same state as level 3 had it: without slots of tenants and packs.
