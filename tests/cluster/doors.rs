@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use processes::free_ports;
 use prost::Message;
 use proto::{entry, gateway, ingest, meta};
@@ -15,9 +16,22 @@ use crate::rings::certificate;
 use crate::running::Running;
 
 const PERMISSION_DENIED: u32 = 7;
+/// The flag for compression and the length, before each message.
+const GRPC_PREFIX_BYTES: usize = 5;
 
 /// The gRPC status of a call; `None` if the connection is refused. `client` is the path of a certificate without its extension.
 fn call(folder: &Path, port: u16, client: Option<&str>, method: &str, message: &[u8]) -> Option<u32> {
+    call_for_reply(folder, port, client, method, message).map(|(status, _)| status)
+}
+
+/// The same with the first reply.
+fn call_for_reply(
+    folder: &Path,
+    port: u16,
+    client: Option<&str>,
+    method: &str,
+    message: &[u8],
+) -> Option<(u32, Bytes)> {
     let mut net: Arc<dyn Net> = Arc::new(TcpNet);
     if let Some(name) = client {
         let [certificate, key] = ["", "-key"].map(|suffix| folder.join(format!("{name}{suffix}.pem")));
@@ -35,17 +49,20 @@ fn call(folder: &Path, port: u16, client: Option<&str>, method: &str, message: &
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(calling)
 }
 
-async fn exchange(mut sender: h2::client::SendRequest<bytes::Bytes>, url: String, message: &[u8]) -> Option<u32> {
+async fn exchange(mut sender: h2::client::SendRequest<Bytes>, url: String, message: &[u8]) -> Option<(u32, Bytes)> {
     let request = http::Request::post(url).header("content-type", "application/grpc").body(()).unwrap();
     let (response, mut stream) = sender.send_request(request, false).ok()?;
     stream.send_data([&[0][..], &(message.len() as u32).to_be_bytes(), message].concat().into(), true).ok()?;
     let (head, mut body) = response.await.ok()?.into_parts();
     let status = |headers: &http::HeaderMap| headers.get("grpc-status")?.to_str().ok()?.parse().ok();
     if let Some(status) = status(&head.headers) {
-        return Some(status);
+        return Some((status, Bytes::new()));
     }
     // A stream of replies may never end: the first one shows that the call is allowed.
-    if body.data().await.is_some() { Some(0) } else { status(&body.trailers().await.ok()??) }
+    match body.data().await {
+        Some(reply) => Some((0, reply.unwrap_or_default())),
+        None => Some((status(&body.trailers().await.ok()??)?, Bytes::new())),
+    }
 }
 
 /// Calls that write for a ring and a tenant.
@@ -102,7 +119,17 @@ fn every_method_needs_a_certificate_for_its_role_ring_and_tenant() {
         }
         assert!(writes("west", "team-a").iter().all(|write| !is_denied("west", write)));
         assert!(writes("east", "team-a").iter().all(|write| is_denied("west", write)));
-        assert!(is_denied("west", &writes("west", "team-b")[0]));
+        // A record of another tenant is refused by itself, so that the stream goes on.
+        let [(method, append), ..] = writes("west", "team-b");
+        let answer = wait_until("the shard answers", TIMEOUT, || {
+            let (_, reply) = call_for_reply(folder, port, Some("west"), method, &append)?;
+            match ingest::AppendReply::decode(&reply[GRPC_PREFIX_BYTES..]).unwrap().reply? {
+                ingest::append_reply::Reply::Answer(answer) => answer.records.into_iter().next(),
+                _ => None,
+            }
+        });
+        assert_eq!(answer.outcome(), entry::Outcome::Malformed);
+        assert!(answer.reason.contains("does not allow tenant \"team-b\""), "{answer:?}");
     }
     let hello = gateway::ScraperHello { ring: "east".to_owned(), name: "scraper".to_owned() };
     let hello = gateway::ScraperMessage { message: Some(gateway::scraper_message::Message::Hello(hello)) };
