@@ -10,6 +10,7 @@ mod backfill;
 mod browser;
 mod buckets;
 mod chaos;
+mod churn;
 mod cluster;
 mod dist;
 mod doors;
