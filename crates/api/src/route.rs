@@ -22,7 +22,7 @@ pub enum RouteScope {
     Tenant,
     /// Those of the cluster, which may be about any tenant. A request with the header is refused.
     Cluster,
-    /// Nobody's: the answer is the same for all, such as a web page.
+    /// No data: the answer is the same for all callers, such as a web page.
     Public,
 }
 
