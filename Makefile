@@ -13,7 +13,7 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -l
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint test-binaries kubernetes-short unit cluster-tests other-tests \
 	screenshots release s3-server alertmanager real-parts tools \
-	bench bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
+	bench bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
 
 help: ## List the targets.
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -74,7 +74,7 @@ other-tests:
 # were skipped.
 define go-part
 	@[ -x target/tools/$(1) ] || ! command -v go >/dev/null || \
-		(cd tests/tools && $(GO_ENV) go build -o $(CURDIR)/target/tools/ $(2)) || \
+		(cd tests/support/tools && $(GO_ENV) go build -o $(CURDIR)/target/tools/ $(2)) || \
 		echo "$(1) could not be built: tests that need it are skipped"
 endef
 
@@ -83,7 +83,7 @@ s3-server:
 	$(call go-part,versitygw,github.com/versity/versitygw/cmd/versitygw)
 
 alertmanager:
-	@[ -x target/tools/alertmanager ] || ! command -v go >/dev/null || $(GO_ENV) tests/tools/build-alertmanager $(CURDIR)/target/tools || \
+	@[ -x target/tools/alertmanager ] || ! command -v go >/dev/null || $(GO_ENV) tests/support/tools/build-alertmanager $(CURDIR)/target/tools || \
 		echo "alertmanager could not be built: tests that need it are skipped"
 
 HELM = $(GO_ENV) GOBIN=$(CURDIR)/target/tools go install helm.sh/helm/v3/cmd/helm@v3.22.0
@@ -96,20 +96,20 @@ real-parts: s3-server alertmanager
 	@[ -x target/tools/helm ] || ! command -v go >/dev/null || $(HELM) || echo "helm could not be built: its tests are skipped"
 
 tools: ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Alertmanager and an S3 server for tests into target/tools (needs Go).
-	cd tests/tools && $(GO_ENV) go build -o ../../target/tools/ \
+	cd tests/support/tools && $(GO_ENV) go build -o $(CURDIR)/target/tools/ \
 		github.com/prometheus/prometheus/cmd/prometheus github.com/prometheus/prometheus/cmd/promtool \
 		github.com/versity/versitygw/cmd/versitygw ./oracle ./read-chunks
-	cd tests/tools/operator-config && $(GO_ENV) go build -o ../../../target/tools/ .
+	cd tests/support/tools/operator-config && $(GO_ENV) go build -o $(CURDIR)/target/tools/ .
 	$(HELM)
-	$(GO_ENV) tests/tools/build-alertmanager $(CURDIR)/target/tools
+	$(GO_ENV) tests/support/tools/build-alertmanager $(CURDIR)/target/tools
 
 screenshots: web-packages real-parts ## Save all web pages in both themes in target/screenshots.
 	RINGWOOD_SCREENSHOTS=$(CURDIR)/target/screenshots cargo test --package ringwood-cli --test cluster browser::
 
 # $(call kubernetes-test,PROFILE) needs Go, and root for its namespaces. It leaves the logs of all programs in target/kubernetes.
-kubernetes-test = tests/tools/kubernetes/install $(CURDIR)/target/tools/kubernetes && \
+kubernetes-test = tests/support/tools/kubernetes/install $(CURDIR)/target/tools/kubernetes && \
 	PATH=$(abspath $(or $(CARGO_TARGET_DIR),target))/$(1):$(CURDIR)/target/tools:$(CURDIR)/target/tools/kubernetes/bin:$$PATH \
-	go test -C tests/kubernetes -v -timeout=2h
+	go test -C tests/e2e/kubernetes -v -timeout=2h
 
 # Compiling a control plane would take longer than all other tests, so this needs micromamba, or the programs of `make kubernetes`.
 kubernetes-short: test-binaries real-parts
@@ -125,7 +125,7 @@ bench-kubernetes: release packages real-parts ## Compare CPU and memory with Pro
 
 bench: release tools ## Compare CPU, memory and storage with the current Prometheus, for a synthetic fleet of exporters.
 	cargo build --release --package ringwood-fleet
-	tests/bench
+	tests/bench/scrape
 
 bench-query: release tools ## Compare the CPU time of dashboard queries with Prometheus: make bench-query WITH='--recent-series=100000 --old-series=10000'.
 	cargo build --release --package ringwood-bench-query
@@ -144,18 +144,18 @@ fuzz: ## Fuzz one decoder for a minute: make fuzz TARGET=chunk (needs nightly Ru
 	cargo +nightly fuzz run --fuzz-dir fuzz $(TARGET) -- -max_total_time=$${SECONDS_PER_TARGET:-60}
 
 fuzz-promql: tools ## Compare the PromQL engine with that of Prometheus on random queries: make fuzz-promql SECONDS=60 SEED=1.
-	cargo run --release --package ringwood-differential --bin fuzz-promql -- \
+	cargo run --release --package ringwood-compare-promql --bin fuzz-promql -- \
 		--seconds=$${SECONDS:-60} --seed=$${SEED:-1}
 
 fuzz-monitors: tools ## Compare the translation of random monitoring objects with prometheus-operator: make fuzz-monitors CLUSTERS=5000 SEED=1.
 	CLUSTERS=$${CLUSTERS:-5000} cargo test --package ringwood-monitors --test operator -- --nocapture --ignored random
 
-sweep: release tools ## Compare the HTTP API with that of Prometheus, with fixed and random requests: make sweep RANDOM_REQUESTS=20000 SEED=1.
-	cargo run --release --package ringwood-sweep -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
+compare-api: release tools ## Compare the HTTP API with that of Prometheus, with fixed and random requests: make compare-api RANDOM_REQUESTS=20000 SEED=1.
+	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
 		api --random=$${RANDOM_REQUESTS:-20000} --seed=$${SEED:-1}
 
 corpus: release tools ## Compare the results of public dashboard and rule queries with Prometheus, over recorded scrapes with changing values.
-	cargo run --release --package ringwood-sweep -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus
+	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus
 
 promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: make promqltest-cluster RINGWOOD_SHARED=DIR (has conformance/promqltest).
 	for options in --shards=1 "--shards=1 --ship" --shards=4 "--shards=4 --ship"; do \
@@ -172,23 +172,25 @@ sim-one: ## Show the events of one simulation run: make sim-one SEED=7 WITH=--sh
 sim-bugs: ## Check that the simulator finds each of a list of injected bugs.
 	cargo run --release --package ringwood-sim --features bug-injection -- --bugs --seeds=$${SEEDS:-30}
 
-sim-mistakes: sim-bugs
-
 figures: release ## Measure the recovery times of a cluster and its idle resource use: make figures SERIES=100000 LOSSES=30.
-	cargo build --release --package ringwood-stands
-	$${CARGO_TARGET_DIR:-target}/release/stands --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
+	cargo build --release --package ringwood-bench-recovery
+	$${CARGO_TARGET_DIR:-target}/release/bench-recovery --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
 		figures --series=$${SERIES:-1000000} --losses=$${LOSSES:-30}
 
 soak: release ## Measure memory during an hour of series churn, for a third of it with ten times more targets: make soak SECONDS=3600.
-	cargo build --release --package ringwood-stands --package ringwood-fleet
-	$${CARGO_TARGET_DIR:-target}/release/stands --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
+	cargo build --release --package ringwood-bench-recovery --package ringwood-fleet
+	$${CARGO_TARGET_DIR:-target}/release/bench-recovery --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
 		soak --fleet=$${CARGO_TARGET_DIR:-target}/release/fleet --seconds=$${SECONDS:-3600} --every-seconds=$${EVERY:-60}
 
 upgrade: ## Test a rolling upgrade from the previous version, with both versions in one cluster.
-	tests/upgrade/build
-	UPGRADE_FROM=$(CURDIR)/target/upgrade/ringwood-$$(cat tests/upgrade/PREVIOUS) \
+	tests/e2e/upgrade/build
+	UPGRADE_FROM=$(CURDIR)/target/upgrade/ringwood-$$(cat tests/e2e/upgrade/PREVIOUS) \
 		cargo test --package ringwood-cli --test cluster upgrade:: -- --include-ignored --nocapture --test-threads=1
 
 chaos: release s3-server ## Inject faults into clusters, disks, networks and buckets, and check the data after each: make chaos ROUNDS=500 ONLY=hardware.
 	CHAOS_ROUNDS=$${ROUNDS:-100} cargo test --release --package ringwood-cli --test cluster -- --nocapture --test-threads=1 \
 		--include-ignored $${ONLY:-chaos:: hardware:: buckets:: elastic:: zones:: flips:: growth:: hot:: rules::}
+
+# Former names.
+sim-mistakes: sim-bugs
+sweep: compare-api

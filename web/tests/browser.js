@@ -1,7 +1,7 @@
 /**
  * What people do in the pages, in a real browser: `RINGWOOD_URL=http://localhost:9090/ node tests/browser.js`.
  *
- * `tests/cluster/browser.rs` starts the servers that the tests expect. With RINGWOOD_SCREENSHOTS=DIRECTORY, all pages are saved there.
+ * `tests/e2e/cluster/browser.rs` starts the servers that the tests expect. With RINGWOOD_SCREENSHOTS=DIRECTORY, all pages are saved there.
  */
 
 import "./browser/queries.js";

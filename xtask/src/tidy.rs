@@ -1,7 +1,7 @@
 //! Checks the project rules that rustc and clippy do not cover.
 
-mod floors;
 mod formats;
+mod layers;
 mod sources;
 
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ pub(crate) fn check() -> Result<String, Findings> {
     let metadata = metadata().map_err(|error| vec![error])?;
     let root = PathBuf::from(metadata["workspace_root"].as_str().unwrap_or("."));
     let packages = metadata["packages"].as_array().cloned().unwrap_or_default();
-    let mut findings = floors::check(&packages);
+    let mut findings = layers::check(&packages);
     findings.extend(formats::check(&root));
     findings.extend(sources::check(&root));
     if findings.is_empty() { Ok(format!("tidy: {} packages are in order", packages.len())) } else { Err(findings) }

@@ -1,0 +1,101 @@
+//! Which roles may call which methods.
+
+use tonic::Status;
+
+use crate::peer::{Peer, Role};
+use Role::{Gateway, Ingester, Operator, Querier, Scraper};
+
+/// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
+pub const METHODS: [(&str, &[Role]); 35] = [
+    ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
+    ("ringwood.meta.v1.Meta/Form", &[Ingester]),
+    ("ringwood.meta.v1.Meta/Register", &[Ingester]),
+    ("ringwood.meta.v1.Meta/Beat", &[Ingester]),
+    ("ringwood.meta.v1.Meta/Lease", &[Ingester, Scraper, Gateway]),
+    ("ringwood.meta.v1.Meta/Leave", &[Ingester, Scraper, Gateway]),
+    ("ringwood.meta.v1.Meta/Watch", &[Ingester, Querier, Scraper, Gateway, Operator]),
+    ("ringwood.meta.v1.Meta/AddBlocks", &[Ingester]),
+    ("ringwood.meta.v1.Meta/MendCatalog", &[Operator]),
+    ("ringwood.meta.v1.Meta/Drain", &[Operator]),
+    ("ringwood.meta.v1.Meta/Remove", &[Operator]),
+    ("ringwood.meta.v1.Meta/Place", &[Operator]),
+    ("ringwood.meta.v1.Meta/MoveSlot", &[Operator]),
+    ("ringwood.meta.v1.Meta/Finalize", &[Operator]),
+    ("ringwood.meta.v1.Meta/RemoveRing", &[Operator]),
+    ("ringwood.meta.v1.Meta/Status", &[Ingester, Querier, Scraper, Gateway, Operator]),
+    ("ringwood.state.v1.SharedState/Get", &[Ingester, Scraper]),
+    ("ringwood.state.v1.SharedState/List", &[Ingester, Scraper]),
+    ("ringwood.state.v1.SharedState/Swap", &[Ingester, Scraper]),
+    ("ringwood.ingest.v1.Ingest/Append", &[Ingester, Scraper, Gateway]),
+    ("ringwood.ingest.v1.Ingest/ReadIndex", &[Ingester, Querier]),
+    ("ringwood.ingest.v1.Ingest/ChangeReplicas", &[Ingester]),
+    ("ringwood.ingest.v1.Ingest/TransferLeader", &[Ingester, Operator]),
+    ("ringwood.ingest.v1.Ingest/GiveSlot", &[Ingester]),
+    ("ringwood.ingest.v1.Ingest/AdoptSlot", &[Ingester]),
+    ("ringwood.ingest.v1.Ingest/GiveTenant", &[Ingester]),
+    ("ringwood.ingest.v1.Ingest/AdoptTenant", &[Ingester]),
+    ("ringwood.select.v1.Select/Select", &[Ingester, Querier]),
+    ("ringwood.select.v1.Select/LabelNames", &[Ingester, Querier]),
+    ("ringwood.select.v1.Select/LabelValues", &[Ingester, Querier]),
+    ("ringwood.select.v1.Select/Metadata", &[Ingester, Querier]),
+    ("ringwood.select.v1.Select/Exemplars", &[Ingester, Querier]),
+    ("ringwood.raft.v1.Raft/Exchange", &[Ingester]),
+    ("ringwood.raft.v1.Raft/Append", &[Ingester]),
+    ("ringwood.raft.v1.Raft/InstallSnapshot", &[Ingester]),
+];
+
+/// The method that only scrapers of other networks call, at a gateway.
+const SERVE: &str = "ringwood.gateway.v1.Gateway/Serve";
+
+/// Refuses a request whose sender has a certificate that does not allow the method.
+pub(crate) fn check(path: &str, peer: Option<&Peer>) -> Result<(), Status> {
+    let Some(Peer::Certified(certified)) = peer else { return Ok(()) };
+    let method = path.trim_start_matches('/');
+    let found = METHODS.iter().find(|(name, _)| *name == method).map(|(_, roles)| *roles);
+    let allowed = found.or((method == SERVE).then_some(&[Scraper]));
+    match allowed {
+        Some(roles) if certified.is_any(roles) => Ok(()),
+        _ => {
+            Err(Status::permission_denied(format!("the certificate is for a {certified}, which may not call {method}")))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::peer::Certified;
+
+    #[test]
+    fn every_method_has_its_roles() {
+        let mut defined = Vec::new();
+        for file in std::fs::read_dir("../../../proto/ringwood").unwrap() {
+            let text = std::fs::read_to_string(file.unwrap().path()).unwrap();
+            let word = |after: &str, line: &str| {
+                let rest = line.trim().strip_prefix(after)?;
+                Some(rest.split([' ', '(', ';']).next().unwrap_or_default().to_owned())
+            };
+            let find = |after| text.lines().find_map(|line| word(after, line));
+            let (Some(package), Some(service)) = (find("package "), find("service ")) else { continue };
+            defined
+                .extend(text.lines().filter_map(|line| Some(format!("{package}.{service}/{}", word("rpc ", line)?))));
+        }
+        let mut known: Vec<&str> = METHODS.iter().map(|(method, _)| *method).chain([SERVE]).collect();
+        defined.sort_unstable();
+        known.sort_unstable();
+        assert_eq!(defined, known);
+    }
+
+    #[test]
+    fn a_scraper_can_neither_act_as_an_ingester_nor_read() {
+        let scraper = Certified::from_uris(["ringwood:scraper?ring=a"].into_iter()).unwrap();
+        let peer = Peer::Certified(Arc::new(scraper));
+        let allowed = METHODS.iter().filter(|(method, _)| check(&format!("/{method}"), Some(&peer)).is_ok());
+        let allowed: Vec<_> = allowed.map(|(method, _)| method.rsplit('/').next().unwrap_or_default()).collect();
+        assert_eq!(allowed, ["Lease", "Leave", "Watch", "Status", "Get", "List", "Swap", "Append"]);
+        assert!(check("/ringwood.raft.v1.Raft/Append", Some(&Peer::Unknown)).is_ok(), "without a certificate");
+        assert!(check("/ringwood.new.v1.New/Method", Some(&peer)).is_err());
+    }
+}

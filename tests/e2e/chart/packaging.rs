@@ -1,0 +1,40 @@
+//! The chart under Flux and Argo CD, and the Compose file.
+
+use crate::release::{Release, chart, items, parse};
+
+#[test]
+fn a_version_of_flux_is_a_valid_label_and_restarts_no_pod() {
+    let Some(plain) = Release::new("") else { return };
+    let release = Release::render("", &[], "0.1.0+0123456789ab").unwrap().unwrap();
+    assert!(release.file("rules-ringwood.yml").contains("alert: RingwoodDown"));
+    let dashboard = release.object("ConfigMap", "-dashboard-overview");
+    assert_eq!(dashboard["metadata"]["labels"]["helm.sh/chart"], "ringwood-0.1.0_0123456789ab");
+    for (one, other) in plain.objects.iter().zip(&release.objects).filter(|(object, _)| object["kind"] != "Job") {
+        assert_eq!(one["spec"]["template"], other["spec"]["template"]);
+    }
+}
+
+#[test]
+fn rendering_is_stable() {
+    let values = chart().join("known/kube-prometheus-stack.yaml");
+    let render =
+        || Release::with("", &["--values", values.to_str().unwrap()]).map(|release| release.manifest + &release.notes);
+    let first = render();
+    assert!((0..3).all(|_| render() == first));
+}
+
+#[test]
+fn compose_builds_one_image_and_has_the_images_of_the_chart() {
+    let text = include_str!("../../../docker-compose.yml");
+    assert_eq!(text.matches("dockerfile:").count(), 1);
+    let (compose, listed) = (parse(text), include_str!("../../../deploy/helm/ringwood/images.txt"));
+    assert!(compose["x-ringwood"]["build"].is_null());
+    for service in ["store", "alertmanager-1", "node-exporter", "grafana"] {
+        let image = &compose["services"][service]["image"];
+        assert!(listed.lines().any(|line| image == line), "{image}");
+    }
+    for service in ["scraper-1", "scraper-2"].map(|name| &compose["services"][name]) {
+        assert!(items(&service["command"]).any(|flag| flag == "--scrape.buffer-path=/data/buffer"));
+        assert!(items(&service["volumes"]).any(|volume| volume.as_str().unwrap().ends_with(":/data")));
+    }
+}

@@ -1,0 +1,139 @@
+//! Clusters of real processes: acknowledged samples can be read, whichever process is killed.
+//!
+//! Everything goes through the binary and HTTP. Scrapers write a journal of acknowledged scrapes; values identify their target
+//! and scrape, so that values are compared, not only counts.
+
+#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
+#![expect(clippy::print_stderr, reason = "logs help to analyse failures")]
+
+mod backfill;
+mod browser;
+mod buckets;
+mod chaos;
+mod churn;
+mod cluster;
+mod dist;
+mod elastic;
+mod flags;
+mod fleet;
+mod flips;
+mod growth;
+mod handover;
+mod hardware;
+mod hot;
+mod http;
+mod journal;
+mod memory;
+mod monitoring;
+mod net;
+mod networks;
+mod notified;
+mod old_data;
+mod operators;
+mod otlp;
+mod otlp_grpc;
+mod pages;
+mod pairs;
+mod permissions;
+mod pushgateway;
+mod queries;
+mod receiver;
+mod reference;
+mod remote_storage;
+mod remote_write;
+mod rings;
+mod rule_objects;
+mod rules;
+mod running;
+mod status;
+mod store;
+mod tenants;
+mod upgrade;
+mod watched;
+mod web_config;
+mod zones;
+
+use std::time::Duration;
+
+use cluster::{Cluster, Options, wait_until};
+use fleet::Fleet;
+use journal::{check, query_value, readable};
+
+const TARGETS: usize = 24;
+
+#[test]
+fn acknowledged_scrapes_survive_kills() {
+    let fleet = Fleet::start(TARGETS);
+    let mut cluster = Cluster::start(&fleet, Options::default());
+    cluster.wait_for_scrapes(3 * TARGETS);
+
+    // Every ingester leads some shard: each is killed and restarted in turn.
+    for name in ["ingester-1", "ingester-2", "ingester-3"] {
+        cluster.kill(name);
+        cluster.wait_for_more_scrapes(TARGETS);
+        check(&cluster, &fleet);
+        cluster.restart(name);
+        cluster.wait_until_settled();
+    }
+
+    // Targets move when a scraper is killed, and when another one joins.
+    cluster.kill("scraper-1");
+    cluster.wait_for_more_scrapes(3 * TARGETS);
+    cluster.add_scraper("scraper-3");
+    cluster.wait_for_more_scrapes(3 * TARGETS);
+    check(&cluster, &fleet);
+
+    // All at once: synced data must survive.
+    for name in ["ingester-1", "ingester-2", "ingester-3"] {
+        cluster.kill(name);
+    }
+    for name in ["ingester-1", "ingester-2", "ingester-3"] {
+        cluster.restart(name);
+    }
+    cluster.wait_for_more_scrapes(2 * TARGETS);
+    check(&cluster, &fleet);
+
+    // A disk is lost: the process rejoins as a new node, and gets its replicas from the others.
+    cluster.kill("ingester-2");
+    cluster.wipe("ingester-2");
+    cluster.restart("ingester-2");
+    cluster.wait_until_settled();
+    cluster.wait_for_more_scrapes(TARGETS);
+    check(&cluster, &fleet);
+    cluster.kill("ingester-1");
+    cluster.wait_for_more_scrapes(TARGETS);
+    check(&cluster, &fleet);
+    if cluster.has_exporter() {
+        let count = query_value(&cluster, "count(%7Bjob=%22node%22,__name__=~%22node_.*%22%7D)");
+        assert!(count > 100.0, "a real node_exporter has more than {count} series");
+    }
+}
+
+#[test]
+fn bucket_and_shards_return_the_same_result() {
+    let fleet = Fleet::start(8);
+    let options = Options { block_window: "20s", local_retention: "0s", ..Options::default() };
+    let mut cluster = Cluster::start(&fleet, options);
+    cluster.wait_for_scrapes(8 * 25);
+    let before = readable(&cluster);
+    let oldest = before.keys().map(|(_, time)| *time).min().unwrap();
+    wait_until("blocks are in the catalog and dropped from the shards", Duration::from_secs(120), || {
+        let status = cluster.status();
+        let blocks = status["data"]["blocks"]["count"].as_u64().unwrap_or(0);
+        (blocks >= 4).then_some(())
+    });
+    cluster.wait_for_more_scrapes(8 * 25);
+    let after = readable(&cluster);
+    for (key, value) in &before {
+        assert_eq!(after.get(key), Some(value), "{key:?}");
+    }
+    assert_eq!(after.keys().map(|(_, time)| *time).min(), Some(oldest));
+    check(&cluster, &fleet);
+    // All components of all roles have exposed their metrics by then.
+    monitoring::check_metrics(&cluster, false);
+    // Only the bucket has the oldest data: a new querier must read them too.
+    cluster.kill("querier");
+    cluster.restart("querier");
+    cluster.wait_until_settled();
+    check(&cluster, &fleet);
+}

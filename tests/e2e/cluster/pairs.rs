@@ -1,0 +1,75 @@
+//! Two real Prometheus servers that scrape the same target and write to Ringwood, one with each version of the protocol.
+
+use std::fs;
+use std::path::Path;
+
+use processes::free_ports;
+use serde_json::json;
+
+use crate::cluster::{TIMEOUT, wait_until};
+use crate::http::{get, get_json};
+use crate::running::Running;
+
+/// Starts a replica that scrapes the receiver. It renames one metric, which shows when it is elected.
+fn start_replica(program: &Path, folder: &Path, receiver: u16, (name, message): (&str, &str)) -> Running {
+    let folder = folder.join(name);
+    let config = format!(
+        "global: {{scrape_interval: 1s, external_labels: {{cluster: east, __replica__: {name}}}}}
+scrape_configs:
+- {{job_name: pair, static_configs: [{{targets: ['127.0.0.1:{receiver}']}}]}}
+remote_write:
+- url: http://127.0.0.1:{receiver}/api/v1/write
+  protobuf_message: {message}
+  queue_config: {{batch_send_deadline: 100ms}}
+  metadata_config: {{send_interval: 1s}}
+  write_relabel_configs:
+  - {{source_labels: [__name__], regex: process_resident_memory_bytes, target_label: __name__, replacement: from_{name}}}
+"
+    );
+    fs::create_dir(&folder).unwrap();
+    fs::write(folder.join("prometheus.yml"), config).unwrap();
+    let listen = format!("--web.listen-address=127.0.0.1:{}", free_ports(1)[0]);
+    Running::start(program, &folder, &[listen, "--enable-feature=metadata-wal-records".to_owned()])
+}
+
+/// The times of a metric's samples, in ms.
+fn times(port: u16, metric: &str) -> Vec<i64> {
+    let answer = get_json(port, &format!("/api/v1/query?query={metric}%5B10m%5D")).unwrap_or_default();
+    let samples = answer["data"]["result"][0]["values"].as_array().into_iter().flatten();
+    samples.map(|sample| (sample[0].as_f64().unwrap() * 1000.0).round() as i64).collect()
+}
+
+#[test]
+fn one_replica_is_stored_with_its_metadata_and_the_other_one_takes_over() {
+    let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/tools/prometheus");
+    if !program.is_file() {
+        return testkit::skip("a pair of Prometheus servers", "there is no prometheus: `make tools` builds it");
+    }
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1)[0]);
+    fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n").unwrap();
+    let listen = format!("--web.listen-address=127.0.0.1:{port}");
+    let flags = [&listen, "--config.file=empty.yml", "--storage.path=data", "--web.enable-remote-write-receiver"];
+    let _receiver = Running::ringwood(folder.path(), &flags.map(str::to_owned));
+    let has_type = |metric: &str| {
+        let metadata = get_json(port, &format!("/api/v1/metadata?metric={metric}"))?;
+        (metadata["data"][metric][0]["type"] == "gauge").then_some(())
+    };
+
+    let first = start_replica(&program, folder.path(), port, ("a", "prometheus.WriteRequest"));
+    wait_until("the first replica is stored", TIMEOUT, || (times(port, "from_a").len() > 1).then_some(()));
+    wait_until("metadata of version 1 are stored", TIMEOUT, || has_type("process_resident_memory_bytes"));
+    let _second = start_replica(&program, folder.path(), port, ("b", "io.prometheus.write.v2.Request"));
+    wait_until("samples are dropped", TIMEOUT, || {
+        (!get(port, "/metrics")?.1.contains("receiver_deduplicated_samples_total 0\n")).then_some(())
+    });
+    drop(first);
+    wait_until("the second replica is stored", TIMEOUT, || (times(port, "from_b").len() > 2).then_some(()));
+    wait_until("metadata of version 2 are stored", TIMEOUT, || has_type("from_b"));
+
+    let (of_first, of_second) = (times(port, "from_a"), times(port, "from_b"));
+    // A late scrape on a busy machine shortens the measured interval.
+    let is_apart = of_first.iter().all(|a| of_second.iter().all(|b| a.abs_diff(*b) > 500));
+    assert!(is_apart, "an interval has samples of both: {of_first:?} and {of_second:?}");
+    let up = json!([{"__name__": "up", "cluster": "east", "instance": format!("127.0.0.1:{port}"), "job": "pair"}]);
+    assert_eq!(get_json(port, "/api/v1/series?match%5B%5D=up").unwrap()["data"], up);
+}

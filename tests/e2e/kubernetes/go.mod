@@ -1,0 +1,3 @@
+module ringwood/tests/e2e/kubernetes
+
+go 1.26.0

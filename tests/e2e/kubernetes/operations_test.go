@@ -1,0 +1,195 @@
+package kubernetes
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"ringwood/tests/e2e/kubernetes/cluster"
+)
+
+// TestOperations changes a release under load. Each step can also run alone: -run Operations/rollback.
+func TestOperations(t *testing.T) {
+	r := newCluster(t, "a", "b", "c", "a", "b", "c")
+	r.defineKindsOfOperator(t)
+	r.install(t, "--values", absolute("testdata/values.yaml"))
+	r.connect(t, "/metrics-store")
+	r.apply(t, "shop.yaml")
+	r.waitForIngesters(t, 3)
+	r.waitFor(t, `sum(up{namespace="shop"})`, shopTargets)
+	r.waitFor(t, `sum(up{job="ringwood"})`, 7)
+	load := startLoad(t, r.server)
+	for _, step := range []struct {
+		name    string
+		run     func(*testing.T)
+		allowed tolerance
+	}{
+		{"scrapers", r.scaleScrapers, tolerance{}},
+		{"rollback", r.upgradeAndRollBack, tolerance{}},
+		{"api_server", r.loseAPIServer, tolerance{}},
+		{"volumes", r.growVolumes, tolerance{}},
+		// Until they are replaced, queriers look for blocks in the stand-in.
+		{"bucket", r.nameBucket, tolerance{failedRequests: true}},
+		{"edge", r.addEdge, tolerance{}},
+		{"ingesters", r.scaleIngesters, tolerance{}},
+		// The Service has the querier of a lost node until Kubernetes notices the loss.
+		{"lost_node", r.loseNode, tolerance{failedRequests: true, missedScrapes: 1}},
+	} {
+		t.Run(step.name, func(t *testing.T) {
+			start := time.Now()
+			step.run(t)
+			load.check(t, start, step.allowed)
+		})
+	}
+}
+
+// defineKindsOfOperator applies the definitions of prometheus-operator, if the shared corpus is there.
+func (r *release) defineKindsOfOperator(t *testing.T) {
+	folder := cmp.Or(os.Getenv("RINGWOOD_SHARED"), "../../../../shared") + "/corpus/crds/definitions"
+	if _, err := os.Stat(folder); err != nil {
+		t.Logf("the scrapers define the kinds of monitors: %v", err)
+		return
+	}
+	r.Do(t, "kubectl", "create", "--filename", absolute(folder))
+}
+
+func (r *release) scaleScrapers(t *testing.T) {
+	for _, count := range []int{1, 4, 2} {
+		r.upgrade(t, fmt.Sprint("scraper.replicas=", count))
+		r.waitFor(t, fmt.Sprintf(`sum(up{component="scraper"} and timestamp(up) > %d)`, time.Now().Unix()), count)
+	}
+}
+
+func (r *release) scaleIngesters(t *testing.T) {
+	r.refuse(t, "ingester.replicas=1", "3 replicas of each shard")
+	var volumes []string
+	for _, count := range []int{6, 3, 6} {
+		r.upgrade(t, fmt.Sprint("ingester.replicas=", count))
+		r.waitForIngesters(t, count)
+		volumes = append(volumes, r.field(t, "pvc/data-ringwood-ingester-5", ".spec.volumeName"))
+	}
+	if volumes[0] != volumes[2] {
+		t.Errorf("the volume was not kept: %v", volumes)
+	}
+}
+
+func (r *release) upgradeAndRollBack(t *testing.T) {
+	checkImage := func(isNext bool) {
+		for _, component := range []string{"ingester", "scraper", "querier"} {
+			for name, pod := range r.pods(component) {
+				if image := pod.Spec.Containers[0].Image; (image == "ringwood:next") != isNext {
+					t.Errorf("%s has the image %s", name, image)
+				}
+			}
+		}
+	}
+	r.upgrade(t, "image.tag=next")
+	checkImage(true)
+	r.Do(t, "helm", "rollback", "ringwood")
+	r.waitForRollout(t)
+	checkImage(false)
+}
+
+func (r *release) loseAPIServer(t *testing.T) {
+	r.KillAPIServer()
+	r.waitFor(t, `max_over_time(up{job="apiserver"}[1m])`, 0)
+	r.StartAPIServer(t)
+	r.Apply(t, `
+apiVersion: monitoring.coreos.com/v1alpha1
+kind: ScrapeConfig
+metadata: {name: later}
+spec: {scrapeInterval: 5s, staticConfigs: [{targets: ["web.shop.svc:80"], labels: {made: later}}]}`)
+	r.waitFor(t, `up{made="later"}`, 1)
+	r.waitForRollout(t)
+}
+
+func (r *release) growVolumes(t *testing.T) {
+	r.refuse(t, "ingester.persistentVolume.size=10Gi", "can't shrink")
+	r.upgrade(t, "ingester.persistentVolume.size=30Gi,store.persistentVolume.size=0.5Ti")
+	for claim, size := range map[string]string{"ingester-0": "30Gi", "ingester-2": "30Gi", "store-0": "512Gi"} {
+		if found := r.field(t, "pvc/data-ringwood-"+claim, ".spec.resources.requests.storage"); found != size {
+			t.Errorf("the claim of %s is %s", claim, found)
+		}
+	}
+	r.Do(t, "helm", "rollback", "ringwood", "1")
+	r.waitForRollout(t)
+}
+
+func (r *release) nameBucket(t *testing.T) {
+	r.apply(t, "bucket.yaml")
+	r.waitForRollout(t)
+	cluster.Wait(t, "the stand-in has blocks", func() error {
+		status, err := r.status()
+		if err == nil && status.Blocks.Count == 0 {
+			return errors.New("the catalog is empty")
+		}
+		return err
+	})
+	access := ",objectStorage.existingSecret=bucket,objectStorage.settings.aws_endpoint=http://s3.default.svc:9000"
+	r.refuse(t, "objectStorage.url=s3://misspelled"+access, "blocks can't be written")
+	r.upgrade(t, "objectStorage.url=s3://metrics/home"+access)
+	if len(r.pods("store")) > 0 {
+		t.Error("the stand-in still runs")
+	}
+	// This reads all blocks, and compares them with the catalog.
+	r.Exec(t, r.pods("ingester")["ringwood-ingester-0"], "ctl", "verify", "s3://metrics/home",
+		"--bucket.setting=aws_endpoint=http://s3.default.svc:9000", "--url=http://localhost:9090")
+}
+
+// addEdge follows the README of the chart.
+func (r *release) addEdge(t *testing.T) {
+	r.upgrade(t, "gateway.enabled=true,gateway.rings={east}")
+	edge := newCluster(t, "a")
+	edge.Apply(t, `{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "gateway"}, "data": `+
+		r.field(t, "secret/ringwood-tls-ring-east", ".data")+"}")
+	gateway := r.field(t, "service/ringwood-gateway", ".status.loadBalancer.ingress[0].ip")
+	edge.install(t, "--values", absolute("testdata/values.yaml"), "--values", chart+"/presets/edge.yaml",
+		"--set", "clusterName=east,edge.tlsSecret=gateway,edge.gateway="+gateway+":9095")
+	edge.apply(t, "shop.yaml")
+	r.waitFor(t, `sum(up{namespace="shop",cluster="east"})`, shopTargets)
+
+	start := time.Now()
+	for _, replicas := range []int{0, 2} {
+		r.upgrade(t, fmt.Sprint("gateway.replicas=", replicas))
+	}
+	r.waitFor(t, fmt.Sprintf(`count(timestamp(up{namespace="shop",cluster="east"}) > %d)`, time.Now().Unix()), shopTargets)
+	r.checkScrapes(t, "east", start, 0)
+
+	edge.Do(t, "helm", "uninstall", "ringwood")
+	r.waitFor(t, `group(ALERTS{alertname="RingwoodRingSilent",ring="east"})`, 1)
+}
+
+// loseNode loses an ingester for so long that its replicas are replaced. Then its pod returns with the old volume.
+func (r *release) loseNode(t *testing.T) {
+	r.upgrade(t, "ingester.replicas=6")
+	r.waitForIngesters(t, 6)
+	node := r.nodeToLose(t)
+	r.LoseNode(node)
+	r.waitForIngesters(t, 5)
+	r.Do(t, "kubectl", "delete", "node", node)
+	r.waitForRollout(t)
+	r.waitForIngesters(t, 6)
+}
+
+// nodeToLose has one ingester, and if possible a scraper. It is neither the first one nor that of the stand-in for a bucket.
+func (r *release) nodeToLose(t *testing.T) (chosen string) {
+	components := map[string]string{}
+	for _, pod := range r.Pods() {
+		components[pod.Spec.NodeName] += " " + pod.Labels["app.kubernetes.io/component"]
+	}
+	for node, has := range components {
+		isPossible := node != "node-1" && strings.Count(has, "ingester") == 1 && !strings.Contains(has, "store")
+		if isPossible && (chosen == "" || strings.Contains(has, "scraper")) {
+			chosen = node
+		}
+	}
+	if chosen == "" {
+		t.Fatalf("the ingesters are not spread over the nodes: %v", components)
+	}
+	t.Logf("losing %s with%s", chosen, components[chosen])
+	return chosen
+}

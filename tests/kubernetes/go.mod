@@ -1,3 +1,0 @@
-module ringwood/tests/kubernetes
-
-go 1.26.0
