@@ -1,8 +1,6 @@
 //! The pages of `docs/reference` that are generated from `--help`. `UPDATE_EXPECT=1` rewrites them.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::path::Path;
 use std::process::Command;
 
 const UPDATE: &str = "UPDATE_EXPECT=1 cargo test --workspace --test cluster reference::";
@@ -42,12 +40,8 @@ fn the_page_of_commands_matches_the_help() {
 }
 
 fn check(name: &str, page: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/reference").join(name);
     let page = format!("<!-- Generated from the help by: {UPDATE} -->\n\n{page}");
-    if std::env::var_os("UPDATE_EXPECT").is_some() {
-        fs::write(&path, &page).unwrap();
-    }
-    assert!(fs::read_to_string(&path).unwrap() == page, "docs/reference/{name} differs from --help: run {UPDATE}");
+    testkit::check_generated(&format!("docs/reference/{name}"), &page);
 }
 
 /// What `--help` says about one command.

@@ -1,9 +1,11 @@
 //! Test helpers shared by several crates.
 
 mod cases;
+mod generated;
 mod shared;
 mod skip;
 
 pub use cases::check_cases;
+pub use generated::check_generated;
 pub use shared::{read_shared, shared_files};
 pub use skip::{skip, skip_on_this_machine};
