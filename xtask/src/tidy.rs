@@ -2,6 +2,7 @@
 
 mod formats;
 mod layers;
+mod links;
 mod sources;
 
 use std::path::{Path, PathBuf};
@@ -18,6 +19,7 @@ pub(crate) fn check() -> Result<String, Findings> {
     let packages = metadata["packages"].as_array().cloned().unwrap_or_default();
     let mut findings = layers::check(&packages);
     findings.extend(formats::check(&root));
+    findings.extend(links::check(&root));
     findings.extend(sources::check(&root));
     if findings.is_empty() { Ok(format!("tidy: {} packages are in order", packages.len())) } else { Err(findings) }
 }
