@@ -15,8 +15,11 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -l
 	screenshots release s3-server alertmanager real-parts tools \
 	bench bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
 
-help: ## List the targets.
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
+# A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
+help:
+	@awk -F ':.*## ' '/^##@ / {print gap substr($$0, 5); gap = "\n"} /^[a-z-]+:.*## / {printf "  %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
+##@ Run and package
 
 build-packages:
 	@xtask/toolchain/packages build
@@ -27,15 +30,17 @@ release: build-packages
 run: release ## Build and run a whole cluster in one process: http://localhost:9090.
 	exec $${CARGO_TARGET_DIR:-target}/release/ringwood --storage.path=data
 
-dist: release packages ## Pack a tarball, a Debian package and an OCI image into dist/, and try each.
-	deploy/dist pack $${CARGO_TARGET_DIR:-target}/release/ringwood dist
-	deploy/dist try dist
-
 cluster: release s3-server alertmanager ## Start three ingesters, two scrapers, a querier and two Alertmanagers on this machine.
 	deploy/cluster up
 
 cluster-down: ## Stop the cluster that `make cluster` started.
 	deploy/cluster down
+
+dist: release packages ## Pack a tarball, a Debian package and an OCI image into dist/, and try each.
+	deploy/dist pack $${CARGO_TARGET_DIR:-target}/release/ringwood dist
+	deploy/dist try dist
+
+##@ Test
 
 packages:
 	@xtask/toolchain/packages test
@@ -120,48 +125,12 @@ kubernetes-short: test-binaries real-parts
 kubernetes: release packages real-parts ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
 	$(call kubernetes-test,release) -run "$${ONLY:-Install|Operations|Upgrade}"
 
-bench-kubernetes: release packages real-parts ## Compare CPU and memory with Prometheus for 100 monitors: make bench-kubernetes PODS=10000.
-	$(call kubernetes-test,release) -run Scale -pods=$${PODS:-10000}
+upgrade: ## Test a rolling upgrade from the previous version, with both versions in one cluster.
+	tests/e2e/upgrade/build
+	UPGRADE_FROM=$(CURDIR)/target/upgrade/ringwood-$$(cat tests/e2e/upgrade/PREVIOUS) \
+		cargo test --package ringwood-cli --test cluster upgrade:: -- --include-ignored --nocapture --test-threads=1
 
-bench: release tools ## Compare CPU, memory and storage with the current Prometheus, for a synthetic fleet of exporters.
-	cargo build --release --package ringwood-fleet
-	tests/bench/scrape
-
-bench-query: release tools ## Compare the CPU time of dashboard queries with Prometheus: make bench-query WITH='--recent-series=100000 --old-series=10000'.
-	cargo build --release --package ringwood-bench-query
-	$${CARGO_TARGET_DIR:-target}/release/bench-query --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
-
-bench-push: release tools ## Compare the cost of receiving remote write with Prometheus: make bench-push WITH='--series=500000 --victoria=PATH'.
-	cargo build --release --package ringwood-bench-query
-	$${CARGO_TARGET_DIR:-target}/release/bench-push --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
-
-bench-rules: release tools ## Compare the CPU time of public rules with Prometheus: make bench-rules WITH='--seconds=300' RINGWOOD_SHARED=DIR (has corpus).
-	cargo build --release --package ringwood-bench-query --package ringwood-fleet
-	$${CARGO_TARGET_DIR:-target}/release/bench-rules --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
-		--fleet=$${CARGO_TARGET_DIR:-target}/release/fleet $(WITH)
-
-fuzz: ## Fuzz one decoder for a minute: make fuzz TARGET=chunk (needs nightly Rust and cargo-fuzz; `ls fuzz/targets`).
-	cargo +nightly fuzz run --fuzz-dir fuzz $(TARGET) -- -max_total_time=$${SECONDS_PER_TARGET:-60}
-
-fuzz-promql: tools ## Compare the PromQL engine with that of Prometheus on random queries: make fuzz-promql SECONDS=60 SEED=1.
-	cargo run --release --package ringwood-compare-promql --bin fuzz-promql -- \
-		--seconds=$${SECONDS:-60} --seed=$${SEED:-1}
-
-fuzz-monitors: tools ## Compare the translation of random monitoring objects with prometheus-operator: make fuzz-monitors CLUSTERS=5000 SEED=1.
-	CLUSTERS=$${CLUSTERS:-5000} cargo test --package ringwood-monitors --test operator -- --nocapture --ignored random
-
-compare-api: release tools ## Compare the HTTP API with that of Prometheus, with fixed and random requests: make compare-api RANDOM_REQUESTS=20000 SEED=1.
-	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
-		api --random=$${RANDOM_REQUESTS:-20000} --seed=$${SEED:-1}
-
-corpus: release tools ## Compare the results of public dashboard and rule queries with Prometheus, over recorded scrapes with changing values.
-	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus
-
-promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: make promqltest-cluster RINGWOOD_SHARED=DIR (has conformance/promqltest).
-	for options in --shards=1 "--shards=1 --ship" --shards=4 "--shards=4 --ship"; do \
-		echo "$$options" && $${CARGO_TARGET_DIR:-target}/release/ringwood tool promqltest --cluster $$options \
-			$${RINGWOOD_SHARED:-../shared}/conformance/promqltest/*.test || exit 1; \
-	done
+##@ Inject faults
 
 sim: ## Simulate clusters with injected faults, one run per seed: make sim SEEDS=1000 FIRST=1.
 	cargo run --release --package ringwood-sim -- --seeds=$${SEEDS:-1000} --first=$${FIRST:-1}
@@ -172,6 +141,57 @@ sim-one: ## Show the events of one simulation run: make sim-one SEED=7 WITH=--sh
 sim-bugs: ## Check that the simulator finds each of a list of injected bugs.
 	cargo run --release --package ringwood-sim --features bug-injection -- --bugs --seeds=$${SEEDS:-30}
 
+chaos: release s3-server ## Inject faults into clusters, disks, networks and buckets, and check the data after each: make chaos ROUNDS=500 ONLY=hardware.
+	CHAOS_ROUNDS=$${ROUNDS:-100} cargo test --release --package ringwood-cli --test cluster -- --nocapture --test-threads=1 \
+		--include-ignored $${ONLY:-chaos:: hardware:: buckets:: elastic:: zones:: flips:: growth:: hot:: rules::}
+
+fuzz: ## Fuzz one decoder for a minute: make fuzz TARGET=chunk (needs nightly Rust and cargo-fuzz; `ls fuzz/targets`).
+	cargo +nightly fuzz run --fuzz-dir fuzz $(TARGET) -- -max_total_time=$${SECONDS_PER_TARGET:-60}
+
+##@ Compare results with Prometheus
+
+compare-api: release tools ## Compare the HTTP API with that of Prometheus, with fixed and random requests: make compare-api RANDOM_REQUESTS=20000 SEED=1.
+	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
+		api --random=$${RANDOM_REQUESTS:-20000} --seed=$${SEED:-1}
+
+corpus: release tools ## Compare the results of public dashboard and rule queries with Prometheus, over recorded scrapes with changing values.
+	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus
+
+fuzz-promql: tools ## Compare the PromQL engine with that of Prometheus on random queries: make fuzz-promql SECONDS=60 SEED=1.
+	cargo run --release --package ringwood-compare-promql --bin fuzz-promql -- \
+		--seconds=$${SECONDS:-60} --seed=$${SEED:-1}
+
+fuzz-monitors: tools ## Compare the translation of random monitoring objects with prometheus-operator: make fuzz-monitors CLUSTERS=5000 SEED=1.
+	CLUSTERS=$${CLUSTERS:-5000} cargo test --package ringwood-monitors --test operator -- --nocapture --ignored random
+
+promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: make promqltest-cluster RINGWOOD_SHARED=DIR (has conformance/promqltest).
+	for options in --shards=1 "--shards=1 --ship" --shards=4 "--shards=4 --ship"; do \
+		echo "$$options" && $${CARGO_TARGET_DIR:-target}/release/ringwood tool promqltest --cluster $$options \
+			$${RINGWOOD_SHARED:-../shared}/conformance/promqltest/*.test || exit 1; \
+	done
+
+##@ Measure
+
+bench: release tools ## Compare CPU, memory and storage with the current Prometheus, for a synthetic fleet of exporters.
+	cargo build --release --package ringwood-fleet
+	tests/bench/scrape
+
+bench-push: release tools ## Compare the cost of receiving remote write with Prometheus: make bench-push WITH='--series=500000 --victoria=PATH'.
+	cargo build --release --package ringwood-bench-query
+	$${CARGO_TARGET_DIR:-target}/release/bench-push --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
+
+bench-query: release tools ## Compare the CPU time of dashboard queries with Prometheus: make bench-query WITH='--recent-series=100000 --old-series=10000'.
+	cargo build --release --package ringwood-bench-query
+	$${CARGO_TARGET_DIR:-target}/release/bench-query --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
+
+bench-rules: release tools ## Compare the CPU time of public rules with Prometheus: make bench-rules WITH='--seconds=300' RINGWOOD_SHARED=DIR (has corpus).
+	cargo build --release --package ringwood-bench-query --package ringwood-fleet
+	$${CARGO_TARGET_DIR:-target}/release/bench-rules --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
+		--fleet=$${CARGO_TARGET_DIR:-target}/release/fleet $(WITH)
+
+bench-kubernetes: release packages real-parts ## Compare CPU and memory with Prometheus for 100 monitors: make bench-kubernetes PODS=10000.
+	$(call kubernetes-test,release) -run Scale -pods=$${PODS:-10000}
+
 figures: release ## Measure the recovery times of a cluster and its idle resource use: make figures SERIES=100000 LOSSES=30.
 	cargo build --release --package ringwood-bench-recovery
 	$${CARGO_TARGET_DIR:-target}/release/bench-recovery --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
@@ -181,15 +201,6 @@ soak: release ## Measure memory during an hour of series churn, for a third of i
 	cargo build --release --package ringwood-bench-recovery --package ringwood-fleet
 	$${CARGO_TARGET_DIR:-target}/release/bench-recovery --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
 		soak --fleet=$${CARGO_TARGET_DIR:-target}/release/fleet --seconds=$${SECONDS:-3600} --every-seconds=$${EVERY:-60}
-
-upgrade: ## Test a rolling upgrade from the previous version, with both versions in one cluster.
-	tests/e2e/upgrade/build
-	UPGRADE_FROM=$(CURDIR)/target/upgrade/ringwood-$$(cat tests/e2e/upgrade/PREVIOUS) \
-		cargo test --package ringwood-cli --test cluster upgrade:: -- --include-ignored --nocapture --test-threads=1
-
-chaos: release s3-server ## Inject faults into clusters, disks, networks and buckets, and check the data after each: make chaos ROUNDS=500 ONLY=hardware.
-	CHAOS_ROUNDS=$${ROUNDS:-100} cargo test --release --package ringwood-cli --test cluster -- --nocapture --test-threads=1 \
-		--include-ignored $${ONLY:-chaos:: hardware:: buckets:: elastic:: zones:: flips:: growth:: hot:: rules::}
 
 # Former names.
 sim-mistakes: sim-bugs
