@@ -24,25 +24,29 @@ impl Metrics {
         let requests = Family::default();
         let durations = Family::new_with_constructor(latency_histogram as fn() -> Histogram);
         Self {
-            requests: registry.register("api_requests", "Answered requests.", requests),
-            durations: registry.register(
+            requests: registry.register_family("api_requests", "Answered requests.", ["handler", "code"], requests),
+            durations: registry.register_family(
                 "api_request_duration_seconds",
                 "Time from the request headers to the response headers.",
+                ["handler"],
                 durations,
             ),
-            over_limits: registry.register(
+            over_limits: registry.register_family(
                 "api_queries_over_cost_limit",
                 "Queries aborted because they exceeded a read limit.",
+                ["limit"],
                 Family::default(),
             ),
-            received_samples: registry.register(
+            received_samples: registry.register_family(
                 "api_received_samples",
                 "Samples that clients wrote and that are stored, by protocol.",
+                ["protocol"],
                 Family::default(),
             ),
-            rejected_samples: registry.register(
+            rejected_samples: registry.register_family(
                 "api_rejected_samples",
                 "Samples that clients wrote and that were rejected, by protocol.",
+                ["protocol"],
                 Family::default(),
             ),
             queries_running: registry.register("api_queries_running", "Evaluated queries.", Gauge::default()),

@@ -8,6 +8,8 @@ use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::{encode_eof, encode_registry};
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Metric;
@@ -34,7 +36,28 @@ impl Registry {
     }
 
     /// Adds a metric and returns it. Counters are named without `_total`, which is added when they are written.
+    ///
+    /// A metric with labels needs [`Self::register_family`].
     pub fn register<M: Metric + Clone>(&self, name: &str, help: &str, metric: M) -> M {
+        self.add(name, help, &[], metric)
+    }
+
+    /// Adds a metric with labels, and returns it. `labels` has their names, which a family knows only from its series.
+    pub fn register_family<V, M, C, const N: usize>(
+        &self,
+        name: &str,
+        help: &str,
+        labels: [&str; N],
+        family: Family<[(&'static str, V); N], M, C>,
+    ) -> Family<[(&'static str, V); N], M, C>
+    where
+        Family<[(&'static str, V); N], M, C>: Metric + Clone,
+    {
+        self.add(name, help, &labels, family)
+    }
+
+    fn add<M: Metric + Clone>(&self, name: &str, help: &str, labels: &[&str], metric: M) -> M {
+        describe(name, help, labels, metric.metric_type());
         self.0.lock().own.register(name, help.trim_end_matches('.'), metric.clone());
         metric
     }
@@ -45,18 +68,15 @@ impl Registry {
         self.register(name, help, metric)
     }
 
-    /// Adds a collector, which computes its metrics on each scrape.
-    pub fn register_collector(&self, collector: impl Collector + 'static) {
-        self.0.lock().own.register_collector(Box::new(collector));
-    }
-
     /// Adds a gauge family `name{label="…"}` whose values are measured on each scrape.
     pub fn register_measured(
         &self,
         (name, help, label): (&'static str, &'static str, &'static str),
         measure: impl Fn() -> Vec<(&'static str, f64)> + Send + Sync + 'static,
     ) {
-        self.register_collector(Measured { name, help: help.trim_end_matches('.'), label, measure: Box::new(measure) });
+        describe(name, help, &[label], MetricType::Gauge);
+        let measured = Measured { name, help: help.trim_end_matches('.'), label, measure: Box::new(measure) };
+        self.0.lock().own.register_collector(Box::new(measured));
     }
 
     /// Adds the `process_*` metrics: CPU time, memory, file descriptors, start time. Only on Linux; elsewhere nothing is added.
@@ -81,6 +101,12 @@ impl Registry {
     }
 }
 
+/// Logs a new metric. The reference of metrics is generated from these lines, because a family is not exposed before it has
+/// a series.
+fn describe(name: &str, help: &str, labels: &[&str], kind: MetricType) {
+    tracing::trace!(name, kind = kind.as_str(), labels = labels.join(","), help, "registered a metric");
+}
+
 /// Gauges that are measured on each scrape.
 struct Measured {
     name: &'static str,
@@ -91,8 +117,7 @@ struct Measured {
 
 impl Collector for Measured {
     fn encode(&self, mut page: DescriptorEncoder<'_>) -> fmt::Result {
-        let kind = prometheus_client::metrics::MetricType::Gauge;
-        let mut family = page.encode_descriptor(self.name, &format!("{}.", self.help), None, kind)?;
+        let mut family = page.encode_descriptor(self.name, &format!("{}.", self.help), None, MetricType::Gauge)?;
         for (thing, value) in (self.measure)() {
             ConstGauge::new(value).encode(family.encode_family(&[(self.label, thing)])?)?;
         }

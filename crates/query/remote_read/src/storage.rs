@@ -30,7 +30,16 @@ impl Reader {
     /// Responses are decoded in `cpu`, which must not be the pool of the queries that wait for them.
     pub fn new(clock: Clock, cpu: CpuPool, registry: &Registry) -> Self {
         let help = "Total number of requests to remote read endpoints";
-        Self { clock, cpu, queries: registry.register("remote_read_client_queries", help, Family::default()) }
+        Self {
+            clock,
+            cpu,
+            queries: registry.register_family(
+                "remote_read_client_queries",
+                help,
+                ["remote_name", "outcome"],
+                Family::default(),
+            ),
+        }
     }
 
     /// The endpoints with these settings.

@@ -53,8 +53,9 @@ impl Counters {
 
 impl Metrics {
     pub(crate) fn register(registry: &Registry) -> Self {
-        let counters =
-            |name: &str, help: &str| registry.register(&format!("remote_storage_{name}"), help, Family::default());
+        let counters = |name: &str, help: &str| {
+            registry.register_family(&format!("remote_storage_{name}"), help, ["remote_name", "url"], Family::default())
+        };
         let by_kind = |suffix: &str, what: &str| {
             KINDS.map(|kind| counters(&format!("{kind}{suffix}"), &format!("Total number of {kind} {what}")))
         };
@@ -64,21 +65,24 @@ impl Metrics {
             retried: by_kind("_retried", "in requests that were repeated"),
             dropped: KINDS.map(|kind| {
                 let help = format!("Total number of {kind} that were not sent because of settings");
-                registry.register(&format!("remote_storage_{kind}_dropped"), &help, Family::default())
+                let labels = ["remote_name", "url", "reason"];
+                registry.register_family(&format!("remote_storage_{kind}_dropped"), &help, labels, Family::default())
             }),
             rejected_repeats: counters(
                 "repeats_rejected",
                 "Total number of rejected samples that may have been sent before",
             ),
             bytes: counters("bytes", "Total size of remote write requests after compression"),
-            duration: registry.register(
+            duration: registry.register_family(
                 "remote_storage_sent_batch_duration_seconds",
                 "Duration of remote write requests",
+                ["remote_name", "url"],
                 Family::new_with_constructor(latency_histogram as fn() -> Histogram),
             ),
-            position: registry.register(
+            position: registry.register_family(
                 "remote_storage_queue_highest_sent_timestamp_seconds",
                 "Time up to which the samples of a partition are sent",
+                ["remote_name", "url", "partition"],
                 Family::default(),
             ),
         }

@@ -28,9 +28,12 @@ pub(crate) struct AlertmanagerMetrics {
 
 impl Metrics {
     pub(crate) fn register(registry: &Registry) -> Self {
-        let counters = |name, help| registry.register(name, help, Family::<ByAlertmanager, Counter>::default());
+        let counters = |name, help| registry.register_family(name, help, ["alertmanager"], Family::default());
         let gauge = |name, help| registry.register(name, help, Gauge::default());
         let latency = Family::new_with_constructor(latency_histogram as fn() -> Histogram);
+        // Prometheus has both names.
+        let help = "Deprecated: the former name of ringwood_notifications_latency_histogram_seconds";
+        let latency = registry.register_family("notifications_latency_seconds", help, ["alertmanager"], latency);
         Self {
             sent: counters("notifications_sent", "Total number of alerts sent"),
             errors: counters("notifications_errors", "Total number of alerts in requests that failed"),
@@ -38,15 +41,16 @@ impl Metrics {
                 "notifications_dropped",
                 "Total number of alerts dropped because their request failed or the queue was full",
             ),
-            queue_length: registry.register(
+            queue_length: registry.register_family(
                 "notifications_queue_length",
                 "Current number of alerts in the queue",
+                ["alertmanager"],
                 Family::default(),
             ),
-            // Prometheus has both names.
-            latency: registry.register_renamed(
-                ("notifications_latency_histogram_seconds", "notifications_latency_seconds"),
+            latency: registry.register_family(
+                "notifications_latency_histogram_seconds",
                 "Duration of successful requests in seconds",
+                ["alertmanager"],
                 latency,
             ),
             queue_capacity: gauge("notifications_queue_capacity", "Maximum number of alerts in each queue"),

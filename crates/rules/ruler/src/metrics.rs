@@ -17,7 +17,7 @@ pub(crate) struct Metrics {
 
 impl Metrics {
     pub(crate) fn register(registry: &Registry) -> Self {
-        let counters = |name, help| registry.register(name, help, Family::<OfGroup, Counter>::default());
+        let counters = |name, help| registry.register_family(name, help, ["rule_group"], Family::default());
         Self {
             evaluations: counters("rule_evaluations", "The total number of rule evaluations"),
             failures: counters("rule_evaluation_failures", "The total number of rule evaluation failures"),
@@ -29,9 +29,10 @@ impl Metrics {
                 "rule_group_iterations_caught_up",
                 "The total number of missed rule group evaluations that were made up for",
             ),
-            last_duration: registry.register(
+            last_duration: registry.register_family(
                 "rule_group_last_duration_seconds",
                 "The duration of the last rule group evaluation",
+                ["rule_group"],
                 Family::default(),
             ),
             evaluation_seconds: registry.register(

@@ -27,14 +27,16 @@ impl Metrics {
     pub fn register(registry: &Registry) -> Self {
         let duration = Family::new_with_constructor(latency_histogram as fn() -> Histogram);
         Self {
-            discovered_targets: registry.register(
+            discovered_targets: registry.register_family(
                 "sd_discovered_targets",
                 "Current number of discovered targets.",
+                ["name", "config"],
                 Family::default(),
             ),
-            failed_configs: registry.register(
+            failed_configs: registry.register_family(
                 "sd_failed_configs",
                 "Current number of service discovery configurations that failed to load.",
+                ["name", "config"],
                 Family::default(),
             ),
             updates: registry.register(
@@ -47,19 +49,22 @@ impl Metrics {
                 "Total number of update events received from the SD providers.",
                 Counter::default(),
             ),
-            refresh_failures: registry.register(
+            refresh_failures: registry.register_family(
                 "sd_refresh_failures",
                 "Number of refresh failures for the given SD mechanism.",
+                ["mechanism"],
                 Family::default(),
             ),
-            refresh_duration: registry.register(
+            refresh_duration: registry.register_family(
                 "sd_refresh_duration_seconds",
                 "The duration of a refresh in seconds for the given SD mechanism.",
+                ["mechanism"],
                 duration,
             ),
-            kubernetes_events: registry.register(
+            kubernetes_events: registry.register_family(
                 "sd_kubernetes_events",
                 "The number of Kubernetes events handled.",
+                ["role", "event"],
                 Family::default(),
             ),
             consul_failures: registry.register(

@@ -14,7 +14,7 @@ impl Metrics {
     pub(crate) fn register(registry: &Registry) -> Self {
         let help =
             "Current number of scrape configurations for monitors (selected), and of invalid monitors (rejected)";
-        Self { objects: registry.register("kubernetes_monitors", help, Family::default()) }
+        Self { objects: registry.register_family("kubernetes_monitors", help, ["state"], Family::default()) }
     }
 
     pub(crate) fn set(&self, jobs: usize, rejected: usize) {

@@ -59,9 +59,9 @@ impl Metrics {
     pub(crate) fn register(registry: &Registry) -> Self {
         let counter = |name, help| registry.register(name, help, Counter::default());
         let gauge = |name, help| registry.register(name, help, Gauge::default());
-        let of_jobs = |name, help| registry.register(name, help, Family::<Label, Gauge>::default());
-        let by_jobs = |name, help| registry.register(name, help, Family::<Label, Counter>::default());
-        let by_kind = |name, help| registry.register(name, help, Family::<FixedLabel, Counter>::default());
+        let of_jobs = |name, help| registry.register_family(name, help, ["scrape_job"], Family::default());
+        let by_jobs = |name, help| registry.register_family(name, help, ["scrape_job"], Family::default());
+        let by_kind = |name, help, label| registry.register_family(name, help, [label], Family::default());
         let by_interval = Family::new_with_constructor(interval_histogram as fn() -> Histogram);
         Self {
             pools: gauge("target_scrape_pools", "Current number of scrape pools"),
@@ -75,9 +75,10 @@ impl Metrics {
             ),
             pool_syncs: by_jobs("target_scrape_pool_sync", "Total number of syncs that were executed on a scrape pool"),
             sync_failed: by_jobs("target_sync_failed", "Total number of target sync failures"),
-            interval_length: registry.register(
+            interval_length: registry.register_family(
                 "target_interval_length_seconds",
                 "Actual intervals between scrapes",
+                ["interval"],
                 by_interval,
             ),
             exceeded_target_limit: counter(
@@ -118,7 +119,7 @@ impl Metrics {
                 "Time from the start of a scrape until its samples are being sent, in seconds",
                 latency_histogram(),
             ),
-            pages: by_kind("scraper_pages", "Total number of scrape responses, by how they were read"),
+            pages: by_kind("scraper_pages", "Total number of scrape responses, by how they were read", "how"),
             samples: counter("scraper_samples", "Total number of samples sent, including report samples such as up"),
             missed_scrapes: registry.register_renamed(
                 ("scraper_missed_scrapes", "scraper_skipped_ticks"),
@@ -149,7 +150,7 @@ impl Metrics {
                 "scraper_stand_in_targets",
                 "Current number of targets scraped in place of their owner, which has not discovered them",
             ),
-            lease_renewals: by_kind("scraper_lease_renewals", "Total number of lease renewals by result"),
+            lease_renewals: by_kind("scraper_lease_renewals", "Total number of lease renewals by result", "result"),
             disk_buffer_bytes: gauge("scraper_disk_buffer_bytes", "Size of the scrapes that are kept on disk"),
             disk_buffer_capacity_bytes: gauge(
                 "scraper_disk_buffer_capacity_bytes",
@@ -158,6 +159,7 @@ impl Metrics {
             dropped_by_disk_buffer: by_kind(
                 "scraper_disk_buffer_dropped_samples",
                 "Total number of samples that the disk buffer dropped, by reason: it was full, or writing failed",
+                "reason",
             ),
             damaged_buffer_files: counter(
                 "scraper_disk_buffer_damaged_files",

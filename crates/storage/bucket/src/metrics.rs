@@ -23,9 +23,9 @@ impl Metrics {
         let durations = Family::new_with_constructor(latency_histogram as fn() -> Histogram);
         let name = "bucket_request_duration_seconds";
         let help = "Duration of requests to object storage, by operation.";
-        let durations = registry.register(name, help, durations);
+        let durations = registry.register_family(name, help, ["operation"], durations);
         let help = "Failed requests to object storage, by operation and kind of error.";
-        let errors = registry.register("bucket_errors", help, Family::default());
+        let errors = registry.register_family("bucket_errors", help, ["operation", "kind"], Family::default());
         let read_bytes = registry.register("bucket_read_bytes", "Bytes read from object storage.", Counter::default());
         let written_bytes =
             registry.register("bucket_written_bytes", "Bytes written to object storage.", Counter::default());

@@ -39,7 +39,7 @@ impl Metrics {
         let latency = |name, help| registry.register(name, help, latency_histogram());
         let help = "Current number of scrapers with a lease by ring; empty: the ring without a name.";
         Self {
-            ring_scrapers: registry.register("ring_scrapers", help, Family::default()),
+            ring_scrapers: registry.register_family("ring_scrapers", help, ["ring"], Family::default()),
             entries: counter("ingester_entries", "Raft entries proposed as a leader."),
             entry_bytes: counter("ingester_entry_bytes", "Bytes of Raft entries proposed as a leader."),
             stored_samples: counter("ingester_stored_samples", "Samples committed as a leader."),

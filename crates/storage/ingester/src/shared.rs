@@ -17,10 +17,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) fn keep_shared_state(leader: Arc<Leader>, meta: Group<MetaMachine>, env: &IngesterEnv) {
     let keeper = Keeper { leader, bucket: env.bucket.clone(), cpu: env.saving.clone(), clock: env.clock.clone() };
     env.tasks.spawn_until_stopped("shared-state", keeper.run());
-    let usage: Family<[(&'static str, &'static str); 1], FloatGauge> = env.registry.register(
-        "shared_state_usage_ratio",
-        "Used fraction of the nearest limit of shared state in meta: that of the largest tenant, or that of all tenants.",
-        Family::default(),
+    let usage: Family<[(&'static str, &'static str); 1], FloatGauge> = env.registry.register_family("shared_state_usage_ratio", "Used fraction of the nearest limit of shared state in meta: that of the largest tenant, or that of all tenants.", ["space"], Family::default(),
     );
     let clock = env.clock.clone();
     env.tasks.spawn_until_stopped("shared-state-usage", async move {

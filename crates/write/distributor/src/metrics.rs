@@ -27,27 +27,36 @@ impl Metrics {
         capacity.set(i64::try_from(buffer_capacity).unwrap_or(i64::MAX));
         registry.register("distributor_buffer_capacity_bytes", "Maximum size of the buffer in bytes", capacity);
         Self {
-            records: registry.register(
+            records: registry.register_family(
                 "distributor_records",
                 "Records answered by their shards, by outcome",
+                ["outcome"],
                 Family::default(),
             ),
-            dropped_records: registry.register(
+            dropped_records: registry.register_family(
                 "distributor_dropped_records",
                 "Dropped records, by reason",
+                ["reason"],
                 Family::default(),
             ),
-            dropped_samples: registry.register(
+            dropped_samples: registry.register_family(
                 "distributor_dropped_samples",
                 "Samples of dropped records, by reason",
+                ["reason"],
                 Family::default(),
             ),
-            dropped_bytes: registry.register(
+            dropped_bytes: registry.register_family(
                 "distributor_dropped_bytes",
                 "Bytes of dropped records, by reason",
+                ["reason"],
                 Family::default(),
             ),
-            retries: registry.register("distributor_retries", "Retried batches, by reason", Family::default()),
+            retries: registry.register_family(
+                "distributor_retries",
+                "Retried batches, by reason",
+                ["reason"],
+                Family::default(),
+            ),
             buffer_bytes: registry.register(
                 "distributor_buffer_bytes",
                 "Approximate memory used by queued and in-flight records in bytes",
