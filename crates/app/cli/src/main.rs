@@ -1,34 +1,45 @@
-//! The binary: `ringwood`.
-//!
-//! Reads flags and becomes a server of some roles, or one of the tools for operators and scripts.
+//! The binary `ringwood`: reads the command line, and runs the server or one of the commands for operators and scripts.
 
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints its output")]
+#![expect(clippy::print_stderr, reason = "a command line tool prints its errors")]
 
-mod backend;
-mod check;
-mod ctl;
-mod external_url;
-mod features;
-mod flags;
-mod jobs;
-mod monitors;
-mod peers;
-mod queries;
-mod reload;
-mod remote;
-mod ring_rules;
-mod rule_files;
-mod rule_objects;
-mod ruling;
-mod server;
-mod settings;
-mod sources;
-mod table;
-mod tool;
-
+use std::path::PathBuf;
 use std::process::ExitCode;
 
-use crate::flags::{Cli, Command};
+use clap::{Parser, Subcommand};
+use ctl::Ctl;
+use server::ServerFlags;
+use tool::Tool;
+
+/// A horizontally sharded metrics cluster that is compatible with Prometheus. Without a command, it runs the server.
+#[derive(Debug, Parser)]
+#[command(name = "ringwood", version, args_conflicts_with_subcommands = true)]
+struct Cli {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    server: ServerFlags,
+}
+
+/// The subcommands.
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Check if a configuration file is valid, with its rule files, credentials, certificates and files of targets.
+    CheckConfig {
+        /// The configuration file.
+        file: PathBuf,
+        /// Do not check the files that it refers to, which may exist only where the server runs.
+        #[arg(long)]
+        syntax_only: bool,
+        /// The features of the server, such as promql-experimental-functions, which its rules may use.
+        #[arg(long, value_delimiter = ',')]
+        enable_feature: Vec<String>,
+    },
+    /// Manage a cluster.
+    #[command(mut_args(|arg| arg.global(true)))]
+    Ctl(Ctl),
+    /// Run queries, check and test rules, and make certificates.
+    Tool(Tool),
+}
 
 /// Queries free memory on other threads than those that allocated it. Of the allocators that were compared, this one returns
 /// most of it: see docs/adr/0005-jemalloc.md.
@@ -36,11 +47,12 @@ use crate::flags::{Cli, Command};
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
-    let cli = Cli::read();
+    let cli = server::read_command_line(std::env::args_os(), |cli: &mut Cli| &mut cli.server);
+    let cli = cli.unwrap_or_else(|error| error.exit());
     let outcome = match cli.command {
         None => server::run(cli.server),
         Some(Command::CheckConfig { file, syntax_only, enable_feature }) => {
-            check::run(&file, syntax_only, &enable_feature)
+            server::check_config(&file, syntax_only, &enable_feature)
         }
         Some(Command::Ctl(ctl)) => ctl::run(ctl),
         Some(Command::Tool(tool)) => tool::run(tool),

@@ -1,0 +1,246 @@
+//! `ringwood ctl catalog`: compares the catalog with the blocks in the bucket.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bucket::{BlockKeys, Bucket, BucketConfig, Uploaded, list_blocks};
+use cluster_state::{Block, CatalogMend, ClusterState};
+use cluster_status::ClusterStatus;
+use model::BlockId;
+use serde_json::{Value, json};
+use stdx::{Clock, Rng};
+use telemetry::Registry;
+
+use crate::cluster::{Cluster, ORDER_LIMIT, failed};
+use crate::flags::{BucketPlace, BucketSettings};
+use crate::output::CommandOutput;
+
+/// How many blocks are sent to meta in one request, so that an entry of its log stays below a megabyte.
+const BLOCKS_PER_PART: usize = 1000;
+
+/// Opens an existing bucket.
+///
+/// # Errors
+/// If there is none, or the store can't be reached with these settings.
+pub fn open(url: &str, settings: &BucketSettings) -> Result<Bucket, String> {
+    // `Bucket::open` creates a missing directory, which would hide a mistyped path.
+    if let Some(folder) = bucket::folder_of(url)
+        && let Err(error) = std::fs::metadata(folder)
+    {
+        return Err(format!("look for the bucket {url}: {error}"));
+    }
+    let config = BucketConfig { settings: settings.settings.iter().cloned().collect(), ..BucketConfig::new(url) };
+    Bucket::open(config, Clock::system(), &Rng::from_entropy(), &Registry::new())
+        .map_err(|error| stdx::error_chain(&error))
+}
+
+/// The catalog entry for a block.
+pub fn entry_of(block: &Uploaded) -> (BlockId, Block) {
+    let (origin, summary) = (&block.meta.origin, &block.meta.summary);
+    let entry = Block {
+        tenant: origin.tenant.clone(),
+        shard: origin.shard,
+        cut: origin.cut,
+        range: summary.range,
+        key: block.key.clone(),
+        offset_bytes: block.offset_bytes,
+        size_bytes: summary.size_bytes,
+        hash: summary.hash,
+        series_count: summary.series_count,
+        sample_count: summary.sample_count,
+    };
+    (block.meta.id, entry)
+}
+
+/// The differences between a catalog and the blocks in a bucket.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Difference {
+    /// Blocks of the catalog whose files are missing.
+    pub(crate) missing: Vec<(BlockId, Block)>,
+    /// Blocks whose catalog entries differ, with the correct entries.
+    pub(crate) changed: Vec<(BlockId, Block)>,
+    /// Blocks of this cluster that the catalog lacks.
+    pub(crate) unknown: Vec<(BlockId, Block)>,
+    /// Blocks of other clusters that the catalog lacks.
+    pub(crate) foreign: Vec<(BlockId, Block)>,
+}
+
+impl Difference {
+    /// Compares a catalog with the blocks of a bucket that was listed afterwards. A block without a readable `meta.json` keeps
+    /// its catalog entry as long as its file exists.
+    pub(crate) fn of(state: &ClusterState, blocks: &[Uploaded], has_file: impl Fn(&Block) -> bool) -> Self {
+        let mut difference = Self::default();
+        for block in blocks {
+            let (id, entry) = entry_of(block);
+            match state.blocks.get(&id) {
+                Some(known) if **known == entry => {}
+                // A second upload of the block: one leader has put it into a pack, and another one has not.
+                Some(known) if BlockKeys::pack_of(&known.key) != BlockKeys::pack_of(&entry.key) && has_file(known) => {}
+                Some(_) => difference.changed.push((id, entry)),
+                None if block.meta.origin.cluster_id == state.cluster_id => difference.unknown.push((id, entry)),
+                None => difference.foreign.push((id, entry)),
+            }
+        }
+        let gone = state.blocks.iter().filter(|(_, block)| !has_file(block));
+        difference.missing = gone.map(|(id, block)| (*id, Block::clone(block))).collect();
+        // A missing block is not a changed one as well.
+        let is_gone = |id: &BlockId| difference.missing.iter().any(|(gone, _)| gone == id);
+        difference.changed.retain(|(id, _)| !is_gone(id));
+        difference
+    }
+}
+
+/// Allows the cluster to delete blocks beyond the retention.
+pub(crate) async fn confirm_retention(status: &ClusterStatus, place: &BucketPlace) -> Result<CommandOutput, String> {
+    let bucket = open(&place.url, &place.settings)?;
+    let cluster_id = u128::from_str_radix(&status.cluster_id, 16);
+    let cluster_id = cluster_id.map_err(|error| format!("the cluster's id {:?}: {error}", status.cluster_id))?;
+    if bucket.list("blocks").await.map_err(|error| stdx::error_chain(&error))?.is_empty() {
+        return Err(format!("{} has no blocks: is it the right bucket?", place.url));
+    }
+    retention::confirm(&bucket, cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
+    let text = "blocks beyond the retention will be deleted\n".to_owned();
+    Ok(CommandOutput::good(json!({"confirmed": true}), text))
+}
+
+/// The blocks in a bucket, without those that retention has removed, and messages about those that can't be read.
+pub(crate) async fn blocks_of(bucket: &Bucket) -> Result<(Vec<Uploaded>, Vec<String>), String> {
+    let (mut blocks, mut unread) = (Vec::new(), Vec::new());
+    let removed = retention::removed_blocks(bucket).await.map_err(|error| stdx::error_chain(&error))?;
+    for block in list_blocks(bucket).await.map_err(|error| stdx::error_chain(&error))? {
+        match block {
+            Ok(block) if removed.contains(&block.meta.id) => {}
+            Ok(block) if block.meta.id_fits_origin() => blocks.push(block),
+            Ok(block) => {
+                unread.push(format!("{}: its id does not match its origin {:?}", block.key, block.meta.origin))
+            }
+            Err(error) => unread.push(stdx::error_chain(&error)),
+        }
+    }
+    Ok((blocks, unread))
+}
+
+/// Makes the catalog match the blocks in the bucket, or shows what that would change.
+pub(crate) async fn rebuild(cluster: &Cluster, place: &BucketPlace, dry_run: bool) -> Result<CommandOutput, String> {
+    let bucket = open(&place.url, &place.settings)?;
+    // A block is in the bucket before it is in the catalog, so the catalog has to be read first.
+    let state = cluster.state().await?;
+    let listed = bucket.list("").await.map_err(|error| stdx::error_chain(&error))?;
+    let sizes: BTreeMap<&str, u64> = listed.iter().map(|object| (&*object.key, object.size_bytes)).collect();
+    let (mut blocks, unread) = blocks_of(&bucket).await?;
+    blocks.retain(|block| sizes.contains_key(&*block.key));
+    if blocks.is_empty() && !state.blocks.is_empty() {
+        return Err(format!(
+            "{} has no blocks, and the catalog has {}: is it the right bucket?",
+            place.url,
+            state.blocks.len()
+        ));
+    }
+    let difference = Difference::of(&state, &blocks, |block| sizes.contains_key(&*block.key));
+    if !dry_run {
+        let added = difference.unknown.iter().chain(&difference.changed).cloned().collect();
+        let removed = difference.missing.iter().map(|(id, _)| *id).collect();
+        repair_catalog(cluster, CatalogMend { blocks: added, removed, adopted_before_ms: None }).await?;
+    }
+    Ok(output_of(&difference, &unread, dry_run, state.blocks.len()))
+}
+
+/// Sends a repair to meta in parts, with the removals in the last one. Each part can be repeated.
+pub async fn repair_catalog(cluster: &Cluster, repair: CatalogMend) -> Result<(), String> {
+    let CatalogMend { blocks, removed, adopted_before_ms } = repair;
+    let send = |part: CatalogMend| async move {
+        let sent = cluster.client.mend_catalog(&part, ORDER_LIMIT).await;
+        sent.map(drop).map_err(|error| failed("repair the catalog", &error) + ". Repeat the command to continue")
+    };
+    for part in blocks.chunks(BLOCKS_PER_PART) {
+        send(CatalogMend { blocks: part.to_vec(), ..CatalogMend::default() }).await?;
+    }
+    send(CatalogMend { blocks: Vec::new(), removed, adopted_before_ms }).await
+}
+
+fn output_of(difference: &Difference, unread: &[String], dry_run: bool, before: usize) -> CommandOutput {
+    let Difference { missing, changed, unknown, foreign } = difference;
+    let after = before + unknown.len() - missing.len();
+    let mut text = String::new();
+    for (sign, blocks) in [("+", unknown), ("~", changed), ("-", missing)] {
+        blocks.iter().for_each(|(id, block)| text.push_str(&format!("{sign} {id}  {}\n", block.key)));
+    }
+    unread.iter().for_each(|what| text.push_str(&format!("! {what}\n")));
+    if !foreign.is_empty() {
+        let count = foreign.len();
+        text.push_str(&format!("{count} blocks of another cluster: `ringwood ctl recover bucket` adopts them\n"));
+    }
+    let done = if dry_run { "the catalog would have" } else { "the catalog has" };
+    text.push_str(&format!(
+        "{done} {after} blocks: {} added, {} corrected, {} forgotten\n",
+        unknown.len(),
+        changed.len(),
+        missing.len()
+    ));
+    let list = |blocks: &[(BlockId, Block)]| -> Vec<Value> {
+        blocks.iter().map(|(id, block)| json!({"id": id.to_string(), "key": block.key})).collect()
+    };
+    let data = json!({
+        "dryRun": dry_run,
+        "blocks": after,
+        "added": list(unknown),
+        "corrected": list(changed),
+        "forgotten": list(missing),
+        "foreign": list(foreign),
+        "unreadable": unread,
+    });
+    CommandOutput { data, text, is_good: unread.is_empty() }
+}
+
+/// The clusters that wrote the blocks.
+pub(crate) fn clusters_of(blocks: &[Uploaded]) -> BTreeSet<u128> {
+    blocks.iter().map(|block| block.meta.origin.cluster_id).collect()
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use std::sync::Arc;
+
+    use block::{BlockMeta, BlockOrigin, BlockSummary};
+    use model::{ShardId, TenantId, TimeRange, Timestamp};
+
+    use super::*;
+
+    pub(crate) fn block(cluster_id: u128, cut: u64) -> Uploaded {
+        let origin = BlockOrigin { cluster_id, tenant: TenantId::default(), shard: ShardId(1), cut };
+        let range = TimeRange::new(Timestamp(0), Timestamp(10));
+        let summary = BlockSummary { range, series_count: 1, sample_count: 2, chunk_count: 1, size_bytes: 3, hash: 4 };
+        Uploaded {
+            meta: BlockMeta::new(origin.block_id(10), origin, summary),
+            key: format!("{cluster_id}/{cut}"),
+            offset_bytes: 0,
+        }
+    }
+
+    fn ids(blocks: &[(BlockId, Block)]) -> Vec<BlockId> {
+        blocks.iter().map(|(id, _)| *id).collect()
+    }
+
+    #[test]
+    fn the_catalog_is_compared_with_the_bucket() {
+        let blocks = [block(7, 1), block(7, 2), block(7, 3), block(8, 1), block(8, 2)];
+        let mut state = ClusterState { cluster_id: 7, ..ClusterState::default() };
+        for of in [&blocks[0], &blocks[1], &blocks[4], &block(7, 9), &block(7, 8)] {
+            let (id, entry) = entry_of(of);
+            state.blocks.insert(id, Arc::new(entry));
+        }
+        let (id, mut changed) = entry_of(&blocks[1]);
+        changed.size_bytes += 1;
+        state.blocks.insert(id, Arc::new(changed));
+        // The file of cut 8 exists, but its meta.json can't be read.
+        let difference = Difference::of(&state, &blocks, |block| block.key != "7/9");
+        assert_eq!(ids(&difference.missing), [block(7, 9).meta.id]);
+        assert_eq!(ids(&difference.changed), [blocks[1].meta.id]);
+        assert_eq!(ids(&difference.unknown), [blocks[2].meta.id]);
+        assert_eq!(ids(&difference.foreign), [blocks[3].meta.id], "an adopted block is in the catalog");
+        let output = output_of(&difference, &[], true, state.blocks.len());
+        assert!(
+            output.is_good
+                && output.text.contains("the catalog would have 5 blocks: 1 added, 1 corrected, 1 forgotten")
+        );
+    }
+}

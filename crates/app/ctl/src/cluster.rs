@@ -1,0 +1,157 @@
+//! The connection to the cluster that a command manages.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::{Client, ClientConfig, ClusterState};
+use cluster_status::ClusterStatus;
+use peers::{PeerError, Peers};
+use stdx::{Clock, Rng, Tasks};
+use transport::{Nodes, RequestIdentity, RpcError};
+
+use crate::flags::Place;
+
+/// The timeout of a request to meta.
+pub(crate) const ORDER_LIMIT: Duration = Duration::from_secs(10);
+/// The default of `--url`.
+const DEFAULT_URL: &str = "http://localhost:9090";
+/// How long to wait until every shard has a leader.
+const LEADERS_LIMIT: Duration = Duration::from_secs(60);
+/// The pause between two checks for leaders.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The ingester address of a cluster that is one process. Other processes can't connect to it.
+const IN_MEMORY_ADDRESS: &str = "self";
+
+/// A connection to a cluster.
+pub struct Cluster {
+    pub(crate) client: Client,
+    /// The connections to the nodes that the client has learned of.
+    pub(crate) nodes: Nodes,
+    pub(crate) clock: Clock,
+    /// Stops the client when dropped.
+    _tasks: Tasks,
+}
+
+impl Cluster {
+    /// # Errors
+    /// If no address of an ingester can be found.
+    pub(crate) async fn connect(place: &Place) -> Result<Self, String> {
+        Self::follow(place, false).await
+    }
+
+    /// Like [`Self::connect`], with the catalog in the state.
+    pub async fn with_catalog(place: &Place) -> Result<Self, String> {
+        Self::follow(place, true).await
+    }
+
+    async fn follow(place: &Place, catalog: bool) -> Result<Self, String> {
+        let seeds = if place.peers.is_empty() { addresses(place).await? } else { place.peers.clone() };
+        let (clock, tasks) = (Clock::system(), Tasks::new());
+        let nodes = Nodes::new(place.tls.net(&clock)?, RequestIdentity::new());
+        let config = ClientConfig {
+            seeds,
+            catalog,
+            gateway: None,
+            nodes: nodes.clone(),
+            clock: clock.clone(),
+            rng: Rng::from_entropy(),
+        };
+        Ok(Self { client: Client::start(config, &tasks), nodes, clock, _tasks: tasks })
+    }
+
+    /// The current state of the cluster; with the catalog, if [`Self::with_catalog`] made the connection.
+    ///
+    /// # Errors
+    /// If no ingester sends it in time.
+    pub async fn state(&self) -> Result<Arc<ClusterState>, String> {
+        // The client's state may be stale, so wait for the current version of meta.
+        let status = self.client.status(ORDER_LIMIT).await;
+        let version = status.map_err(|error| failed("load the catalog from meta", &error))?.version;
+        let reached = self.clock.timeout(ORDER_LIMIT, self.client.reached(version)).await;
+        reached
+            .ok_or_else(|| format!("no ingester sent version {version} of the cluster's state within {ORDER_LIMIT:?}"))
+    }
+
+    /// The state of the cluster, as reported by the leader of meta.
+    ///
+    /// # Errors
+    /// If meta does not answer.
+    pub(crate) async fn status(&self) -> Result<ClusterStatus, String> {
+        let status = self.client.status(ORDER_LIMIT).await;
+        status
+            .map(|status| ClusterStatus::from(&status))
+            .map_err(|error| failed("load the cluster status from meta", &error))
+    }
+}
+
+/// The state of a cluster, from the ingesters of `--cluster.peers` or else over HTTP. It may be stale.
+///
+/// # Errors
+/// If no process answers.
+pub(crate) async fn status(place: &Place) -> Result<ClusterStatus, String> {
+    if !place.peers.is_empty() {
+        let cluster = Cluster::connect(place).await?;
+        let status = ClusterStatus::load(&cluster.client, ORDER_LIMIT).await;
+        return status.map_err(|error| failed("load the cluster status from meta", &error));
+    }
+    status_at_url(place).await
+}
+
+/// The state of a cluster once every shard has a leader, or after a timeout.
+///
+/// # Errors
+/// If no process answers within the timeout.
+pub(crate) async fn status_with_leaders(place: &Place) -> Result<ClusterStatus, String> {
+    let clock = Clock::system();
+    let end = clock.now() + LEADERS_LIMIT;
+    loop {
+        let status = status(place).await;
+        let has_leaders = status.as_ref().is_ok_and(|status| status.leaderless().is_empty());
+        if has_leaders || clock.now() >= end {
+            return status;
+        }
+        clock.sleep(POLL_INTERVAL).await;
+    }
+}
+
+async fn status_at_url(place: &Place) -> Result<ClusterStatus, String> {
+    let url = format!("{}/api/v1/status/cluster", url_of(place).trim_end_matches('/'));
+    let mut answer =
+        Peers::new(place.http_config.as_deref(), Clock::system())?.get(&url).await.map_err(|error| match error {
+            PeerError::NoAnswer(why) => {
+                format!("{url}: {why}. Is a process of the cluster running there? Set --url or --cluster.peers")
+            }
+            answer @ PeerError::Status(..) => format!("{url}: {}", String::from(answer)),
+        })?;
+    ClusterStatus::from_json(answer["data"].take())
+        .map_err(|error| format!("{url}: read the state of the cluster: {error}"))
+}
+
+fn url_of(place: &Place) -> &str {
+    place.url.as_deref().unwrap_or(DEFAULT_URL)
+}
+
+/// The addresses of the ingesters, from the process at the URL.
+async fn addresses(place: &Place) -> Result<Vec<String>, String> {
+    let status = status_at_url(place).await?;
+    let nodes = status.nodes.into_iter().filter(|node| node.state != "gone");
+    let found: Vec<String> = nodes.map(|node| node.address).collect();
+    match found.iter().all(|address| address == IN_MEMORY_ADDRESS) {
+        true => {
+            Err(format!("the cluster at {} is a single process, which does not support this command", url_of(place)))
+        }
+        false => Ok(found),
+    }
+}
+
+/// The message for a failed request to meta, with what to do about it.
+pub(crate) fn failed(what: &str, error: &RpcError) -> String {
+    match error.kind {
+        transport::ErrorKind::Rejected => format!("{what}: {error}"),
+        _ if error.message.is_empty() => format!("{what}: not supported by meta, whose nodes run an older version"),
+        _ => format!(
+            "{what}: {error}. Meta answers as long as most of its nodes run and reach each other: see shard 0 in \
+             docs/runbooks/RingwoodShardWithoutLeader.md; --cluster.peers sets the ingesters to connect to"
+        ),
+    }
+}

@@ -1,0 +1,92 @@
+//! Runs a command, and prints its result.
+
+use std::process::ExitCode;
+
+use model::{NodeId, ShardId, Slot};
+use proto::meta::MoveReplica;
+use serde_json::json;
+
+use crate::cluster::{self, Cluster};
+use crate::flags::{CatalogCommand, Ctl, CtlCommand, RecoverCommand, RetentionCommand};
+use crate::output::{CommandOutput, Output};
+use crate::{catalog, orders, recover, slots, status, verify};
+
+/// Runs a command.
+pub fn run(ctl: Ctl) -> Result<ExitCode, String> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
+    let runtime = runtime.map_err(|error| format!("start the runtime: {error}"))?;
+    let output = ctl.output;
+    match (runtime.block_on(execute(ctl)), output) {
+        (Ok(result), _) => {
+            match output {
+                Output::Table => print!("{}", result.text),
+                Output::Json => println!("{}", result.data),
+            }
+            Ok(if result.is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        }
+        (Err(message), Output::Table) => Err(message),
+        (Err(message), Output::Json) => {
+            println!("{}", json!({"error": message}));
+            Ok(ExitCode::FAILURE)
+        }
+    }
+}
+
+async fn execute(ctl: Ctl) -> Result<CommandOutput, String> {
+    let Ctl { place, output, command } = ctl;
+    match command {
+        CtlCommand::Status { wait } => {
+            let status =
+                if wait { cluster::status_with_leaders(&place).await? } else { cluster::status(&place).await? };
+            let text = status::text_of(&status);
+            let is_good = !wait || status.leaderless().is_empty();
+            Ok(CommandOutput { data: status.to_json(), text, is_good }.failed_if_stale(&status))
+        }
+        CtlCommand::Nodes => {
+            let status = cluster::status(&place).await?;
+            let text = status::staleness_text(&status) + &status::nodes_text(&status);
+            Ok(CommandOutput::good(json!({"nodes": status.to_json()["nodes"]}), text).failed_if_stale(&status))
+        }
+        CtlCommand::Shards => {
+            let status = cluster::status(&place).await?;
+            let text = status::staleness_text(&status) + &status::shards_text(&status);
+            Ok(CommandOutput::good(status::shards_of(&status), text).failed_if_stale(&status))
+        }
+        CtlCommand::Drain { node, cancel } => {
+            orders::drain(&Cluster::connect(&place).await?, NodeId(node), cancel, output).await
+        }
+        CtlCommand::Remove { node, force } => {
+            orders::remove(&Cluster::connect(&place).await?, NodeId(node), force).await
+        }
+        CtlCommand::TransferLeader { shard, node } => {
+            orders::transfer_leader(&Cluster::connect(&place).await?, ShardId(shard), NodeId(node)).await
+        }
+        CtlCommand::Move { shard, from, to, force } => {
+            let order = MoveReplica { from, to, force };
+            orders::move_replica(&Cluster::connect(&place).await?, ShardId(shard), order, output).await
+        }
+        CtlCommand::Rebuild { shard, node } => {
+            orders::rebuild(&Cluster::connect(&place).await?, ShardId(shard), NodeId(node), output).await
+        }
+        CtlCommand::MoveSlot { slot, shard } => {
+            slots::move_slot(&Cluster::connect(&place).await?, Slot(slot), ShardId(shard), output).await
+        }
+        CtlCommand::Finalize => orders::finalize(&Cluster::connect(&place).await?).await,
+        CtlCommand::RemoveRing { ring } => orders::remove_ring(&Cluster::connect(&place).await?, &ring).await,
+        CtlCommand::Verify { what, settings } => verify::verify(&what, &settings, &place).await,
+        CtlCommand::Catalog { command: CatalogCommand::Rebuild { bucket, dry_run } } => {
+            catalog::rebuild(&Cluster::with_catalog(&place).await?, &bucket, dry_run).await
+        }
+        CtlCommand::Retention { command: RetentionCommand::Confirm { bucket } } => {
+            catalog::confirm_retention(&cluster::status(&place).await?, &bucket).await
+        }
+        CtlCommand::Recover { command: RecoverCommand::Bucket { bucket, yes } } => {
+            recover::bucket(&Cluster::with_catalog(&place).await?, &bucket, yes, output).await
+        }
+        CtlCommand::Recover { command: RecoverCommand::Shard { shard, survivor, yes, .. } } => {
+            let cluster = Cluster::with_catalog(&place).await?;
+            recover::shard(&cluster, ShardId(shard), survivor, yes, output).await
+        }
+        CtlCommand::Unpin { shard } => orders::unpin(&Cluster::connect(&place).await?, ShardId(shard)).await,
+    }
+}

@@ -1,0 +1,230 @@
+//! The flags and commands of `ringwood ctl`.
+
+use clap::{Args, Subcommand};
+use shared_flags::{ClusterTlsFlags, ring, setting};
+
+use crate::output::Output;
+
+/// The arguments of `ringwood ctl`.
+#[derive(Debug, Args)]
+pub struct Ctl {
+    #[command(flatten)]
+    pub(crate) place: Place,
+    /// Output format. With json, the result or error is one object on stdout, and progress goes to stderr.
+    #[arg(long, short, value_enum, default_value_t, global = true)]
+    pub(crate) output: Output,
+    #[command(subcommand)]
+    pub(crate) command: CtlCommand,
+}
+
+/// The address of the cluster: one of its ingesters, or the URL of any process.
+#[derive(Clone, Debug, Args)]
+pub struct Place {
+    /// Comma separated gRPC addresses of ingesters. Default: the ingesters of the cluster at --url.
+    #[arg(
+        long = "cluster.peers",
+        visible_alias = "address",
+        env = "RINGWOOD_CLUSTER_PEERS",
+        value_delimiter = ',',
+        global = true
+    )]
+    pub(crate) peers: Vec<String>,
+    /// HTTP URL of any process of the cluster, to find its ingesters. Not used if --cluster.peers is set.
+    /// [default: http://localhost:9090]
+    #[arg(long = "url", env = "RINGWOOD_URL", global = true)]
+    pub url: Option<String>,
+    /// HTTP client configuration file for --url, as `promtool` takes it: credentials and TLS settings.
+    #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE", global = true)]
+    pub http_config: Option<std::path::PathBuf>,
+    #[command(flatten)]
+    pub(crate) tls: ClusterTlsFlags,
+}
+
+impl Place {
+    /// Whether an address was given.
+    pub(crate) fn is_given(&self) -> bool {
+        !self.peers.is_empty() || self.url.is_some()
+    }
+}
+
+/// The bucket.
+#[derive(Clone, Debug, Args)]
+pub struct BucketPlace {
+    /// Object storage of the blocks: file:///directory, s3://bucket/prefix, gs://…, az://….
+    // `url` is the id of --url.
+    #[arg(id = "bucket_url", long = "bucket.url", env = "RINGWOOD_BUCKET_URL")]
+    pub url: String,
+    /// The settings of its client.
+    #[command(flatten)]
+    pub settings: BucketSettings,
+}
+
+/// The settings of the object storage client.
+#[derive(Clone, Debug, Args)]
+pub struct BucketSettings {
+    /// Setting of the object storage client, such as aws_endpoint=http://localhost:9000. Defaults come from the usual
+    /// environment variables AWS_…, GOOGLE_… and AZURE_….
+    #[arg(long = "bucket.setting", env = "RINGWOOD_BUCKET_SETTING", value_delimiter = ',', value_parser = setting)]
+    pub settings: Vec<(String, String)>,
+}
+
+/// The commands of `ringwood ctl`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum CtlCommand {
+    /// Show the status of nodes, shards, scrapers and the block catalog.
+    Status {
+        /// Wait until every shard has a leader, for at most a minute.
+        #[arg(long)]
+        wait: bool,
+    },
+    /// List the nodes.
+    Nodes,
+    /// List the shards with their replicas, leaders and replication lag.
+    Shards,
+    /// Drain an ingester: move its replicas to other nodes, and wait until it has none. The drain continues if this command is
+    /// interrupted.
+    Drain {
+        /// Id of the node, as listed by `ctl nodes`.
+        node: u64,
+        /// Cancel the drain.
+        #[arg(long)]
+        cancel: bool,
+    },
+    /// Remove an ingester permanently. Its replicas are replaced.
+    Remove {
+        /// Id of the node, as listed by `ctl nodes`.
+        node: u64,
+        /// Remove the node even if it has replicas. Data that no other node has are lost.
+        #[arg(long)]
+        force: bool,
+    },
+    /// Transfer the leadership of a shard to another replica. Pins the shard: placement does not change it until `ctl unpin`.
+    TransferLeader {
+        /// Id of the shard; 0 is meta.
+        shard: u32,
+        /// Id of the new leader's node.
+        node: u64,
+    },
+    /// Move a replica to another node, and wait until it is moved. The move continues if this command is interrupted. Pins the
+    /// shard: placement does not change it until `ctl unpin`.
+    Move {
+        /// Id of the shard; 0 is meta.
+        shard: u32,
+        /// Node that has the replica.
+        #[arg(long)]
+        from: u64,
+        /// Node that receives the replica.
+        #[arg(long)]
+        to: u64,
+        /// Move the replica even if the shard is then in fewer zones.
+        #[arg(long)]
+        force: bool,
+    },
+    /// Delete a replica and rebuild it from the others, and wait until it is complete. The rebuild continues if this command is
+    /// interrupted.
+    Rebuild {
+        /// Id of the shard.
+        shard: u32,
+        /// Node whose replica is rebuilt.
+        node: u64,
+    },
+    /// Move a slot to another shard, and wait until it is moved. The move continues if this command is interrupted.
+    MoveSlot {
+        /// Number of the slot.
+        slot: u16,
+        /// Id of the new shard.
+        shard: u32,
+    },
+    /// Raise the cluster's feature level at once, if all processes support the next one. Older binaries are refused from then on.
+    Finalize,
+    /// Remove a ring whose scrapers were stopped for good. Its samples are kept.
+    RemoveRing {
+        /// Name of the ring.
+        #[arg(value_parser = ring)]
+        ring: model::RingName,
+    },
+    /// Check a data directory or a bucket for damage, without changing anything.
+    Verify {
+        /// The --storage.path of a stopped ingester, or the URL of a bucket. With --cluster.peers or --url, a bucket is
+        /// compared with the catalog of that cluster.
+        #[arg(value_name = "PATH|URL")]
+        what: String,
+        #[command(flatten)]
+        settings: BucketSettings,
+    },
+    /// Manage the block catalog.
+    Catalog {
+        #[command(subcommand)]
+        command: CatalogCommand,
+    },
+    /// Manage the deletion of old blocks.
+    Retention {
+        #[command(subcommand)]
+        command: RetentionCommand,
+    },
+    /// Recover from losses that the cluster can't repair by itself.
+    Recover {
+        #[command(subcommand)]
+        command: RecoverCommand,
+    },
+    /// Unpin a shard, so that placement balances it again.
+    #[command(visible_alias = "release")]
+    Unpin {
+        /// Id of the shard.
+        shard: u32,
+    },
+}
+
+/// The commands of `ringwood ctl catalog`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum CatalogCommand {
+    /// Rebuild the catalog from the blocks in the bucket: add missing blocks, and remove those whose files do not exist.
+    Rebuild {
+        #[command(flatten)]
+        bucket: BucketPlace,
+        /// Only show what would change.
+        #[arg(long)]
+        dry_run: bool,
+    },
+}
+
+/// The commands of `ringwood ctl retention`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum RetentionCommand {
+    /// Allow the cluster to delete blocks beyond the retention. Needed once, if there were such blocks when a retention was first
+    /// configured.
+    Confirm {
+        #[command(flatten)]
+        bucket: BucketPlace,
+    },
+}
+
+/// The commands of `ringwood ctl recover`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum RecoverCommand {
+    /// Adopt the blocks of a cluster that has lost all ingesters, in a new cluster. Shows which time ranges are lost, and asks
+    /// for confirmation.
+    Bucket {
+        #[command(flatten)]
+        bucket: BucketPlace,
+        /// Skip the confirmation.
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Recover a shard that has permanently lost its majority, from one replica or as an empty shard. Shows which time ranges
+    /// are lost, and asks for confirmation.
+    #[command(group(clap::ArgGroup::new("rest").required(true).args(["survivor", "empty"])))]
+    Shard {
+        /// Id of the shard.
+        shard: u32,
+        /// Node with the replica to recover from.
+        #[arg(long, value_name = "NODE")]
+        survivor: Option<u64>,
+        /// Recover as an empty shard, because no replica is left. Its blocks in the bucket are kept.
+        #[arg(long)]
+        empty: bool,
+        /// Skip the confirmation.
+        #[arg(long)]
+        yes: bool,
+    },
+}

@@ -1,0 +1,22 @@
+//! `ringwood ctl`: the commands that manage a cluster, one file for each group of commands.
+
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints its output")]
+
+mod catalog;
+mod cluster;
+mod commands;
+mod flags;
+mod orders;
+mod output;
+mod recover;
+mod slots;
+mod status;
+mod table;
+mod verify;
+
+pub use catalog::{entry_of, open, repair_catalog};
+pub use cluster::Cluster;
+pub use commands::run;
+pub use flags::{BucketPlace, BucketSettings, Ctl, Place};
+pub use output::Output;
+pub use table::Table;

@@ -1,0 +1,66 @@
+//! What commands print, and what they ask.
+
+use std::io::IsTerminal;
+
+use clap::ValueEnum;
+use cluster_status::ClusterStatus;
+use serde_json::Value;
+
+/// The output format.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum Output {
+    /// A table.
+    #[default]
+    Table,
+    /// JSON, for scripts.
+    Json,
+}
+
+/// The output of a command.
+pub(crate) struct CommandOutput {
+    /// The output with `--output=json`: one object.
+    pub(crate) data: Value,
+    /// The output as text, with a newline after each line.
+    pub(crate) text: String,
+    /// Whether the command succeeded: else the exit code is 1.
+    pub(crate) is_good: bool,
+}
+
+impl CommandOutput {
+    pub(crate) fn good(data: Value, text: impl Into<String>) -> Self {
+        Self { data, text: text.into(), is_good: true }
+    }
+
+    /// Scripts must not take the last known state for the current one.
+    pub(crate) fn failed_if_stale(mut self, status: &ClusterStatus) -> Self {
+        if let Some(why) = status.staleness() {
+            (self.data["error"], self.is_good) = (why.into(), false);
+        }
+        self
+    }
+}
+
+/// Asks for confirmation of an irreversible command.
+///
+/// # Errors
+/// If the answer is not yes, or stdin is not a terminal.
+pub(crate) fn confirm(yes: bool, question: &str) -> Result<(), String> {
+    if yes {
+        return Ok(());
+    }
+    if !std::io::stdin().is_terminal() {
+        return Err(format!("{question} There is no terminal to ask for confirmation: pass --yes to confirm"));
+    }
+    eprint!("{question} Type yes to go on: ");
+    let mut answer = String::new();
+    std::io::stdin().read_line(&mut answer).map_err(|error| format!("read the answer: {error}"))?;
+    if answer.trim() == "yes" { Ok(()) } else { Err("nothing was done".to_owned()) }
+}
+
+/// Prints progress: to stderr with `--output=json`, because scripts expect only one object on stdout.
+pub(crate) fn progress(output: Output, text: &str) {
+    match output {
+        Output::Table => println!("{text}"),
+        Output::Json => eprintln!("{text}"),
+    }
+}

@@ -1,0 +1,271 @@
+//! `ringwood ctl recover`: recovery from losses that a cluster can't repair by itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use api::rfc3339;
+use bucket::Uploaded;
+use cluster_state::CatalogMend;
+use model::{ShardId, Timestamp};
+use proto::meta::RecoverShard;
+use proto::meta::place_request::Order;
+use serde_json::{Value, json};
+
+use crate::catalog::{blocks_of, clusters_of, entry_of, open, repair_catalog};
+use crate::cluster::{Cluster, ORDER_LIMIT, failed};
+use crate::flags::BucketPlace;
+use crate::output::{CommandOutput, Output, confirm, progress};
+
+/// The data of one shard of a lost cluster that are in the bucket.
+#[derive(Debug, PartialEq, Eq)]
+struct Kept {
+    cluster_id: u128,
+    shard: ShardId,
+    /// The time of its first sample, in ms.
+    first_ms: i64,
+    /// The end of its last cut, in ms: all later samples are lost.
+    lost_from_ms: i64,
+    /// Cuts without a block: they had no samples, or the block is lost. Each with the ends of the previous and of the next cut,
+    /// in ms.
+    missing_cuts: Vec<(u64, i64, i64)>,
+}
+
+/// Adopts the blocks of a cluster whose ingesters are all lost.
+pub(crate) async fn bucket(
+    cluster: &Cluster,
+    place: &BucketPlace,
+    yes: bool,
+    output: Output,
+) -> Result<CommandOutput, String> {
+    let store = open(&place.url, &place.settings)?;
+    let state = cluster.state().await?;
+    let (blocks, unread) = blocks_of(&store).await?;
+    let clusters = clusters_of(&blocks);
+    if clusters.contains(&state.cluster_id) {
+        return Err("this cluster has blocks of its own in the bucket, so it is not a new one: `ringwood ctl catalog \
+                    rebuild` repairs its catalog"
+            .to_owned());
+    }
+    let Some(before_ms) = blocks.iter().map(|block| end_of(block).max(block.meta.cut_end_ms())).max() else {
+        return Err(format!("{} has no blocks: is it the right bucket?", place.url));
+    };
+    let kept = kept(&blocks);
+    for line in lines(&kept, &unread) {
+        progress(output, &line);
+    }
+    confirm(yes, &format!("The cluster will adopt {} blocks.", blocks.len()))?;
+    let withdrawn = retention::withdraw_confirmation(&store, state.cluster_id).await;
+    withdrawn.map_err(|error| format!("protect the blocks from the retention: {}", stdx::error_chain(&error)))?;
+    progress(
+        output,
+        "if blocks are beyond this cluster's retention, none is deleted until `ringwood ctl retention confirm`",
+    );
+    let entries = blocks.iter().map(entry_of).collect();
+    repair_catalog(cluster, CatalogMend { blocks: entries, removed: Vec::new(), adopted_before_ms: Some(before_ms) })
+        .await?;
+    let data = json!({
+        "blocks": blocks.len(),
+        "before": rfc3339(Timestamp(before_ms)),
+        "shards": kept.iter().map(to_json).collect::<Vec<_>>(),
+        "unreadable": unread,
+    });
+    let before = rfc3339(Timestamp(before_ms));
+    let text = format!("the catalog has {} blocks, with all remaining samples before {before}\n", blocks.len());
+    Ok(CommandOutput { data, text, is_good: unread.is_empty() })
+}
+
+/// How long to wait for the new leader: the node checks the shard map every second, and an election takes two seconds.
+const LEADER_LIMIT: Duration = Duration::from_secs(30);
+/// The pause between two checks.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The longest delay between a scrape and its arrival at the shard, in ms.
+const LATE_MS: i64 = 600_000;
+
+/// Recovers a shard that has permanently lost its majority: from the replica of `survivor`, or as an empty shard.
+pub(crate) async fn shard(
+    cluster: &Cluster,
+    shard: ShardId,
+    survivor: Option<u64>,
+    yes: bool,
+    output: Output,
+) -> Result<CommandOutput, String> {
+    let state = cluster.state().await?;
+    let shipped =
+        state.blocks.values().filter(|block| block.shard == shard).map(|block| block.range.end().as_ms()).max();
+    let newest = match survivor {
+        Some(node) => Some(newest_of(cluster, shard, node).await?),
+        None => None,
+    };
+    let lost_from_ms = lost_from(shipped, newest);
+    progress(output, &loss_text(shard, survivor, shipped, newest));
+    confirm(yes, &format!("Shard {shard} will be recovered without the lost samples."))?;
+    let order = Order::Recover(RecoverShard { survivor: survivor.unwrap_or(0) });
+    let placed = cluster.client.place(shard, order, ORDER_LIMIT).await;
+    placed.map_err(|error| failed(&format!("recover shard {shard}"), &error))?;
+    let until = cluster.clock.now() + LEADER_LIMIT;
+    let leader = loop {
+        let status = cluster.status().await?;
+        let is_recovering = status.shard(shard).is_none_or(|now| now.recovering);
+        if let Some(leader) = status.leader_of(shard).filter(|_| !is_recovering) {
+            break leader;
+        }
+        if cluster.clock.now() >= until {
+            return Err(format!(
+                "shard {shard} has no leader yet; recovery continues in the background: see `ringwood ctl shards`"
+            ));
+        }
+        cluster.clock.sleep(POLL_INTERVAL).await;
+    };
+    let data =
+        json!({"shard": shard.0, "leader": leader.0, "lostFrom": time(lost_from_ms), "lostFromMs": lost_from_ms});
+    Ok(CommandOutput::good(data, format!("node {leader} leads shard {shard}; its other replicas are being added\n")))
+}
+
+/// The time of the newest sample in a node's replica, in ms; `None` if the replica is empty. Waits for the node's report,
+/// because a new leader of meta does not have all reports yet.
+async fn newest_of(cluster: &Cluster, shard: ShardId, node: u64) -> Result<Option<i64>, String> {
+    let until = cluster.clock.now() + ORDER_LIMIT;
+    loop {
+        let status = cluster.status().await?;
+        let mut reports = status.replicas_of(shard.0);
+        if let Some((_, replica)) = reports.find(|(it, replica)| it.id == node && replica.damage.is_empty()) {
+            return Ok(replica.newest_ms);
+        }
+        if cluster.clock.now() >= until {
+            return Err(format!("node {node} reports no intact replica of shard {shard}: see `ringwood ctl shards`"));
+        }
+        cluster.clock.sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// The time in ms from which samples may be lost. Shipped samples are safe, and so are those of the survivor; but late samples
+/// that it lacks may be up to [`LATE_MS`] older than its newest one.
+fn lost_from(shipped_end_ms: Option<i64>, newest: Option<Option<i64>>) -> i64 {
+    let kept = newest.flatten().map(|newest| newest.saturating_sub(LATE_MS));
+    kept.max(shipped_end_ms).unwrap_or(i64::MIN)
+}
+
+fn loss_text(shard: ShardId, survivor: Option<u64>, shipped: Option<i64>, newest: Option<Option<i64>>) -> String {
+    let bucket = match shipped {
+        Some(end_ms) => format!("the bucket has blocks of it up to {}", time(end_ms - 1)),
+        None => "the bucket has no blocks of it".to_owned(),
+    };
+    let rest = match (survivor, newest.flatten()) {
+        (Some(node), Some(newest)) => format!("node {node} has samples up to {}", time(newest)),
+        (Some(node), None) => format!("node {node} has no samples"),
+        (None, _) => "no node has data of it".to_owned(),
+    };
+    let from = time(lost_from(shipped, newest));
+    let what = if survivor.is_some() { "acknowledged samples may be lost" } else { "lost: everything" };
+    format!("shard {shard}: {bucket}; {rest}; {what} from {from} on")
+}
+
+fn end_of(block: &Uploaded) -> i64 {
+    block.meta.summary.range.end().as_ms()
+}
+
+/// The remaining data of each shard that has a block.
+fn kept(blocks: &[Uploaded]) -> Vec<Kept> {
+    let mut shards: BTreeMap<(u128, ShardId), Vec<&Uploaded>> = BTreeMap::new();
+    for block in blocks {
+        shards.entry((block.meta.origin.cluster_id, block.meta.origin.shard)).or_default().push(block);
+    }
+    let of = |((cluster_id, shard), blocks): ((u128, ShardId), Vec<&Uploaded>)| {
+        let cuts: BTreeMap<u64, i64> =
+            blocks.iter().map(|block| (block.meta.origin.cut, block.meta.cut_end_ms())).collect();
+        let starts = blocks.iter().map(|block| block.meta.summary.range.start().as_ms());
+        let known: BTreeSet<u64> = cuts.keys().copied().collect();
+        let last = known.last().copied().unwrap_or(0);
+        let missing = (1..last).filter(|cut| !known.contains(cut)).map(|cut| {
+            let before = cuts.range(..cut).next_back().map_or(i64::MIN, |(_, end)| *end);
+            let after = cuts.range(cut..).next().map_or(i64::MAX, |(_, end)| *end);
+            (cut, before, after)
+        });
+        Kept {
+            cluster_id,
+            shard,
+            first_ms: starts.min().unwrap_or(0),
+            lost_from_ms: cuts.values().copied().max().unwrap_or(0),
+            missing_cuts: missing.collect(),
+        }
+    };
+    shards.into_iter().map(of).collect()
+}
+
+fn time(ms: i64) -> String {
+    if ms == i64::MIN { "the beginning".to_owned() } else { rfc3339(Timestamp(ms)) }
+}
+
+fn lines(kept: &[Kept], unread: &[String]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for Kept { cluster_id, shard, first_ms, lost_from_ms, missing_cuts } in kept {
+        lines.push(format!(
+            "shard {shard} of cluster {cluster_id:032x}: kept from {} to {}; lost: everything from {} on",
+            time(*first_ms),
+            time(*lost_from_ms),
+            time(*lost_from_ms)
+        ));
+        for (cut, before, after) in missing_cuts {
+            lines.push(format!(
+                "  cut {cut}, between {} and {}, has no block: it was empty, or it is lost",
+                time(*before),
+                time(*after)
+            ));
+        }
+    }
+    lines.push("shards without any block in the bucket are completely lost, and not in this list".to_owned());
+    lines.extend(unread.iter().map(|what| format!("lost, because its meta.json can't be read: {what}")));
+    lines
+}
+
+fn to_json(kept: &Kept) -> Value {
+    let missing = kept
+        .missing_cuts
+        .iter()
+        .map(|(cut, before, after)| json!({"cut": cut, "from": time(*before), "to": time(*after)}));
+    json!({
+        "cluster": format!("{:032x}", kept.cluster_id),
+        "shard": kept.shard.0,
+        "keptFrom": time(kept.first_ms),
+        "lostFrom": time(kept.lost_from_ms),
+        "lostFromMs": kept.lost_from_ms,
+        "missingCuts": missing.collect::<Vec<_>>(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use block::{BlockMeta, BlockOrigin, BlockSummary};
+    use model::{TenantId, TimeRange};
+
+    use super::*;
+
+    fn block(shard: u32, cut: u64, start_ms: i64, end_ms: i64) -> Uploaded {
+        let origin = BlockOrigin { cluster_id: 9, tenant: TenantId::default(), shard: ShardId(shard), cut };
+        let range = TimeRange::new(Timestamp(start_ms), Timestamp(end_ms - 5));
+        let summary = BlockSummary { range, series_count: 1, sample_count: 2, chunk_count: 1, size_bytes: 3, hash: 4 };
+        Uploaded {
+            offset_bytes: 0,
+            meta: BlockMeta::new(origin.block_id(end_ms), origin, summary),
+            key: format!("{shard}/{cut}"),
+        }
+    }
+
+    #[test]
+    fn losses_begin_at_the_end_of_the_last_cut_and_cuts_without_a_block_are_listed() {
+        let blocks = [block(1, 2, 1_000, 2_000), block(1, 5, 4_000, 5_000), block(3, 1, 0, 3_000)];
+        let kept = kept(&blocks);
+        let of = |shard, first_ms, lost_from_ms, missing_cuts| Kept {
+            cluster_id: 9,
+            shard: ShardId(shard),
+            first_ms,
+            lost_from_ms,
+            missing_cuts,
+        };
+        let missing = vec![(1, i64::MIN, 2_000), (3, 2_000, 5_000), (4, 2_000, 5_000)];
+        assert_eq!(kept, [of(1, 1_000, 5_000, missing), of(3, 0, 3_000, vec![])]);
+        let lines = lines(&kept, &[]);
+        assert!(lines[0].ends_with("lost: everything from 1970-01-01T00:00:05Z on"), "{lines:?}");
+        assert!(lines[1].contains("cut 1, between the beginning and 1970-01-01T00:00:02Z, has no block"), "{lines:?}");
+    }
+}

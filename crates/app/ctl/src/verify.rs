@@ -1,0 +1,135 @@
+//! `ringwood ctl verify`: finds damage in a data directory or a bucket, without changing anything.
+
+mod bucket;
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ::bucket::Uploaded;
+use cluster_state::ClusterState;
+use model::BlockId;
+use serde_json::{Value, json};
+use stdx::Clock;
+use tokio::sync::watch;
+use verify::{Fault, NodeCheck, check_node};
+
+use crate::cluster::Cluster;
+use crate::flags::{BucketSettings, Place};
+use crate::output::CommandOutput;
+use crate::table::Table;
+
+/// How long a block that is in the bucket may take to get into the catalog.
+const SHIPPING_LIMIT: Duration = Duration::from_secs(15);
+
+/// The result of a check.
+#[derive(Debug, Default)]
+struct Report {
+    faults: Vec<Fault>,
+    /// Remarks that are not faults.
+    notes: Vec<String>,
+    /// How many items of each kind were checked.
+    counts: Vec<(&'static str, u64)>,
+}
+
+/// Checks a bucket, if `what` is a URL, else a data directory.
+pub(crate) async fn verify(what: &str, settings: &BucketSettings, place: &Place) -> Result<CommandOutput, String> {
+    if !what.contains("://") {
+        let NodeCheck { faults, notes, counts, .. } = check_node(Path::new(what))?;
+        return Ok(output_of(Report { faults, notes, counts }));
+    }
+    let store = crate::catalog::open(what, settings)?;
+    // The catalog is read first: all its blocks must then be in the bucket.
+    let mut catalog = None;
+    if place.is_given() {
+        let cluster = Cluster::with_catalog(place).await?;
+        catalog = Some((cluster.state().await?, cluster));
+    }
+    let begins = |block: &Uploaded| {
+        eprintln!("block {} ({} bytes)", block.key, block.meta.summary.size_bytes);
+    };
+    let mut checked = ::bucket::check_bucket(&store, begins).await.map_err(|error| stdx::error_chain(&error))?;
+    let removed = retention::removed_blocks(&store).await.map_err(|error| stdx::error_chain(&error))?;
+    checked.blocks.retain(|block| !removed.contains(&block.meta.id));
+    let state = match catalog {
+        Some((state, cluster)) => {
+            Some(with_shipped(&state, &checked.blocks, cluster.client.watch(), &cluster.clock).await)
+        }
+        None => None,
+    };
+    Ok(output_of(bucket::report(checked, state.as_ref())))
+}
+
+/// Adds those of `blocks` to a catalog that the cluster has shipped since, or is about to: a block is in the bucket before it is in
+/// the catalog. Blocks that were shipped after the bucket was listed are not added, because they would appear to be lost.
+async fn with_shipped(
+    before: &ClusterState,
+    blocks: &[Uploaded],
+    mut states: watch::Receiver<Arc<ClusterState>>,
+    clock: &Clock,
+) -> ClusterState {
+    let own = blocks.iter().filter(|block| block.meta.origin.cluster_id == before.cluster_id);
+    let unknown: Vec<BlockId> = own.map(|block| block.meta.id).filter(|id| !before.blocks.contains_key(id)).collect();
+    // Blocks that are still unknown after this time are reported as faults.
+    let has_all = |state: &Arc<ClusterState>| unknown.iter().all(|id| state.blocks.contains_key(id));
+    clock.timeout(SHIPPING_LIMIT, async { states.wait_for(has_all).await.is_ok() }).await;
+    let (newest, mut state) = (states.borrow().clone(), before.clone());
+    state.blocks.extend(unknown.iter().filter_map(|id| Some((*id, newest.blocks.get(id)?.clone()))));
+    state
+}
+
+fn output_of(report: Report) -> CommandOutput {
+    CommandOutput { is_good: report.faults.is_empty(), text: text_of(&report), data: to_json(&report) }
+}
+
+fn to_json(report: &Report) -> Value {
+    let fault = |fault: &Fault| {
+        let Fault { file, offset, what, means, mend } = fault;
+        json!({"file": file, "offset": offset, "what": what, "means": means, "mend": mend})
+    };
+    let counts = report.counts.iter().map(|(name, count)| ((*name).to_owned(), json!(count)));
+    json!({
+        "faults": report.faults.iter().map(fault).collect::<Vec<_>>(),
+        "notes": report.notes,
+        "counts": counts.collect::<serde_json::Map<_, _>>(),
+    })
+}
+
+fn text_of(report: &Report) -> String {
+    let mut text = String::new();
+    for Fault { file, offset, what, means, mend } in &report.faults {
+        let at = offset.map_or_else(String::new, |offset| format!(" at byte {offset}"));
+        text.push_str(&format!("FAULT  {file}{at}\n       {what}\n       {means}\n       repair: {mend}\n"));
+    }
+    report.notes.iter().for_each(|note| text.push_str(&format!("note   {note}\n")));
+    let mut table = Table::new(&["LOOKED AT", "COUNT"]);
+    report.counts.iter().for_each(|(name, count)| table.row(vec![(*name).to_owned(), count.to_string()]));
+    table.row(vec!["faults".to_owned(), report.faults.len().to_string()]);
+    text + &table.to_text()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::catalog::entry_of;
+    use crate::catalog::tests::block;
+
+    fn catalog(cuts: &[u64]) -> ClusterState {
+        let entries = cuts.iter().map(|cut| entry_of(&block(7, *cut))).map(|(id, entry)| (id, Arc::new(entry)));
+        ClusterState { cluster_id: 7, blocks: entries.collect(), ..ClusterState::default() }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn blocks_that_are_shipped_during_the_check_count_as_known() {
+        let (clock, before) = (Clock::system(), catalog(&[1]));
+        let (sender, states) = watch::channel(Arc::new(before.clone()));
+        // Cut 2 is being shipped, cut 3 never gets into the catalog, and cut 4 is uploaded after the listing.
+        let listed = [1, 2, 3].map(|cut| block(7, cut));
+        let shipping = async {
+            clock.sleep(Duration::from_secs(1)).await;
+            sender.send_replace(Arc::new(catalog(&[1, 2, 4])));
+        };
+        let (state, ()) = tokio::join!(with_shipped(&before, &listed, states, &clock), shipping);
+        assert_eq!(state, catalog(&[1, 2]));
+    }
+}

@@ -1,0 +1,87 @@
+//! The flags for the objects of prometheus-operator.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use kubernetes::ApiServer;
+use monitor_watch::{Config, PrometheusSource};
+use shared_flags::name_in_namespace;
+
+/// Which ServiceMonitors, PodMonitors, Probes and ScrapeConfigs a scraper follows.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct KubernetesFlags {
+    /// Prometheus resource of prometheus-operator, as NAMESPACE/NAME: scrape what its ServiceMonitors, PodMonitors, Probes and
+    /// ScrapeConfigs describe, in addition to `--config.file`.
+    #[arg(
+        long = "kubernetes.prometheus",
+        env = "RINGWOOD_KUBERNETES_PROMETHEUS",
+        value_parser = name_in_namespace,
+        conflicts_with = "prometheus_file"
+    )]
+    prometheus: Option<(String, String)>,
+    /// The same with the Prometheus resource in a file, so that it need not exist in the cluster.
+    #[arg(long = "kubernetes.prometheus-file", env = "RINGWOOD_KUBERNETES_PROMETHEUS_FILE")]
+    prometheus_file: Option<PathBuf>,
+    /// Directory with further ServiceMonitors, PodMonitors, Probes and ScrapeConfigs as YAML files.
+    #[arg(long = "kubernetes.monitors-path", env = "RINGWOOD_KUBERNETES_MONITORS_PATH")]
+    monitors_path: Option<PathBuf>,
+    /// Create the CustomResourceDefinitions of monitors and of PrometheusRule that the cluster lacks. Existing ones are never changed.
+    #[arg(long = "kubernetes.create-definitions", env = "RINGWOOD_KUBERNETES_CREATE_DEFINITIONS")]
+    create_definitions: bool,
+    /// Evaluate the rules of PrometheusRule objects with these labels, such as release=x, in addition to `rule_files`. Without a value:
+    /// those of all objects. A scraper of a ring with a name passes them on to the rulers.
+    #[arg(
+        long = "kubernetes.rules",
+        env = "RINGWOOD_KUBERNETES_RULES",
+        value_name = "LABELS",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = ""
+    )]
+    rules: Option<String>,
+    /// Kubeconfig file for a process outside the cluster: it stands in for the service account of a pod, also in
+    /// `kubernetes_sd_configs`.
+    #[arg(long = "kubernetes.kubeconfig", env = "RINGWOOD_KUBERNETES_KUBECONFIG")]
+    pub(crate) kubeconfig: Option<PathBuf>,
+    /// StatefulSet that this ingester is a pod of, as NAMESPACE/NAME. If the pod is removed by scaling down, it moves its data to the
+    /// other ingesters before it stops. The environment variable POD_NAME must have the name of the pod.
+    #[arg(
+        long = "kubernetes.statefulset",
+        env = "RINGWOOD_KUBERNETES_STATEFULSET",
+        value_parser = name_in_namespace
+    )]
+    pub(crate) stateful_set: Option<(String, String)>,
+    /// Label of the pod's node, such as topology.kubernetes.io/zone, whose value replaces `--cluster.zone` if the node has it. The
+    /// environment variable NODE_NAME must have the name of the node.
+    #[arg(long = "kubernetes.zone-label", env = "RINGWOOD_KUBERNETES_ZONE_LABEL", requires = "stateful_set")]
+    pub(crate) zone_label: Option<String>,
+}
+
+impl KubernetesFlags {
+    /// The label selector of the PrometheusRule objects to evaluate; `None` if there are none.
+    pub(crate) fn rules(&self) -> Option<String> {
+        self.rules.clone()
+    }
+
+    /// What to follow; `None` if nothing.
+    pub(crate) fn monitors(&self) -> Result<Option<Config>, String> {
+        let needed = "--kubernetes.prometheus or --kubernetes.prometheus-file";
+        let prometheus = match (&self.prometheus, &self.prometheus_file) {
+            (Some((namespace, name)), _) => PrometheusSource::Api { namespace: namespace.clone(), name: name.clone() },
+            (None, Some(file)) => PrometheusSource::File(file.clone()),
+            (None, None) if self.monitors_path.is_some() => {
+                return Err(format!("--kubernetes.monitors-path needs {needed}, for the settings of all monitors"));
+            }
+            (None, None) if self.create_definitions => {
+                return Err(format!("--kubernetes.create-definitions needs {needed}"));
+            }
+            (None, None) => return Ok(None),
+        };
+        Ok(Some(Config {
+            server: ApiServer::InCluster,
+            prometheus,
+            objects: self.monitors_path.clone(),
+            creates_definitions: self.create_definitions,
+        }))
+    }
+}

@@ -1,0 +1,172 @@
+//! Turns a command line of Prometheus 2 or 3 into one of Ringwood.
+
+use std::ffi::OsString;
+
+use clap::{Arg, ArgAction, Command};
+
+const NO_TSDB: &str = "samples are stored in shards and a bucket, not in Prometheus' TSDB";
+const NO_GO: &str = "it is a setting of Go's runtime";
+const NO_CONSOLES: &str = "there are no console templates or user assets";
+const NO_RELOAD: &str = "the configuration is read again on SIGHUP or /-/reload only";
+const ON_TICKS: &str = "scrapes are planned by ticks, which have their own tolerance";
+
+/// The flags of Prometheus that have no effect here, with the reason. Those that end with `=` take a value.
+const WITHOUT_EFFECT: [(&[&str], &str); 15] = [
+    (
+        &[
+            "storage.tsdb.max-block-chunk-segment-size=",
+            "storage.tsdb.wal-segment-size=",
+            "storage.tsdb.no-lockfile",
+            "storage.tsdb.allow-overlapping-blocks",
+            "storage.tsdb.allow-overlapping-compaction",
+            "storage.tsdb.wal-compression",
+            "storage.tsdb.wal-compression-type=",
+            "storage.tsdb.head-chunks-write-queue-size=",
+            "storage.tsdb.samples-per-chunk=",
+            "storage.tsdb.delayed-compaction.max-percent=",
+            "storage.tsdb.delay-compact-file.path=",
+            "storage.tsdb.block-reload-interval=",
+            "storage.agent.wal-segment-size=",
+            "storage.agent.wal-compression",
+            "storage.agent.wal-compression-type=",
+            "storage.agent.wal-truncate-frequency=",
+            "storage.agent.retention.min-time=",
+            "storage.agent.retention.max-time=",
+            "storage.agent.checkpoint-from-in-memory-series",
+            "storage.agent.checkpoint-batch-size=",
+            "storage.agent.no-lockfile",
+        ],
+        NO_TSDB,
+    ),
+    (
+        &["storage.tsdb.min-block-duration=", "storage.tsdb.max-block-duration="],
+        "--block.duration sets the length of blocks, which a Thanos sidecar can't read",
+    ),
+    (&["auto-gomaxprocs", "auto-gomemlimit", "auto-gomemlimit.ratio=", "auto-gomemlimit.refresh-interval="], NO_GO),
+    (&["web.console.templates=", "web.console.libraries=", "web.user-assets="], NO_CONSOLES),
+    (&["config.auto-reload", "config.auto-reload-interval="], NO_RELOAD),
+    (&["scrape.adjust-timestamps", "scrape.timestamp-tolerance="], ON_TICKS),
+    (&["scrape.discovery-reload-interval="], "discovered targets are applied as they come"),
+    (&["web.enable-admin-api"], "series can't be deleted, and there are no snapshots"),
+    (&["web.page-title="], "the pages have their own titles"),
+    (&["web.read-timeout="], "a connection that stalls is closed after --query.timeout"),
+    (&["web.max-notifications-subscribers="], "subscribers count for --web.max-connections"),
+    (&["web.remote-write-receiver.accepted-protobuf-messages="], "both versions of remote write are accepted"),
+    (&["storage.remote.flush-deadline="], "the next process continues remote write where this one stops"),
+    (
+        &["alertmanager.drain-notification-queue-on-shutdown"],
+        "queued alerts are always sent, within --shutdown.deadline",
+    ),
+    (&["alertmanager.timeout="], "each Alertmanager has its timeout in the configuration file"),
+];
+/// Flags of Prometheus that have another name here.
+const RENAMED: [(&str, &str); 2] =
+    [("storage.tsdb.retention", "storage.tsdb.retention.time"), ("storage.agent.path", "storage.path")];
+/// Flags whose empty value means the default in Prometheus. Templates of service files leave them empty.
+const MAY_BE_EMPTY: [&str; 4] = ["web.external-url", "web.config.file", "web.route-prefix", "enable-feature"];
+/// Makes the agent's copy of the samples outlast an outage of its endpoints, without growing for ever.
+const AGENT_RETENTION: &str = "--storage.tsdb.retention.time=1d";
+
+/// A command line for Ringwood's parser.
+#[derive(Debug, Default)]
+pub(super) struct Translated {
+    pub(super) arguments: Vec<OsString>,
+    /// A sentence for each flag that has no effect, or another one than in Prometheus.
+    pub(super) warnings: Vec<String>,
+}
+
+/// Translates the arguments of a server. Those of subcommands, and flags that are unknown to both, stay as they are.
+pub(super) fn translate(arguments: Vec<OsString>, command: &Command) -> Translated {
+    if arguments.get(1).is_some_and(|first| !first.as_encoded_bytes().starts_with(b"-")) {
+        return Translated { arguments, warnings: Vec::new() };
+    }
+    let (mut out, mut rest, mut is_agent) = (Translated::default(), arguments.into_iter().peekable(), false);
+    while let Some(argument) = rest.next() {
+        let Some(flag) = argument.to_str().and_then(|text| text.strip_prefix("--")) else {
+            out.arguments.push(argument);
+            continue;
+        };
+        let (name, value) = flag.split_once('=').map_or((flag, None), |(name, value)| (name, Some(value)));
+        let negated = name.strip_prefix("no-").filter(|_| value.is_none());
+        is_agent |= name == "enable-feature" && value.is_some_and(|list| list.split(',').any(|it| it == "agent"));
+        if name == "agent" || negated == Some("agent") {
+            is_agent = negated.is_none();
+        } else if let Some((takes_value, reason)) = without_effect(negated.unwrap_or(name)) {
+            rest.next_if(|_| takes_value && value.is_none());
+            // A feature that is turned off is missing rightly.
+            out.warnings.extend(negated.is_none().then(|| format!("--{name} has no effect: {reason}")));
+        } else if let Some(switch) = negated.and_then(|name| switch(command, name)) {
+            let name = switch.get_long().unwrap_or_default();
+            out.arguments.retain(|earlier| *earlier != *format!("--{name}"));
+            out.arguments.extend(switch.get_action().takes_values().then(|| format!("--{name}=false").into()));
+        } else if let Some((_, own)) = RENAMED.iter().find(|(former, _)| *former == name) {
+            out.arguments.push(value.map_or_else(|| format!("--{own}"), |value| format!("--{own}={value}")).into());
+        } else if !MAY_BE_EMPTY.contains(&name)
+            || !value.map_or_else(|| rest.next_if(|next| next.is_empty()).is_some(), str::is_empty)
+        {
+            out.arguments.push(argument);
+        }
+    }
+    if is_agent {
+        let has_retention =
+            out.arguments.iter().any(|it| it.as_encoded_bytes().starts_with(b"--storage.tsdb.retention"));
+        out.arguments.extend((!has_retention).then(|| AGENT_RETENTION.into()));
+        out.warnings
+            .push("as an agent, this process also answers queries, and keeps its samples for a day by default".into());
+    }
+    out
+}
+
+/// Reads a large number, which Prometheus also takes in the form `5e7`.
+pub(super) fn count(text: &str) -> Result<u64, String> {
+    let of_float = || text.parse::<f64>().ok().filter(|it| *it >= 0.0 && it.fract() == 0.0).map(|it| it as u64);
+    text.parse().ok().or_else(of_float).ok_or_else(|| "expected a whole number, such as 50000000 or 5e7".to_owned())
+}
+
+/// Whether a flag without effect takes a value, and why it has no effect.
+fn without_effect(name: &str) -> Option<(bool, &'static str)> {
+    WITHOUT_EFFECT.iter().find_map(|(names, reason)| {
+        let listed = names.iter().find(|listed| listed.trim_end_matches('=') == name)?;
+        Some((listed.ends_with('='), *reason))
+    })
+}
+
+/// The flag with this name, if it turns something on or off.
+fn switch<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
+    let is_on_by_default = |flag: &Arg| flag.get_default_values().iter().any(|value| value == "true");
+    let flag = command.get_arguments().find(|flag| flag.get_long() == Some(name));
+    flag.filter(|flag| matches!(flag.get_action(), ArgAction::SetTrue) || is_on_by_default(flag))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+    use crate::flags::ServerFlags;
+
+    #[track_caller]
+    fn check(line: &str, expected: &str, warnings: usize) {
+        let words = |line: &str| {
+            format!("ringwood {line}").split_whitespace().map(|word| word.trim_matches('\'').into()).collect()
+        };
+        let translated = translate(words(line), &ServerFlags::command());
+        assert_eq!((translated.arguments, translated.warnings.len()), (words(expected), warnings));
+    }
+
+    #[test]
+    fn flags_of_prometheus_take_effect_or_get_a_warning() {
+        check(
+            "--web.console.libraries a --web.enable-admin-api --web.page-title=b --log.level warn",
+            "--log.level warn",
+            3,
+        );
+        check("--no-web.enable-admin-api --no-storage.tsdb.wal-compression --no-agent", "", 0);
+        check("--no-web.enable-lifecycle --no-web.enable-otlp-receiver", "--web.enable-lifecycle=false", 0);
+        check("--storage.tsdb.retention 9d", "--storage.tsdb.retention.time 9d", 0);
+        check("--web.external-url= --web.config.file '' --web.route-prefix /a", "--web.route-prefix /a", 0);
+        check("--agent --storage.agent.path=a", "--storage.path=a --storage.tsdb.retention.time=1d", 1);
+        check("--no-such-flag --no-log.level", "--no-such-flag --no-log.level", 0);
+        check("tool --agent", "tool --agent", 0);
+    }
+}

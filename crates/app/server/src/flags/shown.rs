@@ -1,0 +1,136 @@
+//! Parses the command line, and keeps its flags for `/api/v1/status/flags`.
+
+use std::collections::BTreeMap;
+use std::env;
+use std::ffi::OsString;
+use std::time::Duration;
+
+use clap::{ArgMatches, Command, Parser};
+use stdx::ByteSize;
+
+use super::prometheus::{Translated, translate};
+use super::{Role, ServerFlags, span};
+
+/// Flags whose environment variable was renamed with them: the argument, its variable, and the former variable.
+const FORMER_VARIABLES: [(&str, &str, &str); 4] = [
+    ("storage_max_replay_bytes", "RINGWOOD_STORAGE_MAX_REPLAY_BYTES", "RINGWOOD_STORAGE_SNAPSHOT_BYTES"),
+    ("replication_factor", "RINGWOOD_REPLICATION_FACTOR", "RINGWOOD_REPLICATION"),
+    ("block_duration", "RINGWOOD_BLOCK_DURATION", "RINGWOOD_BLOCK_WINDOW"),
+    ("placement_copy_rate_limit", "RINGWOOD_PLACEMENT_COPY_RATE_LIMIT", "RINGWOOD_PLACEMENT_MOVE_BYTES_PER_SECOND"),
+];
+
+/// Parses a command line and the environment. `server` finds the flags of the server in the result.
+///
+/// # Errors
+/// If they are invalid, or ask for help or the version.
+pub fn read_command_line<T: Parser>(
+    arguments: impl IntoIterator<Item = OsString>,
+    server: fn(&mut T) -> &mut ServerFlags,
+) -> Result<T, clap::Error> {
+    let command = with_former_variables(T::command());
+    let Translated { arguments, warnings } = translate(arguments.into_iter().collect(), &command);
+    let matches = command.clone().try_get_matches_from(arguments)?;
+    let mut parsed = T::from_arg_matches(&matches)?;
+    let flags = server(&mut parsed);
+    (flags.shown, flags.warnings) = (shown(&command, &matches), warnings);
+    if flags.role.contains(&Role::Receiver) {
+        enable_receivers(flags);
+    }
+    Ok(parsed)
+}
+
+/// Sets the flags that the role `receiver` implies: those of the protocols that need neither state nor another port.
+fn enable_receivers(flags: &mut ServerFlags) {
+    for (name, flag) in [
+        ("web.enable-remote-write-receiver", &mut flags.web_enable_remote_write_receiver),
+        ("web.enable-otlp-receiver", &mut flags.web_enable_otlp_receiver),
+        ("web.enable-influx-receiver", &mut flags.web_enable_influx_receiver),
+    ] {
+        *flag = true;
+        flags.shown.insert(name.to_owned(), true.to_string());
+    }
+}
+
+fn with_former_variables(command: Command) -> Command {
+    FORMER_VARIABLES.into_iter().fold(command, |command, (argument, variable, former)| {
+        let is_used = env::var_os(variable).is_none() && env::var_os(former).is_some();
+        if is_used { command.mut_arg(argument, |arg| arg.env(former)) } else { command }
+    })
+}
+
+/// All server flags by name. Flags with an alias are listed under both names.
+fn shown(command: &Command, matches: &ArgMatches) -> BTreeMap<String, String> {
+    let mut shown = BTreeMap::new();
+    for argument in command.get_arguments().filter(|argument| !argument.is_hide_set()) {
+        let Some(name) = argument.get_long().filter(|name| !["help", "version"].contains(name)) else { continue };
+        let value = value_of(matches, argument.get_id().as_str());
+        for alias in argument.get_visible_aliases().unwrap_or_default() {
+            shown.insert(alias.to_owned(), value.clone());
+        }
+        shown.insert(name.to_owned(), value);
+    }
+    shown
+}
+
+/// The value, formatted like the flag's default. Of `--bucket.setting`, only the names: the values may be secrets.
+fn value_of(matches: &ArgMatches, argument: &str) -> String {
+    if let Ok(Some(value)) = matches.try_get_one::<Duration>(argument) {
+        return span(*value);
+    }
+    if let Ok(Some(value)) = matches.try_get_one::<ByteSize>(argument) {
+        return value.to_string();
+    }
+    if let Ok(Some(settings)) = matches.try_get_many::<(String, String)>(argument) {
+        return settings.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(",");
+    }
+    let values = matches.try_get_raw(argument).ok().flatten().into_iter().flatten();
+    values.map(|value| value.to_string_lossy()).collect::<Vec<_>>().join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    fn read(arguments: &[&str]) -> ServerFlags {
+        read_command_line(["ringwood"].iter().chain(arguments).map(OsString::from), |flags| flags).unwrap()
+    }
+
+    #[test]
+    fn every_flag_is_shown_with_its_value() {
+        let shown = read(&["--query.timeout=90s", "--role=ingester,querier"]).shown;
+        let expected = [
+            ("query.timeout", "1m30s"),
+            ("role", "ingester,querier"),
+            ("storage.path", "data"),
+            ("storage.tsdb.path", "data"),
+            ("storage.memory-limit", "8GB"),
+            ("durability", "fsync"),
+            ("shards", ""),
+        ];
+        for (name, value) in expected {
+            assert_eq!(shown.get(name).map(String::as_str), Some(value), "{name}");
+        }
+        let command = ServerFlags::command();
+        let flags = command.get_arguments().filter(|argument| !argument.is_hide_set());
+        for name in flags.filter_map(|argument| argument.get_long()) {
+            assert!(shown.contains_key(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn former_names_of_flags_are_accepted() {
+        let former = ["--block.window=4h", "--replication=1", "--storage.snapshot-bytes=1MiB"];
+        let server = read(&former);
+        assert_eq!((server.block_duration, server.replication_factor), (Duration::from_secs(4 * 3600), 1));
+        assert_eq!(server.shown["block.duration"], server.shown["block.window"]);
+        assert_eq!(server.storage_max_replay_bytes.bytes(), 1 << 20);
+    }
+
+    #[test]
+    fn secrets_of_a_store_are_not_shown() {
+        let shown = read(&["--bucket.setting=aws_region=x,aws_secret_access_key=hush"]).shown;
+        assert_eq!(shown["bucket.setting"], "aws_region,aws_secret_access_key");
+    }
+}

@@ -1,0 +1,162 @@
+//! A ruler's requests for the rules of all rings.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::Client;
+use cluster_status::ClusterStatus;
+use futures::future::join_all;
+use model::{RingName, TenantId};
+use peers::Peers;
+use shared_state::{Key, SharedState, Space};
+use transport::is_reserved;
+
+use super::{Offer, RingRules};
+use crate::reload::Settings;
+use crate::server::Process;
+
+/// The time between two requests to a ring.
+const INTERVAL: Duration = Duration::from_secs(5);
+/// The timeout of a status request to meta.
+const STATUS_LIMIT: Duration = Duration::from_secs(5);
+
+/// Keeps the rules of rings up to date, if this process is a ruler.
+///
+/// # Errors
+/// If the settings for requests to other processes are invalid.
+pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings>) -> Result<(), String> {
+    if settings.ruling().is_none() {
+        return Ok(());
+    }
+    let fetcher = Fetcher {
+        client: client.clone(),
+        peers: Peers::new(process.flags.http_config_file.as_deref(), process.clock.clone())?,
+        state: process.shared_state(client),
+        tenant: process.flags.scrape_tenant.clone(),
+    };
+    let (settings, clock, cpu) = (settings.clone(), process.clock.clone(), process.pools.evaluating.clone());
+    process.tasks.spawn_until_stopped("ring-rules", async move {
+        let mut rings = BTreeMap::new();
+        fetcher.client.reached(1).await;
+        loop {
+            let warnings = fetcher.update_all(&mut rings).await;
+            let rules = rings.iter().map(|(name, known)| (name.clone(), known.rules.clone()));
+            let (rules, settings) = (rules.filter(|(_, rules)| !rules.files.is_empty()).collect(), settings.clone());
+            if let Err(why) = cpu.run(move || settings.set_ring_rules(rules, warnings)).await {
+                tracing::error!(why, "can't apply the PrometheusRule objects of rings");
+            }
+            clock.sleep(INTERVAL).await;
+        }
+    });
+    Ok(())
+}
+
+/// What a ruler has of a ring.
+#[derive(Default)]
+struct Known {
+    rules: Arc<RingRules>,
+    /// The hash of the last offer that was taken.
+    hash: String,
+    /// Whether a scraper or the shared state was read.
+    is_loaded: bool,
+    needs_saving: bool,
+    /// Why the offered rules are not evaluated.
+    refusal: Option<String>,
+}
+
+struct Fetcher {
+    client: Client,
+    peers: Peers,
+    /// Has the last rules of each ring, for rulers that start while the ring can't be reached.
+    state: SharedState,
+    tenant: TenantId,
+}
+
+impl Fetcher {
+    /// Returns warnings for users.
+    async fn update_all(&self, rings: &mut BTreeMap<RingName, Known>) -> Vec<String> {
+        let state = self.client.state();
+        for (name, _) in state.scrapers.rings().filter(|(name, _)| name.is_named() && !is_reserved(name.as_str())) {
+            rings.entry(name.clone()).or_default();
+        }
+        let updates = rings.iter_mut().map(|(name, known)| async move {
+            let why = self.update(name, known).await.err().or_else(|| known.refusal.clone())?;
+            Some(format!("PrometheusRule objects of ring {name}: {why}"))
+        });
+        let warnings = join_all(updates).await.into_iter().flatten().collect();
+        rings.retain(|name, known| state.scrapers.ring(name).is_some() || known.needs_saving);
+        warnings
+    }
+
+    async fn update(&self, name: &RingName, known: &mut Known) -> Result<(), String> {
+        let key = Key { space: Space::RingRules, tenant: self.tenant.clone(), name: format!("ring-{name}") };
+        let fetched = self.fetch(name, known).await;
+        if !known.is_loaded {
+            if let Some(saved) = self.state.get(&key).await.map_err(|error| format!("read the last ones: {error}"))? {
+                let rules = serde_json::from_slice(&saved.value).map_err(|error| format!("{key}: {error}"))?;
+                known.rules = Arc::new(rules);
+            }
+            known.is_loaded = true;
+        }
+        if known.needs_saving {
+            let json = (!known.rules.files.is_empty()).then(|| known.rules.to_json().into());
+            self.state.put(&key, json).await.map_err(|error| format!("they are evaluated, but not saved: {error}"))?;
+            known.needs_saving = false;
+        }
+        fetched
+    }
+
+    async fn fetch(&self, name: &RingName, known: &mut Known) -> Result<(), String> {
+        let state = self.client.state();
+        let mut rules = match state.scrapers.ring(name) {
+            // An operator has removed the ring.
+            None => RingRules::default(),
+            Some(ring) => {
+                let addresses: Vec<&str> = ring.members.values().map(|member| member.address.as_str()).collect();
+                // The tenant of a refused ring may change while its rules do not.
+                if known.refusal.is_some() && !addresses.is_empty() && self.refusal(name).await?.is_none() {
+                    known.hash.clear();
+                }
+                let Some(rules) = self.ask(&addresses, &known.hash).await? else { return Ok(()) };
+                rules
+            }
+        };
+        known.refusal = if rules.files.is_empty() { None } else { self.refusal(name).await? };
+        known.hash = rules.hash();
+        if known.refusal.is_some() {
+            rules = RingRules::default();
+        }
+        known.needs_saving |= !known.is_loaded || *known.rules != rules;
+        (known.rules, known.is_loaded) = (Arc::new(rules), true);
+        Ok(())
+    }
+
+    /// The rules of the first scraper that has some; `None` if the known ones stay. They are removed only if no scraper follows objects.
+    async fn ask(&self, addresses: &[&str], hash: &str) -> Result<Option<RingRules>, String> {
+        let mut outcome = Ok((!addresses.is_empty()).then(RingRules::default));
+        for address in addresses {
+            match self.peers.rule_objects(address, hash).await {
+                Ok(Offer::Loaded(rules)) => return Ok(Some(rules)),
+                Ok(Offer::Unchanged) => return Ok(None),
+                Ok(Offer::Off) => {}
+                Ok(Offer::Loading) => outcome = Err(format!("the scraper at {address} has not read them yet")),
+                Err(why) => outcome = Err(format!("the scraper at {address} did not answer: {why}")),
+            }
+        }
+        outcome
+    }
+
+    /// Rules read and write the tenant of the ruler. The tenant of a ring is taken from its leases, which certificates limit.
+    async fn refusal(&self, ring: &RingName) -> Result<Option<String>, String> {
+        let status = self.client.status(STATUS_LIMIT).await.map_err(|error| format!("meta: {error}"))?;
+        let scrapers =
+            ClusterStatus::from(&status).scrapers.into_iter().filter(|scraper| scraper.ring == ring.as_str());
+        let tenants: Vec<String> = scrapers.map(|scraper| scraper.tenant).collect();
+        if tenants.is_empty() || tenants.iter().any(String::is_empty) {
+            return Err("the tenant of the ring is not known yet".to_owned());
+        }
+        let other = tenants.iter().find(|tenant| *tenant != self.tenant.as_str());
+        Ok(other.map(|_| format!("they are not evaluated, because the ring has another tenant than {}", self.tenant)))
+    }
+}

@@ -1,0 +1,57 @@
+//! Loads rule files.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use config::{Files, RealFiles};
+use rules::{Defaults, FileOptions, Group, Mistake, read_file};
+
+/// The groups of all files that the patterns name.
+///
+/// # Errors
+/// All mistakes in them, a line each.
+pub fn load<'a>(patterns: impl Iterator<Item = &'a str>, defaults: &Defaults) -> Result<Vec<Group>, String> {
+    let (mut groups, mut mistakes) = (Vec::new(), Vec::new());
+    for path in matching(patterns)? {
+        let name = path.to_string_lossy();
+        match text_of(&path).and_then(|text| parse(&name, &text, defaults)) {
+            Ok(found) => groups.extend(found),
+            Err(found) => mistakes.extend(found),
+        }
+    }
+    if mistakes.is_empty() { Ok(groups) } else { Err(mistakes.join("\n")) }
+}
+
+/// The groups in the text of a rule file.
+///
+/// # Errors
+/// All mistakes in it, each with the file's name.
+pub(crate) fn parse(name: &str, text: &str, defaults: &Defaults) -> Result<Vec<Group>, Vec<String>> {
+    let options = FileOptions { names: defaults.names, syntax: defaults.syntax, ..FileOptions::default() };
+    let with_name = |mistake: Mistake| format!("{name}: {mistake}");
+    let file = read_file(text, &options).map_err(|mistakes| mistakes.into_iter().map(with_name).collect::<Vec<_>>())?;
+    let groups = file.groups.iter().map(|group| Group::new(name, group, defaults));
+    groups.collect::<Result<_, _>>().map_err(|mistake| vec![with_name(mistake)])
+}
+
+/// The text of a rule file, whatever its encoding.
+fn text_of(path: &Path) -> Result<String, Vec<String>> {
+    let fail = |what: String| vec![format!("{}: {what}", path.display())];
+    let bytes = RealFiles.read(path).map_err(|error| fail(error.to_string()))?;
+    let text = yaml::decode(&bytes).map_err(|error| fail(yaml::Mistakes::from(error).to_string()))?;
+    Ok(text.into_owned())
+}
+
+/// The files that patterns name, each once.
+///
+/// # Errors
+/// If a folder can't be listed.
+fn matching<'a>(patterns: impl Iterator<Item = &'a str>) -> Result<Vec<PathBuf>, String> {
+    let (mut paths, mut seen) = (Vec::new(), BTreeSet::new());
+    for pattern in patterns {
+        let found = RealFiles.matching(Path::new(pattern));
+        let found = found.map_err(|error| format!("error retrieving rule files for {pattern}: {error}"))?;
+        paths.extend(found.into_iter().filter(|path| seen.insert(path.clone())));
+    }
+    Ok(paths)
+}

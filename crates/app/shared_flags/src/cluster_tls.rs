@@ -1,0 +1,66 @@
+//! The flags `--cluster.tls*`.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::Args;
+use stdx::Clock;
+use transport::{ClusterTls, Net, TcpNet, TlsFiles, TlsNet};
+
+/// TLS between the processes of a cluster.
+#[derive(Clone, Debug, Default, Args)]
+pub struct ClusterTlsFlags {
+    /// Certificate of this process for connections to other processes of the cluster, as PEM. `ringwood tool certificate` makes
+    /// one. It is read again when it changes.
+    #[arg(
+        long = "cluster.tls-cert",
+        env = "RINGWOOD_CLUSTER_TLS_CERT",
+        requires = "cluster_tls_key",
+        requires = "cluster_tls_ca"
+    )]
+    cluster_tls_cert: Option<PathBuf>,
+    /// Key of that certificate.
+    #[arg(long = "cluster.tls-key", env = "RINGWOOD_CLUSTER_TLS_KEY", requires = "cluster_tls_cert")]
+    cluster_tls_key: Option<PathBuf>,
+    /// Certificate of the authority that has signed the certificates of all processes.
+    #[arg(long = "cluster.tls-ca", env = "RINGWOOD_CLUSTER_TLS_CA", requires = "cluster_tls_cert")]
+    cluster_tls_ca: Option<PathBuf>,
+    /// Whether connections in plain text are refused, or accepted from processes without a certificate.
+    #[arg(long = "cluster.tls", env = "RINGWOOD_CLUSTER_TLS", value_enum, default_value_t)]
+    cluster_tls: PlainText,
+}
+
+/// Whether plain text is accepted between processes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+enum PlainText {
+    /// Plain text is accepted from processes without a certificate.
+    #[default]
+    Optional,
+    /// All processes need a certificate.
+    Required,
+}
+
+impl ClusterTlsFlags {
+    /// The network for connections to other processes: TCP, with TLS if there is a certificate.
+    ///
+    /// # Errors
+    /// If the certificate can't be used.
+    pub fn net(&self, clock: &Clock) -> Result<Arc<dyn Net>, String> {
+        let is_required = self.cluster_tls == PlainText::Required;
+        match (&self.cluster_tls_cert, &self.cluster_tls_key, &self.cluster_tls_ca) {
+            (Some(certificate), Some(key), Some(authority)) => {
+                let (certificate, key, authority) = (certificate.clone(), key.clone(), authority.clone());
+                let tls = ClusterTls::load(TlsFiles { certificate, key, authority }, is_required);
+                let tls = tls.map_err(|error| format!("--cluster.tls-cert: {error}"))?;
+                Ok(Arc::new(TlsNet::new(Arc::new(TcpNet), tls, clock.clone())))
+            }
+            _ if is_required => Err("--cluster.tls=required needs --cluster.tls-cert, -key and -ca".to_owned()),
+            _ => Ok(Arc::new(TcpNet)),
+        }
+    }
+
+    /// Whether there is a certificate.
+    pub fn is_on(&self) -> bool {
+        self.cluster_tls_cert.is_some()
+    }
+}

@@ -1,0 +1,216 @@
+//! `ringwood tool backfill-rules`.
+
+mod blocks;
+mod past_rule;
+mod results;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use api::{parse_time, rfc3339};
+use block::BlockOrigin;
+use clap::Args;
+use cluster_state::CatalogMend;
+use ctl::{BucketPlace, Cluster, Place, entry_of, open, repair_catalog};
+use model::{Labels, NameScheme, TenantId, Timestamp};
+use promql::ParseOptions;
+use querier::NO_SHARD;
+use rules::{Defaults, Group};
+use stdx::Clock;
+
+use self::blocks::PastShard;
+use self::past_rule::{PastRule, recording_rules, stages};
+use crate::client::Client;
+
+/// The time range of a block, in ms.
+const BLOCK_MS: i64 = 24 * 60 * 60 * 1000;
+/// How long to wait until queries see the new blocks, which later rules may need.
+const READABLE_LIMIT: Duration = Duration::from_secs(30);
+/// The pause between two checks for that.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The URL of the server, unless there is a flag.
+const DEFAULT_URL: &str = "http://localhost:9090";
+
+/// The arguments of `ringwood tool backfill-rules`.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Options {
+    /// The rule files.
+    #[arg(required = true)]
+    files: Vec<PathBuf>,
+    /// Time of the first evaluation (RFC3339 or Unix timestamp).
+    #[arg(long)]
+    start: String,
+    /// Time of the last evaluation (RFC3339 or Unix timestamp). Default: now.
+    #[arg(long)]
+    end: Option<String>,
+    /// Interval of groups without one of their own.
+    #[arg(long, default_value = "60s", value_parser = shared_flags::duration)]
+    eval_interval: Duration,
+    /// Tenant whose series are read and written.
+    #[arg(long, default_value = TenantId::DEFAULT, value_parser = shared_flags::tenant)]
+    tenant: TenantId,
+    /// Extra header of queries. Can be specified multiple times.
+    #[arg(long = "header", value_name = "NAME=VALUE", value_parser = shared_flags::setting)]
+    headers: Vec<(String, String)>,
+    /// Not supported: blocks are written to --bucket.url.
+    #[arg(long, hide = true)]
+    output_dir: Option<PathBuf>,
+    #[command(flatten)]
+    place: Place,
+    #[command(flatten)]
+    bucket: BucketPlace,
+}
+
+/// What was written.
+#[derive(Default)]
+struct Written {
+    blocks: usize,
+    samples: u64,
+}
+
+/// Evaluates the rules, and adds blocks with their results to the cluster.
+///
+/// # Errors
+/// If an argument or a rule file is invalid, a rule can't be evaluated, or the cluster or its bucket can't be reached.
+pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
+    if options.output_dir.is_some() {
+        return Err("--output-dir is not supported: the blocks are written to the bucket of the cluster, which \
+                    --bucket.url names"
+            .to_owned());
+    }
+    let clock = Clock::system();
+    let (start_ms, end_ms) = range(options, clock.wall_ms())?;
+    let groups = options.groups()?;
+    let rules = recording_rules(&groups);
+    let skipped = groups.iter().map(|group| group.rules.len()).sum::<usize>() - rules.len();
+    if rules.is_empty() {
+        return Err("the files have no recording rules".to_owned());
+    }
+    let url = options.place.url.as_deref().unwrap_or(DEFAULT_URL);
+    let mut headers = options.headers.clone();
+    headers.push(("X-Scope-OrgID".to_owned(), options.tenant.as_str().to_owned()));
+    let destination = Destination {
+        client: Client::new(url, &headers, options.place.http_config.as_deref())?,
+        bucket: open(&options.bucket.url, &options.bucket.settings)?,
+        bucket_url: options.bucket.url.clone(),
+        cluster: Cluster::with_catalog(&options.place).await?,
+        tenant: options.tenant.clone(),
+        clock,
+    };
+    let mut written = Written::default();
+    for stage in stages(rules) {
+        destination.backfill(stage, (start_ms, end_ms), &mut written).await?;
+    }
+    let Written { blocks, samples } = written;
+    println!("{samples} samples in {blocks} blocks; {skipped} alerting rules were skipped");
+    Ok(ExitCode::SUCCESS)
+}
+
+fn range(options: &Options, now_ms: i64) -> Result<(i64, i64), String> {
+    let parse = |name: &str, text: &str| parse_time(text).map_err(|error| format!("--{name}: {error}"));
+    let start = parse("start", &options.start)?;
+    let end = options.end.as_deref().map_or(Ok(Timestamp(now_ms)), |text| parse("end", text))?;
+    if end < start {
+        return Err(format!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start)));
+    }
+    if end.as_ms() > now_ms {
+        return Err(format!("--end: {} is in the future", rfc3339(end)));
+    }
+    Ok((start.as_ms(), end.as_ms()))
+}
+
+impl Options {
+    fn groups(&self) -> Result<Vec<Group>, String> {
+        if self.eval_interval.is_zero() {
+            return Err("--eval-interval must be longer than zero".to_owned());
+        }
+        // The server decides which syntax it evaluates.
+        let defaults = Defaults {
+            interval: self.eval_interval,
+            query_offset: Duration::ZERO,
+            syntax: ParseOptions::ALL,
+            names: NameScheme::Utf8,
+        };
+        for file in &self.files {
+            std::fs::metadata(file).map_err(|error| format!("{}: {error}", file.display()))?;
+        }
+        let files: Vec<String> = self.files.iter().map(|file| file.to_string_lossy().into_owned()).collect();
+        server::load_rule_files(files.iter().map(String::as_str), &defaults)
+    }
+}
+
+/// The cluster that has the series, and gets the results.
+struct Destination {
+    client: Client,
+    bucket: bucket::Bucket,
+    bucket_url: String,
+    cluster: Cluster,
+    tenant: TenantId,
+    clock: Clock,
+}
+
+impl Destination {
+    /// Evaluates rules that do not need each other's results, and waits until theirs can be read.
+    async fn backfill(
+        &self,
+        mut rules: Vec<PastRule<'_>>,
+        (start_ms, end_ms): (i64, i64),
+        written: &mut Written,
+    ) -> Result<(), String> {
+        let mut newest = None;
+        let mut from_ms = start_ms;
+        while from_ms <= end_ms {
+            let until_ms = ((from_ms.div_euclid(BLOCK_MS) + 1) * BLOCK_MS).min(end_ms + 1);
+            let shard = PastShard::new(self.tenant.clone());
+            for rule in &mut rules {
+                newest = rule.evaluate(&self.client, (from_ms, until_ms), &shard).await?.or(newest);
+            }
+            if let Some(contents) = shard.finish(until_ms)? {
+                self.add_block(&contents, written).await?;
+            }
+            from_ms = until_ms;
+        }
+        match newest {
+            Some((series, time_ms)) => self.wait_until_readable(&series, time_ms).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn add_block(&self, contents: &head::CutContents, written: &mut Written) -> Result<(), String> {
+        let built = ingester::build_block(contents);
+        let (parts, summary) = built.map_err(|error| format!("build a block: {error}"))?;
+        let cluster_id = self.cluster.state().await?.cluster_id;
+        // A number of its own for each block. The id of a block derives from it.
+        let cut = self.clock.wall_ms().unsigned_abs() * 1000 + written.blocks as u64 % 1000;
+        let origin = BlockOrigin { cluster_id, tenant: self.tenant.clone(), shard: NO_SHARD, cut };
+        let id = origin.block_id(contents.end_ms);
+        let uploaded = bucket::upload_block(&self.bucket, id, &origin, summary, &parts).await;
+        let uploaded = uploaded.map_err(|error| format!("write a block: {}", stdx::error_chain(&error)))?;
+        let entry = entry_of(&uploaded);
+        repair_catalog(&self.cluster, CatalogMend { blocks: vec![entry], ..CatalogMend::default() }).await?;
+        let (from, samples) = (rfc3339(summary.range.start()), summary.sample_count);
+        println!("{from}: {samples} samples of {} series in {}", summary.series_count, uploaded.key);
+        written.blocks += 1;
+        written.samples += samples;
+        Ok(())
+    }
+
+    async fn wait_until_readable(&self, series: &Labels, time_ms: i64) -> Result<(), String> {
+        let until = self.clock.now() + READABLE_LIMIT;
+        loop {
+            if !results::instant(&self.client, &series.to_string(), time_ms).await?.is_empty() {
+                return Ok(());
+            }
+            if self.clock.now() >= until {
+                return Err(format!(
+                    "the server does not return {series} at {}, which was written: does it belong to the cluster and \
+                     read {}?",
+                    rfc3339(Timestamp(time_ms)),
+                    self.bucket_url
+                ));
+            }
+            self.clock.sleep(POLL_INTERVAL).await;
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! A recording rule in the past.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use api::rfc3339;
+use model::{Labels, RingName, STALE_NAN, Timestamp, Value};
+use rules::{Alerts, At, Context, Group, Rule};
+use scraper::{ComputedSeries, ComputedTick, Sink};
+
+use super::blocks::PastShard;
+use super::results::Results;
+use crate::client::Client;
+
+/// The maximum number of steps of a query. Servers refuse more than 11,000.
+const STEPS: i64 = 1000;
+
+/// A recording rule, evaluated in order of time.
+pub(super) struct PastRule<'a> {
+    group: &'a Group,
+    rule: &'a Rule,
+    /// The series of the last result, which end if the next one lacks them.
+    series: BTreeSet<Labels>,
+}
+
+/// The recording rules of groups, in order.
+pub(super) fn recording_rules(groups: &[Group]) -> Vec<PastRule<'_>> {
+    let rules = groups.iter().flat_map(|group| group.rules.iter().map(move |rule| (group, rule)));
+    let recording = rules.filter(|(_, rule)| rule.alerting().is_none());
+    recording.map(|(group, rule)| PastRule { group, rule, series: BTreeSet::new() }).collect()
+}
+
+/// Splits rules into consecutive runs. No rule of a run needs the results of another one in it.
+pub(super) fn stages(rules: Vec<PastRule<'_>>) -> Vec<Vec<PastRule<'_>>> {
+    let Some(first) = rules.first() else { return Vec::new() };
+    let all = Group { rules: rules.iter().map(|rule| rule.rule.clone()).collect(), ..first.group.clone() };
+    let mut rules = rules.into_iter();
+    all.stages().into_iter().map(|stage| rules.by_ref().take(stage.len()).collect()).collect()
+}
+
+impl PastRule<'_> {
+    /// Evaluates the rule from `start_ms` on and before `end_ms`, at the times at which a ruler does. Returns one of the newest samples:
+    /// its series and its time.
+    pub(super) async fn evaluate(
+        &mut self,
+        client: &Client,
+        (start_ms, end_ms): (i64, i64),
+        shard: &Arc<PastShard>,
+    ) -> Result<Option<(Labels, i64)>, String> {
+        let ms = |duration: std::time::Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
+        let (interval_ms, phase_ms) = (ms(self.group.interval).max(1), ms(self.group.phase()));
+        let mut tick_ms = start_ms + (phase_ms - start_ms).rem_euclid(interval_ms);
+        let mut target = ComputedSeries::new(RingName::default(), shard.tenant().clone(), shard.next_target());
+        let mut newest = None;
+        while tick_ms < end_ms {
+            let last_ms = (tick_ms + (STEPS - 1) * interval_ms).min(end_ms - 1);
+            let offset_ms = ms(self.group.query_offset);
+            let times = (tick_ms - offset_ms, last_ms - offset_ms);
+            let results = Results::load(client, &self.rule.query, times, interval_ms).await;
+            let results = results.map_err(|error| self.failed(tick_ms, &error))?;
+            while tick_ms <= last_ms {
+                let at = At { tick_ms, time_ms: tick_ms - offset_ms };
+                newest = self.store(at, interval_ms, &results, (&mut target, shard)).await?.or(newest);
+                tick_ms += interval_ms;
+            }
+        }
+        Ok(newest)
+    }
+
+    /// Stores the result for one time.
+    async fn store(
+        &mut self,
+        at: At,
+        interval_ms: i64,
+        results: &Results,
+        (target, shard): (&mut ComputedSeries, &Arc<PastShard>),
+    ) -> Result<Option<(Labels, i64)>, String> {
+        let evaluated =
+            self.rule.evaluate(at, self.group.limit, &mut Alerts::default(), &Context::default(), results).await;
+        let mut series = evaluated.map_err(|error| self.failed(at.tick_ms, &error.to_string()))?;
+        let newest = series.first().map(|(labels, _)| (labels.clone(), at.time_ms));
+        let present = series.iter().map(|(labels, _)| labels.clone()).collect();
+        let before = std::mem::replace(&mut self.series, present);
+        let ended = before.into_iter().filter(|labels| !self.series.contains(labels));
+        series.extend(ended.map(|labels| (labels, Value::Float(STALE_NAN))));
+        if series.is_empty() {
+            return Ok(None);
+        }
+        let tick = ComputedTick { tick_ms: at.tick_ms, timestamp_ms: at.time_ms, interval_ms, owner_epoch: 0 };
+        let sink: Arc<dyn Sink> = shard.clone();
+        let stored = target.store(&sink, tick, series).await;
+        stored.map_err(|error| self.failed(at.tick_ms, &error.to_string()))?;
+        Ok(newest)
+    }
+
+    fn failed(&self, tick_ms: i64, error: &str) -> String {
+        let (file, group, rule) = (&self.group.file, &self.group.name, &self.rule.name);
+        format!("{file}: group {group:?}, rule {rule:?}, at {}: {error}", rfc3339(Timestamp(tick_ms)))
+    }
+}

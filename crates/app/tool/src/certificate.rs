@@ -1,0 +1,108 @@
+//! `ringwood tool certificate`.
+
+use std::fs::OpenOptions;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::{Duration, SystemTime};
+
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
+    SanType,
+};
+use stdx::Clock;
+use transport::{Certified, RULERS, Role};
+
+use crate::flags::Certificate;
+
+/// How long an authority is valid.
+const AUTHORITY_DAYS: u32 = 3650;
+
+/// Makes a certificate, and the authority if there is none.
+pub(crate) fn run(options: &Certificate) -> Result<ExitCode, String> {
+    let (authority, authority_key) = (options.authority.join("ca.pem"), options.authority.join("ca-key.pem"));
+    let exists = authority.try_exists().map_err(|error| format!("look for {}: {error}", authority.display()))?;
+    if !exists {
+        std::fs::create_dir_all(&options.authority)
+            .map_err(|error| format!("create {}: {error}", options.authority.display()))?;
+        let made = self::authority()?;
+        write(&authority_key, &made.key, true)?;
+        write(&authority, &made.certificate, false)?;
+        println!("made the authority {}; keep {} secret", authority.display(), authority_key.display());
+    }
+    let read = |file: &Path| std::fs::read_to_string(file).map_err(|error| format!("read {}: {error}", file.display()));
+    let issuer = Pair { certificate: read(&authority)?, key: read(&authority_key)? };
+    let tenants: Vec<String> = options.tenants.iter().map(|tenant| tenant.as_str().to_owned()).collect();
+    let mut uris: Vec<String> =
+        options.roles.iter().map(|role| Certified::uri(*role, options.ring.as_str(), &tenants)).collect();
+    // A ruler stores its results as the member of a ring.
+    uris.extend(options.ruler.then(|| Certified::uri(Role::Scraper, RULERS, &tenants)));
+    let names: Vec<String> = options.roles.iter().map(ToString::to_string).collect();
+    let made = issue(&issuer, &names.join(" and "), &uris, options.days)
+        .map_err(|error| format!("{}: {error}", authority.display()))?;
+    let path = options.out.clone().unwrap_or_else(|| options.authority.join(&names[0]));
+    let (certificate_file, key_file) = (with_ending(&path, ".pem"), with_ending(&path, "-key.pem"));
+    write(&key_file, &made.key, true)?;
+    write(&certificate_file, &made.certificate, false)?;
+    println!("made {} and {}", certificate_file.display(), key_file.display());
+    Ok(ExitCode::SUCCESS)
+}
+
+/// A certificate and its key, as PEM.
+pub(crate) struct Pair {
+    pub(crate) certificate: String,
+    pub(crate) key: String,
+}
+
+/// Makes the certificate of an authority.
+pub(crate) fn authority() -> Result<Pair, String> {
+    let mut params = params_of("Ringwood cluster authority", AUTHORITY_DAYS);
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    let key = KeyPair::generate().map_err(failed)?;
+    let certificate = params.self_signed(&key).map_err(failed)?;
+    Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
+}
+
+/// Makes a certificate for a process, which may do what the URIs say.
+pub(crate) fn issue(authority: &Pair, name: &str, uris: &[String], days: u32) -> Result<Pair, String> {
+    let key = KeyPair::from_pem(&authority.key).map_err(failed)?;
+    let issuer = Issuer::from_ca_cert_pem(&authority.certificate, key).map_err(failed)?;
+    let mut params = params_of(name, days);
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    for uri in uris {
+        params.subject_alt_names.push(SanType::URI(uri.as_str().try_into().map_err(failed)?));
+    }
+    let key = KeyPair::generate().map_err(failed)?;
+    let certificate = params.signed_by(&key, &issuer).map_err(failed)?;
+    Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
+}
+
+fn params_of(name: &str, days: u32) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, name);
+    // Clocks may differ.
+    let now = SystemTime::UNIX_EPOCH + Duration::from_millis(Clock::system().wall_ms().unsigned_abs());
+    params.not_before = (now - Duration::from_secs(3600)).into();
+    params.not_after = (now + Duration::from_secs(u64::from(days) * 24 * 3600)).into();
+    params
+}
+
+fn with_ending(path: &Path, ending: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(ending);
+    name.into()
+}
+
+/// Writes a new file, which only its owner can read if it is secret.
+fn write(path: &Path, text: &str, is_secret: bool) -> Result<(), String> {
+    let mut options = OpenOptions::new();
+    options.write(true).create(true).truncate(true).mode(if is_secret { 0o600 } else { 0o644 });
+    let written = options.open(path).and_then(|mut file| file.write_all(text.as_bytes()));
+    written.map_err(|error| format!("write {}: {error}", path.display()))
+}
+
+fn failed(error: impl std::fmt::Display) -> String {
+    format!("make the certificate: {error}")
+}

@@ -1,0 +1,143 @@
+//! `ringwood tool check-cluster`.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use bucket::Usability;
+use clap::Args;
+use ctl::BucketSettings;
+use serde_json::Value;
+use shared_flags::duration;
+use stdx::{Clock, Rng};
+
+use crate::client::Client;
+
+/// The pause before failed checks are repeated.
+const RETRY_PAUSE: Duration = Duration::from_secs(3);
+
+/// The arguments.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    /// HTTP URL of a process with the role querier.
+    #[arg(long, env = "RINGWOOD_SERVER", default_value = "http://localhost:9090")]
+    server: String,
+    /// HTTP client configuration file, as `promtool` takes it: credentials and TLS settings.
+    #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE")]
+    http_config: Option<PathBuf>,
+    /// Name of a scrape configuration that must have a target that is up. Can be specified multiple times.
+    #[arg(long = "job")]
+    jobs: Vec<String>,
+    /// How long to wait for the first scrapes.
+    #[arg(long, default_value = "90s", value_parser = duration)]
+    wait: Duration,
+    /// Object storage in which an object is written, read and deleted.
+    #[arg(long = "bucket.url", env = "RINGWOOD_BUCKET_URL")]
+    bucket_url: Option<String>,
+    #[command(flatten)]
+    settings: BucketSettings,
+}
+
+/// What a check has found, whether it has passed or failed.
+type Finding = Result<String, String>;
+
+/// Prints a line for each check.
+pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
+    let (client, clock) = (Client::new(&options.server, &[], options.http_config.as_deref())?, Clock::system());
+    let deadline = clock.now() + options.wait;
+    let mut findings = loop {
+        let mut findings = check_targets(&client, &options.jobs).await.unwrap_or_else(|why| vec![Err(why)]);
+        findings.push(check_query(&client).await);
+        findings.push(client.get("/api/v1/status/cluster").await.and_then(|status| check_owners(&status["data"])));
+        if findings.iter().all(Result::is_ok) || clock.now() >= deadline {
+            break findings;
+        }
+        clock.sleep(RETRY_PAUSE).await;
+    };
+    if let Some(url) = &options.bucket_url {
+        let probe = ctl::open(url, &options.settings)?.probe(&Rng::from_entropy().u64().to_string()).await;
+        let text = format!("bucket {url}: {}", probe.message);
+        findings.push(if probe.usability == Usability::Good { Ok(text) } else { Err(text) });
+    }
+    for finding in &findings {
+        match finding {
+            Ok(text) => println!("ok      {text}"),
+            Err(text) => println!("FAILED  {text}"),
+        }
+    }
+    Ok(if findings.iter().all(Result::is_ok) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+async fn check_targets(client: &Client, jobs: &[String]) -> Result<Vec<Finding>, String> {
+    let answer = client.get("/api/v1/targets?state=active").await?;
+    let targets = answer["data"]["activeTargets"].as_array().ok_or_else(|| format!("targets: {answer}"))?;
+    Ok(jobs.iter().map(|job| check_job(job, targets)).collect())
+}
+
+fn check_job(job: &str, targets: &[Value]) -> Finding {
+    let own: Vec<_> = targets.iter().filter(|target| target["scrapePool"] == job).collect();
+    if own.is_empty() {
+        return Err(format!("job {job}: no targets"));
+    }
+    let up = own.iter().filter(|target| target["health"] == "up").count();
+    let mut text = format!("job {job}: {up} of {} targets are up", own.len());
+    // Only the scraper that owns the target may lack the credentials.
+    let is_denied = |error: &str| ["status 401", "status 403"].iter().any(|status| error.contains(status));
+    let denied = own.iter().find(|target| target["lastError"].as_str().is_some_and(is_denied));
+    if let Some(down) = denied.or_else(|| own.iter().find(|target| target["health"] == "down")) {
+        text += &format!("; {} fails with {}", down["scrapeUrl"], down["lastError"]);
+    }
+    if up > 0 && denied.is_none() { Ok(text) } else { Err(text) }
+}
+
+/// The scrapers of each ring must own as many targets together as each of them has discovered.
+fn check_owners(status: &Value) -> Finding {
+    if status["isStale"] == true {
+        return Err("meta has no leader: see `ringwood ctl status`".to_owned());
+    }
+    let scrapers = status["scrapers"].as_array().ok_or("the status of the cluster has no scrapers")?;
+    for scraper in scrapers {
+        let of_ring = scrapers.iter().filter(|other| other["ring"] == scraper["ring"]);
+        let owned: u64 = of_ring.filter_map(|other| other["targets"].as_u64()).sum();
+        let (name, discovered) = (&scraper["name"], &scraper["discovered"]);
+        if *discovered != owned {
+            return Err(format!("scraper {name} has discovered {discovered} targets, but its ring scrapes {owned}"));
+        }
+    }
+    Ok("each target has one scraper".to_owned())
+}
+
+async fn check_query(client: &Client) -> Finding {
+    let answer = client.get_with("/api/v1/query", &[("query", "count(up)")]).await?;
+    match answer["data"]["result"][0]["value"][1].as_str() {
+        Some(count) => Ok(format!("a query finds samples of {count} targets")),
+        None => Err(format!("the query count(up) finds no samples: {answer}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_target_needs_one_owner_with_its_credentials() {
+        let status =
+            |owned: [u32; 2]| json!({"scrapers": owned.map(|count| json!({"targets": count, "discovered": 5}))});
+        assert_eq!([[2, 3], [3, 3], [2, 2]].map(|owned| check_owners(&status(owned)).is_ok()), [true, false, false]);
+        let denied = json!({"scrapePool": "a", "lastError": "server returned HTTP status 401 Unauthorized"});
+        assert!(check_job("a", &[json!({"scrapePool": "a", "health": "up"}), denied]).is_err());
+    }
+
+    #[test]
+    fn a_job_needs_a_target_that_is_up() {
+        let targets = [
+            json!({"scrapePool": "a", "health": "up"}),
+            json!({"scrapePool": "b", "health": "down", "scrapeUrl": "http://b", "lastError": "401"}),
+        ];
+        assert_eq!(check_job("a", &targets).unwrap(), "job a: 1 of 1 targets are up");
+        assert!(check_job("b", &targets).unwrap_err().ends_with(r#""http://b" fails with "401""#));
+        assert_eq!(check_job("c", &targets).unwrap_err(), "job c: no targets");
+    }
+}

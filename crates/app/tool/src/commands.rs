@@ -1,0 +1,72 @@
+//! Runs a command.
+
+use std::process::ExitCode;
+
+use clap::Subcommand;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::flags::{Tool, ToolCommand};
+use crate::{
+    backfill_rules, certificate, check_cluster, check_rules, kubernetes_certificates, kubernetes_upgrade, promqltest,
+    query, test_rules, web_config,
+};
+
+/// All commands of `ringwood tool`. Those listed here have their flags beside their code.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Check if rule files are valid, as `promtool check rules`.
+    CheckRules(check_rules::Options),
+    /// Evaluate recording rules over the past, and store the results in the cluster, as blocks in its bucket.
+    ///
+    /// Takes the flags of `promtool tsdb create-blocks-from rules`, except that blocks go to --bucket.url. Alerting rules are skipped.
+    /// Queries are sent to --url, which must be a process with the role querier. With --cluster.tls-cert, the certificate needs the
+    /// role operator.
+    BackfillRules(backfill_rules::Options),
+    /// Run unit tests for rules, as `promtool test rules`.
+    TestRules(test_rules::Options),
+    /// Check that jobs have targets, that queries find samples, and that the bucket works. `helm test` runs this.
+    CheckCluster(check_cluster::Options),
+    /// Prepare a release of the Helm chart for new values: enlarge its volumes, and copy its blocks to a new bucket. Runs in a pod.
+    KubernetesUpgrade(kubernetes_upgrade::Options),
+    #[command(flatten)]
+    Other(ToolCommand),
+}
+
+/// Runs a tool.
+pub fn run(tool: Tool) -> Result<ExitCode, String> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+    let runtime = runtime.map_err(|error| format!("start the runtime: {error}"))?;
+    let command = match tool.command {
+        Command::CheckRules(options) => return check_rules::run(&options),
+        Command::BackfillRules(options) => return runtime.block_on(backfill_rules::run(&options)),
+        Command::TestRules(options) => return runtime.block_on(test_rules::run(&options)),
+        Command::CheckCluster(options) => return runtime.block_on(until_terminated(check_cluster::run(&options))),
+        Command::KubernetesUpgrade(options) => {
+            return runtime.block_on(until_terminated(kubernetes_upgrade::run(&options)));
+        }
+        Command::Other(command) => command,
+    };
+    match command {
+        ToolCommand::Promqltest(options) => runtime.block_on(promqltest::run(&options)),
+        ToolCommand::Certificate(options) => certificate::run(&options),
+        ToolCommand::KubernetesCertificates(options) => {
+            runtime.block_on(until_terminated(kubernetes_certificates::run(&options)))
+        }
+        ToolCommand::WebConfig { file } => web_config::run(file.as_deref()),
+        ToolCommand::FormatQuery { expression } => {
+            let parsed = promql::parse(&expression, &promql::ParseOptions::ALL).map_err(|error| error.to_string())?;
+            println!("{}", promql::prettify(&parsed));
+            Ok(ExitCode::SUCCESS)
+        }
+        question => runtime.block_on(query::run(question)),
+    }
+}
+
+/// Runs a tool that is process 1 of a container. Linux discards the signals for which that process has no handler.
+async fn until_terminated(tool: impl Future<Output = Result<ExitCode, String>>) -> Result<ExitCode, String> {
+    let mut terminate = signal(SignalKind::terminate()).map_err(|error| format!("wait for signals: {error}"))?;
+    tokio::select! {
+        outcome = tool => outcome,
+        _ = terminate.recv() => Err("stopped by SIGTERM".to_owned()),
+    }
+}

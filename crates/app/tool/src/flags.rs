@@ -1,0 +1,179 @@
+//! The flags and commands of `ringwood tool`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Parser, Subcommand};
+use ctl::Output;
+use shared_flags::{name_in_namespace, ring, scrape_ring, setting, tenant};
+
+/// The arguments of `ringwood tool`.
+#[derive(Debug, Parser)]
+pub struct Tool {
+    #[command(subcommand)]
+    pub(crate) command: crate::commands::Command,
+}
+
+/// The commands of `ringwood tool`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ToolCommand {
+    /// Run PromQL test scripts, and report which commands failed.
+    Promqltest(Promqltest),
+    /// Hash a password for the basic_auth_users of a web configuration file, or check such a file.
+    WebConfig {
+        /// Web configuration file to check. Without it, a password is read from stdin.
+        file: Option<PathBuf>,
+    },
+    /// Make a certificate for a process of the cluster, for --cluster.tls-cert, -key and -ca. The authority is made first, if it does
+    /// not exist.
+    Certificate(Certificate),
+    /// Make certificates for the processes of a cluster in Kubernetes, and renew them. Runs in a pod until it is stopped.
+    KubernetesCertificates(KubernetesCertificates),
+    /// Format a PromQL expression.
+    FormatQuery {
+        /// PromQL expression.
+        expression: String,
+    },
+    /// Run an instant query.
+    Query {
+        /// PromQL expression.
+        expression: String,
+        /// Query evaluation time (RFC3339 or Unix timestamp). Default: now.
+        #[arg(long)]
+        time: Option<String>,
+        #[command(flatten)]
+        server: Server,
+    },
+    /// Run a range query.
+    QueryRange {
+        /// PromQL expression.
+        expression: String,
+        #[command(flatten)]
+        span: Span,
+        /// Query step size, such as 15s. Default: about 250 steps.
+        #[arg(long)]
+        step: Option<String>,
+        #[command(flatten)]
+        server: Server,
+    },
+    /// Run a series query.
+    Series {
+        /// Series selector, such as up or '{job="api"}'. Can be specified multiple times.
+        #[arg(value_name = "SELECTOR")]
+        selectors: Vec<String>,
+        /// Series selector, as with promtool. Can be specified multiple times.
+        #[arg(long = "match", value_name = "SELECTOR")]
+        matches: Vec<String>,
+        #[command(flatten)]
+        span: Span,
+        #[command(flatten)]
+        server: Server,
+    },
+    /// List the label names, or the values of one label.
+    Labels {
+        /// Label whose values are listed.
+        name: Option<String>,
+        /// Series selector. Can be specified multiple times.
+        #[arg(long = "match", value_name = "SELECTOR")]
+        matches: Vec<String>,
+        #[command(flatten)]
+        span: Span,
+        #[command(flatten)]
+        server: Server,
+    },
+}
+
+/// The arguments of `ringwood tool certificate`.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Certificate {
+    /// Roles of the process: ingester, querier, scraper, receiver, gateway or operator (for `ringwood ctl`).
+    #[arg(required = true, value_parser = clap::value_parser!(transport::Role))]
+    pub(crate) roles: Vec<transport::Role>,
+    /// Ring of a scraper.
+    #[arg(long, default_value = "", hide_default_value = true, value_parser = ring)]
+    pub(crate) ring: model::RingName,
+    /// Tenant that a scraper or receiver may write for. Can be specified multiple times. Default: all.
+    #[arg(long = "tenant", value_parser = tenant)]
+    pub(crate) tenants: Vec<model::TenantId>,
+    /// Whether the process evaluates rules.
+    #[arg(long)]
+    pub(crate) ruler: bool,
+    /// Directory of the authority: ca.pem, which all processes need, and ca-key.pem, which must stay secret.
+    #[arg(long, default_value = "tls")]
+    pub(crate) authority: PathBuf,
+    /// Path of the new files without their ending: .pem and -key.pem. Default: the first role, in the directory of the authority.
+    #[arg(long)]
+    pub(crate) out: Option<PathBuf>,
+    /// Days until the certificate expires.
+    #[arg(long, default_value_t = 365)]
+    pub(crate) days: u32,
+}
+
+/// The arguments of `ringwood tool kubernetes-certificates`.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct KubernetesCertificates {
+    /// Roles of the processes: each gets a certificate of its own.
+    #[arg(required = true, value_parser = clap::value_parser!(transport::Role))]
+    pub(crate) roles: Vec<transport::Role>,
+    /// Ring of the scrapers.
+    #[arg(long, default_value = "", hide_default_value = true, value_parser = ring)]
+    pub(crate) ring: model::RingName,
+    /// Ring of scrapers in another cluster, whose certificate is kept in the Secret PREFIX-tls-ring-RING. Can be specified multiple
+    /// times.
+    #[arg(long = "edge-ring", value_parser = scrape_ring)]
+    pub(crate) edge_rings: Vec<model::RingName>,
+    /// Where the Secrets are, as NAMESPACE/PREFIX: PREFIX-authority, and PREFIX-tls-ROLE for each role.
+    #[arg(long, value_parser = name_in_namespace)]
+    pub(crate) secrets: (String, String),
+    /// Days until a certificate expires.
+    #[arg(long, default_value_t = 365)]
+    pub(crate) days: u32,
+    /// Make what is missing, and end.
+    #[arg(long)]
+    pub(crate) once: bool,
+}
+
+/// The arguments of `ringwood tool promqltest`.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Promqltest {
+    /// The test scripts.
+    #[arg(required = true)]
+    pub(crate) files: Vec<PathBuf>,
+    /// Run the scripts against a whole cluster in this process: samples are appended to shards, and queries are sent over HTTP.
+    /// By default, the engine reads the series from memory.
+    #[arg(long)]
+    pub(crate) cluster: bool,
+    /// Number of shards of the cluster.
+    #[arg(long, default_value_t = 4, requires = "cluster")]
+    pub(crate) shards: u32,
+    /// Cut about two thirds of the loaded samples and ship them to a bucket before running queries.
+    #[arg(long, requires = "cluster")]
+    pub(crate) ship: bool,
+}
+
+/// The server, and the output format.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Server {
+    /// HTTP URL of a process with the role querier, or of a Prometheus server.
+    #[arg(long = "server", env = "RINGWOOD_SERVER", default_value = "http://localhost:9090")]
+    pub(crate) url: String,
+    /// HTTP client configuration file, as `promtool` takes it: credentials and TLS settings.
+    #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE")]
+    pub(crate) http_config: Option<PathBuf>,
+    /// Extra header to send, such as X-Scope-OrgID=team-a. Can be specified multiple times.
+    #[arg(long = "header", value_name = "NAME=VALUE", value_parser = setting)]
+    pub(crate) headers: Vec<(String, String)>,
+    /// Output format.
+    #[arg(long, short, value_enum, default_value_t)]
+    pub(crate) output: Output,
+}
+
+/// A time range.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Span {
+    /// Start time (RFC3339 or Unix timestamp). Default: five minutes before the end for range queries, else no limit.
+    #[arg(long)]
+    pub(crate) start: Option<String>,
+    /// End time (RFC3339 or Unix timestamp). Default: now.
+    #[arg(long)]
+    pub(crate) end: Option<String>,
+}

@@ -1,0 +1,137 @@
+//! `ringwood tool kubernetes-certificates`.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use kubernetes::Requests;
+use serde_json::{Value, json};
+use stdx::Clock;
+use transport::{Certified, RECEIVERS, RULERS, Role};
+use x509_parser::extensions::GeneralName;
+use x509_parser::pem::parse_x509_pem;
+
+use crate::certificate::{Pair, authority, issue};
+use crate::flags::KubernetesCertificates;
+
+/// How often the certificates are checked.
+const INTERVAL: Duration = Duration::from_secs(3600);
+/// The pause after a failure.
+const RETRY_PAUSE: Duration = Duration::from_secs(10);
+
+/// Makes the missing certificates, and renews each when less than a third of its time is left.
+pub(crate) async fn run(options: &KubernetesCertificates) -> Result<ExitCode, String> {
+    let (clock, (namespace, prefix)) = (Clock::system(), &options.secrets);
+    let secrets = Secrets {
+        requests: Requests::in_cluster(&clock).map_err(|error| error.to_string())?,
+        path: format!("/api/v1/namespaces/{namespace}/secrets"),
+        prefix: prefix.clone(),
+    };
+    loop {
+        let pause = match keep(options, &secrets, &clock).await {
+            Ok(()) if options.once => return Ok(ExitCode::SUCCESS),
+            Ok(()) => INTERVAL,
+            Err(why) if options.once => return Err(why),
+            Err(why) => {
+                eprintln!("ringwood: {why}; trying again");
+                RETRY_PAUSE
+            }
+        };
+        clock.sleep(pause).await;
+    }
+}
+
+async fn keep(options: &KubernetesCertificates, secrets: &Secrets, clock: &Clock) -> Result<(), String> {
+    let name = format!("{}-authority", secrets.prefix);
+    let mut known = secrets.read(&name).await?;
+    if known.is_none() {
+        let made = authority()?;
+        secrets.write(&name, None, &made, &made.certificate).await?;
+        // If another process was first, its authority is used.
+        known = secrets.read(&name).await?;
+    }
+    let known = known.ok_or_else(|| format!("Secret {name} was removed"))?;
+    let issuer = pair_of(&known).ok_or_else(|| format!("Secret {name} has no tls.crt and tls.key"))?;
+    let ring_of = |role| if role == Role::Scraper { options.ring.as_str() } else { "" };
+    let own = options.roles.iter().map(|role| (role.to_string(), *role, ring_of(*role)));
+    let edges = options.edge_rings.iter().map(|ring| (format!("ring-{ring}"), Role::Scraper, ring.as_str()));
+    for (suffix, role, ring) in own.chain(edges) {
+        let name = format!("{}-tls-{suffix}", secrets.prefix);
+        let known = secrets.read(&name).await?;
+        let mut uris = vec![Certified::uri(role, ring, &[])];
+        match role {
+            // For `ringwood ctl` in a pod of the cluster.
+            Role::Ingester => uris.push(Certified::uri(Role::Operator, "", &[])),
+            // Queriers evaluate rules and receive samples, and store both.
+            Role::Querier => uris.extend([RULERS, RECEIVERS].map(|ring| Certified::uri(Role::Scraper, ring, &[]))),
+            _ => {}
+        }
+        if known.as_ref().is_some_and(|known| is_fresh(known, &issuer, &uris, clock)) {
+            continue;
+        }
+        let made = issue(&issuer, &role.to_string(), &uris, options.days)?;
+        secrets.write(&name, known.as_ref(), &made, &issuer.certificate).await?;
+    }
+    Ok(())
+}
+
+fn field(secret: &Value, key: &str) -> Option<String> {
+    String::from_utf8(STANDARD.decode(secret["data"][key].as_str()?).ok()?).ok()
+}
+
+fn pair_of(secret: &Value) -> Option<Pair> {
+    Some(Pair { certificate: field(secret, "tls.crt")?, key: field(secret, "tls.key")? })
+}
+
+/// Whether a certificate is of this authority and has these URIs, and more than a third of its time is left.
+fn is_fresh(secret: &Value, issuer: &Pair, uris: &[String], clock: &Clock) -> bool {
+    let has_issuer = field(secret, "ca.crt").as_ref() == Some(&issuer.certificate);
+    let (Some(own), true) = (pair_of(secret), has_issuer) else { return false };
+    let Ok((_, pem)) = parse_x509_pem(own.certificate.as_bytes()) else { return false };
+    let Ok(certificate) = pem.parse_x509() else { return false };
+    let names = certificate.subject_alternative_name().ok().flatten();
+    let names = names.map_or(&[][..], |names| &names.value.general_names);
+    let has_uri = |uri: &String| names.iter().any(|name| matches!(name, GeneralName::URI(own) if own == uri));
+    if !uris.iter().all(has_uri) {
+        return false;
+    }
+    let validity = certificate.validity();
+    let (begin, end) = (validity.not_before.timestamp(), validity.not_after.timestamp());
+    (end - clock.wall_ms() / 1000) * 3 > end - begin
+}
+
+/// The Secrets of a namespace.
+struct Secrets {
+    requests: Requests,
+    /// The path of all Secrets.
+    path: String,
+    prefix: String,
+}
+
+impl Secrets {
+    async fn read(&self, name: &str) -> Result<Option<Value>, String> {
+        let secret = self.requests.get(&format!("{}/{name}", self.path)).await;
+        secret.map_err(|failure| format!("read Secret {name}: {failure}"))
+    }
+
+    /// Creates a Secret, or replaces the `known` one. Does nothing if another process was faster.
+    async fn write(&self, name: &str, known: Option<&Value>, pair: &Pair, issuer: &str) -> Result<(), String> {
+        let version = known.map_or(Value::Null, |known| known["metadata"]["resourceVersion"].clone());
+        let secret = json!({
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "type": "kubernetes.io/tls",
+            "metadata": {"name": name, "resourceVersion": version, "labels": {"app.kubernetes.io/part-of": "ringwood"}},
+            "stringData": {"tls.crt": pair.certificate, "tls.key": pair.key, "ca.crt": issuer},
+        });
+        let written = match known {
+            Some(_) => self.requests.replace(&format!("{}/{name}", self.path), &secret).await,
+            None => self.requests.create(&self.path, &secret).await,
+        };
+        if written.map_err(|failure| format!("write Secret {name}: {failure}"))? {
+            println!("made the certificate in Secret {name}");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,145 @@
+//! `ringwood tool kubernetes-upgrade`: the steps of an upgrade that Helm can't take.
+
+mod stand_in;
+mod volumes;
+
+use std::process::ExitCode;
+
+use clap::Args;
+use ctl::BucketSettings;
+use kubernetes::Requests;
+use serde_json::Value;
+use shared_flags::setting;
+use stdx::Clock;
+
+use self::volumes::{Change, Claims, Wanted};
+
+/// The default of `--replication-factor`.
+const REPLICATION_FACTOR: u64 = 3;
+
+/// The arguments.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    /// Namespace of the release.
+    #[arg(long)]
+    namespace: String,
+    /// Prefix of the names of its StatefulSets, which are PREFIX-COMPONENT.
+    #[arg(long)]
+    prefix: String,
+    /// Number of ingesters after the upgrade.
+    #[arg(long)]
+    ingesters: Option<u64>,
+    /// Size of the volumes of a component after the upgrade, such as ingester=30Gi. Can be specified multiple times.
+    #[arg(long = "volume", value_name = "COMPONENT=SIZE", value_parser = setting)]
+    volumes: Vec<(String, String)>,
+    /// Spec of the claims of a component after the upgrade as JSON, or {} for none. Pending claims that differ from it are replaced.
+    /// Can be specified multiple times.
+    #[arg(long = "claim", value_name = "COMPONENT=SPEC", value_parser = claim)]
+    claims: Vec<(String, Value)>,
+    /// Accept smaller sizes. They apply only to new volumes.
+    #[arg(long)]
+    rollback: bool,
+    /// Object storage after the upgrade. If the release has a stand-in for it, its objects are copied there.
+    #[arg(long = "bucket.url")]
+    bucket_url: Option<String>,
+    #[command(flatten)]
+    settings: BucketSettings,
+}
+
+fn claim(text: &str) -> Result<(String, Value), String> {
+    let (component, spec) = setting(text)?;
+    let spec = serde_json::from_str(&spec).map_err(|error| format!("the spec is not a JSON object: {error}"))?;
+    Ok((component, Value::Object(spec)))
+}
+
+/// A StatefulSet before the upgrade.
+struct StatefulSet {
+    requests: Requests,
+    namespace: String,
+    name: String,
+    path: String,
+    spec: Value,
+}
+
+impl StatefulSet {
+    /// `None` if it does not exist: Argo CD runs this command before the first installation, too.
+    async fn read(requests: &Requests, options: &Options, component: &str) -> Result<Option<Self>, String> {
+        let (namespace, name) = (options.namespace.clone(), format!("{}-{component}", options.prefix));
+        let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}");
+        let object = requests.get(&path).await.map_err(|failure| format!("read StatefulSet {name}: {failure}"))?;
+        Ok(object.map(|object| Self {
+            requests: requests.clone(),
+            namespace,
+            name,
+            path,
+            spec: object["spec"].clone(),
+        }))
+    }
+}
+
+/// Checks the new values, and then changes what they need. Each step can be repeated.
+pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
+    let clock = Clock::system();
+    let requests = Requests::in_cluster(&clock).map_err(|error| error.to_string())?;
+    if let Some(wanted) = options.ingesters
+        && let Some(set) = StatefulSet::read(&requests, options, "ingester").await?
+    {
+        check_ingesters(&set.spec, wanted)?;
+    }
+    let sizes = options.volumes.iter().map(|(component, size)| (component, Wanted::Size(size)));
+    let specs = options.claims.iter().map(|(component, spec)| (component, Wanted::Spec(spec)));
+    let mut changes = Vec::new();
+    for (component, wanted) in sizes.chain(specs).collect::<Vec<_>>() {
+        if let Some(set) = StatefulSet::read(&requests, options, component).await? {
+            changes.extend(Change::plan(set, wanted, options.rollback).await?);
+        }
+    }
+    for change in &changes {
+        change.enlarge_claims().await?;
+    }
+    if let Some(store) = StatefulSet::read(&requests, options, "store").await? {
+        match &options.bucket_url {
+            Some(_) if Claims::list(&store).await?.are_all_pending() => {
+                println!("{} has never had a volume", store.name)
+            }
+            Some(url) => stand_in::move_to(&ctl::open(url, &options.settings)?, &store, &clock).await?,
+            // An upgrade that named a bucket may have been given up.
+            None => stand_in::set_read_only(&store, false).await?,
+        }
+    }
+    // This is last, because pods have no controller until Helm goes on.
+    for change in &changes {
+        change.release_pods(&clock).await?;
+        change.delete_pending_claims().await?;
+    }
+    println!("the release is ready for the new values");
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Refuses to remove ingesters whose replicas have no other place. 0 only stops the cluster.
+fn check_ingesters(spec: &Value, wanted: u64) -> Result<(), String> {
+    let arguments = spec["template"]["spec"]["containers"][0]["args"].as_array().into_iter().flatten();
+    let mut factors = arguments.filter_map(|flag| flag.as_str()?.strip_prefix("--replication-factor=")?.parse().ok());
+    let needed = factors.next().unwrap_or(REPLICATION_FACTOR).min(spec["replicas"].as_u64().unwrap_or(1));
+    if (1..needed).contains(&wanted) {
+        return Err(format!("ingester.replicas: {wanted} is too few for the {needed} replicas of each shard"));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn every_replica_of_a_shard_needs_an_ingester() {
+        let allows = |now: u64, wanted, flag: &str| {
+            let spec = json!({"replicas": now, "template": {"spec": {"containers": [{"args": [flag]}]}}});
+            check_ingesters(&spec, wanted).is_ok()
+        };
+        assert!(allows(6, 3, "") && allows(3, 0, "") && allows(1, 1, "") && allows(3, 1, "--replication-factor=1"));
+        assert!(!allows(3, 1, "") && !allows(6, 4, "--replication-factor=5"));
+    }
+}

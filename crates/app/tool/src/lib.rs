@@ -1,0 +1,20 @@
+//! `ringwood tool`: queries, checks and tests of rules, certificates, and the jobs of the Helm chart.
+
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints its output")]
+
+mod backfill_rules;
+mod certificate;
+mod check_cluster;
+mod check_rules;
+mod client;
+mod commands;
+mod flags;
+mod kubernetes_certificates;
+mod kubernetes_upgrade;
+mod promqltest;
+mod query;
+mod test_rules;
+mod web_config;
+
+pub use commands::run;
+pub use flags::Tool;

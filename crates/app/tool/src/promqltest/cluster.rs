@@ -1,0 +1,273 @@
+//! A whole cluster in this process, for one script.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+use clap::Parser;
+use cluster_state::ClusterParams;
+use distributor::PushedSeries;
+use futures::FutureExt;
+use futures::future::{BoxFuture, join_all};
+use ingester::Ingester;
+use model::{Labels, RingName, ShardId, TenantId};
+use promqltest::{HttpServer, LoadedSeries};
+use proto::entry::{Outcome, RecordAnswer};
+use serde_json::Value as Json;
+use series::Samples;
+use server::{Running, ServerFlags};
+use stdx::{Clock, TimeSource};
+use tempfile::TempDir;
+use tokio::sync::Mutex;
+use transport::{Net, TcpNet};
+
+use crate::client::Client;
+
+/// Blocks of a day, as in Prometheus' own tests, so that samples of a later `load` are not too old.
+const WINDOW_MS: i64 = 24 * 60 * 60 * 1000;
+/// The timeout for forming a cluster, for storing samples, and for shipping them.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// The pause between two checks of a condition.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The options of the cluster.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Options {
+    /// How many shards it has.
+    pub(super) shards: u32,
+    /// Whether some of the loaded samples are only in the bucket when queries run.
+    pub(super) ship: bool,
+}
+
+/// Loads samples into a cluster and queries it.
+pub(super) struct ScriptCluster {
+    options: Options,
+    /// Started by the first load or query.
+    cluster: Mutex<Option<Cluster>>,
+    /// Everything since the last `clear`, by series.
+    loaded: BTreeMap<Labels, Samples>,
+}
+
+impl ScriptCluster {
+    pub(super) fn new(options: Options) -> Self {
+        Self { options, cluster: Mutex::default(), loaded: BTreeMap::new() }
+    }
+
+    async fn end(&mut self) {
+        if let Some(cluster) = self.cluster.get_mut().take() {
+            cluster.running.end().await;
+        }
+    }
+
+    /// Appends samples to the running cluster.
+    async fn append(&mut self, series: Vec<PushedSeries>) -> Result<(), String> {
+        started(self.cluster.get_mut(), self.options.shards).await?.push(&series).await
+    }
+
+    /// Starts a new cluster with all samples, old and new, partly in blocks. Blocks in the bucket are immutable, so each load
+    /// needs a new cluster.
+    async fn append_and_ship(&mut self, series: Vec<PushedSeries>) -> Result<(), String> {
+        for PushedSeries { labels, samples, .. } in series {
+            let stored = self.loaded.entry(labels).or_default();
+            for (sample, start_ms) in samples.iter_with_starts() {
+                stored.push(&sample, start_ms);
+            }
+        }
+        self.end().await;
+        let times = |samples: &Samples| samples.iter().map(|sample| sample.timestamp.as_ms()).max();
+        let last_ms = self.loaded.values().filter_map(times).max().unwrap_or(0);
+        // The first window has two thirds of the time, and is cut; the second one has the rest.
+        let cluster = Cluster::start(self.options.shards, last_ms * 2 / 3 + 1).await?;
+        let all = self.loaded.iter().map(|(labels, samples)| (labels.clone(), samples.clone()));
+        let all: Vec<_> =
+            all.map(|(labels, samples)| PushedSeries { labels, samples, exemplars: Vec::new() }).collect();
+        cluster.push(&all).await?;
+        cluster.ship(&all).await?;
+        *self.cluster.get_mut() = Some(cluster);
+        Ok(())
+    }
+}
+
+/// The running cluster, or a new one.
+async fn started(cluster: &mut Option<Cluster>, shards: u32) -> Result<&Cluster, String> {
+    let running = match cluster.take() {
+        Some(running) => running,
+        None => Cluster::start(shards, WINDOW_MS).await?,
+    };
+    Ok(cluster.insert(running))
+}
+
+impl HttpServer for ScriptCluster {
+    fn clear(&mut self) -> BoxFuture<'_, Result<(), String>> {
+        async {
+            self.loaded.clear();
+            self.end().await;
+            Ok(())
+        }
+        .boxed()
+    }
+
+    fn load(&mut self, series: Vec<LoadedSeries>) -> BoxFuture<'_, Result<(), String>> {
+        let series = series.into_iter().map(|LoadedSeries { labels, samples }| PushedSeries {
+            labels,
+            samples,
+            exemplars: Vec::new(),
+        });
+        let series = series.collect();
+        async move { if self.options.ship { self.append_and_ship(series).await } else { self.append(series).await } }
+            .boxed()
+    }
+
+    fn get<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Json, String>> {
+        async move {
+            let mut cluster = self.cluster.lock().await;
+            started(&mut cluster, self.options.shards).await?.client.get(path).await
+        }
+        .boxed()
+    }
+}
+
+/// A process of all roles that scrapes nothing, with its clock in 1970.
+struct Cluster {
+    running: Running,
+    client: Client,
+    clock: Clock,
+    params: ClusterParams,
+    wall_ms: Arc<AtomicI64>,
+    /// The directory of its log, removed when dropped.
+    _folder: TempDir,
+}
+
+/// A wall clock that changes only when it is set.
+struct ManualTime(Arc<AtomicI64>);
+
+impl TimeSource for ManualTime {
+    fn wall_ms(&self) -> i64 {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+impl Cluster {
+    async fn start(shards: u32, window_ms: i64) -> Result<Self, String> {
+        let folder = tempfile::tempdir().map_err(|error| format!("make a folder: {error}"))?;
+        let flags = flags(&folder, shards, window_ms)?;
+        let http = TcpNet.listen("127.0.0.1:0").await.map_err(|error| format!("listen: {error}"))?;
+        let url = format!("http://{}", http.address().map_err(|error| format!("listen: {error}"))?);
+        let wall_ms = Arc::new(AtomicI64::new(0));
+        let params = ClusterParams { shards, replication: flags.replication_factor, block_window_ms: window_ms };
+        let clock = Clock::new(ManualTime(wall_ms.clone()));
+        let running = Running::start(flags, clock.clone(), http).await?;
+        let client = Client::new(&url, &[("X-Read-Consistency".to_owned(), "strong".to_owned())], None)?;
+        let cluster = Self { running, client, clock, params, wall_ms, _folder: folder };
+        let ingester = cluster.ingester();
+        let has_formed = || std::future::ready(ingester.readiness().is_ok());
+        cluster.until("the cluster did not form", has_formed).await?;
+        Ok(cluster)
+    }
+
+    fn ingester(&self) -> &Ingester {
+        self.running.ingester.as_deref().expect("a process of all roles has an ingester")
+    }
+
+    /// Stores samples, all of them, in the order of their times.
+    ///
+    /// A shard rejects samples that are half a window older than its newest one, and appends the floats of a record before its
+    /// histograms. So each timestamp gets a record of its own; the records are sent together.
+    async fn push(&self, series: &[PushedSeries]) -> Result<(), String> {
+        let distributor = self.running.distributor.as_ref().expect("a process of all roles has a distributor");
+        let mut moments: BTreeMap<i64, Vec<PushedSeries>> = BTreeMap::new();
+        for PushedSeries { labels, samples, .. } in series {
+            for (sample, start_ms) in samples.iter_with_starts() {
+                let mut one = Samples::new();
+                one.push(&sample, start_ms);
+                let moment = moments.entry(sample.timestamp.as_ms()).or_default();
+                moment.push(PushedSeries { labels: labels.clone(), samples: one, exemplars: Vec::new() });
+            }
+        }
+        let mut appended = Vec::with_capacity(moments.len());
+        for moment in moments.values() {
+            let records = distributor
+                .push(&TenantId::default(), &RingName::default(), moment)
+                .map_err(|error| error.to_string())?;
+            appended.push(records);
+        }
+        let answers = self.clock.timeout(TIMEOUT, join_all(appended)).await;
+        for answer in answers.ok_or("storing the samples timed out")?.into_iter().flatten() {
+            whole(&answer.map_err(|error| error.to_string())?)?;
+        }
+        Ok(())
+    }
+
+    /// Ends the first window, and waits until its samples are only in the bucket.
+    async fn ship(&self, series: &[PushedSeries]) -> Result<(), String> {
+        let state = self.ingester().client().state();
+        let map = state.shard_map.as_ref().ok_or("there is no shard map")?;
+        let window_ms = self.params.block_window_ms;
+        let is_due = |series: &&PushedSeries| series.samples.iter().any(|sample| sample.timestamp.as_ms() < window_ms);
+        let slot = |series: &PushedSeries| ring::slot_of_series(&TenantId::default(), &series.labels);
+        let due: BTreeSet<ShardId> = series.iter().filter(is_due).map(|series| map.shard_of(slot(series))).collect();
+        self.wall_ms.store(window_ms + ingester::limits_of(self.params).tick_window_ms, Ordering::Relaxed);
+        let is_shipped = || async {
+            let state = self.ingester().client().state();
+            let shipped: BTreeSet<ShardId> = state.blocks.values().map(|block| block.shard).collect();
+            shipped.is_superset(&due) && self.ingester().unshipped_cuts().await == 0
+        };
+        self.until("the first window was not shipped", is_shipped).await
+    }
+
+    async fn until<F>(&self, otherwise: &str, is_so: impl Fn() -> F) -> Result<(), String>
+    where
+        F: Future<Output = bool>,
+    {
+        let clock = &self.clock;
+        let waiting = async {
+            while !is_so().await {
+                clock.sleep(POLL_INTERVAL).await;
+            }
+        };
+        clock.timeout(TIMEOUT, waiting).await.ok_or_else(|| format!("{otherwise} within {TIMEOUT:?}"))
+    }
+}
+
+/// A process of all roles, with what the scripts assume.
+fn flags(folder: &TempDir, shards: u32, window_ms: i64) -> Result<ServerFlags, String> {
+    let config = folder.path().join("prometheus.yml");
+    std::fs::write(&config, "").map_err(|error| format!("write {}: {error}", config.display()))?;
+    let path = |path: &std::path::Path| path.display().to_string();
+    let assumed = promqltest::settings();
+    let features = [
+        "promql-experimental-functions",
+        "promql-binop-fill-modifiers",
+        "promql-delayed-name-removal",
+        "use-start-timestamps",
+    ];
+    let arguments = [
+        ("config.file", path(&config)),
+        ("storage.path", path(folder.path())),
+        ("storage.local-retention", "0s".to_owned()),
+        ("durability", "memory".to_owned()),
+        ("bucket.url", "memory://".to_owned()),
+        ("role", "all".to_owned()),
+        ("shards", shards.to_string()),
+        ("block.duration", format!("{window_ms}ms")),
+        ("query.max-samples", assumed.max_samples.to_string()),
+        ("query.lookback-delta", format!("{}ms", assumed.lookback.as_millis())),
+        ("query.timeout", format!("{}ms", assumed.timeout.as_millis())),
+        ("enable-feature", features.join(",")),
+    ];
+    let arguments = arguments.map(|(name, value)| format!("--{name}={value}"));
+    let flags = ServerFlags::try_parse_from(std::iter::once("ringwood".to_owned()).chain(arguments));
+    let flags = flags.map_err(|error| error.to_string())?;
+    // Environment variables for another cluster must not apply here.
+    Ok(flags.without_peers())
+}
+
+/// Whether a record was stored with every sample.
+fn whole(answer: &RecordAnswer) -> Result<(), String> {
+    let left_out = answer.out_of_order + answer.duplicate_timestamp + answer.too_old + answer.refused_series;
+    match answer.outcome() {
+        Outcome::Stored if left_out == 0 => Ok(()),
+        _ => Err(format!("not everything was stored: {answer:?}")),
+    }
+}

@@ -1,0 +1,10 @@
+//! The status of a cluster, as `/api/v1/status/cluster` and `ctl --output=json` show it, and as `ctl` reads it.
+
+mod liveness;
+mod rings;
+mod status;
+mod tenants;
+
+pub use rings::RingStatus;
+pub use status::{Blocks, ClusterStatus, NodeStatus, ReplicaStatus, ScraperStatus, ShardStatus, SlotMove};
+pub use tenants::TenantStatus;

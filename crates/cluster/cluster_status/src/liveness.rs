@@ -1,0 +1,113 @@
+//! What the status says about nodes that do not answer, and while meta has no leader.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cluster_state::{Client, KnownStatus};
+use meta::LEASE;
+use transport::{ErrorKind, RpcError};
+
+use crate::status::{ClusterStatus, ShardStatus};
+
+impl ClusterStatus {
+    /// The status from the leader of meta, or else what is known without it. `limit` is how long to wait for a leader.
+    ///
+    /// # Errors
+    /// If the request is rejected, or nothing is known.
+    pub async fn load(client: &Client, limit: Duration) -> Result<Self, RpcError> {
+        match client.known_status(limit).await? {
+            KnownStatus::Current(reply) => Ok(Self::from(&reply)),
+            KnownStatus::WithoutLeader { newest: Some(reply), answers } => Ok(Self::from(&reply).stale(&answers)),
+            KnownStatus::WithoutLeader { newest: None, answers } => {
+                let each = answers.iter().map(|(address, has_answered)| match has_answered {
+                    true => format!("; {address} answers, but does not have it"),
+                    false => format!("; {address} does not answer"),
+                });
+                let message = format!("no ingester has sent the state of the cluster{}", each.collect::<String>());
+                Err(RpcError::new(ErrorKind::Unavailable, message))
+            }
+        }
+    }
+
+    /// Marks the nodes without heartbeats, and leaves each shard at most one leader. The last report of a killed node still
+    /// claims its shards, and so may that of a leader that has just been replaced.
+    pub(crate) fn with_living_leaders(mut self) -> Self {
+        let mut leaders = BTreeMap::new();
+        for node in self.nodes.iter_mut().filter(|node| node.state != "gone") {
+            node.is_silent |= node.since_heartbeat_ms > LEASE.as_millis() as i64;
+            for replica in node.replicas.iter().filter(|replica| replica.is_leader && !node.is_silent) {
+                let newest = leaders.entry(replica.shard).or_insert((replica.term, node.id));
+                *newest = (replica.term, node.id).max(*newest);
+            }
+        }
+        for node in &mut self.nodes {
+            for replica in &mut node.replicas {
+                replica.is_leader = leaders.get(&replica.shard).is_some_and(|(_, leader)| *leader == node.id);
+            }
+        }
+        self
+    }
+
+    /// Marks a state that no leader has confirmed. `answers` says which addresses answer.
+    fn stale(mut self, answers: &BTreeMap<String, bool>) -> Self {
+        self.is_stale = true;
+        for node in self.nodes.iter_mut().filter(|node| node.state != "gone") {
+            node.is_silent = answers.get(&node.address) == Some(&false);
+        }
+        self.warnings.splice(..0, self.staleness());
+        self
+    }
+
+    /// For a stale state: how old it is, and what to do.
+    pub fn staleness(&self) -> Option<String> {
+        let age = match self.age_ms {
+            Some(age_ms) => format!("{} old", model::format_duration((age_ms / 1000 + 1) * 1000)),
+            None => "of unknown age".to_owned(),
+        };
+        let silent = self.silent_nodes().map_or_else(String::new, |silent| format!("; {silent}"));
+        self.is_stale.then(|| {
+            format!(
+                "meta has no leader, so this is the last known state, {age}{silent}. Meta needs most of its nodes: see shard 0 \
+                 in docs/runbooks/RingwoodShardWithoutLeader.md"
+            )
+        })
+    }
+
+    /// A sentence that names the nodes that do not answer, if there are any.
+    pub fn silent_nodes(&self) -> Option<String> {
+        let silent = self.nodes.iter().filter(|node| node.is_silent);
+        match &silent.map(|node| format!("{} ({})", node.id, node.address)).collect::<Vec<_>>()[..] {
+            [] => None,
+            [one] => Some(format!("node {one} does not answer")),
+            several => Some(format!("nodes {} do not answer", several.join(", "))),
+        }
+    }
+
+    /// Whether most replicas of a shard are on nodes that answer.
+    pub fn has_majority(&self, shard: &ShardStatus) -> bool {
+        let answers =
+            |id: &&u64| self.nodes.iter().any(|node| node.id == **id && node.state != "gone" && !node.is_silent);
+        2 * shard.replicas.iter().filter(answers).count() > shard.replicas.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn silent_and_replaced_leaders_do_not_count() {
+        let leads = |shard: u32, term: u64| json!({"shard": shard, "isLeader": true, "term": term});
+        let status = json!({"shards": [{"shard": 1}, {"shard": 2}, {"shard": 3}], "nodes": [
+            {"id": 1, "address": "a", "state": "up", "sinceHeartbeatMs": 9000, "replicas": [leads(1, 4), leads(2, 4)]},
+            {"id": 2, "state": "up", "replicas": [leads(1, 5), leads(3, 1)]},
+            {"id": 3, "state": "up", "replicas": [leads(3, 2)]},
+        ]});
+        let status = ClusterStatus::from_json(status).unwrap();
+        let led = status.nodes.iter().map(|node| node.replicas.iter().filter(|replica| replica.is_leader).count());
+        assert_eq!((led.collect::<Vec<_>>(), status.leaderless()), (vec![0, 1, 1], vec![2]));
+        assert_eq!(status.silent_nodes().unwrap(), "node 1 (a) does not answer");
+    }
+}

@@ -1,0 +1,139 @@
+//! The rings of scrapers, and mistakes in how they are configured.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::status::ScraperStatus;
+
+/// A ring: scrapers that share a configuration and a network.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RingStatus {
+    /// Empty: the ring without a name.
+    pub name: String,
+    /// The number of its scrapers.
+    pub scrapers: usize,
+    /// How many targets its scrapers own together.
+    pub targets: u32,
+    /// The default tenants of its scrapers.
+    pub tenants: BTreeSet<String>,
+    /// The external labels that are stored with its series; several sets while a new configuration is loaded.
+    pub external_labels: BTreeSet<String>,
+}
+
+/// Counts the scrapers of each ring. Rings without scrapers are those of `names`.
+pub(crate) fn rings_of(names: impl Iterator<Item = String>, scrapers: &[ScraperStatus]) -> Vec<RingStatus> {
+    let mut rings: BTreeMap<String, RingStatus> =
+        names.map(|name| (name.clone(), RingStatus { name, ..RingStatus::default() })).collect();
+    for scraper in scrapers {
+        let ring = rings.entry(scraper.ring.clone()).or_default();
+        ring.name.clone_from(&scraper.ring);
+        ring.scrapers += 1;
+        ring.targets += scraper.targets;
+        ring.tenants.extend(Some(scraper.tenant.clone()).filter(|tenant| !tenant.is_empty()));
+        ring.external_labels.extend(Some(scraper.external_labels.clone()).filter(|labels| !labels.is_empty()));
+    }
+    rings.into_values().collect()
+}
+
+/// Warnings about rings: each is a sentence that says what to do.
+pub(crate) fn warnings_of(rings: &[RingStatus], scrapers: &[ScraperStatus]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for ring in rings.iter().filter(|ring| !ring.name.is_empty() && ring.scrapers == 0) {
+        let name = &ring.name;
+        warnings.push(format!(
+            "{} has no scraper, so none of its targets is scraped; run `ringwood ctl remove-ring {name}` if it was stopped \
+             for good",
+            shown(name)
+        ));
+    }
+    for (number, one) in rings.iter().enumerate() {
+        for other in &rings[number + 1..] {
+            let tenant = one.tenants.intersection(&other.tenants).next();
+            let labels = one.external_labels.intersection(&other.external_labels).find(|labels| *labels != "{}");
+            if let (Some(tenant), Some(labels)) = (tenant, labels) {
+                warnings.push(format!(
+                    "{} and {} have the same external labels {labels} in tenant {tenant}, so series of different targets are \
+                     mixed up: give each ring its own in global.external_labels",
+                    shown(&one.name),
+                    shown(&other.name)
+                ));
+            }
+        }
+    }
+    for ring in rings {
+        let members = scrapers.iter().filter(|scraper| scraper.ring == ring.name && !scraper.is_leaving);
+        // Scrapers of older versions report no digest.
+        let mut digests: BTreeMap<(u32, &str), &str> = BTreeMap::new();
+        for scraper in members.filter(|scraper| !scraper.discovered_digest.is_empty()) {
+            digests.entry((scraper.discovered, &scraper.discovered_digest)).or_insert(&scraper.name);
+        }
+        if digests.len() > 1 {
+            let each = digests.iter().map(|((count, _), name)| format!("{name} {count}"));
+            warnings.push(format!(
+                "scrapers of {} discover different targets ({}): give them the same configuration, or different rings \
+                 (--scrape.ring)",
+                shown(&ring.name),
+                each.collect::<Vec<_>>().join(", ")
+            ));
+        }
+    }
+    warnings
+}
+
+fn shown(ring: &str) -> String {
+    if ring.is_empty() { "the ring without a name".to_owned() } else { format!("ring {ring}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn scraper(ring: &str, name: &str, labels: &str, discovered: u32) -> ScraperStatus {
+        ScraperStatus {
+            ring: ring.to_owned(),
+            name: name.to_owned(),
+            tenant: "anonymous".to_owned(),
+            external_labels: labels.to_owned(),
+            targets: 5,
+            discovered,
+            discovered_digest: format!("{discovered:x}"),
+            ..ScraperStatus::default()
+        }
+    }
+
+    fn warnings(scrapers: &[ScraperStatus], names: &[&str]) -> Vec<String> {
+        warnings_of(&rings_of(names.iter().map(|name| (*name).to_owned()), scrapers), scrapers)
+    }
+
+    #[test]
+    fn rings_with_their_own_labels_and_targets_are_fine() {
+        let labels = ["{}", "{cluster=\"east\"}", "{cluster=\"west\"}"];
+        let scrapers = [
+            scraper("", "a", labels[0], 7),
+            scraper("east", "a", labels[1], 10),
+            scraper("east", "b", labels[1], 10),
+            scraper("west", "a", labels[2], 3),
+        ];
+        assert_eq!(warnings(&scrapers, &["", "east", "west"]), Vec::<String>::new());
+        let rings = rings_of(std::iter::empty(), &scrapers);
+        assert_eq!((rings[1].scrapers, rings[1].targets, rings.len()), (2, 10, 3));
+    }
+
+    #[test]
+    fn silent_rings_equal_labels_and_different_targets_are_reported() {
+        let labels = "{cluster=\"a\"}";
+        let scrapers =
+            [scraper("east", "a", labels, 20), scraper("east", "b", labels, 10), scraper("west", "a", labels, 3)];
+        let found = warnings(&scrapers, &["", "east", "north", "west"]);
+        assert_eq!(found.len(), 3, "{found:#?}");
+        assert!(found[0].starts_with("ring north has no scraper"), "{}", found[0]);
+        assert!(
+            found[1].starts_with("ring east and ring west have the same external labels {cluster=\"a\"}"),
+            "{}",
+            found[1]
+        );
+        assert!(found[2].starts_with("scrapers of ring east discover different targets (b 10, a 20)"), "{}", found[2]);
+    }
+}

@@ -1,0 +1,407 @@
+//! The status, its JSON, and how it follows from the reply of meta.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster_state::NAMED_RINGS;
+use model::{NodeId, ShardId};
+use proto::meta::{self as wire, NodeState, StatusReply};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use transport::{RULERS, is_reserved, without_tenant};
+
+use crate::rings::{RingStatus, rings_of, warnings_of};
+use crate::tenants::{TenantStatus, tenants_of};
+
+/// Lists whose objects have a field that was renamed: the list, the name and the former name, which stays as an alias.
+const RENAMED: [(&str, &str, &str); 4] = [
+    ("nodes", "sinceHeartbeatMs", "silentMs"),
+    ("scrapers", "sinceHeartbeatMs", "silentMs"),
+    ("shards", "pinned", "byHand"),
+    ("shards", "recovering", "forced"),
+];
+
+/// The state of the cluster, as reported by the leader of meta, or as it was last known.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ClusterStatus {
+    /// The id of the cluster, in hexadecimal.
+    pub cluster_id: String,
+    /// The version of meta's state.
+    pub version: u64,
+    /// 0: there is none.
+    pub meta_leader: u64,
+    /// Whether meta has no leader. All that processes report to it is then missing, such as the leaders of shards.
+    pub is_stale: bool,
+    /// The age of a stale state; absent if it is not known.
+    pub age_ms: Option<i64>,
+    /// The feature level of the cluster.
+    pub feature_level: u32,
+    /// The highest feature level that all processes support.
+    pub supported_level: u32,
+    /// The time until the cluster is raised to that level; absent if it has it.
+    pub raised_in_ms: Option<i64>,
+    /// Mistakes in the configuration of the cluster's processes.
+    pub warnings: Vec<String>,
+    /// The ingesters.
+    pub nodes: Vec<NodeStatus>,
+    /// The shards; shard 0 is meta.
+    pub shards: Vec<ShardStatus>,
+    /// The moves of slots that are not finished.
+    pub slot_moves: Vec<SlotMove>,
+    /// How many moves of slots and resizes of tenants were ever ordered.
+    pub slot_moves_ordered: u64,
+    /// The tenants that were ever resized. Others have all slots.
+    pub tenants: Vec<TenantStatus>,
+    /// The rings of scrapers.
+    pub rings: Vec<RingStatus>,
+    /// The scrapers of all rings.
+    pub scrapers: Vec<ScraperStatus>,
+    /// The rulers, whose targets are rule groups.
+    pub rulers: Vec<ScraperStatus>,
+    /// The size of the catalog.
+    pub blocks: Blocks,
+}
+
+/// An ingester.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct NodeStatus {
+    /// The id of the node.
+    pub id: u64,
+    /// Its gRPC address.
+    pub address: String,
+    /// Its availability zone.
+    pub zone: String,
+    /// `up`, `draining` or `gone`.
+    pub state: String,
+    /// Whether it does not answer. The rest is then what it reported last.
+    pub is_silent: bool,
+    /// -1: no heartbeat since the leader of meta was elected.
+    pub since_heartbeat_ms: i64,
+    /// The memory of its heads.
+    pub memory_bytes: u64,
+    /// Bytes of snapshots received from other nodes.
+    pub received_bytes: u64,
+    /// The limit of these bytes per second; 0: none.
+    pub receives_bytes_per_second: u64,
+    /// The result of the node's bucket probe.
+    pub bucket: String,
+    /// The highest feature level that it supports.
+    pub feature_level: u32,
+    /// Its replicas.
+    pub replicas: Vec<ReplicaStatus>,
+}
+
+/// A replica, as its node reports it. Entries are counted from the first one of the log.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ReplicaStatus {
+    /// The id of the shard.
+    pub shard: u32,
+    /// Whether it leads the shard.
+    pub is_leader: bool,
+    /// 0: not known.
+    pub leader: u64,
+    /// Its Raft term.
+    pub term: u64,
+    /// The number of entries in its log.
+    pub log: u64,
+    /// The number of committed entries.
+    pub committed: u64,
+    /// The number of applied entries.
+    pub applied: u64,
+    /// The number of entries that its snapshot covers.
+    pub snapshot: u64,
+    /// The nodes that have a vote.
+    pub voters: Vec<u64>,
+    /// The members without a vote.
+    pub learners: Vec<u64>,
+    /// The number of series in its head.
+    pub series: u64,
+    /// The number of cuts whose blocks are not in the catalog yet.
+    pub unshipped_cuts: u32,
+    /// The time of the newest sample.
+    pub newest_ms: Option<i64>,
+    /// What is damaged in the replica; empty if it is intact.
+    pub damage: String,
+}
+
+/// A shard, as the shard map has it.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ShardStatus {
+    /// The id of the shard.
+    pub shard: u32,
+    /// The nodes that have a replica.
+    pub replicas: Vec<u64>,
+    /// The nodes that are getting a replica.
+    pub joining: Vec<u64>,
+    /// The nodes whose replica is being removed.
+    pub leaving: Vec<u64>,
+    /// The nodes whose replica is being rebuilt.
+    pub rebuilding: Vec<u64>,
+    /// Whether an operator chose its nodes or its leader, so that placement does not change them.
+    pub pinned: bool,
+    /// Whether the shard is being recovered after the loss of its majority.
+    pub recovering: bool,
+    /// How many slots it has.
+    pub slots: usize,
+}
+
+/// A slot that is being moved to another shard.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(default)]
+pub struct SlotMove {
+    /// The number of the slot.
+    pub slot: u32,
+    /// The old shard.
+    pub from: u32,
+    /// The new shard.
+    pub to: u32,
+}
+
+/// A scraper.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ScraperStatus {
+    /// Empty: the ring without a name.
+    pub ring: String,
+    /// Its name within the ring.
+    pub name: String,
+    /// Its HTTP address.
+    pub address: String,
+    /// Whether it is handing over its targets.
+    pub is_leaving: bool,
+    /// How many targets it owns.
+    pub targets: u32,
+    /// The default tenant of its targets; empty if it is not known.
+    pub tenant: String,
+    /// The external labels that are stored with its series.
+    pub external_labels: String,
+    /// How many targets it has discovered, whichever scraper owns them.
+    pub discovered: u32,
+    /// A digest of these targets; empty for older versions.
+    pub discovered_digest: String,
+    /// -1: no heartbeat since the leader of meta was elected.
+    pub since_heartbeat_ms: i64,
+    /// The highest feature level that it supports.
+    pub feature_level: u32,
+}
+
+/// The catalog.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[serde(default)]
+pub struct Blocks {
+    /// The number of blocks.
+    pub count: u64,
+    /// Their total size.
+    pub bytes: u64,
+}
+
+impl From<&StatusReply> for ClusterStatus {
+    fn from(reply: &StatusReply) -> Self {
+        let cluster_id = reply.cluster.iter().flat_map(|cluster| cluster.cluster_id.iter());
+        let map = reply.shard_map.as_ref();
+        let slots = |shard: u32| map.map_or(0, |map| map.slots.iter().filter(|owner| **owner == shard).count());
+        let shards = map.into_iter().flat_map(|map| &map.shards).map(|shard| ShardStatus {
+            shard: shard.shard,
+            replicas: shard.replicas.clone(),
+            joining: shard.joining.clone(),
+            leaving: shard.leaving.clone(),
+            rebuilding: shard.rebuilding.clone(),
+            pinned: shard.by_hand,
+            recovering: shard.forced,
+            slots: slots(shard.shard),
+        });
+        let moves = map.into_iter().flat_map(|map| &map.moves);
+        let (rulers, scrapers): (Vec<_>, Vec<_>) = scrapers_of(reply)
+            .into_iter()
+            .filter(|member| without_tenant(&member.ring) == RULERS || !is_reserved(&member.ring))
+            .partition(|member| without_tenant(&member.ring) == RULERS);
+        let named = reply.scrapers.iter().flat_map(|scrapers| &scrapers.rings).map(|ring| ring.name.clone());
+        let named = named.filter(|name| !is_reserved(name));
+        let rings = rings_of(named, &scrapers);
+        let status = Self {
+            cluster_id: cluster_id.map(|byte| format!("{byte:02x}")).collect(),
+            version: reply.version,
+            meta_leader: reply.leader,
+            is_stale: false,
+            age_ms: reply.age_ms,
+            feature_level: reply.feature_level,
+            supported_level: reply.supported_level,
+            raised_in_ms: reply.raised_in_ms,
+            warnings: warnings_of(&rings, &scrapers),
+            nodes: reply.nodes.iter().filter_map(node_of).collect(),
+            shards: shards.collect(),
+            slot_moves: moves.map(|it| SlotMove { slot: it.slot, from: it.from, to: it.to }).collect(),
+            tenants: map.map(tenants_of).unwrap_or_default(),
+            slot_moves_ordered: map.map_or(0, |map| map.last_move),
+            rings,
+            scrapers,
+            rulers,
+            blocks: Blocks { count: reply.block_count, bytes: reply.block_bytes },
+        };
+        status.with_living_leaders()
+    }
+}
+
+fn node_of(status: &wire::NodeStatus) -> Option<NodeStatus> {
+    let node = status.node.as_ref()?;
+    let state = match node.state() {
+        NodeState::Up => "up",
+        NodeState::Draining => "draining",
+        NodeState::Gone => "gone",
+    };
+    Some(NodeStatus {
+        id: node.node_id,
+        address: node.address.clone(),
+        zone: node.zone.clone(),
+        state: state.to_owned(),
+        is_silent: false,
+        since_heartbeat_ms: status.silent_ms,
+        memory_bytes: status.memory_bytes,
+        received_bytes: status.received_bytes,
+        receives_bytes_per_second: status.receives_bytes_per_second,
+        bucket: status.bucket.clone(),
+        feature_level: status.feature_level,
+        replicas: status.replicas.iter().map(replica_of).collect(),
+    })
+}
+
+fn replica_of(replica: &wire::ReplicaStatus) -> ReplicaStatus {
+    ReplicaStatus {
+        shard: replica.shard,
+        is_leader: replica.is_leader,
+        leader: replica.leader,
+        term: replica.term,
+        log: replica.log_count,
+        committed: replica.committed_count,
+        applied: replica.applied_count,
+        snapshot: replica.snapshot_count,
+        voters: replica.voters.clone(),
+        learners: replica.learners.clone(),
+        series: replica.series_count,
+        unshipped_cuts: replica.unshipped_cuts,
+        newest_ms: replica.newest_ms,
+        damage: replica.damage.clone(),
+    }
+}
+
+fn scrapers_of(reply: &StatusReply) -> Vec<ScraperStatus> {
+    let leases: BTreeMap<(&str, &str), &wire::ScraperStatus> =
+        reply.scraper_status.iter().map(|scraper| ((&*scraper.ring, &*scraper.name), scraper)).collect();
+    let scrapers = reply.scrapers.iter().flat_map(|scrapers| &scrapers.scrapers).map(|scraper| {
+        let lease = leases.get(&(&*scraper.ring, &*scraper.name));
+        let digest = lease.filter(|lease| lease.feature_level >= NAMED_RINGS);
+        ScraperStatus {
+            ring: scraper.ring.clone(),
+            tenant: lease.map_or_else(String::new, |lease| lease.tenant.clone()),
+            external_labels: lease.map_or_else(String::new, |lease| lease.external_labels.clone()),
+            discovered: lease.map_or(0, |lease| lease.discovered),
+            discovered_digest: digest.map_or_else(String::new, |lease| format!("{:016x}", lease.discovered_hash)),
+            name: scraper.name.clone(),
+            address: scraper.address.clone(),
+            is_leaving: scraper.leaving,
+            targets: lease.map_or(0, |lease| lease.targets),
+            since_heartbeat_ms: lease.map_or(-1, |lease| lease.silent_ms),
+            feature_level: lease.map_or(0, |lease| lease.feature_level),
+        }
+    });
+    scrapers.collect()
+}
+
+impl ClusterStatus {
+    /// As JSON. Renamed fields are there under their former names, too.
+    pub fn to_json(&self) -> Value {
+        let mut json = serde_json::to_value(self).unwrap_or_default();
+        for (list, name, former) in RENAMED {
+            for object in json.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten() {
+                object[former] = object[name].clone();
+            }
+        }
+        json
+    }
+
+    /// Parses the JSON of [`Self::to_json`], of this version or an older one.
+    ///
+    /// # Errors
+    /// If the JSON is not a cluster status.
+    pub fn from_json(mut json: Value) -> Result<Self, serde_json::Error> {
+        for (list, name, former) in RENAMED {
+            let objects = json.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+            for object in objects.filter_map(Value::as_object_mut) {
+                if let Some(value) = object.remove(former) {
+                    object.entry(name).or_insert(value);
+                }
+            }
+        }
+        serde_json::from_value(json).map(Self::with_living_leaders)
+    }
+
+    /// The shard of this number.
+    pub fn shard(&self, shard: ShardId) -> Option<&ShardStatus> {
+        self.shards.iter().find(|it| it.shard == shard.0)
+    }
+
+    /// The nodes' reports of their replicas of a shard.
+    pub fn replicas_of(&self, shard: u32) -> impl Iterator<Item = (&NodeStatus, &ReplicaStatus)> {
+        let report = move |node| of_shard(node, shard).map(|replica| (node, replica));
+        self.nodes.iter().filter_map(report)
+    }
+
+    /// The leader of a shard, if a node reports to be it. Removed nodes are ignored, and of several claims the one with the
+    /// highest term counts.
+    pub fn leader_of(&self, shard: ShardId) -> Option<NodeId> {
+        let claims = self.replicas_of(shard.0).filter(|(node, replica)| node.state != "gone" && replica.is_leader);
+        claims.map(|(node, replica)| (replica.term, node.id)).max().map(|(_, node)| NodeId(node))
+    }
+
+    /// The shards without a known leader; `[0]` as long as there is no shard map.
+    pub fn leaderless(&self) -> Vec<u32> {
+        if self.shards.is_empty() {
+            return vec![0];
+        }
+        let replicas = self.nodes.iter().flat_map(|node| &node.replicas);
+        let led: BTreeSet<u32> = replicas.filter(|replica| replica.is_leader).map(|replica| replica.shard).collect();
+        self.shards.iter().map(|shard| shard.shard).filter(|shard| !led.contains(shard)).collect()
+    }
+}
+
+fn of_shard(node: &NodeStatus, shard: u32) -> Option<&ReplicaStatus> {
+    node.replicas.iter().find(|replica| replica.shard == shard)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn renamed_fields_have_both_names_and_are_read_by_either() {
+        let status = ClusterStatus {
+            nodes: vec![NodeStatus { id: 3, since_heartbeat_ms: 20, ..NodeStatus::default() }],
+            shards: vec![ShardStatus { shard: 1, pinned: true, ..ShardStatus::default() }],
+            ..ClusterStatus::default()
+        };
+        let json = status.to_json();
+        assert_eq!((&json["nodes"][0]["silentMs"], &json["nodes"][0]["sinceHeartbeatMs"]), (&json!(20), &json!(20)));
+        assert_eq!((&json["shards"][0]["byHand"], &json["shards"][0]["forced"]), (&json!(true), &json!(false)));
+        assert_eq!(ClusterStatus::from_json(json).unwrap(), status);
+        let older = json!({"nodes": [{"id": 3, "silentMs": 20}], "shards": [{"shard": 1, "byHand": true}]});
+        assert_eq!(ClusterStatus::from_json(older).unwrap(), status);
+    }
+
+    #[test]
+    fn the_leader_of_the_highest_term_counts() {
+        let node = |id, state: &str, term| NodeStatus {
+            id,
+            state: state.to_owned(),
+            replicas: vec![ReplicaStatus { shard: 3, is_leader: true, term, ..ReplicaStatus::default() }],
+            ..NodeStatus::default()
+        };
+        let nodes = vec![node(4, "gone", 9), node(1, "up", 5), node(2, "up", 6), node(3, "draining", 5)];
+        let status = ClusterStatus { nodes, ..ClusterStatus::default() };
+        assert_eq!((status.leader_of(ShardId(3)), status.leader_of(ShardId(4))), (Some(NodeId(2)), None));
+    }
+}
