@@ -48,16 +48,16 @@ const STATUS_LIMIT: Duration = Duration::from_secs(5);
 /// How long pages and `ctl` wait for the leader of meta, before they get what is known without it.
 const LEADER_LIMIT: Duration = Duration::from_secs(2);
 
-/// The parts of this process. Roles that it does not have are `None`.
-pub(crate) struct Parts {
+/// What the HTTP API reads and changes in this process. Roles that it does not have are `None`.
+pub(crate) struct ProcessBackend {
     pub(crate) flags: ServerFlags,
     pub(crate) settings: Arc<Settings>,
     pub(crate) client: cluster_state::Client,
     pub(crate) ingester: Option<Arc<Ingester>>,
     pub(crate) querier: Option<Querier>,
-    pub(crate) gateway: Option<Gateway>,
+    pub(crate) gateway: Option<Arc<Gateway>>,
     /// Delivers samples that clients write.
-    pub(crate) writer: Option<push_writer::Writer>,
+    pub(crate) writer: Option<Arc<push_writer::Writer>>,
     /// Keeps the metrics of batch jobs.
     pub(crate) pushgateway: Option<Arc<Pushgateway>>,
     pub(crate) bucket: Bucket,
@@ -74,7 +74,7 @@ pub(crate) struct Parts {
     pub(crate) was_ready: AtomicBool,
 }
 
-impl Backend for Parts {
+impl Backend for ProcessBackend {
     fn queryable(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
         self.querier.as_ref().map_or_else(no_storage, |querier| querier.storage(tenant, consistency))
     }
@@ -166,8 +166,8 @@ impl Backend for Parts {
     }
 
     fn alertmanagers(&self, tenant: Option<&TenantId>) -> Alertmanagers {
-        let ruling = tenant.map_or(self.settings.ruling(), |tenant| self.ruling_of(tenant).ok());
-        let found = ruling.map(|ruling| ruling.notifier.alertmanagers());
+        let ruler = tenant.map_or(self.settings.ruler(), |tenant| self.ruler_of(tenant).ok());
+        let found = ruler.map(|ruler| ruler.notifier.alertmanagers());
         found
             .map_or_else(Alertmanagers::default, |found| Alertmanagers { active: found.active, dropped: found.dropped })
     }
@@ -358,7 +358,7 @@ impl Backend for Parts {
     }
 }
 
-impl Parts {
+impl ProcessBackend {
     /// The targets that this process scrapes.
     fn own_targets(&self, tenant: &TenantId, states: TargetStates) -> Targets {
         let mut targets = Targets::default();

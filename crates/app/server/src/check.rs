@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use crate::jobs::{ScrapeFeatures, job_of};
-use crate::server::features_of;
+use crate::services::features_of;
 use crate::settings;
 use references::Findings;
 

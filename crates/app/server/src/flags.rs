@@ -19,6 +19,7 @@ use stdx::ByteSize;
 
 use self::listen::listen_address;
 use self::prometheus::count;
+use crate::roles::Role;
 
 pub(crate) use kubernetes::KubernetesFlags;
 pub(crate) use rules::RuleFlags;
@@ -316,25 +317,6 @@ pub struct ServerFlags {
     pub(crate) warnings: Vec<String>,
 }
 
-/// The role of a process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Role {
-    /// All roles except for gateway. Samples are received only by protocols whose flag is set.
-    All,
-    /// Scrapes its share of the targets.
-    Scraper,
-    /// Stores shards.
-    Ingester,
-    /// Answers queries, and sends its share of `remote_write`.
-    Querier,
-    /// Evaluates its share of the rule groups, and sends alerts.
-    Ruler,
-    /// Receives samples by remote write, OTLP over HTTP and Influx line protocol, and by other protocols whose flag is set.
-    Receiver,
-    /// Connects scrapers of other networks to the cluster.
-    Gateway,
-}
-
 /// A duration as Prometheus writes it.
 pub(crate) fn span(duration: Duration) -> String {
     model::format_duration(duration.as_millis() as i64)
@@ -352,13 +334,14 @@ impl ServerFlags {
         self.web_listen_addresses[0]
     }
 
-    /// Whether the process has a role.
+    /// Whether the process has a role. The flag of a protocol makes any process a receiver.
     pub(crate) fn has(&self, role: Role) -> bool {
         self.role.iter().any(|own| *own == role || *own == Role::All && role != Role::Gateway)
+            || role == Role::Receiver && self.receives()
     }
 
     /// Whether the process stores samples that clients write.
-    pub(crate) fn receives(&self) -> bool {
+    fn receives(&self) -> bool {
         self.web_enable_remote_write_receiver
             || self.web_enable_otlp_receiver
             || self.otlp_grpc_listen_address.is_some()

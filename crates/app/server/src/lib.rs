@@ -1,24 +1,29 @@
-//! The server: a process with some roles, its flags, its reload and its shutdown.
+//! The server: a process with some roles, its flags, its reload and its shutdown. `roles.rs` shows all roles at a glance.
 
+mod addresses;
 mod backend;
+mod certificates;
 mod check;
 mod external_url;
 mod features;
 mod flags;
+mod http_server;
 mod jobs;
 mod monitors;
+mod node_exporter;
+mod process;
 mod queries;
 mod reload;
-mod remote;
 mod ring_rules;
+mod roles;
 mod rule_files;
 mod rule_objects;
-mod ruling;
-mod server;
+mod running;
+mod services;
 mod settings;
 mod sources;
 
-pub use self::server::{Running, run};
 pub use check::check_config;
 pub use flags::{ServerFlags, read_command_line};
 pub use rule_files::load as load_rule_files;
+pub use running::{Running, run};

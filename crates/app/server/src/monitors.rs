@@ -6,8 +6,8 @@ use config::Loaded;
 use model::{Labels, RingName};
 use monitor_watch::Monitored;
 
+use crate::process::Process;
 use crate::reload::Settings;
-use crate::server::Process;
 
 /// The label by which series of different clusters are told apart.
 const CLUSTER: &str = "cluster";

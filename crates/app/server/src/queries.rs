@@ -17,6 +17,7 @@ const SLOT_BYTES: usize = 1024;
 
 /// A file with the active queries, like Prometheus' `queries.active`, to find the query that crashed a process. Written without
 /// fsync: data in the page cache survive the crash of a process.
+#[derive(Clone)]
 pub(crate) struct ActiveQueries(Arc<Slots>);
 
 struct Slots {

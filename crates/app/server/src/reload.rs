@@ -3,29 +3,31 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 
 use config::Loaded;
-use discovery::{Context, Discoverer};
+use http_security::WebSecurity;
 use kubernetes::Kubernetes;
-use model::{Labels, RingName, Timestamp};
+use model::{RingName, Timestamp};
 use monitor_watch::Monitored;
 use parking_lot::Mutex;
 use retention::Limits;
-use scraper::{Job, Scraper};
+use scraper::Scraper;
 use stdx::{ByteSize, Clock};
-use telemetry::{FloatGauge, Registry};
+use telemetry::FloatGauge;
 use tokio::sync::watch;
 
-use crate::jobs::{ScrapeFeatures, job_of, stored_external_labels};
+use crate::jobs::stored_external_labels;
 use crate::monitors;
+use crate::process::Process;
 use crate::queries::QueryLogFile;
-use crate::remote::Remote;
 use crate::ring_rules::{Offering, RingRules};
-use crate::ruling::Ruling;
+use crate::roles::querier::Remote;
+use crate::roles::ruler::RulerRole;
+use crate::roles::scraper::ScraperRole;
 use crate::settings::{self, OwnAddress};
 
-/// The active configuration of a process, and the parts that are updated on reload.
+/// The active configuration of a process, and the roles that are updated on reload.
 pub(crate) struct Settings {
     file: Option<PathBuf>,
     /// The address at which this process scrapes itself if it has no configuration file.
@@ -34,22 +36,28 @@ pub(crate) struct Settings {
     clock: Clock,
     state: Mutex<State>,
     activating: Mutex<()>,
-    /// `None`: this process does not scrape.
-    scraping: Option<Scraping>,
-    /// `None`: this process does not evaluate rules.
-    ruling: Option<Ruling>,
+    roles: ReloadedRoles,
     /// The PrometheusRule objects for the rulers of other processes.
     pub(crate) offering: Offering,
-    storage: StorageSettings,
+    exemplars: ExemplarStorage,
+    retention: RetentionSettings,
     last_success: FloatGauge,
     last_success_time: FloatGauge,
 }
 
+/// What the configuration is applied to. Roles that the process does not have are `None`.
+pub(crate) struct ReloadedRoles {
+    pub(crate) scraper: Option<Arc<ScraperRole>>,
+    pub(crate) ruler: Option<Arc<RulerRole>>,
+    /// The remote storage of the querier.
+    pub(crate) remote: Option<Arc<Remote>>,
+}
+
 /// The settings of the exemplar storage.
-pub(crate) struct ExemplarStorage {
-    pub(crate) is_on: bool,
+struct ExemplarStorage {
+    is_on: bool,
     /// The limit for the ingester of this process, if it has one.
-    pub(crate) limit: watch::Sender<Option<u64>>,
+    limit: watch::Sender<Option<u64>>,
 }
 
 impl ExemplarStorage {
@@ -59,20 +67,12 @@ impl ExemplarStorage {
     }
 }
 
-/// The settings of storage that a reload changes.
-pub(crate) struct StorageSettings {
-    pub(crate) exemplars: ExemplarStorage,
-    pub(crate) retention: RetentionSettings,
-    /// `None`: this process is no querier.
-    pub(crate) remote: Option<Remote>,
-}
-
 /// How long blocks are kept.
-pub(crate) struct RetentionSettings {
+struct RetentionSettings {
     /// The limits of the command line, which apply where the configuration has none.
-    pub(crate) of_flags: Limits,
+    of_flags: Limits,
     /// The limits for the ingester of this process, if it has one.
-    pub(crate) limits: watch::Sender<Limits>,
+    limits: watch::Sender<Limits>,
 }
 
 impl RetentionSettings {
@@ -83,18 +83,6 @@ impl RetentionSettings {
         let limits = Limits { time: time.or(self.of_flags.time), size: size.map(ByteSize).or(self.of_flags.size) };
         self.limits.send_if_modified(|known| std::mem::replace(known, limits) != limits);
     }
-}
-
-/// The parts that scrape configurations are applied to.
-pub(crate) struct Scraping {
-    pub(crate) features: ScrapeFeatures,
-    pub(crate) ring: RingName,
-    pub(crate) scraper: Arc<Scraper>,
-    pub(crate) context: Context,
-    pub(crate) discoverers: Mutex<BTreeMap<String, Discoverer>>,
-    /// Whether the monitors are not read yet. Until then no job is applied: a scraper with jobs reports that it has taken over its
-    /// targets, and their former owners stop.
-    pub(crate) awaits_monitors: AtomicBool,
 }
 
 struct State {
@@ -114,14 +102,18 @@ impl Settings {
     /// # Errors
     /// The errors in the configuration.
     pub(crate) fn load(
-        file: Option<PathBuf>,
-        own_address: OwnAddress,
-        scraping: Option<Scraping>,
-        ruling: Option<Ruling>,
-        storage: StorageSettings,
-        clock: Clock,
-        registry: &Registry,
+        process: &Process,
+        security: Option<&WebSecurity>,
+        roles: ReloadedRoles,
     ) -> Result<Self, String> {
+        let (flags, clock, registry) = (&process.flags, process.clock.clone(), &process.registry);
+        let own_address = OwnAddress {
+            host: format!("localhost:{}", flags.web_listen_address().port()),
+            has_tls: security.is_some_and(WebSecurity::has_tls),
+        };
+        if flags.config_file.is_none() && security.is_some_and(WebSecurity::has_users) {
+            tracing::warn!("this process can't scrape itself without a password: set --config.file");
+        }
         let help = "Whether the last configuration reload attempt was successful.";
         let last_success = registry.register("config_last_reload_successful", help, FloatGauge::default());
         let help = "Timestamp of the last successful configuration reload.";
@@ -138,16 +130,19 @@ impl Settings {
         let has_node_exporter = Mutex::new(false);
         let state = Mutex::new(state);
         let settings = Self {
-            file,
+            file: flags.config_file.clone(),
             own_address,
             has_node_exporter,
             clock,
             state,
             activating: Mutex::default(),
-            scraping,
-            ruling,
+            roles,
             offering: Offering::default(),
-            storage,
+            exemplars: ExemplarStorage {
+                is_on: flags.enables("exemplar-storage"),
+                limit: process.max_exemplars.clone(),
+            },
+            retention: RetentionSettings { of_flags: flags.retention(), limits: process.retention.clone() },
             last_success,
             last_success_time,
         };
@@ -168,7 +163,7 @@ impl Settings {
 
     /// How long blocks are kept, by the flags and the configuration of this process.
     pub(crate) fn retention(&self) -> Limits {
-        *self.storage.retention.limits.borrow()
+        *self.retention.limits.borrow()
     }
 
     /// The query log, if it is enabled.
@@ -177,20 +172,20 @@ impl Settings {
     }
 
     pub(crate) fn scraper(&self) -> Option<&Arc<Scraper>> {
-        self.scraping.as_ref().map(|scraping| &scraping.scraper)
+        self.roles.scraper.as_ref().map(|role| &role.scraper)
     }
 
-    pub(crate) fn ruling(&self) -> Option<&Ruling> {
-        self.ruling.as_ref()
+    pub(crate) fn ruler(&self) -> Option<&RulerRole> {
+        self.roles.ruler.as_deref()
     }
 
     pub(crate) fn remote(&self) -> Option<&Remote> {
-        self.storage.remote.as_ref()
+        self.roles.remote.as_deref()
     }
 
     /// The connection to Kubernetes; `None` if this process does not scrape.
     pub(crate) fn kubernetes(&self) -> Option<&Kubernetes> {
-        self.scraping.as_ref().map(|scraping| &scraping.context.kubernetes)
+        self.roles.scraper.as_ref().map(|role| &role.context.kubernetes)
     }
 
     /// The objects of prometheus-operator that are invalid or have no targets, with the reason.
@@ -210,8 +205,8 @@ impl Settings {
             state.monitored = monitored;
             state.from_file.clone()
         };
-        if let Some(scraping) = &self.scraping {
-            scraping.awaits_monitors.store(false, Ordering::SeqCst);
+        if let Some(scraper) = &self.roles.scraper {
+            scraper.awaits_monitors.store(false, Ordering::SeqCst);
         }
         self.activate(from_file)?;
         *self.offering.has_final_labels.lock() = true;
@@ -223,9 +218,9 @@ impl Settings {
     /// # Errors
     /// If the rules can't be applied.
     pub(crate) fn set_rule_objects(&self, objects: BTreeMap<String, String>) -> Result<(), String> {
-        let Some(ruling) = &self.ruling else { return Ok(()) };
-        ruling.set_objects(objects);
-        ruling.reload(&self.current())
+        let Some(ruler) = &self.roles.ruler else { return Ok(()) };
+        ruler.set_objects(objects);
+        ruler.reload(&self.current())
     }
 
     /// Replaces the PrometheusRule objects of rings.
@@ -237,8 +232,8 @@ impl Settings {
         rings: BTreeMap<RingName, Arc<RingRules>>,
         warnings: Vec<String>,
     ) -> Result<(), String> {
-        let Some(ruling) = &self.ruling else { return Ok(()) };
-        if ruling.set_rings(rings, warnings) { ruling.reload(&self.current()) } else { Ok(()) }
+        let Some(ruler) = &self.roles.ruler else { return Ok(()) };
+        if ruler.set_rings(rings, warnings) { ruler.reload(&self.current()) } else { Ok(()) }
     }
 
     /// Whether the process has a configuration file.
@@ -281,7 +276,7 @@ impl Settings {
             None => settings::without_file(&self.own_address, *self.has_node_exporter.lock()),
         };
         let mut loaded = loaded.map_err(|errors| errors.to_string())?;
-        if self.storage.exemplars.is_on {
+        if self.exemplars.is_on {
             loaded.config.storage.complete_exemplars();
         }
         for notice in &loaded.notices {
@@ -289,13 +284,13 @@ impl Settings {
         }
         let query_log = self.open_query_log(loaded.config.global.query_log_file.as_str())?;
         // A mistake in a rule file keeps the active configuration as a whole.
-        let groups = self.ruling.as_ref().map(|ruling| ruling.load(&loaded)).transpose()?;
+        let groups = self.roles.ruler.as_ref().map(|ruler| ruler.load(&loaded)).transpose()?;
         let endpoints = self.remote().map(|remote| remote.prepare(&loaded.config)).transpose()?;
         let loaded = Arc::new(loaded);
         self.activate(loaded.clone())?;
-        if let Some(ruling) = &self.ruling {
-            ruling.set_files(groups.unwrap_or_default());
-            ruling.reload(&loaded)?;
+        if let Some(ruler) = &self.roles.ruler {
+            ruler.set_files(groups.unwrap_or_default());
+            ruler.reload(&loaded)?;
         }
         if let Some((remote, endpoints)) = self.remote().zip(endpoints) {
             remote.apply(endpoints);
@@ -310,14 +305,14 @@ impl Settings {
         let monitored = self.state.lock().monitored.clone();
         let mut loaded = Loaded::clone(&from_file);
         monitors::add(&monitored, &mut loaded);
-        if let Some(scraping) = &self.scraping {
+        if let Some(scraper) = &self.roles.scraper {
             let configured = loaded.config.global.external_labels();
-            let labels = monitors::external_labels(&monitored, configured, &scraping.ring);
-            scraping.apply(&loaded, &labels)?;
-            *self.offering.labels.lock() = stored_external_labels(&scraping.ring, &labels);
+            let labels = monitors::external_labels(&monitored, configured, &scraper.ring);
+            scraper.apply(&loaded, &labels)?;
+            *self.offering.labels.lock() = stored_external_labels(&scraper.ring, &labels);
         }
-        self.storage.exemplars.apply(&loaded);
-        self.storage.retention.apply(&loaded);
+        self.exemplars.apply(&loaded);
+        self.retention.apply(&loaded);
         let mut state = self.state.lock();
         (state.from_file, state.loaded) = (from_file, Arc::new(loaded));
         Ok(())
@@ -330,41 +325,6 @@ impl Settings {
         }
         let log = QueryLogFile::open(path.as_ref());
         log.map(|log| Some(Arc::new(log))).map_err(|error| format!("global.query_log_file: open {path}: {error}"))
-    }
-}
-
-impl Scraping {
-    fn apply(&self, loaded: &Loaded, external_labels: &Labels) -> Result<(), String> {
-        let mut jobs = Vec::new();
-        let external_labels = stored_external_labels(&self.ring, external_labels);
-        for scrape_config in &loaded.scrape_configs {
-            let job = job_of(scrape_config, self.features)
-                .map_err(|error| format!("job {}: {error}", scrape_config.job_name))?;
-            let job = Job { external_labels: external_labels.clone(), ..job };
-            jobs.push((job, scrape_config.discovery.mechanisms()));
-        }
-        let mut discoverers = self.discoverers.lock();
-        let mut before = std::mem::take(&mut *discoverers);
-        let mut discovered = Vec::new();
-        for (job, mechanisms) in jobs {
-            let discoverer = match before.remove(&job.name) {
-                Some(mut discoverer) => {
-                    discoverer.reload(mechanisms);
-                    discoverer
-                }
-                None => Discoverer::start(&job.name, mechanisms, self.context.clone()),
-            };
-            let found = discoverer.discovered();
-            discoverers.insert(job.name.clone(), discoverer);
-            discovered.push((job, found));
-        }
-        if self.awaits_monitors.load(Ordering::SeqCst) {
-            return Ok(());
-        }
-        self.scraper.apply(discovered).map_err(|failed| {
-            let each = failed.iter().map(|(job, error)| format!("job {job}: {error}"));
-            each.collect::<Vec<_>>().join("; ")
-        })
     }
 }
 

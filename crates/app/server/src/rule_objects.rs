@@ -7,9 +7,9 @@ use kubernetes::{ApiServer, Kind, Metadata, Selectors};
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::process::Process;
 use crate::reload::Settings;
 use crate::ring_rules::{Offer, RingRules};
-use crate::server::Process;
 
 /// How long to wait for further changes after the first.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
@@ -40,8 +40,8 @@ impl Kind for PrometheusRule {
 /// If the settings for the API server can't work.
 pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), String> {
     let Some(label) = process.flags.kubernetes.rules() else { return Ok(()) };
-    let kubernetes = match (settings.ruling(), settings.kubernetes()) {
-        (Some(ruling), _) => &ruling.context.kubernetes,
+    let kubernetes = match (settings.ruler(), settings.kubernetes()) {
+        (Some(ruler), _) => &ruler.context.kubernetes,
         (None, Some(kubernetes)) if process.flags.scrape_ring.is_named() => {
             *settings.offering.offer.lock() = Offer::Loading;
             *settings.offering.has_final_labels.lock() |= process.flags.kubernetes.monitors()?.is_none();
@@ -60,7 +60,7 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), 
         loop {
             // A scraper that may not list the objects must not make rulers drop those that they have.
             let status = objects.status();
-            if status.is_complete || status.is_settled() && settings.ruling().is_some() {
+            if status.is_complete || status.is_settled() && settings.ruler().is_some() {
                 objects.take_changes();
                 let (found, settings) = (objects.objects(), settings.clone());
                 cpu.run(move || apply(&found, &settings)).await;
@@ -75,7 +75,7 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), 
 fn apply(objects: &[Arc<PrometheusRule>], settings: &Settings) {
     let name = |object: &Arc<PrometheusRule>| object.metadata.key().to_string();
     let files = objects.iter().map(|object| (name(object), object.spec.to_string())).collect();
-    if settings.ruling().is_none() {
+    if settings.ruler().is_none() {
         let global = objects
             .iter()
             .filter(|object| object.metadata.annotations.get(SCOPE).is_some_and(|scope| scope == "global"));

@@ -7,25 +7,25 @@ use model::TenantId;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
-use super::Parts;
+use super::ProcessBackend;
 
-impl Parts {
+impl ProcessBackend {
     /// Returns the status code and the body, which is JSON if the code reports success.
     pub(super) async fn ask_alertmanager(
         &self,
         tenant: &TenantId,
         request: Request<'_>,
     ) -> Result<(u16, Bytes), String> {
-        let ruling = self.ruling_of(tenant)?;
+        let ruler = self.ruler_of(tenant)?;
         let answer = match request {
-            Request::Forward(method, path, body) => return checked(ruling.notifier.ask(method, path, body).await?),
-            Request::Delivery(labels) => deliveries(&ruling.notifier, &labels).await,
-            Request::Schedules => ruling.schedules.list().await?,
+            Request::Forward(method, path, body) => return checked(ruler.notifier.ask(method, path, body).await?),
+            Request::Delivery(labels) => deliveries(&ruler.notifier, &labels).await,
+            Request::Schedules => ruler.schedules.list().await?,
             Request::AddSchedule(body) => match Schedule::parse(&body) {
-                Ok(schedule) => json!({"id": ruling.schedules.add(&schedule).await?}),
+                Ok(schedule) => json!({"id": ruler.schedules.add(&schedule).await?}),
                 Err(fault) => return Ok((400, fault.into())),
             },
-            Request::RemoveSchedule(id) => return ruling.schedules.remove(id).await.map(|()| (204, Bytes::new())),
+            Request::RemoveSchedule(id) => return ruler.schedules.remove(id).await.map(|()| (204, Bytes::new())),
         };
         Ok((200, answer.to_string().into()))
     }

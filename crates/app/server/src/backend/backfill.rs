@@ -8,12 +8,12 @@ use push_writer::{PairLabels, WriteOptions};
 use receiver::Written;
 use record::PushedBatch;
 
-use super::Parts;
+use super::ProcessBackend;
 
 /// After this time a request begins no further slice, so that it ends before the timeouts of proxies.
 const REQUEST_TIME: Duration = Duration::from_secs(10);
 
-impl Parts {
+impl ProcessBackend {
     pub(super) async fn backfill_rules(
         &self,
         tenant: &TenantId,
@@ -23,7 +23,7 @@ impl Parts {
         if !self.flags.rules.enables_backfill {
             return Err(WriteError::Invalid("backfills need the flag --rules.enable-backfill".to_owned()));
         }
-        let mut backfill = self.ruling_of(tenant).map_err(WriteError::Invalid)?.ruler.backfill(metric, range)?;
+        let mut backfill = self.ruler_of(tenant).map_err(WriteError::Invalid)?.ruler.backfill(metric, range)?;
         let (mut samples, started) = (0, self.clock.now());
         while backfill.next_start().is_some() && self.clock.now() - started < REQUEST_TIME {
             samples += backfill.advance(|series| self.store_past(tenant, series)).await? as u64;

@@ -4,12 +4,12 @@ use api::Notice;
 use bucket::BucketProbe;
 use cluster_status::ClusterStatus;
 
-use super::{LEADER_LIMIT, Parts};
+use super::{LEADER_LIMIT, ProcessBackend};
 
 /// One block is uploaded at a time. More than one waits only if the bucket fails.
 const USUAL_CUTS: u32 = 1;
 
-impl Parts {
+impl ProcessBackend {
     /// The problems of this process and its cluster.
     pub(super) async fn all_notices(&self) -> Vec<Notice> {
         // Tenants see only the public ones.

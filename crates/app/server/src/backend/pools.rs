@@ -8,12 +8,12 @@ use model::{Labels, TenantId};
 use scraper::PoolTargets;
 use series::QueryError;
 
-use super::Parts;
+use super::ProcessBackend;
 
 /// The label with the tenant of a target.
 const TENANT: &str = "__tenant_id__";
 
-impl Parts {
+impl ProcessBackend {
     /// The pools that have targets of a tenant, or are configured for it alone. Without a tenant: all pools of this process.
     pub(super) async fn pool_names(&self, tenant: Option<&TenantId>) -> Result<Vec<String>, QueryError> {
         let (loaded, pools) = (self.settings.current(), self.pools_for(tenant));

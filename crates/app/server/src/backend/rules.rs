@@ -8,16 +8,16 @@ use model::{TenantId, Timestamp};
 use ruler::{GroupStatus, Health, RuleStatus};
 use transport::RULERS;
 
-use super::Parts;
-use crate::ruling::Ruling;
+use super::ProcessBackend;
+use crate::roles::ruler::RulerRole;
 
-impl Parts {
+impl ProcessBackend {
     /// The rules of a tenant, if this process evaluates them.
-    pub(super) fn ruling_of(&self, tenant: &TenantId) -> Result<&Ruling, String> {
+    pub(super) fn ruler_of(&self, tenant: &TenantId) -> Result<&RulerRole, String> {
         if *tenant != self.flags.scrape_tenant {
             return Err(format!("the rules of this process, and their alerts, belong to another tenant than {tenant}"));
         }
-        self.settings.ruling().ok_or_else(|| "this process is no ruler: it has no rules and no Alertmanager".to_owned())
+        self.settings.ruler().ok_or_else(|| "this process is no ruler: it has no rules and no Alertmanager".to_owned())
     }
 
     /// All groups, each with the status that its owner has.
@@ -25,20 +25,20 @@ impl Parts {
         if *tenant != self.flags.scrape_tenant {
             return RuleGroups::default();
         }
-        let ruling = self.settings.ruling();
-        let own = ruling.map_or_else(Vec::new, |ruling| ruling.ruler.groups());
+        let ruler = self.settings.ruler();
+        let own = ruler.map_or_else(Vec::new, |role| role.ruler.groups());
         let own = own.iter().map(group_of);
         let mut groups: BTreeMap<(String, String), RuleGroup> =
             own.map(|group| ((group.file.clone(), group.name.clone()), group)).collect();
         if scope == Scope::Process {
-            let warnings = ruling.map_or_else(Vec::new, Ruling::warnings);
+            let warnings = ruler.map_or_else(Vec::new, RulerRole::warnings);
             return RuleGroups { groups: groups.into_values().collect(), warnings };
         }
         let ring = ring_of_tenant(RULERS, tenant, self.client.state().feature_level);
-        let is_other = |id: &ScraperId| id.ring == ring && !(ruling.is_some() && id.name == self.scraper.name);
+        let is_other = |id: &ScraperId| id.ring == ring && !(ruler.is_some() && id.name == self.scraper.name);
         let ask = |address: String| async move { self.peers.rule_groups(&address, tenant).await };
         let (answers, mut warnings) = self.ask_others(is_other, ask).await;
-        warnings.extend(ruling.into_iter().flat_map(Ruling::warnings));
+        warnings.extend(ruler.into_iter().flat_map(RulerRole::warnings));
         warnings.extend(answers.iter().flat_map(|answer| answer.warnings.clone()));
         for group in answers.into_iter().flat_map(|answer| answer.groups) {
             let known = groups.entry((group.file.clone(), group.name.clone())).or_default();

@@ -8,9 +8,9 @@ use push_writer::{PairLabels, WriteOptions};
 use pushgateway::PushError;
 use receiver::{Deltas, GroupChange, GroupLabels, OtlpSettings, Promoted, Rejection, Written};
 
-use super::Parts;
+use super::ProcessBackend;
 
-impl Parts {
+impl ProcessBackend {
     /// Changes a group of pushed metrics.
     pub(super) async fn change_pushed_group(
         &self,

@@ -9,7 +9,8 @@ use clap::{ArgMatches, Command, Parser};
 use stdx::ByteSize;
 
 use super::prometheus::{Translated, translate};
-use super::{Role, ServerFlags, span};
+use super::{ServerFlags, span};
+use crate::roles::Role;
 
 /// Flags whose environment variable was renamed with them: the argument, its variable, and the former variable.
 const FORMER_VARIABLES: [(&str, &str, &str); 4] = [

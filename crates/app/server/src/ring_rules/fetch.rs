@@ -13,8 +13,8 @@ use shared_state::{Key, SharedState, Space};
 use transport::is_reserved;
 
 use super::{Offer, RingRules};
+use crate::process::Process;
 use crate::reload::Settings;
-use crate::server::Process;
 
 /// The time between two requests to a ring.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -26,7 +26,7 @@ const STATUS_LIMIT: Duration = Duration::from_secs(5);
 /// # Errors
 /// If the settings for requests to other processes are invalid.
 pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings>) -> Result<(), String> {
-    if settings.ruling().is_none() {
+    if settings.ruler().is_none() {
         return Ok(());
     }
     let fetcher = Fetcher {

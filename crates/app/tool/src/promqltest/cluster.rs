@@ -167,7 +167,7 @@ impl Cluster {
     }
 
     fn ingester(&self) -> &Ingester {
-        self.running.ingester.as_deref().expect("a process of all roles has an ingester")
+        self.running.ingester().expect("a process of all roles has an ingester")
     }
 
     /// Stores samples, all of them, in the order of their times.
@@ -175,7 +175,7 @@ impl Cluster {
     /// A shard rejects samples that are half a window older than its newest one, and appends the floats of a record before its
     /// histograms. So each timestamp gets a record of its own; the records are sent together.
     async fn push(&self, series: &[PushedSeries]) -> Result<(), String> {
-        let distributor = self.running.distributor.as_ref().expect("a process of all roles has a distributor");
+        let distributor = self.running.distributor().expect("a process of all roles has a distributor");
         let mut moments: BTreeMap<i64, Vec<PushedSeries>> = BTreeMap::new();
         for PushedSeries { labels, samples, .. } in series {
             for (sample, start_ms) in samples.iter_with_starts() {

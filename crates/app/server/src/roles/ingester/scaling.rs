@@ -11,7 +11,7 @@ use model::NodeId;
 use serde_json::Value;
 use stdx::Clock;
 
-use super::Process;
+use crate::process::Process;
 
 /// How long to wait for the API server.
 const READ_LIMIT: Duration = Duration::from_secs(10);

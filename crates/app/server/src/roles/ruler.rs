@@ -1,8 +1,12 @@
-//! The rules and Alertmanagers of the active configuration.
+//! The role `ruler`: evaluates its share of the rule groups, and sends alerts.
+//!
+//! Needs the querier, the engine, the distributor and service discovery. Starts the ruler, the notifier with the discovery of
+//! Alertmanagers, and the tasks that renew and schedule silences.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use alertmanager::{Schedules, renew_silences};
 use config::Loaded;
 use config::alerting::Alertmanager;
 use config::relabel::compile;
@@ -16,29 +20,32 @@ use rules::{Defaults, Group};
 use stdx::Tasks;
 use tokio::sync::watch;
 
+use crate::addresses::{external_address, http_address, member_name};
+use crate::process::Process;
 use crate::ring_rules::RingRules;
 use crate::rule_files;
+use crate::services::Services;
 
-/// The parts that rules and Alertmanagers are applied to.
-pub(crate) struct Ruling {
+/// A running ruler, with its Alertmanagers.
+pub(crate) struct RulerRole {
     pub(crate) ruler: Arc<Ruler>,
     pub(crate) notifier: Notifier,
-    pub(crate) schedules: alertmanager::Schedules,
+    pub(crate) schedules: Schedules,
     /// The discovery of Alertmanagers.
     pub(crate) context: Context,
-    pub(crate) discoverers: Mutex<BTreeMap<String, Discovery>>,
+    discoverers: Mutex<BTreeMap<String, Discovery>>,
     /// The external URL, without a slash at its end.
-    pub(crate) external_url: String,
+    external_url: String,
     /// The syntax that expressions may use.
-    pub(crate) syntax: ParseOptions,
-    pub(crate) queue_capacity: usize,
-    pub(crate) batch_size: usize,
-    pub(crate) objects: Mutex<RuleObjects>,
+    syntax: ParseOptions,
+    queue_capacity: usize,
+    batch_size: usize,
+    objects: Mutex<RuleObjects>,
 }
 
 /// The PrometheusRule objects of Kubernetes clusters.
 #[derive(Default)]
-pub(crate) struct RuleObjects {
+struct RuleObjects {
     /// The groups of `rule_files` as of the last reload, beside which the objects are evaluated.
     of_files: Vec<Group>,
     /// The objects that come with the scrapers of rings.
@@ -52,13 +59,66 @@ pub(crate) struct RuleObjects {
 }
 
 /// The discovery of a group of Alertmanagers.
-pub(crate) struct Discovery {
+struct Discovery {
     discoverer: Discoverer,
     /// The task that passes on what is discovered.
     passing: Tasks,
 }
 
-impl Ruling {
+impl RulerRole {
+    pub(super) fn start(process: &Process, services: &Services) -> Arc<Self> {
+        let (flags, clock, registry, tasks) = (&process.flags, &process.clock, &process.registry, &process.tasks);
+        let (client, engine, rules) = (&services.client, &services.engine, &flags.rules);
+        let config = ruler::Config {
+            name: member_name(flags),
+            incarnation: process.rng.u64(),
+            address: http_address(flags),
+            tenant: flags.scrape_tenant.clone(),
+            max_concurrency: rules.max_concurrency,
+            max_results: rules.max_results,
+            max_catch_up: rules.max_catch_up,
+            resend_delay: rules.resend_delay,
+            outage_tolerance: rules.outage_tolerance,
+            grace_period: rules.grace_period,
+            optional_metrics: rules.optional_metrics.clone(),
+        };
+        let notifier = Notifier::new(clock.clone(), registry, tasks);
+        if rules.renews_silences {
+            tasks.spawn_until_stopped("silences", renew_silences(notifier.clone(), clock.clone(), rules.resend_delay));
+        }
+        let state = process.shared_state(client);
+        let schedules = Schedules::new(state.clone(), flags.scrape_tenant.clone(), notifier.clone(), clock.clone());
+        tasks.spawn_until_stopped("silence-schedules", schedules.clone().run(process.rng.fork()));
+        let (querier, tenant) = (services.querier().clone(), flags.scrape_tenant.clone());
+        let environment = ruler::Environment {
+            cluster: Arc::new(client.clone()),
+            sink: services.distributor().clone(),
+            state,
+            engine: engine.clone(),
+            query_memory: flags.query_memory_limit,
+            storage: move |consistency, batch| match batch {
+                Some(metrics) => querier.storage_for(&tenant, consistency, metrics),
+                None => querier.storage(&tenant, consistency),
+            },
+            notifier: notifier.clone(),
+            clock: clock.clone(),
+            registry: registry.clone(),
+            tasks: tasks.clone(),
+        };
+        Arc::new(Self {
+            ruler: Arc::new(Ruler::start(config, environment)),
+            notifier,
+            schedules,
+            context: services.discovery.clone(),
+            discoverers: Mutex::default(),
+            external_url: external_address(flags).trim_end_matches('/').to_owned(),
+            syntax: engine.options().features.parse,
+            queue_capacity: rules.queue_capacity,
+            batch_size: rules.batch_size,
+            objects: Mutex::default(),
+        })
+    }
+
     /// Replaces the PrometheusRule objects.
     pub(crate) fn set_objects(&self, files: BTreeMap<String, String>) {
         self.objects.lock().files = files;

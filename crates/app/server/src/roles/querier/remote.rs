@@ -13,7 +13,7 @@ use remote_write::{Families, Sender};
 use series::{Consistency, QueryError, Queryable};
 use stdx::{Clock, CpuPool};
 
-use crate::server::Process;
+use crate::process::Process;
 
 /// The remote storage of a querier, for the tenant of its configuration.
 pub(crate) struct Remote {

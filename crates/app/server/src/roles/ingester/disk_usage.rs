@@ -8,7 +8,7 @@ use std::{fs, io};
 use ingester::Ingester;
 use telemetry::Gauge;
 
-use super::Process;
+use crate::process::Process;
 
 const INTERVAL: Duration = Duration::from_secs(30);
 

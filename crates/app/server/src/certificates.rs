@@ -12,7 +12,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// Its last error, after a few seconds.
-pub(super) async fn load_patiently<T>(clock: &Clock, load: impl Fn() -> Result<T, String>) -> Result<T, String> {
+pub(crate) async fn load_patiently<T>(clock: &Clock, load: impl Fn() -> Result<T, String>) -> Result<T, String> {
     let (end, mut has_warned) = (clock.now() + PATIENCE, false);
     loop {
         match load() {

@@ -1,0 +1,66 @@
+//! The addresses and the name by which others know this process.
+
+use std::path::PathBuf;
+
+use http_security::WebSecurity;
+use stdx::Clock;
+
+use crate::external_url::ExternalUrl;
+use crate::flags::ServerFlags;
+
+/// The gRPC address for other processes.
+pub(crate) fn grpc_address(flags: &ServerFlags) -> String {
+    flags.cluster_advertise_address.clone().unwrap_or_else(|| reachable(flags.grpc_listen_address))
+}
+
+/// The HTTP address for other processes: a URL if the server speaks TLS.
+pub(crate) fn http_address(flags: &ServerFlags) -> String {
+    let address = host_and_port(flags);
+    let has_tls = web_security(flags).is_ok_and(|security| security.is_some_and(|security| security.has_tls()));
+    if has_tls && !address.contains("://") { format!("https://{address}") } else { address }
+}
+
+fn host_and_port(flags: &ServerFlags) -> String {
+    flags.web_advertise_address.clone().unwrap_or_else(|| reachable(flags.web_listen_address()))
+}
+
+/// The external URL of this process.
+pub(crate) fn external_url(flags: &ServerFlags) -> Result<ExternalUrl, String> {
+    ExternalUrl::new(&external_address(flags), flags.web_listen_address().port())
+        .map_err(|error| format!("--web.external-url: {error}"))
+}
+
+/// The same as text.
+pub(crate) fn external_address(flags: &ServerFlags) -> String {
+    let port = flags.web_listen_address().port();
+    match flags.web_external_url.as_deref().unwrap_or_default() {
+        url if url.contains("://") => url.to_owned(),
+        path => format!("http://{}:{port}/{}", hostname(), path.trim_start_matches('/')),
+    }
+}
+
+/// The name of this process in the rings that it is a member of.
+pub(crate) fn member_name(flags: &ServerFlags) -> String {
+    flags.scrape_name.clone().unwrap_or_else(|| host_and_port(flags))
+}
+
+/// The address for other processes: an unspecified IP address is replaced by the host name.
+fn reachable(listen: std::net::SocketAddr) -> String {
+    if !listen.ip().is_unspecified() {
+        return listen.to_string();
+    }
+    format!("{}:{}", hostname(), listen.port())
+}
+
+fn hostname() -> String {
+    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    if name.trim().is_empty() { "localhost".to_owned() } else { name.trim().to_owned() }
+}
+
+/// The settings of `--web.config.file`.
+pub(crate) fn web_security(flags: &ServerFlags) -> Result<Option<WebSecurity>, String> {
+    let load = |file: &PathBuf| {
+        WebSecurity::load(file, Clock::system()).map_err(|error| format!("--web.config.file: {error}"))
+    };
+    flags.web_config_file.as_ref().map(load).transpose()
+}

@@ -1,0 +1,148 @@
+//! The HTTP server, which every process has: the API, the web pages and the metrics.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use api::{ApiConfig, BuildInfo, ServeConfig};
+use cluster_state::ScraperId;
+use futures::{FutureExt, Stream, StreamExt};
+use gateway::AnswerPage;
+use http_security::Authenticate;
+use model::Labels;
+use peers::Peers;
+use transport::{Io, Listener, Net, TcpNet};
+
+use crate::addresses::{external_url, member_name};
+use crate::backend::ProcessBackend;
+use crate::flags::ServerFlags;
+use crate::process::Process;
+use crate::reload::Settings;
+use crate::roles::Roles;
+
+/// Serves `http`, and the further addresses of the flags. Once `is_stopping` is set, the process reports that it is not ready.
+///
+/// # Errors
+/// If a flag is invalid, or an address is in use.
+pub(crate) async fn start(
+    process: &Process,
+    roles: &Roles,
+    http: Box<dyn Listener>,
+    is_stopping: Arc<AtomicBool>,
+) -> Result<(), String> {
+    let flags = &process.flags;
+    let backend = backend(process, roles, is_stopping)?;
+    let config = api_config(flags, &roles.settings, backend.external_url.path.clone());
+    let (clock, working) = (process.clock.clone(), process.pools.evaluating.clone());
+    let routers =
+        api::routers(config, Arc::new(backend), roles.services.engine.clone(), clock, working, &process.registry);
+    let api::Routers { http: router, otlp_grpc } = routers.map_err(|error| error.to_string())?;
+    if flags.cluster_gateway.is_some() {
+        let pages = router.clone();
+        let answer: AnswerPage = Arc::new(move |path| {
+            let router = pages.clone();
+            async move { api::answer_to(router, &path).await }.boxed()
+        });
+        let scraper = (flags.scrape_ring.as_str().to_owned(), member_name(flags));
+        let serving = gateway::serve_pages(process.nodes.clone(), process.clock.clone(), scraper, answer);
+        process.tasks.spawn_until_stopped("scraper-pages", serving);
+    }
+    let serving = ServeConfig {
+        max_connections: flags.web_max_connections,
+        stall_timeout: flags.query_timeout,
+        ..ServeConfig::default()
+    };
+    let otlp = otlp_listener(flags).await?.map(|listener| (listener, otlp_grpc));
+    let mut listeners = vec![http];
+    for address in &flags.web_listen_addresses[1..] {
+        let listener = TcpNet.listen(&address.to_string()).await;
+        listeners.push(listener.map_err(|error| format!("listen on {address}: {error}"))?);
+    }
+    for (listener, router) in otlp.into_iter().chain(listeners.into_iter().map(|http| (http, router.clone()))) {
+        match roles.security.clone() {
+            None => api::serve(connections(listener), router, serving, &process.clock, &process.tasks),
+            Some(security) => {
+                let router = router.layer(Authenticate::new(security.clone()));
+                let connections = connections(listener).map(move |connection| security.accept(connection));
+                api::serve(connections, router, serving, &process.clock, &process.tasks);
+            }
+        }
+    }
+    Ok(())
+}
+
+fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Result<ProcessBackend, String> {
+    let (flags, services) = (&process.flags, &roles.services);
+    Ok(ProcessBackend {
+        flags: flags.clone(),
+        settings: roles.settings.clone(),
+        client: services.client.clone(),
+        ingester: roles.ingester.as_ref().map(|role| role.ingester.clone()),
+        querier: services.querier.clone(),
+        gateway: roles.gateway.as_ref().map(|role| role.gateway.clone()),
+        writer: services.writer.clone(),
+        pushgateway: roles.receiver.as_ref().and_then(|role| role.pushgateway.clone()),
+        bucket: process.bucket.clone(),
+        peers: Peers::new(flags.http_config_file.as_deref(), process.clock.clone())?,
+        external_url: external_url(flags)?,
+        active_queries: roles.querier.as_ref().and_then(|role| role.active_queries.clone()),
+        scraper: ScraperId { ring: flags.scrape_ring.clone(), name: member_name(flags) },
+        registry: process.registry.clone(),
+        clock: process.clock.clone(),
+        started: process.started,
+        is_stopping,
+        was_ready: AtomicBool::new(false),
+    })
+}
+
+fn api_config(flags: &ServerFlags, settings: &Settings, external_path: String) -> ApiConfig {
+    ApiConfig {
+        route_prefix: flags.web_route_prefix.clone(),
+        external_path,
+        cors_origin: flags.web_cors_origin.clone(),
+        max_concurrent_queries: flags.query_max_concurrency,
+        query_memory: flags.query_memory_limit,
+        lifecycle_is_enabled: flags.web_enable_lifecycle,
+        per_step_stats: flags.enables("promql-per-step-stats"),
+        query_cost_is_enabled: flags.enables("query-cost"),
+        search_is_enabled: flags.enables("search-api"),
+        search_max_limit: flags.web_search_max_limit,
+        max_concurrent_remote_reads: flags.storage_remote_read_concurrent_limit,
+        remote_read_sample_limit: flags.storage_remote_read_sample_limit,
+        remote_read_frame_bytes: flags.storage_remote_read_max_bytes_in_frame,
+        assets: web::ASSETS,
+        remote_write_is_enabled: flags.web_enable_remote_write_receiver,
+        otlp_is_enabled: flags.web_enable_otlp_receiver,
+        pushgateway_is_enabled: flags.web_enable_pushgateway,
+        influx_is_enabled: flags.web_enable_influx_receiver,
+        start_timestamps_are_stored: flags.enables("st-storage"),
+        // A ring with a name stores its external labels with the series.
+        external_labels: match flags.scrape_ring.is_named() {
+            true => Labels::empty(),
+            false => settings.current().config.global.external_labels(),
+        },
+        build: BuildInfo::default(),
+    }
+}
+
+/// The listener for OTLP over gRPC, if that is enabled.
+async fn otlp_listener(flags: &ServerFlags) -> Result<Option<Box<dyn Listener>>, String> {
+    let Some(address) = flags.otlp_grpc_listen_address else { return Ok(None) };
+    let listener = TcpNet.listen(&address.to_string()).await;
+    listener.map(Some).map_err(|error| format!("--otlp.grpc.listen-address: listen on {address}: {error}"))
+}
+
+/// The connections that a listener accepts.
+fn connections(listener: Box<dyn Listener>) -> impl Stream<Item = Io> + Send {
+    futures::stream::unfold(listener, |mut listener| async move {
+        loop {
+            match listener.accept().await {
+                Ok(io) => return Some((io, listener)),
+                Err(error) => {
+                    tracing::warn!(%error, "can't accept a connection");
+                    // Most likely the process has no free file descriptors: let other tasks close some.
+                    tokio::task::yield_now().await;
+                }
+            }
+        }
+    })
+}

@@ -1,0 +1,126 @@
+//! The resources that all roles of a process share.
+
+use std::sync::Arc;
+
+use bucket::{Bucket, BucketConfig};
+use cluster_state::Client;
+use model::Timestamp;
+use retention::Limits;
+use shared_state::SharedState;
+use stdx::{Clock, CpuPool, Rng, Tasks};
+use telemetry::{Gauge, Registry};
+use tokio::sync::watch;
+use transport::{MemoryNet, Net, Nodes, RequestIdentity};
+
+use crate::certificates;
+use crate::flags::ServerFlags;
+
+/// The resources that all roles of a process share.
+pub(crate) struct Process {
+    pub(crate) flags: ServerFlags,
+    pub(crate) clock: Clock,
+    pub(crate) started: Timestamp,
+    pub(crate) rng: Rng,
+    pub(crate) registry: Registry,
+    pub(crate) tasks: Tasks,
+    pub(crate) nodes: Nodes,
+    pub(crate) bucket: Bucket,
+    pub(crate) pools: Pools,
+    /// How many exemplars all shards keep together, once the configuration is loaded.
+    pub(crate) max_exemplars: watch::Sender<Option<u64>>,
+    /// How long blocks are kept.
+    pub(crate) retention: watch::Sender<Limits>,
+}
+
+impl Process {
+    /// # Errors
+    /// If the certificate of the process or its bucket can't be used.
+    pub(crate) async fn new(flags: ServerFlags, clock: Clock) -> Result<Self, String> {
+        let (rng, registry, tasks) = (Rng::from_entropy(), Registry::new(), Tasks::new());
+        registry.register_process();
+        let started = Timestamp(clock.wall_ms());
+        let net: Arc<dyn Net> = match (flags.is_single_process(), flags.tls.is_on()) {
+            (true, _) => Arc::new(MemoryNet::default()),
+            (false, true) => certificates::load_patiently(&clock, || flags.tls.net(&clock)).await?,
+            (false, false) => flags.tls.net(&clock)?,
+        };
+        if !flags.is_single_process() && !flags.tls.is_on() {
+            tracing::warn!("connections to other processes are plain text: set --cluster.tls-cert (SECURITY.md)");
+        }
+        let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+        let pools = Pools::new(cores);
+        pools.register(&registry);
+        let help = "Whether connections to other processes of the cluster use TLS (1) or are plain text (0).";
+        let uses_tls = flags.tls.is_on() || flags.is_single_process();
+        let tls: Gauge = registry.register("cluster_tls", help, Gauge::default());
+        tls.set(i64::from(uses_tls));
+        Ok(Self {
+            bucket: open_bucket(&flags, &clock, &rng, &registry)?,
+            nodes: Nodes::new(net, RequestIdentity::new()),
+            pools,
+            flags,
+            clock,
+            started,
+            rng,
+            registry,
+            tasks,
+            max_exemplars: watch::Sender::new(None),
+            retention: watch::Sender::default(),
+        })
+    }
+
+    /// The state that this process shares with others.
+    pub(crate) fn shared_state(&self, client: &Client) -> SharedState {
+        SharedState::new(Arc::new(client.clone()), &self.bucket, self.pools.scraping.clone(), self.clock.clone())
+    }
+}
+
+/// The pools for CPU-bound work, each with as many threads as there are cores. Two kinds of work must not share a pool: a query
+/// waits for reads and a read for applies, and a waiting task occupies its thread.
+pub(crate) struct Pools {
+    /// Applies entries.
+    pub(crate) applying: CpuPool,
+    /// Reads shards.
+    pub(crate) reading: CpuPool,
+    /// Evaluates queries.
+    pub(crate) evaluating: CpuPool,
+    /// Parses scrape responses, and encodes shared state.
+    pub(crate) scraping: CpuPool,
+}
+
+impl Pools {
+    fn new(cores: usize) -> Self {
+        let pool = || CpuPool::new(cores);
+        Self { applying: pool(), reading: pool(), evaluating: pool(), scraping: pool() }
+    }
+
+    /// Registers the metric of the pools' depths.
+    fn register(&self, registry: &Registry) {
+        let pools = [
+            ("applying", self.applying.clone()),
+            ("reading", self.reading.clone()),
+            ("evaluating", self.evaluating.clone()),
+            ("scraping", self.scraping.clone()),
+        ];
+        let depths = move || pools.iter().map(|(name, pool)| (*name, pool.under_way() as f64)).collect();
+        registry.register_measured(
+            ("pool_depth", "Number of tasks that run in the pool or wait for a thread.", "pool"),
+            depths,
+        );
+    }
+}
+
+fn open_bucket(flags: &ServerFlags, clock: &Clock, rng: &Rng, registry: &Registry) -> Result<Bucket, String> {
+    let url = match &flags.bucket_url {
+        Some(url) => url.clone(),
+        None => {
+            let folder = flags.storage_path.join("bucket");
+            std::fs::create_dir_all(&folder).map_err(|error| format!("make {}: {error}", folder.display()))?;
+            let folder = folder.canonicalize().map_err(|error| format!("find {}: {error}", folder.display()))?;
+            format!("file://{}", folder.display())
+        }
+    };
+    let settings = flags.bucket_setting.iter().cloned().collect();
+    let config = BucketConfig { settings, ..BucketConfig::new(&url) };
+    Bucket::open(config, clock.clone(), rng, registry).map_err(|error| format!("--bucket.url: {error}"))
+}

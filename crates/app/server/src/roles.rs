@@ -1,0 +1,121 @@
+//! All roles at a glance: what each needs, and in which order they start and stop. Each role has a file in `roles/`.
+
+pub(crate) mod gateway;
+pub(crate) mod ingester;
+pub(crate) mod querier;
+pub(crate) mod receiver;
+pub(crate) mod ruler;
+pub(crate) mod scraper;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::ValueEnum;
+use futures::future::OptionFuture;
+use http_security::WebSecurity;
+
+use self::gateway::GatewayRole;
+use self::ingester::IngesterRole;
+use self::querier::QuerierRole;
+use self::receiver::ReceiverRole;
+use self::ruler::RulerRole;
+use self::scraper::ScraperRole;
+use crate::process::Process;
+use crate::reload::{ReloadedRoles, Settings};
+use crate::services::{Service, Services};
+use crate::{addresses, certificates, monitors, ring_rules, rule_objects};
+
+/// The role of a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Role {
+    /// All roles except for gateway. Samples are received only by protocols whose flag is set.
+    All,
+    /// Scrapes its share of the targets.
+    Scraper,
+    /// Stores shards.
+    Ingester,
+    /// Answers queries, and sends its share of `remote_write`.
+    Querier,
+    /// Evaluates its share of the rule groups, and sends alerts.
+    Ruler,
+    /// Receives samples by remote write, OTLP over HTTP and Influx line protocol, and by other protocols whose flag is set.
+    Receiver,
+    /// Connects scrapers of other networks to the cluster.
+    Gateway,
+}
+
+/// The services that a role needs, apart from those that every process has.
+fn needs(role: Role) -> &'static [Service] {
+    match role {
+        Role::Scraper | Role::Receiver => &[Service::Distributor],
+        Role::Querier => &[Service::Catalog, Service::Querier],
+        Role::Ruler => &[Service::Catalog, Service::Querier, Service::Distributor],
+        Role::Ingester | Role::Gateway | Role::All => &[],
+    }
+}
+
+/// The running roles of a process, with what they share. Roles that the process does not have are `None`.
+pub(crate) struct Roles {
+    pub(crate) ingester: Option<IngesterRole>,
+    pub(crate) gateway: Option<GatewayRole>,
+    pub(crate) scraper: Option<Arc<ScraperRole>>,
+    pub(crate) ruler: Option<Arc<RulerRole>>,
+    pub(crate) querier: Option<QuerierRole>,
+    pub(crate) receiver: Option<ReceiverRole>,
+    pub(crate) services: Services,
+    pub(crate) settings: Arc<Settings>,
+    /// The TLS settings and users of the HTTP server.
+    pub(crate) security: Option<WebSecurity>,
+}
+
+impl Roles {
+    /// Starts the roles that the flags name, each after what it depends on.
+    ///
+    /// # Errors
+    /// If one of them can't start.
+    pub(crate) async fn start(process: &Process) -> Result<Self, String> {
+        let has = |role| process.flags.has(role);
+        let needed = Role::value_variants().iter().filter(|role| has(**role)).flat_map(|role| needs(*role));
+        let needed: Vec<Service> = needed.copied().collect();
+
+        let ingester = if has(Role::Ingester) { Some(IngesterRole::start(process).await?) } else { None };
+        // The address that roles announce depends on these settings, so they must be readable first.
+        let security = certificates::load_patiently(&process.clock, || addresses::web_security(&process.flags)).await?;
+        let services = Services::start(process, &needed, ingester.as_ref().map(|role| &*role.ingester))?;
+        let gateway = if has(Role::Gateway) { Some(GatewayRole::start(process, &services).await?) } else { None };
+        let scraper = if has(Role::Scraper) { Some(ScraperRole::start(process, &services)?) } else { None };
+        let ruler = has(Role::Ruler).then(|| RulerRole::start(process, &services));
+        let querier = has(Role::Querier).then(|| QuerierRole::start(process, &services));
+
+        // Scraper, ruler and querier get their work from the configuration, and from objects of Kubernetes.
+        let remote = querier.as_ref().map(|role| role.remote.clone());
+        let reloaded = ReloadedRoles { scraper: scraper.clone(), ruler: ruler.clone(), remote };
+        let settings = Arc::new(Settings::load(process, security.as_ref(), reloaded)?);
+        monitors::follow(process, &settings)?;
+        rule_objects::follow(process, &settings)?;
+        ring_rules::follow(process, &services.client, &settings)?;
+
+        let receiver = has(Role::Receiver).then(|| ReceiverRole::start(process, &services, &settings));
+        Ok(Self { ingester, gateway, scraper, ruler, querier, receiver, services, settings, security })
+    }
+
+    /// Stops each role before what it depends on: those that produce and send samples, the distributor, the ingester.
+    /// Each of these three steps may take `limit`.
+    pub(crate) async fn stop(&self, limit: Duration) {
+        let (has_handed_over, ..) = tokio::join!(
+            OptionFuture::from(self.scraper.as_ref().map(|role| role.scraper.drain_unless_away(limit))),
+            OptionFuture::from(self.ruler.as_ref().map(|role| role.ruler.drain(limit))),
+            OptionFuture::from(self.receiver.as_ref().map(|role| role.drain(limit))),
+            OptionFuture::from(self.querier.as_ref().map(|role| role.remote.sender.drain(limit))),
+        );
+        if let Some(distributor) = &self.services.distributor {
+            distributor.drain(limit).await;
+        }
+        if let (Some(role), Some(false)) = (&self.scraper, has_handed_over) {
+            role.scraper.stop().await;
+        }
+        if let Some(role) = &self.ingester {
+            role.ingester.drain(limit).await;
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! The role `ingester`: stores shards, and takes part in meta.
+//!
+//! Needs the data directory, the bucket and `--grpc.listen-address`. Starts the Raft log, the replicas of this node, and the
+//! measurement of their files.
+
+mod disk_usage;
+mod scaling;
+
+use std::num::NonZeroU64;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::ClusterParams;
+use consensus::{GroupError, LOG_TAIL, Timing};
+use ingester::{Ingester, IngesterConfig, IngesterEnv, IngesterError};
+use rocks_device::{LogMetrics, OpenError, RocksDevice};
+use stdx::{CpuPool, RealDisk};
+
+use self::scaling::Scaling;
+use crate::addresses::grpc_address;
+use crate::process::Process;
+
+/// The default number of shards, and that of a single-process cluster.
+const SHARDS: u32 = 64;
+const SINGLE_PROCESS_SHARDS: u32 = 4;
+/// How often the replicas of a shard compare hashes of their state, which walks over all heads.
+const DIGEST_EVERY: Duration = Duration::from_secs(300);
+/// The interval in which all files are verified once.
+const SCRUB_EVERY: Duration = Duration::from_secs(24 * 3600);
+/// The ingester address of a single-process cluster, which is connected in memory.
+const IN_MEMORY_ADDRESS: &str = "self";
+/// How many snapshots are built concurrently, and likewise blocks built, snapshots received, and reads of the log.
+const SAVING: usize = 2;
+
+/// A running ingester.
+pub(crate) struct IngesterRole {
+    pub(crate) ingester: Arc<Ingester>,
+    /// `None`: it is no pod of a StatefulSet.
+    scaling: Option<Arc<Scaling>>,
+}
+
+impl IngesterRole {
+    /// Returns when the node belongs to a cluster.
+    pub(super) async fn start(process: &Process) -> Result<Self, String> {
+        let scaling = Scaling::of(process)?.map(Arc::new);
+        let ingester = Arc::new(join_cluster(process, scaling.as_deref()).await?);
+        if let Some(scaling) = scaling.clone() {
+            let ingester = ingester.clone();
+            process.tasks.spawn_until_stopped("return-node", async move { scaling.return_node(&ingester).await });
+        }
+        disk_usage::watch(process, &ingester);
+        Ok(Self { ingester, scaling })
+    }
+
+    /// Moves the data of the node to others if it was removed by scaling down.
+    pub(crate) async fn drain_if_removed(&self) {
+        if let Some(scaling) = &self.scaling {
+            scaling.drain_if_removed(&self.ingester).await;
+        }
+    }
+}
+
+async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<Ingester, String> {
+    let flags = &process.flags;
+    let folder = flags.storage_path.join("node");
+    let mut zone = flags.cluster_zone.clone();
+    if let Some(scaling) = scaling {
+        scaling.forget_drained_node(&folder)?;
+        zone = scaling.zone().await?.unwrap_or(zone);
+    }
+    let log = open_log(process, &folder).await?;
+    let expect = flags.cluster_bootstrap_expect.unwrap_or(if flags.is_single_process() { 1 } else { 0 });
+    let address = if flags.is_single_process() { IN_MEMORY_ADDRESS.to_owned() } else { grpc_address(flags) };
+    let config = IngesterConfig {
+        address: address.clone(),
+        zone,
+        peers: if flags.is_single_process() { vec![IN_MEMORY_ADDRESS.to_owned()] } else { flags.cluster_peers.clone() },
+        expect: scaling.map_or(expect, |scaling| scaling.founders(expect)),
+        params: ClusterParams {
+            shards: flags.shards.unwrap_or(if flags.is_single_process() { SINGLE_PROCESS_SHARDS } else { SHARDS }),
+            replication: flags.replication_factor,
+            block_window_ms: flags.block_duration.as_millis() as i64,
+        },
+        folder: folder.clone(),
+        local_retention: flags.storage_local_retention,
+        memory_limit_bytes: flags.storage_memory_limit.bytes(),
+        snapshot_bytes: flags.storage_max_replay_bytes.bytes(),
+        log_tail: LOG_TAIL,
+        digest_every: DIGEST_EVERY,
+        scrub_every: SCRUB_EVERY,
+        max_exemplars: process.max_exemplars.subscribe(),
+        retention: process.retention.subscribe(),
+        replace_after: Some(flags.placement_replace_after).filter(|after| !after.is_zero()),
+        move_slots_after: Some(flags.placement_move_slots_after).filter(|after| !after.is_zero()),
+        tenants: ingester::TenantSizing {
+            series_per_slot: NonZeroU64::new(flags.placement_tenant_series_per_slot),
+            shrink_after: flags.placement_shrink_tenants_after,
+        },
+        move_bytes_per_second: NonZeroU64::new(flags.placement_copy_rate_limit.bytes()),
+        finalize_after: flags.cluster_finalize_after,
+        timing: Timing::default(),
+    };
+    let env = IngesterEnv {
+        nodes: process.nodes.clone(),
+        log,
+        disk: Arc::new(RealDisk),
+        bucket: process.bucket.clone(),
+        clock: process.clock.clone(),
+        rng: process.rng.fork(),
+        registry: process.registry.clone(),
+        applying: process.pools.applying.clone(),
+        reading: process.pools.reading.clone(),
+        saving: CpuPool::new(SAVING),
+        tasks: process.tasks.child(),
+    };
+    let listen = if flags.is_single_process() { address } else { flags.grpc_listen_address.to_string() };
+    let listener = process.nodes.net().listen(&listen).await.map_err(|error| format!("listen on {listen}: {error}"))?;
+    let lost = match Ingester::start(config, env, listener).await {
+        Ok(ingester) => return Ok(ingester),
+        Err(IngesterError::Group(GroupError::Damaged(group, what))) => {
+            format!("the snapshot of group {group} is damaged: {what}")
+        }
+        // The data of a pod that fails at each start can't be moved.
+        Err(IngesterError::Ended(_)) if scaling.is_some() => "the cluster has removed this node".to_owned(),
+        Err(error) => return Err(stdx::error_chain(&error)),
+    };
+    let aside = end_identity(process, &folder, &lost)?;
+    Err(format!(
+        "{lost}. The data were moved to {}: after a restart, this process joins as a new node",
+        aside.display()
+    ))
+}
+
+/// Opens the Raft log. If synced entries are damaged, the node's identity can't be used any more: its data are moved aside, and
+/// the process joins as a new node, if the cluster has other nodes.
+async fn open_log(process: &Process, folder: &Path) -> Result<Arc<RocksDevice>, String> {
+    let metrics = LogMetrics::new(&process.registry);
+    match open_device(process, folder, &metrics).await {
+        Err(OpenError::Lost(lost)) => {
+            let aside = end_identity(process, folder, &lost.to_string())?;
+            tracing::error!(%lost, aside = %aside.display(), "the Raft log is damaged; joining as a new node");
+            open_device(process, folder, &metrics).await.map(Arc::new).map_err(|error| stdx::error_chain(&error))
+        }
+        opened => opened.map(Arc::new).map_err(|error| stdx::error_chain(&error)),
+    }
+}
+
+/// Moves the data of a node aside whose identity can't be used any more. Returns their new path.
+fn end_identity(process: &Process, folder: &Path, lost: &str) -> Result<PathBuf, String> {
+    let others = process.flags.cluster_peers.iter().filter(|peer| **peer != grpc_address(&process.flags)).count();
+    if others == 0 {
+        return Err(format!("{lost}. No other node has these data: restore {} from a backup", folder.display()));
+    }
+    let aside = folder.with_file_name(format!("node-lost-{}", process.clock.wall_ms()));
+    std::fs::rename(folder, &aside).map_err(|error| format!("move {} aside: {error}", folder.display()))?;
+    Ok(aside)
+}
+
+async fn open_device(process: &Process, folder: &Path, metrics: &LogMetrics) -> Result<RocksDevice, OpenError> {
+    let (folder, durability, metrics) = (folder.join("raft"), process.flags.durability, metrics.clone());
+    process.pools.applying.run(move || RocksDevice::open(&folder, durability, metrics)).await
+}

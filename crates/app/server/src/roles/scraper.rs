@@ -1,0 +1,116 @@
+//! The role `scraper`: scrapes its share of the targets.
+//!
+//! Needs the distributor and service discovery. Starts the scraper, and a discovery for each job of the configuration.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use config::Loaded;
+use discovery::{Context, Discoverer};
+use http_client::HttpClient;
+use model::{Labels, RingName};
+use parking_lot::Mutex;
+use scraper::{DiskBufferConfig, Environment, Job, Scraper};
+use stdx::RealDisk;
+
+use crate::addresses::{http_address, member_name};
+use crate::jobs::{ScrapeFeatures, job_of, stored_external_labels};
+use crate::process::Process;
+use crate::services::Services;
+
+/// A running scraper, with the discovery of its targets.
+pub(crate) struct ScraperRole {
+    features: ScrapeFeatures,
+    pub(crate) ring: RingName,
+    pub(crate) scraper: Arc<Scraper>,
+    pub(crate) context: Context,
+    discoverers: Mutex<BTreeMap<String, Discoverer>>,
+    /// Whether the monitors are not read yet. Until then no job is applied: a scraper with jobs reports that it has taken over its
+    /// targets, and their former owners stop.
+    pub(crate) awaits_monitors: AtomicBool,
+}
+
+impl ScraperRole {
+    pub(super) fn start(process: &Process, services: &Services) -> Result<Arc<Self>, String> {
+        let (client, distributor) = (&services.client, services.distributor());
+        let (flags, clock, registry, tasks) = (&process.flags, &process.clock, &process.registry, &process.tasks);
+        let config = scraper::Config {
+            ring: flags.scrape_ring.clone(),
+            name: member_name(flags),
+            incarnation: process.rng.u64(),
+            address: http_address(flags),
+            tenant: flags.scrape_tenant.clone(),
+            is_behind_gateway: flags.cluster_gateway.is_some(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            journal: flags.scrape_journal.clone(),
+            disk_buffer: flags.scrape_buffer_path.clone().map(|folder| DiskBufferConfig {
+                folder,
+                limit: flags.scrape_buffer_path_size,
+                memory: flags.scrape_buffer,
+                disk: Arc::new(RealDisk),
+            }),
+        };
+        let environment = Environment {
+            cluster: Arc::new(client.clone()),
+            sink: distributor.clone(),
+            make_client: Arc::new(HttpClient::new),
+            clock: clock.clone(),
+            rng: process.rng.fork(),
+            cpu: process.pools.scraping.clone(),
+            registry: registry.clone(),
+            tasks: tasks.clone(),
+        };
+        let scraper = Scraper::new(config, environment).map_err(|error| format!("start the scraper: {error}"))?;
+        Ok(Arc::new(Self {
+            features: ScrapeFeatures {
+                start_timestamps: flags.enables("st-storage"),
+                type_and_unit_labels: flags.enables("type-and-unit-labels"),
+                openmetrics2: flags.enables("openmetrics2"),
+                zstd: flags.enables("zstd-scrape"),
+            },
+            ring: flags.scrape_ring.clone(),
+            scraper: Arc::new(scraper),
+            context: services.discovery.clone(),
+            discoverers: Mutex::default(),
+            awaits_monitors: flags.kubernetes.monitors()?.is_some().into(),
+        }))
+    }
+
+    /// Applies the scrape configurations.
+    ///
+    /// # Errors
+    /// If a job can't be used.
+    pub(crate) fn apply(&self, loaded: &Loaded, external_labels: &Labels) -> Result<(), String> {
+        let mut jobs = Vec::new();
+        let external_labels = stored_external_labels(&self.ring, external_labels);
+        for scrape_config in &loaded.scrape_configs {
+            let job = job_of(scrape_config, self.features)
+                .map_err(|error| format!("job {}: {error}", scrape_config.job_name))?;
+            let job = Job { external_labels: external_labels.clone(), ..job };
+            jobs.push((job, scrape_config.discovery.mechanisms()));
+        }
+        let mut discoverers = self.discoverers.lock();
+        let mut before = std::mem::take(&mut *discoverers);
+        let mut discovered = Vec::new();
+        for (job, mechanisms) in jobs {
+            let discoverer = match before.remove(&job.name) {
+                Some(mut discoverer) => {
+                    discoverer.reload(mechanisms);
+                    discoverer
+                }
+                None => Discoverer::start(&job.name, mechanisms, self.context.clone()),
+            };
+            let found = discoverer.discovered();
+            discoverers.insert(job.name.clone(), discoverer);
+            discovered.push((job, found));
+        }
+        if self.awaits_monitors.load(Ordering::SeqCst) {
+            return Ok(());
+        }
+        self.scraper.apply(discovered).map_err(|failed| {
+            let each = failed.iter().map(|(job, error)| format!("job {job}: {error}"));
+            each.collect::<Vec<_>>().join("; ")
+        })
+    }
+}

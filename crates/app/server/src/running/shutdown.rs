@@ -1,0 +1,90 @@
+//! The main loop of a server, and its shutdown.
+
+use std::process::ExitCode;
+use std::sync::atomic::Ordering;
+
+use ingester::{FatalError, Ingester};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use super::Running;
+
+impl Running {
+    /// Runs until a signal or a fatal error of the ingester, and then shuts down gracefully.
+    pub(super) async fn run_until_stopped(self, mut stop: StopSignals) -> Result<ExitCode, String> {
+        let mut hangup = on(SignalKind::hangup())?;
+        let outcome = loop {
+            tokio::select! {
+                _ = hangup.recv() => {
+                    // `reload` logs errors, and the previous configuration stays active.
+                    drop(self.roles.settings.reload());
+                }
+                () = stop.next() => {
+                    tokio::select! {
+                        () = self.drain_if_removed() => {}
+                        () = stop.next() => {
+                            tracing::warn!("asked to stop again; stopping before all data are moved");
+                        }
+                    }
+                    break Ok(ExitCode::SUCCESS);
+                }
+                why = ended(self.ingester()) => {
+                    break Err(why.to_string());
+                }
+            }
+        };
+        tracing::info!("stopping");
+        self.end().await;
+        outcome
+    }
+
+    /// Moves the data of an ingester to others if it was removed by scaling down.
+    async fn drain_if_removed(&self) {
+        if let Some(ingester) = &self.roles.ingester {
+            ingester.drain_if_removed().await;
+        }
+    }
+
+    /// Shuts down gracefully, within the deadline.
+    pub async fn end(self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
+        let deadline = self.process.flags.shutdown_deadline;
+        let stopping = async {
+            self.roles.stop(deadline / 3).await;
+            self.process.tasks.stop();
+            self.process.tasks.wait().await;
+        };
+        if self.process.clock.timeout(deadline, stopping).await.is_none() {
+            tracing::warn!(?deadline, "graceful shutdown timed out; committed data stay committed");
+        }
+    }
+}
+
+/// The signals that stop a server.
+pub(super) struct StopSignals {
+    terminate: Signal,
+    interrupt: Signal,
+}
+
+impl StopSignals {
+    pub(super) fn listen() -> Result<Self, String> {
+        Ok(Self { terminate: on(SignalKind::terminate())?, interrupt: on(SignalKind::interrupt())? })
+    }
+
+    pub(super) async fn next(&mut self) {
+        tokio::select! {
+            _ = self.terminate.recv() => {}
+            _ = self.interrupt.recv() => {}
+        }
+    }
+}
+
+fn on(kind: SignalKind) -> Result<Signal, String> {
+    signal(kind).map_err(|error| format!("wait for signals: {error}"))
+}
+
+async fn ended(ingester: Option<&Ingester>) -> FatalError {
+    match ingester {
+        Some(ingester) => ingester.ended().await,
+        None => std::future::pending().await,
+    }
+}

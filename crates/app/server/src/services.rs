@@ -1,0 +1,170 @@
+//! The services that several roles use. A process has one of each at most.
+
+use std::sync::Arc;
+
+use cluster_state::{Client, ClientConfig, ThroughGateway};
+use discovery::Context;
+use distributor::Distributor;
+use engine::{Engine, EngineOptions, Features};
+use ingester::Ingester;
+use kubernetes::{Kubernetes, ServiceAccount};
+use promql::ParseOptions;
+use push_writer::Writer;
+use querier::{CacheLimits, Querier, QuerierEnv};
+
+use crate::process::Process;
+use crate::settings;
+
+/// A service that is started only for the roles that need it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Service {
+    /// The catalog of blocks, in the state of the cluster that [`Services::client`] follows.
+    Catalog,
+    /// Reads shards and blocks as one storage.
+    Querier,
+    /// Sends records to the leaders of their shards.
+    Distributor,
+}
+
+/// The services of a process. Those that none of its roles needs are `None`.
+pub(crate) struct Services {
+    /// The client of meta.
+    pub(crate) client: Client,
+    pub(crate) querier: Option<Querier>,
+    pub(crate) distributor: Option<Arc<Distributor>>,
+    /// Passes samples with their own timestamps to the distributor.
+    pub(crate) writer: Option<Arc<Writer>>,
+    /// For the discovery of targets and of Alertmanagers.
+    pub(crate) discovery: Context,
+    /// The query engine, for the API and for rules.
+    pub(crate) engine: Engine,
+}
+
+impl Services {
+    /// `ingester` is that of this process, which the services reach without the network.
+    ///
+    /// # Errors
+    /// If the flags name no cluster, or the configuration file is invalid.
+    pub(crate) fn start(process: &Process, needed: &[Service], ingester: Option<&Ingester>) -> Result<Self, String> {
+        let client = match ingester {
+            Some(ingester) => ingester.client().clone(),
+            None => connect(process, needed.contains(&Service::Catalog))?,
+        };
+        let querier = needed.contains(&Service::Querier).then(|| querier(process, &client, ingester));
+        let distributor = needed.contains(&Service::Distributor).then(|| distributor(process, &client));
+        let writer = distributor.as_deref().map(|distributor| {
+            Arc::new(Writer::new(distributor.clone(), client.clone(), process.clock.clone(), &process.registry))
+        });
+        Ok(Self { client, querier, distributor, writer, discovery: discovery(process), engine: engine(process)? })
+    }
+
+    /// The querier, for a role that needs [`Service::Querier`].
+    pub(crate) fn querier(&self) -> &Querier {
+        self.querier.as_ref().expect("the role lists the querier among its needs")
+    }
+
+    /// The distributor, for a role that needs [`Service::Distributor`].
+    pub(crate) fn distributor(&self) -> &Arc<Distributor> {
+        self.distributor.as_ref().expect("the role lists the distributor among its needs")
+    }
+}
+
+/// A client of meta that connects to the peers, or to a gateway.
+fn connect(process: &Process, catalog: bool) -> Result<Client, String> {
+    let gateway = process.flags.cluster_gateway.clone();
+    if process.flags.cluster_peers.is_empty() && gateway.is_none() {
+        let what = "--cluster.peers (or --cluster.gateway) is required for a process without the role ingester";
+        return Err(what.to_owned());
+    }
+    let config = ClientConfig {
+        seeds: gateway.clone().map_or_else(|| process.flags.cluster_peers.clone(), |address| vec![address]),
+        gateway: gateway.map(|address| ThroughGateway { address, ring: process.flags.scrape_ring.clone() }),
+        catalog,
+        nodes: process.nodes.clone(),
+        clock: process.clock.clone(),
+        rng: process.rng.fork(),
+    };
+    Ok(Client::start(config, &process.tasks))
+}
+
+fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> Querier {
+    let page_bytes = process.flags.query_cache_bytes.bytes();
+    Querier::new(QuerierEnv {
+        client: client.clone(),
+        nodes: process.nodes.clone(),
+        local: ingester.map(Ingester::local_shards),
+        bucket: process.bucket.clone(),
+        cache: CacheLimits { page_bytes, index_bytes: page_bytes as usize / 2 },
+        clock: process.clock.clone(),
+        rng: process.rng.fork(),
+        registry: process.registry.clone(),
+    })
+}
+
+fn distributor(process: &Process, client: &Client) -> Arc<Distributor> {
+    let (flags, clock, registry, tasks) = (&process.flags, &process.clock, &process.registry, &process.tasks);
+    let config = distributor::Config { buffer: flags.scrape_buffer, ..distributor::Config::default() };
+    let routes = Arc::new(client.clone());
+    let distributor =
+        Distributor::new(config, process.nodes.clone(), routes, clock.clone(), process.rng.fork(), registry, tasks);
+    Arc::new(distributor)
+}
+
+fn discovery(process: &Process) -> Context {
+    let (clock, registry, tasks) = (&process.clock, &process.registry, &process.tasks);
+    let metrics = discovery::Metrics::register(registry);
+    let environment = kubernetes::Environment {
+        clock: clock.clone(),
+        rng: process.rng.fork(),
+        tasks: tasks.clone(),
+        service_account: ServiceAccount::from_environment(),
+    };
+    let kubernetes = Kubernetes::with_kubeconfig(environment, process.flags.kubernetes.kubeconfig.clone(), registry);
+    Context { clock: clock.clone(), tasks: tasks.clone(), metrics, transport: None, kubernetes }
+}
+
+fn engine(process: &Process) -> Result<Engine, String> {
+    let flags = &process.flags;
+    let loaded = flags.config_file.as_deref().map(settings::load).transpose().map_err(|errors| errors.to_string())?;
+    let defaults = EngineOptions::default();
+    let options = EngineOptions {
+        lookback: flags.query_lookback_delta,
+        max_samples: flags.query_max_samples,
+        timeout: flags.query_timeout,
+        subquery_step: loaded.map_or(defaults.subquery_step, |loaded| loaded.config.global.evaluation_interval),
+        features: features_of(&flags.enable_feature),
+        push_down: flags.query_push_down,
+    };
+    Ok(Engine::new(options, process.clock.clone(), process.pools.evaluating.clone()))
+}
+
+/// The features of PromQL that `--enable-feature` names. Logs the names that are unknown.
+pub(crate) fn features_of(names: &[String]) -> Features {
+    let mut features = Features { parse: ParseOptions::default(), ..Features::default() };
+    for name in names {
+        match name.as_str() {
+            "promql-experimental-functions" => features.parse.experimental_functions = true,
+            "promql-binop-fill-modifiers" => features.parse.binop_fill_modifiers = true,
+            "promql-unquoted-utf8-names" => features.parse.unquoted_utf8_names = true,
+            "promql-delayed-name-removal" => features.delayed_name_removal = true,
+            "use-start-timestamps" => features.start_timestamps = true,
+            "type-and-unit-labels" => features.type_and_unit_labels = true,
+            "promql-extended-range-selectors" => {
+                tracing::warn!(feature = name, "the feature is always on: its flag has no effect");
+            }
+            // Other parts of the process check these flags.
+            "promql-per-step-stats"
+            | "query-cost"
+            | "search-api"
+            | "exemplar-storage"
+            | "st-storage"
+            | "openmetrics2"
+            | "otlp-deltatocumulative"
+            | "otlp-native-delta-ingestion"
+            | "zstd-scrape"
+            | "" => {}
+            other => tracing::warn!(feature = other, "unknown feature flag"),
+        }
+    }
+    features
+}
