@@ -1,6 +1,5 @@
 //! The pages of `docs/reference` that are generated from `--help`. `UPDATE_EXPECT=1` rewrites them.
 
-use std::collections::BTreeMap;
 use std::process::Command;
 
 const UPDATE: &str = "UPDATE_EXPECT=1 cargo test --workspace --test cluster reference::";
@@ -19,16 +18,10 @@ The flags of `ringwood ctl` apply to all its commands; [its page](../operate/ctl
 
 #[test]
 fn the_page_of_flags_matches_the_help() {
-    let help = help(&[]);
-    let mut groups: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for (name, text) in &help.arguments {
-        let prefix = name.trim_start_matches('-').split_once('.').map_or("", |(prefix, _)| prefix);
-        groups.entry(prefix).or_default().push(row(name, text));
-    }
     let mut page = FLAGS.to_owned();
-    for (prefix, rows) in groups {
-        let heading = if prefix.is_empty() { "General".to_owned() } else { format!("`--{prefix}.*`") };
-        page += &format!("\n## {heading}\n{}", table(&rows));
+    for subject in help(&[]).arguments.chunk_by(|one, next| one.heading == next.heading) {
+        let rows: Vec<String> = subject.iter().map(row).collect();
+        page += &format!("\n## {}\n{}", subject[0].heading, table(&rows));
     }
     check("flags.md", &page);
 }
@@ -49,8 +42,14 @@ struct Help {
     about: String,
     usage: String,
     commands: Vec<String>,
-    /// The name and the description of each argument and flag.
-    arguments: Vec<(String, String)>,
+    arguments: Vec<Argument>,
+}
+
+/// An argument or a flag.
+struct Argument {
+    heading: String,
+    name: String,
+    description: String,
 }
 
 fn help(command: &[&str]) -> Help {
@@ -60,29 +59,33 @@ fn help(command: &[&str]) -> Help {
     let text = String::from_utf8(output.stdout).unwrap();
     let (about, rest) = text.split_once("\nUsage: ").unwrap();
     let (usage, lists) = rest.split_once("\n\n").unwrap();
-    let (mut commands, mut arguments) = (Vec::new(), Vec::<(String, String)>::new());
+    let (mut commands, mut arguments) = (Vec::new(), Vec::<Argument>::new());
     let mut heading = "";
     for line in lists.lines().filter(|line| !line.trim().is_empty()) {
         let indent = line.len() - line.trim_start().len();
         let (name, description) = line.trim().split_once("  ").unwrap_or((line.trim(), ""));
         // A name is indented by up to six spaces, and the further lines of its description by more.
         match (indent, heading) {
-            (0, _) => heading = line,
-            (1..=6, "Commands:") => commands.push(name.to_owned()),
-            (_, "Commands:") => {}
-            (1..=6, _) => arguments.push((name.to_owned(), description.to_owned())),
-            _ => arguments.last_mut().unwrap().1.push_str(line),
+            (0, _) => heading = line.trim_end_matches(':'),
+            (1..=6, "Commands") => commands.push(name.to_owned()),
+            (_, "Commands") => {}
+            (1..=6, _) => arguments.push(Argument {
+                heading: heading.to_owned(),
+                name: name.to_owned(),
+                description: description.to_owned(),
+            }),
+            _ => arguments.last_mut().unwrap().description.push_str(line),
         }
     }
     commands.retain(|name| name != "help");
-    arguments.retain(|(name, _)| !name.ends_with("--help") && !name.ends_with("--version"));
+    arguments.retain(|Argument { name, .. }| !name.ends_with("--help") && !name.ends_with("--version"));
     Help { about: sentence(about), usage: one_line(usage), commands, arguments }
 }
 
 /// The sections of a command and its subcommands, without the `inherited` rows that a command above it has.
 fn section(command: &[&str], inherited: &[String]) -> String {
     let help = help(command);
-    let rows: Vec<String> = help.arguments.iter().map(|(name, text)| row(name, text)).collect();
+    let rows: Vec<String> = help.arguments.iter().map(row).collect();
     let own: Vec<String> = rows.iter().filter(|row| !inherited.contains(row)).cloned().collect();
     let (level, name) = (if command.len() == 1 { "##" } else { "###" }, command.join(" "));
     let mut text = format!("\n{level} `ringwood {name}`\n\n{}\n\n```text\n{}\n```\n", help.about, help.usage);
@@ -102,7 +105,7 @@ fn table(rows: &[String]) -> String {
     format!("\n| argument | meaning | default | environment variable |\n| --- | --- | --- | --- |\n{}", rows.concat())
 }
 
-fn row(name: &str, description: &str) -> String {
+fn row(Argument { name, description, .. }: &Argument) -> String {
     let (text, default) = take_note(&one_line(description), " [default: ", "]");
     let (text, variable) = take_note(&text, " [env: ", "=]");
     let text = text.replace(" Possible values: - ", "<br>");

@@ -10,7 +10,7 @@ use crate::flags::ServerFlags;
 
 /// The gRPC address for other processes.
 pub(crate) fn grpc_address(flags: &ServerFlags) -> String {
-    flags.cluster_advertise_address.clone().unwrap_or_else(|| reachable(flags.grpc_listen_address))
+    flags.cluster.advertise_address.clone().unwrap_or_else(|| reachable(flags.cluster.grpc_listen_address))
 }
 
 /// The HTTP address for other processes: a URL if the server speaks TLS.
@@ -21,19 +21,19 @@ pub(crate) fn http_address(flags: &ServerFlags) -> String {
 }
 
 fn host_and_port(flags: &ServerFlags) -> String {
-    flags.web_advertise_address.clone().unwrap_or_else(|| reachable(flags.web_listen_address()))
+    flags.web.advertise_address.clone().unwrap_or_else(|| reachable(flags.web.listen_address()))
 }
 
 /// The external URL of this process.
 pub(crate) fn external_url(flags: &ServerFlags) -> Result<ExternalUrl, String> {
-    ExternalUrl::new(&external_address(flags), flags.web_listen_address().port())
+    ExternalUrl::new(&external_address(flags), flags.web.listen_address().port())
         .map_err(|error| format!("--web.external-url: {error}"))
 }
 
 /// The same as text.
 pub(crate) fn external_address(flags: &ServerFlags) -> String {
-    let port = flags.web_listen_address().port();
-    match flags.web_external_url.as_deref().unwrap_or_default() {
+    let port = flags.web.listen_address().port();
+    match flags.web.external_url.as_deref().unwrap_or_default() {
         url if url.contains("://") => url.to_owned(),
         path => format!("http://{}:{port}/{}", hostname(), path.trim_start_matches('/')),
     }
@@ -41,7 +41,7 @@ pub(crate) fn external_address(flags: &ServerFlags) -> String {
 
 /// The name of this process in the rings that it is a member of.
 pub(crate) fn member_name(flags: &ServerFlags) -> String {
-    flags.scrape_name.clone().unwrap_or_else(|| host_and_port(flags))
+    flags.scrape.name.clone().unwrap_or_else(|| host_and_port(flags))
 }
 
 /// The address for other processes: an unspecified IP address is replaced by the host name.
@@ -62,5 +62,5 @@ pub(crate) fn web_security(flags: &ServerFlags) -> Result<Option<WebSecurity>, S
     let load = |file: &PathBuf| {
         WebSecurity::load(file, Clock::system()).map_err(|error| format!("--web.config.file: {error}"))
     };
-    flags.web_config_file.as_ref().map(load).transpose()
+    flags.web.config_file.as_ref().map(load).transpose()
 }

@@ -362,7 +362,7 @@ impl ProcessBackend {
     /// The targets that this process scrapes.
     fn own_targets(&self, tenant: &TenantId, states: TargetStates) -> Targets {
         let mut targets = Targets::default();
-        if *tenant == self.flags.scrape_tenant {
+        if *tenant == self.flags.scrape.tenant {
             targets.warnings = self.settings.rejected_monitors();
         }
         let Some(scraper) = self.settings.scraper() else { return targets };
@@ -371,7 +371,7 @@ impl ProcessBackend {
                 targets.active.extend(active_of(&pool, tenant, &self.external_url, &self.scraper));
             }
             if states.has_dropped() {
-                pools::add_dropped(pool, tenant, &self.flags.scrape_tenant, &mut targets);
+                pools::add_dropped(pool, tenant, &self.flags.scrape.tenant, &mut targets);
             }
         }
         targets

@@ -36,24 +36,24 @@ pub(crate) async fn start(
     let routers =
         api::routers(config, Arc::new(backend), roles.services.engine.clone(), clock, working, &process.registry);
     let api::Routers { http: router, otlp_grpc } = routers.map_err(|error| error.to_string())?;
-    if flags.cluster_gateway.is_some() {
+    if flags.cluster.gateway.is_some() {
         let pages = router.clone();
         let answer: AnswerPage = Arc::new(move |path| {
             let router = pages.clone();
             async move { api::answer_to(router, &path).await }.boxed()
         });
-        let scraper = (flags.scrape_ring.as_str().to_owned(), member_name(flags));
+        let scraper = (flags.scrape.ring.as_str().to_owned(), member_name(flags));
         let serving = gateway::serve_pages(process.nodes.clone(), process.clock.clone(), scraper, answer);
         process.tasks.spawn_until_stopped("scraper-pages", serving);
     }
     let serving = ServeConfig {
-        max_connections: flags.web_max_connections,
-        stall_timeout: flags.query_timeout,
+        max_connections: flags.web.max_connections,
+        stall_timeout: flags.query.timeout,
         ..ServeConfig::default()
     };
     let otlp = otlp_listener(flags).await?.map(|listener| (listener, otlp_grpc));
     let mut listeners = vec![http];
-    for address in &flags.web_listen_addresses[1..] {
+    for address in &flags.web.listen_addresses[1..] {
         let listener = TcpNet.listen(&address.to_string()).await;
         listeners.push(listener.map_err(|error| format!("listen on {address}: {error}"))?);
     }
@@ -82,10 +82,10 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         writer: services.writer.clone(),
         pushgateway: roles.receiver.as_ref().and_then(|role| role.pushgateway.clone()),
         bucket: process.bucket.clone(),
-        peers: Peers::new(flags.http_config_file.as_deref(), process.clock.clone())?,
+        peers: Peers::new(flags.web.http_config_file.as_deref(), process.clock.clone())?,
         external_url: external_url(flags)?,
         active_queries: roles.querier.as_ref().and_then(|role| role.active_queries.clone()),
-        scraper: ScraperId { ring: flags.scrape_ring.clone(), name: member_name(flags) },
+        scraper: ScraperId { ring: flags.scrape.ring.clone(), name: member_name(flags) },
         registry: process.registry.clone(),
         clock: process.clock.clone(),
         started: process.started,
@@ -96,27 +96,27 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
 
 fn api_config(flags: &ServerFlags, settings: &Settings, external_path: String) -> ApiConfig {
     ApiConfig {
-        route_prefix: flags.web_route_prefix.clone(),
+        route_prefix: flags.web.route_prefix.clone(),
         external_path,
-        cors_origin: flags.web_cors_origin.clone(),
-        max_concurrent_queries: flags.query_max_concurrency,
-        query_memory: flags.query_memory_limit,
-        lifecycle_is_enabled: flags.web_enable_lifecycle,
+        cors_origin: flags.web.cors_origin.clone(),
+        max_concurrent_queries: flags.query.max_concurrency,
+        query_memory: flags.query.memory_limit,
+        lifecycle_is_enabled: flags.web.enable_lifecycle,
         per_step_stats: flags.enables("promql-per-step-stats"),
         query_cost_is_enabled: flags.enables("query-cost"),
         search_is_enabled: flags.enables("search-api"),
-        search_max_limit: flags.web_search_max_limit,
-        max_concurrent_remote_reads: flags.storage_remote_read_concurrent_limit,
-        remote_read_sample_limit: flags.storage_remote_read_sample_limit,
-        remote_read_frame_bytes: flags.storage_remote_read_max_bytes_in_frame,
+        search_max_limit: flags.web.search_max_limit,
+        max_concurrent_remote_reads: flags.remote.read_concurrent_limit,
+        remote_read_sample_limit: flags.remote.read_sample_limit,
+        remote_read_frame_bytes: flags.remote.read_max_bytes_in_frame,
         assets: web::ASSETS,
-        remote_write_is_enabled: flags.web_enable_remote_write_receiver,
-        otlp_is_enabled: flags.web_enable_otlp_receiver,
-        pushgateway_is_enabled: flags.web_enable_pushgateway,
-        influx_is_enabled: flags.web_enable_influx_receiver,
+        remote_write_is_enabled: flags.receiver.enable_remote_write,
+        otlp_is_enabled: flags.receiver.enable_otlp,
+        pushgateway_is_enabled: flags.receiver.enable_pushgateway,
+        influx_is_enabled: flags.receiver.enable_influx,
         start_timestamps_are_stored: flags.enables("st-storage"),
         // A ring with a name stores its external labels with the series.
-        external_labels: match flags.scrape_ring.is_named() {
+        external_labels: match flags.scrape.ring.is_named() {
             true => Labels::empty(),
             false => settings.current().config.global.external_labels(),
         },
@@ -126,7 +126,7 @@ fn api_config(flags: &ServerFlags, settings: &Settings, external_path: String) -
 
 /// The listener for OTLP over gRPC, if that is enabled.
 async fn otlp_listener(flags: &ServerFlags) -> Result<Option<Box<dyn Listener>>, String> {
-    let Some(address) = flags.otlp_grpc_listen_address else { return Ok(None) };
+    let Some(address) = flags.receiver.otlp_grpc_listen_address else { return Ok(None) };
     let listener = TcpNet.listen(&address.to_string()).await;
     listener.map(Some).map_err(|error| format!("--otlp.grpc.listen-address: listen on {address}: {error}"))
 }

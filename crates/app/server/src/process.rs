@@ -111,16 +111,16 @@ impl Pools {
 }
 
 fn open_bucket(flags: &ServerFlags, clock: &Clock, rng: &Rng, registry: &Registry) -> Result<Bucket, String> {
-    let url = match &flags.bucket_url {
+    let url = match &flags.storage.bucket_url {
         Some(url) => url.clone(),
         None => {
-            let folder = flags.storage_path.join("bucket");
+            let folder = flags.storage.path.join("bucket");
             std::fs::create_dir_all(&folder).map_err(|error| format!("make {}: {error}", folder.display()))?;
             let folder = folder.canonicalize().map_err(|error| format!("find {}: {error}", folder.display()))?;
             format!("file://{}", folder.display())
         }
     };
-    let settings = flags.bucket_setting.iter().cloned().collect();
+    let settings = flags.storage.bucket_setting.iter().cloned().collect();
     let config = BucketConfig { settings, ..BucketConfig::new(&url) };
     Bucket::open(config, clock.clone(), rng, registry).map_err(|error| format!("--bucket.url: {error}"))
 }

@@ -108,7 +108,7 @@ impl Settings {
     ) -> Result<Self, String> {
         let (flags, clock, registry) = (&process.flags, process.clock.clone(), &process.registry);
         let own_address = OwnAddress {
-            host: format!("localhost:{}", flags.web_listen_address().port()),
+            host: format!("localhost:{}", flags.web.listen_address().port()),
             has_tls: security.is_some_and(WebSecurity::has_tls),
         };
         if flags.config_file.is_none() && security.is_some_and(WebSecurity::has_users) {
@@ -142,7 +142,7 @@ impl Settings {
                 is_on: flags.enables("exemplar-storage"),
                 limit: process.max_exemplars.clone(),
             },
-            retention: RetentionSettings { of_flags: flags.retention(), limits: process.retention.clone() },
+            retention: RetentionSettings { of_flags: flags.storage.retention(), limits: process.retention.clone() },
             last_success,
             last_success_time,
         };

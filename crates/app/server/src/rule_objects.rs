@@ -42,7 +42,7 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), 
     let Some(label) = process.flags.kubernetes.rules() else { return Ok(()) };
     let kubernetes = match (settings.ruler(), settings.kubernetes()) {
         (Some(ruler), _) => &ruler.context.kubernetes,
-        (None, Some(kubernetes)) if process.flags.scrape_ring.is_named() => {
+        (None, Some(kubernetes)) if process.flags.scrape.ring.is_named() => {
             *settings.offering.offer.lock() = Offer::Loading;
             *settings.offering.has_final_labels.lock() |= process.flags.kubernetes.monitors()?.is_none();
             kubernetes

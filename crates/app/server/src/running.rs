@@ -45,7 +45,7 @@ fn check_flags(flags: &ServerFlags) -> Result<(), String> {
             "--role: a gateway and an ingester need a process each, because both serve --grpc.listen-address".into()
         );
     }
-    if flags.cluster_gateway.is_some() && flags.role != [Role::Scraper] {
+    if flags.cluster.gateway.is_some() && flags.role != [Role::Scraper] {
         return Err("--cluster.gateway: only a process with --role=scraper can connect through a gateway".into());
     }
     if flags.enables("otlp-deltatocumulative") && flags.enables("otlp-native-delta-ingestion") {
@@ -57,8 +57,8 @@ fn check_flags(flags: &ServerFlags) -> Result<(), String> {
 }
 
 async fn serve(flags: ServerFlags) -> Result<ExitCode, String> {
-    let http = TcpNet.listen(&flags.web_listen_address().to_string()).await;
-    let http = http.map_err(|error| format!("listen on {}: {error}", flags.web_listen_address()))?;
+    let http = TcpNet.listen(&flags.web.listen_address().to_string()).await;
+    let http = http.map_err(|error| format!("listen on {}: {error}", flags.web.listen_address()))?;
     // An ingester can wait long for its cluster, and process 1 of a container gets no signal without a handler.
     let mut stop = shutdown::StopSignals::listen()?;
     let running = tokio::select! {
@@ -67,7 +67,7 @@ async fn serve(flags: ServerFlags) -> Result<ExitCode, String> {
     };
     node_exporter::watch(&running.process, &running.roles.settings);
     let flags = &running.process.flags;
-    tracing::info!(address = %flags.web_listen_address(), roles = flags.shown.get("role"), "serving");
+    tracing::info!(address = %flags.web.listen_address(), roles = flags.shown.get("role"), "serving");
     running.run_until_stopped(stop).await
 }
 

@@ -71,14 +71,14 @@ impl Services {
 
 /// A client of meta that connects to the peers, or to a gateway.
 fn connect(process: &Process, catalog: bool) -> Result<Client, String> {
-    let gateway = process.flags.cluster_gateway.clone();
-    if process.flags.cluster_peers.is_empty() && gateway.is_none() {
+    let gateway = process.flags.cluster.gateway.clone();
+    if process.flags.cluster.peers.is_empty() && gateway.is_none() {
         let what = "--cluster.peers (or --cluster.gateway) is required for a process without the role ingester";
         return Err(what.to_owned());
     }
     let config = ClientConfig {
-        seeds: gateway.clone().map_or_else(|| process.flags.cluster_peers.clone(), |address| vec![address]),
-        gateway: gateway.map(|address| ThroughGateway { address, ring: process.flags.scrape_ring.clone() }),
+        seeds: gateway.clone().map_or_else(|| process.flags.cluster.peers.clone(), |address| vec![address]),
+        gateway: gateway.map(|address| ThroughGateway { address, ring: process.flags.scrape.ring.clone() }),
         catalog,
         nodes: process.nodes.clone(),
         clock: process.clock.clone(),
@@ -88,7 +88,7 @@ fn connect(process: &Process, catalog: bool) -> Result<Client, String> {
 }
 
 fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> Querier {
-    let page_bytes = process.flags.query_cache_bytes.bytes();
+    let page_bytes = process.flags.query.cache_bytes.bytes();
     Querier::new(QuerierEnv {
         client: client.clone(),
         nodes: process.nodes.clone(),
@@ -103,7 +103,7 @@ fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> Q
 
 fn distributor(process: &Process, client: &Client) -> Arc<Distributor> {
     let (flags, clock, registry, tasks) = (&process.flags, &process.clock, &process.registry, &process.tasks);
-    let config = distributor::Config { buffer: flags.scrape_buffer, ..distributor::Config::default() };
+    let config = distributor::Config { buffer: flags.scrape.buffer, ..distributor::Config::default() };
     let routes = Arc::new(client.clone());
     let distributor =
         Distributor::new(config, process.nodes.clone(), routes, clock.clone(), process.rng.fork(), registry, tasks);
@@ -128,12 +128,12 @@ fn engine(process: &Process) -> Result<Engine, String> {
     let loaded = flags.config_file.as_deref().map(settings::load).transpose().map_err(|errors| errors.to_string())?;
     let defaults = EngineOptions::default();
     let options = EngineOptions {
-        lookback: flags.query_lookback_delta,
-        max_samples: flags.query_max_samples,
-        timeout: flags.query_timeout,
+        lookback: flags.query.lookback_delta,
+        max_samples: flags.query.max_samples,
+        timeout: flags.query.timeout,
         subquery_step: loaded.map_or(defaults.subquery_step, |loaded| loaded.config.global.evaluation_interval),
         features: features_of(&flags.enable_feature),
-        push_down: flags.query_push_down,
+        push_down: flags.query.push_down,
     };
     Ok(Engine::new(options, process.clock.clone(), process.pools.evaluating.clone()))
 }

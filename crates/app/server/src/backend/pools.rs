@@ -40,7 +40,7 @@ impl ProcessBackend {
 
     fn may_see(&self, tenant: Option<&TenantId>, config: &ScrapeConfig, pools: &[PoolTargets]) -> bool {
         let Some(tenant) = tenant else { return true };
-        let default = &self.flags.scrape_tenant;
+        let default = &self.flags.scrape.tenant;
         match pools.iter().find(|pool| pool.scrape_pool == config.job_name && !pool.active.is_empty()) {
             Some(pool) => {
                 pool.active.iter().all(|active| active.target.tenant == *tenant)

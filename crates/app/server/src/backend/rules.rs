@@ -14,7 +14,7 @@ use crate::roles::ruler::RulerRole;
 impl ProcessBackend {
     /// The rules of a tenant, if this process evaluates them.
     pub(super) fn ruler_of(&self, tenant: &TenantId) -> Result<&RulerRole, String> {
-        if *tenant != self.flags.scrape_tenant {
+        if *tenant != self.flags.scrape.tenant {
             return Err(format!("the rules of this process, and their alerts, belong to another tenant than {tenant}"));
         }
         self.settings.ruler().ok_or_else(|| "this process is no ruler: it has no rules and no Alertmanager".to_owned())
@@ -22,7 +22,7 @@ impl ProcessBackend {
 
     /// All groups, each with the status that its owner has.
     pub(super) async fn all_rule_groups(&self, tenant: &TenantId, scope: Scope) -> RuleGroups {
-        if *tenant != self.flags.scrape_tenant {
+        if *tenant != self.flags.scrape.tenant {
             return RuleGroups::default();
         }
         let ruler = self.settings.ruler();

@@ -52,7 +52,7 @@ impl ProcessBackend {
                 [false, false] => Deltas::Refused,
             },
             adds_types: self.flags.enables("type-and-unit-labels"),
-            lookback: self.flags.query_lookback_delta,
+            lookback: self.flags.query.lookback_delta,
         }
     }
 
@@ -62,7 +62,7 @@ impl ProcessBackend {
         let writer = self.writer.as_ref().ok_or_else(absent)?;
         let window = self.settings.current().config.storage.tsdb.as_ref().map(|tsdb| tsdb.out_of_order_time_window);
         let pairs =
-            PairLabels { cluster: &self.flags.receiver_cluster_label, replica: &self.flags.receiver_replica_label };
+            PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };
         let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs };
         writer.write(tenant, written, options).await
     }

@@ -14,10 +14,10 @@ use crate::roles::Role;
 
 /// Flags whose environment variable was renamed with them: the argument, its variable, and the former variable.
 const FORMER_VARIABLES: [(&str, &str, &str); 4] = [
-    ("storage_max_replay_bytes", "RINGWOOD_STORAGE_MAX_REPLAY_BYTES", "RINGWOOD_STORAGE_SNAPSHOT_BYTES"),
+    ("max_replay_bytes", "RINGWOOD_STORAGE_MAX_REPLAY_BYTES", "RINGWOOD_STORAGE_SNAPSHOT_BYTES"),
     ("replication_factor", "RINGWOOD_REPLICATION_FACTOR", "RINGWOOD_REPLICATION"),
     ("block_duration", "RINGWOOD_BLOCK_DURATION", "RINGWOOD_BLOCK_WINDOW"),
-    ("placement_copy_rate_limit", "RINGWOOD_PLACEMENT_COPY_RATE_LIMIT", "RINGWOOD_PLACEMENT_MOVE_BYTES_PER_SECOND"),
+    ("copy_rate_limit", "RINGWOOD_PLACEMENT_COPY_RATE_LIMIT", "RINGWOOD_PLACEMENT_MOVE_BYTES_PER_SECOND"),
 ];
 
 /// Parses a command line and the environment. `server` finds the flags of the server in the result.
@@ -43,9 +43,9 @@ pub fn read_command_line<T: Parser>(
 /// Sets the flags that the role `receiver` implies: those of the protocols that need neither state nor another port.
 fn enable_receivers(flags: &mut ServerFlags) {
     for (name, flag) in [
-        ("web.enable-remote-write-receiver", &mut flags.web_enable_remote_write_receiver),
-        ("web.enable-otlp-receiver", &mut flags.web_enable_otlp_receiver),
-        ("web.enable-influx-receiver", &mut flags.web_enable_influx_receiver),
+        ("web.enable-remote-write-receiver", &mut flags.receiver.enable_remote_write),
+        ("web.enable-otlp-receiver", &mut flags.receiver.enable_otlp),
+        ("web.enable-influx-receiver", &mut flags.receiver.enable_influx),
     ] {
         *flag = true;
         flags.shown.insert(name.to_owned(), true.to_string());
@@ -124,9 +124,21 @@ mod tests {
     fn former_names_of_flags_are_accepted() {
         let former = ["--block.window=4h", "--replication=1", "--storage.snapshot-bytes=1MiB"];
         let server = read(&former);
-        assert_eq!((server.block_duration, server.replication_factor), (Duration::from_secs(4 * 3600), 1));
+        assert_eq!(
+            (server.shards.block_duration, server.shards.replication_factor),
+            (Duration::from_secs(4 * 3600), 1)
+        );
         assert_eq!(server.shown["block.duration"], server.shown["block.window"]);
-        assert_eq!(server.storage_max_replay_bytes.bytes(), 1 << 20);
+        assert_eq!(server.storage.max_replay_bytes.bytes(), 1 << 20);
+    }
+
+    #[test]
+    fn former_variables_belong_to_existing_flags() {
+        let command = ServerFlags::command();
+        for (id, variable, _) in FORMER_VARIABLES {
+            let flag = command.get_arguments().find(|flag| flag.get_id() == id);
+            assert_eq!(flag.and_then(clap::Arg::get_env), Some(variable.as_ref()), "{id}");
+        }
     }
 
     #[test]

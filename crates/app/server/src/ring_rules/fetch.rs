@@ -31,9 +31,9 @@ pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings
     }
     let fetcher = Fetcher {
         client: client.clone(),
-        peers: Peers::new(process.flags.http_config_file.as_deref(), process.clock.clone())?,
+        peers: Peers::new(process.flags.web.http_config_file.as_deref(), process.clock.clone())?,
         state: process.shared_state(client),
-        tenant: process.flags.scrape_tenant.clone(),
+        tenant: process.flags.scrape.tenant.clone(),
     };
     let (settings, clock, cpu) = (settings.clone(), process.clock.clone(), process.pools.evaluating.clone());
     process.tasks.spawn_until_stopped("ring-rules", async move {

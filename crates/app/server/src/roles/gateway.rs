@@ -17,7 +17,7 @@ pub(crate) struct GatewayRole {
 
 impl GatewayRole {
     pub(super) async fn start(process: &Process, services: &Services) -> Result<Self, String> {
-        let listen = process.flags.grpc_listen_address.to_string();
+        let listen = process.flags.cluster.grpc_listen_address.to_string();
         let listener =
             process.nodes.net().listen(&listen).await.map_err(|error| format!("listen on {listen}: {error}"))?;
         let environment = Environment {

@@ -63,42 +63,46 @@ impl IngesterRole {
 
 async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<Ingester, String> {
     let flags = &process.flags;
-    let folder = flags.storage_path.join("node");
-    let mut zone = flags.cluster_zone.clone();
+    let folder = flags.storage.path.join("node");
+    let mut zone = flags.cluster.zone.clone();
     if let Some(scaling) = scaling {
         scaling.forget_drained_node(&folder)?;
         zone = scaling.zone().await?.unwrap_or(zone);
     }
     let log = open_log(process, &folder).await?;
-    let expect = flags.cluster_bootstrap_expect.unwrap_or(if flags.is_single_process() { 1 } else { 0 });
+    let expect = flags.cluster.bootstrap_expect.unwrap_or(if flags.is_single_process() { 1 } else { 0 });
     let address = if flags.is_single_process() { IN_MEMORY_ADDRESS.to_owned() } else { grpc_address(flags) };
     let config = IngesterConfig {
         address: address.clone(),
         zone,
-        peers: if flags.is_single_process() { vec![IN_MEMORY_ADDRESS.to_owned()] } else { flags.cluster_peers.clone() },
+        peers: if flags.is_single_process() { vec![IN_MEMORY_ADDRESS.to_owned()] } else { flags.cluster.peers.clone() },
         expect: scaling.map_or(expect, |scaling| scaling.founders(expect)),
         params: ClusterParams {
-            shards: flags.shards.unwrap_or(if flags.is_single_process() { SINGLE_PROCESS_SHARDS } else { SHARDS }),
-            replication: flags.replication_factor,
-            block_window_ms: flags.block_duration.as_millis() as i64,
+            shards: flags.shards.count.unwrap_or(if flags.is_single_process() {
+                SINGLE_PROCESS_SHARDS
+            } else {
+                SHARDS
+            }),
+            replication: flags.shards.replication_factor,
+            block_window_ms: flags.shards.block_duration.as_millis() as i64,
         },
         folder: folder.clone(),
-        local_retention: flags.storage_local_retention,
-        memory_limit_bytes: flags.storage_memory_limit.bytes(),
-        snapshot_bytes: flags.storage_max_replay_bytes.bytes(),
+        local_retention: flags.storage.local_retention,
+        memory_limit_bytes: flags.storage.memory_limit.bytes(),
+        snapshot_bytes: flags.storage.max_replay_bytes.bytes(),
         log_tail: LOG_TAIL,
         digest_every: DIGEST_EVERY,
         scrub_every: SCRUB_EVERY,
         max_exemplars: process.max_exemplars.subscribe(),
         retention: process.retention.subscribe(),
-        replace_after: Some(flags.placement_replace_after).filter(|after| !after.is_zero()),
-        move_slots_after: Some(flags.placement_move_slots_after).filter(|after| !after.is_zero()),
+        replace_after: Some(flags.shards.replace_after).filter(|after| !after.is_zero()),
+        move_slots_after: Some(flags.shards.move_slots_after).filter(|after| !after.is_zero()),
         tenants: ingester::TenantSizing {
-            series_per_slot: NonZeroU64::new(flags.placement_tenant_series_per_slot),
-            shrink_after: flags.placement_shrink_tenants_after,
+            series_per_slot: NonZeroU64::new(flags.shards.tenant_series_per_slot),
+            shrink_after: flags.shards.shrink_tenants_after,
         },
-        move_bytes_per_second: NonZeroU64::new(flags.placement_copy_rate_limit.bytes()),
-        finalize_after: flags.cluster_finalize_after,
+        move_bytes_per_second: NonZeroU64::new(flags.shards.copy_rate_limit.bytes()),
+        finalize_after: flags.cluster.finalize_after,
         timing: Timing::default(),
     };
     let env = IngesterEnv {
@@ -114,7 +118,7 @@ async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<In
         saving: CpuPool::new(SAVING),
         tasks: process.tasks.child(),
     };
-    let listen = if flags.is_single_process() { address } else { flags.grpc_listen_address.to_string() };
+    let listen = if flags.is_single_process() { address } else { flags.cluster.grpc_listen_address.to_string() };
     let listener = process.nodes.net().listen(&listen).await.map_err(|error| format!("listen on {listen}: {error}"))?;
     let lost = match Ingester::start(config, env, listener).await {
         Ok(ingester) => return Ok(ingester),
@@ -148,7 +152,7 @@ async fn open_log(process: &Process, folder: &Path) -> Result<Arc<RocksDevice>, 
 
 /// Moves the data of a node aside whose identity can't be used any more. Returns their new path.
 fn end_identity(process: &Process, folder: &Path, lost: &str) -> Result<PathBuf, String> {
-    let others = process.flags.cluster_peers.iter().filter(|peer| **peer != grpc_address(&process.flags)).count();
+    let others = process.flags.cluster.peers.iter().filter(|peer| **peer != grpc_address(&process.flags)).count();
     if others == 0 {
         return Err(format!("{lost}. No other node has these data: restore {} from a backup", folder.display()));
     }
@@ -158,6 +162,6 @@ fn end_identity(process: &Process, folder: &Path, lost: &str) -> Result<PathBuf,
 }
 
 async fn open_device(process: &Process, folder: &Path, metrics: &LogMetrics) -> Result<RocksDevice, OpenError> {
-    let (folder, durability, metrics) = (folder.join("raft"), process.flags.durability, metrics.clone());
+    let (folder, durability, metrics) = (folder.join("raft"), process.flags.storage.durability, metrics.clone());
     process.pools.applying.run(move || RocksDevice::open(&folder, durability, metrics)).await
 }

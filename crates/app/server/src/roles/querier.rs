@@ -25,8 +25,8 @@ impl QuerierRole {
         let config = remote_write::Config {
             name: member_name(flags),
             address: http_address(flags),
-            tenant: flags.scrape_tenant.clone(),
-            late_window: flags.storage_remote_write_late_window,
+            tenant: flags.scrape.tenant.clone(),
+            late_window: flags.remote.write_late_window,
         };
         let remote = Remote::start(process, &services.client, services.querier(), config);
         Self { remote: Arc::new(remote), active_queries: active_queries(process) }
@@ -36,10 +36,10 @@ impl QuerierRole {
 /// Opens the file of active queries, and logs those that the previous process did not finish. If that fails, the querier runs
 /// without the file.
 fn active_queries(process: &Process) -> Option<ActiveQueries> {
-    let folder = &process.flags.storage_path;
+    let folder = &process.flags.storage.path;
     let path = folder.join("queries.active");
     let opened = std::fs::create_dir_all(folder)
-        .and_then(|()| ActiveQueries::open(&path, process.flags.query_max_concurrency, process.clock.clone()));
+        .and_then(|()| ActiveQueries::open(&path, process.flags.query.max_concurrency, process.clock.clone()));
     match opened {
         Ok((active, unfinished)) => {
             for query in unfinished {

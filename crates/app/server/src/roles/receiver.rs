@@ -22,7 +22,9 @@ pub(crate) struct ReceiverRole {
 impl ReceiverRole {
     pub(super) fn start(process: &Process, services: &Services, settings: &Settings) -> Self {
         let interval = settings.current().config.global.scrape_interval;
-        Self { pushgateway: process.flags.web_enable_pushgateway.then(|| pushgateway(process, services, interval)) }
+        Self {
+            pushgateway: process.flags.receiver.enable_pushgateway.then(|| pushgateway(process, services, interval)),
+        }
     }
 
     /// Hands the groups of batch jobs over to other receivers.

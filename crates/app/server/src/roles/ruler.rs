@@ -73,7 +73,7 @@ impl RulerRole {
             name: member_name(flags),
             incarnation: process.rng.u64(),
             address: http_address(flags),
-            tenant: flags.scrape_tenant.clone(),
+            tenant: flags.scrape.tenant.clone(),
             max_concurrency: rules.max_concurrency,
             max_results: rules.max_results,
             max_catch_up: rules.max_catch_up,
@@ -87,15 +87,15 @@ impl RulerRole {
             tasks.spawn_until_stopped("silences", renew_silences(notifier.clone(), clock.clone(), rules.resend_delay));
         }
         let state = process.shared_state(client);
-        let schedules = Schedules::new(state.clone(), flags.scrape_tenant.clone(), notifier.clone(), clock.clone());
+        let schedules = Schedules::new(state.clone(), flags.scrape.tenant.clone(), notifier.clone(), clock.clone());
         tasks.spawn_until_stopped("silence-schedules", schedules.clone().run(process.rng.fork()));
-        let (querier, tenant) = (services.querier().clone(), flags.scrape_tenant.clone());
+        let (querier, tenant) = (services.querier().clone(), flags.scrape.tenant.clone());
         let environment = ruler::Environment {
             cluster: Arc::new(client.clone()),
             sink: services.distributor().clone(),
             state,
             engine: engine.clone(),
-            query_memory: flags.query_memory_limit,
+            query_memory: flags.query.memory_limit,
             storage: move |consistency, batch| match batch {
                 Some(metrics) => querier.storage_for(&tenant, consistency, metrics),
                 None => querier.storage(&tenant, consistency),

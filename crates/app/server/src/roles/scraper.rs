@@ -36,18 +36,18 @@ impl ScraperRole {
         let (client, distributor) = (&services.client, services.distributor());
         let (flags, clock, registry, tasks) = (&process.flags, &process.clock, &process.registry, &process.tasks);
         let config = scraper::Config {
-            ring: flags.scrape_ring.clone(),
+            ring: flags.scrape.ring.clone(),
             name: member_name(flags),
             incarnation: process.rng.u64(),
             address: http_address(flags),
-            tenant: flags.scrape_tenant.clone(),
-            is_behind_gateway: flags.cluster_gateway.is_some(),
+            tenant: flags.scrape.tenant.clone(),
+            is_behind_gateway: flags.cluster.gateway.is_some(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            journal: flags.scrape_journal.clone(),
-            disk_buffer: flags.scrape_buffer_path.clone().map(|folder| DiskBufferConfig {
+            journal: flags.scrape.journal.clone(),
+            disk_buffer: flags.scrape.buffer_path.clone().map(|folder| DiskBufferConfig {
                 folder,
-                limit: flags.scrape_buffer_path_size,
-                memory: flags.scrape_buffer,
+                limit: flags.scrape.buffer_path_size,
+                memory: flags.scrape.buffer,
                 disk: Arc::new(RealDisk),
             }),
         };
@@ -69,7 +69,7 @@ impl ScraperRole {
                 openmetrics2: flags.enables("openmetrics2"),
                 zstd: flags.enables("zstd-scrape"),
             },
-            ring: flags.scrape_ring.clone(),
+            ring: flags.scrape.ring.clone(),
             scraper: Arc::new(scraper),
             context: services.discovery.clone(),
             discoverers: Mutex::default(),

@@ -155,7 +155,7 @@ impl Cluster {
         let http = TcpNet.listen("127.0.0.1:0").await.map_err(|error| format!("listen: {error}"))?;
         let url = format!("http://{}", http.address().map_err(|error| format!("listen: {error}"))?);
         let wall_ms = Arc::new(AtomicI64::new(0));
-        let params = ClusterParams { shards, replication: flags.replication_factor, block_window_ms: window_ms };
+        let params = ClusterParams { shards, replication: 1, block_window_ms: window_ms };
         let clock = Clock::new(ManualTime(wall_ms.clone()));
         let running = Running::start(flags, clock.clone(), http).await?;
         let client = Client::new(&url, &[("X-Read-Consistency".to_owned(), "strong".to_owned())], None)?;
@@ -250,6 +250,7 @@ fn flags(folder: &TempDir, shards: u32, window_ms: i64) -> Result<ServerFlags, S
         ("bucket.url", "memory://".to_owned()),
         ("role", "all".to_owned()),
         ("shards", shards.to_string()),
+        ("replication-factor", "1".to_owned()),
         ("block.duration", format!("{window_ms}ms")),
         ("query.max-samples", assumed.max_samples.to_string()),
         ("query.lookback-delta", format!("{}ms", assumed.lookback.as_millis())),

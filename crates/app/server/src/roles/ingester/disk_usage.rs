@@ -15,10 +15,10 @@ const INTERVAL: Duration = Duration::from_secs(30);
 pub(super) fn watch(process: &Process, ingester: &Arc<Ingester>) {
     let gauge = |name, help| -> Gauge { process.registry.register(name, help, Gauge::default()) };
     let used = gauge("ingester_disk_bytes", "Size of the ingester's log and snapshots.");
-    let limit = process.flags.storage_disk_limit;
+    let limit = process.flags.storage.disk_limit;
     gauge("ingester_disk_limit_bytes", "Size of log and snapshots above which new series are refused; 0 for no limit.")
         .set(limit.map_or(0, |limit| limit.bytes() as i64));
-    let (folder, ingester) = (process.flags.storage_path.join("node"), ingester.clone());
+    let (folder, ingester) = (process.flags.storage.path.join("node"), ingester.clone());
     let (clock, pool) = (process.clock.clone(), process.pools.reading.clone());
     process.tasks.spawn_until_stopped("disk-usage", async move {
         loop {

@@ -57,7 +57,7 @@ impl Scaling {
         Ok(Some(Self {
             path: format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}"),
             ordinal,
-            storage: process.flags.storage_path.clone(),
+            storage: process.flags.storage.path.clone(),
             zone_label: process.flags.kubernetes.zone_label.clone(),
             clock: process.clock.clone(),
         }))

@@ -54,7 +54,7 @@ impl Remote {
             reader: Reader::new(clock.clone(), CpuPool::new(cores), &process.registry),
             sources: Mutex::default(),
             local,
-            adds_external_labels: !process.flags.scrape_ring.is_named(),
+            adds_external_labels: !process.flags.scrape.ring.is_named(),
             clock,
         }
     }

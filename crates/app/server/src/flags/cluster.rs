@@ -1,0 +1,46 @@
+//! The flags for how a process joins its cluster.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use clap::Args;
+use shared_flags::duration;
+
+use super::listen::listen_address;
+
+/// The flags for how a process joins its cluster.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct ClusterFlags {
+    /// gRPC addresses of ingesters to join the cluster through, separated by commas.
+    #[arg(long = "cluster.peers", env = "RINGWOOD_CLUSTER_PEERS", value_delimiter = ',')]
+    pub(crate) peers: Vec<String>,
+    /// Address of a gateway, for a scraper in another network than the ingesters; instead of --cluster.peers.
+    #[arg(long = "cluster.gateway", env = "RINGWOOD_CLUSTER_GATEWAY", conflicts_with = "peers")]
+    pub(crate) gateway: Option<String>,
+    /// Number of new ingesters that form a new cluster together. 0: join an existing one.
+    #[arg(long = "cluster.bootstrap-expect", env = "RINGWOOD_CLUSTER_BOOTSTRAP_EXPECT")]
+    pub(crate) bootstrap_expect: Option<u32>,
+    /// Raise the cluster's feature level once all processes have supported the next one for this long. Until then, all of them
+    /// can return to the previous version. `ctl finalize` raises it at once.
+    #[arg(
+        long = "cluster.finalize-after",
+        env = "RINGWOOD_CLUSTER_FINALIZE_AFTER",
+        default_value = "1d",
+        value_parser = duration
+    )]
+    pub(crate) finalize_after: Duration,
+    /// Availability zone of this process. The replicas of a shard are spread over zones.
+    #[arg(long = "cluster.zone", env = "RINGWOOD_CLUSTER_ZONE", default_value = "")]
+    pub(crate) zone: String,
+    /// gRPC address that other processes connect to, if it is not that of `--grpc.listen-address`.
+    #[arg(long = "cluster.advertise-address", env = "RINGWOOD_CLUSTER_ADVERTISE_ADDRESS")]
+    pub(crate) advertise_address: Option<String>,
+    /// Address to listen on for the other processes of the cluster.
+    #[arg(
+        long = "grpc.listen-address",
+        env = "RINGWOOD_GRPC_LISTEN_ADDRESS",
+        default_value = "0.0.0.0:9095",
+        value_parser = listen_address
+    )]
+    pub(crate) grpc_listen_address: SocketAddr,
+}

@@ -1,0 +1,63 @@
+//! The flags for queries.
+
+use std::time::Duration;
+
+use clap::Args;
+use shared_flags::duration;
+use stdx::ByteSize;
+
+use super::prometheus::count;
+
+/// The flags for queries.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct QueryFlags {
+    /// Maximum time a query may take before being aborted.
+    #[arg(long = "query.timeout", env = "RINGWOOD_QUERY_TIMEOUT", default_value = "2m", value_parser = duration)]
+    pub(crate) timeout: Duration,
+    /// Maximum number of queries executed concurrently.
+    #[arg(
+        id = "query_max_concurrency",
+        value_name = "MAX_CONCURRENCY",
+        long = "query.max-concurrency",
+        env = "RINGWOOD_QUERY_MAX_CONCURRENCY",
+        default_value_t = 20
+    )]
+    pub(crate) max_concurrency: usize,
+    /// Maximum number of samples a single query can load into memory.
+    #[arg(
+        long = "query.max-samples",
+        env = "RINGWOOD_QUERY_MAX_SAMPLES",
+        default_value_t = 50_000_000,
+        value_parser = count
+    )]
+    pub(crate) max_samples: u64,
+    /// Evaluate aggregations on the ingesters where the result is the same.
+    #[arg(
+        long = "query.push-down",
+        env = "RINGWOOD_QUERY_PUSH_DOWN",
+        default_value_t = true,
+        action = clap::ArgAction::Set
+    )]
+    pub(crate) push_down: bool,
+    /// Maximum memory of a single query.
+    #[arg(
+        id = "query_memory_limit",
+        value_name = "MEMORY_LIMIT",
+        long = "query.memory-limit",
+        env = "RINGWOOD_QUERY_MEMORY_LIMIT",
+        default_value = "512MiB"
+    )]
+    pub(crate) memory_limit: ByteSize,
+    /// Maximum lookback for instant vector selectors.
+    #[arg(
+        long = "query.lookback-delta",
+        env = "RINGWOOD_QUERY_LOOKBACK_DELTA",
+        default_value = "5m",
+        value_parser = duration
+    )]
+    pub(crate) lookback_delta: Duration,
+    /// Size of the cache for block pages (unused if the bucket is a local directory, which the operating system caches). The
+    /// index cache gets half as much in addition.
+    #[arg(long = "query.cache-bytes", env = "RINGWOOD_QUERY_CACHE_BYTES", default_value = "256MiB")]
+    pub(crate) cache_bytes: ByteSize,
+}

@@ -1,0 +1,73 @@
+//! The flags for the data directory and the bucket.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use rocks_device::Durability;
+use shared_flags::{duration, setting};
+use stdx::ByteSize;
+
+/// The flags for the data directory and the bucket.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct StorageFlags {
+    /// Base path for the data of this process.
+    #[arg(
+        long = "storage.path",
+        visible_alias = "storage.tsdb.path",
+        env = "RINGWOOD_STORAGE_PATH",
+        default_value = "data"
+    )]
+    pub(crate) path: PathBuf,
+    /// How long samples stay on local disks after their block is in the bucket.
+    #[arg(
+        long = "storage.local-retention",
+        env = "RINGWOOD_STORAGE_LOCAL_RETENTION",
+        default_value = "6h",
+        value_parser = duration
+    )]
+    pub(crate) local_retention: Duration,
+    /// How long blocks are kept in the bucket, as in Prometheus. Older ones are deleted. The value of all ingesters should be the same.
+    /// Default: for ever.
+    #[arg(long = "storage.tsdb.retention.time", env = "RINGWOOD_STORAGE_TSDB_RETENTION_TIME", value_parser = duration)]
+    pub(crate) retention_time: Option<Duration>,
+    /// Maximum size of the blocks of a tenant in the bucket. The oldest ones are deleted. Default: no limit.
+    #[arg(long = "storage.tsdb.retention.size", env = "RINGWOOD_STORAGE_TSDB_RETENTION_SIZE")]
+    pub(crate) retention_size: Option<ByteSize>,
+    /// Maximum memory for recent samples. Above it, new series are refused.
+    #[arg(long = "storage.memory-limit", env = "RINGWOOD_STORAGE_MEMORY_LIMIT", default_value = "8GiB")]
+    pub(crate) memory_limit: ByteSize,
+    /// Size of an ingester's files above which new series are refused. Default: no limit.
+    #[arg(long = "storage.disk-limit", env = "RINGWOOD_STORAGE_DISK_LIMIT")]
+    pub(crate) disk_limit: Option<ByteSize>,
+    /// Maximum bytes of log entries that all shards of this process replay when it starts: snapshots are taken accordingly.
+    /// Meta replays 4 MiB at most.
+    #[arg(
+        long = "storage.max-replay-bytes",
+        visible_alias = "storage.snapshot-bytes",
+        env = "RINGWOOD_STORAGE_MAX_REPLAY_BYTES",
+        default_value = "128MiB"
+    )]
+    pub(crate) max_replay_bytes: ByteSize,
+    /// When a write is acknowledged: fsync (it survives a power loss) or memory (it survives the end of the process).
+    #[arg(long = "durability", env = "RINGWOOD_DURABILITY", default_value = "fsync")]
+    pub(crate) durability: Durability,
+    /// Object storage for blocks: file:///directory, s3://bucket/prefix, gs://…, az://…. Default: the directory `bucket` in
+    /// `--storage.path`.
+    #[arg(long = "bucket.url", env = "RINGWOOD_BUCKET_URL")]
+    pub(crate) bucket_url: Option<String>,
+    /// Setting of the object storage client, such as aws_endpoint=http://localhost:9000. Defaults come from the usual
+    /// environment variables AWS_…, GOOGLE_… and AZURE_….
+    #[arg(long = "bucket.setting", env = "RINGWOOD_BUCKET_SETTING", value_delimiter = ',', value_parser = setting)]
+    pub(crate) bucket_setting: Vec<(String, String)>,
+}
+
+impl StorageFlags {
+    /// The retention of blocks. 0 means no limit.
+    pub(crate) fn retention(&self) -> retention::Limits {
+        retention::Limits {
+            time: self.retention_time.filter(|time| !time.is_zero()),
+            size: self.retention_size.filter(|size| size.bytes() > 0),
+        }
+    }
+}

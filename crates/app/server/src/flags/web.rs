@@ -1,0 +1,74 @@
+//! The flags for the HTTP server.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::listen::listen_address;
+
+/// The flags for the HTTP server.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct WebFlags {
+    /// Address to listen on for the HTTP API, the web page and metrics. Can be specified multiple times; other processes use
+    /// the first one.
+    #[arg(
+        long = "web.listen-address",
+        env = "RINGWOOD_WEB_LISTEN_ADDRESS",
+        default_value = "0.0.0.0:9090",
+        value_parser = listen_address
+    )]
+    pub(crate) listen_addresses: Vec<SocketAddr>,
+    /// Web configuration file, as in Prometheus: TLS, client certificates, users, headers. It is read again when it changes.
+    #[arg(
+        id = "web_config_file",
+        value_name = "CONFIG_FILE",
+        long = "web.config.file",
+        env = "RINGWOOD_WEB_CONFIG_FILE"
+    )]
+    pub(crate) config_file: Option<PathBuf>,
+    /// URL under which this process is reachable from outside, for links; or only its path. Default: `http://`, the host name and the port.
+    #[arg(long = "web.external-url", env = "RINGWOOD_WEB_EXTERNAL_URL")]
+    pub(crate) external_url: Option<String>,
+    /// Prefix of all HTTP paths.
+    #[arg(long = "web.route-prefix", env = "RINGWOOD_WEB_ROUTE_PREFIX", default_value = "")]
+    pub(crate) route_prefix: String,
+    /// Regular expression for the origins that cross-origin requests may come from.
+    #[arg(long = "web.cors.origin", env = "RINGWOOD_WEB_CORS_ORIGIN", default_value = ".*")]
+    pub(crate) cors_origin: String,
+    /// Enable reload via HTTP request to `/-/reload`. SIGHUP always reloads.
+    #[arg(
+        long = "web.enable-lifecycle",
+        env = "RINGWOOD_WEB_ENABLE_LIFECYCLE",
+        default_value_t = true,
+        num_args = 0..=1,
+        default_missing_value = "true",
+        action = clap::ArgAction::Set
+    )]
+    pub(crate) enable_lifecycle: bool,
+    /// Maximum number of connections.
+    #[arg(long = "web.max-connections", env = "RINGWOOD_WEB_MAX_CONNECTIONS", default_value_t = 512)]
+    pub(crate) max_connections: usize,
+    /// Maximum `limit` of a search (`--enable-feature=search-api`). 0: no limit.
+    #[arg(long = "web.search.max-limit", env = "RINGWOOD_WEB_SEARCH_MAX_LIMIT", default_value_t = 10_000)]
+    pub(crate) search_max_limit: usize,
+    /// HTTP address that other processes connect to, if it is not that of `--web.listen-address`.
+    #[arg(
+        id = "web_advertise_address",
+        value_name = "ADVERTISE_ADDRESS",
+        long = "web.advertise-address",
+        env = "RINGWOOD_WEB_ADVERTISE_ADDRESS"
+    )]
+    pub(crate) advertise_address: Option<String>,
+    /// HTTP client configuration file for requests to the HTTP servers of other scrapers, as `promtool` takes it: credentials and
+    /// TLS settings, if these have a web configuration file.
+    #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE")]
+    pub(crate) http_config_file: Option<PathBuf>,
+}
+
+impl WebFlags {
+    /// The first address of the HTTP server.
+    pub(crate) fn listen_address(&self) -> SocketAddr {
+        self.listen_addresses[0]
+    }
+}
