@@ -2,6 +2,7 @@
 
 mod float;
 mod histogram;
+pub(crate) mod parse;
 mod read;
 mod text;
 

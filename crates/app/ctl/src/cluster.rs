@@ -115,16 +115,12 @@ pub(crate) async fn status_with_leaders(place: &Place) -> Result<ClusterStatus, 
 }
 
 async fn status_at_url(place: &Place) -> Result<ClusterStatus, String> {
-    let url = format!("{}/api/v1/status/cluster", url_of(place).trim_end_matches('/'));
-    let mut answer =
-        Peers::new(place.http_config.as_deref(), Clock::system())?.get(&url).await.map_err(|error| match error {
-            PeerError::NoAnswer(why) => {
-                format!("{url}: {why}. Is a process of the cluster running there? Set --url or --cluster.peers")
-            }
-            answer @ PeerError::Status(..) => format!("{url}: {}", String::from(answer)),
-        })?;
-    ClusterStatus::from_json(answer["data"].take())
-        .map_err(|error| format!("{url}: read the state of the cluster: {error}"))
+    let (url, peers) =
+        (url_of(place).trim_end_matches('/'), Peers::new(place.http_config.as_deref(), Clock::system())?);
+    peers.cluster_status(url).await.map_err(|error| match error {
+        PeerError::Status(..) => format!("{url}: {error}"),
+        _ => format!("{url}: {error}. Is a process of the cluster running there? Set --url or --cluster.peers"),
+    })
 }
 
 fn url_of(place: &Place) -> &str {

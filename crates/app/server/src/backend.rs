@@ -27,7 +27,7 @@ use futures::{FutureExt, TryFutureExt};
 use gateway::Gateway;
 use ingester::Ingester;
 use model::{TenantId, TimeRange, Timestamp};
-use peers::Peers;
+use peers::{PeerError, Peers};
 use pushgateway::Pushgateway;
 use querier::Querier;
 use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection, Written};
@@ -406,7 +406,7 @@ impl ProcessBackend {
         ask: impl Fn(String) -> F,
     ) -> (Vec<T>, Vec<String>)
     where
-        F: Future<Output = Result<T, String>>,
+        F: Future<Output = Result<T, PeerError>>,
     {
         let state = self.client.state();
         let others = state.scrapers.iter().filter(|(id, _)| is_other(id)).map(|(id, member)| {

@@ -4,10 +4,12 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use api::{ActiveTarget, Health, Targets};
 use bucket::Usability;
 use clap::Args;
+use cluster_status::{ClusterStatus, ScraperStatus};
 use ctl::BucketSettings;
-use serde_json::Value;
+use serde::Deserialize;
 use shared_flags::duration;
 use stdx::{Clock, Rng};
 
@@ -48,7 +50,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
     let mut findings = loop {
         let mut findings = check_targets(&client, &options.jobs).await.unwrap_or_else(|why| vec![Err(why)]);
         findings.push(check_query(&client).await);
-        findings.push(client.get("/api/v1/status/cluster").await.and_then(|status| check_owners(&status["data"])));
+        findings.push(cluster_status(&client).await.and_then(|status| check_owners(&status)));
         if findings.iter().all(Result::is_ok) || clock.now() >= deadline {
             break findings;
         }
@@ -70,38 +72,40 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
 
 async fn check_targets(client: &Client, jobs: &[String]) -> Result<Vec<Finding>, String> {
     let answer = client.get("/api/v1/targets?state=active").await?;
-    let targets = answer["data"]["activeTargets"].as_array().ok_or_else(|| format!("targets: {answer}"))?;
-    Ok(jobs.iter().map(|job| check_job(job, targets)).collect())
+    let targets = Targets::deserialize(&answer["data"]).map_err(|error| format!("targets: {error} in {answer}"))?;
+    Ok(jobs.iter().map(|job| check_job(job, &targets.active)).collect())
 }
 
-fn check_job(job: &str, targets: &[Value]) -> Finding {
-    let own: Vec<_> = targets.iter().filter(|target| target["scrapePool"] == job).collect();
+fn check_job(job: &str, targets: &[ActiveTarget]) -> Finding {
+    let own: Vec<_> = targets.iter().filter(|target| target.scrape_pool == job).collect();
     if own.is_empty() {
         return Err(format!("job {job}: no targets"));
     }
-    let up = own.iter().filter(|target| target["health"] == "up").count();
+    let up = own.iter().filter(|target| target.health == Health::Up).count();
     let mut text = format!("job {job}: {up} of {} targets are up", own.len());
     // Only the scraper that owns the target may lack the credentials.
     let is_denied = |error: &str| ["status 401", "status 403"].iter().any(|status| error.contains(status));
-    let denied = own.iter().find(|target| target["lastError"].as_str().is_some_and(is_denied));
-    if let Some(down) = denied.or_else(|| own.iter().find(|target| target["health"] == "down")) {
-        text += &format!("; {} fails with {}", down["scrapeUrl"], down["lastError"]);
+    let denied = own.iter().find(|target| is_denied(&target.last_error));
+    if let Some(down) = denied.or_else(|| own.iter().find(|target| target.health == Health::Down)) {
+        text += &format!("; {:?} fails with {:?}", down.scrape_url, down.last_error);
     }
     if up > 0 && denied.is_none() { Ok(text) } else { Err(text) }
 }
 
+async fn cluster_status(client: &Client) -> Result<ClusterStatus, String> {
+    let answer = client.get("/api/v1/status/cluster").await?;
+    ClusterStatus::from_json(answer["data"].clone()).map_err(|error| format!("cluster status: {error} in {answer}"))
+}
+
 /// The scrapers of each ring must own as many targets together as each of them has discovered.
-fn check_owners(status: &Value) -> Finding {
-    if status["isStale"] == true {
+fn check_owners(status: &ClusterStatus) -> Finding {
+    if status.is_stale {
         return Err("meta has no leader: see `ringwood ctl status`".to_owned());
     }
-    let scrapers = status["scrapers"].as_array().ok_or("the status of the cluster has no scrapers")?;
-    for scraper in scrapers {
-        let of_ring = scrapers.iter().filter(|other| other["ring"] == scraper["ring"]);
-        let owned: u64 = of_ring.filter_map(|other| other["targets"].as_u64()).sum();
-        let (name, discovered) = (&scraper["name"], &scraper["discovered"]);
+    for ScraperStatus { ring, name, discovered, .. } in &status.scrapers {
+        let owned: u32 = status.scrapers.iter().filter(|other| other.ring == *ring).map(|other| other.targets).sum();
         if *discovered != owned {
-            return Err(format!("scraper {name} has discovered {discovered} targets, but its ring scrapes {owned}"));
+            return Err(format!("scraper {name:?} has discovered {discovered} targets, but its ring scrapes {owned}"));
         }
     }
     Ok("each target has one scraper".to_owned())
@@ -117,25 +121,26 @@ async fn check_query(client: &Client) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+
+    fn target(pool: &str, health: Health, error: &str) -> ActiveTarget {
+        let (scrape_pool, scrape_url) = (pool.to_owned(), format!("http://{pool}"));
+        ActiveTarget { scrape_pool, scrape_url, health, last_error: error.to_owned(), ..ActiveTarget::default() }
+    }
 
     #[test]
     fn a_target_needs_one_owner_with_its_credentials() {
+        let scraper = |targets| ScraperStatus { targets, discovered: 5, ..ScraperStatus::default() };
         let status =
-            |owned: [u32; 2]| json!({"scrapers": owned.map(|count| json!({"targets": count, "discovered": 5}))});
+            |owned: [u32; 2]| ClusterStatus { scrapers: owned.map(scraper).into(), ..ClusterStatus::default() };
         assert_eq!([[2, 3], [3, 3], [2, 2]].map(|owned| check_owners(&status(owned)).is_ok()), [true, false, false]);
-        let denied = json!({"scrapePool": "a", "lastError": "server returned HTTP status 401 Unauthorized"});
-        assert!(check_job("a", &[json!({"scrapePool": "a", "health": "up"}), denied]).is_err());
+        let denied = target("a", Health::Unknown, "server returned HTTP status 401 Unauthorized");
+        assert!(check_job("a", &[target("a", Health::Up, ""), denied]).is_err());
     }
 
     #[test]
     fn a_job_needs_a_target_that_is_up() {
-        let targets = [
-            json!({"scrapePool": "a", "health": "up"}),
-            json!({"scrapePool": "b", "health": "down", "scrapeUrl": "http://b", "lastError": "401"}),
-        ];
+        let targets = [target("a", Health::Up, ""), target("b", Health::Down, "401")];
         assert_eq!(check_job("a", &targets).unwrap(), "job a: 1 of 1 targets are up");
         assert!(check_job("b", &targets).unwrap_err().ends_with(r#""http://b" fails with "401""#));
         assert_eq!(check_job("c", &targets).unwrap_err(), "job c: no targets");

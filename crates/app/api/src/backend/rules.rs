@@ -6,18 +6,23 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::Method;
 use model::{Labels, Timestamp};
+use serde::Deserialize;
+
+use crate::json::parse;
 
 /// The rule groups of a tenant.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
 pub struct RuleGroups {
     /// The groups, sorted by file and name.
     pub groups: Vec<RuleGroup>,
     /// Why the status of some groups may be missing.
+    #[serde(skip)]
     pub warnings: Vec<String>,
 }
 
 /// A group of rules.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct RuleGroup {
     /// Its name.
     pub name: String,
@@ -26,17 +31,21 @@ pub struct RuleGroup {
     /// Its rules.
     pub rules: Vec<Rule>,
     /// The time between two evaluations.
+    #[serde(deserialize_with = "parse::seconds")]
     pub interval: Duration,
     /// The maximum number of series or alerts of a rule; 0: no limit.
     pub limit: u64,
     /// How long the last evaluation took.
+    #[serde(deserialize_with = "parse::seconds")]
     pub evaluation_time: Duration,
     /// When the last evaluation began; `None` before the first.
+    #[serde(deserialize_with = "parse::optional_time")]
     pub last_evaluation: Option<Timestamp>,
 }
 
 /// A rule.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Rule {
     /// The metric of a recording rule, or the name of an alerting rule.
     pub name: String,
@@ -47,25 +56,33 @@ pub struct Rule {
     /// `ok`, `err`, or `unknown` before the first evaluation.
     pub health: String,
     /// The error of the last evaluation; empty if it succeeded.
+    #[serde(default)]
     pub last_error: String,
     /// Likely mistakes that make no evaluation fail.
+    #[serde(default)]
     pub warnings: Vec<String>,
     /// How long the last evaluation took.
+    #[serde(deserialize_with = "parse::seconds")]
     pub evaluation_time: Duration,
     /// When the last evaluation began; `None` before the first.
+    #[serde(deserialize_with = "parse::optional_time")]
     pub last_evaluation: Option<Timestamp>,
     /// The parts that only alerting rules have; `None` for a recording rule.
+    #[serde(flatten, deserialize_with = "parse::alerting")]
     pub alerting: Option<AlertingRule>,
 }
 
 /// The parts that only alerting rules have.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct AlertingRule {
     /// The highest state of an alert: `firing`, `pending`, `inactive`, or `unknown` before the first evaluation.
     pub state: String,
     /// How long an alert is pending before it fires.
+    #[serde(rename = "duration", deserialize_with = "parse::seconds")]
     pub hold: Duration,
     /// How long an alert keeps firing when the expression has no result for it any more.
+    #[serde(deserialize_with = "parse::seconds")]
     pub keep_firing_for: Duration,
     /// The annotations, before templates are expanded.
     pub annotations: BTreeMap<String, String>,
@@ -74,17 +91,21 @@ pub struct AlertingRule {
 }
 
 /// A pending or firing alert.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Alert {
     /// Its labels.
+    #[serde(deserialize_with = "parse::labels")]
     pub labels: Labels,
     /// Its annotations.
     pub annotations: BTreeMap<String, String>,
     /// `pending` or `firing`.
     pub state: String,
     /// When it became active.
+    #[serde(deserialize_with = "parse::time")]
     pub active_at: Timestamp,
     /// Since when it has only been firing because of `keep_firing_for`.
+    #[serde(default, deserialize_with = "parse::optional_time")]
     pub keep_firing_since: Option<Timestamp>,
     /// The last value of the expression, with an exponent: `1e+00`.
     pub value: String,

@@ -4,19 +4,27 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::{Labels, Metadata, Timestamp};
+use serde::Deserialize;
+
+use crate::json::parse;
 
 /// The targets of a tenant.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
 pub struct Targets {
     /// The active targets, sorted by pool; empty if they were not requested.
+    #[serde(rename = "activeTargets")]
     pub active: Vec<ActiveTarget>,
     /// The dropped targets that are still remembered, sorted by pool; empty if they were not requested.
+    #[serde(rename = "droppedTargets")]
     pub dropped: Vec<DroppedTarget>,
     /// The number of dropped targets by pool; empty if they were not requested.
+    #[serde(rename = "droppedTargetCounts", default, deserialize_with = "parse::or_default")]
     pub dropped_counts: BTreeMap<String, u64>,
     /// Why some targets of the tenant may be missing.
+    #[serde(skip)]
     pub warnings: Vec<String>,
     /// Which scrapers and rings did not answer. They may be those of other tenants, so only operators see this.
+    #[serde(skip)]
     pub silent_scrapers: Vec<String>,
 }
 
@@ -32,11 +40,14 @@ pub enum TargetStates {
 }
 
 /// An active target.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct ActiveTarget {
     /// Its labels before relabelling.
+    #[serde(deserialize_with = "parse::labels")]
     pub discovered_labels: Labels,
     /// The labels after relabelling, which are added to its series.
+    #[serde(deserialize_with = "parse::labels")]
     pub labels: Labels,
     /// The name of its scrape pool, which is that of the job in the configuration.
     pub scrape_pool: String,
@@ -47,8 +58,10 @@ pub struct ActiveTarget {
     /// The error of the last scrape; empty if it succeeded.
     pub last_error: String,
     /// The start of the last scrape; `None` before the first.
+    #[serde(deserialize_with = "parse::optional_time")]
     pub last_scrape: Option<Timestamp>,
     /// The duration of the last scrape.
+    #[serde(deserialize_with = "parse::seconds")]
     pub last_scrape_duration: Duration,
     /// The result of the last scrape.
     pub health: Health,
@@ -57,38 +70,45 @@ pub struct ActiveTarget {
     /// The scrape timeout, such as `10s`.
     pub scrape_timeout: String,
     /// The ring and the name of its scraper; `None` if that has an older version.
+    #[serde(flatten, deserialize_with = "parse::owner")]
     pub owner: Option<(String, String)>,
 }
 
 /// A target dropped by relabelling.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct DroppedTarget {
     /// Its labels before relabelling.
+    #[serde(deserialize_with = "parse::labels")]
     pub discovered_labels: Labels,
     /// The name of its scrape pool.
     pub scrape_pool: String,
 }
 
 /// The result of a target's last scrape.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Health {
-    /// The target was not scraped yet.
-    #[default]
-    Unknown,
     /// The scrape succeeded.
     Up,
     /// The scrape failed.
     Down,
+    /// The target was not scraped yet.
+    #[default]
+    #[serde(other)]
+    Unknown,
 }
 
 /// The metadata that a target exposes for a metric.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub struct TargetMetadata {
     /// The labels of the target.
+    #[serde(deserialize_with = "parse::labels")]
     pub target: Labels,
     /// The metric name.
     pub metric: Box<str>,
     /// The metadata.
+    #[serde(flatten, deserialize_with = "parse::metadata")]
     pub metadata: Metadata,
 }
 
