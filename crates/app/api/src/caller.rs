@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
 use futures::future::BoxFuture;
+use go_compat::quote;
 use http::HeaderMap;
 use http::request::Parts;
-use model::{TenantId, quote};
+use model::TenantId;
 use series::{Budget, Consistency, QueryError, Queryable};
 use sha2::{Digest, Sha256};
 

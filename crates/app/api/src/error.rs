@@ -2,8 +2,8 @@
 
 use axum::response::{IntoResponse, Response};
 use engine::InvalidQuery;
+use go_compat::quote;
 use http::{StatusCode, header};
-use model::quote;
 use series::QueryError;
 
 use crate::json::{Json, ToJson, to_bytes};

@@ -1,9 +1,9 @@
 //! Writes JSON in Prometheus' format directly into a buffer.
 
-mod float;
 mod histogram;
 pub(crate) mod parse;
 mod read;
+mod seconds;
 mod text;
 
 use model::{Labels, Timestamp};
@@ -141,7 +141,7 @@ impl Json {
     pub(crate) fn number(&mut self, value: f64) {
         self.start_value();
         if value.is_finite() {
-            float::push(&mut self.bytes, value);
+            go_compat::push_float_json(&mut self.bytes, value);
         } else {
             self.bytes.extend_from_slice(b"null");
         }
@@ -151,7 +151,7 @@ impl Json {
     pub(crate) fn sample_value(&mut self, value: f64) {
         self.start_value();
         self.bytes.push(b'"');
-        float::push(&mut self.bytes, value);
+        go_compat::push_float_json(&mut self.bytes, value);
         self.bytes.push(b'"');
     }
 
@@ -161,14 +161,14 @@ impl Json {
         self.bytes.push(b'[');
         self.bytes.extend_from_slice(time.as_bytes());
         self.bytes.extend_from_slice(b",\"");
-        float::push(&mut self.bytes, value);
+        go_compat::push_float_json(&mut self.bytes, value);
         self.bytes.extend_from_slice(b"\"]");
     }
 
     /// Writes a time in seconds, as an integer or with three decimals.
     pub(crate) fn time(&mut self, time: Timestamp) {
         self.start_value();
-        float::push_time(&mut self.bytes, time.as_ms());
+        seconds::push_time(&mut self.bytes, time.as_ms());
     }
 
     /// Writes a time in seconds with as many decimals as necessary, as for scalars and statistics.

@@ -9,8 +9,9 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 use futures::TryStreamExt;
 use futures::future::BoxFuture;
+use go_compat::quote_bytes;
 use http::Uri;
-use model::{Labels, Matcher, NameScheme, TimeRange, quote_bytes};
+use model::{Labels, Matcher, NameScheme, TimeRange};
 use series::{Budget, Charge, Hints, LabelQuery, QueryError, Queryable, Select, Texts};
 
 use crate::answer::{Annotations, List, Pieces, success_in_pieces};

@@ -1,7 +1,6 @@
 //! Request parameters from URLs and forms.
 
 mod duration;
-mod float;
 mod multipart;
 mod time;
 
@@ -10,12 +9,13 @@ use std::str::FromStr;
 use axum::body::Body;
 use axum::extract::{FromRequest, Request};
 use bytes::Bytes;
+use go_compat::quote;
 use http::{Method, header};
 use http_body_util::{BodyExt, Limited};
-use model::{Matcher, TimeRange, Timestamp, quote};
+use model::{Matcher, TimeRange, Timestamp};
 use promql::ParseOptions;
 
-pub(crate) use duration::{go_duration, parse_duration};
+pub(crate) use duration::parse_duration;
 pub(crate) use multipart::FormParams;
 pub use time::{parse_time, rfc3339};
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
+use go_compat::format_float;
 use http::{HeaderMap, StatusCode, header};
-use model::{Labels, TenantId, Value, format_float};
+use model::{Labels, TenantId, Value};
 use receiver::{
     GroupChange, GroupLabels, PushedFamily, PushedGroup, Refusal, decompress_gzip, read_group, read_pushed,
 };

@@ -14,8 +14,8 @@ use std::time::Duration;
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
 use engine::{PushDown, Query, QueryRequest, QueryResult, Value};
+use go_compat::quote;
 use http::StatusCode;
-use model::quote;
 use series::{Budget, QueryError, Trace};
 
 pub(crate) use gate::{Gate, Turn};
@@ -28,7 +28,7 @@ use crate::answer::{Annotations, success, success_in_pieces};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::error::{ApiError, ErrorKind};
-use crate::params::{FormParams, Params, go_duration, parse_bool, parse_duration};
+use crate::params::{FormParams, Params, parse_bool, parse_duration};
 use cost::Comparison;
 use result::QueryData;
 use statistics::Shown;
@@ -171,7 +171,7 @@ async fn answer(
 fn set_options(app: &App, caller: &Caller, params: &Params, request: &mut QueryRequest) -> Result<Duration, ApiError> {
     let timeout = duration(params.first("timeout")).map_err(|fault| ApiError::parameter("timeout", fault))?;
     if let Some(timeout) = timeout.filter(|timeout| *timeout <= 0) {
-        let fault = format!("timeout must be positive, got {}", go_duration(timeout));
+        let fault = format!("timeout must be positive, got {}", go_compat::format_nanoseconds(timeout));
         return Err(ApiError::parameter("timeout", fault));
     }
     let lookback = duration(params.first("lookback_delta"))

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use model::quote;
+use go_compat::quote;
 
 use crate::answer::{Annotations, success, success_with};
 use crate::app::App;

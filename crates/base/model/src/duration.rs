@@ -7,10 +7,10 @@ pub enum ParseDurationError {
     #[error("empty duration string")]
     Empty,
     /// Not units in descending order, each once, with whole numbers.
-    #[error("not a valid duration string: {}", crate::number::quote(.0))]
+    #[error("not a valid duration string: {}", go_compat::quote(.0))]
     Invalid(String),
     /// A unit that is none of `y`, `w`, `d`, `h`, `m`, `s` and `ms`.
-    #[error("unknown unit {} in duration {}", crate::number::quote(.unit), crate::number::quote(.duration))]
+    #[error("unknown unit {} in duration {}", go_compat::quote(.unit), go_compat::quote(.duration))]
     UnknownUnit {
         /// The text in place of a unit.
         unit: String,

@@ -389,7 +389,7 @@ struct Quoted<'a>(&'a str);
 
 impl fmt::Display for Quoted<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&crate::number::quote(self.0))
+        f.write_str(&go_compat::quote(self.0))
     }
 }
 

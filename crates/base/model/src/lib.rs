@@ -12,7 +12,6 @@ mod labels;
 mod matcher;
 mod metadata;
 mod names;
-mod number;
 mod sample;
 mod time;
 
@@ -30,9 +29,5 @@ pub use labels::{
 pub use matcher::{MatchOp, Matcher};
 pub use metadata::{Metadata, MetricType};
 pub use names::{NameScheme, is_legacy_label_name, is_legacy_metric_name};
-pub use number::{
-    format_float, format_float_digits, format_float_exponent, format_float_fixed, format_float_g, format_float_json,
-    format_float_label, quote, quote_bytes,
-};
 pub use sample::{NORMAL_NAN, STALE_NAN, Sample, Value, is_stale};
 pub use time::{TimeRange, Timestamp};

@@ -4,9 +4,10 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
+use go_compat::quote;
+
 use crate::Labels;
 use crate::names::is_legacy_label_name;
-use crate::number::quote;
 
 /// The operator of a matcher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -8,7 +8,7 @@ use crate::{Histogram, Timestamp};
 pub const STALE_NAN: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 
 /// The normal NaN. Every NaN in external input is replaced by it, so that none is mistaken for [`STALE_NAN`].
-pub const NORMAL_NAN: f64 = f64::from_bits(0x7ff8_0000_0000_0001);
+pub const NORMAL_NAN: f64 = go_compat::NAN;
 
 /// Whether a value is the staleness marker.
 pub fn is_stale(value: f64) -> bool {

@@ -82,7 +82,7 @@ impl Discovery {
     pub(crate) fn check_static_targets(&self, at: &mut At<'_>) {
         for (index, group) in self.static_configs.iter().enumerate() {
             let Some(target) = group.targets.iter().find(|target| target.contains('/')) else { continue };
-            let message = format!("{} is not a valid hostname", model::quote(target));
+            let message = format!("{} is not a valid hostname", go_compat::quote(target));
             at.invalid_item("static_configs", index, message);
         }
     }

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::{Labels, NameScheme, quote};
+use go_compat::quote;
+use model::{Labels, NameScheme};
 use yaml::{At, record};
 
 use crate::environment::Expanded;

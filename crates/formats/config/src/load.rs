@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use model::quote;
+use go_compat::quote;
 use yaml::{At, Mistakes, Node, Reader, SyntaxError, Value};
 
 use crate::config::{Config, ScrapeConfigFile, complete_scrape_configs};

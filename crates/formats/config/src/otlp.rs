@@ -1,6 +1,7 @@
 //! Conversion of OTLP metrics to Prometheus'.
 
-use model::{NameScheme, quote};
+use go_compat::quote;
+use model::NameScheme;
 use yaml::{At, record};
 
 record! {

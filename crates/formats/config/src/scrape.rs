@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use exposition::{EscapingScheme, ScrapeProtocol};
-use model::{NameScheme, quote};
+use go_compat::quote;
+use model::NameScheme;
 use yaml::{At, Node, record};
 
 use crate::discovery::Discovery;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::quote;
+use go_compat::quote;
 use yaml::{At, Text, record};
 
 use crate::values::Bytes;
@@ -104,7 +104,7 @@ impl Retention {
         }
         if !(0.0..=100.0).contains(&self.percentage) {
             let message = "'storage.tsdb.retention.percentage' must be in the range [0, 100], got";
-            at.invalid_key("percentage", format!("{message} {}", model::format_float_g(self.percentage)));
+            at.invalid_key("percentage", format!("{message} {}", go_compat::format_float_g(self.percentage)));
         }
     }
 }

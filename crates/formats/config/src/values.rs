@@ -3,7 +3,8 @@
 use std::fmt;
 use std::path::{Component, Path, PathBuf};
 
-use model::{NameScheme, quote};
+use go_compat::quote;
+use model::NameScheme;
 use yaml::{Node, Output, Reader, Text, Value, as_text};
 
 /// A secret, which is never shown.

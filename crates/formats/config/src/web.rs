@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::quote;
+use go_compat::quote;
 use yaml::{At, Text, as_text, record};
 
 use crate::http::TlsVersion;

@@ -103,7 +103,7 @@ fn node_page(target: u64) -> Vec<u8> {
                 16..19 => (random() % 1_000_000_000) as f64 * 4096.0,
                 _ => (random() % 100_000_000) as f64 / 1e9,
             };
-            let value = model::format_float_g(value);
+            let value = go_compat::format_float_g(value);
             let written = if family % 3 == 0 {
                 writeln!(page, "{name}_{series} {value}")
             } else {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::ops::Range;
 
-use model::quote_bytes;
+use go_compat::quote_bytes;
 
 use crate::error::ParseError;
 use crate::openmetrics::Field;

@@ -1,32 +1,20 @@
 //! Numbers as Go's `strconv.ParseFloat` reads them, except for the characters that pages must not use.
 
-use std::fmt;
-
-use model::{NORMAL_NAN, quote_bytes};
+use go_compat::{ParseFloatError, parse_decimal_float};
 
 /// Why a text is not a number. The messages are those of Go and Prometheus.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FloatError {
     /// It has one of the characters `p`, `P` and `_`, which newer versions of Go accept.
+    #[error("unsupported character in float")]
     Character,
-    Syntax(Vec<u8>),
-    Range(Vec<u8>),
-}
-
-impl fmt::Display for FloatError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (text, reason) = match self {
-            Self::Character => return f.write_str("unsupported character in float"),
-            Self::Syntax(text) => (text, "invalid syntax"),
-            Self::Range(text) => (text, "value out of range"),
-        };
-        write!(f, "strconv.ParseFloat: parsing {}: {reason}", quote_bytes(text))
-    }
+    #[error(transparent)]
+    Number(ParseFloatError),
 }
 
 /// Reads a number: digits with a point and an exponent, or infinity or NaN in letters of any case.
 ///
-/// Every NaN is [`NORMAL_NAN`].
+/// Every NaN is [`model::NORMAL_NAN`].
 pub(crate) fn parse_float(text: &[u8]) -> Result<f64, FloatError> {
     match parse_plain(text) {
         Some(value) => Ok(value),
@@ -105,30 +93,12 @@ fn parse_general(text: &[u8]) -> Result<f64, FloatError> {
     if text.iter().any(|byte| b"pP_".contains(byte)) {
         return Err(FloatError::Character);
     }
-    let (sign, unsigned) = match text {
-        [b'-', rest @ ..] => (-1.0, rest),
-        [b'+', rest @ ..] => (1.0, rest),
-        rest => (1.0, rest),
-    };
-    if unsigned.first().is_some_and(|byte| byte.is_ascii_digit() || *byte == b'.') {
-        return match fast_float2::parse::<f64, _>(unsigned) {
-            Ok(value) if value.is_infinite() => Err(FloatError::Range(text.to_vec())),
-            Ok(value) => Ok(sign * value),
-            Err(_) => Err(FloatError::Syntax(text.to_vec())),
-        };
-    }
-    if unsigned.eq_ignore_ascii_case(b"inf") || unsigned.eq_ignore_ascii_case(b"infinity") {
-        return Ok(sign * f64::INFINITY);
-    }
-    // A NaN has no sign.
-    if text.eq_ignore_ascii_case(b"nan") {
-        return Ok(NORMAL_NAN);
-    }
-    Err(FloatError::Syntax(text.to_vec()))
+    parse_decimal_float(text).map_err(FloatError::Number)
 }
 
 #[cfg(test)]
 mod tests {
+    use model::NORMAL_NAN;
     use proptest::prelude::*;
 
     use super::*;

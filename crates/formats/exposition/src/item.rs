@@ -3,9 +3,8 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use model::{
-    BUCKET_LABEL, HistogramError, Labels, METRIC_NAME, MetricType, QUANTILE_LABEL, Timestamp, Value, format_float_label,
-};
+use go_compat::format_float_label;
+use model::{BUCKET_LABEL, HistogramError, Labels, METRIC_NAME, MetricType, QUANTILE_LABEL, Timestamp, Value};
 
 use crate::float::parse_float;
 

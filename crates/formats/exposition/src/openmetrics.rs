@@ -6,7 +6,8 @@ mod version2;
 
 use std::ops::Range;
 
-use model::{MetricType, Timestamp, format_float, quote_bytes};
+use go_compat::{format_float, quote_bytes};
+use model::{MetricType, Timestamp};
 
 use crate::cursor::Token;
 use crate::entry::{Context, Entry, EntryReader, Metadata, SampleParts};

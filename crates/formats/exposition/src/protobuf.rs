@@ -13,7 +13,8 @@ mod wire;
 use std::ops::Range;
 use std::sync::Arc;
 
-use model::{BUCKET_LABEL, Histogram, MetricType, QUANTILE_LABEL, Value, format_float_label, quote_bytes};
+use go_compat::{format_float_label, quote_bytes};
+use model::{BUCKET_LABEL, Histogram, MetricType, QUANTILE_LABEL, Value};
 
 use crate::error::ParseError;
 use crate::item::{Item, RawExemplar, Sample, Series, text};

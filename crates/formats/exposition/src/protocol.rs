@@ -4,7 +4,8 @@ use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 
-use model::{is_legacy_metric_name, quote};
+use go_compat::quote;
+use model::is_legacy_metric_name;
 
 use crate::parser::Format;
 

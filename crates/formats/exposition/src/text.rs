@@ -4,7 +4,8 @@ mod lexer;
 
 use std::ops::Range;
 
-use model::{MetricType, Timestamp, quote_bytes};
+use go_compat::quote_bytes;
+use model::{MetricType, Timestamp};
 
 use crate::cursor::Token;
 use crate::entry::{Context, Entry, EntryReader, Metadata, SampleParts};

@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use exposition::{Format, Item, Options, ParseError, Parser, Sample};
-use model::{Labels, format_float};
+use go_compat::format_float;
+use model::Labels;
 use serde_json::{Value, json};
 
 /// Samples with their start timestamps, as in the expected entries.

@@ -1,6 +1,7 @@
 //! The type checker: types, numbers of arguments, and selectors that match everything.
 
-use model::{METRIC_NAME, quote};
+use go_compat::quote;
+use model::METRIC_NAME;
 
 use crate::ast::{Aggregation, Binary, Call, Cardinality, Unary, VectorSelector};
 use crate::{Arity, Expr, ParseError, Span, ValueType};

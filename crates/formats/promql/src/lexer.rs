@@ -346,12 +346,5 @@ fn is_alphanumeric(byte: u8) -> bool {
 
 /// A character in single quotes, with Go's escapes. The end of the text is shown as U+FFFD, as in Go.
 fn quote_char(c: Option<char>) -> String {
-    match c.unwrap_or(char::REPLACEMENT_CHARACTER) {
-        '\'' => r"'\''".to_owned(),
-        '"' => "'\"'".to_owned(),
-        c => {
-            let quoted = model::quote(c.encode_utf8(&mut [0; 4]));
-            format!("'{}'", &quoted[1..quoted.len() - 1])
-        }
-    }
+    go_compat::quote_char(c.unwrap_or(char::REPLACEMENT_CHARACTER))
 }

@@ -2,7 +2,8 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use model::{METRIC_NAME, MatchOp, Matcher, format_duration, format_float, format_float_g, quote};
+use go_compat::{format_float, format_float_g, quote};
+use model::{METRIC_NAME, MatchOp, Matcher, format_duration};
 
 use crate::ast::{
     Aggregation, At, Binary, Call, DurationArg, DurationExpr, DurationKind, DurationOp, Extension, MatrixSelector,

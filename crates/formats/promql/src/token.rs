@@ -1,6 +1,6 @@
 //! Tokens.
 
-use model::quote;
+use go_compat::quote;
 
 use crate::{AggregateOp, BinaryOp, Span};
 

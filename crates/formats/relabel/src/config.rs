@@ -3,7 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use model::{NameScheme, quote};
+use go_compat::quote;
+use model::NameScheme;
 
 /// The action of a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -22,7 +22,6 @@
 //! Rules are checked and compiled once, then applied to many label sets. A rule that does not match costs a few nanoseconds and
 //! no allocation. The crate `config` reads rules from YAML.
 
-mod case;
 mod config;
 mod rule;
 

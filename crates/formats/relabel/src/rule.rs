@@ -2,11 +2,11 @@
 
 use std::borrow::Cow;
 
+use go_compat::{to_lower, to_upper};
 use md5::{Digest, Md5};
 use model::{Labels, LabelsBuilder, NameScheme};
 use re2::{Regex, Template};
 
-use crate::case::{to_lower, to_upper};
 use crate::config::{Action, Error, RuleConfig};
 
 /// Whether a label set is kept.

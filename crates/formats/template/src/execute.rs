@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::mem;
 use std::sync::Arc;
 
-use model::quote;
+use go_compat::quote;
 
 use crate::environment::Format;
 use crate::format::{display, write_value};

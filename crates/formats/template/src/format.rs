@@ -1,14 +1,11 @@
 //! Go's `fmt`: values as text.
 
 mod directive;
-mod float;
 mod integer;
 mod printer;
 mod text;
 
 use std::fmt::Write;
-
-pub(crate) use text::is_printable;
 
 use printer::Printer;
 
@@ -51,7 +48,7 @@ pub(crate) fn write_value(out: &mut String, value: &Value) -> Result<(), String>
     match value {
         Value::String(text) | Value::Html(text) => out.push_str(text),
         Value::Int(value) => write!(out, "{value}").expect("writing to a string cannot fail"),
-        Value::Float(value) => out.push_str(&model::format_float_g(*value)),
+        Value::Float(value) => out.push_str(&go_compat::format_float_g(*value)),
         _ => {
             let mut printer = Printer::new();
             printer.value(value, 'v');

@@ -6,7 +6,6 @@ mod element;
 mod escape;
 mod host;
 mod humanize;
-mod letter_case;
 mod samples;
 mod text;
 
@@ -141,12 +140,12 @@ static PROMETHEUS: [Function; 30] = [
     Function::pure("stripPort", STRING, |arguments| Ok(host::without_port(arguments.text(0)).into())),
     Function::pure("strvalue", &[Type::Sample], samples::string_value),
     Function::pure("tableLink", STRING, |arguments| Ok(escape::link(arguments.text(0), 1))),
-    Function::pure("title", STRING, |arguments| Ok(letter_case::title(arguments.text(0)).into())),
+    Function::pure("title", STRING, |arguments| Ok(go_compat::title(arguments.text(0)).into())),
     Function::new("tmpl", &[Type::String, Type::Any], Code::Template),
     Function::pure("toDuration", ANY, convert::to_duration),
-    Function::pure("toLower", STRING, |arguments| Ok(letter_case::to_lower(arguments.text(0)).into())),
+    Function::pure("toLower", STRING, |arguments| Ok(go_compat::to_lower(arguments.text(0)).into())),
     Function::pure("toTime", ANY, convert::to_time),
-    Function::pure("toUpper", STRING, |arguments| Ok(letter_case::to_upper(arguments.text(0)).into())),
+    Function::pure("toUpper", STRING, |arguments| Ok(go_compat::to_upper(arguments.text(0)).into())),
     Function::pure("urlQueryEscape", STRING, |arguments| Ok(escape::url_query(arguments.text(0)).into())),
     Function::pure("value", &[Type::Sample], samples::value),
 ];

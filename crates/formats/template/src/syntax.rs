@@ -10,6 +10,6 @@ mod token;
 mod tree;
 mod tree_text;
 
-pub(crate) use number::{Number, parse_float};
+pub(crate) use number::Number;
 pub(crate) use parser::{Functions, Parsed, parse};
 pub(crate) use tree::{Branch, Branches, Call, Command, List, Located, Node, Operand, OperandKind, Pipeline};

@@ -87,7 +87,7 @@ impl<K: Text + Ord, V: Value + Default> Value for BTreeMap<K, V> {
                     entry.insert(value);
                 }
                 Entry::Occupied(_) => {
-                    reader.misshapen(value_node, format!("key {} already set in map", model::quote(&text)));
+                    reader.misshapen(value_node, format!("key {} already set in map", go_compat::quote(&text)));
                 }
             }
         }

@@ -122,7 +122,7 @@ impl Reader {
         match self.scalar(node, T::GO_TYPE)? {
             Scalar::Text(text) => Some(text.into_owned()),
             Scalar::Bytes(bytes) => {
-                self.invalid(node, format!("{} is not a valid {}", model::quote_bytes(&bytes), T::NOUN));
+                self.invalid(node, format!("{} is not a valid {}", go_compat::quote_bytes(&bytes), T::NOUN));
                 None
             }
             _ => node.text().map(str::to_owned),

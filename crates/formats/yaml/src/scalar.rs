@@ -4,6 +4,8 @@
 
 use std::borrow::Cow;
 
+use go_compat::{Date, parse_decimal_float};
+
 use crate::node::{Content, Node};
 
 /// A scalar with its type.
@@ -126,13 +128,9 @@ fn parse_number(text: &str) -> Option<Scalar<'static>> {
     .or_else(|| parse_float(text).map(Scalar::Float))
 }
 
-/// Reads `1`, `1.`, `.5`, `1.5e3`, with an optional sign; not `inf` or `nan`, which Rust's own parser accepts.
+/// Reads `1`, `1.`, `.5`, `1.5e3`, with an optional sign; not `inf` or `nan`.
 fn parse_float(text: &str) -> Option<f64> {
-    let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
-    let is_number = unsigned.starts_with(|c: char| c.is_ascii_digit() || c == '.')
-        && unsigned.contains(|c: char| c.is_ascii_digit());
-    let value: f64 = if is_number { text.parse().ok()? } else { return None };
-    value.is_finite().then_some(value)
+    parse_decimal_float(text.as_bytes()).ok().filter(|value| value.is_finite())
 }
 
 /// Whether a text is a date, or a date and a time, which Go reads as a time although Prometheus never wants one.
@@ -146,7 +144,7 @@ fn is_timestamp(text: &str) -> bool {
         None => (rest, None),
     };
     let Some((month, day)) = date.split_once('-') else { return false };
-    if !is_number_in(month, 1, 12) || !is_number_in(day, 1, days_in(year, month)) {
+    if !is_date(year, month, day) {
         return false;
     }
     match time {
@@ -159,15 +157,10 @@ fn is_timestamp(text: &str) -> bool {
     }
 }
 
-fn days_in(year: &str, month: &str) -> u32 {
-    let year: u32 = year.parse().unwrap_or_default();
-    let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-    match month.trim_start_matches('0') {
-        "2" if is_leap => 29,
-        "2" => 28,
-        "4" | "6" | "9" | "11" => 30,
-        _ => 31,
-    }
+/// Whether the calendar has this day. The month and the day have one or two digits.
+fn is_date(year: &str, month: &str, day: &str) -> bool {
+    let date = || Date::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?);
+    is_number_in(month, 1, 12) && is_number_in(day, 1, 31) && date().is_some()
 }
 
 fn is_time(text: &str) -> bool {

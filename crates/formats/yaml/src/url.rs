@@ -1,7 +1,7 @@
 //! URLs, parsed like in Go.
 
 use crate::{Text, as_text};
-use model::quote;
+use go_compat::quote;
 
 /// A URL that Go's `url.Parse` accepts; empty if there is none.
 ///

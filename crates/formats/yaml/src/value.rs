@@ -132,7 +132,7 @@ impl Value for f64 {
             value if value.is_nan() => ".nan".to_owned(),
             f64::INFINITY => ".inf".to_owned(),
             f64::NEG_INFINITY => "-.inf".to_owned(),
-            value => model::format_float_g(value),
+            value => go_compat::format_float_g(value),
         })
     }
 

@@ -10,7 +10,7 @@ mod spread;
 mod sum;
 mod top;
 
-use model::format_float_g;
+use go_compat::format_float_g;
 use promql::ast::Grouping;
 use promql::{AggregateOp, Span};
 use series::QueryError;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use foldhash::fast::RandomState;
-use model::{format_float_digits, format_float_g, quote};
+use go_compat::{format_float_digits, format_float_g, quote};
 use promql::Span;
 use series::NoCounter;
 

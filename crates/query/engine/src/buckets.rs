@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use foldhash::fast::RandomState;
-use model::{BUCKET_LABEL, Histogram, Labels, LabelsBuilder, NanObservations, format_float_label};
+use go_compat::format_float_label;
+use model::{BUCKET_LABEL, Histogram, Labels, LabelsBuilder, NanObservations};
 use promql::Span;
 use series::QueryError;
 

@@ -1,6 +1,7 @@
 //! Parts of dates, in UTC.
 
-const DAY_SECONDS: i64 = 86_400;
+use go_compat::{DAY_SECONDS, Date, Decimals, format_rfc3339};
+
 /// The days from Go's zero time to the Unix epoch.
 const FIRST_DAY: i64 = 106_751_991_073_400;
 
@@ -44,15 +45,14 @@ impl DatePart {
         let seconds = (seconds as u64).wrapping_add(FIRST_DAY as u64 * DAY_SECONDS as u64);
         let days = (seconds / DAY_SECONDS as u64) as i64 - FIRST_DAY;
         let seconds_of_day = (seconds % DAY_SECONDS as u64) as i64;
-        let date = Date::from_days(days);
+        let date = Date::from_unix_days(days);
         match self {
             Self::Minute => seconds_of_day % 3600 / 60,
             Self::Hour => seconds_of_day / 3600,
-            // The epoch was a Thursday.
-            Self::DayOfWeek => (days + 4).rem_euclid(7),
+            Self::DayOfWeek => date.weekday().into(),
             Self::DayOfMonth => date.day,
-            Self::DayOfYear => days - days_before_year(date.year) + 1,
-            Self::DaysInMonth => days_in_month(date.year, date.month),
+            Self::DayOfYear => date.year_day(),
+            Self::DaysInMonth => date.days_in_month(),
             Self::Month => date.month,
             Self::Year => date.year,
         }
@@ -61,51 +61,7 @@ impl DatePart {
 
 /// `2026-08-21T16:53:52Z`, to the second.
 pub(crate) fn rfc3339(ms: i64) -> String {
-    let seconds = ms / 1000;
-    let Date { year, month, day } = Date::from_days(seconds.div_euclid(DAY_SECONDS));
-    let of_day = seconds.rem_euclid(DAY_SECONDS);
-    format!("{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}Z", of_day / 3600, of_day / 60 % 60, of_day % 60)
-}
-
-struct Date {
-    year: i64,
-    /// From 1.
-    month: i64,
-    /// From 1.
-    day: i64,
-}
-
-impl Date {
-    /// The date this many days after 1970-01-01, in the Gregorian calendar.
-    fn from_days(days: i64) -> Self {
-        // Years begin in March here, so that leap days come last: months then have a regular length.
-        const DAYS_IN_400_YEARS: i64 = 146_097;
-        const MARCH_OF_YEAR_0: i64 = 719_468;
-        let shifted = days + MARCH_OF_YEAR_0;
-        let era = shifted.div_euclid(DAYS_IN_400_YEARS);
-        let day_of_era = shifted.rem_euclid(DAYS_IN_400_YEARS);
-        let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-        let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-        let month_from_march = (5 * day_of_year + 2) / 153;
-        let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-        let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-        Self { year: year_of_era + era * 400 + i64::from(month <= 2), month, day }
-    }
-}
-
-/// Days from 1970-01-01 to the first of January of a year.
-fn days_before_year(year: i64) -> i64 {
-    let before = year - 1;
-    365 * (year - 1970) + before.div_euclid(4) - before.div_euclid(100) + before.div_euclid(400) - 477
-}
-
-fn days_in_month(year: i64, month: i64) -> i64 {
-    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    match month {
-        2 => 28 + i64::from(is_leap),
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
+    format_rfc3339(ms / 1000 * 1000, Decimals::Shortest)
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The identity of a series in an intermediate result.
 
-use model::{Labels, METRIC_NAME, is_legacy_label_name, quote};
+use go_compat::quote;
+use model::{Labels, METRIC_NAME, is_legacy_label_name};
 use series::PartialName;
 
 /// The labels that describe the metric. They are dropped when an operation changes what the series means.

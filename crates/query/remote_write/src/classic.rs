@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use model::{BUCKET_LABEL, Histogram, LabelsBuilder, METRIC_NAME, STALE_NAN, Sample, Value, format_float_label};
+use go_compat::format_float_label;
+use model::{BUCKET_LABEL, Histogram, LabelsBuilder, METRIC_NAME, STALE_NAN, Sample, Value};
 
 use crate::batch::Outgoing;
 

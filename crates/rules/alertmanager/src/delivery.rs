@@ -1,7 +1,8 @@
 //! What each Alertmanager does with an alert.
 
 use futures::future::{join_all, try_join};
-use model::{Labels, quote};
+use go_compat::quote;
+use model::Labels;
 use notifier::{Endpoint, Notifier};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};

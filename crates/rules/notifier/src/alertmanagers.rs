@@ -1,6 +1,7 @@
 //! From the labels of discovered targets to the URLs of Alertmanagers.
 
-use model::{Labels, LabelsBuilder, quote};
+use go_compat::quote;
+use model::{Labels, LabelsBuilder};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use relabel::Keep;
 

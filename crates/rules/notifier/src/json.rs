@@ -3,11 +3,10 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
+use go_compat::{Decimals, format_rfc3339};
 use model::Labels;
 
 use crate::alert::Alert;
-
-const DAY_MS: i64 = 86_400_000;
 
 /// The JSON array of these alerts.
 pub(crate) fn body(alerts: &[Arc<Alert>]) -> String {
@@ -19,8 +18,8 @@ pub(crate) fn body(alerts: &[Arc<Alert>]) -> String {
             push_labels(&mut json, &alert.annotations);
             json.push(',');
         }
-        push_member(&mut json, "endsAt", &time(alert.ends_at_ms));
-        push_member(&mut json, "startsAt", &time(alert.starts_at_ms));
+        push_member(&mut json, "endsAt", &format_rfc3339(alert.ends_at_ms, Decimals::Three));
+        push_member(&mut json, "startsAt", &format_rfc3339(alert.starts_at_ms, Decimals::Three));
         if !alert.generator_url.is_empty() {
             push_member(&mut json, "generatorURL", &alert.generator_url);
         }
@@ -74,28 +73,6 @@ fn push_text(json: &mut String, text: &str) {
     json.push('"');
 }
 
-/// `2026-08-21T16:53:52.123Z`.
-fn time(ms: i64) -> String {
-    let (year, month, day) = date(ms.div_euclid(DAY_MS));
-    let ms = ms.rem_euclid(DAY_MS);
-    let (hour, minute, second) = (ms / 3_600_000, ms / 60_000 % 60, ms / 1000 % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{:03}Z", ms % 1000)
-}
-
-/// Year, month and day of the date this many days after 1970-01-01, in the Gregorian calendar.
-fn date(days: i64) -> (i64, i64, i64) {
-    // Counted from 0000-03-01, so that a leap day is the last day of its year. The calendar repeats every 400 years.
-    let days = days + 719_468;
-    let (era, day_of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    // From March on, every five months have 153 days.
-    let month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month + 2) / 5 + 1;
-    let (month, next_year) = if month < 10 { (month + 3, 0) } else { (month - 9, 1) };
-    (era * 400 + year_of_era + next_year, month, day)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -141,28 +118,5 @@ mod tests {
         ];
         assert_eq!(body(&alerts), expected.concat());
         assert_eq!(body(&[]), "[]");
-    }
-
-    #[test]
-    fn dates_are_gregorian() {
-        assert_eq!(time(-62_135_596_800_000), "0001-01-01T00:00:00.000Z");
-        let mut day = -1_000_000;
-        let mut expected = date(day);
-        while day < 1_000_000 {
-            let (year, month, in_month) = expected;
-            let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-            let length = match month {
-                2 => 28 + i64::from(is_leap),
-                4 | 6 | 9 | 11 => 30,
-                _ => 31,
-            };
-            expected = match (month, in_month == length) {
-                (_, false) => (year, month, in_month + 1),
-                (12, true) => (year + 1, 1, 1),
-                (_, true) => (year, month + 1, 1),
-            };
-            day += 1;
-            assert_eq!(date(day), expected);
-        }
     }
 }

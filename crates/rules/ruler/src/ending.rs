@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use model::{Labels, METRIC_NAME, STALE_NAN, TargetId, Value, quote};
+use go_compat::quote;
+use model::{Labels, METRIC_NAME, STALE_NAN, TargetId, Value};
 use rules::{ALERTNAME, ALERTS, ALERTS_FOR_STATE, KEEP_FIRING_SINCE, Rule};
 use series::Consistency;
 

@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use model::{Labels, METRIC_NAME, TargetId, Value, quote};
+use go_compat::quote;
+use model::{Labels, METRIC_NAME, TargetId, Value};
 use rules::Group;
 use scraper::ComputedSeries;
 use series::Consistency;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use model::{METRIC_NAME, quote};
+use go_compat::quote;
+use model::METRIC_NAME;
 use template::Template;
 use yaml::Node;
 

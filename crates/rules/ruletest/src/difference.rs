@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use model::quote;
+use go_compat::quote;
 
 use crate::item::{Content, Item, Pairs, Precision, series};
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use model::{METRIC_NAME, NameScheme, Value, format_float, format_float_exponent, quote};
+use go_compat::{format_float, format_float_exponent, quote};
+use model::{METRIC_NAME, NameScheme, Value};
 
 pub(crate) type Pairs = BTreeMap<String, String>;
 

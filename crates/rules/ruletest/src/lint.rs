@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
-use model::quote;
+use go_compat::quote;
 use rules::{Defaults, FileOptions, Group, RuleFile};
 
 /// Describes the rules that have the same name and the same labels as another rule of the file, as promtool does; `None` if there

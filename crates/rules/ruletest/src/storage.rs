@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
-use model::{
-    Histogram, HistogramError, Labels, METRIC_NAME, MatchOp, Matcher, Sample, TimeRange, Timestamp, Value, format_float,
-};
+use go_compat::format_float;
+use model::{Histogram, HistogramError, Labels, METRIC_NAME, MatchOp, Matcher, Sample, TimeRange, Timestamp, Value};
 use series::{Budget, Chunk, LabelQuery, QueryError, Queryable, Samples, Select, Series, SeriesStream, Texts};
 
 /// The maximum number of samples in a chunk. A query reads whole chunks.

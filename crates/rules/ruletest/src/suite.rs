@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine::Features;
-use model::{Labels, format_duration, quote};
+use go_compat::quote;
+use model::{Labels, format_duration};
 use promql::series_notation::{Item as Notation, parse_series};
 use rules::{ALERTNAME, Alert, AlertState, Context, Group, Queries};
 

@@ -4,7 +4,8 @@ mod json;
 
 use std::collections::BTreeMap;
 
-use model::{Labels, LabelsBuilder, quote};
+use go_compat::quote;
+use model::{Labels, LabelsBuilder};
 use yaml::Mistakes;
 
 /// The targets that one source reports together.

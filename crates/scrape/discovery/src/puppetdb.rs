@@ -74,7 +74,7 @@ fn scalar(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Bool(flag) => flag.to_string(),
-        _ => value.as_f64().map(model::format_float_g).unwrap_or_default(),
+        _ => value.as_f64().map(go_compat::format_float_g).unwrap_or_default(),
     }
 }
 

@@ -28,7 +28,7 @@ pub(crate) enum ScrapeError {
     Forced(Arc<str>),
     #[error("invalid URL: {0}")]
     Url(String),
-    #[error("Get {url}: {message}", url = model::quote(.0), message = .1.message())]
+    #[error("Get {url}: {message}", url = go_compat::quote(.0), message = .1.message())]
     Http(String, HttpError),
     #[error("{}", .0.message())]
     Body(HttpError),

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use exposition::Options;
-use model::{Labels, LabelsBuilder, ParseDurationError, TargetId, TenantId, format_duration, parse_duration, quote};
+use go_compat::quote;
+use model::{Labels, LabelsBuilder, ParseDurationError, TargetId, TenantId, format_duration, parse_duration};
 use relabel::Keep;
 use xxhash_rust::xxh3::Xxh3;
 

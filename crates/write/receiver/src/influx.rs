@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use model::{METRIC_NAME, Timestamp, quote_bytes};
+use go_compat::quote_bytes;
+use model::{METRIC_NAME, Timestamp};
 use series::Charge;
 
 use crate::received::{Timed, series_labels};

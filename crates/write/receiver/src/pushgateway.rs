@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use exposition::{Format, Item, Options, Parser};
-use model::{BUCKET_LABEL, Labels, LabelsBuilder, METRIC_NAME, MetricType, Value, is_legacy_label_name, quote};
+use go_compat::quote;
+use model::{BUCKET_LABEL, Labels, LabelsBuilder, METRIC_NAME, MetricType, Value, is_legacy_label_name};
 
 /// Ends the name of a label whose value is in base64.
 const BASE64: &str = "@base64";

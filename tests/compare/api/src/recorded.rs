@@ -4,7 +4,8 @@ use std::collections::HashSet;
 use std::path::Path;
 
 use exposition::{Format, Item, Options, Parser};
-use model::{METRIC_NAME, MetricType, Value, format_float};
+use go_compat::format_float;
+use model::{METRIC_NAME, MetricType, Value};
 
 use crate::exposer::Page;
 use crate::request::escaped;

@@ -2,7 +2,8 @@
 
 use std::fmt::Write;
 
-use model::{CounterReset, Histogram, Span, format_float_g};
+use go_compat::format_float_g;
+use model::{CounterReset, Histogram, Span};
 
 /// A float: `1.5`, `NaN`, `-Inf`.
 pub(crate) fn float_text(value: f64) -> String {

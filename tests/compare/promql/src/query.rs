@@ -114,7 +114,7 @@ impl Grammar<'_> {
 
     fn text(&mut self) -> String {
         let texts = ["", "a", "env", "$1", "${1}x", "(.*)", "instance", "-", "é", "new"];
-        model::quote(self.dice.pick(&texts))
+        go_compat::quote(self.dice.pick(&texts))
     }
 
     /// Label names in parentheses.
@@ -126,7 +126,7 @@ impl Grammar<'_> {
 }
 
 fn label(name: &str) -> String {
-    if model::is_legacy_label_name(name) { name.to_owned() } else { model::quote(name) }
+    if model::is_legacy_label_name(name) { name.to_owned() } else { go_compat::quote(name) }
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! Formats cases as test scripts, so that they can be read, kept and run again.
 
 use engine::{MatrixSeries, QueryTimes, Value};
-use model::{format_duration, quote};
+use go_compat::quote;
+use model::format_duration;
 
 use crate::notation::{float_text, histogram_text};
 use crate::{Case, Mode, Outcome};

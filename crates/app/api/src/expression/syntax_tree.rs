@@ -1,6 +1,7 @@
 //! The syntax tree of an expression as JSON. As in Prometheus, members are sorted by key.
 
-use model::{Matcher, format_float};
+use go_compat::format_float;
+use model::Matcher;
 use promql::Expr;
 use promql::ast::{
     Aggregation, At, Binary, Call, DurationArg, DurationExpr, DurationKind, Extension, MatrixSelector, NumberLiteral,

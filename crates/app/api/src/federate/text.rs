@@ -3,7 +3,8 @@
 use std::fmt::Write;
 
 use exposition::EscapingScheme;
-use model::{BUCKET_LABEL, Histogram, Sample, Timestamp, Value, format_float_g, is_legacy_metric_name};
+use go_compat::format_float_g;
+use model::{BUCKET_LABEL, Histogram, Sample, Timestamp, Value, is_legacy_metric_name};
 
 use super::page::{Kind, Pairs, cumulative_counts};
 

@@ -324,14 +324,7 @@ fn unexpected(byte: u8, context: &str) -> ReadError {
 
 /// A byte as shown by Go: as the character with that number.
 fn shown(byte: u8) -> String {
-    match byte {
-        b'\'' => r"'\''".to_owned(),
-        b'"' => "'\"'".to_owned(),
-        _ => {
-            let quoted = model::quote(char::from(byte).encode_utf8(&mut [0; 4]));
-            format!("'{}'", &quoted[1..quoted.len() - 1])
-        }
-    }
+    go_compat::quote_char(char::from(byte))
 }
 
 #[cfg(test)]

@@ -1,8 +1,6 @@
 //! Durations in parameters.
 
-use model::quote;
-
-use super::float::parse_float;
+use go_compat::{parse_float, quote};
 
 /// Parses a duration, a number of seconds or Prometheus' `1h30m`, in nanoseconds. Numbers may be negative.
 ///
@@ -10,7 +8,7 @@ use super::float::parse_float;
 /// The message for an invalid duration.
 pub(crate) fn parse_duration(text: &str) -> Result<i64, String> {
     let invalid = || format!("cannot parse {} to a valid duration", quote(text));
-    if let Some(seconds) = parse_float(text) {
+    if let Ok(seconds) = parse_float(text) {
         let nanoseconds = seconds * 1e9;
         // The float nearest to the maximum duration exceeds it by one nanosecond.
         if !(i64::MIN as f64..i64::MAX as f64).contains(&nanoseconds) {
@@ -20,29 +18,6 @@ pub(crate) fn parse_duration(text: &str) -> Result<i64, String> {
     }
     // Prometheus' durations are limited to the range of nanoseconds, so they can't overflow.
     model::parse_duration(text).map(|ms| ms * 1_000_000).map_err(|_| invalid())
-}
-
-/// Formats a duration in nanoseconds like Go: `1h0m0s`, `1.5s`, `20ms`.
-pub(crate) fn go_duration(nanoseconds: i64) -> String {
-    let sign = if nanoseconds < 0 { "-" } else { "" };
-    let all = nanoseconds.unsigned_abs();
-    let (unit, name) = match all {
-        0 => return "0s".to_owned(),
-        1..1_000 => (1, "ns"),
-        1_000..1_000_000 => (1_000, "µs"),
-        1_000_000..1_000_000_000 => (1_000_000, "ms"),
-        _ => (1_000_000_000, "s"),
-    };
-    let (whole, rest) = (all / unit, all % unit);
-    let digits = unit.ilog10() as usize;
-    let fraction = if rest == 0 { String::new() } else { format!(".{rest:0digits$}") };
-    let fraction = fraction.trim_end_matches('0');
-    match (whole / 3600, whole / 60 % 60) {
-        _ if name != "s" => format!("{sign}{whole}{fraction}{name}"),
-        (0, 0) => format!("{sign}{whole}{fraction}s"),
-        (0, minutes) => format!("{sign}{minutes}m{}{fraction}s", whole % 60),
-        (hours, minutes) => format!("{sign}{hours}h{minutes}m{}{fraction}s", whole % 60),
-    }
 }
 
 #[cfg(test)]
@@ -71,22 +46,6 @@ mod tests {
             ("Inf", Err("cannot parse \"Inf\" to a valid duration. It overflows int64")),
         ] {
             assert_eq!(parse_duration(text), expected.map_err(str::to_owned), "{text}");
-        }
-    }
-
-    #[test]
-    fn durations_are_written_as_in_go() {
-        for (nanoseconds, expected) in [
-            (0, "0s"),
-            (1, "1ns"),
-            (-1_500, "-1.5µs"),
-            (20_000_000, "20ms"),
-            (1_050_000_000, "1.05s"),
-            (90_000_000_000, "1m30s"),
-            (-3_600_000_000_000, "-1h0m0s"),
-            (i64::MIN, "-2562047h47m16.854775808s"),
-        ] {
-            assert_eq!(go_duration(nanoseconds), expected);
         }
     }
 }

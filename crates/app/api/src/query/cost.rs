@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::response::Response;
 use engine::{CostEstimate, CostLimits, Query, QueryRequest, Statistics};
-use model::quote;
+use go_compat::quote;
 use series::QueryError;
 
 use super::{EXECUTION, duration, instant_request, nanoseconds, range_request, set_options, warn_of_statistics};
@@ -16,7 +16,7 @@ use crate::backend::QueryCeilings;
 use crate::caller::Caller;
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
-use crate::params::{FormParams, Params, go_duration, parse_bool, parse_integer};
+use crate::params::{FormParams, Params, parse_bool, parse_integer};
 
 const INCOMPLETE: &str = "query cost estimate is incomplete: info() selects additional series at runtime";
 
@@ -94,7 +94,7 @@ pub(super) fn read_limits(app: &App, params: &Params) -> Result<Option<(CostLimi
     let own_duration =
         duration(params.first("max_query_duration")).map_err(|fault| unread("max_query_duration", fault))?;
     if let Some(negative) = own_duration.filter(|duration| *duration < 0) {
-        let fault = format!("must not be negative, got {}", go_duration(negative));
+        let fault = format!("must not be negative, got {}", go_compat::format_nanoseconds(negative));
         return Err(unread("max_query_duration", fault));
     }
     let own_duration = own_duration.map(nanoseconds);
@@ -104,7 +104,9 @@ pub(super) fn read_limits(app: &App, params: &Params) -> Result<Option<(CostLimi
     };
     match own_duration.filter(|duration| !duration.is_zero()) {
         Some(own) if own > longest => {
-            let text = |duration: Duration| go_duration(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX));
+            let text = |duration: Duration| {
+                go_compat::format_nanoseconds(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX))
+            };
             Err(above("max_query_duration", &text(own), &text(longest)))
         }
         own => Ok(Some((limits, own.unwrap_or(longest)))),

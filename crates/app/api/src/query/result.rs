@@ -1,7 +1,8 @@
 //! Query results as JSON.
 
 use engine::{MatrixSeries, QueryResult, QueryTimes, Value, VectorSample};
-use model::{Timestamp, format_float};
+use go_compat::format_float;
+use model::Timestamp;
 use series::Trace;
 
 use super::cost::Comparison;

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use model::{Matcher, quote};
+use go_compat::quote;
+use model::Matcher;
 use promql::ParseOptions;
 use sha2::{Digest, Sha256};
 

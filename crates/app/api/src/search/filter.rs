@@ -42,7 +42,8 @@ impl Filter {
     /// A filter for these terms; `None` if all are empty.
     pub(super) fn new(terms: Vec<&str>, algorithm: Algorithm, threshold: f64, folds_case: bool) -> Option<Self> {
         let terms = terms.into_iter().filter(|term| !term.is_empty());
-        let terms: Vec<_> = terms.map(|term| if folds_case { lower_case(term) } else { term.to_owned() }).collect();
+        let terms: Vec<_> =
+            terms.map(|term| if folds_case { go_compat::to_lower(term) } else { term.to_owned() }).collect();
         (!terms.is_empty()).then_some(Self { terms, algorithm, threshold, folds_case })
     }
 
@@ -50,7 +51,7 @@ impl Filter {
     pub(super) fn score(&self, text: &str) -> Option<f64> {
         let folded;
         let text = if self.folds_case {
-            folded = lower_case(text);
+            folded = go_compat::to_lower(text);
             &folded
         } else {
             text
@@ -82,11 +83,6 @@ fn substring_score(term: &str, text: &str) -> Option<f64> {
     }
     let last_position = text.chars().count() - term.chars().count();
     Some(1.0 - 0.9 * before.chars().count() as f64 / last_position as f64)
-}
-
-/// Lower case as in Go: each character is mapped to one character, and a final sigma is not special.
-fn lower_case(text: &str) -> String {
-    text.chars().map(|c| c.to_lowercase().next().unwrap_or(c)).collect()
 }
 
 #[cfg(test)]

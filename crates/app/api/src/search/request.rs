@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{Matcher, TimeRange, quote};
+use go_compat::quote;
+use model::{Matcher, TimeRange};
 
 use super::filter::{Algorithm, Filter};
 use crate::app::App;

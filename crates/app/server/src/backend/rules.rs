@@ -101,6 +101,6 @@ fn alert_of(alert: &rules::Alert) -> Alert {
         state: alert.state.as_str().to_owned(),
         active_at: Timestamp(alert.active_at_ms),
         keep_firing_since: alert.keep_firing_since_ms.map(Timestamp),
-        value: model::format_float_exponent(alert.value),
+        value: go_compat::format_float_exponent(alert.value),
     }
 }

@@ -1,6 +1,7 @@
 //! Classic histograms: counters per bucket, each with all observations up to its bound.
 
-use crate::number::format_float_g as g;
+use go_compat::format_float_g as g;
+
 use crate::{CUSTOM_BUCKETS_SCHEMA, Histogram, Span};
 
 /// A classic histogram, put together from its samples in any order.

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::bucket::Side;
 use super::{Bucket, CounterReset, Histogram};
-use crate::number::format_float_g;
+use go_compat::format_float_g;
 
 impl fmt::Display for Histogram {
     /// Writes `{count:3, sum:5, [-0.001,0.001]:1, (0.5,1]:2}`, as Prometheus does; empty buckets are left out.

@@ -1,7 +1,7 @@
 //! Validation of histograms.
 
 use super::{CUSTOM_BUCKETS_SCHEMA, EXPONENTIAL_SCHEMAS, Histogram, Span};
-use crate::number::{format_float_fixed, format_float_g};
+use go_compat::{format_float_fixed, format_float_g};
 
 /// Why a histogram is invalid. The messages are those of Prometheus.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]

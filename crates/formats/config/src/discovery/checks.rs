@@ -1,7 +1,7 @@
 //! Validation of the mechanisms' settings, with Prometheus' messages.
 // tidy: long because it is one flat list.
 
-use model::quote;
+use go_compat::quote;
 use yaml::{At, Text};
 
 use super::entry::Entry;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use go_compat::quote;
 use http_client::HttpClientConfig;
-use model::quote;
 use yaml::{At, Content, Fields, Node, Output, Reader, Record, Value, plain_name, read_record, record};
 
 use crate::http::{HttpSettings, TlsSettings};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::quote;
+use go_compat::quote;
 use yaml::{At, record};
 
 use crate::values::FilePath;

@@ -1,6 +1,6 @@
 //! Targets in Kubernetes.
 
-use model::quote;
+use go_compat::quote;
 use yaml::{At, Text, as_text, record};
 
 use crate::http::HttpSettings;

@@ -12,7 +12,8 @@ mod composite;
 
 use std::ops::Range;
 
-use model::{BUCKET_LABEL, MetricType, Timestamp, Value, format_float_g, format_float_label, quote_bytes};
+use go_compat::{format_float_g, format_float_label, quote_bytes};
+use model::{BUCKET_LABEL, MetricType, Timestamp, Value};
 
 use super::lexer::Lexer;
 use super::milliseconds;
@@ -452,7 +453,7 @@ impl<'a> OpenMetrics2Parser<'a> {
     fn time(&self, prefix: &str, parsing: &str, what: &str) -> Result<Timestamp, ParseError> {
         let seconds = self.number(prefix.len(), parsing)?;
         if !seconds.is_finite() {
-            return Err(self.error(&format!("invalid {what} {}", model::format_float(seconds))));
+            return Err(self.error(&format!("invalid {what} {}", go_compat::format_float(seconds))));
         }
         Ok(milliseconds(seconds))
     }

@@ -17,7 +17,7 @@ impl Lexer<'_> {
             return Ok(self.token(TokenKind::Duration, start));
         }
         let taken = &self.text[start..self.at];
-        let message = format!("bad number or duration syntax: {}", model::quote(taken));
+        let message = format!("bad number or duration syntax: {}", go_compat::quote(taken));
         Err(self.error(start, message))
     }
 

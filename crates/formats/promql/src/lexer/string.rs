@@ -1,6 +1,6 @@
 //! Quoted strings.
 
-use super::{Lexer, quote_char};
+use super::Lexer;
 use crate::ParseError;
 use crate::token::{Token, TokenKind};
 
@@ -85,9 +85,5 @@ const UNTERMINATED_ESCAPE: &str = "escape sequence not terminated";
 /// A character as formatted by Go's `%#U`: `U+0063 'c'`, or only the code point if it is not printable.
 fn code_point(c: char) -> String {
     let code = u32::from(c);
-    let quoted = quote_char(Some(c));
-    if quoted.starts_with("'\\") && !matches!(c, '\'' | '\\') {
-        return format!("U+{code:04X}");
-    }
-    format!("U+{code:04X} '{c}'")
+    if go_compat::is_printable(c) { format!("U+{code:04X} '{c}'") } else { format!("U+{code:04X}") }
 }

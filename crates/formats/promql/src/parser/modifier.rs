@@ -79,7 +79,7 @@ impl Parser<'_> {
         let seconds = self.signed_number(AT)?;
         // The range of an i64, as in Prometheus; it excludes NaN.
         if !(i64::MIN as f64..i64::MAX as f64).contains(&seconds) || seconds == i64::MIN as f64 {
-            let shown = if seconds.is_finite() { format!("{seconds:.6}") } else { model::format_float(seconds) };
+            let shown = if seconds.is_finite() { format!("{seconds:.6}") } else { go_compat::format_float(seconds) };
             return Err(self.error(span, format!("timestamp out of bounds for @ modifier: {shown}")));
         }
         Ok(At::Time((seconds * 1000.0).round() as i64))

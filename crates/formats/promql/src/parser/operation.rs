@@ -113,7 +113,7 @@ impl Parser<'_> {
             // Only the older syntax accepts colons.
             let has_colon = token.kind == TokenKind::MetricIdentifier && self.options.unquoted_utf8_names;
             if let Some(label) = labels.last().filter(|label| label.is_empty() || has_colon) {
-                let message = format!("invalid label name for grouping: {}", model::quote(label));
+                let message = format!("invalid label name for grouping: {}", go_compat::quote(label));
                 return Err(self.error(token.span, message));
             }
             let token = self.next()?;
@@ -191,11 +191,11 @@ impl Parser<'_> {
         span.end = self.taken_to;
         let text = self.text_of(name);
         let Some(function) = Function::find(text) else {
-            let message = format!("unknown function with name {}", model::quote(text));
+            let message = format!("unknown function with name {}", go_compat::quote(text));
             return Err(self.error(name.span, message));
         };
         if function.is_experimental && !self.options.experimental_functions {
-            return Err(self.error(name.span, format!("function {} is not enabled", model::quote(text))));
+            return Err(self.error(name.span, format!("function {} is not enabled", go_compat::quote(text))));
         }
         Ok(Expr::Call(Call { function, args, span }))
     }

@@ -1,6 +1,7 @@
 //! Native histograms: `{{schema:1 sum:5 count:4 buckets:[1 2 1]}}`.
 
-use model::{CounterReset, Histogram, Span, quote};
+use go_compat::quote;
+use model::{CounterReset, Histogram, Span};
 
 use super::scanner::Scanner;
 use crate::ParseError;

@@ -1,6 +1,7 @@
 //! Scans the parts of items.
 
-use model::{parse_duration, quote};
+use go_compat::quote;
+use model::parse_duration;
 
 use crate::literal::number_value;
 use crate::{ParseError, Sign, Span};

@@ -3,7 +3,7 @@
 use std::mem;
 use std::sync::Arc;
 
-use model::quote;
+use go_compat::quote;
 
 use super::{Execution, Stop};
 use crate::functions::{Code, Function};

@@ -188,7 +188,7 @@ impl<'t> Execution<'t> {
         if matches!(receiver.value, Value::Nil) {
             return match missing_key {
                 _ if receiver.is_any => Err(self.fail(&format!("nil pointer evaluating interface {{}}.{name}"))),
-                MissingKey::Error => Err(self.fail(&format!("nil data; no entry for key {}", model::quote(name)))),
+                MissingKey::Error => Err(self.fail(&format!("nil data; no entry for key {}", go_compat::quote(name)))),
                 MissingKey::Zero | MissingKey::Default => Ok(Receiver { value: Value::Nil, is_any: false }),
             };
         }
@@ -215,7 +215,7 @@ impl<'t> Execution<'t> {
             }
             (Field::Missing(_), MissingKey::Default) => Ok(Receiver { value: Value::Nil, is_any: false }),
             (Field::Missing(_), MissingKey::Error) => {
-                Err(self.fail(&format!("map has no entry for key {}", model::quote(name))))
+                Err(self.fail(&format!("map has no entry for key {}", go_compat::quote(name))))
             }
             (Field::None, _) => {
                 let type_name = if receiver.is_any { "interface {}".into() } else { receiver.value.type_name() };

@@ -68,7 +68,7 @@ impl Integer {
         let digits = flags.precision.unwrap_or(4).max(4);
         let code = format!("U+{}{size:X}", "0".repeat(digits.saturating_sub(format!("{size:X}").len())));
         let character = u32::try_from(size).ok().and_then(char::from_u32);
-        match character.filter(|c| flags.sharp && super::text::is_printable(*c)) {
+        match character.filter(|c| flags.sharp && go_compat::is_printable(*c)) {
             Some(character) => format!("{code} '{character}'"),
             None => code,
         }

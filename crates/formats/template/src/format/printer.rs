@@ -1,8 +1,10 @@
 //! Writes single values with a verb.
 
+use go_compat::format_magnitude;
+
+use super::Flags;
 use super::integer::Integer;
 use super::text::{hexadecimal, quoted, quoted_character, truncate};
-use super::{Flags, float};
 use crate::limits::MAX_TEXT_BYTES;
 use crate::value::{Kind, Value};
 
@@ -218,9 +220,9 @@ impl Printer {
             return self.pad_with_spaces(&format!("{}Inf", if sign.is_empty() { "+" } else { sign }));
         }
         let precision = flags.precision.or(default_precision);
-        let mut digits = float::format(number, form, precision);
+        let mut digits = format_magnitude(number, form, precision);
         if flags.sharp && form != 'b' {
-            digits = float::with_point(&digits, form, precision);
+            digits = with_point(&digits, form, precision);
         }
         let width = flags.width.filter(|_| flags.zero && !flags.minus).unwrap_or(0);
         let zeros = "0".repeat(width.saturating_sub(sign.len() + digits.len()));
@@ -274,4 +276,17 @@ impl Printer {
             self.out.push_str(&fill.repeat(missing));
         }
     }
+}
+
+/// Adds the point and the zeros that a number has with the flag `#`.
+fn with_point(text: &str, verb: char, precision: Option<usize>) -> String {
+    let is_hexadecimal = matches!(verb, 'x' | 'X');
+    let exponent = text.find(if is_hexadecimal { ['p', 'P'] } else { ['e', 'E'] }).unwrap_or(text.len());
+    let (number, exponent) = text.split_at(exponent);
+    let point = if number.contains('.') { "" } else { "." };
+    let wanted = if matches!(verb, 'g' | 'G' | 'x') { precision.unwrap_or(6) } else { 0 };
+    // A single zero counts as a digit, but no other zero at the start does.
+    let significant = number.trim_start_matches(['0', '.']).chars().filter(|c| *c != '.').count();
+    let digits = if number == "0" { 1 } else { significant };
+    format!("{number}{point}{}{exponent}", "0".repeat(wanted.saturating_sub(digits)))
 }

@@ -2,14 +2,9 @@
 
 use std::fmt::Write;
 
-use model::quote;
+use go_compat::{quote, quote_char};
 
 use super::Flags;
-
-/// Whether Go writes a character in quotes as it is.
-pub(crate) fn is_printable(c: char) -> bool {
-    matches!(c, '"' | '\\') || !quote(c.encode_utf8(&mut [0; 4])).starts_with("\"\\")
-}
 
 /// The first characters, if a precision is given.
 pub(super) fn truncate<'a>(text: &'a str, flags: &Flags) -> &'a str {
@@ -28,15 +23,7 @@ pub(super) fn quoted(text: &str, flags: &Flags) -> String {
 
 /// A character in single quotes.
 pub(super) fn quoted_character(c: char, flags: &Flags) -> String {
-    let text = match c {
-        '\'' => "\\'".to_owned(),
-        '"' => "\"".to_owned(),
-        _ => {
-            let quoted = quote(c.encode_utf8(&mut [0; 4]));
-            quoted[1..quoted.len() - 1].to_owned()
-        }
-    };
-    let quoted = format!("'{text}'");
+    let quoted = quote_char(c);
     if flags.plus { ascii(&quoted) } else { quoted }
 }
 

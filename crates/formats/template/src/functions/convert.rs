@@ -1,9 +1,8 @@
 //! Numbers, durations and times.
 
-use model::format_float_g;
+use go_compat::{format_float_g, parse_float};
 
 use crate::parameter::Arguments;
-use crate::syntax::parse_float;
 use crate::value::{Duration, IntegerType, Time, Value};
 
 /// A number, also from a string, or the seconds of a duration.
@@ -12,7 +11,7 @@ pub(super) fn to_float(value: &Value) -> Result<f64, String> {
         Value::Float(value) => Ok(*value),
         Value::Int(value) | Value::Integer(value, IntegerType::Int64) => Ok(*value as f64),
         Value::Uint(value) => Ok(*value as f64),
-        Value::String(text) => parse_float(text),
+        Value::String(text) => parse_float(text).map_err(|error| error.to_string()),
         Value::Duration(duration) => Ok(duration.seconds()),
         _ => Err(format!("can't convert {} to float", value.type_name())),
     }

@@ -58,7 +58,7 @@ pub(super) fn javascript(text: &str) -> String {
         match c {
             '\\' | '\'' | '"' => out.extend(['\\', c]),
             '<' | '>' | '&' | '=' | ..' ' => push_code(&mut out, c),
-            _ if c.is_ascii() || format::is_printable(c) => out.push(c),
+            _ if c.is_ascii() || go_compat::is_printable(c) => out.push(c),
             _ => push_code(&mut out, c),
         }
     }

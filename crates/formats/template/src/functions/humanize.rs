@@ -1,6 +1,6 @@
 //! Numbers as people read them.
 
-use model::format_float_digits;
+use go_compat::format_float_digits;
 
 use super::convert::{time, to_float, to_int};
 use crate::parameter::Arguments;

@@ -1,6 +1,6 @@
 //! Regular expressions.
 
-use model::quote;
+use go_compat::quote;
 use re2::{Regex, Template};
 
 use crate::limits::MAX_REPLACED_BYTES;

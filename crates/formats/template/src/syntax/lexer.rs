@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use model::quote;
+use go_compat::quote;
 
 use super::characters::{describe, is_name_character, is_space};
 use super::token::{Keyword, Token, TokenKind};

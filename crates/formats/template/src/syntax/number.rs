@@ -1,6 +1,6 @@
 //! Go's number constants.
 
-use model::quote;
+use go_compat::{parse_float, quote};
 
 use super::string::unquote_character;
 
@@ -115,66 +115,9 @@ fn has_separating_underscores(digits: &str, has_prefix: bool, radix: u32) -> boo
     })
 }
 
-/// Reads a number like Go's `strconv.ParseFloat`: decimal, or hexadecimal with a binary exponent, or infinity or NaN.
-///
-/// # Errors
-/// If it is invalid or too large, with Go's message.
-pub(crate) fn parse_float(text: &str) -> Result<f64, String> {
-    let fault = |what| format!("strconv.ParseFloat: parsing {}: {what}", quote(text));
-    let value = read_float(text).ok_or_else(|| fault("invalid syntax"))?;
-    let is_too_large = value.is_infinite() && text.contains(|c: char| c.is_ascii_digit());
-    if is_too_large { Err(fault("value out of range")) } else { Ok(value) }
-}
-
-/// Infinite if it is too large.
-fn read_float(text: &str) -> Option<f64> {
-    let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
-    let sign = if text.starts_with('-') { -1.0 } else { 1.0 };
-    if let Some(hex) = unsigned.strip_prefix("0x").or_else(|| unsigned.strip_prefix("0X")) {
-        let (mantissa, exponent) = hex.split_once(['p', 'P'])?;
-        let has_valid_underscores = has_separating_underscores(mantissa, true, 16);
-        return has_valid_underscores.then(|| read_hex(&mantissa.replace('_', ""), exponent))?.map(|size| sign * size);
-    }
-    if !has_separating_underscores(unsigned, false, 10) {
-        return None;
-    }
-    unsigned.replace('_', "").parse::<f64>().ok().filter(|_| !unsigned.starts_with(['+', '-'])).map(|size| sign * size)
-}
-
-fn read_hex(mantissa: &str, exponent: &str) -> Option<f64> {
-    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    if whole.is_empty() && fraction.is_empty() {
-        return None;
-    }
-    let mut value = 0.0;
-    for c in whole.chars().chain(fraction.chars()) {
-        value = value * 16.0 + f64::from(c.to_digit(16)?);
-    }
-    let shift = i32::try_from(fraction.len()).ok()?.checked_mul(4)?;
-    Some(value * 2f64.powi(exponent.parse::<i32>().ok()?.checked_sub(shift)?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn floats_have_the_forms_of_go() {
-        for (text, expected) in [
-            ("1.5", Ok(1.5)),
-            ("-.5e1", Ok(-5.0)),
-            ("+Inf", Ok(f64::INFINITY)),
-            ("-infinity", Ok(f64::NEG_INFINITY)),
-            ("0x1.8p1", Ok(3.0)),
-            ("1e400", Err("strconv.ParseFloat: parsing \"1e400\": value out of range")),
-            ("", Err("strconv.ParseFloat: parsing \"\": invalid syntax")),
-            ("--1", Err("strconv.ParseFloat: parsing \"--1\": invalid syntax")),
-            ("5m", Err("strconv.ParseFloat: parsing \"5m\": invalid syntax")),
-        ] {
-            assert_eq!(parse_float(text), expected.map_err(str::to_owned), "{text}");
-        }
-        assert!(parse_float("nan").is_ok_and(f64::is_nan));
-    }
 
     #[test]
     fn constants_have_all_types_that_represent_them() {

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::mem;
 
-use model::quote;
+use go_compat::quote;
 
 use super::lexer::Lexer;
 use super::string::unquote;

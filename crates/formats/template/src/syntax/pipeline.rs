@@ -1,6 +1,6 @@
 //! Parses pipelines, commands and operands.
 
-use model::quote;
+use go_compat::quote;
 
 use super::number::Number;
 use super::parser::{Functions, Parser};

@@ -1,5 +1,7 @@
 //! Go's string and character constants.
 
+use go_compat::{unescape, unescape_char};
+
 /// The text of a string constant in double quotes or backquotes; `None` if an escape is invalid.
 ///
 /// Bytes that are no valid UTF-8, written as `\xff`, become replacement characters.
@@ -8,71 +10,13 @@ pub(super) fn unquote(constant: &str) -> Option<String> {
     if constant.starts_with('`') {
         return Some(inner.replace('\r', ""));
     }
-    let mut bytes = Vec::with_capacity(inner.len());
-    let mut rest = inner;
-    while !rest.is_empty() {
-        let (unit, after) = next_unit(rest, '"')?;
-        match unit {
-            Unit::Character(c) => bytes.extend(c.encode_utf8(&mut [0; 4]).bytes()),
-            Unit::Byte(byte) => bytes.push(byte),
-        }
-        rest = after;
-    }
-    Some(String::from_utf8_lossy(&bytes).into_owned())
+    unescape(inner, '"')
 }
 
 /// The code of a character constant such as `'\n'`.
 pub(super) fn unquote_character(constant: &str) -> Result<u32, String> {
-    let (unit, after) = next_unit(&constant[1..], '\'').ok_or("invalid syntax")?;
-    if after != "'" {
-        return Err(format!("malformed character constant: {constant}"));
-    }
-    Ok(match unit {
-        Unit::Character(c) => c.into(),
-        Unit::Byte(byte) => byte.into(),
-    })
-}
-
-/// What a character or an escape stands for.
-enum Unit {
-    Character(char),
-    Byte(u8),
-}
-
-/// The first character or escape of a constant, and what follows.
-fn next_unit(text: &str, quote: char) -> Option<(Unit, &str)> {
-    let first = text.chars().next()?;
-    if first == quote || first == '\n' {
-        return None;
-    }
-    if first != '\\' {
-        return Some((Unit::Character(first), &text[first.len_utf8()..]));
-    }
-    let kind = text[1..].chars().next()?;
-    let after = &text[1 + kind.len_utf8()..];
-    let character = |c| Some((Unit::Character(c), after));
-    let digits = |from: usize, count: usize, radix| {
-        let digits = text.get(from..from + count).filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()))?;
-        Some((u32::from_str_radix(digits, radix).ok()?, &text[from + count..]))
-    };
-    match kind {
-        'a' => character('\x07'),
-        'b' => character('\x08'),
-        'f' => character('\x0c'),
-        'n' => character('\n'),
-        'r' => character('\r'),
-        't' => character('\t'),
-        'v' => character('\x0b'),
-        '\\' => character('\\'),
-        '\'' | '"' if kind == quote => character(kind),
-        '0'..='7' => digits(1, 3, 8).and_then(|(code, rest)| Some((Unit::Byte(code.try_into().ok()?), rest))),
-        'x' => digits(2, 2, 16).and_then(|(code, rest)| Some((Unit::Byte(code.try_into().ok()?), rest))),
-        'u' | 'U' => {
-            let (code, rest) = digits(2, if kind == 'u' { 4 } else { 8 }, 16)?;
-            Some((Unit::Character(char::from_u32(code)?), rest))
-        }
-        _ => None,
-    }
+    let (code, after) = unescape_char(&constant[1..]).ok_or("invalid syntax")?;
+    if after == "'" { Ok(code) } else { Err(format!("malformed character constant: {constant}")) }
 }
 
 #[cfg(test)]

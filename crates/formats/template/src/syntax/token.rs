@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use model::quote;
+use go_compat::quote;
 
 /// A piece of a template's text.
 #[derive(Clone, Debug)]

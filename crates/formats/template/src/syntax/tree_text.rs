@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use model::quote;
+use go_compat::quote;
 
 use super::tree::{Call, Command, Operand, OperandKind, Pipeline};
 

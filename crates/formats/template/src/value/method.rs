@@ -90,9 +90,9 @@ fn time_method(name: &str) -> Option<TimeMethod> {
         "UnixMicro" => (NONE, |time, _| int64(time.unix(1000))),
         "UnixMilli" => (NONE, |time, _| int64(time.unix(1_000_000))),
         "UnixNano" => (NONE, |time, _| int64(time.unix(1))),
-        "Weekday" => (NONE, |time, _| Value::Integer(time.weekday().into(), IntegerType::Weekday)),
+        "Weekday" => (NONE, |time, _| Value::Integer(time.date().weekday().into(), IntegerType::Weekday)),
         "Year" => (NONE, |time, _| Value::Int(time.date().year)),
-        "YearDay" => (NONE, |time, _| Value::Int(time.year_day())),
+        "YearDay" => (NONE, |time, _| Value::Int(time.date().year_day())),
         _ => return None,
     };
     Some(method)

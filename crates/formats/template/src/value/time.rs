@@ -4,6 +4,8 @@ mod layout;
 
 use std::fmt;
 
+use go_compat::{DAY_SECONDS, Date};
+
 use super::Duration;
 
 pub(super) use layout::{MONTHS, WEEKDAYS};
@@ -15,22 +17,7 @@ pub struct Time {
     nanoseconds: i128,
 }
 
-/// A calendar date, in the proleptic Gregorian calendar.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Date {
-    pub(super) year: i64,
-    /// From 1.
-    pub(super) month: i64,
-    /// From 1.
-    pub(super) day: i64,
-}
-
 const SECOND: i128 = 1_000_000_000;
-const DAY_SECONDS: i64 = 86_400;
-/// The days from 1 March of the year 0 to the Unix epoch.
-const EPOCH_DAYS: i64 = 719_468;
-/// The days of 400 years, after which the calendar repeats.
-const ERA_DAYS: i64 = 146_097;
 
 impl Time {
     /// An instant given in milliseconds since the Unix epoch.
@@ -87,17 +74,6 @@ impl Time {
         Date::from_unix_days(self.unix_days())
     }
 
-    /// The day of the year, from 1.
-    pub(super) fn year_day(self) -> i64 {
-        self.unix_days() - Date { year: self.date().year, month: 1, day: 1 }.unix_days() + 1
-    }
-
-    /// The day of the week, Sunday being 0.
-    pub(super) fn weekday(self) -> u8 {
-        // The Unix epoch was a Thursday.
-        (self.unix_days() + 4).rem_euclid(7) as u8
-    }
-
     /// Hours, minutes and seconds since midnight.
     pub(super) fn clock(self) -> (i64, i64, i64) {
         let seconds = self.nanoseconds.div_euclid(SECOND).rem_euclid(DAY_SECONDS.into()) as i64;
@@ -110,35 +86,6 @@ impl Time {
     }
 }
 
-/// Years start in March here, so that a leap day is the last of its year.
-impl Date {
-    fn from_unix_days(days: i64) -> Self {
-        let days = days + EPOCH_DAYS;
-        let (era, day) = (days.div_euclid(ERA_DAYS), days.rem_euclid(ERA_DAYS));
-        let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
-        let day = day - days_before(year);
-        let month = (5 * day + 2) / 153;
-        let is_next_year = month >= 10;
-        Self {
-            year: era * 400 + year + i64::from(is_next_year),
-            month: if is_next_year { month - 9 } else { month + 3 },
-            day: day - (153 * month + 2) / 5 + 1,
-        }
-    }
-
-    fn unix_days(self) -> i64 {
-        let year = if self.month <= 2 { self.year - 1 } else { self.year };
-        let month = (self.month + 9) % 12;
-        let (era, year) = (year.div_euclid(400), year.rem_euclid(400));
-        era * ERA_DAYS + days_before(year) + (153 * month + 2) / 5 + self.day - 1 - EPOCH_DAYS
-    }
-}
-
-/// The days before a year of the 400 that repeat.
-fn days_before(year: i64) -> i64 {
-    365 * year + year / 4 - year / 100
-}
-
 /// As Go writes it: `2012-11-24 11:14:12.5 +0000 UTC`.
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -148,8 +95,6 @@ impl fmt::Display for Time {
 
 #[cfg(test)]
 mod tests {
-    use proptest::prelude::*;
-
     use super::*;
 
     #[test]
@@ -167,15 +112,6 @@ mod tests {
         let leap_day = Time::from_milliseconds(1_709_164_800_000);
         assert_eq!(leap_day.add_date(1, 0, 0).date(), Date { year: 2025, month: 3, day: 1 });
         assert_eq!(leap_day.add_date(0, -14, 2).date(), Date { year: 2022, month: 12, day: 31 });
-        assert_eq!((leap_day.year_day(), leap_day.weekday()), (60, 4));
-    }
-
-    proptest! {
-        #[test]
-        fn days_round_trip(days in -1_000_000_000i64..1_000_000_000) {
-            let (date, next) = (Date::from_unix_days(days), Date::from_unix_days(days + 1));
-            prop_assert_eq!(date.unix_days(), days);
-            prop_assert!(next.day == date.day + 1 || next.day == 1 && date.day >= 28);
-        }
+        assert_eq!((leap_day.date().year_day(), leap_day.date().weekday()), (60, 4));
     }
 }

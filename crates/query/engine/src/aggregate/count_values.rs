@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 
 use foldhash::fast::RandomState;
-use model::{Labels, LabelsBuilder, format_float};
+use go_compat::format_float;
+use model::{Labels, LabelsBuilder};
 use promql::ast::Grouping;
 use series::QueryError;
 

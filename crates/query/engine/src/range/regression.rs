@@ -1,6 +1,7 @@
 //! Linear regression and smoothing: `deriv`, `predict_linear` and `double_exponential_smoothing`.
 
-use model::{CompensatedSum, format_float_fixed};
+use go_compat::format_float_fixed;
+use model::CompensatedSum;
 use series::QueryError;
 
 use super::SeriesAnnotations;

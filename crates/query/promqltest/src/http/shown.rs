@@ -69,7 +69,7 @@ fn shown_histogram(histogram: &Histogram) -> String {
 }
 
 fn number(value: f64) -> String {
-    model::format_float_json(value)
+    go_compat::format_float_json(value)
 }
 
 fn pairs(labels: &Labels) -> BTreeMap<String, String> {

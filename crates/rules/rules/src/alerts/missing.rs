@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Labels, format_float_json};
+use go_compat::format_float_json;
+use model::Labels;
 
 use super::{AlertState, Alerts, Found, milliseconds};
 use crate::comparison::Comparison;

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::{Labels, LabelsBuilder, METRIC_NAME, Value, quote};
+use go_compat::quote;
+use model::{Labels, LabelsBuilder, METRIC_NAME, Value};
 
 use super::{ALERTNAME, Alert, AlertState, Alerts, Found, KEEP_FIRING_SINCE, milliseconds};
 use crate::group::Rule;

@@ -1,7 +1,8 @@
 //! The labels with which a sample is stored.
 
 use exposition::Series;
-use model::{Labels, LabelsBuilder, METRIC_NAME, NameScheme, quote};
+use go_compat::quote;
+use model::{Labels, LabelsBuilder, METRIC_NAME, NameScheme};
 use relabel::Keep;
 
 use super::PageError;

@@ -7,7 +7,8 @@ mod addition;
 
 use std::sync::Arc;
 
-use model::{TenantId, quote};
+use go_compat::quote;
+use model::TenantId;
 use parking_lot::Mutex;
 use prost::Message;
 use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};

@@ -1,6 +1,6 @@
 //! Names of metrics and labels: the rules of Prometheus' `otlptranslator` 1.0.
 
-use model::quote;
+use go_compat::quote;
 
 /// Units whose names differ from their symbols.
 const UNITS: [(&str, &str); 26] = [

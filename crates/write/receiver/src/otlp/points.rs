@@ -2,9 +2,10 @@
 
 use std::collections::HashSet;
 
+use go_compat::{format_float, quote};
 use model::{
     BUCKET_LABEL, Exemplar, Histogram, Labels, LabelsBuilder, METRIC_NAME, Metadata, MetricType, QUANTILE_LABEL,
-    STALE_NAN, Timestamp, format_float, quote,
+    STALE_NAN, Timestamp,
 };
 
 use super::histograms::{of_explicit, of_exponential};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use model::format_float_json;
+use go_compat::format_float_json;
 
 use super::messages::{AnyValue, Attribute};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::quote;
+use go_compat::quote;
 
 use super::distribution::Distribution;
 use super::{Data, SeriesText};

@@ -89,19 +89,19 @@ impl Grammar<'_> {
         let replacement = self.dice.pick(&["$1", "x", "", "${1}_$2", "$name", "a$$b"]);
         let source = self.dice.pick(&LABELS);
         let regex = self.dice.pick(&["(.*)", "", "(.).*", "([a-z]+):(?P<name>.*)", "api|db", "nothing"]);
-        let texts = [target, replacement, source, regex].map(model::quote);
+        let texts = [target, replacement, source, regex].map(go_compat::quote);
         [vec![self.vector(depth, taste)], texts.to_vec()].concat()
     }
 
     fn label_join_args(&mut self, depth: usize, taste: Taste) -> Vec<String> {
-        let target = model::quote(self.dice.pick(&LABELS));
-        let separator = model::quote(self.dice.pick(&["", "-", "é"]));
-        let sources = self.dice.some_of(&LABELS).into_iter().map(model::quote).collect::<Vec<_>>();
+        let target = go_compat::quote(self.dice.pick(&LABELS));
+        let separator = go_compat::quote(self.dice.pick(&["", "-", "é"]));
+        let sources = self.dice.some_of(&LABELS).into_iter().map(go_compat::quote).collect::<Vec<_>>();
         [vec![self.vector(depth, taste), target, separator], sources].concat()
     }
 
     fn sort_args(&mut self, depth: usize, taste: Taste) -> Vec<String> {
-        let labels = self.dice.some_of(&LABELS).into_iter().map(model::quote).collect::<Vec<_>>();
+        let labels = self.dice.some_of(&LABELS).into_iter().map(go_compat::quote).collect::<Vec<_>>();
         [vec![self.vector(depth, taste)], labels].concat()
     }
 

@@ -34,7 +34,7 @@ impl Grammar<'_> {
         let param = match op {
             AggregateOp::CountValues => {
                 let label = self.dice.pick(&["v", "job", "__name__", "my.label", "env"]);
-                format!("{}, ", model::quote(label))
+                format!("{}, ", go_compat::quote(label))
             }
             AggregateOp::LimitRatio if !self.dice.one_in(6) => format!("{:.2}, ", self.dice.unit() * 2.0 - 1.0),
             AggregateOp::Quantile if !self.dice.one_in(4) => format!("{:.2}, ", self.dice.unit()),

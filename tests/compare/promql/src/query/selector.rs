@@ -35,12 +35,12 @@ impl Grammar<'_> {
         }
         if self.dice.one_in(8) {
             let names = self.dice.pick(&[".*_total", "latency|size|mixed", "temp.*|free_bytes", "latency.*", ".*i.*"]);
-            conditions.push(format!("__name__=~{}", model::quote(names)));
+            conditions.push(format!("__name__=~{}", go_compat::quote(names)));
             return format!("{{{}}}", conditions.join(","));
         }
         let name = self.dice.pick(&liked);
         if !model::is_legacy_metric_name(name) {
-            conditions.insert(0, model::quote(name));
+            conditions.insert(0, go_compat::quote(name));
             return format!("{{{}}}", conditions.join(","));
         }
         if conditions.is_empty() { name.to_owned() } else { format!("{name}{{{}}}", conditions.join(",")) }

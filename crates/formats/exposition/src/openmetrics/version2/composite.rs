@@ -4,10 +4,8 @@ use std::borrow::Cow;
 use std::fmt::Display;
 use std::sync::Arc;
 
-use model::{
-    BUCKET_LABEL, ClassicHistogram, CounterReset, Histogram, MetricType, QUANTILE_LABEL, Span, Value, format_float_g,
-    quote,
-};
+use go_compat::{format_float_g, quote};
+use model::{BUCKET_LABEL, ClassicHistogram, CounterReset, Histogram, MetricType, QUANTILE_LABEL, Span, Value};
 
 use crate::float::parse_float;
 use crate::parser::Options;

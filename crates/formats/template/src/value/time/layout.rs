@@ -110,7 +110,7 @@ impl Time {
         let (hour, minute, second) = self.clock();
         let hour12 = if hour % 12 == 0 { 12 } else { hour % 12 };
         let month_name = MONTHS[date.month as usize - 1];
-        let weekday_name = WEEKDAYS[usize::from(self.weekday())];
+        let weekday_name = WEEKDAYS[usize::from(date.weekday())];
         let written = match element {
             Element::Year if date.year < 0 => write!(out, "-{:04}", -date.year),
             Element::Year => write!(out, "{:04}", date.year),
@@ -122,8 +122,8 @@ impl Time {
             Element::ShortWeekdayName => out.write_str(&weekday_name[..3]),
             Element::Day(digits) => write!(out, "{:0digits$}", date.day),
             Element::PaddedDay => write!(out, "{:2}", date.day),
-            Element::YearDay => write!(out, "{:03}", self.year_day()),
-            Element::PaddedYearDay => write!(out, "{:3}", self.year_day()),
+            Element::YearDay => write!(out, "{:03}", date.year_day()),
+            Element::PaddedYearDay => write!(out, "{:3}", date.year_day()),
             Element::Hour => write!(out, "{hour:02}"),
             Element::Hour12(digits) => write!(out, "{hour12:0digits$}"),
             Element::Minute(digits) => write!(out, "{minute:0digits$}"),

@@ -7,11 +7,13 @@ use std::sync::LazyLock;
 
 use regex_syntax::hir::{Class, ClassUnicode, HirKind};
 
-pub(super) fn to_lower(text: &str) -> String {
+/// Lower case, character by character: Go's `strings.ToLower`.
+pub fn to_lower(text: &str) -> String {
     text.chars().map(lower).collect()
 }
 
-pub(super) fn to_upper(text: &str) -> String {
+/// Upper case, character by character: Go's `strings.ToUpper`.
+pub fn to_upper(text: &str) -> String {
     text.chars().map(upper).collect()
 }
 
@@ -69,7 +71,7 @@ fn contains(class: &ClassUnicode, c: char) -> bool {
 }
 
 /// Capitalises the first letter of each word and keeps the others.
-pub(super) fn title(text: &str) -> String {
+pub fn title(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut is_inside_word = false;
     let mut is_after_joining = false;

@@ -1,6 +1,6 @@
-//! Formatting of numbers and strings like Go, as clients of Prometheus expect.
+//! Floats in the forms in which Prometheus writes them.
 
-use std::fmt::Write;
+use crate::format_magnitude;
 
 /// The shortest decimal that reads back as `value`, without exponent: Go's `FormatFloat(value, 'f', -1, 64)`.
 ///
@@ -16,6 +16,22 @@ pub fn format_float_json(value: f64) -> String {
         return special(value).map_or_else(|| with_exponent(value), str::to_owned);
     }
     format_float(value)
+}
+
+/// Appends the text of [`format_float_json`], for most values without allocating.
+#[inline]
+pub fn push_float_json(bytes: &mut Vec<u8>, value: f64) {
+    // Most values of counters and gauges are integers.
+    const EXACT: f64 = (1u64 << 53) as f64;
+    let whole = value as i64;
+    if whole as f64 == value && value.abs() < EXACT && (whole != 0 || value.is_sign_positive()) {
+        return bytes.extend_from_slice(itoa::Buffer::new().format(whole).as_bytes());
+    }
+    // The shortest decimal of non-integers in this range has no exponent.
+    if (1e-4..EXACT).contains(&value.abs()) {
+        return bytes.extend_from_slice(zmij::Buffer::new().format_finite(value).as_bytes());
+    }
+    bytes.extend_from_slice(format_float_json(value).as_bytes());
 }
 
 /// Shortest digits, with an exponent below 1e-4 and from 1e6: Go's `%g`, `%v` and `FormatFloat(value, 'g', -1, 64)`.
@@ -51,65 +67,8 @@ pub fn format_float_digits(value: f64, digits: usize) -> String {
     if let Some(text) = special(value) {
         return text.to_owned();
     }
-    let digits = digits.max(1);
-    let rounded: f64 = format!("{value:.*e}", digits - 1).parse().expect("what is written is a number");
-    let limit = 10f64.powi(digits as i32);
-    let is_plain = rounded == 0.0 || (1e-4..limit).contains(&rounded.abs());
-    if is_plain { without_exponent(rounded) } else { with_exponent(rounded) }
-}
-
-/// A text in double quotes with Go's escapes: `strconv.Quote`.
-pub fn quote(text: &str) -> String {
-    quote_bytes(text.as_bytes())
-}
-
-/// Bytes in double quotes with Go's escapes; invalid UTF-8 as `\xff`.
-pub fn quote_bytes(bytes: &[u8]) -> String {
-    let mut out = String::with_capacity(bytes.len() + 2);
-    out.push('"');
-    for chunk in bytes.utf8_chunks() {
-        for c in chunk.valid().chars() {
-            push_escaped(&mut out, c);
-        }
-        for byte in chunk.invalid() {
-            write!(out, "\\x{byte:02x}").expect("writing to a string cannot fail");
-        }
-    }
-    out.push('"');
-    out
-}
-
-fn push_escaped(out: &mut String, c: char) {
-    match c {
-        '"' => out.push_str("\\\""),
-        '\\' => out.push_str("\\\\"),
-        '\x07' => out.push_str("\\a"),
-        '\x08' => out.push_str("\\b"),
-        '\x0c' => out.push_str("\\f"),
-        '\n' => out.push_str("\\n"),
-        '\r' => out.push_str("\\r"),
-        '\t' => out.push_str("\\t"),
-        '\x0b' => out.push_str("\\v"),
-        c if is_printable(c) => out.push(c),
-        c => {
-            let code = u32::from(c);
-            let written = match code {
-                0..0x80 => write!(out, "\\x{code:02x}"),
-                0x80..0x1_0000 => write!(out, "\\u{code:04x}"),
-                _ => write!(out, "\\U{code:08x}"),
-            };
-            written.expect("writing to a string cannot fail");
-        }
-    }
-}
-
-/// An approximation of Go's `unicode.IsPrint` with the standard library's tables: marks are printable there, and are the only
-/// printable characters that Rust escapes.
-fn is_printable(c: char) -> bool {
-    let combining = matches!(u32::from(c), 0x300..=0x36f | 0x483..=0x489 | 0x591..=0x5bd | 0x610..=0x61a | 0x64b..=0x65f
-        | 0x900..=0x903 | 0x93a..=0x94f | 0xe31 | 0xe34..=0xe3a | 0x1ab0..=0x1ace | 0x1dc0..=0x1dff | 0x20d0..=0x20f0
-        | 0x302a..=0x302d | 0x3099..=0x309a | 0xfe00..=0xfe0f | 0xfe20..=0xfe2f);
-    combining || c == '\'' || c.escape_debug().len() == 1
+    let sign = if value.is_sign_negative() { "-" } else { "" };
+    format!("{sign}{}", format_magnitude(value, 'g', Some(digits)))
 }
 
 fn special(value: f64) -> Option<&'static str> {
@@ -232,12 +191,41 @@ mod tests {
         }
     }
 
+    fn pushed(value: f64) -> String {
+        let mut bytes = Vec::new();
+        push_float_json(&mut bytes, value);
+        String::from_utf8(bytes).unwrap()
+    }
+
     #[test]
-    fn strings_are_quoted_like_in_go() {
-        assert_eq!(
-            quote("a\"b\\c\n\t\x01é\u{a0}e\u{301}'😀\u{85}"),
-            "\"a\\\"b\\\\c\\n\\t\\x01é\\u00a0e\u{301}'😀\\u0085\""
-        );
-        assert_eq!(quote_bytes(b"a\xffb\xc3"), r#""a\xffb\xc3""#);
+    fn sample_values_are_appended_like_in_go() {
+        for (value, expected) in [
+            (0.0, "0"),
+            (-0.0, "-0"),
+            (1.0, "1"),
+            (-17.0, "-17"),
+            (0.1, "0.1"),
+            (1e-6, "0.000001"),
+            (9.5e-7, "9.5e-07"),
+            (1e20, "100000000000000000000"),
+            (1e21, "1e+21"),
+            (9_007_199_254_740_993.0, "9007199254740992"),
+            (123_456_789.25, "123456789.25"),
+            (f64::NAN, "NaN"),
+            (f64::INFINITY, "+Inf"),
+            (f64::NEG_INFINITY, "-Inf"),
+            (f64::MIN_POSITIVE, "2.2250738585072014e-308"),
+        ] {
+            assert_eq!(pushed(value), expected);
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn fast_paths_have_the_same_result(bits: u64, whole: i32, digits in 0u32..9) {
+            for value in [f64::from_bits(bits), f64::from(whole), f64::from(whole) / 10f64.powi(digits as i32)] {
+                prop_assert_eq!(pushed(value), format_float_json(value));
+            }
+        }
     }
 }

@@ -1,13 +1,13 @@
-//! Floats in the forms of Go's `strconv.FormatFloat`.
+//! Floats with any verb and precision of Go's `strconv.FormatFloat`.
 
-use model::{format_float, format_float_g};
+use crate::{format_float, format_float_g};
 
 /// More digits than the exact value of any float has: all further ones are zeros.
 const MAX_DIGITS: usize = 1100;
 
 /// Formats the absolute value of a finite float with one of the verbs `b`, `e`, `f`, `g` and `x`, or an upper-case one. Without
 /// a precision it has as many digits as it needs.
-pub(super) fn format(value: f64, verb: char, precision: Option<usize>) -> String {
+pub fn format_magnitude(value: f64, verb: char, precision: Option<usize>) -> String {
     let value = value.abs();
     let text = match (verb.to_ascii_lowercase(), precision) {
         ('b', _) => {
@@ -25,19 +25,6 @@ pub(super) fn format(value: f64, verb: char, precision: Option<usize>) -> String
         (_, Some(precision)) => general(value, precision.max(1)),
     };
     if verb.is_ascii_uppercase() { text.to_ascii_uppercase() } else { text }
-}
-
-/// Adds the point and the zeros that a number has with the flag `#`.
-pub(super) fn with_point(text: &str, verb: char, precision: Option<usize>) -> String {
-    let is_hexadecimal = matches!(verb, 'x' | 'X');
-    let exponent = text.find(if is_hexadecimal { ['p', 'P'] } else { ['e', 'E'] }).unwrap_or(text.len());
-    let (number, exponent) = text.split_at(exponent);
-    let point = if number.contains('.') { "" } else { "." };
-    let wanted = if matches!(verb, 'g' | 'G' | 'x') { precision.unwrap_or(6) } else { 0 };
-    // A single zero counts as a digit, but no other zero at the start does.
-    let significant = number.trim_start_matches(['0', '.']).chars().filter(|c| *c != '.').count();
-    let digits = if number == "0" { 1 } else { significant };
-    format!("{number}{point}{}{exponent}", "0".repeat(wanted.saturating_sub(digits)))
 }
 
 /// `1.50e+06`, with so many decimals.
@@ -140,8 +127,8 @@ mod tests {
             (0.0, 'x', None, "0x0p+00"),
             (1.99999, 'x', Some(1), "0x1.0p+01"),
         ] {
-            assert_eq!(format(value, verb, precision), expected, "{value} {verb} {precision:?}");
+            assert_eq!(format_magnitude(value, verb, precision), expected, "{value} {verb} {precision:?}");
         }
-        assert_eq!(format(1.0, 'f', Some(70_000)).len(), 70_002);
+        assert_eq!(format_magnitude(1.0, 'f', Some(70_000)).len(), 70_002);
     }
 }
