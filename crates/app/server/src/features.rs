@@ -30,7 +30,7 @@ pub(crate) fn features(flags: &ServerFlags) -> Features {
                 ("type_and_unit_labels", types),
             ],
         ),
-        category("service_discovery_providers", PROVIDERS.map(|name| (name, OWN_PROVIDERS.contains(&name)))),
+        category("service_discovery_providers", config::discovery::mechanism_support()),
         category("templating_functions", TEMPLATE_FUNCTIONS.map(|name| (name, true))),
         category(
             "tsdb",
@@ -54,50 +54,6 @@ pub(crate) fn features(flags: &ServerFlags) -> Features {
 fn category(name: &str, features: impl IntoIterator<Item = (&'static str, bool)>) -> (String, BTreeMap<String, bool>) {
     (name.to_owned(), features.into_iter().map(|(name, is_on)| (name.to_owned(), is_on)).collect())
 }
-
-/// The supported service discovery mechanisms.
-const OWN_PROVIDERS: [&str; 10] =
-    ["consul", "dns", "docker", "ec2", "file", "http", "kubernetes", "nomad", "puppetdb", "static"];
-
-const PROVIDERS: [&str; 37] = [
-    "aws",
-    "azure",
-    "consul",
-    "digitalocean",
-    "dns",
-    "docker",
-    "dockerswarm",
-    "ec2",
-    "ecs",
-    "elasticache",
-    "eureka",
-    "file",
-    "gce",
-    "hetzner",
-    "http",
-    "ionos",
-    "kubernetes",
-    "kuma",
-    "lightsail",
-    "linode",
-    "marathon",
-    "msk",
-    "nerve",
-    "nomad",
-    "oci",
-    "openstack",
-    "outscale",
-    "ovhcloud",
-    "puppetdb",
-    "rds",
-    "scaleway",
-    "serverset",
-    "stackit",
-    "static",
-    "triton",
-    "uyuni",
-    "vultr",
-];
 
 /// The functions of templates in rules.
 const TEMPLATE_FUNCTIONS: [&str; 29] = [

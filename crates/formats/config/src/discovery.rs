@@ -22,6 +22,18 @@ use mechanisms::MECHANISMS;
 
 pub(crate) use files::is_pattern;
 
+/// The names of all of Prometheus' mechanisms, each with whether Ringwood supports it.
+pub fn mechanism_support() -> Vec<(&'static str, bool)> {
+    let discovery = Discovery::default();
+    let names = discovery.lists().into_iter().map(|(key, _)| mechanism_name(key));
+    names.map(|name| (name, ::discovery::is_supported(name))).collect()
+}
+
+/// The name of the mechanism whose list has this key.
+fn mechanism_name(key: &str) -> &str {
+    key.strip_suffix("_sd_configs").or_else(|| key.strip_suffix("_configs")).unwrap_or(key)
+}
+
 /// Service discovery settings: the lists `static_configs` and `*_sd_configs`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Discovery {

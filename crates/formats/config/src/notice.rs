@@ -27,7 +27,8 @@ impl fmt::Display for Notice {
 /// The settings that Ringwood accepts but does not act on, including everything below them. A star stands for any letters, but
 /// not for a dot; two stars at the beginning stand for anything.
 ///
-/// A setting that gets implemented must be removed from this table, the only list of them.
+/// A setting that gets implemented must be removed from this table, the only list of them. Supported mechanisms of service
+/// discovery are exempt.
 const INACTIVE: &[&str] = &[
     "global.scrape_failure_log_file",
     "scrape_configs.scrape_failure_log_file",
@@ -38,7 +39,6 @@ const INACTIVE: &[&str] = &[
     "storage.tsdb.retention.percentage",
     "storage.tsdb.stale_series_compaction_threshold",
     "tracing",
-    "remote_write.azuread.certificate",
     "scrape_configs.*_sd_configs",
     // References to secrets in a secret manager.
     "**_ref",
@@ -50,19 +50,6 @@ const INACTIVE: &[&str] = &[
     "**oauth2.iss",
     "**oauth2.audience",
     "**oauth2.claims",
-];
-
-/// The supported mechanisms of service discovery, which match the table's patterns.
-const DISCOVERY: &[&str] = &[
-    "consul_sd_configs",
-    "dns_sd_configs",
-    "docker_sd_configs",
-    "ec2_sd_configs",
-    "file_sd_configs",
-    "http_sd_configs",
-    "kubernetes_sd_configs",
-    "nomad_sd_configs",
-    "puppetdb_sd_configs",
 ];
 
 /// A notice for each kind of setting in the document `root` that is not acted on: the first place of each.
@@ -108,7 +95,8 @@ impl Finder<'_> {
 }
 
 fn is_inactive(path: &str) -> bool {
-    let is_supported = path.rsplit('.').next().is_some_and(|key| DISCOVERY.contains(&key));
+    let mechanism = path.rsplit('.').next().and_then(|key| key.strip_suffix("_sd_configs"));
+    let is_supported = mechanism.is_some_and(discovery::is_supported);
     INACTIVE.iter().any(|pattern| matches(pattern, path)) && !is_supported
 }
 

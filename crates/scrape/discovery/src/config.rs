@@ -5,17 +5,21 @@ use std::time::Duration;
 
 use http_client::HttpClientConfig;
 
-use crate::consul::{ConsulConfig, Services};
 use crate::discoverer::{Context, Mechanism};
-use crate::dns::{DnsConfig, Lookups};
-use crate::docker::{Containers, DockerConfig};
-use crate::ec2::{Ec2Config, Instances};
-use crate::file::Files;
+use crate::file::{self, Files};
 use crate::group::TargetGroup;
 use crate::http::Urls;
 use crate::kubernetes::{self, KubernetesConfig};
-use crate::nomad::{NomadConfig, Registrations};
-use crate::puppetdb::{PuppetDbConfig, Resources};
+use crate::poller::Source;
+use crate::providers::{self, ProviderConfig};
+
+const STATIC: &str = "static";
+const KUBERNETES: &str = "kubernetes";
+
+/// Whether Ringwood has the mechanism that Prometheus calls `name`, such as `static` or `consul`.
+pub fn is_supported(name: &str) -> bool {
+    [STATIC, file::NAME, Urls::NAME, KUBERNETES].contains(&name) || providers::exists(name)
+}
 
 /// The settings of one mechanism. A mechanism with equal settings keeps running when settings are reloaded.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,20 +30,10 @@ pub enum MechanismConfig {
     File(FileConfig),
     /// Targets at a URL.
     Http(Box<HttpConfig>),
-    /// Services in Consul.
-    Consul(Box<ConsulConfig>),
-    /// Containers in Docker.
-    Docker(Box<DockerConfig>),
-    /// Instances in Amazon EC2.
-    Ec2(Box<Ec2Config>),
-    /// Services in Nomad.
-    Nomad(Box<NomadConfig>),
-    /// Resources in PuppetDB.
-    PuppetDb(Box<PuppetDbConfig>),
-    /// Targets in DNS records.
-    Dns(DnsConfig),
     /// Targets in Kubernetes.
     Kubernetes(Box<KubernetesConfig>),
+    /// Any other mechanism.
+    Provider(ProviderConfig),
 }
 
 /// Settings of file discovery.
@@ -67,16 +61,11 @@ impl MechanismConfig {
     /// The mechanism's name, in metrics and logs.
     pub(crate) fn name(&self) -> &'static str {
         match self {
-            Self::Static(_) => "static",
-            Self::File(_) => "file",
-            Self::Http(_) => "http",
-            Self::Consul(_) => "consul",
-            Self::Docker(_) => "docker",
-            Self::Ec2(_) => "ec2",
-            Self::Nomad(_) => "nomad",
-            Self::PuppetDb(_) => "puppetdb",
-            Self::Dns(_) => "dns",
-            Self::Kubernetes(_) => "kubernetes",
+            Self::Static(_) => STATIC,
+            Self::File(_) => file::NAME,
+            Self::Http(_) => Urls::NAME,
+            Self::Kubernetes(_) => KUBERNETES,
+            Self::Provider(config) => config.name(),
         }
     }
 
@@ -89,13 +78,8 @@ impl MechanismConfig {
             Self::Static(groups) => Box::new(groups.clone()),
             Self::File(config) => Box::new(Files::new(config.clone(), context)),
             Self::Http(config) => Box::new(Urls::mechanism(config, context)?),
-            Self::Consul(config) => Box::new(Services::new(config, context)?),
-            Self::Docker(config) => Box::new(Containers::mechanism(config, context)?),
-            Self::Ec2(config) => Box::new(Instances::mechanism(config, context)?),
-            Self::Nomad(config) => Box::new(Registrations::mechanism(config, context)?),
-            Self::PuppetDb(config) => Box::new(Resources::mechanism(config, context)?),
-            Self::Dns(config) => Box::new(Lookups::mechanism(config, context)),
             Self::Kubernetes(config) => kubernetes::build(config, context)?,
+            Self::Provider(config) => config.build(context)?,
         })
     }
 }

@@ -17,7 +17,7 @@ use crate::group::{GroupError, TargetGroup, groups_from_json, groups_from_yaml};
 use crate::metrics::Metrics;
 use crate::updates::Updates;
 
-const NAME: &str = "file";
+pub(crate) const NAME: &str = "file";
 
 /// How often files are checked for changes, at one system call per file. File system notifications would be faster, but miss
 /// changes on network file systems and behind the symbolic links that Kubernetes mounts.

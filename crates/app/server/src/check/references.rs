@@ -77,17 +77,12 @@ impl Findings {
                     files.patterns.iter().for_each(|it| self.check_target_files(place, it, job))
                 }
                 MechanismConfig::Http(http) => self.check_client(place, &http.client),
-                MechanismConfig::Consul(consul) => self.check_client(place, &consul.client),
-                MechanismConfig::Docker(docker) => self.check_client(place, &docker.client),
-                MechanismConfig::Ec2(ec2) => self.check_client(place, &ec2.client),
-                MechanismConfig::Nomad(nomad) => self.check_client(place, &nomad.client),
-                MechanismConfig::PuppetDb(puppet) => self.check_client(place, &puppet.client),
                 MechanismConfig::Kubernetes(kubernetes) => match &kubernetes.api_server {
                     ApiServer::Url { client, .. } => self.check_client(place, client),
                     ApiServer::Kubeconfig(file) => self.check_file(place, "kubeconfig", file),
                     ApiServer::InCluster => {}
                 },
-                MechanismConfig::Dns(_) => {}
+                MechanismConfig::Provider(provider) => self.check_client(place, provider.client()),
             }
         }
     }

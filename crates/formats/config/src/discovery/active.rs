@@ -1,15 +1,13 @@
 //! Conversion of settings to the mechanisms of the crate `discovery`.
 
 use ::discovery::{
-    AccessKey, ConsulConfig, DnsConfig, DnsRecordType, DockerConfig, Ec2Config, FileConfig, HttpConfig,
-    KubernetesConfig, KubernetesRole, MechanismConfig, NomadConfig, PuppetDbConfig, TargetGroup,
+    FileConfig, HttpConfig, KubernetesConfig, KubernetesRole, MechanismConfig, ProviderConfig, TargetGroup,
 };
 use ::kubernetes::{ApiServer, Selectors};
-use http_client::Source;
 use model::Labels;
 
 use super::entry::Entries;
-use super::{Discovery, Entry, FileSd, HttpSd, KubernetesSd, Role, StaticGroup};
+use super::{Discovery, Entry, FileSd, HttpSd, KubernetesSd, Role, StaticGroup, mechanism_name};
 use crate::values::FilePath;
 
 impl Discovery {
@@ -97,113 +95,31 @@ impl Role {
 impl Entry {
     /// The settings; `None` if the mechanism is not supported.
     fn mechanism(&self) -> Option<MechanismConfig> {
-        match self.key() {
-            "consul_sd_configs" => Some(MechanismConfig::Consul(Box::new(self.consul()))),
-            "docker_sd_configs" => Some(MechanismConfig::Docker(Box::new(self.docker()))),
-            "dns_sd_configs" => Some(MechanismConfig::Dns(self.dns())),
-            "ec2_sd_configs" => Some(MechanismConfig::Ec2(Box::new(self.ec2()))),
-            "nomad_sd_configs" => Some(MechanismConfig::Nomad(Box::new(self.nomad()))),
-            "puppetdb_sd_configs" => Some(MechanismConfig::PuppetDb(Box::new(self.puppetdb()))),
-            _ => None,
+        ProviderConfig::read(mechanism_name(self.key()), self).map(MechanismConfig::Provider)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::discovery::MECHANISMS;
+
+    /// A provider that reads a setting with a wrong key or kind panics here.
+    #[test]
+    fn each_provider_reads_the_settings_of_its_mechanism() {
+        for mechanism in &MECHANISMS {
+            let is_supported = ::discovery::is_supported(mechanism_name(mechanism.key));
+            assert_eq!(Entry::new(mechanism).mechanism().is_some(), is_supported, "{}", mechanism.key);
         }
     }
 
-    fn consul(&self) -> ConsulConfig {
-        let server = self.text("server");
-        let url =
-            if server.contains("://") { server.to_owned() } else { format!("{}://{server}", self.text("scheme")) };
-        let prefix = self.text("path_prefix").trim_matches('/');
-        let mut client = self.client();
-        let token = self.secret("token");
-        if !token.is_empty() {
-            client.headers.push(("X-Consul-Token".to_owned(), vec![Source::Text(token.reveal().to_owned())]));
-        }
-        let text = |key| self.text(key).to_owned();
-        ConsulConfig {
-            url: if prefix.is_empty() { url } else { format!("{url}/{prefix}") },
-            datacenter: text("datacenter"),
-            namespace: text("namespace"),
-            partition: text("partition"),
-            tag_separator: text("tag_separator"),
-            allow_stale: self.flag("allow_stale"),
-            refresh_interval: self.duration("refresh_interval"),
-            services: self.texts("services").to_vec(),
-            tags: self.texts("tags").to_vec(),
-            node_meta: self.text_map("node_meta").clone().into_iter().collect(),
-            filter: text("filter"),
-            health_filter: text("health_filter"),
-            client,
-        }
-    }
-
-    fn docker(&self) -> DockerConfig {
-        let filters = self.filters("filters").iter().map(|filter| (filter.name.clone(), filter.values.clone()));
-        DockerConfig {
-            host: self.text("host").to_owned(),
-            port: u16::try_from(self.number("port")).unwrap_or_default(),
-            host_networking_host: self.text("host_networking_host").to_owned(),
-            match_first_network: self.flag("match_first_network"),
-            filters: filters.collect(),
-            refresh_interval: self.duration("refresh_interval"),
-            client: self.client(),
-        }
-    }
-
-    fn ec2(&self) -> Ec2Config {
-        let text = |key| self.text(key).to_owned();
-        let key = AccessKey { id: text("access_key"), secret: self.secret("secret_key").reveal().to_owned() };
-        let filters = self.filters("filters").iter().map(|filter| (filter.name.clone(), filter.values.clone()));
-        Ec2Config {
-            endpoint: text("endpoint"),
-            region: text("region"),
-            keys: Some(key).filter(|key| !key.id.is_empty() && !key.secret.is_empty()),
-            profile: text("profile"),
-            role_arn: text("role_arn"),
-            external_id: text("external_id"),
-            port: u16::try_from(self.number("port")).unwrap_or_default(),
-            filters: filters.collect(),
-            refresh_interval: self.duration("refresh_interval"),
-            client: self.client(),
-        }
-    }
-
-    fn nomad(&self) -> NomadConfig {
-        let text = |key| self.text(key).to_owned();
-        NomadConfig {
-            server: text("server"),
-            namespace: text("namespace"),
-            region: text("region"),
-            allow_stale: self.flag("allow_stale"),
-            tag_separator: text("tag_separator"),
-            refresh_interval: self.duration("refresh_interval"),
-            client: self.client(),
-        }
-    }
-
-    fn puppetdb(&self) -> PuppetDbConfig {
-        PuppetDbConfig {
-            url: self.text("url").to_owned(),
-            query: self.text("query").to_owned(),
-            include_parameters: self.flag("include_parameters"),
-            port: u16::try_from(self.number("port")).unwrap_or_default(),
-            refresh_interval: self.duration("refresh_interval"),
-            client: self.client(),
-        }
-    }
-
-    fn dns(&self) -> DnsConfig {
-        let record_type = match self.text("type").to_ascii_uppercase().as_str() {
-            "A" => DnsRecordType::A,
-            "AAAA" => DnsRecordType::Aaaa,
-            "MX" => DnsRecordType::Mx,
-            "NS" => DnsRecordType::Ns,
-            _ => DnsRecordType::Srv,
-        };
-        DnsConfig {
-            names: self.texts("names").to_vec(),
-            record_type,
-            port: u16::try_from(self.number("port")).unwrap_or_default(),
-            refresh_interval: self.duration("refresh_interval"),
-        }
+    #[test]
+    fn providers_are_equal_only_with_equal_settings() {
+        let entry = |key| Entry::new(MECHANISMS.iter().find(|mechanism| mechanism.key == key).unwrap());
+        let mut nomad = entry("nomad_sd_configs");
+        assert_eq!(nomad.mechanism(), entry("nomad_sd_configs").mechanism());
+        assert_ne!(nomad.mechanism(), entry("consul_sd_configs").mechanism());
+        nomad.set_text("region", "other".to_owned());
+        assert_ne!(nomad.mechanism(), entry("nomad_sd_configs").mechanism());
     }
 }

@@ -1,6 +1,7 @@
 //! Validation of the mechanisms' settings, with Prometheus' messages.
 // tidy: long because it is one flat list.
 
+use ::discovery::Settings;
 use go_compat::quote;
 use yaml::{At, Text};
 
@@ -47,7 +48,7 @@ pub(super) fn consul(entry: &mut Entry, at: &mut At<'_>) {
     let has_token = entry.has("token");
     let basic = BasicAuth {
         username: entry.text("username").to_owned(),
-        password: entry.secret("password"),
+        password: entry.secret("password").into(),
         ..BasicAuth::default()
     };
     let Some(http) = entry.http() else { return };
@@ -94,8 +95,8 @@ pub(super) fn dockerswarm(entry: &mut Entry, at: &mut At<'_>) {
 }
 
 pub(super) fn ec2(entry: &mut Entry, at: &mut At<'_>) {
-    for (index, filter) in entry.filters("filters").iter().enumerate() {
-        if filter.values.is_empty() {
+    for (index, (_, values)) in entry.filters("filters").iter().enumerate() {
+        if values.is_empty() {
             at.invalid_item("filters", index, "EC2 SD configuration filter values cannot be empty");
         }
     }

@@ -1,10 +1,12 @@
 //! Settings of mechanisms that a table describes. Most of them are validated but not supported.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
+use ::discovery::Settings;
 use go_compat::quote;
-use http_client::HttpClientConfig;
+use http_client::{HttpClientConfig, TlsConfig};
 use yaml::{At, Content, Fields, Node, Output, Reader, Record, Value, plain_name, read_record, record};
 
 use crate::http::{HttpSettings, TlsSettings};
@@ -188,7 +190,7 @@ impl PartialEq for Entry {
 }
 
 impl Entry {
-    fn new(mechanism: &'static Mechanism) -> Self {
+    pub(super) fn new(mechanism: &'static Mechanism) -> Self {
         let values = mechanism.settings.iter().map(|setting| SettingValue::new(&setting.kind)).collect();
         Self { mechanism, values }
     }
@@ -203,75 +205,10 @@ impl Entry {
         !self.setting(key).as_value().is_empty()
     }
 
-    /// A setting that is a text, or a choice of one.
-    pub(super) fn text(&self, key: &str) -> &str {
-        match self.setting(key) {
-            SettingValue::Text(text) => text,
-            SettingValue::Choice(choice) => &choice.text,
-            other => unreachable!("{} {key} is no text: {other:?}", self.mechanism.key),
-        }
-    }
-
-    /// A setting that is a secret.
-    pub(super) fn secret(&self, key: &str) -> Secret {
-        match self.setting(key) {
-            SettingValue::Secret(secret) => secret.clone(),
-            other => unreachable!("{} {key} is no secret: {other:?}", self.mechanism.key),
-        }
-    }
-
     /// Sets a setting that is a text.
     pub(super) fn set_text(&mut self, key: &str, text: String) {
         let at = self.position(key);
         self.values[at] = SettingValue::Text(text);
-    }
-
-    /// A setting that is a number.
-    pub(super) fn number(&self, key: &str) -> i64 {
-        match self.setting(key) {
-            SettingValue::Number(number) => *number,
-            other => unreachable!("{} {key} is no number: {other:?}", self.mechanism.key),
-        }
-    }
-
-    /// A setting that is a flag.
-    pub(super) fn flag(&self, key: &str) -> bool {
-        match self.setting(key) {
-            SettingValue::Flag(flag) => *flag,
-            other => unreachable!("{} {key} is no flag: {other:?}", self.mechanism.key),
-        }
-    }
-
-    /// A setting that is a map of texts.
-    pub(super) fn text_map(&self, key: &str) -> &BTreeMap<String, String> {
-        match self.setting(key) {
-            SettingValue::TextMap(map) => map,
-            other => unreachable!("{} {key} is no map of texts: {other:?}", self.mechanism.key),
-        }
-    }
-
-    /// A setting that is a duration.
-    pub(super) fn duration(&self, key: &str) -> Duration {
-        match self.setting(key) {
-            SettingValue::Duration(duration) => *duration,
-            other => unreachable!("{} {key} is no duration: {other:?}", self.mechanism.key),
-        }
-    }
-
-    /// A setting that is a list of texts.
-    pub(super) fn texts(&self, key: &str) -> &[String] {
-        match self.setting(key) {
-            SettingValue::Texts(texts) => texts,
-            other => unreachable!("{} {key} is no list of texts: {other:?}", self.mechanism.key),
-        }
-    }
-
-    /// A setting that is a list of filters.
-    pub(super) fn filters(&self, key: &str) -> &[Filter] {
-        match self.setting(key) {
-            SettingValue::Filters(filters) => filters,
-            other => unreachable!("{} {key} is no list of filters: {other:?}", self.mechanism.key),
-        }
     }
 
     /// The settings of the HTTP client, if the mechanism uses one.
@@ -282,22 +219,96 @@ impl Entry {
         })
     }
 
-    /// The settings of the HTTP client for `http_client`.
-    pub(super) fn client(&self) -> HttpClientConfig {
-        let http = self.values.iter().find_map(|value| match value {
-            SettingValue::Http(http) => Some(http.client()),
-            _ => None,
-        });
-        http.unwrap_or_default()
-    }
-
     fn setting(&self, key: &str) -> &SettingValue {
         &self.values[self.position(key)]
     }
 
     fn position(&self, key: &str) -> usize {
         let found = self.mechanism.settings.iter().position(|setting| setting.key == key);
-        found.expect("checks only use settings from the mechanism's table")
+        found.expect("checks and providers only use settings from the mechanism's table")
+    }
+}
+
+impl Settings for Entry {
+    fn text(&self, key: &str) -> &str {
+        match self.setting(key) {
+            SettingValue::Text(text) => text,
+            SettingValue::Choice(choice) => &choice.text,
+            other => unreachable!("{} {key} is no text: {other:?}", self.mechanism.key),
+        }
+    }
+
+    fn secret(&self, key: &str) -> &str {
+        match self.setting(key) {
+            SettingValue::Secret(secret) => secret.reveal(),
+            other => unreachable!("{} {key} is no secret: {other:?}", self.mechanism.key),
+        }
+    }
+
+    fn path(&self, key: &str) -> Option<PathBuf> {
+        match self.setting(key) {
+            SettingValue::Path(path) => path.to_path(),
+            other => unreachable!("{} {key} is no path: {other:?}", self.mechanism.key),
+        }
+    }
+
+    fn number(&self, key: &str) -> i64 {
+        match self.setting(key) {
+            SettingValue::Number(number) => *number,
+            other => unreachable!("{} {key} is no number: {other:?}", self.mechanism.key),
+        }
+    }
+
+    fn flag(&self, key: &str) -> bool {
+        match self.setting(key) {
+            SettingValue::Flag(flag) => *flag,
+            other => unreachable!("{} {key} is no flag: {other:?}", self.mechanism.key),
+        }
+    }
+
+    fn duration(&self, key: &str) -> Duration {
+        match self.setting(key) {
+            SettingValue::Duration(duration) => *duration,
+            other => unreachable!("{} {key} is no duration: {other:?}", self.mechanism.key),
+        }
+    }
+
+    fn texts(&self, key: &str) -> &[String] {
+        match self.setting(key) {
+            SettingValue::Texts(texts) => texts,
+            other => unreachable!("{} {key} is no list of texts: {other:?}", self.mechanism.key),
+        }
+    }
+
+    fn text_map(&self, key: &str) -> &BTreeMap<String, String> {
+        match self.setting(key) {
+            SettingValue::TextMap(map) => map,
+            other => unreachable!("{} {key} is no map of texts: {other:?}", self.mechanism.key),
+        }
+    }
+
+    fn filters(&self, key: &str) -> Vec<(String, Vec<String>)> {
+        match self.setting(key) {
+            SettingValue::Filters(filters) => {
+                filters.iter().map(|filter| (filter.name.clone(), filter.values.clone())).collect()
+            }
+            other => unreachable!("{} {key} is no list of filters: {other:?}", self.mechanism.key),
+        }
+    }
+
+    fn tls(&self, key: &str) -> TlsConfig {
+        match self.setting(key) {
+            SettingValue::Tls(tls) => tls.client(),
+            other => unreachable!("{} {key} is no TLS configuration: {other:?}", self.mechanism.key),
+        }
+    }
+
+    fn client(&self) -> HttpClientConfig {
+        let http = self.values.iter().find_map(|value| match value {
+            SettingValue::Http(http) => Some(http.client()),
+            _ => None,
+        });
+        http.unwrap_or_default()
     }
 }
 

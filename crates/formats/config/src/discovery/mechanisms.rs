@@ -1,4 +1,5 @@
-//! The mechanisms that are validated but not supported.
+//! The settings of Prometheus' mechanisms, other than the four that have types of their own. All are validated; the crate
+//! `discovery` decides which are supported.
 //!
 //! Keys, their order, defaults, and what is written even if it is empty are Prometheus'.
 // tidy: long because it is one flat list.

@@ -15,7 +15,8 @@ use serde::Deserialize;
 use self::api::{Api, List, field};
 use self::credentials::Credentials;
 use self::instance::Reservation;
-use crate::discoverer::Context;
+use super::{Provider, Settings};
+use crate::discoverer::{Context, Mechanism};
 use crate::group::TargetGroup;
 use crate::poller::{Poller, Source};
 
@@ -23,36 +24,61 @@ const VERSION: &str = "2016-11-15";
 
 /// Settings of EC2 discovery. An empty text is not set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Ec2Config {
+pub(super) struct Ec2Config {
     /// The URL of the API, if it is not that of the region.
-    pub endpoint: String,
+    endpoint: String,
     /// The region, if it is not that of the environment.
-    pub region: String,
+    region: String,
     /// Fixed credentials.
-    pub keys: Option<AccessKey>,
+    keys: Option<AccessKey>,
     /// A profile of the shared credentials file.
-    pub profile: String,
+    profile: String,
     /// A role to assume.
-    pub role_arn: String,
+    role_arn: String,
     /// The ID that the role's trust policy asks for.
-    pub external_id: String,
+    external_id: String,
     /// The port of targets.
-    pub port: u16,
+    port: u16,
     /// Which instances to list: names of filters with their values.
-    pub filters: Vec<(String, Vec<String>)>,
+    filters: Vec<(String, Vec<String>)>,
     /// The refresh interval.
-    pub refresh_interval: Duration,
+    refresh_interval: Duration,
     /// The HTTP client settings.
-    pub client: HttpClientConfig,
+    client: HttpClientConfig,
+}
+
+impl Provider for Ec2Config {
+    const NAME: &'static str = "ec2";
+
+    fn read(settings: &dyn Settings) -> Self {
+        let text = |key| settings.text(key).to_owned();
+        let key = AccessKey { id: text("access_key"), secret: settings.secret("secret_key").to_owned() };
+        Self {
+            endpoint: text("endpoint"),
+            region: text("region"),
+            keys: Some(key).filter(|key| !key.id.is_empty() && !key.secret.is_empty()),
+            profile: text("profile"),
+            role_arn: text("role_arn"),
+            external_id: text("external_id"),
+            port: settings.port(),
+            filters: settings.filters("filters"),
+            refresh_interval: settings.duration("refresh_interval"),
+            client: settings.client(),
+        }
+    }
+
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+        Ok(Box::new(Instances::mechanism(self, context)?))
+    }
 }
 
 /// An access key of AWS.
 #[derive(Clone, PartialEq, Eq)]
-pub struct AccessKey {
+struct AccessKey {
     /// Its ID.
-    pub id: String,
+    id: String,
     /// Its secret.
-    pub secret: String,
+    secret: String,
 }
 
 /// Shows no secret.
@@ -63,7 +89,7 @@ impl fmt::Debug for AccessKey {
 }
 
 /// Lists the instances of a region.
-pub(crate) struct Instances {
+struct Instances {
     config: Ec2Config,
     api: Api,
     credentials: Credentials,
@@ -99,7 +125,7 @@ fn setting_or(setting: &str, variables: &[&str]) -> Option<String> {
 }
 
 impl Instances {
-    pub(crate) fn mechanism(config: &Ec2Config, context: &Context) -> Result<Poller<Self>, String> {
+    fn mechanism(config: &Ec2Config, context: &Context) -> Result<Poller<Self>, String> {
         let region = setting_or(&config.region, &["AWS_REGION", "AWS_DEFAULT_REGION"]);
         let region = region.ok_or("neither region nor the environment variable AWS_REGION is set")?;
         let client = context.client(&config.client).map_err(|error| error.message())?;
@@ -124,7 +150,7 @@ impl Instances {
 }
 
 impl Source for Instances {
-    const NAME: &'static str = "ec2";
+    const NAME: &'static str = Ec2Config::NAME;
 
     fn name(&self) -> &str {
         &self.api.region

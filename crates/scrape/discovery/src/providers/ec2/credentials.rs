@@ -89,7 +89,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::AccessKey;
+    use crate::providers::ec2::AccessKey;
 
     #[tokio::test]
     async fn a_role_is_assumed_once_for_a_session() {

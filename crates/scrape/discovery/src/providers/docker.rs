@@ -11,7 +11,8 @@ use model::Labels;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 
-use crate::discoverer::Context;
+use super::{Provider, Settings};
+use crate::discoverer::{Context, Mechanism};
 use crate::fetch::fetch_json;
 use crate::group::TargetGroup;
 use crate::poller::{Poller, Source};
@@ -19,25 +20,45 @@ use container::{Container, Network, targets};
 
 /// Settings of Docker discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DockerConfig {
+pub(super) struct DockerConfig {
     /// The address of the daemon: `unix://<path>`, `tcp://<host>` or a URL.
-    pub host: String,
+    host: String,
     /// The port of targets without a public port.
-    pub port: u16,
+    port: u16,
     /// The address of containers that use the network of their host.
-    pub host_networking_host: String,
+    host_networking_host: String,
     /// Whether a container in several networks has targets only for the first one.
-    pub match_first_network: bool,
+    match_first_network: bool,
     /// Which containers to list: names of filters with their values.
-    pub filters: Vec<(String, Vec<String>)>,
+    filters: Vec<(String, Vec<String>)>,
     /// The refresh interval.
-    pub refresh_interval: Duration,
+    refresh_interval: Duration,
     /// The HTTP client settings, used only with a URL.
-    pub client: HttpClientConfig,
+    client: HttpClientConfig,
+}
+
+impl Provider for DockerConfig {
+    const NAME: &'static str = "docker";
+
+    fn read(settings: &dyn Settings) -> Self {
+        Self {
+            host: settings.text("host").to_owned(),
+            port: settings.port(),
+            host_networking_host: settings.text("host_networking_host").to_owned(),
+            match_first_network: settings.flag("match_first_network"),
+            filters: settings.filters("filters"),
+            refresh_interval: settings.duration("refresh_interval"),
+            client: settings.client(),
+        }
+    }
+
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+        Ok(Box::new(Containers::mechanism(self, context)?))
+    }
 }
 
 /// Lists the containers of a daemon.
-pub(crate) struct Containers {
+struct Containers {
     config: DockerConfig,
     client: HttpClient,
     url: String,
@@ -45,7 +66,7 @@ pub(crate) struct Containers {
 }
 
 impl Containers {
-    pub(crate) fn mechanism(config: &DockerConfig, context: &Context) -> Result<Poller<Self>, String> {
+    fn mechanism(config: &DockerConfig, context: &Context) -> Result<Poller<Self>, String> {
         let (scheme, rest) =
             config.host.split_once("://").ok_or_else(|| format!("no scheme in host {:?}", config.host))?;
         let (url, unix_socket, settings) = match scheme {
@@ -83,7 +104,7 @@ impl Containers {
 }
 
 impl Source for Containers {
-    const NAME: &'static str = "docker";
+    const NAME: &'static str = DockerConfig::NAME;
 
     fn name(&self) -> &str {
         &self.config.host

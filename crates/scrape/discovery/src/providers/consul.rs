@@ -11,6 +11,7 @@ use futures::{FutureExt, StreamExt, stream};
 use http_client::HttpClientConfig;
 use stdx::{Clock, Tasks};
 
+use super::{Provider, Settings};
 use crate::discoverer::{Context, Mechanism};
 use crate::group::TargetGroup;
 use crate::metrics::Metrics;
@@ -25,37 +26,73 @@ const CONCURRENCY: usize = 32;
 
 /// Settings of Consul discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConsulConfig {
+pub(super) struct ConsulConfig {
     /// The URL of the server, with the path in front of `/v1`.
-    pub url: String,
+    url: String,
     /// The datacenter; empty for that of the server.
-    pub datacenter: String,
+    datacenter: String,
     /// The namespace; empty for the default one.
-    pub namespace: String,
+    namespace: String,
     /// The admin partition; empty for the default one.
-    pub partition: String,
+    partition: String,
     /// What separates tags in the label `__meta_consul_tags`.
-    pub tag_separator: String,
+    tag_separator: String,
     /// Whether any server may answer, not only the leader.
-    pub allow_stale: bool,
+    allow_stale: bool,
     /// The minimum time between two requests for the same thing.
-    pub refresh_interval: Duration,
+    refresh_interval: Duration,
     /// The names of the services; all if it is empty.
-    pub services: Vec<String>,
+    services: Vec<String>,
     /// Tags that an instance must have.
-    pub tags: Vec<String>,
+    tags: Vec<String>,
     /// Metadata that the node of an instance must have.
-    pub node_meta: Vec<(String, String)>,
+    node_meta: Vec<(String, String)>,
     /// An expression that selects services.
-    pub filter: String,
+    filter: String,
     /// An expression that selects instances.
-    pub health_filter: String,
+    health_filter: String,
     /// The HTTP client settings, with the token as a header.
-    pub client: HttpClientConfig,
+    client: HttpClientConfig,
+}
+
+impl Provider for ConsulConfig {
+    const NAME: &'static str = "consul";
+
+    fn read(settings: &dyn Settings) -> Self {
+        let server = settings.text("server");
+        let url =
+            if server.contains("://") { server.to_owned() } else { format!("{}://{server}", settings.text("scheme")) };
+        let prefix = settings.text("path_prefix").trim_matches('/');
+        let mut client = settings.client();
+        let token = settings.secret("token");
+        if !token.is_empty() {
+            client.headers.push(("X-Consul-Token".to_owned(), vec![http_client::Source::Text(token.to_owned())]));
+        }
+        let text = |key| settings.text(key).to_owned();
+        Self {
+            url: if prefix.is_empty() { url } else { format!("{url}/{prefix}") },
+            datacenter: text("datacenter"),
+            namespace: text("namespace"),
+            partition: text("partition"),
+            tag_separator: text("tag_separator"),
+            allow_stale: settings.flag("allow_stale"),
+            refresh_interval: settings.duration("refresh_interval"),
+            services: settings.texts("services").to_vec(),
+            tags: settings.texts("tags").to_vec(),
+            node_meta: settings.text_map("node_meta").clone().into_iter().collect(),
+            filter: text("filter"),
+            health_filter: text("health_filter"),
+            client,
+        }
+    }
+
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+        Ok(Box::new(Services::new(self, context)?))
+    }
 }
 
 /// Follows the services of a Consul server.
-pub(crate) struct Services {
+struct Services {
     config: ConsulConfig,
     api: Api,
     clock: Clock,
@@ -73,7 +110,7 @@ impl Drop for Follower {
 }
 
 impl Services {
-    pub(crate) fn new(config: &ConsulConfig, context: &Context) -> Result<Self, String> {
+    fn new(config: &ConsulConfig, context: &Context) -> Result<Self, String> {
         let client = context.client(&config.client).map_err(|error| error.message())?;
         Ok(Self {
             api: Api::new(config, client)?,

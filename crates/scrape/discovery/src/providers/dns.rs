@@ -11,7 +11,8 @@ use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use hickory_resolver::system_conf::read_system_conf;
 use model::Labels;
 
-use crate::discoverer::Context;
+use super::{Provider, Settings};
+use crate::discoverer::{Context, Mechanism};
 use crate::group::TargetGroup;
 use crate::metrics::Metrics;
 use crate::poller::{Poller, Source};
@@ -19,20 +20,44 @@ use crate::text::host_and_port;
 
 /// Settings of DNS discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DnsConfig {
+pub(super) struct DnsConfig {
     /// The domain names to look up. Each is a target group.
-    pub names: Vec<String>,
+    names: Vec<String>,
     /// The type of the records.
-    pub record_type: DnsRecordType,
+    record_type: DnsRecordType,
     /// The port of the targets, except for SRV records, which have one.
-    pub port: u16,
+    port: u16,
     /// The refresh interval.
-    pub refresh_interval: Duration,
+    refresh_interval: Duration,
+}
+
+impl Provider for DnsConfig {
+    const NAME: &'static str = "dns";
+
+    fn read(settings: &dyn Settings) -> Self {
+        let record_type = match settings.text("type").to_ascii_uppercase().as_str() {
+            "A" => DnsRecordType::A,
+            "AAAA" => DnsRecordType::Aaaa,
+            "MX" => DnsRecordType::Mx,
+            "NS" => DnsRecordType::Ns,
+            _ => DnsRecordType::Srv,
+        };
+        Self {
+            names: settings.texts("names").to_vec(),
+            record_type,
+            port: settings.port(),
+            refresh_interval: settings.duration("refresh_interval"),
+        }
+    }
+
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+        Ok(Box::new(Lookups::mechanism(self, context)))
+    }
 }
 
 /// A type of DNS records that name targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DnsRecordType {
+enum DnsRecordType {
     /// Hosts with ports.
     Srv,
     /// IPv4 addresses.
@@ -46,7 +71,7 @@ pub enum DnsRecordType {
 }
 
 /// Looks up names.
-pub(crate) struct Lookups {
+struct Lookups {
     config: DnsConfig,
     /// The names, for logs.
     label: String,
@@ -56,7 +81,7 @@ pub(crate) struct Lookups {
 }
 
 impl Lookups {
-    pub(crate) fn mechanism(config: &DnsConfig, context: &Context) -> Poller<Self> {
+    fn mechanism(config: &DnsConfig, context: &Context) -> Poller<Self> {
         Poller::new(Self::new(config.clone(), None, context.metrics.clone()), config.refresh_interval, context)
     }
 
@@ -129,7 +154,7 @@ impl Lookups {
 }
 
 impl Source for Lookups {
-    const NAME: &'static str = "dns";
+    const NAME: &'static str = DnsConfig::NAME;
 
     fn name(&self) -> &str {
         &self.label

@@ -8,7 +8,8 @@ use http_client::{HttpClient, HttpClientConfig, Method, Request};
 use model::{Labels, LabelsBuilder};
 use serde_json::{Map, Value, json};
 
-use crate::discoverer::Context;
+use super::{Provider, Settings};
+use crate::discoverer::{Context, Mechanism};
 use crate::fetch::{fetch_json, get};
 use crate::group::TargetGroup;
 use crate::poller::{Poller, Source};
@@ -16,29 +17,48 @@ use crate::text::{host_and_port, sanitized, surrounded, target};
 
 /// Settings of PuppetDB discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PuppetDbConfig {
+pub(super) struct PuppetDbConfig {
     /// The URL of the server.
-    pub url: String,
+    url: String,
     /// A query for resources, in the Puppet Query Language.
-    pub query: String,
+    query: String,
     /// Whether the parameters of resources, which may be secrets, become labels.
-    pub include_parameters: bool,
+    include_parameters: bool,
     /// The port of targets.
-    pub port: u16,
+    port: u16,
     /// The refresh interval.
-    pub refresh_interval: Duration,
+    refresh_interval: Duration,
     /// The HTTP client settings.
-    pub client: HttpClientConfig,
+    client: HttpClientConfig,
+}
+
+impl Provider for PuppetDbConfig {
+    const NAME: &'static str = "puppetdb";
+
+    fn read(settings: &dyn Settings) -> Self {
+        Self {
+            url: settings.text("url").to_owned(),
+            query: settings.text("query").to_owned(),
+            include_parameters: settings.flag("include_parameters"),
+            port: settings.port(),
+            refresh_interval: settings.duration("refresh_interval"),
+            client: settings.client(),
+        }
+    }
+
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+        Ok(Box::new(Resources::mechanism(self, context)?))
+    }
 }
 
 /// Runs the query.
-pub(crate) struct Resources {
+struct Resources {
     config: PuppetDbConfig,
     client: HttpClient,
 }
 
 impl Resources {
-    pub(crate) fn mechanism(config: &PuppetDbConfig, context: &Context) -> Result<Poller<Self>, String> {
+    fn mechanism(config: &PuppetDbConfig, context: &Context) -> Result<Poller<Self>, String> {
         let client = context.client(&config.client).map_err(|error| error.message())?;
         Ok(Poller::new(Self { config: config.clone(), client }, config.refresh_interval, context))
     }
@@ -79,7 +99,7 @@ fn scalar(value: &Value) -> String {
 }
 
 impl Source for Resources {
-    const NAME: &'static str = "puppetdb";
+    const NAME: &'static str = PuppetDbConfig::NAME;
 
     fn name(&self) -> &str {
         &self.config.url

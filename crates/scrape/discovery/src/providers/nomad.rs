@@ -8,7 +8,8 @@ use model::Labels;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::discoverer::Context;
+use super::{Provider, Settings};
+use crate::discoverer::{Context, Mechanism};
 use crate::fetch::{encoded, fetch_json, get};
 use crate::group::TargetGroup;
 use crate::poller::{Poller, Source};
@@ -16,25 +17,46 @@ use crate::text::{host_and_port, surrounded, target};
 
 /// Settings of Nomad discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NomadConfig {
+pub(super) struct NomadConfig {
     /// The URL of an agent.
-    pub server: String,
+    server: String,
     /// The namespace, or `*` for all.
-    pub namespace: String,
+    namespace: String,
     /// The region.
-    pub region: String,
+    region: String,
     /// Whether servers other than the leader may answer.
-    pub allow_stale: bool,
+    allow_stale: bool,
     /// The text between and around the tags in their label.
-    pub tag_separator: String,
+    tag_separator: String,
     /// The refresh interval.
-    pub refresh_interval: Duration,
+    refresh_interval: Duration,
     /// The HTTP client settings.
-    pub client: HttpClientConfig,
+    client: HttpClientConfig,
+}
+
+impl Provider for NomadConfig {
+    const NAME: &'static str = "nomad";
+
+    fn read(settings: &dyn Settings) -> Self {
+        let text = |key| settings.text(key).to_owned();
+        Self {
+            server: text("server"),
+            namespace: text("namespace"),
+            region: text("region"),
+            allow_stale: settings.flag("allow_stale"),
+            tag_separator: text("tag_separator"),
+            refresh_interval: settings.duration("refresh_interval"),
+            client: settings.client(),
+        }
+    }
+
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+        Ok(Box::new(Registrations::mechanism(self, context)?))
+    }
 }
 
 /// Lists the registered services.
-pub(crate) struct Registrations {
+struct Registrations {
     config: NomadConfig,
     client: HttpClient,
 }
@@ -65,7 +87,7 @@ struct Service {
 }
 
 impl Registrations {
-    pub(crate) fn mechanism(config: &NomadConfig, context: &Context) -> Result<Poller<Self>, String> {
+    fn mechanism(config: &NomadConfig, context: &Context) -> Result<Poller<Self>, String> {
         let client = context.client(&config.client).map_err(|error| error.message())?;
         Ok(Poller::new(Self { config: config.clone(), client }, config.refresh_interval, context))
     }
@@ -94,7 +116,7 @@ impl Registrations {
 }
 
 impl Source for Registrations {
-    const NAME: &'static str = "nomad";
+    const NAME: &'static str = NomadConfig::NAME;
 
     fn name(&self) -> &str {
         &self.config.server
