@@ -157,7 +157,7 @@ impl MetaMachine {
             }
             Command::SharedState(change) => {
                 let table = self.shared_state.as_mut().ok_or("the cluster has no shared state at its feature level")?;
-                answer.swapped = Some(table.apply(change)?);
+                answer.swapped = Some(table.apply(change).map_err(|error| error.to_string())?);
                 Ok((Vec::new(), None))
             }
             Command::MoveSlot(request) => self.move_slot(&request),
@@ -484,7 +484,8 @@ impl MetaMachine {
         let mut state = ClusterState::default();
         state.apply(message.version, changes.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?);
         let shipped = message.shipped.into_iter().map(|cut| (ShardId(cut.shard), (cut.cut, cut.version)));
-        let shared_state = message.shared_state.map(Table::from_proto).transpose()?;
+        let shared_state =
+            message.shared_state.map(Table::from_proto).transpose().map_err(|error| error.to_string())?;
         let (next_node_id, recent) = (message.next_node_id, imbl::Vector::new());
         Ok(Self { state, next_node_id, shipped: shipped.collect(), shared_state, recent })
     }

@@ -11,6 +11,7 @@ mod memory;
 mod meta;
 mod state;
 mod table;
+mod table_error;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -21,4 +22,5 @@ pub use memory::MemoryMeta;
 pub use meta::Meta;
 pub use state::{Entry, Found, Listing, SharedState, StateError, Version};
 pub use table::{MESSAGE_BYTES, Table};
+pub use table_error::TableError;
 pub use value::MAX_PLAIN_BYTES;

@@ -15,6 +15,7 @@ use crate::keeper::Leader;
 use crate::key::{SETTINGS, Space};
 use crate::meta::Meta;
 use crate::table::Table;
+use crate::table_error::TableError;
 
 /// The id of its cluster.
 const CLUSTER: u128 = 1;
@@ -60,13 +61,13 @@ impl MemoryMeta {
     fn answer<T: Send + 'static>(
         &self,
         space: Option<Space>,
-        answer: impl FnOnce(&mut Table, i64) -> Result<T, String>,
+        answer: impl FnOnce(&mut Table, i64) -> Result<T, TableError>,
     ) -> BoxFuture<'_, Result<T, RpcError>> {
         let mut table = self.table.lock();
         let table =
             table.as_mut().filter(|table| !*self.is_away.lock() && space.is_none_or(|it| !table.is_pending(it)));
         let answered = match table {
-            Some(table) => answer(table, self.clock.wall_ms()).map_err(|why| RpcError::new(ErrorKind::Rejected, why)),
+            Some(table) => answer(table, self.clock.wall_ms()).map_err(RpcError::from),
             None => Err(RpcError::new(ErrorKind::Unavailable, "meta is away")),
         };
         // Other tasks run between two requests, as they do with a network.

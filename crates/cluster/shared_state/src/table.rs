@@ -9,15 +9,16 @@ use proto::state::change::Change;
 use proto::state::{self, GetReply, GetRequest, ListReply, ListRequest, SwapReply, SwapRequest};
 use stdx::ByteSize;
 
-use crate::key::{Key, SETTINGS, SPACES, Space, purpose};
-use crate::value::{MAX_PLAIN_BYTES, MAX_WEIGHT, plain_bytes, weight};
+use crate::key::{Key, SETTINGS, SPACES, Space};
+use crate::table_error::TableError;
+use crate::value::{MAX_WEIGHT, plain_bytes, weight};
 
 /// The largest request or reply. Values that are taken over from the bucket may exceed the limit of new ones.
 pub const MESSAGE_BYTES: usize = 48 << 20;
 /// The most that the values of one tenant in one space may count with.
-const TENANT_WEIGHT: u64 = 32 << 20;
+pub(crate) const TENANT_WEIGHT: u64 = 32 << 20;
 /// The same for all tenants. Each replica of meta has all values in memory, and writes them with each snapshot.
-const SPACE_WEIGHT: u64 = 256 << 20;
+pub(crate) const SPACE_WEIGHT: u64 = 256 << 20;
 /// What a value counts with for its key and its place in the table.
 const ENTRY_WEIGHT: u64 = 256;
 /// The number of keys in a page of a listing.
@@ -88,7 +89,7 @@ impl Table {
     ///
     /// # Errors
     /// Why it is refused: it is invalid, or exceeds a limit.
-    pub fn apply(&mut self, change: state::Change) -> Result<SwapReply, String> {
+    pub fn apply(&mut self, change: state::Change) -> Result<SwapReply, TableError> {
         let now_ms = change.now_ms;
         if self.upgraded_ms == Some(0) {
             self.upgraded_ms = Some(now_ms);
@@ -96,7 +97,7 @@ impl Table {
         while let Some((_, place)) = self.expiring.get_min().filter(|(expires_ms, _)| *expires_ms < now_ms).cloned() {
             self.set(place, None);
         }
-        match change.change.ok_or("a change of shared state without content")? {
+        match change.change.ok_or(TableError::NoContent)? {
             Change::Swap(request) => return self.swap(request, now_ms),
             Change::TakeOver(request) => {
                 let place = place_of(&request)?;
@@ -113,7 +114,7 @@ impl Table {
     ///
     /// # Errors
     /// As [`Self::apply`].
-    pub fn check(&self, request: &SwapRequest) -> Result<SwapReply, String> {
+    pub fn check(&self, request: &SwapRequest) -> Result<SwapReply, TableError> {
         let place = place_of(request)?;
         let current = self.entries.get(&place);
         let version = current.map_or(0, |current| current.version);
@@ -128,7 +129,7 @@ impl Table {
         Ok(SwapReply { is_conflict: false, version })
     }
 
-    fn swap(&mut self, request: SwapRequest, now_ms: i64) -> Result<SwapReply, String> {
+    fn swap(&mut self, request: SwapRequest, now_ms: i64) -> Result<SwapReply, TableError> {
         let checked = self.check(&request)?;
         if checked.version != request.expected_version {
             return Ok(checked);
@@ -140,25 +141,20 @@ impl Table {
     }
 
     /// A value that does not grow is always accepted, so that whatever exceeds a limit can be made smaller.
-    fn check_limits(&self, (space, tenant, _): &Place, value: &[u8], weight_before: u64) -> Result<(), String> {
-        let own = weight(value).ok_or("the value is not a zstd frame with its size")?;
+    fn check_limits(&self, (space, tenant, _): &Place, value: &[u8], weight_before: u64) -> Result<(), TableError> {
+        let own = weight(value).ok_or(TableError::InvalidValue)?;
         let Some(growth) = (own + ENTRY_WEIGHT).checked_sub(weight_before).filter(|growth| *growth > 0) else {
             return Ok(());
         };
-        let (what, size) = (purpose(*space), ByteSize);
         if own > MAX_WEIGHT {
-            let (plain, compressed) = (size(plain_bytes(value).unwrap_or(0)), size(value.len() as u64));
-            return Err(format!(
-                "one of the {what} may have {}, and {} compressed; this one has {plain}, and {compressed} compressed",
-                size(MAX_PLAIN_BYTES),
-                size(MAX_WEIGHT)
-            ));
+            let (plain, compressed) = (ByteSize(plain_bytes(value).unwrap_or(0)), ByteSize(value.len() as u64));
+            return Err(TableError::ValueTooLarge { space: *space, plain, compressed });
         }
         if self.weights.get(&(*space, tenant.clone())).unwrap_or(&0) + growth > TENANT_WEIGHT {
-            return Err(format!("the {what} of tenant {tenant} have reached their limit of {}", size(TENANT_WEIGHT)));
+            return Err(TableError::TenantFull { space: *space, tenant: tenant.clone() });
         }
         if self.spaces[*space as usize].0 + growth > SPACE_WEIGHT {
-            return Err(format!("the {what} of all tenants have reached their limit of {}", size(SPACE_WEIGHT)));
+            return Err(TableError::SpaceFull(*space));
         }
         Ok(())
     }
@@ -264,7 +260,7 @@ impl Table {
     ///
     /// # Errors
     /// What is invalid.
-    pub fn from_proto(message: state::Table) -> Result<Self, String> {
+    pub fn from_proto(message: state::Table) -> Result<Self, TableError> {
         let pending = message.pending.into_iter().map(space_of).collect::<Result<_, _>>()?;
         let mut table = Self { pending, upgraded_ms: message.upgraded_ms, ..Self::at_version(message.last_version) };
         for state::Entry { key, version, value, expires_ms } in message.entries {
@@ -279,15 +275,15 @@ fn entry_of((space, tenant, name): &Place, stored: &Stored) -> state::Entry {
     state::Entry { key: Some(key), version: stored.version, value: stored.value.clone(), expires_ms: stored.expires_ms }
 }
 
-fn place_of(request: &SwapRequest) -> Result<Place, String> {
+fn place_of(request: &SwapRequest) -> Result<Place, TableError> {
     place(request.key.as_ref())
 }
 
-fn place(key: Option<&state::Key>) -> Result<Place, String> {
-    let Key { space, tenant, name } = Key::from_proto(key).ok_or("the key of shared state is invalid")?;
+fn place(key: Option<&state::Key>) -> Result<Place, TableError> {
+    let Key { space, tenant, name } = Key::from_proto(key).ok_or(TableError::InvalidKey)?;
     Ok((space, tenant.as_str().to_owned(), name))
 }
 
-fn space_of(number: i32) -> Result<Space, String> {
-    Space::try_from(number).map_err(|_| format!("there is no space {number} of shared state"))
+fn space_of(number: i32) -> Result<Space, TableError> {
+    Space::try_from(number).map_err(|_| TableError::UnknownSpace(number))
 }

@@ -24,7 +24,9 @@ pub struct Mistake {
 pub enum MistakeKind {
     /// The syntax is invalid. Nothing else was checked.
     Syntax,
-    /// A key is unknown or repeated, or a value is of the wrong kind.
+    /// A record has no field with this key.
+    UnknownKey,
+    /// A key is repeated, or a value is of the wrong kind.
     Shape,
     /// A value is of the right kind but not allowed.
     Value,
@@ -64,7 +66,7 @@ impl fmt::Display for Mistakes {
         match self.0.as_slice() {
             [only] if only.kind == MistakeKind::Syntax => return write!(f, "yaml: {only}"),
             [only] if only.kind == MistakeKind::Value => return f.write_str(&only.message),
-            all if all.iter().all(|mistake| mistake.kind == MistakeKind::Shape) => {
+            all if all.iter().all(|mistake| matches!(mistake.kind, MistakeKind::UnknownKey | MistakeKind::Shape)) => {
                 f.write_str("yaml: unmarshal errors:")?;
             }
             all => write!(f, "{} mistakes:", all.len())?,

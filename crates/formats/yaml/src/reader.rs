@@ -138,7 +138,7 @@ impl Reader {
         if self.mistakes.is_empty() { Ok(value) } else { Err(Mistakes(self.mistakes)) }
     }
 
-    fn report(&mut self, node: &Node, kind: MistakeKind, message: String) {
+    pub(crate) fn report(&mut self, node: &Node, kind: MistakeKind, message: String) {
         let mistake = Mistake { line: node.line, column: node.column, path: self.path.clone(), kind, message };
         // An alias can make the same mistake at several places, a merge the same one at one place.
         if self.mistakes.len() < MAX_MISTAKES && !self.mistakes.contains(&mistake) {

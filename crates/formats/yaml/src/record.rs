@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use crate::Value;
+use crate::mistake::MistakeKind;
 use crate::node::{Content, Node};
 use crate::output::Output;
 use crate::reader::{At, Reader};
@@ -95,17 +96,17 @@ fn read_keys<R: Record>(record: &mut R, node: &Node, reader: &mut Reader) {
         }
         let Some(key) = reader.text::<String>(key_node) else { continue };
         let is_repeated = seen.contains(&key);
-        let problem = match record.field(&key) {
-            Some(_) if is_repeated => "already set",
+        let (kind, problem) = match record.field(&key) {
+            Some(_) if is_repeated => (MistakeKind::Shape, "already set"),
             Some(field) => {
                 reader.in_key(&key, |reader| reader.read(value_node, field));
                 seen.push(key);
                 continue;
             }
-            None => "not found",
+            None => (MistakeKind::UnknownKey, "not found"),
         };
         let message = format!("field {key} {problem} in type {}", record.name_for_keys());
-        reader.in_key(&key, |reader| reader.misshapen(key_node, message));
+        reader.in_key(&key, |reader| reader.report(key_node, kind, message));
     }
 }
 

@@ -85,8 +85,7 @@ pub fn read_file(text: &str, options: &FileOptions) -> Result<RuleFile, Vec<Mist
     reader.read(&root, &mut file);
     if let Err(Mistakes(mut mistakes)) = reader.finish(()) {
         if options.ignores_unknown_fields {
-            let is_unknown = |mistake: &yaml::Mistake| mistake.message.contains(" not found in type ");
-            mistakes.retain(|mistake| mistake.kind != MistakeKind::Shape || !is_unknown(mistake));
+            mistakes.retain(|mistake| mistake.kind != MistakeKind::UnknownKey);
         }
         if !mistakes.is_empty() {
             return Err(misread(Mistakes(mistakes)));

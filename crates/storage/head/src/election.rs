@@ -155,7 +155,7 @@ impl Election {
             returned,
             ..
         } = saved;
-        let target = record::decode_target(&target_id, "").map_err(damaged)?;
+        let target = record::decode_target(&target_id, "").map_err(|error| damaged(error.to_string()))?;
         let current = past.pop().ok_or_else(|| damaged("an election has no term"))?;
         Ok((target, Self { past, current, probe, probe_times, interval_ms, returned }))
     }

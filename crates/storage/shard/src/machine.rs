@@ -13,7 +13,7 @@ use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::entry::record::Record as Body;
 use proto::{entry, raft};
-use record::{Outcome, PushOptions, RecordResult, Rejected};
+use record::{Malformed, Outcome, PushOptions, RecordResult, Rejected};
 
 /// The stems and extensions of a snapshot's files.
 const SEGMENT: (&str, &str) = ("segment", "seg");
@@ -75,7 +75,7 @@ impl ShardMachine {
             // An outcome that was introduced after the sender's level must not be returned to it: it would read "stored".
             let level = if record.feature_level == 0 { u32::MAX } else { record.feature_level };
             let answer = self.record(record, batch.feature_level.min(level), batch.wall_ms);
-            answer.unwrap_or_else(|why| answer_to_proto(RecordResult::malformed(why)))
+            answer.unwrap_or_else(malformed)
         };
         batch.records.iter().map(answer).collect()
     }
@@ -85,7 +85,7 @@ impl ShardMachine {
         record: &entry::Record,
         feature_level: u32,
         wall_ms: i64,
-    ) -> Result<entry::RecordAnswer, String> {
+    ) -> Result<entry::RecordAnswer, Malformed> {
         let tenant = tenant_of(&record.tenant)?;
         let verdict = record.verdict.as_ref();
         if verdict.is_some_and(|verdict| verdict.too_new) {
@@ -112,9 +112,9 @@ impl ShardMachine {
             }
             Some(Body::Metadata(metadata)) => {
                 let families: Result<_, _> = metadata.families.iter().cloned().map(record::decode_family).collect();
-                self.head.put_metadata(&tenant, families.map_err(|error| error.to_string())?, wall_ms)
+                self.head.put_metadata(&tenant, families.map_err(Malformed::new)?, wall_ms)
             }
-            None => return Err("this version does not support the kind of record".to_owned()),
+            None => return Err(Malformed::new("this version does not support the kind of record")),
         };
         Ok(answer_to_proto(result))
     }
@@ -124,21 +124,21 @@ impl ShardMachine {
             Command::Batch(batch) => return self.batch(batch),
             Command::Fence(fence) => match slot_of(fence.slot) {
                 Ok(slot) => self.head.fence(slot, fence.r#move),
-                Err(why) => return vec![answer_to_proto(RecordResult::malformed(why))],
+                Err(why) => return vec![malformed(why)],
             },
             Command::Adopt(piece) => match self.adopt(piece) {
                 Ok(changed) => changed,
-                Err(why) => return vec![answer_to_proto(RecordResult::malformed(why))],
+                Err(why) => return vec![malformed(why)],
             },
             Command::ResizeTenant(step) => match self.resize_tenant(step) {
                 Ok(changed) => changed,
-                Err(why) => return vec![answer_to_proto(RecordResult::malformed(why))],
+                Err(why) => return vec![malformed(why)],
             },
             Command::ForgetResizes(forget) => {
                 let tenants = forget.tenants.iter().map(|name| tenant_of(name));
                 match tenants.collect::<Result<Vec<_>, _>>() {
                     Ok(tenants) => self.head.forget_resizes(forget.over, &tenants),
-                    Err(why) => return vec![answer_to_proto(RecordResult::malformed(why))],
+                    Err(why) => return vec![malformed(why)],
                 }
                 true
             }
@@ -162,13 +162,11 @@ impl ShardMachine {
         vec![answer_to_proto(RecordResult { outcome, ..RecordResult::default() })]
     }
 
-    fn resize_tenant(&mut self, step: &entry::ResizeTenant) -> Result<bool, String> {
-        self.head
-            .resize_tenant(&tenant_of(&step.tenant)?, step.resize, &step.exported)
-            .map_err(|error| error.to_string())
+    fn resize_tenant(&mut self, step: &entry::ResizeTenant) -> Result<bool, Malformed> {
+        self.head.resize_tenant(&tenant_of(&step.tenant)?, step.resize, &step.exported).map_err(Malformed::new)
     }
 
-    fn adopt(&mut self, adopt: &entry::Adopt) -> Result<bool, String> {
+    fn adopt(&mut self, adopt: &entry::Adopt) -> Result<bool, Malformed> {
         let piece = SlotPiece {
             by: adopt.r#move,
             slot: slot_of(adopt.slot)?,
@@ -177,17 +175,21 @@ impl ShardMachine {
             pieces: adopt.pieces,
             exported: &adopt.exported,
         };
-        self.head.adopt(&piece).map_err(|error| error.to_string())
+        self.head.adopt(&piece).map_err(Malformed::new)
     }
 }
 
-fn tenant_of(name: &str) -> Result<TenantId, String> {
-    TenantId::new(name).ok_or_else(|| format!("{name:?} is not a valid tenant name"))
+fn malformed(why: Malformed) -> entry::RecordAnswer {
+    answer_to_proto(RecordResult::malformed(why.to_string()))
 }
 
-fn slot_of(number: u32) -> Result<Slot, String> {
+fn tenant_of(name: &str) -> Result<TenantId, Malformed> {
+    TenantId::new(name).ok_or_else(|| Malformed::new(format!("{name:?} is not a valid tenant name")))
+}
+
+fn slot_of(number: u32) -> Result<Slot, Malformed> {
     let slot = u16::try_from(number).ok().filter(|slot| *slot < SLOT_COUNT);
-    slot.map(Slot).ok_or_else(|| format!("there is no slot {number}"))
+    slot.map(Slot).ok_or_else(|| Malformed::new(format!("there is no slot {number}")))
 }
 
 impl StateMachine for ShardMachine {

@@ -121,7 +121,8 @@ pub(crate) fn split(record: &entry::Record, map: &ShardMap) -> Result<Vec<(Shard
         postpones_new_series: samples.postpone_new_series,
     };
     let envelope = Envelope { tenant: &tenant, ring: &record.ring, settings };
-    routed(envelope, &record::decode_samples(samples)?, map).map_err(|error| error.to_string())
+    let batch = record::decode_samples(samples).map_err(|error| error.to_string())?;
+    routed(envelope, &batch, map).map_err(|error| error.to_string())
 }
 
 /// Copies series into a batch.

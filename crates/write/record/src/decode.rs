@@ -1,5 +1,6 @@
 //! Decodes the messages of records.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use model::{Exemplar, Histogram, Labels, LayoutHash, TargetId, Timestamp, Value};
@@ -10,8 +11,17 @@ use crate::pushed::PushedBatch;
 use crate::routing::decode_slots;
 use crate::row::{LayoutChange, OUTAGES, ScrapeKind, ScrapeRow, SentExemplar};
 
-/// A message that describes why a record is malformed.
-pub type Malformed = String;
+/// Why a record or a command can't be applied by any replica. A shard answers it with the outcome `Malformed`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Malformed(String);
+
+impl Malformed {
+    /// An error with the text of `reason`, which the answer carries to the sender.
+    pub fn new(reason: impl Display) -> Self {
+        Self(reason.to_string())
+    }
+}
 
 /// Decodes the scrape of a record.
 ///
@@ -71,16 +81,14 @@ pub fn decode_target(target_id: &[u8], ring: &str) -> Result<TargetId, Malformed
 
 fn change(scrape: &entry::Scrape) -> Result<LayoutChange, Malformed> {
     match (&scrape.definition, &scrape.delta) {
-        (Some(_), Some(_)) => Err("the scrape has both a definition and a delta".to_owned()),
-        (Some(definition), None) => {
-            decode_definition(definition).map(LayoutChange::Defined).map_err(|error| error.to_string())
-        }
+        (Some(_), Some(_)) => Err(Malformed::new("the scrape has both a definition and a delta")),
+        (Some(definition), None) => decode_definition(definition).map(LayoutChange::Defined).map_err(Malformed::new),
         (None, Some(delta)) => {
             let appended = delta.appended.as_ref().map_or_else(|| Ok(Default::default()), decode_definition);
             Ok(LayoutChange::Delta {
                 base: LayoutHash(id(&delta.base, "the base of a layout")?),
                 removed: delta.removed_slots.clone(),
-                appended: appended.map_err(|error| error.to_string())?,
+                appended: appended.map_err(Malformed::new)?,
             })
         }
         (None, None) => Ok(LayoutChange::Known),
@@ -100,7 +108,8 @@ fn starts(scrape: &entry::Scrape) -> Result<Vec<(u32, i64)>, Malformed> {
 /// Exemplars, each with the number of its series.
 fn exemplars(exemplars: &[entry::Exemplar]) -> Result<Vec<(u32, SentExemplar)>, Malformed> {
     let exemplar = |exemplar: &entry::Exemplar| {
-        let labels = Labels::from_canonical_bytes(&exemplar.labels).ok_or("the labels of an exemplar")?;
+        let labels = Labels::from_canonical_bytes(&exemplar.labels)
+            .ok_or_else(|| Malformed::new("the labels of an exemplar"))?;
         let timestamp = Timestamp(exemplar.timestamp_ms);
         let sent = Exemplar { labels, value: exemplar.value, timestamp };
         Ok((exemplar.series, SentExemplar { exemplar: sent, is_timed: !exemplar.untimed }))
@@ -110,13 +119,14 @@ fn exemplars(exemplars: &[entry::Exemplar]) -> Result<Vec<(u32, SentExemplar)>, 
 
 fn histogram_column(bytes: &[u8], count: usize) -> Result<Vec<Histogram>, Malformed> {
     let mut column = Vec::new();
-    let rest = chunk::histograms::decode(bytes, count, &mut column).map_err(|error| format!("histograms: {error}"))?;
-    if rest.is_empty() { Ok(column) } else { Err("the histograms have trailing bytes".to_owned()) }
+    let rest = chunk::histograms::decode(bytes, count, &mut column)
+        .map_err(|error| Malformed::new(format!("histograms: {error}")))?;
+    if rest.is_empty() { Ok(column) } else { Err(Malformed::new("the histograms have trailing bytes")) }
 }
 
 fn by_slot<T>(slots: &[u32], values: impl ExactSizeIterator<Item = T>, what: &str) -> Result<Vec<(u32, T)>, Malformed> {
     if slots.len() != values.len() {
-        return Err(format!("{} slots for {} {what}", slots.len(), values.len()));
+        return Err(Malformed::new(format!("{} slots for {} {what}", slots.len(), values.len())));
     }
     Ok(slots.iter().copied().zip(values).collect())
 }
@@ -126,15 +136,16 @@ fn by_slot<T>(slots: &[u32], values: impl ExactSizeIterator<Item = T>, what: &st
 /// # Errors
 /// If the record is malformed.
 pub fn decode_samples(samples: &entry::Samples) -> Result<PushedBatch, Malformed> {
-    let definition = samples.series.as_ref().ok_or("the samples have no series")?;
+    let definition = samples.series.as_ref().ok_or_else(|| Malformed::new("the samples have no series"))?;
     let mut bytes = Vec::new();
-    let (series, definition) = decode_borrowed(definition, &mut bytes).map_err(|error| error.to_string())?;
+    let (series, definition) = decode_borrowed(definition, &mut bytes).map_err(Malformed::new)?;
     let float_count = total(&samples.float_counts, series.len(), "floats")?;
     let histogram_count = total(&samples.histogram_counts, series.len(), "histograms")?;
     let float_times = times(&samples.float_times, float_count)?;
     let histogram_times = times(&samples.histogram_times, histogram_count)?;
     let mut floats = vec![0.0; float_count];
-    chunk::floats::decode(&samples.float_values, &mut floats).map_err(|error| format!("values: {error}"))?;
+    chunk::floats::decode(&samples.float_values, &mut floats)
+        .map_err(|error| Malformed::new(format!("values: {error}")))?;
     let histograms = histogram_column(&samples.histograms, histogram_count)?;
     let mut floats = float_times.into_iter().zip(floats.into_iter().map(Value::Float));
     let histograms = histograms.into_iter().map(|histogram| Value::Histogram(Arc::new(histogram)));
@@ -167,7 +178,7 @@ pub fn decode_samples(samples: &entry::Samples) -> Result<PushedBatch, Malformed
         }
     }
     match exemplars.next() {
-        Some((of, _)) => Err(format!("an exemplar refers to series {of}, which does not exist")),
+        Some((of, _)) => Err(Malformed::new(format!("an exemplar refers to series {of}, which does not exist"))),
         None => Ok(batch),
     }
 }
@@ -180,7 +191,7 @@ fn counts(counts: &[u32]) -> impl Iterator<Item = usize> + '_ {
 fn total(counts: &[u32], series: usize, what: &str) -> Result<usize, Malformed> {
     let total: u64 = counts.iter().map(|count| u64::from(*count)).sum();
     if counts.len() > series || total > chunk::MAX_ROWS as u64 {
-        return Err(format!("{total} {what} of {} series", counts.len()));
+        return Err(Malformed::new(format!("{total} {what} of {} series", counts.len())));
     }
     Ok(total as usize)
 }
@@ -190,15 +201,17 @@ fn times(bytes: &[u8], count: usize) -> Result<Vec<i64>, Malformed> {
         return Ok(Vec::new());
     }
     let mut times = Vec::new();
-    let (column, rest) = chunk::times::Times::parse(bytes).map_err(|error| format!("times: {error}"))?;
+    let (column, rest) =
+        chunk::times::Times::parse(bytes).map_err(|error| Malformed::new(format!("times: {error}")))?;
     if column.count() != count || !rest.is_empty() {
-        return Err(format!("{} times for {count} samples", column.count()));
+        return Err(Malformed::new(format!("{} times for {count} samples", column.count())));
     }
-    column.decode(&mut times).map_err(|error| format!("times: {error}"))?;
+    column.decode(&mut times).map_err(|error| Malformed::new(format!("times: {error}")))?;
     Ok(times)
 }
 
 fn id(bytes: &[u8], what: &str) -> Result<u128, Malformed> {
-    let bytes = bytes.try_into().map_err(|_| format!("{what} has {} bytes instead of 16", bytes.len()))?;
+    let bytes =
+        bytes.try_into().map_err(|_| Malformed::new(format!("{what} has {} bytes instead of 16", bytes.len())))?;
     Ok(u128::from_be_bytes(bytes))
 }

@@ -39,5 +39,5 @@ pub fn encode_slots(slots: TenantSlots) -> Option<entry::TenantSlots> {
 /// If their number is invalid.
 pub fn decode_slots(record: &entry::Record) -> Result<TenantSlots, Malformed> {
     let Some(entry::TenantSlots { resize, count }) = record.slots else { return Ok(TenantSlots::default()) };
-    TenantSlots::new(resize, count).ok_or_else(|| format!("a tenant can't have {count} slots"))
+    TenantSlots::new(resize, count).ok_or_else(|| Malformed::new(format!("a tenant can't have {count} slots")))
 }

@@ -50,7 +50,7 @@ impl SharedState for MetaService {
         let key = request.key.clone().unwrap_or_default();
         let (replica, table) = self.table(&client, key.space(), &key.tenant).await?;
         // What would be refused does not take room in the log. The state machine checks again.
-        let checked = table.check(&request).map_err(|why| RpcError::new(ErrorKind::Rejected, why))?;
+        let checked = table.check(&request).map_err(RpcError::from)?;
         if checked.version != request.expected_version {
             return Ok(Response::new(checked));
         }
