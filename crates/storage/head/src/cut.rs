@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use proto::entry::Shipped;
 
-use crate::group::Group;
-use crate::head::{CutGroups, Head, HeadLimits};
+use crate::granule::Granule;
+use crate::head::{CutGranules, Head, HeadLimits};
 use crate::members::NONE;
 use crate::tenant::{Owned, Owner, Place, TenantHead};
 
@@ -15,13 +15,13 @@ struct Dropping {
     end_ms: i64,
     /// Whether series are kept that have open samples before that time.
     keep_uncut: bool,
-    /// The addresses of the groups that are not shipped yet. They are kept regardless of their time.
-    unshipped: HashSet<*const Group>,
+    /// The addresses of the granules that are not shipped yet. They are kept regardless of their time.
+    unshipped: HashSet<*const Granule>,
 }
 
 impl Dropping {
-    fn drops(&self, group: &Arc<Group>) -> bool {
-        group.range().end().as_ms() <= self.end_ms && !self.unshipped.contains(&Arc::as_ptr(group))
+    fn drops(&self, granule: &Arc<Granule>) -> bool {
+        granule.range().end().as_ms() <= self.end_ms && !self.unshipped.contains(&Arc::as_ptr(granule))
     }
 }
 
@@ -57,19 +57,19 @@ impl Head {
             head.close_before(end_ms, &limits, &mut closed);
             head.pushed_families.expire(end_ms);
             head.uncut.extend(closed.iter().cloned());
-            let (groups, later) = std::mem::take(&mut head.uncut)
+            let (granules, later) = std::mem::take(&mut head.uncut)
                 .into_iter()
-                .partition::<Vec<_>, _>(|owned| owned.group.range().end().as_ms() <= end_ms);
+                .partition::<Vec<_>, _>(|owned| owned.granule.range().end().as_ms() <= end_ms);
             head.uncut = later.into_iter().collect();
             for owned in closed {
                 self.add_closed(&tenant, owned);
             }
-            if !groups.is_empty() {
-                tenants.push((tenant, groups.into_iter().collect()));
+            if !granules.is_empty() {
+                tenants.push((tenant, granules.into_iter().collect()));
             }
         }
         self.seal();
-        self.cuts.insert(cut, Arc::new(CutGroups { end_ms, tenants }));
+        self.cuts.insert(cut, Arc::new(CutGranules { end_ms, tenants }));
         self.last_cut = cut;
         self.cut_end_ms = Some(end_ms);
         true
@@ -87,12 +87,12 @@ impl Head {
         if drop_around_unshipped {
             // The cut may have had a backlog from before `held_from_ms`, which is dropped at once.
             let end_ms = drop_before_ms.max(self.held_from_ms);
-            let unshipped = self.unshipped_groups().map(Arc::as_ptr).collect();
+            let unshipped = self.unshipped_granules().map(Arc::as_ptr).collect();
             self.drop_data(&Dropping { end_ms, keep_uncut, unshipped });
             (self.held_from_ms, self.held_version) = (end_ms, catalog_version.max(self.held_version));
             return true;
         }
-        let first_needed = self.unshipped_groups().map(|group| group.range().start().as_ms()).min();
+        let first_needed = self.unshipped_granules().map(|granule| granule.range().start().as_ms()).min();
         let end_ms = drop_before_ms.min(first_needed.unwrap_or(i64::MAX));
         if end_ms > self.held_from_ms {
             self.drop_data(&Dropping { end_ms, keep_uncut, unshipped: HashSet::new() });
@@ -101,11 +101,11 @@ impl Head {
         true
     }
 
-    /// The groups that are in no cut, or in one that is not shipped.
-    fn unshipped_groups(&self) -> impl Iterator<Item = &Arc<Group>> {
-        let in_cuts = self.cuts.values().flat_map(|cut| cut.tenants.iter().flat_map(|(_, groups)| groups.iter()));
+    /// The granules that are in no cut, or in one that is not shipped.
+    fn unshipped_granules(&self) -> impl Iterator<Item = &Arc<Granule>> {
+        let in_cuts = self.cuts.values().flat_map(|cut| cut.tenants.iter().flat_map(|(_, granules)| granules.iter()));
         let uncut = self.tenants.values().flat_map(|tenant| tenant.uncut.iter());
-        in_cuts.chain(uncut).map(|owned| &owned.group)
+        in_cuts.chain(uncut).map(|owned| &owned.granule)
     }
 
     fn drop_data(&mut self, dropping: &Dropping) {
@@ -117,7 +117,7 @@ impl Head {
             }
         }
         let is_needed =
-            |segment: &Arc<crate::Segment>| segment.entries.iter().any(|it| !dropping.drops(&it.owned.group));
+            |segment: &Arc<crate::Segment>| segment.entries.iter().any(|it| !dropping.drops(&it.owned.granule));
         self.segments = self.segments.iter().filter(|segment| is_needed(segment)).cloned().collect();
     }
 }
@@ -136,15 +136,15 @@ impl TenantHead {
             }
             let place = self.targets.get_mut(at).and_then(Option::as_mut).expect("it was there just now");
             let target = Arc::make_mut(place);
-            let mut groups = Vec::new();
+            let mut granules = Vec::new();
             if is_due {
-                groups.extend(target.close_group());
+                granules.extend(target.close_granule());
             }
-            groups.extend(target.close_late(end_ms));
+            granules.extend(target.close_late(end_ms));
             if is_silent {
                 target.make_dormant();
             }
-            closed.extend(groups.into_iter().map(|group| Owned { owner: Owner::Target(at as u32), group }));
+            closed.extend(granules.into_iter().map(|granule| Owned { owner: Owner::Target(at as u32), granule }));
         }
         for at in 0..self.standalone.len() {
             let Some(place) = self.standalone.get(at) else { continue };
@@ -153,13 +153,13 @@ impl TenantHead {
                 continue;
             }
             let mut standalone = self.standalone.get_mut(at);
-            let open = if is_due { standalone.close_group() } else { None };
-            let groups = open.into_iter().chain(standalone.close_late(end_ms));
-            closed.extend(groups.map(|group| Owned { owner: Owner::Standalone(at), group }));
+            let open = if is_due { standalone.close_granule() } else { None };
+            let granules = open.into_iter().chain(standalone.close_late(end_ms));
+            closed.extend(granules.map(|granule| Owned { owner: Owner::Standalone(at), granule }));
         }
     }
 
-    /// Drops old groups, and series and targets that are empty then.
+    /// Drops old granules, and series and targets that are empty then.
     fn drop_data(&mut self, dropping: &Dropping) {
         let end_ms = dropping.end_ms;
         for at in 0..self.standalone.len() {
@@ -191,12 +191,12 @@ impl TenantHead {
             .collect();
     }
 
-    /// Drops the old groups of a standalone series, and the series itself if it was pushed and is empty then.
+    /// Drops the old granules of a standalone series, and the series itself if it was pushed and is empty then.
     fn drop_of_standalone(&mut self, at: u32, dropping: &Dropping) {
         let Dropping { end_ms, keep_uncut, .. } = *dropping;
-        let is_old = |group: &Arc<Group>| dropping.drops(group);
-        if self.standalone.get(at).is_some_and(|standalone| standalone.groups().iter().any(is_old)) {
-            self.standalone.get_mut(at).extra_mut().groups.retain(|group| !is_old(group));
+        let is_old = |granule: &Arc<Granule>| dropping.drops(granule);
+        if self.standalone.get(at).is_some_and(|standalone| standalone.granules().iter().any(is_old)) {
+            self.standalone.get_mut(at).extra_mut().granules.retain(|granule| !is_old(granule));
         }
         let over = self.standalone.get(at).filter(|it| it.is_pushed() && it.is_over(end_ms, keep_uncut));
         let Some(standalone) = over else { return };
@@ -207,14 +207,14 @@ impl TenantHead {
         self.free_standalone.push_back(at);
     }
 
-    /// Drops the old groups of a target, its members without samples, and the target if it is empty then.
+    /// Drops the old granules of a target, its members without samples, and the target if it is empty then.
     fn drop_of_target(&mut self, at: u32, dropping: &Dropping) {
         let Dropping { end_ms, keep_uncut, .. } = *dropping;
         let Some(mut place) = self.targets.get_mut(at as usize).and_then(Option::take) else { return };
         let target = Arc::make_mut(&mut place);
-        target.groups.retain(|group| !dropping.drops(group));
+        target.granules.retain(|granule| !dropping.drops(granule));
         self.make_timed_dormant(target, end_ms, keep_uncut);
-        // A group that is kept has all its series, including those that ended before `end_ms`.
+        // A granule that is kept has all its series, including those that ended before `end_ms`.
         let first = target.first_time().unwrap_or(i64::MAX);
         let over: Vec<u32> =
             target.members.dormant.iter().filter(|(_, last)| **last < first).map(|(member, _)| *member).collect();
@@ -239,7 +239,7 @@ impl TenantHead {
             }
         }
         let is_over = target.members.series.iter().all(|series| *series == NONE)
-            && target.groups.is_empty()
+            && target.granules.is_empty()
             && target.last_time.is_none_or(|last| last < end_ms);
         if is_over {
             self.by_target.remove(&(target.id, target.part));

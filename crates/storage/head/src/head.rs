@@ -16,7 +16,7 @@ use crate::tenant::{Owned, TenantHead};
 use crate::view::HeadView;
 use record::{BACKLOGS, Outcome, PushOptions, PushedRef, RecordResult, Rejected, ScrapeRow, SentExemplar};
 
-/// The size of a segment's groups at which it is sealed.
+/// The size of a segment's granules at which it is sealed.
 const SEGMENT_BYTES: usize = 4 << 20;
 /// The approximate memory for the elections of one target.
 const ELECTION_BYTES: usize = 256;
@@ -26,7 +26,7 @@ const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;
 /// The limits of a head. Part of the replicated state, so that all replicas decide alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeadLimits {
-    /// The length of a block, in ms. Groups never span a multiple of it.
+    /// The length of a block, in ms. Granules never span a multiple of it.
     pub window_ms: i64,
     /// How late a tick may arrive and still be stored, in ms.
     pub tick_window_ms: i64,
@@ -80,8 +80,8 @@ pub struct HeadStats {
     pub series: u64,
     /// Label pairs.
     pub label_pairs: u64,
-    /// Groups of encoded rows.
-    pub groups: u64,
+    /// Granules of encoded rows.
+    pub granules: u64,
     /// The newest time of any sample, in ms.
     pub newest_ms: Option<i64>,
     /// Cuts that are not shipped yet.
@@ -95,14 +95,14 @@ pub struct HeadStats {
 pub struct Head {
     pub(crate) limits: HeadLimits,
     pub(crate) tenants: OrdMap<TenantId, Arc<TenantHead>>,
-    /// Groups that are in no segment yet, in the order in which they were closed.
+    /// Granules that are in no segment yet, in the order in which they were closed.
     pub(crate) unsealed: imbl::Vector<Entry>,
     pub(crate) unsealed_bytes: usize,
     pub(crate) segments: imbl::Vector<Arc<Segment>>,
     /// The number of the next segment.
     pub(crate) next_segment: u64,
-    /// The groups of each cut that is not shipped, by tenant.
-    pub(crate) cuts: OrdMap<u64, Arc<CutGroups>>,
+    /// The granules of each cut that is not shipped, by tenant.
+    pub(crate) cuts: OrdMap<u64, Arc<CutGranules>>,
     pub(crate) last_cut: u64,
     /// The end of the last cut, in ms.
     pub(crate) cut_end_ms: Option<i64>,
@@ -120,9 +120,9 @@ pub struct Head {
     pub(crate) resizes_over: u64,
 }
 
-/// The contents of a cut: the groups of each tenant, and the end of the cut.
+/// The contents of a cut: the granules of each tenant, and the end of the cut.
 #[derive(Clone, Debug)]
-pub(crate) struct CutGroups {
+pub(crate) struct CutGranules {
     pub(crate) end_ms: i64,
     pub(crate) tenants: Vec<(TenantId, imbl::Vector<Owned>)>,
 }
@@ -282,16 +282,16 @@ impl Head {
         result
     }
 
-    /// Adds a closed group to the open segment, and seals the segment if it is full.
+    /// Adds a closed granule to the open segment, and seals the segment if it is full.
     pub(crate) fn add_closed(&mut self, tenant: &TenantId, owned: Owned) {
-        self.unsealed_bytes += owned.group.len_bytes();
+        self.unsealed_bytes += owned.granule.len_bytes();
         self.unsealed.push_back(Entry { tenant: tenant.clone(), owned });
         if self.unsealed_bytes >= SEGMENT_BYTES {
             self.seal();
         }
     }
 
-    /// Makes a segment of the groups that are in no segment yet.
+    /// Makes a segment of the granules that are in no segment yet.
     pub(crate) fn seal(&mut self) {
         if self.unsealed.is_empty() {
             return;
@@ -309,15 +309,15 @@ impl Head {
 
     /// Statistics of a head.
     pub fn stats(&self) -> HeadStats {
-        let groups = |tenant: &Arc<TenantHead>| {
-            let targets = tenant.targets.iter().flatten().map(|target| target.groups.len() as u64);
-            let standalone = tenant.standalone.iter().map(|standalone| standalone.groups().len() as u64);
+        let granules = |tenant: &Arc<TenantHead>| {
+            let targets = tenant.targets.iter().flatten().map(|target| target.granules.len() as u64);
+            let standalone = tenant.standalone.iter().map(|standalone| standalone.granules().len() as u64);
             targets.chain(standalone).sum::<u64>()
         };
         HeadStats {
             series: self.tenants.values().map(|tenant| tenant.index.len()).sum(),
             label_pairs: self.tenants.values().map(|tenant| tenant.index.pair_count() as u64).sum(),
-            groups: self.tenants.values().map(groups).sum(),
+            granules: self.tenants.values().map(granules).sum(),
             newest_ms: self.tenants.values().filter_map(|tenant| tenant.newest).max(),
             unshipped_cuts: self.cuts.len() as u64,
             exemplars: self.exemplars.len() as u64,
@@ -340,14 +340,14 @@ impl Head {
             for target in tenant.targets.iter().flatten() {
                 used.targets += target.meta_bytes();
                 used.samples +=
-                    target.sample_bytes + target.groups.iter().map(|group| group.memory_bytes()).sum::<usize>();
+                    target.sample_bytes + target.granules.iter().map(|granule| granule.memory_bytes()).sum::<usize>();
             }
             let (pages, buffers) = tenant.standalone.page_bytes();
             used.targets += pages;
             used.samples += buffers;
             for standalone in tenant.standalone.iter() {
                 used.samples += standalone.extra_bytes()
-                    + standalone.groups().iter().map(|group| group.memory_bytes()).sum::<usize>();
+                    + standalone.granules().iter().map(|granule| granule.memory_bytes()).sum::<usize>();
             }
         }
         used

@@ -5,14 +5,14 @@
 //! that costs a few reference counts and does not change with later appends, so readers never block appends.
 //!
 //! Scraped samples are appended in rows: one value for each series of a target, all with the same timestamp. Every 32 raw rows
-//! are encoded as a *frame* (each series separately), and four frames as a *group*. Groups are stored in segments (immutable
+//! are encoded as a *frame* (each series separately), and four frames as a *granule*. Granules are stored in segments (immutable
 //! files), and shipped to the bucket when their window is cut.
 
 mod bits;
 mod cut;
 mod election;
 mod exemplars;
-mod group;
+mod granule;
 mod head;
 mod members;
 mod memory;
@@ -32,7 +32,7 @@ mod tenant;
 mod ticks;
 mod view;
 
-pub use group::Group;
+pub use granule::Granule;
 pub use head::{Head, HeadLimits, HeadStats};
 pub use memory::MemoryUse;
 pub use segment::{Segment, SegmentError, SegmentFile};

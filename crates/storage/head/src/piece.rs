@@ -13,7 +13,7 @@
 //! ```
 //!
 //! The open part of a head, its segments and its snapshots store samples in pieces: a *frame* is a piece of 32 rows, and a
-//! *group* one of 128.
+//! *granule* one of 128.
 
 use bytes::Bytes;
 use chunk::times::Times;

@@ -58,7 +58,7 @@ pub(crate) fn histogram_bytes(histogram: &Histogram) -> usize {
     size_of::<Histogram>() + (spans + buckets) * 8
 }
 
-/// The most buckets, spans and bounds of a histogram, in total: a group of 128 histograms must fit into a chunk.
+/// The most buckets, spans and bounds of a histogram, in total: a granule of 128 histograms must fit into a chunk.
 const MAX_CELLS: usize = 16_384;
 
 /// Why a histogram can't be stored; `None` if it can.

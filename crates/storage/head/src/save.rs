@@ -19,8 +19,8 @@ use proto::{entry, head};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::exemplars::{Exemplars, Saved};
-use crate::group::{Group, range_of};
-use crate::head::{CutGroups, Head, HeadLimits};
+use crate::granule::{Granule, range_of};
+use crate::head::{CutGranules, Head, HeadLimits};
 use crate::segment::{Entry, Segment, SegmentError, SegmentFile};
 use crate::tenant::{Owned, Owner, TenantHead};
 use crate::view::HeadView;
@@ -34,34 +34,34 @@ fn damaged(what: impl Into<String>) -> SegmentError {
     SegmentError::Damaged(what.into())
 }
 
-/// The number of each group, in the order of segments and then of unsealed groups.
+/// The number of each granule, in the order of segments and then of unsealed granules.
 #[derive(Default)]
-struct Numbers(HashMap<*const Group, u64>);
+struct Numbers(HashMap<*const Granule, u64>);
 
 impl Numbers {
     fn of(head: &Head) -> Self {
         let sealed = head.segments.iter().flat_map(|segment| segment.entries.iter());
         let all = sealed.chain(head.unsealed.iter());
-        Self((0..).zip(all).map(|(number, entry)| (Arc::as_ptr(&entry.owned.group), number)).collect())
+        Self((0..).zip(all).map(|(number, entry)| (Arc::as_ptr(&entry.owned.granule), number)).collect())
     }
 
-    fn get<'a>(&self, groups: impl IntoIterator<Item = &'a Arc<Group>>) -> Vec<u64> {
-        let number = |group| self.0.get(&Arc::as_ptr(group)).copied();
-        groups
+    fn get<'a>(&self, granules: impl IntoIterator<Item = &'a Arc<Granule>>) -> Vec<u64> {
+        let number = |granule| self.0.get(&Arc::as_ptr(granule)).copied();
+        granules
             .into_iter()
-            .map(|group| number(group).expect("a group that is held is in a segment or unsealed"))
+            .map(|granule| number(granule).expect("a granule that is held is in a segment or unsealed"))
             .collect()
     }
 }
 
-/// The groups of a file that is being loaded, by number.
-struct Groups(Vec<Owned>);
+/// The granules of a file that is being loaded, by number.
+struct Granules(Vec<Owned>);
 
-impl Groups {
+impl Granules {
     fn get(&self, numbers: &[u64]) -> Result<Vec<Owned>, SegmentError> {
         let one = |number: &u64| usize::try_from(*number).ok().and_then(|number| self.0.get(number)).cloned();
         let found: Option<Vec<Owned>> = numbers.iter().map(one).collect();
-        found.ok_or_else(|| damaged("it refers to a group that no segment has"))
+        found.ok_or_else(|| damaged("it refers to a granule that no segment has"))
     }
 }
 
@@ -87,7 +87,7 @@ impl HeadView {
 }
 
 impl Head {
-    /// Loads a head. `segment` returns the segment file with a name, and its bytes, whose groups are verified when they are
+    /// Loads a head. `segment` returns the segment file with a name, and its bytes, whose granules are verified when they are
     /// read.
     ///
     /// # Errors
@@ -111,12 +111,12 @@ impl Head {
 fn to_proto(head: &Head, file: impl Fn(&Segment) -> String) -> head::Head {
     let numbers = Numbers::of(head);
     let segments = head.segments.iter().map(|segment| head::Segment { number: segment.number(), file: file(segment) });
-    let cuts = head.cuts.iter().map(|(cut, groups)| {
-        let tenants = groups.tenants.iter().map(|(tenant, owned)| head::TenantGroups {
+    let cuts = head.cuts.iter().map(|(cut, granules)| {
+        let tenants = granules.tenants.iter().map(|(tenant, owned)| head::TenantGroups {
             tenant: tenant.as_str().to_owned(),
-            groups: numbers.get(owned.iter().map(|owned| &owned.group)),
+            groups: numbers.get(owned.iter().map(|owned| &owned.granule)),
         });
-        head::CutGroups { cut: *cut, end_ms: groups.end_ms, tenants: tenants.collect() }
+        head::CutGroups { cut: *cut, end_ms: granules.end_ms, tenants: tenants.collect() }
     });
     head::Head {
         limits: Some(entry::Limits {
@@ -145,10 +145,10 @@ fn to_proto(head: &Head, file: impl Fn(&Segment) -> String) -> head::Head {
 fn from_proto(saved: head::Head, segments: imbl::Vector<Arc<Segment>>) -> Result<Head, SegmentError> {
     let unsealed = saved.unsealed.into_iter().map(unsealed_from_proto).collect::<Result<imbl::Vector<_>, _>>()?;
     let sealed = segments.iter().flat_map(|segment| segment.entries.iter());
-    let groups = Groups(sealed.chain(unsealed.iter()).map(|entry| entry.owned.clone()).collect());
+    let granules = Granules(sealed.chain(unsealed.iter()).map(|entry| entry.owned.clone()).collect());
     let mut tenants = imbl::OrdMap::new();
     for tenant in saved.tenants {
-        let (name, tenant): (TenantId, TenantHead) = tenant::from_proto(tenant, &groups)?;
+        let (name, tenant): (TenantId, TenantHead) = tenant::from_proto(tenant, &granules)?;
         tenants.insert(name, Arc::new(tenant));
     }
     let mut cuts = imbl::OrdMap::new();
@@ -156,9 +156,9 @@ fn from_proto(saved: head::Head, segments: imbl::Vector<Arc<Segment>>) -> Result
         let tenants = cut
             .tenants
             .iter()
-            .map(|tenant| Ok((tenant_id(&tenant.tenant)?, groups.get(&tenant.groups)?.into_iter().collect())));
+            .map(|tenant| Ok((tenant_id(&tenant.tenant)?, granules.get(&tenant.groups)?.into_iter().collect())));
         let tenants = tenants.collect::<Result<Vec<_>, SegmentError>>()?;
-        cuts.insert(cut.cut, Arc::new(CutGroups { end_ms: cut.end_ms, tenants }));
+        cuts.insert(cut.cut, Arc::new(CutGranules { end_ms: cut.end_ms, tenants }));
     }
     let limits = saved.limits.ok_or_else(|| damaged("it has no limits"))?;
     Ok(Head {
@@ -169,7 +169,7 @@ fn from_proto(saved: head::Head, segments: imbl::Vector<Arc<Segment>>) -> Result
             max_exemplars: limits.max_exemplars,
         },
         tenants,
-        unsealed_bytes: unsealed.iter().map(|entry| entry.owned.group.len_bytes()).sum(),
+        unsealed_bytes: unsealed.iter().map(|entry| entry.owned.granule.len_bytes()).sum(),
         unsealed,
         segments,
         next_segment: saved.next_segment,
@@ -224,21 +224,21 @@ pub(crate) fn tenant_id(name: &str) -> Result<TenantId, SegmentError> {
 }
 
 fn unsealed_to_proto(entry: &Entry) -> head::Unsealed {
-    let Entry { tenant, owned: Owned { owner, group } } = entry;
-    let (first_ms, last_ms) = group.bounds();
+    let Entry { tenant, owned: Owned { owner, granule } } = entry;
+    let (first_ms, last_ms) = granule.bounds();
     head::Unsealed {
         tenant: tenant.as_str().to_owned(),
         owner: owner.number(),
-        piece: group.raw_bytes(),
+        piece: granule.raw_bytes(),
         first_ms,
         last_ms,
-        rows: group.rows,
-        series: group.series,
+        rows: granule.rows,
+        series: granule.series,
     }
 }
 
 fn unsealed_from_proto(saved: head::Unsealed) -> Result<Entry, SegmentError> {
-    let owner = Owner::from_number(saved.owner).ok_or_else(|| damaged("a group without an owner"))?;
-    let group = Group::new(saved.piece, range_of(saved.first_ms, saved.last_ms), saved.rows, saved.series);
-    Ok(Entry { tenant: tenant_id(&saved.tenant)?, owned: Owned { owner, group } })
+    let owner = Owner::from_number(saved.owner).ok_or_else(|| damaged("a granule without an owner"))?;
+    let granule = Granule::new(saved.piece, range_of(saved.first_ms, saved.last_ms), saved.rows, saved.series);
+    Ok(Entry { tenant: tenant_id(&saved.tenant)?, owned: Owned { owner, granule } })
 }

@@ -1,9 +1,9 @@
-//! Segments: immutable files of groups.
+//! Segments: immutable files of granules.
 //!
 //! ```text
 //! magic     8  "RWSEG\0\0" and the version, 1
-//! groups       one piece after another (see `piece`)
-//! directory    for each group:
+//! granules     one piece after another (see `piece`)
+//! directory    for each granule:
 //!   tenant     varint length, text
 //!   owner      varint: 2 · target, or 2 · standalone series + 1
 //!   offset     varint, from the start of the file
@@ -13,7 +13,7 @@
 //!   last       signed  the time of its last sample, in ms
 //!   rows       varint
 //!   series     varint
-//! footer       offset of the directory (8), number of groups (8), xxh3 of the directory and these two (8), little endian
+//! footer       offset of the directory (8), number of granules (8), xxh3 of the directory and these two (8), little endian
 //! ```
 //!
 //! Series are identified by ids, whose labels are in the snapshots that refer to the segment.
@@ -25,7 +25,7 @@ use chunk::wire::{Reader, put_signed, put_varint};
 use model::TenantId;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::group::{Group, range_of};
+use crate::granule::{Granule, range_of};
 use crate::tenant::{Owned, Owner};
 
 const MAGIC: [u8; 8] = *b"RWSEG\0\0\x01";
@@ -42,7 +42,7 @@ pub enum SegmentError {
     Version(u8),
 }
 
-/// A group in a segment.
+/// A granule in a segment.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
     pub(crate) tenant: TenantId,
@@ -60,7 +60,7 @@ pub struct SegmentFile {
     pub hash: u128,
 }
 
-/// A few megabytes of groups, which are in one file once they are saved. The boundaries of segments depend only on the log, so
+/// A few megabytes of granules, which are in one file once they are saved. The boundaries of segments depend only on the log, so
 /// all replicas have the same segments.
 #[derive(Debug)]
 pub struct Segment {
@@ -88,27 +88,27 @@ impl Segment {
     /// The parts of its file, one after another.
     pub fn to_file(&self) -> Vec<Bytes> {
         let magic = std::iter::once(Bytes::from_static(&MAGIC));
-        let groups = self.entries.iter().map(|entry| entry.owned.group.raw_bytes());
-        magic.chain(groups).chain(std::iter::once(self.directory().into())).collect()
+        let granules = self.entries.iter().map(|entry| entry.owned.granule.raw_bytes());
+        magic.chain(granules).chain(std::iter::once(self.directory().into())).collect()
     }
 
-    /// The directory and the footer, with the checksums of all groups.
+    /// The directory and the footer, with the checksums of all granules.
     pub(crate) fn directory(&self) -> Vec<u8> {
         let mut directory = Vec::new();
         let mut offset = MAGIC.len() as u64;
-        for Entry { tenant, owned: Owned { owner, group } } in &self.entries {
-            let length = group.len_bytes() as u64;
+        for Entry { tenant, owned: Owned { owner, granule } } in &self.entries {
+            let length = granule.len_bytes() as u64;
             put_varint(tenant.as_str().len() as u64, &mut directory);
             directory.extend_from_slice(tenant.as_str().as_bytes());
             put_varint(owner.number(), &mut directory);
             put_varint(offset, &mut directory);
             put_varint(length, &mut directory);
-            directory.extend_from_slice(&group.checksum().to_le_bytes());
-            let (first, last) = group.bounds();
+            directory.extend_from_slice(&granule.checksum().to_le_bytes());
+            let (first, last) = granule.bounds();
             put_signed(first, &mut directory);
             put_signed(last, &mut directory);
-            put_varint(u64::from(group.rows), &mut directory);
-            put_varint(u64::from(group.series), &mut directory);
+            put_varint(u64::from(granule.rows), &mut directory);
+            put_varint(u64::from(granule.series), &mut directory);
             offset += length;
         }
         directory.extend_from_slice(&offset.to_le_bytes());
@@ -118,22 +118,22 @@ impl Segment {
         directory
     }
 
-    /// Sets the file after it was written and mapped, and moves the groups there.
+    /// Sets the file after it was written and mapped, and moves the granules there.
     ///
     /// # Panics
     /// If `mapped` is shorter than the file.
     pub fn saved(&self, file: SegmentFile, mapped: &Bytes) {
         let mut offset = MAGIC.len();
         for Entry { owned, .. } in &self.entries {
-            let length = owned.group.len_bytes();
-            owned.group.moved_to(mapped.slice(offset..offset + length));
+            let length = owned.granule.len_bytes();
+            owned.granule.moved_to(mapped.slice(offset..offset + length));
             offset += length;
         }
         // A second save of the same segment found the same file.
         drop(self.file.set(file));
     }
 
-    /// Verifies every group. Reads the whole file.
+    /// Verifies every granule. Reads the whole file.
     ///
     /// # Errors
     /// If one is damaged.
@@ -143,10 +143,10 @@ impl Segment {
             SegmentError::Damaged(what) => SegmentError::Damaged(format!("{name}: {what}")),
             other => other,
         };
-        self.entries.iter().try_for_each(|entry| entry.owned.group.verify()).map_err(with_name)
+        self.entries.iter().try_for_each(|entry| entry.owned.granule.verify()).map_err(with_name)
     }
 
-    /// Reads a segment's directory. The groups are verified when they are read.
+    /// Reads a segment's directory. The granules are verified when they are read.
     ///
     /// # Errors
     /// If the directory is damaged, or has an unsupported version.
@@ -181,17 +181,17 @@ fn read_entry(reader: &mut Reader<'_>, file: &Bytes, end: usize) -> Result<Entry
         let length = reader.count("the length of a tenant's name", TenantId::MAX_LENGTH)?;
         let tenant = reader.take(length)?;
         let owner = reader.varint()?;
-        let offset = reader.count("the offset of a group", end)?;
-        let length = reader.count("the length of a group", end - offset)?;
+        let offset = reader.count("the offset of a granule", end)?;
+        let length = reader.count("the length of a granule", end - offset)?;
         let checksum = reader.word()?;
         let (first, last) = (reader.signed()?, reader.signed()?);
-        let rows = reader.count("the rows of a group", chunk::MAX_ROWS)?;
-        let series = reader.count("the series of a group", u32::MAX as usize)?;
+        let rows = reader.count("the rows of a granule", chunk::MAX_ROWS)?;
+        let series = reader.count("the series of a granule", u32::MAX as usize)?;
         Ok((tenant, owner, file.slice(offset..offset + length), checksum, first, last, rows, series))
     };
     let (tenant, owner, bytes, checksum, first, last, rows, series) = read().map_err(|error| error.to_string())?;
     let tenant = std::str::from_utf8(tenant).ok().and_then(TenantId::new).ok_or("a tenant without a name")?;
-    let owner = Owner::from_number(owner).ok_or("a group without an owner")?;
-    let group = Group::mapped(bytes, checksum, range_of(first, last), rows as u32, series as u32);
-    Ok(Entry { tenant, owned: Owned { owner, group: Arc::clone(&group) } })
+    let owner = Owner::from_number(owner).ok_or("a granule without an owner")?;
+    let granule = Granule::mapped(bytes, checksum, range_of(first, last), rows as u32, series as u32);
+    Ok(Entry { tenant, owned: Owned { owner, granule: Arc::clone(&granule) } })
 }

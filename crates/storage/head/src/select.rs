@@ -257,7 +257,7 @@ impl TenantHead {
         self.index.select(matchers, |series, name| self.label_value(series, name))
     }
 
-    /// The series that pass all matchers and may have samples in the range, judging by the ranges of groups and rows. `None` if
+    /// The series that pass all matchers and may have samples in the range, judging by the ranges of granules and rows. `None` if
     /// the result is not wanted any more.
     fn present(&self, matchers: &[Matcher], range: TimeRange, is_wanted: IsWanted<'_>) -> Option<RoaringBitmap> {
         let mut present = RoaringBitmap::new();
@@ -414,7 +414,7 @@ impl<'a> Presence<'a> {
 
 impl Target {
     fn has_rows_in(&self, range: TimeRange) -> bool {
-        self.groups.iter().any(|group| group.range().overlaps(range))
+        self.granules.iter().any(|granule| granule.range().overlaps(range))
             || self.frames.iter().chain(&self.late).any(|frame| frame.range().overlaps(range))
             || self.rows.iter().any(|row| range.contains(model::Timestamp(row.time)))
     }
@@ -422,21 +422,21 @@ impl Target {
 
 impl StandaloneSeries<'_> {
     fn has_samples_in(self, range: TimeRange) -> bool {
-        self.groups().iter().any(|group| group.range().overlaps(range))
+        self.granules().iter().any(|granule| granule.range().overlaps(range))
             || self.frames().iter().any(|frame| frame.range().overlaps(range))
-            || self.open_bounds().is_some_and(|(first, last)| crate::group::range_of(first, last).overlaps(range))
+            || self.open_bounds().is_some_and(|(first, last)| crate::granule::range_of(first, last).overlaps(range))
             || self.late().iter().any(|sample| range.contains(model::Timestamp(sample.time)))
     }
 }
 
-/// The series of some groups, sorted by metric name and then by labels, with all their chunks in these groups.
-pub(crate) fn series_of_groups<'a>(
+/// The series of some granules, sorted by metric name and then by labels, with all their chunks in these granules.
+pub(crate) fn series_of_granules<'a>(
     head: &TenantHead,
-    groups: impl Iterator<Item = &'a Owned>,
+    granules: impl Iterator<Item = &'a Owned>,
 ) -> Result<Vec<Selected>, SegmentError> {
     let mut found: BTreeMap<u32, Vec<SelectedChunk>> = BTreeMap::new();
-    for (times_id, Owned { group, .. }) in (0..).zip(groups) {
-        let bytes = group.bytes()?;
+    for (times_id, Owned { granule, .. }) in (0..).zip(granules) {
+        let bytes = granule.bytes()?;
         let piece = parse(&bytes)?;
         let times = bytes.slice_ref(piece.times);
         for (series, chunk) in piece.floats.iter().chain(piece.histograms.iter()) {

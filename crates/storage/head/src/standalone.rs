@@ -13,7 +13,7 @@ use index::PairId;
 use model::{Histogram, Labels, LabelsRef, TimeRange, Value, is_stale};
 use series::{Chunk, QueryError, Samples, Series, Times};
 
-use crate::group::Group;
+use crate::granule::Granule;
 use crate::head::Rules;
 use crate::piece::{self, OpenPiece, SectionWriter};
 use crate::row::histogram_bytes;
@@ -44,7 +44,7 @@ pub(crate) struct Extra {
     pub(crate) frames: Vec<Frame>,
     /// Out-of-order samples, in the order in which they were appended.
     pub(crate) late: Vec<Timed>,
-    pub(crate) groups: Vec<Arc<Group>>,
+    pub(crate) granules: Vec<Arc<Granule>>,
     plain: Option<Box<Plain>>,
 }
 
@@ -187,8 +187,8 @@ impl<'a> StandaloneSeries<'a> {
         self.page.extra(self.slot).map_or(&[], |extra| &extra.late)
     }
 
-    pub(crate) fn groups(self) -> &'a [Arc<Group>] {
-        self.page.extra(self.slot).map_or(&[], |extra| &extra.groups)
+    pub(crate) fn granules(self) -> &'a [Arc<Granule>] {
+        self.page.extra(self.slot).map_or(&[], |extra| &extra.granules)
     }
 
     /// The newest sample, which may be in a frame or in another shard.
@@ -229,7 +229,7 @@ impl<'a> StandaloneSeries<'a> {
         self.page.extra(self.slot)?.plain.as_deref()
     }
 
-    /// The memory of the samples that are neither packed nor in a group.
+    /// The memory of the samples that are neither packed nor in a granule.
     pub(crate) fn extra_bytes(self) -> usize {
         let Some(Extra { frames, late, plain, .. }) = self.page.extra(self.slot) else { return 0 };
         let samples = plain.iter().flat_map(|plain| plain.samples.iter().chain([&plain.last])).chain(late);
@@ -239,12 +239,12 @@ impl<'a> StandaloneSeries<'a> {
             + encoded.chain(samples.map(Timed::size_bytes)).sum::<usize>()
     }
 
-    /// The time of the oldest sample that is not in a group.
+    /// The time of the oldest sample that is not in a granule.
     pub(crate) fn oldest_open(self) -> Option<i64> {
         self.late().iter().map(|sample| sample.time).chain(self.open_start()).min()
     }
 
-    /// The time of the first in-order sample that is not in a group.
+    /// The time of the first in-order sample that is not in a granule.
     pub(crate) fn open_start(self) -> Option<i64> {
         self.frames().first().map(|frame| frame.first).or_else(|| self.open_bounds().map(|(first, _)| first))
     }
@@ -256,8 +256,8 @@ impl<'a> StandaloneSeries<'a> {
     pub(crate) fn read(self, range: TimeRange) -> Result<Samples, QueryError> {
         let corrupt = |error: &dyn std::fmt::Display| QueryError::Corrupt(error.to_string());
         let mut pieces = Vec::new();
-        for group in self.groups().iter().filter(|group| group.range().overlaps(range)) {
-            pieces.push(group.bytes().map_err(|error| corrupt(&error))?);
+        for granule in self.granules().iter().filter(|granule| granule.range().overlaps(range)) {
+            pieces.push(granule.bytes().map_err(|error| corrupt(&error))?);
         }
         pieces.extend(
             self.frames().iter().filter(|frame| frame.range().overlaps(range)).map(|frame| frame.bytes.clone()),
@@ -282,7 +282,7 @@ impl<'a> StandaloneSeries<'a> {
     /// Whether the series can be dropped with all data before `end_ms`.
     pub(crate) fn is_over(self, end_ms: i64, keep_uncut: bool) -> bool {
         let is_old = self.last().is_none_or(|last| last.time < end_ms);
-        is_old && self.groups().is_empty() && !(keep_uncut && self.oldest_open().is_some())
+        is_old && self.granules().is_empty() && !(keep_uncut && self.oldest_open().is_some())
     }
 }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use model::{Histogram, LayoutHash, Metadata, TargetId, TimeRange};
 
 use crate::bits::Bits;
-use crate::group::{Group, range_of};
+use crate::granule::{Granule, range_of};
 use crate::members::{Members, NONE};
 use crate::piece;
 use crate::row::{Row, States, encode_frame};
@@ -16,8 +16,8 @@ use crate::ticks::Ticks;
 
 /// The number of rows in a frame. Fewer raw rows take less memory, more rows compress better.
 pub(crate) const FRAME_ROWS: usize = 32;
-/// The number of rows in a group.
-pub(crate) const GROUP_ROWS: u32 = 128;
+/// The number of rows in a granule.
+pub(crate) const GRANULE_ROWS: u32 = 128;
 /// How many layouts a target keeps: enough for two scrapers at once, and for responses that alternate between two layouts.
 const LAYOUTS: usize = 4;
 /// How many reference rows a layout keeps.
@@ -65,7 +65,7 @@ pub(crate) struct Target {
     pub(crate) frames: Vec<Frame>,
     /// Late rows, as frames of one row each.
     pub(crate) late: Vec<Frame>,
-    pub(crate) groups: Vec<Arc<Group>>,
+    pub(crate) granules: Vec<Arc<Granule>>,
     /// The bytes of rows and frames.
     pub(crate) sample_bytes: usize,
 }
@@ -147,7 +147,7 @@ impl Target {
             rows: Vec::new(),
             frames: Vec::new(),
             late: Vec::new(),
-            groups: Vec::new(),
+            granules: Vec::new(),
             sample_bytes: 0,
         }
     }
@@ -255,48 +255,48 @@ impl Target {
 
     /// The time of the first row, encoded or not.
     pub(crate) fn first_time(&self) -> Option<i64> {
-        let groups = self.groups.iter().map(|group| group.bounds().0);
+        let granules = self.granules.iter().map(|granule| granule.bounds().0);
         let frames = self.frames.iter().chain(&self.late).map(|frame| frame.first);
-        groups.chain(frames).chain(self.rows.first().map(|row| row.time)).min()
+        granules.chain(frames).chain(self.rows.first().map(|row| row.time)).min()
     }
 
-    /// The time of the first row that is not in a group.
+    /// The time of the first row that is not in a granule.
     pub(crate) fn open_start(&self) -> Option<i64> {
         self.frames.first().map(|frame| frame.first).or_else(|| self.rows.first().map(|row| row.time))
     }
 
-    /// Encodes a frame if there are enough rows, and a group if there are enough frames.
-    pub(crate) fn encode_due(&mut self) -> Option<Arc<Group>> {
+    /// Encodes a frame if there are enough rows, and a granule if there are enough frames.
+    pub(crate) fn encode_due(&mut self) -> Option<Arc<Granule>> {
         if self.rows.len() < FRAME_ROWS {
             return None;
         }
         self.close_frame();
         let rows: u32 = self.frames.iter().map(|frame| frame.rows).sum();
-        if rows < GROUP_ROWS { None } else { self.close_group() }
+        if rows < GRANULE_ROWS { None } else { self.close_granule() }
     }
 
-    /// Makes a group of all open rows. Series that are missing from the newest row lose their columns.
-    pub(crate) fn close_group(&mut self) -> Option<Arc<Group>> {
+    /// Makes a granule of all open rows. Series that are missing from the newest row lose their columns.
+    pub(crate) fn close_granule(&mut self) -> Option<Arc<Granule>> {
         if !self.rows.is_empty() {
             self.close_frame();
         }
         let frames = std::mem::take(&mut self.frames);
         self.sample_bytes -= frames.iter().map(|frame| frame.bytes.len()).sum::<usize>();
-        let group = group_of(&frames)?;
-        self.groups.push(group.clone());
+        let granule = granule_of(&frames)?;
+        self.granules.push(granule.clone());
         self.drop_columns();
-        Some(group)
+        Some(granule)
     }
 
-    /// Makes a group of the late rows before `end`, if there are any.
-    pub(crate) fn close_late(&mut self, end: i64) -> Option<Arc<Group>> {
+    /// Makes a granule of the late rows before `end`, if there are any.
+    pub(crate) fn close_late(&mut self, end: i64) -> Option<Arc<Granule>> {
         let mut frames = std::mem::take(&mut self.late);
         frames.sort_by_key(|frame| frame.first);
         self.late = frames.split_off(frames.partition_point(|frame| frame.first < end));
         self.sample_bytes -= frames.iter().map(|frame| frame.bytes.len()).sum::<usize>();
-        let group = group_of(&frames)?;
-        self.groups.push(group.clone());
-        Some(group)
+        let granule = granule_of(&frames)?;
+        self.granules.push(granule.clone());
+        Some(granule)
     }
 
     /// Makes all series dormant, because the target has sent nothing for so long that it may never come back.
@@ -397,8 +397,8 @@ impl Layout {
     }
 }
 
-/// Makes a group of frames, which must ascend in time without duplicates; `None` if there are none.
-pub(crate) fn group_of(frames: &[Frame]) -> Option<Arc<Group>> {
+/// Makes a granule of frames, which must ascend in time without duplicates; `None` if there are none.
+pub(crate) fn granule_of(frames: &[Frame]) -> Option<Arc<Granule>> {
     let (first, last) = (frames.first()?, frames.last()?);
     let bytes = match frames {
         [only] => only.bytes.clone(),
@@ -410,5 +410,5 @@ pub(crate) fn group_of(frames: &[Frame]) -> Option<Arc<Group>> {
     let parsed = piece::Piece::parse(&bytes).expect("it was encoded just now");
     let series = (parsed.floats.iter().count() + parsed.histograms.iter().count()) as u32;
     let rows = frames.iter().map(|frame| frame.rows).sum();
-    Some(Group::new(bytes, range_of(first.first, last.last), rows, series))
+    Some(Granule::new(bytes, range_of(first.first, last.last), rows, series))
 }

@@ -12,7 +12,7 @@ use model::{Labels, LabelsRef, TargetId, Value};
 use stdx::PagedVec;
 
 use crate::election::Election;
-use crate::group::Group;
+use crate::granule::Granule;
 use crate::head::Rules;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
@@ -42,14 +42,14 @@ pub(crate) struct TenantHead {
     pub(crate) families: OrdMap<u64, Families>,
     /// The newest time of any sample, in ms.
     pub(crate) newest: Option<i64>,
-    /// Groups that are in no cut yet, in the order in which they were closed.
+    /// Granules that are in no cut yet, in the order in which they were closed.
     pub(crate) uncut: imbl::Vector<Owned>,
     /// The elections of HA pairs, by target.
     pub(crate) elections: OrdMap<TargetId, Election>,
     pub(crate) pushed_families: PushedFamilies,
 }
 
-/// The owner of a group.
+/// The owner of a granule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Owner {
     Target(u32),
@@ -71,15 +71,15 @@ impl Owner {
     }
 }
 
-/// A group and its owner.
+/// A granule and its owner.
 #[derive(Clone, Debug)]
 pub(crate) struct Owned {
     pub(crate) owner: Owner,
-    pub(crate) group: Arc<Group>,
+    pub(crate) granule: Arc<Granule>,
 }
 
 impl TenantHead {
-    /// Appends a scrape. Groups that are closed by it are added to `closed`.
+    /// Appends a scrape. Granules that are closed by it are added to `closed`.
     pub(crate) fn scrape(&mut self, row: &ScrapeRow<'_>, rules: &Rules, closed: &mut Vec<Owned>) -> RecordResult {
         let known = self.by_target.get(&(row.target, row.part)).copied();
         let taken = known.and_then(|at| self.targets.get_mut(at as usize)).and_then(Option::take);
@@ -205,7 +205,7 @@ impl TenantHead {
         let time = sample.time;
         let mut place = self.standalone.get_mut(at);
         let appended =
-            place.append(sample, &bounds, &mut |group| closed.push(Owned { owner: Owner::Standalone(at), group }));
+            place.append(sample, &bounds, &mut |granule| closed.push(Owned { owner: Owner::Standalone(at), granule }));
         if appended == Appended::Stored {
             self.newest = self.newest.max(Some(time));
         }

@@ -66,7 +66,7 @@ impl HeadView {
 
     /// The cuts that are not shipped yet, ascending, each with its end in ms.
     pub fn unshipped_cuts(&self) -> impl Iterator<Item = (u64, i64)> {
-        self.0.cuts.iter().map(|(cut, groups)| (*cut, groups.end_ms))
+        self.0.cuts.iter().map(|(cut, granules)| (*cut, granules.end_ms))
     }
 
     /// The number of the last cut, and of the last one that was shipped.
@@ -88,22 +88,22 @@ impl HeadView {
                 .flat_map(|target| target.late.iter().map(|frame| frame.first).chain(target.open_start()))
                 .chain(standalone.filter_map(|standalone| standalone.oldest_open()))
                 .any(|start| start < end_ms)
-                || tenant.uncut.iter().any(|owned| owned.group.range().start().as_ms() < end_ms)
+                || tenant.uncut.iter().any(|owned| owned.granule.range().start().as_ms() < end_ms)
         })
     }
 
-    /// The size of the groups that are in no cut yet, and that a cut at `end_ms` would have.
+    /// The size of the granules that are in no cut yet, and that a cut at `end_ms` would have.
     pub fn uncut_bytes_before(&self, end_ms: i64) -> usize {
-        let uncut = self.0.tenants.values().flat_map(|tenant| tenant.uncut.iter().map(|owned| &owned.group));
-        uncut.filter(|group| group.range().end().as_ms() <= end_ms).map(|group| group.len_bytes()).sum()
+        let uncut = self.0.tenants.values().flat_map(|tenant| tenant.uncut.iter().map(|owned| &owned.granule));
+        uncut.filter(|granule| granule.range().end().as_ms() <= end_ms).map(|granule| granule.len_bytes()).sum()
     }
 
-    /// Whether there is any group that ends before `end_ms`.
+    /// Whether there is any granule that ends before `end_ms`.
     pub fn has_closed_before(&self, end_ms: i64) -> bool {
-        let ends = |group: &std::sync::Arc<crate::group::Group>| group.range().end().as_ms() <= end_ms;
+        let ends = |granule: &std::sync::Arc<crate::granule::Granule>| granule.range().end().as_ms() <= end_ms;
         self.0.tenants.values().any(|tenant| {
-            tenant.targets.iter().flatten().any(|target| target.groups.iter().any(ends))
-                || tenant.standalone.iter().any(|standalone| standalone.groups().iter().any(ends))
+            tenant.targets.iter().flatten().any(|target| target.granules.iter().any(ends))
+                || tenant.standalone.iter().any(|standalone| standalone.granules().iter().any(ends))
         })
     }
 
@@ -115,15 +115,15 @@ impl HeadView {
     /// The contents of a cut by tenant; empty if there is no such cut, or if it was shipped.
     ///
     /// # Errors
-    /// If a group is damaged.
+    /// If a granule is damaged.
     pub fn cut_contents(&self, cut: u64) -> Result<Vec<CutContents>, SegmentError> {
-        let Some(groups) = self.0.cuts.get(&cut) else { return Ok(Vec::new()) };
-        let contents = groups.tenants.iter().map(|(tenant, owned)| {
+        let Some(granules) = self.0.cuts.get(&cut) else { return Ok(Vec::new()) };
+        let contents = granules.tenants.iter().map(|(tenant, owned)| {
             let Some(head) = self.0.tenants.get(tenant) else {
-                return Err(SegmentError::Damaged(format!("cut {cut} has groups of tenant {tenant}, which is gone")));
+                return Err(SegmentError::Damaged(format!("cut {cut} has granules of tenant {tenant}, which is gone")));
             };
-            let series = crate::select::series_of_groups(head, owned.iter())?;
-            Ok(CutContents { tenant: tenant.clone(), end_ms: groups.end_ms, series })
+            let series = crate::select::series_of_granules(head, owned.iter())?;
+            Ok(CutContents { tenant: tenant.clone(), end_ms: granules.end_ms, series })
         });
         contents.collect()
     }

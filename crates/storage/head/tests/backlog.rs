@@ -60,7 +60,7 @@ fn a_backlog_that_never_pauses_is_dropped_as_it_is_shipped() {
     push(&mut head, "old", &part(0));
     for cut in 1..10 {
         assert!(head.cut(cut as u64, NOW));
-        // Groups of it are closed while the cut is being shipped.
+        // Granules of it are closed while the cut is being shipped.
         assert_eq!(push(&mut head, "old", &part(cut)).stored, 300);
         ship(&mut head, NOW);
         assert_eq!(times(&head, "old"), part(cut));

@@ -47,7 +47,7 @@ fn rejected(answer: &RecordResult) -> Vec<(&str, u32)> {
 #[test]
 fn a_repeated_record_is_known() {
     let mut head = Head::new(HeadLimits::default());
-    // More than a group, more than a frame, and a few raw samples.
+    // More than a granule, more than a frame, and a few raw samples.
     let samples = || (0..175).map(|at| (at * 1000, at as f64));
     assert_eq!(push(&mut head, "a", samples()).stored, 175);
     let before = head.view().digest();
@@ -99,7 +99,7 @@ fn samples_within_the_window_may_come_in_any_order_and_the_first_value_wins() {
     let expected = (0..=1000).map(|minute| (minute * MINUTE, if minute < 999 { 2.0 } else { 1.0 }));
     assert_eq!(read(&head, "a"), expected.collect::<Vec<_>>());
     assert!(head.cut(1, 240 * MINUTE));
-    assert!(!head.view().has_open_before(240 * MINUTE), "no group spans the end of a window");
+    assert!(!head.view().has_open_before(240 * MINUTE), "no granule spans the end of a window");
 }
 
 #[test]

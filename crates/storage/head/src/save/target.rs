@@ -8,7 +8,7 @@ use proto::head;
 use super::tenant::{Loaded, Names};
 use super::{Numbers, damaged};
 use crate::bits::Bits;
-use crate::group::Group;
+use crate::granule::Granule;
 use crate::members::Members;
 use crate::row::{Row, States};
 use crate::segment::SegmentError;
@@ -41,7 +41,7 @@ pub(super) fn to_proto(at: u32, target: &Target, names: &Names, numbers: &Number
         rows,
         frames: target.frames.iter().map(frame_to_proto).collect(),
         late: target.late.iter().map(frame_to_proto).collect(),
-        groups: numbers.get(&target.groups),
+        groups: numbers.get(&target.granules),
         starts: starts.0.iter().map(starts_to_proto).collect(),
         starts_in_force,
         starts_tick_ms: target.starts_tick,
@@ -82,7 +82,7 @@ pub(super) fn from_proto(saved: head::Target, loaded: &Loaded<'_>) -> Result<Tar
         rows: rows.into_iter().map(Arc::new).collect(),
         frames,
         late,
-        groups: groups_of(&saved.groups, loaded)?,
+        granules: granules_of(&saved.groups, loaded)?,
         sample_bytes: raw + encoded,
         ..Target::new(TargetId(id_from(&saved.id)?), saved.part, saved.parts)
     })
@@ -114,7 +114,7 @@ pub(super) fn standalone_to_proto(
         open: Some(timed_to_proto(&standalone.open_samples())),
         frames: standalone.frames().iter().map(frame_to_proto).collect(),
         late: Some(timed_to_proto(standalone.late())),
-        groups: numbers.get(standalone.groups()),
+        groups: numbers.get(standalone.granules()),
     }
 }
 
@@ -128,17 +128,17 @@ pub(super) fn load_samples(
     if let Some(last) = timed_from_proto(saved.last)?.pop() {
         series.advance_to(last);
     }
-    let (late, groups) = (timed_from_proto(saved.late)?, groups_of(&saved.groups, loaded)?);
-    if !saved.frames.is_empty() || !late.is_empty() || !groups.is_empty() {
+    let (late, granules) = (timed_from_proto(saved.late)?, granules_of(&saved.groups, loaded)?);
+    if !saved.frames.is_empty() || !late.is_empty() || !granules.is_empty() {
         let extra = series.extra_mut();
-        (extra.frames, extra.late, extra.groups) =
-            (saved.frames.into_iter().map(frame_from_proto).collect(), late, groups);
+        (extra.frames, extra.late, extra.granules) =
+            (saved.frames.into_iter().map(frame_from_proto).collect(), late, granules);
     }
     Ok(())
 }
 
-fn groups_of(numbers: &[u64], loaded: &Loaded<'_>) -> Result<Vec<Arc<Group>>, SegmentError> {
-    Ok(loaded.groups.get(numbers)?.into_iter().map(|owned| owned.group).collect())
+fn granules_of(numbers: &[u64], loaded: &Loaded<'_>) -> Result<Vec<Arc<Granule>>, SegmentError> {
+    Ok(loaded.granules.get(numbers)?.into_iter().map(|owned| owned.granule).collect())
 }
 
 fn layout_to_proto(layout: &Layout, names: &Names) -> head::Layout {

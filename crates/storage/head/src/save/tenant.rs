@@ -9,7 +9,7 @@ use model::{Metadata, TenantId};
 use prost::Message;
 use proto::{entry, head};
 
-use super::{Groups, Numbers, damaged, target, tenant_id};
+use super::{Granules, Numbers, damaged, target, tenant_id};
 use crate::election::Election;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
@@ -73,7 +73,7 @@ pub(super) fn to_proto(name: &TenantId, tenant: &TenantHead, numbers: &Numbers) 
         targets: targets.map(|(at, target)| target::to_proto(at, target, &names, numbers)).collect(),
         standalone: encode_standalone(tenant, &names, numbers),
         newest_ms: tenant.newest,
-        uncut: numbers.get(tenant.uncut.iter().map(|owned| &owned.group)),
+        uncut: numbers.get(tenant.uncut.iter().map(|owned| &owned.granule)),
         elections: tenant.elections.iter().map(|(target, election)| election.to_proto("", *target)).collect(),
         pushed_families: tenant.pushed_families.to_proto(),
     }
@@ -100,7 +100,7 @@ fn encode_standalone(tenant: &TenantHead, names: &Names, numbers: &Numbers) -> V
 pub(super) struct Loaded<'a> {
     pairs: Vec<PairId>,
     pub(super) families: Vec<Families>,
-    pub(super) groups: &'a Groups,
+    pub(super) granules: &'a Granules,
 }
 
 impl Loaded<'_> {
@@ -109,7 +109,7 @@ impl Loaded<'_> {
     }
 }
 
-pub(super) fn from_proto(saved: head::Tenant, groups: &Groups) -> Result<(TenantId, TenantHead), SegmentError> {
+pub(super) fn from_proto(saved: head::Tenant, granules: &Granules) -> Result<(TenantId, TenantHead), SegmentError> {
     let mut tenant = TenantHead {
         series: Places::free(saved.series_places),
         free_series: saved.free_series.into_iter().collect(),
@@ -118,7 +118,7 @@ pub(super) fn from_proto(saved: head::Tenant, groups: &Groups) -> Result<(Tenant
         standalone: StandaloneTable::with_places(saved.standalone_places),
         free_standalone: saved.free_standalone.into_iter().collect(),
         newest: saved.newest_ms,
-        uncut: groups.get(&saved.uncut)?.into_iter().collect(),
+        uncut: granules.get(&saved.uncut)?.into_iter().collect(),
         elections: saved.elections.into_iter().map(Election::from_proto).collect::<Result<_, _>>()?,
         pushed_families: PushedFamilies::from_proto(saved.pushed_families)?,
         ..TenantHead::default()
@@ -127,7 +127,7 @@ pub(super) fn from_proto(saved: head::Tenant, groups: &Groups) -> Result<(Tenant
     let pairs = saved.pairs.chunks_exact(2).map(|pair| index.intern(&pair[0], &pair[1])).collect();
     let families = saved.families.into_iter().map(families_from_proto).collect::<Result<Vec<_>, _>>()?;
     let families = families.iter().map(|all_families| tenant.families(all_families)).collect();
-    let loaded = Loaded { pairs, families, groups };
+    let loaded = Loaded { pairs, families, granules };
     for saved in saved.targets {
         load_target(&mut tenant, saved, &loaded)?;
     }

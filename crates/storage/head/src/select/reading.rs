@@ -250,8 +250,8 @@ impl Reading {
     fn open_target(&mut self, target: &Target) -> Result<Arc<[Part]>, SegmentError> {
         let range = self.range;
         let mut parts = Vec::new();
-        for group in target.groups.iter().filter(|group| group.range().overlaps(range)) {
-            parts.push(self.open(&group.bytes()?)?);
+        for granule in target.granules.iter().filter(|granule| granule.range().overlaps(range)) {
+            parts.push(self.open(&granule.bytes()?)?);
         }
         for frame in target.frames.iter().filter(|frame| frame.range().overlaps(range)) {
             parts.push(self.open(&frame.bytes)?);
@@ -280,8 +280,8 @@ impl Reading {
             self.open(bytes)?.push((series, NONE, NONE), chunks);
             Ok::<_, SegmentError>(())
         };
-        for group in standalone.groups().iter().filter(|group| group.range().overlaps(range)) {
-            push(&group.bytes()?, chunks)?;
+        for granule in standalone.granules().iter().filter(|granule| granule.range().overlaps(range)) {
+            push(&granule.bytes()?, chunks)?;
         }
         for frame in standalone.frames().iter().filter(|frame| frame.range().overlaps(range)) {
             push(&frame.bytes, chunks)?;

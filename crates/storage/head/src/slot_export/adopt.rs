@@ -37,7 +37,7 @@ impl TenantHead {
         let at = known.unwrap_or_else(|| self.target_place());
         let mut place = taken.unwrap_or_else(|| Arc::new(Target::new(incoming.id, incoming.part, incoming.parts)));
         let target = Arc::make_mut(&mut place);
-        closed.extend(target.close_group().map(|group| Owned { owner: Owner::Target(at), group }));
+        closed.extend(target.close_granule().map(|granule| Owned { owner: Owner::Target(at), granule }));
         target.make_dormant();
         // Senders define their layouts again, with the start timestamps: those stored here may be outdated.
         target.layouts.clear();

@@ -1,4 +1,4 @@
-//! Appends samples to a standalone series, and encodes them into frames and groups.
+//! Appends samples to a standalone series, and encodes them into frames and granules.
 
 use std::sync::Arc;
 
@@ -7,8 +7,8 @@ use model::Value;
 use super::packed::Packed;
 use super::table::Open;
 use super::{Appended, Bounds, Extra, Plain, StandaloneMut, StandaloneSeries, Timed, encode};
-use crate::group::Group;
-use crate::target::{FRAME_ROWS, GROUP_ROWS, group_of};
+use crate::granule::Granule;
+use crate::target::{FRAME_ROWS, GRANULE_ROWS, granule_of};
 
 impl StandaloneMut<'_> {
     #[inline]
@@ -20,8 +20,8 @@ impl StandaloneMut<'_> {
         self.page.extra_mut(self.slot)
     }
 
-    /// Appends a sample by the rules of Prometheus. Groups that this closes are passed to `closed`.
-    pub(crate) fn append(&mut self, sample: Timed, bounds: &Bounds, closed: &mut impl FnMut(Arc<Group>)) -> Appended {
+    /// Appends a sample by the rules of Prometheus. Granules that this closes are passed to `closed`.
+    pub(crate) fn append(&mut self, sample: Timed, bounds: &Bounds, closed: &mut impl FnMut(Arc<Granule>)) -> Appended {
         let repeated =
             |other: &Timed| if sample.same_value(other) { Appended::Known } else { Appended::DuplicateTimestamp };
         let Some(last) = self.get().last().filter(|last| sample.time <= last.time) else {
@@ -48,28 +48,28 @@ impl StandaloneMut<'_> {
         Appended::Stored
     }
 
-    fn push(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Group>)) {
+    fn push(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Granule>)) {
         let window = |time: i64| time.div_euclid(window_ms);
         let open_time = self.get().open_bounds().map(|(first, _)| first).or_else(|| self.get().open_start());
         if open_time.is_some_and(|time| window(time) != window(sample.time)) {
-            self.close_group().into_iter().for_each(&mut *closed);
+            self.close_granule().into_iter().for_each(&mut *closed);
         }
         self.push_open(sample);
         if self.get().open_count() >= FRAME_ROWS {
             self.close_frame();
-            if self.get().frames().iter().map(|frame| frame.rows).sum::<u32>() >= GROUP_ROWS {
-                self.close_group().into_iter().for_each(&mut *closed);
+            if self.get().frames().iter().map(|frame| frame.rows).sum::<u32>() >= GRANULE_ROWS {
+                self.close_granule().into_iter().for_each(&mut *closed);
             }
         }
     }
 
-    fn push_late(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Group>)) {
+    fn push_late(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Granule>)) {
         self.extra_mut().late.push(sample);
-        if self.get().late().len() < GROUP_ROWS as usize {
+        if self.get().late().len() < GRANULE_ROWS as usize {
             return;
         }
-        // Earlier groups take precedence, and no group spans the end of a window.
-        self.close_group().into_iter().for_each(&mut *closed);
+        // Earlier granules take precedence, and no granule spans the end of a window.
+        self.close_granule().into_iter().for_each(&mut *closed);
         while let Some(oldest) = self.get().late().iter().map(|sample| sample.time).min() {
             self.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)))
                 .into_iter()
@@ -77,23 +77,23 @@ impl StandaloneMut<'_> {
         }
     }
 
-    /// Makes a group of all open samples.
-    pub(crate) fn close_group(&mut self) -> Option<Arc<Group>> {
+    /// Makes a granule of all open samples.
+    pub(crate) fn close_granule(&mut self) -> Option<Arc<Granule>> {
         self.close_frame();
         let frames = std::mem::take(&mut self.extra_mut().frames);
-        let group = group_of(&frames)?;
-        self.extra_mut().groups.push(group.clone());
-        Some(group)
+        let granule = granule_of(&frames)?;
+        self.extra_mut().granules.push(granule.clone());
+        Some(granule)
     }
 
-    /// Makes a group of the late samples before `end`, if there are any.
-    pub(crate) fn close_late(&mut self, end: i64) -> Option<Arc<Group>> {
+    /// Makes a granule of the late samples before `end`, if there are any.
+    pub(crate) fn close_late(&mut self, end: i64) -> Option<Arc<Granule>> {
         let mut late = std::mem::take(&mut self.extra_mut().late);
         late.sort_by_key(|sample| sample.time);
         self.extra_mut().late = late.split_off(late.partition_point(|sample| sample.time < end));
-        let group = group_of(&[encode(self.get().id(), &late)?])?;
-        self.extra_mut().groups.push(group.clone());
-        Some(group)
+        let granule = granule_of(&[encode(self.get().id(), &late)?])?;
+        self.extra_mut().granules.push(granule.clone());
+        Some(granule)
     }
 
     fn close_frame(&mut self) {

@@ -14,7 +14,7 @@ use crate::head::Rules;
 use crate::members::{Members, NONE};
 use crate::standalone::Timed;
 use crate::starts::Starts;
-use crate::target::{Families, Frame, GROUP_ROWS, Layout, Sorted, Target};
+use crate::target::{Families, Frame, GRANULE_ROWS, Layout, Sorted, Target};
 use crate::{piece, row};
 use record::{
     BACKLOGS, LayoutChange, LayoutDefinition, Outcome, PARTS_ARE_KEPT, REFUSED_ARE_ASKED_FOR, RecordResult, ScrapeRow,
@@ -404,18 +404,19 @@ impl Scrape<'_, '_> {
             }
         }
         answer.stored += count;
-        if self.row.feature_level >= BACKLOGS && self.target.late.len() >= GROUP_ROWS as usize {
+        if self.row.feature_level >= BACKLOGS && self.target.late.len() >= GRANULE_ROWS as usize {
             self.close_late();
         }
     }
 
-    /// Makes a group of the late rows of each window: as frames of their own, they take several times the memory.
+    /// Makes a granule of the late rows of each window: as frames of their own, they take several times the memory.
     fn close_late(&mut self) {
         let window_ms = self.rules.window_ms;
         while let Some(oldest) = self.target.late.iter().map(|frame| frame.first).min()
-            && let Some(group) = self.target.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)))
+            && let Some(granule) =
+                self.target.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)))
         {
-            self.closed.push(Owned { owner: Owner::Target(self.at), group });
+            self.closed.push(Owned { owner: Owner::Target(self.at), granule });
         }
     }
 
@@ -483,14 +484,14 @@ impl Scrape<'_, '_> {
     /// Closes the open rows if the row at `time` is in another window.
     fn close_other_window(&mut self, time: i64) {
         if !self.target.is_of_open_window(time, self.rules.window_ms) {
-            let group = self.target.close_group();
-            self.closed.extend(group.map(|group| Owned { owner: Owner::Target(self.at), group }));
+            let granule = self.target.close_granule();
+            self.closed.extend(granule.map(|granule| Owned { owner: Owner::Target(self.at), granule }));
         }
     }
 
     fn encode_due(&mut self) {
-        let group = self.target.encode_due();
-        self.closed.extend(group.map(|group| Owned { owner: Owner::Target(self.at), group }));
+        let granule = self.target.encode_due();
+        self.closed.extend(granule.map(|granule| Owned { owner: Owner::Target(self.at), granule }));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Groups: closed pieces of encoded rows.
+//! Granules: closed pieces of encoded rows.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +14,7 @@ use crate::segment::SegmentError;
 ///
 /// Its bytes are immutable. They are in memory until its segment is saved, and in the mapped file afterwards.
 #[derive(Debug)]
-pub struct Group {
+pub struct Granule {
     pub(crate) range: TimeRange,
     pub(crate) rows: u32,
     pub(crate) series: u32,
@@ -30,15 +30,15 @@ struct Place {
     is_mapped: bool,
 }
 
-impl Group {
-    /// Creates a group from newly encoded bytes.
+impl Granule {
+    /// Creates a granule from newly encoded bytes.
     pub(crate) fn new(bytes: Bytes, range: TimeRange, rows: u32, series: u32) -> Arc<Self> {
         let checksum = xxh3_64(&bytes);
         let place = Mutex::new(Place { bytes, is_mapped: false });
         Arc::new(Self { range, rows, series, checksum, place, verified: AtomicBool::new(true) })
     }
 
-    /// Creates a group from a mapped file. Its checksum is not verified yet.
+    /// Creates a granule from a mapped file. Its checksum is not verified yet.
     pub(crate) fn mapped(bytes: Bytes, checksum: u64, range: TimeRange, rows: u32, series: u32) -> Arc<Self> {
         let place = Mutex::new(Place { bytes, is_mapped: true });
         Arc::new(Self { range, rows, series, checksum, place, verified: AtomicBool::new(false) })
@@ -84,7 +84,7 @@ impl Group {
             return Ok(());
         }
         let (first, last) = self.bounds();
-        Err(SegmentError::Damaged(format!("the group from {first} to {last} has a wrong checksum")))
+        Err(SegmentError::Damaged(format!("the granule from {first} to {last} has a wrong checksum")))
     }
 
     /// The encoded piece, not verified.
