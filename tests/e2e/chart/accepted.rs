@@ -7,7 +7,7 @@ use std::process::Command;
 use config::{Mode, RealFiles};
 use testkit::shared_files;
 
-use crate::release::{Release, chart, items, root};
+use crate::release::{Release, chart, items};
 
 /// The largest object, well below the limit of annotations and of etcd.
 const MAX_OBJECT_BYTES: usize = 200 << 10;
@@ -76,7 +76,7 @@ fn images(manifest: &str) -> BTreeSet<&str> {
 
 #[test]
 fn values_are_converted() {
-    let values = root().join("tests/e2e/chart/options.yaml");
+    let values = testkit::workspace_root().join("tests/e2e/chart/options.yaml");
     let Some(release) = Release::with("", &["--values", values.to_str().unwrap()]) else { return };
     let manifest = format!("{}{}", release.manifest, release.file("querier.yml"));
     assert_eq!(check(&release), 8);

@@ -15,12 +15,8 @@ const NOTES: &str = r#"{kind: Notes, text: {{ include (print .Template.BasePath 
 /// Helm can't look at a cluster here, so the chart takes an upgrade for that of an earlier release.
 pub(crate) const UPGRADE: &[&str] = &["--is-upgrade"];
 
-pub(crate) fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
-}
-
 pub(crate) fn chart() -> PathBuf {
-    root().join("deploy/helm/ringwood")
+    testkit::workspace_root().join("deploy/helm/ringwood")
 }
 
 /// The release `r`.
@@ -46,11 +42,10 @@ impl Release {
 
     /// Renders a copy of the chart that has this version. The error is Helm's message.
     pub(crate) fn render(values: &str, arguments: &[&str], version: &str) -> Option<Result<Self, String>> {
-        let helm = root().join("target/tools/helm");
-        if !helm.try_exists().unwrap() {
+        let Some(helm) = testkit::tool("helm") else {
             skip("the Helm chart", "target/tools/helm is missing: make tools");
             return None;
-        }
+        };
         let folder = tempfile::tempdir().unwrap();
         let (copy, file) = (folder.path().join("chart"), folder.path().join("values.yaml"));
         copy_as_flux(&chart(), &copy);

@@ -29,14 +29,13 @@ groups:
 
 #[test]
 fn people_find_what_they_look_for() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
-    let alertmanager = root.join("target/tools/alertmanager");
+    let root = testkit::workspace_root();
+    let Some(alertmanager) = testkit::tool("alertmanager") else {
+        return testkit::skip("the web pages in a browser", "there is no Alertmanager: `make real-parts` builds it");
+    };
     let browser = root.join("web/node_modules/playwright-core");
-    let needed = [
-        (alertmanager.as_path(), "`make real-parts` builds it"),
-        (browser.as_path(), "`npm ci` in web/ installs it"),
-        (Path::new(EXPORTER), "Debian's package has it"),
-    ];
+    let needed =
+        [(browser.as_path(), "`npm ci` in web/ installs it"), (Path::new(EXPORTER), "Debian's package has it")];
     if let Some((path, advice)) = needed.iter().find(|(path, _)| !path.try_exists().unwrap_or_default()) {
         return testkit::skip("the web pages in a browser", &format!("there is no {}: {advice}", path.display()));
     }

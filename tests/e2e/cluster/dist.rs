@@ -1,6 +1,5 @@
 //! The packages that `make dist` writes: each is installed into an empty root, and runs there.
 
-use std::path::Path;
 use std::process::Command;
 
 use crate::cluster::binary;
@@ -8,7 +7,7 @@ use crate::cluster::binary;
 #[test]
 fn packages_run_in_an_empty_root() {
     let folder = tempfile::tempdir().unwrap();
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../deploy/dist");
+    let script = testkit::workspace_root().join("deploy/dist");
     let (binary, out) = (binary(), folder.path().join("dist"));
     for arguments in
         [["pack".as_ref(), binary.as_os_str(), out.as_os_str()].as_slice(), &["try".as_ref(), out.as_os_str()]]

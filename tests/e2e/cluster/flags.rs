@@ -1,16 +1,14 @@
 //! Command lines of Prometheus.
 
-use std::path::Path;
 use std::process::Command;
 
 use testkit::skip;
 
 #[test]
 fn every_flag_of_prometheus_is_accepted() {
-    let prometheus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/tools/prometheus");
-    if !prometheus.try_exists().unwrap() {
+    let Some(prometheus) = testkit::tool("prometheus") else {
         return skip("the flags of Prometheus", "target/tools/prometheus is missing: make tools");
-    }
+    };
     let output = Command::new(prometheus).arg("--help-long").output().unwrap();
     let help = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     // The list has lines such as `--[no-]agent`, `--query.timeout=2m` and `--web.external-url=<URL>`.

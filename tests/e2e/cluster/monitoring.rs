@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use promql::ParseOptions;
@@ -11,12 +11,8 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::http::get;
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
-}
-
 fn rules() -> String {
-    fs::read_to_string(root().join("deploy/monitoring/rules.yml")).unwrap()
+    fs::read_to_string(testkit::workspace_root().join("deploy/monitoring/rules.yml")).unwrap()
 }
 
 /// The queries of the alerts: behind `expr:`, or on the lines after it, up to the next key.
@@ -29,7 +25,7 @@ fn rule_queries() -> Vec<String> {
 /// The queries of all dashboards, as sent by Grafana, each with its dashboard and panel.
 fn dashboard_queries() -> Vec<(String, String)> {
     let mut queries = Vec::new();
-    for file in fs::read_dir(root().join("deploy/monitoring/dashboards")).unwrap() {
+    for file in fs::read_dir(testkit::workspace_root().join("deploy/monitoring/dashboards")).unwrap() {
         let dashboard: Value = serde_json::from_slice(&fs::read(file.unwrap().path()).unwrap()).unwrap();
         for panel in dashboard["panels"].as_array().unwrap() {
             let place = format!("{}, {}", dashboard["title"], panel["title"]);
@@ -85,13 +81,13 @@ fn every_query_of_alerts_and_dashboards_parses() {
 fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
     let text = rules();
     let alerts = values(&text, "- alert:");
-    let pages = fs::read_dir(root().join("docs/runbooks")).unwrap();
+    let pages = fs::read_dir(testkit::workspace_root().join("docs/runbooks")).unwrap();
     let pages: BTreeSet<String> = pages.map(|page| page.unwrap().file_name().into_string().unwrap()).collect();
     // Rulers send the last one by themselves.
     let with_pages = alerts.iter().copied().chain(["RingwoodRulesNotEvaluated"]);
     assert_eq!(pages, with_pages.map(|alert| format!("{alert}.md")).collect());
     for runbook in values(&text, "runbook:") {
-        let page = fs::read_to_string(root().join(runbook)).unwrap();
+        let page = fs::read_to_string(testkit::workspace_root().join(runbook)).unwrap();
         let alert = Path::new(runbook).file_stem().unwrap().to_str().unwrap();
         assert!(page.starts_with(&format!("# {alert}\n")), "{runbook}");
     }
@@ -100,23 +96,26 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
 
 #[test]
 fn promtool_passes_the_alerts_and_their_tests() {
-    let promtool = root().join("target/tools/promtool");
-    if !promtool.is_file() {
+    let Some(promtool) = testkit::tool("promtool") else {
         return testkit::skip("the alerts", "there is no promtool: `make real-parts` builds it");
-    }
+    };
     for arguments in [
         ["check", "rules", "rules.yml"],
         ["check", "rules", "kubernetes.yml"],
         ["test", "rules", "rules_test.yml"],
         ["test", "rules", "kubernetes_test.yml"],
     ] {
-        let checked = Command::new(&promtool).args(arguments).current_dir(root().join("deploy/monitoring")).output();
+        let checked = Command::new(&promtool)
+            .args(arguments)
+            .current_dir(testkit::workspace_root().join("deploy/monitoring"))
+            .output();
         let checked = checked.unwrap();
         let said = [checked.stdout, checked.stderr].concat();
         assert!(checked.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&said));
     }
     for name in ["rules", "kubernetes"] {
-        let read = |file: String| fs::read_to_string(root().join("deploy/monitoring").join(file)).unwrap();
+        let read =
+            |file: String| fs::read_to_string(testkit::workspace_root().join("deploy/monitoring").join(file)).unwrap();
         let (text, tests) = (read(format!("{name}.yml")), read(format!("{name}_test.yml")));
         let tested: BTreeSet<&str> = values(&tests, "alertname:");
         let untested: Vec<&str> =

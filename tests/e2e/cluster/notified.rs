@@ -1,7 +1,6 @@
 //! An alert from a target that is down to a message in Slack, with a real Alertmanager.
 
 use std::fs;
-use std::path::Path;
 
 use processes::free_ports;
 use serde_json::{Value, json};
@@ -19,10 +18,9 @@ fn titles(slack: &Receiver) -> Vec<String> {
 
 #[test]
 fn slack_hears_once_that_a_target_is_down_and_once_that_it_is_up() {
-    let alertmanager = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/tools/alertmanager");
-    if !alertmanager.is_file() {
+    let Some(alertmanager) = testkit::tool("alertmanager") else {
         return testkit::skip("alerts in Slack", "there is no Alertmanager: `make real-parts` builds it");
-    }
+    };
     let (slack, folders) = (Receiver::start(), [(); 3].map(|()| tempfile::tempdir().unwrap()));
     let own = folders[0].path();
     let [port, alerting, target, absent] = free_ports(4)[..] else { unreachable!("four ports") };

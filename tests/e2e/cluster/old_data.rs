@@ -3,7 +3,6 @@
 //! `data/*.tar.gz` are data folders of killed processes: identity, Raft log, snapshots, meta with its catalog, blocks in the
 //! bucket. All later versions must be able to read them. Each includes the response of that process to a query for all samples.
 
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -40,7 +39,7 @@ fn data_of_0_1_0_can_be_read() {
 
 /// Compares all samples of a version up to a time, in seconds, with its own response.
 fn check(version: &str, time: i64) {
-    let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../../tests/e2e/cluster/data/{version}.tar.gz"));
+    let kept = testkit::workspace_root().join(format!("tests/e2e/cluster/data/{version}.tar.gz"));
     let folder = tempfile::tempdir().unwrap();
     let unpacked = Command::new("tar").arg("-xzf").arg(kept).current_dir(folder.path()).status();
     assert!(unpacked.unwrap().success());

@@ -177,11 +177,10 @@ fn start(program: &Path, folder: &Path, port: u16, flags: &[&str]) -> Server {
 
 /// Starts Ringwood and Prometheus with the `prometheus.yml` of a folder. Returns them with their ports, and the time in seconds.
 fn start_both(folder: &Path, feature: &str) -> Option<([Server; 2], [u16; 2], f64)> {
-    let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/tools/prometheus");
-    if !program.is_file() {
+    let Some(program) = testkit::tool("prometheus") else {
         testkit::skip("a comparison of OTLP", "there is no prometheus: `make tools` builds it");
         return None;
-    }
+    };
     let (path, feature) = (|name: &str| folder.join(name).display().to_string(), format!("--enable-feature={feature}"));
     let [ours, theirs] = free_ports(2)[..] else { unreachable!("two ports were requested") };
     let servers = [

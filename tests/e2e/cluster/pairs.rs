@@ -41,10 +41,9 @@ fn times(port: u16, metric: &str) -> Vec<i64> {
 
 #[test]
 fn one_replica_is_stored_with_its_metadata_and_the_other_one_takes_over() {
-    let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/tools/prometheus");
-    if !program.is_file() {
+    let Some(program) = testkit::tool("prometheus") else {
         return testkit::skip("a pair of Prometheus servers", "there is no prometheus: `make tools` builds it");
-    }
+    };
     let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1)[0]);
     fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n").unwrap();
     let listen = format!("--web.listen-address=127.0.0.1:{port}");

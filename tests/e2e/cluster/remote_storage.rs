@@ -13,11 +13,11 @@ use crate::http::{get, get_json, post_with, query};
 use crate::running::Running;
 
 fn prometheus() -> Option<PathBuf> {
-    let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/tools/prometheus");
-    if !program.is_file() {
+    let program = testkit::tool("prometheus");
+    if program.is_none() {
         testkit::skip("remote storage in a real Prometheus", "there is no prometheus: `make tools` builds it");
     }
-    program.is_file().then_some(program)
+    program
 }
 
 /// Starts Prometheus or Ringwood.

@@ -91,10 +91,9 @@ fn value(port: u16, query: &str) -> f64 {
 
 #[test]
 fn a_real_sender_loses_nothing_while_processes_are_killed() {
-    let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/tools/prometheus");
-    if !program.is_file() {
+    let Some(program) = testkit::tool("prometheus") else {
         return testkit::skip("remote write from a real Prometheus", "there is no prometheus: `make tools` builds it");
-    }
+    };
     let (own, fleet) = (Fleet::start(1), Fleet::start(TARGETS));
     let mut cluster = Cluster::start(&own, Options::default());
     let [receiver, sender] = free_ports(2)[..] else { unreachable!("two ports were requested") };

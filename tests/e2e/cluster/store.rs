@@ -2,7 +2,7 @@
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -192,7 +192,5 @@ fn body_start(message: &[u8]) -> Option<usize> {
 
 /// The server's program, where it was built.
 fn program() -> Option<PathBuf> {
-    let package = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let built = || package.ancestors().map(|folder| folder.join("target/tools/versitygw")).find(|path| path.is_file());
-    std::env::var_os("RINGWOOD_VERSITYGW").map(PathBuf::from).or_else(built)
+    std::env::var_os("RINGWOOD_VERSITYGW").map(PathBuf::from).or_else(|| testkit::tool("versitygw"))
 }

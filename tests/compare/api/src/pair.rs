@@ -27,10 +27,9 @@ pub struct Programs {
 }
 
 impl Programs {
-    /// The Prometheus binary in a directory `target/tools` above this crate; `None` if `make tools` was not run.
+    /// The Prometheus binary in `target/tools`; `None` if `make tools` was not run.
     pub fn find_prometheus() -> Option<PathBuf> {
-        let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/tools/prometheus");
-        program.is_file().then_some(program)
+        testkit::tool("prometheus")
     }
 }
 

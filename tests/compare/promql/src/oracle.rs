@@ -128,8 +128,7 @@ impl Oracle {
         if let Some(program) = env::var_os("RINGWOOD_ORACLE") {
             return Some(program.into());
         }
-        let here = env::current_dir().ok()?;
-        here.ancestors().map(|folder| folder.join("target/tools/oracle")).find(|program| program.is_file())
+        testkit::tool("oracle")
     }
 
     /// Starts the program.

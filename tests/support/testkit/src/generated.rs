@@ -1,7 +1,8 @@
 //! Files of the repository that tests generate, such as the pages of the reference.
 
-use std::path::Path;
 use std::{env, fs};
+
+use crate::workspace_root;
 
 /// Checks that a file of the repository has the `generated` text. With `UPDATE_EXPECT=1` the file is written instead.
 ///
@@ -11,7 +12,7 @@ use std::{env, fs};
 /// If the file differs, with the first line that does.
 #[track_caller]
 pub fn check_generated(path: &str, generated: &str) {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..").join(path);
+    let file = workspace_root().join(path);
     if env::var_os("UPDATE_EXPECT").is_some() {
         return fs::write(&file, generated).unwrap_or_else(|error| panic!("write {path}: {error}"));
     }

@@ -222,8 +222,7 @@ fn prometheus_decodes_streamed_responses() {
 
 /// The program with Prometheus' own decoder; `None`, with a message, if it is not built.
 fn reader() -> Option<PathBuf> {
-    let package = std::env::current_dir().expect("cargo runs tests in the folder of their package");
-    let built = package.ancestors().map(|folder| folder.join("target/tools/read-chunks")).find(|file| file.is_file());
+    let built = testkit::tool("read-chunks");
     if built.is_none() {
         testkit::skip("a comparison of chunks", "there is no read-chunks: `make tools` builds it");
     }

@@ -31,11 +31,10 @@ impl Drop for Prometheus {
 impl Prometheus {
     /// Starts Prometheus with a configuration; `None` if `make tools` has not built it.
     pub(crate) async fn start(folder: &Path, text: &str) -> Option<Self> {
-        let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/tools/prometheus");
-        if !program.is_file() {
+        let Some(program) = testkit::tool("prometheus") else {
             testkit::skip("the comparison of targets", "target/tools/prometheus is missing: run make tools");
             return None;
-        }
+        };
         let file = folder.join("prometheus.yml");
         fs::write(&file, text).unwrap();
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();

@@ -32,8 +32,7 @@ impl Drop for Alertmanager {
 
 /// The program that `make real-parts` builds, or that of Debian's package.
 fn program() -> Option<PathBuf> {
-    let package = env::current_dir().unwrap();
-    let built = package.ancestors().map(|folder| folder.join("target/tools/alertmanager"));
+    let built = testkit::tool("alertmanager");
     let installed = PathBuf::from("/usr/bin/prometheus-alertmanager");
     let named = env::var_os("RINGWOOD_ALERTMANAGER").map(PathBuf::from);
     let program = named.into_iter().chain(built).chain([installed]).find(|program| program.is_file());

@@ -32,9 +32,7 @@ struct Answer {
 impl Operator {
     /// Starts the program; `None`, with a message, if it is not built.
     fn start() -> Option<Self> {
-        let package = env::current_dir().unwrap();
-        let built = |folder: &std::path::Path| folder.join("target/tools/operator-config");
-        let Some(program) = package.ancestors().map(built).find(|program| program.is_file()) else {
+        let Some(program) = testkit::tool("operator-config") else {
             testkit::skip("a comparison with prometheus-operator", "`make tools` builds operator-config");
             return None;
         };

@@ -146,11 +146,7 @@ impl Drop for RealServer {
 }
 
 fn program() -> Option<PathBuf> {
-    let built = || {
-        let package = env::current_dir().expect("cargo runs tests in the folder of their package");
-        package.ancestors().map(|folder| folder.join("target/tools/versitygw")).find(|program| program.is_file())
-    };
-    let program = env::var_os("RINGWOOD_VERSITYGW").map(PathBuf::from).or_else(built);
+    let program = env::var_os("RINGWOOD_VERSITYGW").map(PathBuf::from).or_else(|| testkit::tool("versitygw"));
     if program.is_none() {
         testkit::skip("a test with an S3 server", "there is no versitygw: `make s3-server` builds it");
     }
