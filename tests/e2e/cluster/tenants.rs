@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use api::{RouteScope, route_scopes};
+use api::endpoint::{Endpoint, RouteScope, subjects};
 use processes::free_ports;
 
 use crate::cluster::{TIMEOUT, wait_until};
@@ -126,7 +126,7 @@ fn no_route_shows_the_data_of_other_tenants() {
             .any(|sign| body.contains(sign))
     };
     let mut filled = BTreeSet::new();
-    for (route, scope) in route_scopes() {
+    for Endpoint { path: route, scope, .. } in subjects().into_iter().flat_map(|subject| subject.endpoints) {
         let parameters = [("{scraper}", &*key), ("{name}", "job"), ("{id}", "0"), ("{*group}", "job/own")];
         let path = parameters.iter().fold(route.clone(), |path, (name, value)| path.replace(name, value));
         for (port, query) in

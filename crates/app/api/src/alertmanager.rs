@@ -12,31 +12,65 @@ use crate::answer::success;
 use crate::app::App;
 use crate::backend::AlertmanagerRequest as Request;
 use crate::caller::Caller;
+use crate::endpoint::Parameter;
 use crate::error::{ApiError, ErrorKind};
 use crate::json::Raw;
 use crate::params::Params;
+use crate::route::Route;
+
+pub(crate) fn routes() -> Vec<Route> {
+    let forwarded = "The answer of the first Alertmanager that can be reached.";
+    let of_silences = "List the silences of Alertmanager, or create one from a JSON body.";
+    let of_schedules = "List the schedules of weekly silences, or add one from a JSON body.";
+    let deliveries = "For each Alertmanager: whether and when it received the alert, what mutes it, and its routes.";
+    vec![
+        Route::of_tenant("/api/v1/alertmanagers/alerts", "List the alerts of Alertmanager.")
+            .get(alerts)
+            .returns_json(forwarded),
+        Route::of_tenant("/api/v1/alertmanagers/delivery", "Ask each Alertmanager what it does with an alert.")
+            .get(delivery)
+            .parameters([Parameter::text("labels", "All labels of the alert, in braces.").required()])
+            .returns_json(deliveries),
+        Route::of_tenant("/api/v1/alertmanagers/silences", of_silences)
+            .get(silences)
+            .post(create_silence)
+            .changing()
+            .returns_json(forwarded),
+        Route::of_tenant("/api/v1/alertmanagers/silences/{id}", "End a silence.")
+            .delete(end_silence)
+            .changing()
+            .parameters([Parameter::ID])
+            .returns_nothing("The silence has expired."),
+        Route::of_tenant("/api/v1/alertmanagers/schedules", of_schedules)
+            .get(schedules)
+            .post(add_schedule)
+            .changing()
+            .returns_json("The schedules, or the id of the new one."),
+        Route::of_tenant("/api/v1/alertmanagers/schedules/{id}", "Remove a schedule.")
+            .delete(remove_schedule)
+            .changing()
+            .parameters([Parameter::ID])
+            .returns_nothing("It is removed, and its silences have expired."),
+    ]
+}
 
 /// `GET /alertmanagers/alerts`
-pub(crate) async fn alerts(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
+async fn alerts(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
     ask(&app, &caller, Request::Forward(Method::GET, "alerts", Bytes::new())).await
 }
 
 /// `GET /alertmanagers/silences`
-pub(crate) async fn silences(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
+async fn silences(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
     ask(&app, &caller, Request::Forward(Method::GET, "silences", Bytes::new())).await
 }
 
 /// `POST /alertmanagers/silences`
-pub(crate) async fn create_silence(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    body: Bytes,
-) -> Result<Response, ApiError> {
+async fn create_silence(State(app): State<Arc<App>>, caller: Caller, body: Bytes) -> Result<Response, ApiError> {
     ask(&app, &caller, Request::Forward(Method::POST, "silences", body)).await
 }
 
 /// `DELETE /alertmanagers/silences/{id}`
-pub(crate) async fn end_silence(
+async fn end_silence(
     State(app): State<Arc<App>>,
     caller: Caller,
     Path(id): Path<String>,
@@ -48,11 +82,7 @@ pub(crate) async fn end_silence(
 }
 
 /// `GET /alertmanagers/delivery`
-pub(crate) async fn delivery(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    params: Params,
-) -> Result<Response, ApiError> {
+async fn delivery(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let matchers = promql::parse_selector(params.first("labels"), app.syntax()).ok();
     let pairs = matchers.filter(|all| all.iter().all(|matcher| matcher.op() == MatchOp::Equal));
     let pairs = pairs
@@ -62,21 +92,17 @@ pub(crate) async fn delivery(
 }
 
 /// `GET /alertmanagers/schedules`
-pub(crate) async fn schedules(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
+async fn schedules(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
     ask(&app, &caller, Request::Schedules).await
 }
 
 /// `POST /alertmanagers/schedules`
-pub(crate) async fn add_schedule(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    body: Bytes,
-) -> Result<Response, ApiError> {
+async fn add_schedule(State(app): State<Arc<App>>, caller: Caller, body: Bytes) -> Result<Response, ApiError> {
     ask(&app, &caller, Request::AddSchedule(body)).await
 }
 
 /// `DELETE /alertmanagers/schedules/{id}`
-pub(crate) async fn remove_schedule(
+async fn remove_schedule(
     State(app): State<Arc<App>>,
     caller: Caller,
     Path(id): Path<String>,

@@ -12,11 +12,20 @@ use crate::backend::BlockSize;
 use crate::caller::Caller;
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
+use crate::route::Route;
 
 const HOUR_MS: i64 = 3_600_000;
 /// The lengths of periods. The first is taken with which there are fewer than [`PERIODS`], or else the last.
 const LENGTHS_MS: [i64; 4] = [2 * HOUR_MS, 24 * HOUR_MS, 7 * 24 * HOUR_MS, 28 * 24 * HOUR_MS];
 const PERIODS: i64 = 200;
+
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::of_tenant("/api/v1/status/blocks", "Sum up the blocks in the bucket.")
+            .get(over_time)
+            .returns_json("Blocks, bytes and samples by period of time."),
+    ]
+}
 
 pub(crate) async fn over_time(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
     let mut blocks = Vec::new();

@@ -14,9 +14,11 @@ use crate::answer::success;
 use crate::app::App;
 use crate::backend::HeadStats;
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
 use crate::params::Params;
+use crate::route::Route;
 
 /// Series with a sample in this time range are counted, which is about that of a Prometheus head.
 const SPAN: Duration = Duration::from_secs(3 * 3600);
@@ -26,8 +28,22 @@ const MAX_LIMIT: usize = 10_000;
 /// The approximate overhead of a map entry in bytes.
 const ENTRY_BYTES: usize = 64;
 
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::of_tenant("/api/v1/status/tsdb", "Get cardinality statistics.")
+            .get(status)
+            .origin(Origin::Prometheus)
+            .parameters([
+                Parameter::integer("limit", "The number of entries per list, from 1 to 10000."),
+                Parameter::text("match[]", "A selector of the series that are counted.").extension(),
+                Parameter::time("time", "Count series with samples in the three hours before this time.").extension(),
+            ])
+            .returns_json("Counts, largest first."),
+    ]
+}
+
 /// `/status/tsdb`
-pub(crate) async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
+async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let limit = match params.first("limit") {
         "" => DEFAULT_LIMIT,
         text => text

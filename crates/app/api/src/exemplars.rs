@@ -12,12 +12,24 @@ use series::{Budget, ExemplarQuery, SeriesExemplars};
 use crate::answer::{Annotations, List, success_in_pieces};
 use crate::app::App;
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
 use crate::params::FormParams;
+use crate::route::Route;
+
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::of_tenant("/api/v1/query_exemplars", "Exemplars of the series that an expression selects.")
+            .get_or_post(query)
+            .origin(Origin::Prometheus)
+            .parameters([Parameter::QUERY, Parameter::START, Parameter::END])
+            .returns_json("Exemplars by series."),
+    ]
+}
 
 /// `/query_exemplars`
-pub(crate) async fn query(
+async fn query(
     State(app): State<Arc<App>>,
     caller: Caller,
     FormParams(params): FormParams,

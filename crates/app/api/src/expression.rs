@@ -10,20 +10,34 @@ use promql::Expr;
 
 use crate::answer::success;
 use crate::app::App;
+use crate::endpoint::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::params::{FormParams, Params};
+use crate::route::Route;
 use syntax_tree::Node;
 
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::public("/api/v1/format_query", "Format an expression.")
+            .get_or_post(format)
+            .origin(Origin::Prometheus)
+            .parameters([Parameter::QUERY])
+            .returns_json("The formatted expression."),
+        Route::public("/api/v1/parse_query", "Parse an expression.")
+            .get_or_post(parse_tree)
+            .origin(Origin::Prometheus)
+            .parameters([Parameter::QUERY])
+            .returns_json("The syntax tree."),
+    ]
+}
+
 /// `/format_query`
-pub(crate) async fn format(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
+async fn format(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
     Ok(success(promql::prettify(&parse(&app, &params)?)))
 }
 
 /// `/parse_query`
-pub(crate) async fn parse_tree(
-    State(app): State<Arc<App>>,
-    FormParams(params): FormParams,
-) -> Result<Response, ApiError> {
+async fn parse_tree(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
     Ok(success(Node(&parse(&app, &params)?)))
 }
 

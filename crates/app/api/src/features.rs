@@ -12,10 +12,21 @@ use crate::answer::success;
 use crate::app::App;
 use crate::backend::Features;
 use crate::config::ApiConfig;
+use crate::endpoint::Origin;
 use crate::json::{Json, ToJson};
+use crate::route::Route;
+
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::public("/api/v1/features", "List the features of the server.")
+            .get(list)
+            .origin(Origin::Prometheus)
+            .returns_json("Whether each feature is enabled, by category."),
+    ]
+}
 
 /// `/features`
-pub(crate) async fn list(State(app): State<Arc<App>>) -> Response {
+async fn list(State(app): State<Arc<App>>) -> Response {
     let mut features = of_api(&app.config, app.engine.options());
     for (category, more) in app.backend.features() {
         features.entry(category).or_default().extend(more);

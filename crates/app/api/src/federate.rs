@@ -17,18 +17,24 @@ use series::{Budget, Charge, Hints, QueryError, Queryable, Samples, Select};
 use crate::answer::body_in_pieces;
 use crate::app::App;
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::format::{Encoding, Format};
 use crate::lifecycle::failure;
 use crate::params::Params;
+use crate::route::Route;
 use page::Page;
 
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::of_tenant("/federate", "Get the newest sample of each selected series, as a scrape response.")
+            .get(federate)
+            .origin(Origin::Prometheus)
+            .parameters([Parameter::MATCH]),
+    ]
+}
+
 /// `/federate`
-pub(crate) async fn federate(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    headers: HeaderMap,
-    params: Params,
-) -> Response {
+async fn federate(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, params: Params) -> Response {
     if let Err(error) = params.check() {
         return failure(StatusCode::BAD_REQUEST, &error.to_string());
     }

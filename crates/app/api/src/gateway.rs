@@ -13,7 +13,9 @@ use tower::ServiceExt;
 
 use crate::app::App;
 use crate::caller::{Caller, TENANT_HEADER};
+use crate::endpoint::Parameter;
 use crate::lifecycle::not_found;
+use crate::route::Route;
 
 /// The largest page: the targets of a large scraper.
 const PAGE_BYTES: usize = 64 << 20;
@@ -21,8 +23,26 @@ const PAGE_BYTES: usize = 64 << 20;
 /// answer with the default tenant's targets; they do not know such a path.
 const OF_TENANTS: &str = "/tenants/";
 
+pub(crate) fn routes() -> Vec<Route> {
+    let scraper = Parameter::in_path("scraper", "The key that the gateway has given the scraper.");
+    let routes = [
+        Route::of_tenant("/gateway/{scraper}/api/v1/targets", "Ask a scraper for its targets.").get(targets),
+        Route::of_tenant(
+            "/gateway/{scraper}/api/v1/targets/metadata",
+            "Ask a scraper for the metadata of its targets.",
+        )
+        .get(target_metadata),
+        Route::of_cluster("/gateway/{scraper}/api/v1/rules/objects", "Ask a scraper for its PrometheusRule objects.")
+            .get(rule_objects),
+    ];
+    let note = "Other processes reach the scrapers behind a gateway this way. The query of the URL is passed on.";
+    let of_gateway =
+        |route: Route| route.refused_without("--role=gateway").also_unready().parameters([scraper]).note(note);
+    routes.into_iter().map(of_gateway).collect()
+}
+
 /// `/gateway/{scraper}/api/v1/targets`
-pub(crate) async fn targets(
+async fn targets(
     State(app): State<Arc<App>>,
     caller: Caller,
     Path(key): Path<String>,
@@ -32,7 +52,7 @@ pub(crate) async fn targets(
 }
 
 /// `/gateway/{scraper}/api/v1/targets/metadata`
-pub(crate) async fn target_metadata(
+async fn target_metadata(
     State(app): State<Arc<App>>,
     caller: Caller,
     Path(key): Path<String>,
@@ -42,11 +62,7 @@ pub(crate) async fn target_metadata(
 }
 
 /// `/gateway/{scraper}/api/v1/rules/objects`
-pub(crate) async fn rule_objects(
-    State(app): State<Arc<App>>,
-    Path(key): Path<String>,
-    RawQuery(query): RawQuery,
-) -> Response {
+async fn rule_objects(State(app): State<Arc<App>>, Path(key): Path<String>, RawQuery(query): RawQuery) -> Response {
     page(&app, &key, "/api/v1/rules/objects", query).await
 }
 

@@ -10,15 +10,40 @@ use receiver::{Faults, Precision, Protocol, Received, Refusal, decompress_gzip, 
 
 use crate::app::App;
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::lifecycle::failure;
 use crate::params::Params;
 use crate::receive::{read_body, refuse, store, tenant_of};
+use crate::route::Route;
 
 /// The version of InfluxDB that has both paths for writes. Clients read it in this header.
 const VERSION: (HeaderName, &str) = (HeaderName::from_static("x-influxdb-version"), "1.8.0");
 
+pub(crate) fn routes() -> Vec<Route> {
+    let parameters = [
+        Parameter::text("precision", "The unit of timestamps: ns, us, ms, s, m or h; by default, it is guessed."),
+        Parameter::text("db", "The database, which becomes the label `db`."),
+        Parameter::text("bucket", "The same as `db`."),
+    ];
+    let write =
+        |path| Route::of_tenant(path, "Store Influx line protocol.").post(write).changing().parameters(parameters);
+    let routes = [
+        write("/write"),
+        write("/api/v2/write"),
+        Route::public("/query", "Answer clients that list or create a database before they write.")
+            .post(query)
+            .changing()
+            .parameters([Parameter::text("q", "A statement of InfluxQL. It has no effect.")])
+            .note("The page `/query` answers a `GET` request with this parameter in the same way."),
+        Route::public("/ping", "Answer clients that check the connection.").get(ping),
+        Route::public("/health", "Answer clients that check the health of the server.").get(health),
+    ];
+    let enabled = |route: Route| route.only_with("--web.enable-influx-receiver", |config| config.influx_is_enabled);
+    routes.into_iter().map(|route| enabled(route).origin(Origin::InfluxDb)).collect()
+}
+
 /// `/write` and `/api/v2/write`
-pub(crate) async fn write(
+async fn write(
     State(app): State<Arc<App>>,
     caller: Caller,
     RawQuery(query): RawQuery,
@@ -33,7 +58,7 @@ pub(crate) async fn write(
 }
 
 /// `POST /query`
-pub(crate) async fn query(params: Params) -> Response {
+async fn query(params: Params) -> Response {
     answer_to(params.first("q"))
 }
 
@@ -50,12 +75,12 @@ pub(crate) fn answer_to(statement: &str) -> Response {
 }
 
 /// `/ping`
-pub(crate) async fn ping() -> Response {
+async fn ping() -> Response {
     (StatusCode::NO_CONTENT, [VERSION]).into_response()
 }
 
 /// `/health`
-pub(crate) async fn health() -> Response {
+async fn health() -> Response {
     let body = format!(
         r#"{{"name":"influxdb","message":"ready for writes","status":"pass","checks":[],"version":"{}"}}"#,
         VERSION.1

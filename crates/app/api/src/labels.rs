@@ -17,14 +17,37 @@ use series::{Budget, Charge, Hints, LabelQuery, QueryError, Queryable, Select, T
 use crate::answer::{Annotations, List, Pieces, success_in_pieces};
 use crate::app::App;
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::json::Json;
 use crate::lifecycle::not_found;
 use crate::params::{FormParams, Params, decode_bytes};
+use crate::route::Route;
 use escaped_name::unescape;
 
+pub(crate) fn routes() -> Vec<Route> {
+    let name = Parameter::in_path("name", "The label name, which may be escaped unless it is a legacy name.");
+    vec![
+        Route::of_tenant("/api/v1/series", "List series.")
+            .get_or_post(series)
+            .origin(Origin::Prometheus)
+            .parameters([Parameter::MATCH.required(), Parameter::START, Parameter::END, Parameter::LIMIT])
+            .returns_json("The label sets."),
+        Route::of_tenant("/api/v1/labels", "List label names.")
+            .get_or_post(names)
+            .origin(Origin::Prometheus)
+            .parameters([Parameter::START, Parameter::END, Parameter::MATCH, Parameter::LIMIT])
+            .returns_json("The sorted names."),
+        Route::of_tenant("/api/v1/label/{name}/values", "List the values of a label.")
+            .get(values)
+            .origin(Origin::Prometheus)
+            .parameters([name, Parameter::START, Parameter::END, Parameter::MATCH, Parameter::LIMIT])
+            .returns_json("The sorted values."),
+    ]
+}
+
 /// `/labels`
-pub(crate) async fn names(
+async fn names(
     State(app): State<Arc<App>>,
     caller: Caller,
     FormParams(params): FormParams,
@@ -33,7 +56,7 @@ pub(crate) async fn names(
 }
 
 /// `/label/{name}/values`
-pub(crate) async fn values(
+async fn values(
     State(app): State<Arc<App>>,
     caller: Caller,
     uri: Uri,
@@ -58,7 +81,7 @@ pub(crate) async fn values(
 }
 
 /// `/series`
-pub(crate) async fn series(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
+async fn series(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     params.check()?;
     if params.all("match[]").next().is_none() {
         return Err(ApiError::bad_data("no match[] parameter provided"));

@@ -28,9 +28,9 @@
 //!
 //! A process implements [`Backend`]; for optional data that it does not provide, responses are those of an empty
 //! Prometheus. Responses are byte for byte those of Prometheus wherever clients could notice a difference, and errors
-//! have the same texts and codes. Extensions: the header `X-Scope-OrgID` selects the tenant, `X-Read-Consistency` the
-//! read consistency, `/api/v1/status/cluster` returns the state of the cluster, `/api/v1/status/queries` the running queries,
-//! `/api/v1/status/metric_usage` the metrics that are queried, and `/api/v1/alertmanagers/silences` the silences of Alertmanager.
+//! have the same texts and codes.
+//!
+//! Each module declares its routes beside their handlers, with their scopes and descriptions. [`endpoint::subjects`] lists them all.
 
 mod alertmanager;
 mod answer;
@@ -42,6 +42,7 @@ mod cardinality;
 mod clean_path;
 mod config;
 mod cors;
+pub mod endpoint;
 mod error;
 mod exemplars;
 mod expression;
@@ -90,7 +91,5 @@ pub use gateway::answer_to;
 pub use links::MAX_LINK_BYTES;
 pub use page::Asset;
 pub use params::{parse_time, rfc3339};
-pub use route::RouteScope;
 pub use router::{InvalidApiConfig, Routers, router, routers};
-pub use routes::route_scopes;
 pub use serve::serve;

@@ -9,10 +9,29 @@ use http::{HeaderMap, Method, StatusCode, header};
 use telemetry::to_text_format;
 
 use crate::app::App;
+use crate::endpoint::Origin;
 use crate::format::{Encoding, Format};
+use crate::route::Route;
+
+pub(crate) fn routes() -> Vec<Route> {
+    let routes = [
+        Route::public("/-/healthy", "Check that the process runs.").get(healthy),
+        Route::of_cluster("/-/reload", "Reload the configuration.")
+            .post_or_put(reload)
+            .refusing_get(wrong_method)
+            .changing()
+            .refused_without("--web.enable-lifecycle"),
+        Route::of_cluster("/-/quit", "Stop the process. Not enabled.")
+            .post_or_put(not_enabled)
+            .refusing_get(wrong_method)
+            .changing(),
+        Route::of_cluster("/metrics", "Scrape the metrics of this process.").get(metrics),
+    ];
+    routes.into_iter().map(|route| route.origin(Origin::Prometheus).also_unready()).collect()
+}
 
 /// `/-/healthy`
-pub(crate) async fn healthy() -> &'static str {
+async fn healthy() -> &'static str {
     "Prometheus Server is Healthy.\n"
 }
 
@@ -22,7 +41,7 @@ pub(crate) async fn ready() -> &'static str {
 }
 
 /// `/-/reload`
-pub(crate) async fn reload(State(app): State<Arc<App>>) -> Response {
+async fn reload(State(app): State<Arc<App>>) -> Response {
     if !app.config.lifecycle_is_enabled {
         return not_enabled().await;
     }
@@ -33,17 +52,17 @@ pub(crate) async fn reload(State(app): State<Arc<App>>) -> Response {
 }
 
 /// The response if lifecycle requests are not enabled.
-pub(crate) async fn not_enabled() -> Response {
+async fn not_enabled() -> Response {
     (StatusCode::FORBIDDEN, "Lifecycle API is not enabled.").into_response()
 }
 
 /// The response to `GET` on a lifecycle path.
-pub(crate) async fn wrong_method() -> Response {
+async fn wrong_method() -> Response {
     (StatusCode::METHOD_NOT_ALLOWED, "Only POST or PUT requests allowed").into_response()
 }
 
 /// `/metrics`, in the format that the client accepts.
-pub(crate) async fn metrics(State(app): State<Arc<App>>, headers: HeaderMap) -> Response {
+async fn metrics(State(app): State<Arc<App>>, headers: HeaderMap) -> Response {
     let format = Format::of_accept(&headers, &[Encoding::OpenMetrics, Encoding::Text]);
     let page = app.backend.metrics_text();
     let page = if format.encoding == Encoding::OpenMetrics { page } else { to_text_format(&page) };

@@ -9,18 +9,32 @@ use sha2::{Digest, Sha256};
 
 use crate::answer::success;
 use crate::app::App;
+use crate::endpoint::Parameter;
 use crate::error::{ApiError, ErrorKind};
 use crate::lifecycle::failure;
 use crate::page::PAGES;
 use crate::params::FormParams;
+use crate::route::Route;
 
 /// The maximum length of what a short link leads to.
 pub const MAX_LINK_BYTES: usize = 32 << 10;
 /// The number of bytes of the hash in an id.
 const ID_BYTES: usize = 8;
 
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::public("/api/v1/links", "Create a short link.")
+            .post(create)
+            .changing()
+            .parameters([Parameter::text("target", "A web page with its parameters.").required()])
+            .returns_json("The path of the link."),
+        // The id is a hash of the link, so it can't be guessed.
+        Route::public("/s/{id}", "Follow a short link.").get(follow).also_unready().parameters([Parameter::ID]),
+    ]
+}
+
 /// `POST /api/v1/links`
-pub(crate) async fn create(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
+async fn create(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
     let target = params.first("target");
     let id = id_of(target).map_err(|fault| ApiError::parameter("target", fault))?;
     app.backend.save_link(&id, target).await.map_err(|why| ApiError::new(ErrorKind::Unavailable, why))?;
@@ -28,7 +42,7 @@ pub(crate) async fn create(State(app): State<Arc<App>>, FormParams(params): Form
 }
 
 /// `GET /s/{id}`
-pub(crate) async fn follow(State(app): State<Arc<App>>, Path(id): Path<String>) -> Response {
+async fn follow(State(app): State<Arc<App>>, Path(id): Path<String>) -> Response {
     let is_id = id.len() == 2 * ID_BYTES && id.bytes().all(|byte| byte.is_ascii_hexdigit());
     match if is_id { app.backend.link(&id).await } else { Ok(None) } {
         // A relative address also works behind a proxy that removes a prefix.

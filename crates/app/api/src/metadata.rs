@@ -11,17 +11,34 @@ use crate::answer::success;
 use crate::app::App;
 use crate::backend::{MetadataByMetric, TargetMetadata};
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
 use crate::params::Params;
-use crate::targets::scope;
+use crate::route::Route;
+use crate::targets::{SCOPE, scope};
+
+pub(crate) fn routes() -> Vec<Route> {
+    let metric = Parameter::text("metric", "A metric name; by default, all metrics are included.");
+    let limit = Parameter::integer("limit", "The maximum number of results; negative means no limit.");
+    let limit_per_metric = Parameter::integer("limit_per_metric", "The maximum number of entries per metric.");
+    let match_target = Parameter::text("match_target", "A selector for the labels of targets.");
+    vec![
+        Route::of_tenant("/api/v1/metadata", "Types, help texts and units of metrics.")
+            .get(of_metrics)
+            .origin(Origin::Prometheus)
+            .parameters([limit, limit_per_metric, metric])
+            .returns_json("The metadata of each metric."),
+        Route::of_tenant("/api/v1/targets/metadata", "List the metadata that targets expose.")
+            .get(of_targets)
+            .origin(Origin::Prometheus)
+            .parameters([match_target, metric, limit, SCOPE])
+            .returns_json("The metadata by target and metric."),
+    ]
+}
 
 /// `/metadata`
-pub(crate) async fn of_metrics(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    params: Params,
-) -> Result<Response, ApiError> {
+async fn of_metrics(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let limit = limit(params.number("limit")?);
     let per_metric = params.number("limit_per_metric")?.and_then(|limit| usize::try_from(limit).ok());
     let per_metric = per_metric.filter(|limit| *limit > 0).unwrap_or(usize::MAX);
@@ -55,11 +72,7 @@ fn size_bytes(metadata: &Metadata) -> usize {
 }
 
 /// `/targets/metadata`
-pub(crate) async fn of_targets(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    params: Params,
-) -> Result<Response, ApiError> {
+async fn of_targets(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let limit = limit(params.number("limit")?);
     let matchers = match params.first("match_target") {
         "" => Vec::new(),

@@ -1,7 +1,6 @@
 //! `/openapi.yaml`: a machine-readable description of `/api/v1`.
 
 mod document;
-mod endpoints;
 
 use std::sync::Arc;
 
@@ -10,11 +9,24 @@ use axum::response::{IntoResponse, Response};
 use http::header;
 
 use crate::app::App;
+use crate::endpoint::{Origin, Parameter};
 use crate::params::Params;
+use crate::route::Route;
 use document::document;
 
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::public("/api/v1/openapi.yaml", "This description.")
+            .get(describe)
+            .origin(Origin::Prometheus)
+            .parameters([Parameter::text("openapi_version", "3.1 or 3.2.")])
+            .note("It is an OpenAPI document of the routes below `/api/v1`.")
+            .returns("application/yaml", "The description."),
+    ]
+}
+
 /// `/openapi.yaml`
-pub(crate) async fn describe(State(app): State<Arc<App>>, params: Params) -> Response {
+async fn describe(State(app): State<Arc<App>>, params: Params) -> Response {
     let version = match params.first("openapi_version") {
         "3.2" | "3.2.0" => "3.2.0",
         // Unsupported versions are answered with the most common one.

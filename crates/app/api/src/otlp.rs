@@ -15,11 +15,32 @@ use series::Charge;
 
 use crate::app::App;
 use crate::caller::Caller;
+use crate::endpoint::Origin;
 use crate::lifecycle::{failure, no_otlp};
 use crate::receive::{read_body, refuse, store, tenant_of};
+use crate::route::Route;
+
+pub(crate) fn routes() -> Vec<Route> {
+    let flag = "--web.enable-otlp-receiver";
+    let summary = "Store metrics of OpenTelemetry, if the server has this enabled. The body is protobuf or JSON.";
+    vec![
+        Route::of_tenant("/api/v1/otlp/v1/metrics", summary)
+            .post(write)
+            .origin(Origin::Prometheus)
+            .changing()
+            .refused_without(flag)
+            .without_cors()
+            .returns_nothing("All samples are stored."),
+        Route::of_tenant("/otlp/v1/metrics", "Store metrics as `/api/v1/otlp/v1/metrics` does.")
+            .post(write)
+            .origin(Origin::Mimir)
+            .changing()
+            .refused_without(flag),
+    ]
+}
 
 /// `/otlp/v1/metrics`
-pub(crate) async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, body: Body) -> Response {
+async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, body: Body) -> Response {
     if !app.config.otlp_is_enabled {
         return no_otlp().await;
     }

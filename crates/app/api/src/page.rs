@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use axum::extract::{RawQuery, State};
 use axum::response::{Html, IntoResponse, Response};
-use axum::routing::get;
 use http::{HeaderMap, StatusCode, Uri, header};
 
 use crate::app::App;
+use crate::endpoint::Parameter;
 use crate::route::Route;
 pub use assets::Asset;
 
@@ -35,16 +35,17 @@ pub(crate) const PAGES: [&str; 16] = [
 ];
 
 /// The routes of the pages and their parts.
-pub(crate) fn routes() -> impl Iterator<Item = Route> {
-    let pages = PAGES.iter().map(|name| Route::public(&format!("/{name}"), get(page)));
+pub(crate) fn routes() -> Vec<Route> {
+    let pages = PAGES.iter().map(|name| Route::public(&format!("/{name}"), "Show a web page.").get(page));
+    let icons = ["/favicon.ico", "/favicon.svg"].map(|path| Route::public(path, "Get the icon.").get(icon));
     let others = [
-        Route::public("/", get(home)),
-        Route::public("/graph", get(graph)),
-        Route::public("/assets/{name}", get(assets::asset)),
-        Route::public("/favicon.ico", get(icon)),
-        Route::public("/favicon.svg", get(icon)),
+        Route::public("/", "Redirect to `/query`.").get(home),
+        Route::public("/graph", "Redirect to `/query`, with the same parameters.").get(graph),
+        Route::public("/assets/{name}", "Get a file of the web pages.")
+            .get(assets::asset)
+            .parameters([Parameter::in_path("name", "The name of the file.")]),
     ];
-    pages.chain(others).chain(small::routes())
+    pages.chain(others).chain(icons).chain(small::routes()).map(Route::also_unready).collect()
 }
 
 async fn page(State(app): State<Arc<App>>, headers: HeaderMap, uri: Uri) -> Response {

@@ -16,11 +16,33 @@ use crate::answer::success;
 use crate::app::App;
 use crate::backend::WriteError;
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::json::{Json, ToJson};
 use crate::receive::{read_body, refuse, tenant_of};
+use crate::route::Route;
+
+pub(crate) fn routes() -> Vec<Route> {
+    let group = Parameter::in_path("group", "The labels of the group: `job/JOB`, then any number of `/LABEL/VALUE`.");
+    let routes = [
+        Route::of_tenant("/metrics/{*group}", "Change a group of pushed metrics.")
+            .put(replace)
+            .post(merge)
+            .delete(delete)
+            .changing()
+            .parameters([group])
+            .note(
+                "`PUT` replaces all metrics of the group, `POST` those with the pushed names, and `DELETE` deletes it.",
+            ),
+        Route::of_tenant("/api/v1/metrics", "List groups of pushed metrics, if the server has this enabled.")
+            .get(list)
+            .returns_json("The groups."),
+    ];
+    let enabled = |route: Route| route.only_with("--web.enable-pushgateway", |config| config.pushgateway_is_enabled);
+    routes.into_iter().map(|route| enabled(route).origin(Origin::Pushgateway)).collect()
+}
 
 /// `PUT`: the group has the pushed metrics only.
-pub(crate) async fn replace(
+async fn replace(
     State(app): State<Arc<App>>,
     caller: Caller,
     Path(group): Path<String>,
@@ -32,7 +54,7 @@ pub(crate) async fn replace(
 }
 
 /// `POST`: metrics with other names stay.
-pub(crate) async fn merge(
+async fn merge(
     State(app): State<Arc<App>>,
     caller: Caller,
     Path(group): Path<String>,
@@ -44,7 +66,7 @@ pub(crate) async fn merge(
 }
 
 /// `DELETE`: deletes the group.
-pub(crate) async fn delete(State(app): State<Arc<App>>, caller: Caller, Path(group): Path<String>) -> Response {
+async fn delete(State(app): State<Arc<App>>, caller: Caller, Path(group): Path<String>) -> Response {
     let deleted = async {
         let (tenant, group) = (tenant_of(&caller)?, read_group(&group).map_err(Refusal::Invalid)?);
         change(&app, tenant, &group, GroupChange::Delete).await
@@ -94,7 +116,7 @@ async fn change(app: &App, tenant: &TenantId, group: &GroupLabels, change: Group
 }
 
 /// `/api/v1/metrics`
-pub(crate) async fn list(State(app): State<Arc<App>>, caller: Caller) -> Response {
+async fn list(State(app): State<Arc<App>>, caller: Caller) -> Response {
     let groups: Vec<Shown> = app.backend.pushed_groups(&caller.tenant).into_iter().map(Shown).collect();
     success(groups)
 }

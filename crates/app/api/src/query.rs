@@ -27,8 +27,10 @@ use log::{LoggedQuery, log_line};
 use crate::answer::{Annotations, success, success_in_pieces};
 use crate::app::App;
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::error::{ApiError, ErrorKind};
 use crate::params::{FormParams, Params, parse_bool, parse_duration};
+use crate::route::Route;
 use cost::Comparison;
 use result::QueryData;
 use statistics::Shown;
@@ -40,6 +42,73 @@ const MAX_STEPS: i128 = 11_000;
 const EXECUTION: &str = "query execution";
 /// The phase in the error during the evaluation.
 const EVALUATION: &str = "expression evaluation";
+
+pub(crate) fn routes() -> Vec<Route> {
+    let time = Parameter::time("time", "The evaluation time; by default, the current time.");
+    let instant_query = [Parameter::QUERY, time];
+    let range_query = [
+        Parameter::QUERY,
+        Parameter::time("start", "The start of the range, inclusive.").required(),
+        Parameter::END.required(),
+        Parameter::duration("step", "The query resolution step width.").required(),
+    ];
+    let options = [
+        Parameter::duration("timeout", "The evaluation timeout, which is capped by the server's flag."),
+        Parameter::LIMIT,
+        Parameter::duration("lookback_delta", "The lookback delta: the maximum age of samples."),
+        Parameter::text("stats", "Whether to include query statistics: true or all."),
+    ];
+    // They have no effect unless costs are limited.
+    let costs = [
+        Parameter::boolean("cost", "Whether to include the estimated and the actual cost."),
+        Parameter::integer("max_series", "The maximum number of series read, up to the server's limit."),
+        Parameter::integer("max_samples_read", "The maximum number of samples read, up to the server's limit."),
+        Parameter::duration("max_query_duration", "The maximum duration of the query, up to the server's limit."),
+    ];
+    let [unlisted, reads, columns] = [
+        Parameter::boolean("unlisted", "Whether to leave it out of the slowest queries and the use of metrics."),
+        Parameter::boolean("reads", "Whether to include the time waited for each shard and for blocks."),
+        Parameter::boolean("columns", "Whether series may have a column with a number for each step."),
+    ]
+    .map(Parameter::extension);
+    let estimate = |path, summary| {
+        Route::of_tenant(path, summary)
+            .origin(Origin::Prometheus)
+            .only_with("--enable-feature=query-cost", |config| config.query_cost_is_enabled)
+            .returns_json("The estimated numbers of series and samples read.")
+    };
+    vec![
+        Route::of_tenant("/api/v1/query", "Evaluate an instant query.")
+            .get_or_post(instant)
+            .origin(Origin::Prometheus)
+            .parameters([&instant_query[..], &options, &[unlisted], &costs].concat())
+            .note("Ringwood also takes `reads`, as for a range query.")
+            .returns_json("The result type and the result."),
+        Route::of_tenant("/api/v1/query_range", "Evaluate a range query.")
+            .get_or_post(range)
+            .origin(Origin::Prometheus)
+            .parameters([&range_query[..], &options, &[unlisted, reads], &costs].concat())
+            .note("Ringwood also takes `columns=true`: series may then have a column with a number for each step.")
+            .returns_json("The result type, which is matrix, and the result."),
+        estimate("/api/v1/query_cost", "Estimate the cost of an instant query, if the server has this enabled.")
+            .get_or_post(cost::of_instant)
+            .parameters([&instant_query[..], &options, &costs].concat()),
+        estimate("/api/v1/query_range_cost", "Estimate the cost of a range query, if the server has this enabled.")
+            .get_or_post(cost::of_range)
+            .parameters([&range_query[..], &options, &[reads, columns], &costs].concat()),
+        Route::of_tenant("/api/v1/status/queries", "List the queries of this process.")
+            .get(list)
+            .returns_json("Those that run, and the slowest ones."),
+        Route::of_tenant("/api/v1/status/queries/{id}", "Cancel a query.")
+            .delete(cancel)
+            .changing()
+            .parameters([Parameter::ID])
+            .returns_nothing("The query is canceled."),
+        Route::of_tenant("/api/v1/status/metric_usage", "List the metrics that were queried.")
+            .get(metric_usage)
+            .returns_json("The number of queries of this process, and the time of the last one, by metric."),
+    ]
+}
 
 /// `/query`
 pub(crate) async fn instant(

@@ -9,6 +9,17 @@ use http::StatusCode;
 
 use crate::app::App;
 use crate::backend::NotReady;
+use crate::endpoint::Origin;
+use crate::route::Route;
+
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::public("/-/ready", "Check that the process is ready.")
+            .get(probe)
+            .origin(Origin::Prometheus)
+            .note("It also fails while a shard is being opened or elects a leader, so that rolling updates wait."),
+    ]
+}
 
 /// Passes requests on if the process serves them.
 pub(crate) async fn when_ready(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
@@ -24,7 +35,7 @@ pub(crate) fn serves(app: &App) -> Result<(), NotReady> {
 }
 
 /// `/-/ready`, which also fails for a degraded process, so that rolling updates wait for it.
-pub(crate) async fn probe(State(app): State<Arc<App>>) -> Response {
+async fn probe(State(app): State<Arc<App>>) -> Response {
     match app.backend.readiness() {
         Ok(()) => crate::lifecycle::ready().await.into_response(),
         Err(why) => unavailable(&why),

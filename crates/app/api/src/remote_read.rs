@@ -18,15 +18,28 @@ use series::{Budget, Charge, Hints, QueryError, Queryable, Samples, Select};
 
 use crate::app::App;
 use crate::caller::Caller;
+use crate::endpoint::Origin;
 use crate::lifecycle::failure;
+use crate::route::Route;
 use messages::{LabelMatcher, ReadQuery, ReadRequest, ResponseType, TimeSeries};
 use stream::ChunkStream;
 
 /// The maximum size of a request, before and after decompression.
 const MAX_REQUEST_BYTES: usize = 32 << 20;
 
+pub(crate) fn routes() -> Vec<Route> {
+    let summary = "Read samples with the remote read protocol. The body is a Snappy-compressed message.";
+    vec![
+        Route::of_tenant("/api/v1/read", summary)
+            .post(read)
+            .origin(Origin::Prometheus)
+            .without_cors()
+            .returns("application/x-protobuf", "Samples, or a stream of chunks."),
+    ]
+}
+
 /// `/read`
-pub(crate) async fn read(State(app): State<Arc<App>>, caller: Caller, body: Body) -> Response {
+async fn read(State(app): State<Arc<App>>, caller: Caller, body: Body) -> Response {
     match answer(app, &caller, body).await {
         Ok(response) => response,
         Err(ReadError::Request(fault)) => failure(StatusCode::BAD_REQUEST, &fault),

@@ -10,12 +10,35 @@ use receiver::{Counts, Faults, Protocol, Received, Refusal, read_remote_write};
 
 use crate::app::App;
 use crate::caller::Caller;
+use crate::endpoint::Origin;
 use crate::lifecycle::{failure, no_remote_write};
 use crate::other_cluster;
 use crate::receive::{read_body, refuse, store, tenant_of};
+use crate::route::Route;
+
+pub(crate) fn routes() -> Vec<Route> {
+    let flag = "--web.enable-remote-write-receiver";
+    let summary = "Store samples with the remote write protocol, if the server has this enabled. \
+                   The body is a Snappy-compressed message.";
+    vec![
+        Route::of_tenant("/api/v1/write", summary)
+            .post(write)
+            .origin(Origin::Prometheus)
+            .changing()
+            .refused_without(flag)
+            .without_cors()
+            .returns_nothing("All samples are stored."),
+        Route::of_tenant("/api/v1/push", "Store samples as `/api/v1/write` does.")
+            .post(write)
+            .origin(Origin::Mimir)
+            .changing()
+            .refused_without(flag)
+            .outside_of_api(),
+    ]
+}
 
 /// `/write`
-pub(crate) async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, body: Body) -> Response {
+async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, body: Body) -> Response {
     if other_cluster::is_own(&app, &headers) {
         return other_cluster::refuse(body).await;
     }

@@ -1,95 +1,210 @@
-//! The declaration of a route: its path, whose data it shows, and when it answers.
+//! The declaration of a route: its path, its handlers, who may use it, and its description.
 
 use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::Request;
-use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::handler::Handler;
+use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
-use axum::routing::MethodRouter;
+use axum::routing::{MethodFilter, MethodRouter};
+use http::Method;
 
 use crate::app::App;
 use crate::caller::names_tenant;
 use crate::config::ApiConfig;
+use crate::endpoint::{Endpoint, Origin, Parameter, Returns, RouteScope};
 use crate::error::{ApiError, ErrorKind};
+use crate::lifecycle::without_cors;
 use crate::own_origin::own_origin;
 use crate::ready::when_ready;
 
-/// Whose data a route shows or changes. A request without the header `X-Scope-OrgID` is that of an operator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RouteScope {
-    /// Those of the tenants in the header, and of no others.
-    Tenant,
-    /// Those of the cluster, which may be about any tenant. A request with the header is refused.
-    Cluster,
-    /// No data: the answer is the same for all callers, such as a web page.
-    Public,
-}
+/// The path below which the API is.
+pub(crate) const API: &str = "/api/v1";
 
 /// A route. It can't be made without a scope.
 pub(crate) struct Route {
-    pub(crate) path: String,
-    pub(crate) scope: RouteScope,
+    pub(crate) endpoint: Endpoint,
     handlers: MethodRouter<Arc<App>>,
-    needs_readiness: bool,
+    has_cors: bool,
     is_enabled: fn(&ApiConfig) -> bool,
 }
 
 impl Route {
     /// A route of [`RouteScope::Tenant`]. Its handlers take the tenants from a [`Caller`](crate::caller::Caller).
-    pub(crate) fn of_tenant(path: &str, handlers: MethodRouter<Arc<App>>) -> Self {
-        Self::new(path, RouteScope::Tenant, handlers)
+    pub(crate) fn of_tenant(path: &str, summary: &'static str) -> Self {
+        Self::new(path, RouteScope::Tenant, summary)
     }
 
     /// A route of [`RouteScope::Cluster`].
-    pub(crate) fn of_cluster(path: &str, handlers: MethodRouter<Arc<App>>) -> Self {
-        Self::new(path, RouteScope::Cluster, handlers.layer(from_fn(operators_only)))
+    pub(crate) fn of_cluster(path: &str, summary: &'static str) -> Self {
+        Self::new(path, RouteScope::Cluster, summary)
     }
 
     /// A route of [`RouteScope::Public`].
-    pub(crate) fn public(path: &str, handlers: MethodRouter<Arc<App>>) -> Self {
-        Self::new(path, RouteScope::Public, handlers)
+    pub(crate) fn public(path: &str, summary: &'static str) -> Self {
+        Self::new(path, RouteScope::Public, summary)
     }
 
-    fn new(path: &str, scope: RouteScope, handlers: MethodRouter<Arc<App>>) -> Self {
-        Self { path: path.to_owned(), scope, handlers, needs_readiness: true, is_enabled: |_| true }
-    }
-
-    /// The route also answers while the process starts or stops.
-    pub(crate) fn also_unready(self) -> Self {
-        Self { needs_readiness: false, ..self }
-    }
-
-    /// The route changes something, which pages of other origins may not.
-    pub(crate) fn changing(self) -> Self {
-        Self { handlers: self.handlers.layer(from_fn(own_origin)), ..self }
-    }
-
-    /// The route exists only with some configurations.
-    pub(crate) fn only_if(self, is_enabled: fn(&ApiConfig) -> bool) -> Self {
-        Self { is_enabled, ..self }
-    }
-
-    /// The methods that have a handler. Only the debug text of a method router tells them.
-    #[cfg(test)]
-    pub(crate) fn methods(&self) -> Vec<&'static str> {
-        let handlers = format!("{:?}", self.handlers);
-        let has_handler = |method: &&str| !handlers.contains(&format!(" {method}: None"));
-        ["get", "post", "put", "delete"].into_iter().filter(has_handler).collect()
+    fn new(path: &str, scope: RouteScope, summary: &'static str) -> Self {
+        let endpoint = Endpoint {
+            path: path.to_owned(),
+            methods: Vec::new(),
+            summary,
+            notes: Vec::new(),
+            parameters: Vec::new(),
+            returns: None,
+            scope,
+            origin: Origin::Ringwood,
+            flag: None,
+            is_in_api: path.starts_with(API),
+            is_changing: false,
+            needs_readiness: true,
+        };
+        Self { endpoint, handlers: MethodRouter::new(), has_cors: true, is_enabled: |_| true }
     }
 }
 
-/// The router for those of the routes that are enabled.
+// The handlers.
+impl Route {
+    pub(crate) fn get<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
+        self.on(Method::GET, handler)
+    }
+
+    pub(crate) fn post<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
+        self.on(Method::POST, handler)
+    }
+
+    pub(crate) fn put<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
+        self.on(Method::PUT, handler)
+    }
+
+    pub(crate) fn delete<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
+        self.on(Method::DELETE, handler)
+    }
+
+    pub(crate) fn get_or_post<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
+        self.get(handler.clone()).post(handler)
+    }
+
+    pub(crate) fn post_or_put<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
+        self.post(handler.clone()).put(handler)
+    }
+
+    /// Refuses `GET` with a response of its own. The description does not list the method.
+    pub(crate) fn refusing_get<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
+        Self { handlers: self.handlers.get(handler), ..self }
+    }
+
+    fn on<T: 'static>(mut self, method: Method, handler: impl Handler<T, Arc<App>>) -> Self {
+        let filter = MethodFilter::try_from(method.clone()).expect("the router knows all standard methods");
+        self.endpoint.methods.push(method);
+        Self { handlers: self.handlers.on(filter, handler), ..self }
+    }
+}
+
+// When it answers, and to whom.
+impl Route {
+    /// The route also answers while the process starts or stops.
+    pub(crate) fn also_unready(mut self) -> Self {
+        self.endpoint.needs_readiness = false;
+        self
+    }
+
+    /// The route changes something, which pages of other origins may not.
+    pub(crate) fn changing(mut self) -> Self {
+        self.endpoint.is_changing = true;
+        self
+    }
+
+    /// The route exists only with a flag, which `is_enabled` reads.
+    pub(crate) fn only_with(self, flag: &'static str, is_enabled: fn(&ApiConfig) -> bool) -> Self {
+        Self { is_enabled, ..self.refused_without(flag) }
+    }
+
+    /// The route always exists, and its handler refuses requests without a flag.
+    pub(crate) fn refused_without(mut self, flag: &'static str) -> Self {
+        self.endpoint.flag = Some(flag);
+        self
+    }
+
+    /// The responses have no CORS headers, unlike those of other routes of the API.
+    pub(crate) fn without_cors(self) -> Self {
+        Self { has_cors: false, ..self }
+    }
+
+    /// The route is no part of the API, although its path begins with [`API`].
+    pub(crate) fn outside_of_api(mut self) -> Self {
+        self.endpoint.is_in_api = false;
+        self
+    }
+}
+
+// The description.
+impl Route {
+    /// The route is that of another program. Other routes are Ringwood's own.
+    pub(crate) fn origin(mut self, origin: Origin) -> Self {
+        self.endpoint.origin = origin;
+        self
+    }
+
+    /// Adds parameters.
+    pub(crate) fn parameters(mut self, parameters: impl IntoIterator<Item = Parameter>) -> Self {
+        self.endpoint.parameters.extend(parameters);
+        self
+    }
+
+    /// Adds a sentence to the reference.
+    pub(crate) fn note(mut self, note: &'static str) -> Self {
+        self.endpoint.notes.push(note);
+        self
+    }
+
+    /// The response is the usual JSON, with these data.
+    pub(crate) fn returns_json(mut self, data: &'static str) -> Self {
+        self.endpoint.returns = Some(Returns::Json(data));
+        self
+    }
+
+    /// The response has no content, and this meaning.
+    pub(crate) fn returns_nothing(mut self, meaning: &'static str) -> Self {
+        self.endpoint.returns = Some(Returns::Nothing(meaning));
+        self
+    }
+
+    /// The response has another content type.
+    pub(crate) fn returns(mut self, media_type: &'static str, description: &'static str) -> Self {
+        self.endpoint.returns = Some(Returns::Other { media_type, description });
+        self
+    }
+}
+
+/// The router for those of the routes that are enabled. The paths of the API are relative to [`API`] in it.
 pub(crate) fn router_of(routes: Vec<Route>, app: &Arc<App>) -> Router<Arc<App>> {
     let mut router = Router::new();
     for route in routes.into_iter().filter(|route| (route.is_enabled)(&app.config)) {
-        let handlers = match route.needs_readiness {
-            true => route.handlers.layer(from_fn_with_state(app.clone(), when_ready)),
-            false => route.handlers,
-        };
-        router = router.route(&route.path, handlers);
+        let Route { endpoint, mut handlers, has_cors, .. } = route;
+        // A request passes the last layer first.
+        if !has_cors {
+            handlers = handlers.layer(map_response(without_cors));
+        }
+        if endpoint.scope == RouteScope::Cluster {
+            handlers = handlers.layer(from_fn(operators_only));
+        }
+        if endpoint.is_changing {
+            handlers = handlers.layer(from_fn(own_origin));
+        }
+        if endpoint.needs_readiness {
+            handlers = handlers.layer(from_fn_with_state(app.clone(), when_ready));
+        }
+        router = router.route(path_in_api(&endpoint).unwrap_or(&endpoint.path), handlers);
     }
     router
+}
+
+/// The path relative to [`API`]; `None` for a route that is no part of the API.
+pub(crate) fn path_in_api(endpoint: &Endpoint) -> Option<&str> {
+    endpoint.path.strip_prefix(API).filter(|_| endpoint.is_in_api)
 }
 
 async fn operators_only(request: Request, next: Next) -> Response {

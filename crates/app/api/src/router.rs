@@ -24,9 +24,8 @@ use crate::lifecycle::{method_not_allowed, not_found};
 use crate::methods::methods;
 use crate::metrics::Metrics;
 use crate::query::{Gate, Queries, Usage};
-use crate::route::router_of;
-use crate::routes::{self, API};
-use crate::{otlp, page, receive};
+use crate::route::{API, router_of};
+use crate::{otlp, page, receive, routes};
 
 /// Where data sources that were set up for Mimir or Cortex expect the API.
 const MIMIR_API: &str = "/prometheus/api/v1";
@@ -94,9 +93,10 @@ pub fn routers(
         App { config, backend, engine, clock, pool, gate, read_gate, receiving, delta_totals, queries, usage, metrics };
     let app = Arc::new(app);
     let otlp_grpc = otlp::grpc::routes().layer(from_fn_with_state(app.clone(), count)).with_state(app.clone());
-    let api = router_of(routes::of_api(), &app).fallback(not_found).method_not_allowed_fallback(method_not_allowed);
+    let (in_api, outside_of_api) = routes::all().partition(|route| route.endpoint.is_in_api);
+    let api = router_of(in_api, &app).fallback(not_found).method_not_allowed_fallback(method_not_allowed);
     let api = api.layer(from_fn_with_state(origins, cors));
-    let routes = router_of(routes::outside_of_api(), &app).nest(API, api.clone()).nest(MIMIR_API, api);
+    let routes = router_of(outside_of_api, &app).nest(API, api.clone()).nest(MIMIR_API, api);
     let at = |prefix| below(prefix, routes.clone()).fallback(not_found).method_not_allowed_fallback(method_not_allowed);
     let mut all = at(&prefix);
     if app.config.public_prefix() != prefix {

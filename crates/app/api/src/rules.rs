@@ -13,14 +13,62 @@ use crate::answer::{Annotations, success, success_with};
 use crate::app::App;
 use crate::backend::{Alert, AlertingRule, Alertmanagers, Backfilled, Rule, RuleGroup, RuleGroups, WriteError};
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::error::{ApiError, ErrorKind};
 use crate::json::{Json, Raw, ToJson};
 use crate::params::{FormParams, Params, rfc3339};
+use crate::route::Route;
 use crate::targets::{NO_TIME, scope};
 use filter::{Filter, Page};
 
+pub(crate) fn routes() -> Vec<Route> {
+    let scope_note = "With Ringwood's `scope=process`, no other ruler is asked.";
+    let objects_summary = "Get the PrometheusRule objects that this scraper offers to rulers.";
+    vec![
+        Route::of_tenant("/api/v1/rules", "Rule groups.")
+            .get(groups)
+            .origin(Origin::Prometheus)
+            .parameters([
+                Parameter::text("type", "The rule type: alert or record."),
+                Parameter::texts("rule_name[]", "Rule names."),
+                Parameter::texts("rule_group[]", "Rule group names."),
+                Parameter::texts("file[]", "Rule file names."),
+                Parameter::MATCH,
+                Parameter::boolean("exclude_alerts", "Whether to omit active alerts."),
+                Parameter::boolean("lint", "Whether to include warnings about rules.").extension(),
+                Parameter::integer("group_limit", "The maximum number of groups per page."),
+                Parameter::text("group_next_token", "The token for the next page."),
+            ])
+            .note(scope_note)
+            .returns_json("The rule groups with their rules."),
+        Route::of_cluster("/api/v1/rules/objects", objects_summary)
+            .get(objects)
+            .parameters([Parameter::text("known", "The hash of the objects that the client has.")])
+            .returns_json("The objects, unless they are unchanged."),
+        Route::of_tenant("/api/v1/rules/backfill", "Evaluate recording rules over the past, for about ten seconds.")
+            .post(backfill)
+            .changing()
+            .refused_without("--rules.enable-backfill")
+            .parameters([
+                Parameter::text("record", "The recorded metric.").required(),
+                Parameter::time("start", "The start of the range.").required(),
+                Parameter::time("end", "The end of the range; now by default."),
+            ])
+            .returns_json("The number of samples, and the start for the next request unless the range is complete."),
+        Route::of_tenant("/api/v1/alerts", "Active alerts.")
+            .get(alerts)
+            .origin(Origin::Prometheus)
+            .note(scope_note)
+            .returns_json("The alerts."),
+        Route::of_tenant("/api/v1/alertmanagers", "List the Alertmanagers that receive alerts.")
+            .get(alertmanagers)
+            .origin(Origin::Prometheus)
+            .returns_json("Active and dropped Alertmanagers."),
+    ]
+}
+
 /// `/rules`
-pub(crate) async fn groups(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
+async fn groups(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     params.check()?;
     let filter = Filter::new(&params, app.syntax())?;
     let (RuleGroups { mut groups, .. }, annotations) = all(&app, &caller, &params).await?;
@@ -31,7 +79,7 @@ pub(crate) async fn groups(State(app): State<Arc<App>>, caller: Caller, params: 
 }
 
 /// `/alerts`
-pub(crate) async fn alerts(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
+async fn alerts(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let (RuleGroups { groups, .. }, annotations) = all(&app, &caller, &params).await?;
     let rules = groups.into_iter().flat_map(|group| group.rules);
     let alerts = rules.filter_map(|rule| rule.alerting).filter_map(|alerting| alerting.alerts).flatten();
@@ -39,12 +87,12 @@ pub(crate) async fn alerts(State(app): State<Arc<App>>, caller: Caller, params: 
 }
 
 /// `/rules/objects`: an extension of Prometheus' API.
-pub(crate) async fn objects(State(app): State<Arc<App>>, params: Params) -> Response {
+async fn objects(State(app): State<Arc<App>>, params: Params) -> Response {
     success(Raw(&app.backend.rule_objects(params.first("known"))))
 }
 
 /// `/rules/backfill`: an extension of Prometheus' API.
-pub(crate) async fn backfill(
+async fn backfill(
     State(app): State<Arc<App>>,
     caller: Caller,
     FormParams(params): FormParams,
@@ -61,7 +109,7 @@ pub(crate) async fn backfill(
 }
 
 /// `/alertmanagers`
-pub(crate) async fn alertmanagers(State(app): State<Arc<App>>, caller: Caller) -> Response {
+async fn alertmanagers(State(app): State<Arc<App>>, caller: Caller) -> Response {
     success(app.backend.alertmanagers(caller.limited_to()))
 }
 

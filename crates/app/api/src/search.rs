@@ -19,20 +19,57 @@ use series::{Budget, LabelQuery, QueryError, Queryable, Texts};
 use crate::app::App;
 use crate::backend::MetadataByMetric;
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::error::{ApiError, ErrorKind};
 use crate::labels::find_texts;
 use crate::metadata::metadata_of;
 use crate::params::Params;
+use crate::route::Route;
 use hits::{Hits, find_hits};
 use lines::respond;
 use request::SearchRequest;
 
+pub(crate) fn routes() -> Vec<Route> {
+    let metadata = Parameter::boolean("include_metadata", "Whether to include the type and help of the metrics.");
+    let label = Parameter::text("label", "The label.").required();
+    let shared = [
+        Parameter::MATCH,
+        Parameter::texts("search[]", "Search terms, at least one of which must match."),
+        Parameter::integer("fuzz_threshold", "The minimum similarity, from 0 to 100."),
+        Parameter::text("fuzz_alg", "The similarity algorithm: subsequence or jarowinkler."),
+        Parameter::boolean("case_sensitive", "Whether the search is case sensitive."),
+        Parameter::text("sort_by", "The sort key: alpha or score."),
+        Parameter::text("sort_dir", "The sort direction: asc or dsc."),
+        Parameter::boolean("include_score", "Whether to include the scores."),
+        Parameter::START,
+        Parameter::END,
+        Parameter::LIMIT,
+        Parameter::integer("batch_size", "The number of results per line, at most 1000."),
+    ];
+    let lines = "Lines with batches of results, followed by a line with the status of the search.";
+    let search = |path, summary| {
+        Route::of_tenant(path, summary)
+            .origin(Origin::Prometheus)
+            .refused_without("--enable-feature=search-api")
+            .returns("application/x-ndjson", lines)
+    };
+    vec![
+        search("/api/v1/search/metric_names", "Search metric names, if the server has this enabled.")
+            .get_or_post(metric_names)
+            .parameters([metadata])
+            .parameters(shared),
+        search("/api/v1/search/label_names", "Search label names, if the server has this enabled.")
+            .get_or_post(label_names)
+            .parameters(shared),
+        search("/api/v1/search/label_values", "Search label values, if the server has this enabled.")
+            .get_or_post(label_values)
+            .parameters([label])
+            .parameters(shared),
+    ]
+}
+
 /// `/search/metric_names`
-pub(crate) async fn metric_names(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    params: Params,
-) -> Result<Response, ApiError> {
+async fn metric_names(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let request = begin(&app, &params, "metric_names")?;
     let has_metadata = request::flag(&params, "include_metadata", false)?;
     let hits = search(&app, &caller, &request, |storage, query| storage.label_values(METRIC_NAME, query)).await?;
@@ -45,22 +82,14 @@ pub(crate) async fn metric_names(
 }
 
 /// `/search/label_names`
-pub(crate) async fn label_names(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    params: Params,
-) -> Result<Response, ApiError> {
+async fn label_names(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let request = begin(&app, &params, "label_names")?;
     let hits = search(&app, &caller, &request, |storage, query| storage.label_names(query)).await?;
     Ok(respond("name", hits, &request, MetadataByMetric::new()))
 }
 
 /// `/search/label_values`
-pub(crate) async fn label_values(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    params: Params,
-) -> Result<Response, ApiError> {
+async fn label_values(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let request = begin(&app, &params, "label_values")?;
     let label = params.first("label");
     if label.is_empty() {

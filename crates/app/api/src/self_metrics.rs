@@ -11,12 +11,24 @@ use re2::Regex;
 
 use crate::answer::success;
 use crate::app::App;
+use crate::endpoint::{Origin, Parameter};
 use crate::error::{ApiError, ErrorKind};
 use crate::json::{Json, ToJson};
 use crate::params::Params;
+use crate::route::Route;
+
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::of_cluster("/api/v1/status/self_metrics", "Get the metrics of this process.")
+            .get(list)
+            .origin(Origin::Prometheus)
+            .parameters([Parameter::text("metric_name_pattern", "An anchored regular expression for metric names.")])
+            .returns_json("Metric families in the JSON format of io.prometheus.client."),
+    ]
+}
 
 /// `/status/self_metrics`
-pub(crate) async fn list(State(app): State<Arc<App>>, params: Params) -> Result<Response, ApiError> {
+async fn list(State(app): State<Arc<App>>, params: Params) -> Result<Response, ApiError> {
     let wanted = match params.first("metric_name_pattern") {
         "" => None,
         pattern => {

@@ -11,9 +11,11 @@ use crate::answer::success;
 use crate::app::App;
 use crate::backend::{BuildInfo, Notice, RuntimeInfo};
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::error::{ApiError, ErrorKind};
 use crate::json::{Json, Raw, ToJson, to_bytes};
 use crate::params::rfc3339;
+use crate::route::Route;
 use crate::targets::Yaml;
 
 /// How the names of the flags begin that tenants see: those that say what a client can do. Others have names and addresses.
@@ -26,19 +28,89 @@ const FLAGS_FOR_TENANTS: [&str; 6] = [
     "alertmanager.renew-silences",
 ];
 
+pub(crate) fn routes() -> Vec<Route> {
+    let of_blocks = "List the blocks of this process. There are none, since blocks are stored in the bucket.";
+    let disabled = |route: Route| {
+        route
+            .post_or_put(admin)
+            .origin(Origin::Prometheus)
+            .changing()
+            .note("The answer is always the error `admin APIs disabled`.")
+            .returns_nothing("Done.")
+    };
+    vec![
+        Route::of_cluster("/api/v1/status/cluster", "Get the state of the cluster: nodes, shards and leaders.")
+            .get(cluster)
+            .also_unready()
+            .returns_json("The state of the cluster."),
+        Route::of_cluster("/api/v1/status/config", "Get the configuration.")
+            .get(config)
+            .origin(Origin::Prometheus)
+            .returns_json("The configuration as YAML, with defaults and without secrets."),
+        Route::of_tenant("/api/v1/status/flags", "Get the command-line flags.")
+            .get(flags)
+            .origin(Origin::Prometheus)
+            .returns_json("The values by name."),
+        Route::of_tenant("/api/v1/status/runtimeinfo", "Get runtime information.")
+            .get(runtime_info)
+            .origin(Origin::Prometheus)
+            .returns_json("The runtime information."),
+        Route::public("/api/v1/status/buildinfo", "Get build information.")
+            .get(build_info)
+            .origin(Origin::Prometheus)
+            .note("`version` is that of the Prometheus with the same API, and `ringwoodVersion` that of Ringwood.")
+            .returns_json("The versions of the API and the build."),
+        Route::public("/version", "Get the build information without the usual envelope.")
+            .get(version)
+            .origin(Origin::Prometheus)
+            .also_unready(),
+        Route::public("/api/v1/status/walreplay", "Get the progress of the WAL replay.")
+            .get(wal_replay)
+            .origin(Origin::Prometheus)
+            .also_unready()
+            .note("The numbers of all segments are always 0.")
+            .returns_json("The first, the last and the current segment."),
+        Route::of_tenant("/api/v1/status/tsdb/blocks", of_blocks)
+            .get(blocks)
+            .origin(Origin::Prometheus)
+            .returns_json("An empty list."),
+        Route::of_tenant("/api/v1/notifications", "List notifications for operators.")
+            .get(notifications)
+            .origin(Origin::Prometheus)
+            .also_unready()
+            .returns_json("The notifications."),
+        Route::public("/api/v1/notifications/live", "Subscribe to notifications. No subscriptions are accepted.")
+            .get(live_notifications)
+            .origin(Origin::Prometheus)
+            .also_unready()
+            .returns_nothing("The limit of subscribers is reached."),
+        disabled(Route::of_tenant("/api/v1/admin/tsdb/delete_series", "Delete series. Not enabled.")).parameters([
+            Parameter::MATCH.required(),
+            Parameter::START,
+            Parameter::END,
+        ]),
+        disabled(Route::of_tenant(
+            "/api/v1/admin/tsdb/clean_tombstones",
+            "Remove deleted data from disk. Not enabled.",
+        )),
+        disabled(Route::of_cluster("/api/v1/admin/tsdb/snapshot", "Create a snapshot of all data. Not enabled."))
+            .parameters([Parameter::boolean("skip_head", "Whether to omit the head.")]),
+    ]
+}
+
 /// `/status/config`
-pub(crate) async fn config(State(app): State<Arc<App>>) -> Response {
+async fn config(State(app): State<Arc<App>>) -> Response {
     success(Yaml(app.backend.config_yaml()))
 }
 
 /// `/status/flags`
-pub(crate) async fn flags(State(app): State<Arc<App>>, caller: Caller) -> Response {
+async fn flags(State(app): State<Arc<App>>, caller: Caller) -> Response {
     let is_shown = |name: &str| caller.is_operator || FLAGS_FOR_TENANTS.iter().any(|start| name.starts_with(start));
     success(Texts(app.backend.flags().into_iter().filter(|(name, _)| is_shown(name)).collect()))
 }
 
 /// `/status/runtimeinfo`. Tenants do not see where the process runs, nor its load.
-pub(crate) async fn runtime_info(State(app): State<Arc<App>>, caller: Caller) -> Response {
+async fn runtime_info(State(app): State<Arc<App>>, caller: Caller) -> Response {
     let mut info = app.backend.runtime_info();
     if !caller.is_operator {
         info = RuntimeInfo { working_directory: String::new(), hostname: String::new(), task_count: 0, ..info };
@@ -47,12 +119,12 @@ pub(crate) async fn runtime_info(State(app): State<Arc<App>>, caller: Caller) ->
 }
 
 /// `/status/buildinfo`
-pub(crate) async fn build_info(State(app): State<Arc<App>>) -> Response {
+async fn build_info(State(app): State<Arc<App>>) -> Response {
     success(&app.config.build)
 }
 
 /// `/version`
-pub(crate) async fn version(State(app): State<Arc<App>>) -> Response {
+async fn version(State(app): State<Arc<App>>) -> Response {
     // The content type is text, and the body ends with a line break.
     let mut line = to_bytes(&app.config.build);
     line.push(b'\n');
@@ -60,23 +132,23 @@ pub(crate) async fn version(State(app): State<Arc<App>>) -> Response {
 }
 
 /// `/status/tsdb/blocks`: always empty, since blocks are stored in the bucket.
-pub(crate) async fn blocks() -> Response {
+async fn blocks() -> Response {
     success(Raw(r#"{"blocks":[]}"#))
 }
 
 /// `/status/walreplay`: a server that responds has finished its replay.
-pub(crate) async fn wal_replay() -> Response {
+async fn wal_replay() -> Response {
     success(Raw(r#"{"min":0,"max":0,"current":0}"#))
 }
 
 /// `/status/cluster`: the state of the cluster for operators, an extension of Prometheus' API.
-pub(crate) async fn cluster(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
+async fn cluster(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
     let status = app.backend.cluster_status().await?;
     Ok(success(Raw(&status)))
 }
 
 /// `/notifications`
-pub(crate) async fn notifications(State(app): State<Arc<App>>, caller: Caller) -> Response {
+async fn notifications(State(app): State<Arc<App>>, caller: Caller) -> Response {
     let now = app.now();
     let mut notices = app.backend.notices().await;
     notices.retain(|notice| caller.is_operator || notice.is_public);
@@ -99,12 +171,12 @@ impl ToJson for Shown {
 }
 
 /// `/notifications/live`: always responds as Prometheus does when its limit of subscribers is reached.
-pub(crate) async fn live_notifications() -> Response {
+async fn live_notifications() -> Response {
     StatusCode::NO_CONTENT.into_response()
 }
 
 /// Administration endpoints, which are disabled.
-pub(crate) async fn admin() -> ApiError {
+async fn admin() -> ApiError {
     ApiError::new(ErrorKind::Unavailable, "admin APIs disabled")
 }
 

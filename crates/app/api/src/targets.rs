@@ -13,11 +13,12 @@ use crate::answer::{Annotations, success, success_with};
 use crate::app::App;
 use crate::backend::{ActiveTarget, DroppedTarget, Scope, TargetStates, Targets};
 use crate::caller::Caller;
+use crate::endpoint::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
 use crate::params::{Params, rfc3339};
-
-pub(crate) use relabel_steps::relabel_steps;
+use crate::route::Route;
+use relabel_steps::relabel_steps;
 
 /// Go's format of the zero time.
 pub(crate) const NO_TIME: &str = "0001-01-01T00:00:00Z";
@@ -25,8 +26,42 @@ pub(crate) const NO_TIME: &str = "0001-01-01T00:00:00Z";
 /// The warning for tenants, who do not see the names and addresses of scrapers.
 const SILENT_SCRAPERS: &str = "some scrapers did not answer, so targets may be missing";
 
+/// The parameter that [`scope`] reads.
+pub(crate) const SCOPE: Parameter =
+    Parameter::text("scope", "process: only targets scraped by this process.").extension();
+
+pub(crate) fn routes() -> Vec<Route> {
+    let state = Parameter::text("state", "The target state: active, dropped or any.");
+    let pool = Parameter::text("scrapePool", "The name of a scrape pool.");
+    let owners = Parameter::boolean("owners", "Whether to include the ring and the scraper of each target.");
+    vec![
+        Route::of_tenant("/api/v1/targets", "Targets.")
+            .get(list)
+            .origin(Origin::Prometheus)
+            .parameters([state, pool, SCOPE, owners.extension()])
+            .returns_json("Active and dropped targets."),
+        Route::of_tenant(
+            "/api/v1/targets/relabel_steps",
+            "Apply the relabelling rules of a scrape pool to a label set.",
+        )
+        .get(relabel_steps)
+        .origin(Origin::Prometheus)
+        .parameters([pool.required(), Parameter::text("labels", "The labels, as a JSON object.").required()])
+        .returns_json("The rules, each with the resulting labels."),
+        Route::of_tenant("/api/v1/scrape_pools", "List the scrape pools.")
+            .get(pools)
+            .origin(Origin::Prometheus)
+            .returns_json("The sorted names."),
+        Route::of_tenant("/api/v1/scrape_pools/config", "Get the configuration of a scrape pool.")
+            .get(pool_config)
+            .origin(Origin::Prometheus)
+            .parameters([pool.required()])
+            .returns_json("The configuration as YAML."),
+    ]
+}
+
 /// `/targets`
-pub(crate) async fn list(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
+async fn list(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let pool = Some(params.first("scrapePool")).filter(|pool| !pool.is_empty());
     let states = match params.first("state").to_lowercase().as_str() {
         "" | "any" => TargetStates::Any,
@@ -69,7 +104,7 @@ pub(crate) fn scope(params: &Params) -> Scope {
 }
 
 /// `/scrape_pools`
-pub(crate) async fn pools(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
+async fn pools(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
     let mut pools = BTreeSet::new();
     let keep = |found: Vec<String>| {
         let bytes = found.iter().filter(|pool| !pools.contains(*pool)).map(String::len).sum();
@@ -81,11 +116,7 @@ pub(crate) async fn pools(State(app): State<Arc<App>>, caller: Caller) -> Result
 }
 
 /// `/scrape_pools/config`
-pub(crate) async fn pool_config(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    params: Params,
-) -> Result<Response, ApiError> {
+async fn pool_config(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let pool = params.first("scrapePool");
     if pool.is_empty() {
         return Err(ApiError::bad_data("no scrapePool parameter provided"));

@@ -1,6 +1,10 @@
 //! Writes the OpenAPI document.
 
-use super::endpoints::{Body, ENDPOINTS, Endpoint, Kind, Method, Parameter, Place};
+use http::Method;
+
+use crate::endpoint::{Endpoint, Kind, Parameter, Place, Returns};
+use crate::route::path_in_api;
+use crate::routes;
 
 /// The common schemas of responses and errors.
 const COMPONENTS: &str = r#"components:
@@ -48,63 +52,53 @@ pub(super) fn document(openapi_version: &str, api_version: &str) -> String {
          servers:\n  - url: /api/v1\n\
          paths:\n"
     );
-    for endpoint in ENDPOINTS {
-        endpoint.write(&mut yaml);
+    for route in routes::all() {
+        let Some(path) = path_in_api(&route.endpoint) else { continue };
+        yaml.push_str(&format!("  {path}:\n"));
+        for method in &route.endpoint.methods {
+            route.endpoint.write_operation(path, method, &mut yaml);
+        }
     }
     yaml + COMPONENTS
 }
 
 impl Endpoint {
-    fn write(&self, yaml: &mut String) {
-        yaml.push_str(&format!("  {}:\n", self.path));
-        for method in self.methods {
-            self.operation(*method, yaml);
-        }
-    }
-
-    fn operation(&self, method: Method, yaml: &mut String) {
-        let id = self.path.trim_matches('/').replace(['/', '_', '.', '{', '}'], "-");
-        yaml.push_str(&format!("    {}:\n      tags: [{}]\n", method.as_str(), self.tag()));
-        yaml.push_str(&format!(
-            "      operationId: {}-{id}\n      summary: {}\n",
-            method.as_str(),
-            quoted(self.summary)
-        ));
-        let in_url = |parameter: &&Parameter| parameter.place == Place::Path || !self.takes_form(method);
-        let mut in_url = self.parameters().filter(in_url).peekable();
+    fn write_operation(&self, path: &str, method: &Method, yaml: &mut String) {
+        let name = method.as_str().to_ascii_lowercase();
+        let id = path.trim_matches('/').replace(['/', '_', '.', '{', '}'], "-");
+        let tag = path.trim_start_matches('/').split('/').next().unwrap_or_default();
+        yaml.push_str(&format!("    {name}:\n      tags: [{tag}]\n"));
+        yaml.push_str(&format!("      operationId: {name}-{id}\n      summary: {}\n", quoted(self.summary)));
+        // As in Prometheus, a `POST` request may send its parameters as a form.
+        let takes_form = method == Method::POST && !self.parameters.is_empty();
+        let in_url = |parameter: &&Parameter| parameter.place == Place::Path || !takes_form;
+        let mut in_url = self.parameters.iter().filter(in_url).peekable();
         if in_url.peek().is_some() {
             yaml.push_str("      parameters:\n");
         }
         for parameter in in_url {
             parameter.write_in_url(yaml);
         }
-        if self.takes_form(method) {
+        if takes_form {
             self.write_form(yaml);
         }
         yaml.push_str("      responses:\n");
-        self.answer.write(yaml);
+        if let Some(returns) = self.returns {
+            returns.write(yaml);
+        }
         yaml.push_str("        default: {$ref: '#/components/responses/Error'}\n");
-    }
-
-    fn tag(&self) -> &'static str {
-        self.path.trim_start_matches('/').split('/').next().unwrap_or_default()
-    }
-
-    /// Whether the parameters may be sent as a form, as in Prometheus' `POST` requests.
-    fn takes_form(&self, method: Method) -> bool {
-        method == Method::Post && self.parameters().next().is_some()
     }
 
     fn write_form(&self, yaml: &mut String) {
         yaml.push_str("      requestBody:\n        content:\n          application/x-www-form-urlencoded:\n");
         yaml.push_str("            schema:\n              type: object\n");
-        let required: Vec<_> = self.parameters().filter(|parameter| parameter.required).collect();
+        let required: Vec<_> = self.parameters.iter().filter(|parameter| parameter.is_required).collect();
         if !required.is_empty() {
             let names: Vec<_> = required.iter().map(|parameter| quoted(parameter.name)).collect();
             yaml.push_str(&format!("              required: [{}]\n", names.join(", ")));
         }
         yaml.push_str("              properties:\n");
-        for parameter in self.parameters() {
+        for parameter in &self.parameters {
             let name = quoted(parameter.name);
             yaml.push_str(&format!("                {name}: {}\n", parameter.kind.schema()));
         }
@@ -114,7 +108,7 @@ impl Endpoint {
 impl Parameter {
     fn write_in_url(&self, yaml: &mut String) {
         let place = if self.place == Place::Path { "path" } else { "query" };
-        let required = self.required || self.place == Place::Path;
+        let required = self.is_required;
         yaml.push_str(&format!("        - name: {}\n          in: {place}\n", quoted(self.name)));
         yaml.push_str(&format!(
             "          description: {}\n          required: {required}\n",
@@ -137,7 +131,7 @@ impl Kind {
     }
 }
 
-impl Body {
+impl Returns {
     fn write(self, yaml: &mut String) {
         let (code, media_type, description) = match self {
             Self::Json(data) => {

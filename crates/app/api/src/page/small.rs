@@ -1,7 +1,6 @@
 //! The small page for queries.
 
 use axum::response::{Html, IntoResponse, Response};
-use axum::routing::get;
 use http::{Uri, header};
 
 use super::redirect;
@@ -10,10 +9,11 @@ use crate::route::Route;
 
 /// The parts of the page.
 pub(super) fn routes() -> [Route; 3] {
+    let summary = "Get a file of the small page, which replaces the web pages in a build without them.";
     [
-        Route::public("/page.css", get(async || part("text/css", include_str!("page.css")))),
-        Route::public("/page.js", get(async || part("text/javascript", include_str!("page.js")))),
-        Route::public("/rules.js", get(async || part("text/javascript", include_str!("rules.js")))),
+        Route::public("/page.css", summary).get(async || part("text/css", include_str!("page.css"))),
+        Route::public("/page.js", summary).get(async || part("text/javascript", include_str!("page.js"))),
+        Route::public("/rules.js", summary).get(async || part("text/javascript", include_str!("rules.js"))),
     ]
 }
 

@@ -16,7 +16,7 @@ use crate::json::{Json, ToJson, read_texts};
 use crate::params::Params;
 
 /// `/targets/relabel_steps`
-pub(crate) async fn relabel_steps(
+pub(super) async fn relabel_steps(
     State(app): State<Arc<App>>,
     caller: Caller,
     params: Params,

@@ -1,8 +1,10 @@
 //! Comparison with Prometheus' own OpenAPI document.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::ApiConfig;
+use api::endpoint::{Origin, subjects};
 use axum::body::Body;
 use http::{Method, Request, StatusCode};
 
@@ -52,4 +54,16 @@ fn every_described_path_is_answered() {
             }
         });
     }
+}
+
+#[test]
+fn the_routes_of_prometheus_are_declared_as_such() {
+    let Some(document) = testkit::read_shared("conformance/http_api/openapi_3.2_golden.yaml") else { return };
+    // Prometheus serves these without describing them.
+    let undescribed = ["/openapi.yaml", "/query_cost", "/query_range_cost"].map(str::to_owned);
+    let paths = operations(&document).into_iter().map(|(path, _)| path).chain(undescribed);
+    let expected: BTreeSet<String> = paths.map(|path| format!("/api/v1{path}")).collect();
+    let endpoints = subjects().into_iter().flat_map(|subject| subject.endpoints);
+    let declared = endpoints.filter(|endpoint| endpoint.is_in_api && endpoint.origin == Origin::Prometheus);
+    assert_eq!(declared.map(|endpoint| endpoint.path).collect::<BTreeSet<_>>(), expected);
 }

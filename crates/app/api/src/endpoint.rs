@@ -1,0 +1,88 @@
+//! What the routes declare about themselves. The OpenAPI document is generated from it.
+
+mod parameter;
+
+use http::Method;
+
+pub use crate::routes::subjects;
+pub use parameter::{Kind, Parameter, Place};
+
+/// The routes of one subject, such as queries.
+#[derive(Clone, Debug)]
+pub struct Subject {
+    /// Its heading in the reference.
+    pub title: &'static str,
+    /// Its routes, including those that a flag has to enable.
+    pub endpoints: Vec<Endpoint>,
+}
+
+/// The description of a route.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Endpoint {
+    /// The path without the route prefix. Its parameters are in braces.
+    pub path: String,
+    /// The methods that have a handler.
+    pub methods: Vec<Method>,
+    /// Its purpose.
+    pub summary: &'static str,
+    /// Further facts for the reference.
+    pub notes: Vec<&'static str>,
+    /// Its parameters.
+    pub parameters: Vec<Parameter>,
+    /// The body of a successful response. The OpenAPI document needs it for each of its routes.
+    pub returns: Option<Returns>,
+    /// Whose data it shows or changes.
+    pub scope: RouteScope,
+    /// The program whose API has this route.
+    pub origin: Origin,
+    /// The flag that enables it, such as `--enable-feature=search-api`.
+    pub flag: Option<&'static str>,
+    /// Whether it is in the OpenAPI document, answers cross-origin requests, and also exists below `/prometheus`.
+    pub is_in_api: bool,
+    /// Whether it changes something, which web pages of other origins may not.
+    pub is_changing: bool,
+    /// Whether it answers with status 503 while the process starts or stops.
+    pub needs_readiness: bool,
+}
+
+/// Whose data a route shows or changes. A request without the header `X-Scope-OrgID` is that of an operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RouteScope {
+    /// Those of the tenants in the header, and of no others.
+    Tenant,
+    /// Those of the cluster, which may be about any tenant. A request with the header is refused.
+    Cluster,
+    /// No data: the answer is the same for all callers, such as a web page.
+    Public,
+}
+
+/// The program whose API has a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// Only Ringwood.
+    Ringwood,
+    /// Prometheus.
+    Prometheus,
+    /// Prometheus' Pushgateway.
+    Pushgateway,
+    /// InfluxDB.
+    InfluxDb,
+    /// Mimir.
+    Mimir,
+}
+
+/// The body of a successful response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Returns {
+    /// The usual JSON, with this description of its data.
+    Json(&'static str),
+    /// No content, with this meaning.
+    Nothing(&'static str),
+    /// Another content type.
+    Other {
+        /// The media type.
+        media_type: &'static str,
+        /// What the body has.
+        description: &'static str,
+    },
+}
