@@ -2,13 +2,10 @@
 
 mod histogram;
 pub(crate) mod parse;
-mod read;
 mod seconds;
 mod text;
 
 use model::{Labels, Timestamp};
-
-pub(crate) use read::read_texts;
 
 /// A streaming JSON writer, which inserts commas automatically.
 ///

@@ -19,7 +19,7 @@ pub(crate) fn reason(request: &Request, expected: &Answer, got: &Answer) -> Opti
     KNOWN.iter().find(|known| (known.applies)(request, expected, got)).map(|known| known.reason)
 }
 
-const KNOWN: [Known; 20] = [
+const KNOWN: [Known; 21] = [
     Known {
         reason: "times outside of 1678 to 2262 overflow Go's 64-bit nanoseconds, but not our milliseconds",
         applies: |request, _, _| ["time", "start", "end"].iter().any(|name| is_far(&request.param(name))),
@@ -91,6 +91,13 @@ const KNOWN: [Known; 20] = [
     Known {
         reason: "Prometheus redirects API paths with a trailing slash to a path that does not exist",
         applies: |request, expected, _| request.route().ends_with('/') && expected.status == 301,
+    },
+    Known {
+        reason: "invalid JSON is reported in the words of serde_json here, and in those of Go in Prometheus",
+        applies: |request, expected, got| {
+            let is_invalid = |answer: &Answer| answer.status == 400 && answer.text().contains("error parsing labels: ");
+            below(request, "targets/relabel_steps") && is_invalid(expected) && is_invalid(got)
+        },
     },
     Known { reason: "the features of the servers differ", applies: |request, _, _| below(request, "features") },
     Known {

@@ -1,5 +1,6 @@
 //! `/targets/relabel_steps`: applies the relabelling rules of a scrape pool to a label set, step by step.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -12,7 +13,7 @@ use crate::answer::success;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::error::ApiError;
-use crate::json::{Json, ToJson, read_texts};
+use crate::json::{Json, ToJson};
 use crate::params::Params;
 
 /// `/targets/relabel_steps`
@@ -28,11 +29,16 @@ pub(super) async fn relabel_steps(
     if labels.is_empty() {
         return Err(ApiError::bad_data("no labels parameter provided"));
     }
-    let texts = read_texts(labels);
-    let texts = texts.map_err(|fault| ApiError::bad_data(format!("error parsing labels: {fault}")))?;
-    let labels = Labels::from_pairs(texts.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    let labels = read_labels(labels).map_err(|error| ApiError::bad_data(format!("error parsing labels: {error}")))?;
     let rules = app.backend.relabel_rules(caller.limited_to(), pool).ok_or_else(|| unknown_pool(pool))?;
     Ok(success(Shown(steps(&rules, &labels))))
+}
+
+/// Reads a JSON object of strings. As in Go, `null` is an empty object, or an empty string.
+fn read_labels(json: &str) -> Result<Labels, serde_json::Error> {
+    let object: Option<BTreeMap<String, Option<String>>> = serde_json::from_str(json)?;
+    let pairs = object.iter().flatten().map(|(name, value)| (name.as_str(), value.as_deref().unwrap_or_default()));
+    Ok(Labels::from_pairs(pairs))
 }
 
 struct Shown<'a>(Vec<Step<'a>>);
@@ -72,5 +78,20 @@ impl ToJson for RuleConfig {
                 json.member("action", action.as_str());
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_are_an_object_of_strings_or_null() {
+        assert_eq!(read_labels("null").unwrap(), Labels::empty());
+        let labels = read_labels(r#"{"a": "first", "b": null, "a": "last"}"#).unwrap();
+        assert_eq!(labels, Labels::from_pairs([("a", "last"), ("b", "")]));
+        for json in ["{", "[]", r#"{"a": 1}"#, "{} {}"] {
+            assert!(read_labels(json).is_err(), "{json}");
+        }
     }
 }

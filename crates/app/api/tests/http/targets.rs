@@ -132,7 +132,7 @@ fn relabelling_is_shown_step_by_step() {
     for (query, message) in [
         ("=", "no scrapePool parameter provided"),
         ("=q", "no labels parameter provided"),
-        ("=q&labels=x", "error parsing labels: invalid character 'x' looking for beginning of value"),
+        ("=q&labels=x", "error parsing labels: expected value at line 1 column 1"),
         ("=q&labels=null", "error retrieving scrape config: scrape pool \"q\" not found"),
     ] {
         server.check_error(&format!("{path}{query}"), 400, "bad_data", message);
