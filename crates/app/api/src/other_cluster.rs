@@ -4,7 +4,8 @@ use axum::body::Body;
 use axum::response::Response;
 use http::{HeaderMap, StatusCode};
 use http_body_util::{BodyExt, Limited};
-use receiver::{CLUSTER_HEADER, MAX_REQUEST_BYTES};
+use prompb::CLUSTER_HEADER;
+use receiver::MAX_REQUEST_BYTES;
 
 use crate::app::App;
 use crate::lifecycle::failure;

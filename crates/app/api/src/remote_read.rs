@@ -1,6 +1,5 @@
 //! `/api/v1/read`: the remote read protocol.
 
-mod messages;
 mod stream;
 
 use std::sync::Arc;
@@ -13,6 +12,10 @@ use futures::TryStreamExt;
 use http::{StatusCode, header};
 use http_body_util::{BodyExt, Limited};
 use model::{Labels, LabelsBuilder, METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp};
+use prompb::{
+    FloatSample, HistogramSample, Label, LabelMatcher, Operator, Query, QueryResult, ReadRequest, ReadResponse,
+    ResponseType, TimeSeries,
+};
 use prost::Message;
 use series::{Budget, Charge, Hints, QueryError, Queryable, Samples, Select};
 
@@ -21,7 +24,6 @@ use crate::caller::Caller;
 use crate::endpoint::Origin;
 use crate::lifecycle::failure;
 use crate::route::Route;
-use messages::{LabelMatcher, ReadQuery, ReadRequest, ResponseType, TimeSeries};
 use stream::ChunkStream;
 
 /// The maximum size of a request, before and after decompression.
@@ -63,7 +65,7 @@ async fn answer(app: Arc<App>, caller: &Caller, body: Body) -> Result<Response, 
     let body = Limited::new(body, MAX_REQUEST_BYTES).collect().await;
     let body = body.map_err(|error| ReadError::Request(error.to_string()))?.to_bytes();
     let request = ReadRequest::decode(&*decompress(&body)?).map_err(|error| ReadError::Request(error.to_string()))?;
-    let response_type = request.response_type().map_err(ReadError::Request)?;
+    let response_type = response_type(&request.accepted_response_types)?;
     let external = &app.config.external_labels;
     let selects: Result<Vec<Select>, ReadError> =
         request.queries.iter().map(|query| select_of(query, external)).collect();
@@ -84,6 +86,22 @@ async fn answer(app: Arc<App>, caller: &Caller, body: Body) -> Result<Response, 
             Ok(([(header::CONTENT_TYPE, stream::CONTENT_TYPE)], body).into_response())
         }
     }
+}
+
+/// The client's first response type that is supported.
+fn response_type(accepted: &[i32]) -> Result<ResponseType, ReadError> {
+    if accepted.is_empty() {
+        return Ok(ResponseType::Samples);
+    }
+    let known = accepted.iter().find_map(|number| ResponseType::try_from(*number).ok());
+    known.ok_or_else(|| {
+        let accepted: Vec<String> = accepted.iter().map(i32::to_string).collect();
+        ReadError::Request(format!(
+            "server does not support any of the requested response types: [{}]; supported: map[SAMPLES:{{}} \
+             STREAMED_XOR_CHUNKS:{{}}]",
+            accepted.join(" ")
+        ))
+    })
 }
 
 /// All samples of all queries, for clients that do not support streaming.
@@ -119,11 +137,11 @@ fn decompress(body: &[u8]) -> Result<Vec<u8>, ReadError> {
 }
 
 /// The request to storage. External labels are not stored: they apply to series without labels of these names.
-fn select_of(query: &ReadQuery, external: &Labels) -> Result<Select, ReadError> {
+fn select_of(query: &Query, external: &Labels) -> Result<Select, ReadError> {
     let mut matchers = Vec::with_capacity(query.matchers.len());
     for LabelMatcher { op, name, value } in &query.matchers {
-        let op = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex].get(*op as usize).copied();
-        let op = op.ok_or_else(|| ReadError::Request("unknown type of a label matcher".to_owned()))?;
+        let unknown = |_| ReadError::Request("unknown type of a label matcher".to_owned());
+        let op = MatchOp::from(Operator::try_from(*op).map_err(unknown)?);
         let is_external = op == MatchOp::Equal && external.get(name).is_some_and(|own| own == value);
         let value = if is_external { "" } else { value };
         let fault = |error: re2::Error| ReadError::Request(error.to_string());
@@ -133,13 +151,13 @@ fn select_of(query: &ReadQuery, external: &Labels) -> Result<Select, ReadError> 
         // Storage requires a matcher that excludes the empty string, and every scraped or recorded series has a name.
         matchers.push(Matcher::new(MatchOp::NotEqual, METRIC_NAME, "").expect("an inequality always compiles"));
     }
-    let range = TimeRange::inclusive(Timestamp(query.start_timestamp_ms), Timestamp(query.end_timestamp_ms));
+    let range = TimeRange::inclusive(Timestamp(query.start_ms), Timestamp(query.end_ms));
     Ok(Select { matchers: matchers.into(), range, hints: Hints::default() })
 }
 
-/// The response so far: a `ReadResponse` with a `QueryResult` for each query.
+/// The response so far.
 struct Results {
-    bytes: Vec<u8>,
+    response: ReadResponse,
     /// The maximum number of samples per query.
     sample_limit: u64,
     /// The budget charge.
@@ -148,7 +166,7 @@ struct Results {
 
 impl Results {
     fn new(budget: &Budget, sample_limit: u64) -> Result<Self, QueryError> {
-        Ok(Self { bytes: Vec::new(), sample_limit, charge: budget.charge(0, String::new)? })
+        Ok(Self { response: ReadResponse::default(), sample_limit, charge: budget.charge(0, String::new)? })
     }
 
     async fn add(
@@ -160,7 +178,7 @@ impl Results {
     ) -> Result<(), ReadError> {
         let range = select.range;
         let mut batches = storage.select(select, budget).await?;
-        let mut result = Vec::new();
+        let mut result = QueryResult::default();
         let mut samples = Samples::new();
         let mut count = 0;
         while let Some(batch) = batches.try_next().await? {
@@ -170,28 +188,29 @@ impl Results {
                 if self.sample_limit > 0 && count > self.sample_limit {
                     return Err(ReadError::Request(format!("exceeded sample limit ({})", self.sample_limit)));
                 }
-                let series = TimeSeries::new(&with_external(&series.labels, external), &samples);
-                let size = series.encoded_len() as u64;
-                self.charge.grow(size, || "the samples of a remote read".to_owned())?;
-                push_member(&mut result, &series.encode_to_vec());
+                let series = time_series(&with_external(&series.labels, external), &samples);
+                self.charge.grow(series.encoded_len() as u64, || "the samples of a remote read".to_owned())?;
+                result.series.push(series.encode_to_vec().into());
             }
             tokio::task::yield_now().await;
         }
-        push_member(&mut self.bytes, &result);
+        self.response.results.push(result.encode_to_vec().into());
         Ok(())
     }
 
     fn compress(self) -> Vec<u8> {
-        snap::raw::Encoder::new().compress_vec(&self.bytes).expect("what fits into a budget fits into a block")
+        let bytes = self.response.encode_to_vec();
+        drop(self.response);
+        snap::raw::Encoder::new().compress_vec(&bytes).expect("what fits into a budget fits into a block")
     }
 }
 
-/// Appends a message as an element of the repeated field 1: series in a result, results in a response.
-fn push_member(bytes: &mut Vec<u8>, message: &[u8]) {
-    const LENGTH_DELIMITED_1: u8 = 1 << 3 | 2;
-    bytes.push(LENGTH_DELIMITED_1);
-    prost::encode_length_delimiter(message.len(), bytes).expect("a vector grows");
-    bytes.extend_from_slice(message);
+fn time_series(labels: &Labels, samples: &Samples) -> TimeSeries {
+    let floats = samples.float_times.iter().zip(&samples.floats);
+    let floats = floats.map(|(time, value)| FloatSample { value: *value, timestamp: *time, start_timestamp: 0 });
+    let histograms = samples.histogram_times.iter().zip(&samples.histograms);
+    let histograms = histograms.map(|(time, histogram)| HistogramSample::new(*time, histogram));
+    TimeSeries { labels: Label::all_of(labels), samples: floats.collect(), histograms: histograms.collect() }
 }
 
 fn with_external(labels: &Labels, external: &Labels) -> Labels {

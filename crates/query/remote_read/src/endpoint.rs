@@ -9,7 +9,7 @@ use model::{Labels, MatchOp, Matcher, TimeRange, Timestamp};
 use prost::Message;
 use series::{Budget, QueryError, Select, SeriesStream, Source};
 
-use crate::messages::ReadRequest;
+use crate::request::request_for;
 use crate::response::{Found, ReadError};
 use crate::storage::Reader;
 
@@ -88,7 +88,7 @@ impl Endpoint {
         let added = self.external_labels.without(&select.matchers.iter().map(Matcher::name).collect::<Vec<_>>());
         let external = added.iter().map(|(name, value)| Matcher::equal(name, value));
         select.matchers = select.matchers.iter().cloned().chain(external).collect();
-        let body = snap::raw::Encoder::new().compress_vec(&ReadRequest::new(&select).encode_to_vec());
+        let body = snap::raw::Encoder::new().compress_vec(&request_for(&select).encode_to_vec());
         let body = body.expect("a selector has far less than 4 GiB").into();
         let (head, mut frames) =
             self.client.open(Request { body, ..self.request.clone() }).await.map_err(failed)?.into_parts();

@@ -3,7 +3,7 @@
 //! As in Prometheus, an endpoint that fails does not fail the query: the result lacks its series, and has a warning.
 
 mod endpoint;
-mod messages;
+mod request;
 mod response;
 mod storage;
 #[cfg(test)]

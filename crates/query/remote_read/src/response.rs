@@ -7,10 +7,9 @@ use bytes::{Buf, Bytes};
 use futures::StreamExt;
 use model::{Labels, Sample, Timestamp, Value};
 use promchunk::Encoding;
+use prompb::{ChunkedReadResponse, ChunkedSeries, Label, QueryResult, ReadResponse, TimeSeries};
 use prost::Message;
 use series::{Charge, Chunk, QueryError, Samples, Select, Series, SeriesStream};
-
-use crate::messages::{ChunkedSeries, Label, List, TimeSeries};
 
 /// How many series are passed on at once.
 const BATCH_SERIES: usize = 512;
@@ -55,9 +54,9 @@ impl Found {
         let size = snap::raw::decompress_len(body).map_err(invalid)?;
         self.charge(size)?;
         let message = Bytes::from(snap::raw::Decoder::new().decompress_vec(body).map_err(invalid)?);
-        let [result] = <[Bytes; 1]>::try_from(List::decode(message).map_err(invalid)?.items)
+        let [result] = <[Bytes; 1]>::try_from(ReadResponse::decode(message).map_err(invalid)?.results)
             .map_err(|results| invalid(format!("{} results for one query", results.len())))?;
-        for series in List::decode(result).map_err(invalid)?.items {
+        for series in QueryResult::decode(result).map_err(invalid)?.series {
             let TimeSeries { labels, samples, histograms } = TimeSeries::decode(series).map_err(invalid)?;
             let sample = |time_ms, value| Sample { timestamp: Timestamp(time_ms), value };
             let mut all: Vec<Sample> =
@@ -87,7 +86,7 @@ impl Found {
             if crc32c::crc32c(&frame) != checksum {
                 return Err(invalid("the checksum of a frame is wrong"));
             }
-            for series in List::decode(frame).map_err(invalid)?.items {
+            for series in ChunkedReadResponse::decode(frame).map_err(invalid)?.series {
                 let ChunkedSeries { labels, chunks } = ChunkedSeries::decode(series).map_err(invalid)?;
                 for chunk in chunks {
                     let known = [Encoding::Xor, Encoding::Histogram, Encoding::FloatHistogram];

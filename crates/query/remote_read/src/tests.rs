@@ -8,15 +8,16 @@ use futures::future::BoxFuture;
 use http_body_util::{BodyExt, Full};
 use http_client::{Body, HttpClient, HttpClientConfig, HttpError, Outgoing, Transport};
 use model::{Labels, Matcher, Sample, TimeRange, Timestamp, Value};
+use prompb::{
+    ChunkedReadResponse, ChunkedSeries, FloatSample, Label, QueryResult, ReadRequest, ReadResponse, TimeSeries,
+};
 use promqltest::MemoryStorage;
 use prost::Message;
-use receiver::FloatSample;
 use series::{Budget, Hints, QueryError, Samples, Select};
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
 
 use crate::Reader;
-use crate::messages::{ChunkedSeries, EncodedChunk, Label, List, ReadRequest, TimeSeries};
 
 const SAMPLES: &str = "application/x-protobuf";
 const STREAMED: &str = "application/x-streamed-protobuf; proto=prometheus.ChunkedReadResponse";
@@ -83,22 +84,22 @@ fn labels(instance: &str) -> Vec<Label> {
         .into()
 }
 
-fn list(items: &[impl Message]) -> List {
-    List { items: items.iter().map(|item| item.encode_to_vec().into()).collect() }
+fn encoded(items: &[impl Message]) -> Vec<Bytes> {
+    items.iter().map(|item| item.encode_to_vec().into()).collect()
 }
 
 fn samples() -> Answer {
     let samples = [20, 10, 60].map(|timestamp| FloatSample { value: 1.0, timestamp, start_timestamp: 0 });
     let series =
         ["b", "a"].map(|name| TimeSeries { labels: labels(name), samples: samples.into(), histograms: Vec::new() });
-    (200, SAMPLES, snap::raw::Encoder::new().compress_vec(&list(&[list(&series)]).encode_to_vec()).unwrap())
+    let response = ReadResponse { results: encoded(&[QueryResult { series: encoded(&series) }]) };
+    (200, SAMPLES, snap::raw::Encoder::new().compress_vec(&response.encode_to_vec()).unwrap())
 }
 
 fn frame(time_ms: i64) -> Vec<u8> {
-    let bytes =
-        promchunk::encode([Sample { timestamp: Timestamp(time_ms), value: Value::Float(1.0) }]).remove(0).bytes.into();
-    let message = list(&[ChunkedSeries { labels: labels("b"), chunks: vec![EncodedChunk { encoding: 1, bytes }] }])
-        .encode_to_vec();
+    let chunk = promchunk::encode([Sample { timestamp: Timestamp(time_ms), value: Value::Float(1.0) }]).remove(0);
+    let series = encoded(&[ChunkedSeries { labels: labels("b"), chunks: vec![chunk.into()] }]);
+    let message = ChunkedReadResponse { series, query_index: 0 }.encode_to_vec();
     [&[message.len() as u8][..], &crc32c::crc32c(&message).to_be_bytes(), &message].concat()
 }
 

@@ -8,7 +8,7 @@ use futures::future::join_all;
 use http::HeaderValue;
 use http_client::{Request, Response, StatusCode};
 use model::Timestamp;
-use receiver::CLUSTER_HEADER;
+use prompb::CLUSTER_HEADER;
 
 use crate::batch::{Batch, Counts, Outgoing, convert, divide, divide_by_time, retain};
 use crate::census::target_of;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use model::{CounterReset, Exemplar, Histogram, Labels, Metadata, MetricType, Sample, Value};
+use prompb::HistogramSample;
 use prost::encoding::{WireType, double, encode_key, encode_varint, int64, message, uint32};
-use receiver::HistogramSample;
 
 use crate::batch::Outgoing;
 use crate::metadata::{Families, find};

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use model::{Exemplar, Histogram, Labels, LabelsRef, METRIC_NAME, Metadata, NORMAL_NAN, Timestamp, Value, is_stale};
+use prompb::FloatSample;
 use record::{PushedBatch, SentExemplar};
 
+use crate::Faults;
 use crate::refusal::MAX_MEMORY_BYTES;
-use crate::{Faults, FloatSample};
 
 /// How far samples may be ahead of this server's clock, in ms.
 const AHEAD_MS: i64 = 600_000;

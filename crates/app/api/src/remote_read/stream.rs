@@ -6,11 +6,11 @@ use std::time::Duration;
 use axum::body::{Body, Bytes};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{Labels, TimeRange};
+use prompb::{Chunk, ChunkedReadResponse, ChunkedSeries, Label};
 use prost::Message;
 use series::{Budget, Charge, QueryError, Queryable, Samples, Select, Series, SeriesStream};
 use stdx::Instant;
 
-use super::messages::{ChunkMessage, ChunkedReadResponse, ChunkedSeries, LabelPair, label_pairs};
 use super::{timed_out, with_external};
 use crate::app::App;
 use crate::query::Turn;
@@ -126,12 +126,12 @@ impl Frames {
     /// one chunk at most.
     fn add(&mut self, series: &Series, range: TimeRange) -> Result<(), QueryError> {
         series.read(range, &mut self.samples)?;
-        let labels = label_pairs(&with_external(&series.labels, &self.external));
+        let labels = Label::all_of(&with_external(&series.labels, &self.external));
         let labels_bytes: usize = labels.iter().map(Message::encoded_len).sum();
         let room = self.frame_bytes.saturating_sub(labels_bytes);
         let (mut chunks, mut chunk_bytes) = (Vec::new(), 0);
         for chunk in promchunk::encode(self.samples.iter()) {
-            let chunk = ChunkMessage::new(chunk);
+            let chunk = Chunk::from(chunk);
             chunk_bytes += chunk.encoded_len();
             chunks.push(chunk);
             if chunk_bytes >= room {
@@ -142,9 +142,9 @@ impl Frames {
         if chunks.is_empty() { Ok(()) } else { self.end_frame(labels, chunks) }
     }
 
-    fn end_frame(&mut self, labels: Vec<LabelPair>, chunks: Vec<ChunkMessage>) -> Result<(), QueryError> {
-        let chunked_series = vec![ChunkedSeries { labels, chunks }];
-        let message = ChunkedReadResponse { chunked_series, query_index: self.query_index }.encode_to_vec();
+    fn end_frame(&mut self, labels: Vec<Label>, chunks: Vec<Chunk>) -> Result<(), QueryError> {
+        let series = vec![ChunkedSeries { labels, chunks }.encode_to_vec().into()];
+        let message = ChunkedReadResponse { series, query_index: self.query_index }.encode_to_vec();
         self.charge.grow(message.len() as u64, || "the chunks of a remote read".to_owned())?;
         prost::encode_length_delimiter(message.len(), &mut self.bytes).expect("a vector grows");
         self.bytes.extend_from_slice(&crc32c::crc32c(&message).to_be_bytes());

@@ -3,16 +3,17 @@
 use bytes::Bytes;
 use foldhash::HashSet;
 use model::{Exemplar, Labels, LabelsRef, METRIC_NAME, Metadata, MetricType, Timestamp};
+use prompb::{FloatSample, HistogramSample};
 use prost::Message;
 
 use super::messages::{
     METADATA_FIELD, PlainExemplar, PlainLabel, PlainMetadata, PlainSeries, SERIES_FIELD, SymbolMetadata, SymbolRequest,
     SymbolSeries, decode,
 };
+use crate::Received;
 use crate::received::{Timed, normal, series_labels};
 use crate::refusal::MAX_MEMORY_BYTES;
 use crate::wire::read_fields;
-use crate::{FloatSample, HistogramSample, Received};
 
 /// The names of the labels for type and unit.
 const TYPE_LABEL: &str = "__type__";

@@ -3,10 +3,10 @@
 //! Texts are slices of the request, and are checked series by series: one that is not UTF-8 makes its own series invalid only.
 
 use bytes::Bytes;
+use prompb::{BucketSpan, FloatSample, HistogramSample};
 use prost::Message;
 
 use crate::footprint::{Part, Shape};
-use crate::prompb::{FloatSample, HISTOGRAM, HistogramSample};
 use crate::wire::read_fields;
 
 /// The fields of a request of version 1. It is read series by series, because most of it are the texts of labels.
@@ -163,5 +163,16 @@ const SYMBOL_SERIES: Shape = Shape(&[
     (4, Part::Messages(size_of::<SymbolExemplar>(), &SYMBOL_EXEMPLAR)),
 ]);
 const SYMBOL_EXEMPLAR: Shape = Shape(&[(1, Part::Numbers)]);
+
+/// The parts of a histogram that take more memory than their encoding.
+const HISTOGRAM: Shape = Shape(&[
+    (8, Part::Messages(size_of::<BucketSpan>(), &NOTHING)),
+    (9, Part::Numbers),
+    (10, Part::Numbers),
+    (11, Part::Messages(size_of::<BucketSpan>(), &NOTHING)),
+    (12, Part::Numbers),
+    (13, Part::Numbers),
+    (16, Part::Numbers),
+]);
 
 const NOTHING: Shape = Shape(&[]);

@@ -1,141 +1,11 @@
-//! Samples as Prometheus' remote protocols have them: parts of `prompb/types.proto` and `io/prometheus/write/v2/types.proto`.
+//! Converts native histograms to and from their messages.
 
 use std::sync::Arc;
 
 use model::{CounterReset, Histogram, Span};
-use prost::{Message, Oneof};
 
-use crate::footprint::{Part, Shape};
-
-/// The header of remote write requests that has the id of the cluster which sends them.
-pub const CLUSTER_HEADER: &str = "x-ringwood-cluster";
-
-/// A float.
-#[derive(Clone, Copy, PartialEq, Message)]
-pub struct FloatSample {
-    #[prost(double, tag = "1")]
-    /// Its value.
-    pub value: f64,
-    #[prost(int64, tag = "2")]
-    /// Its time, in ms.
-    pub timestamp: i64,
-    /// Its start timestamp, in ms; only in remote write 2.0. 0: unknown.
-    #[prost(int64, tag = "3")]
-    pub start_timestamp: i64,
-}
-
-/// A native histogram.
-#[derive(Clone, PartialEq, Message)]
-pub struct HistogramSample {
-    #[prost(oneof = "Count", tags = "1, 2")]
-    count: Option<Count>,
-    #[prost(double, tag = "3")]
-    sum: f64,
-    #[prost(sint32, tag = "4")]
-    schema: i32,
-    #[prost(double, tag = "5")]
-    zero_threshold: f64,
-    #[prost(oneof = "ZeroCount", tags = "6, 7")]
-    zero_count: Option<ZeroCount>,
-    #[prost(message, repeated, tag = "8")]
-    negative_spans: Vec<BucketSpan>,
-    /// The deltas between buckets of an integer histogram.
-    #[prost(sint64, repeated, tag = "9")]
-    negative_deltas: Vec<i64>,
-    #[prost(double, repeated, tag = "10")]
-    negative_counts: Vec<f64>,
-    #[prost(message, repeated, tag = "11")]
-    positive_spans: Vec<BucketSpan>,
-    #[prost(sint64, repeated, tag = "12")]
-    positive_deltas: Vec<i64>,
-    #[prost(double, repeated, tag = "13")]
-    positive_counts: Vec<f64>,
-    #[prost(int32, tag = "14")]
-    reset_hint: i32,
-    #[prost(int64, tag = "15")]
-    /// Its time, in ms.
-    pub timestamp: i64,
-    #[prost(double, repeated, tag = "16")]
-    custom_values: Vec<f64>,
-    /// Its start timestamp, in ms; only in remote write 2.0. 0: unknown.
-    #[prost(int64, tag = "17")]
-    pub start_timestamp: i64,
-}
-
-/// The variant distinguishes integer from float histograms, so it is written even if the value is 0.
-#[derive(Clone, Copy, PartialEq, Oneof)]
-enum Count {
-    #[prost(uint64, tag = "1")]
-    Whole(u64),
-    #[prost(double, tag = "2")]
-    Float(f64),
-}
-
-#[derive(Clone, Copy, PartialEq, Oneof)]
-enum ZeroCount {
-    #[prost(uint64, tag = "6")]
-    Whole(u64),
-    #[prost(double, tag = "7")]
-    Float(f64),
-}
-
-#[derive(Clone, Copy, PartialEq, Message)]
-struct BucketSpan {
-    #[prost(sint32, tag = "1")]
-    offset: i32,
-    #[prost(uint32, tag = "2")]
-    length: u32,
-}
-
-impl HistogramSample {
-    /// Converts a histogram: to one in integers if all its numbers are, since storage does not record the original type.
-    pub fn new(timestamp: i64, histogram: &Arc<Histogram>) -> Self {
-        let sample = Self {
-            sum: histogram.sum,
-            schema: i32::from(histogram.schema),
-            zero_threshold: histogram.zero_threshold,
-            negative_spans: spans(&histogram.negative_spans),
-            positive_spans: spans(&histogram.positive_spans),
-            reset_hint: match histogram.counter_reset {
-                CounterReset::Unknown => 0,
-                CounterReset::Reset => 1,
-                CounterReset::NotReset => 2,
-                CounterReset::Gauge => 3,
-            },
-            timestamp,
-            custom_values: histogram.custom_values.clone(),
-            ..Self::default()
-        };
-        if promchunk::is_whole(histogram) {
-            Self {
-                count: Some(Count::Whole(histogram.count as u64)),
-                zero_count: Some(ZeroCount::Whole(histogram.zero_count as u64)),
-                negative_deltas: deltas(&histogram.negative_buckets),
-                positive_deltas: deltas(&histogram.positive_buckets),
-                ..sample
-            }
-        } else {
-            Self {
-                count: Some(Count::Float(histogram.count)),
-                zero_count: Some(ZeroCount::Float(histogram.zero_count)),
-                negative_counts: histogram.negative_buckets.clone(),
-                positive_counts: histogram.positive_buckets.clone(),
-                ..sample
-            }
-        }
-    }
-}
-
-/// The parts of a histogram that take more memory than their encoding.
-pub(crate) const HISTOGRAM: Shape = Shape(&[
-    (8, Part::Messages(size_of::<BucketSpan>(), &Shape(&[]))),
-    (9, Part::Numbers),
-    (10, Part::Numbers),
-    (11, Part::Messages(size_of::<BucketSpan>(), &Shape(&[]))),
-    (12, Part::Numbers),
-    (13, Part::Numbers),
-    (16, Part::Numbers),
-]);
+use crate::histogram_sample::{Count, ZeroCount};
+use crate::{BucketSpan, HistogramSample, ResetHint};
 
 /// The finest schema that is stored.
 const FINEST_SCHEMA: i8 = 8;
@@ -145,6 +15,44 @@ const FINEST_SENT_SCHEMA: i32 = 52;
 const MAX_CELLS: usize = 16_384;
 
 impl HistogramSample {
+    /// Converts a histogram: to one in integers if all its numbers are, since storage does not record the original type.
+    pub fn new(timestamp: i64, histogram: &Arc<Histogram>) -> Self {
+        let reset_hint = match histogram.counter_reset {
+            CounterReset::Unknown => ResetHint::Unknown,
+            CounterReset::Reset => ResetHint::Reset,
+            CounterReset::NotReset => ResetHint::NotReset,
+            CounterReset::Gauge => ResetHint::Gauge,
+        };
+        let sample = Self {
+            sum: histogram.sum,
+            schema: i32::from(histogram.schema),
+            zero_threshold: histogram.zero_threshold,
+            negative_spans: spans(&histogram.negative_spans),
+            positive_spans: spans(&histogram.positive_spans),
+            reset_hint: reset_hint.into(),
+            timestamp,
+            custom_values: histogram.custom_values.clone(),
+            ..Self::default()
+        };
+        if promchunk::is_whole(histogram) {
+            Self {
+                count: Some(Count::Whole(histogram.count as u64)),
+                zero_count: Some(ZeroCount::WholeZeros(histogram.zero_count as u64)),
+                negative_deltas: deltas(&histogram.negative_buckets),
+                positive_deltas: deltas(&histogram.positive_buckets),
+                ..sample
+            }
+        } else {
+            Self {
+                count: Some(Count::Float(histogram.count)),
+                zero_count: Some(ZeroCount::FloatZeros(histogram.zero_count)),
+                negative_counts: histogram.negative_buckets.clone(),
+                positive_counts: histogram.positive_buckets.clone(),
+                ..sample
+            }
+        }
+    }
+
     /// The histogram, in a coarser schema if its own is too fine to be stored.
     ///
     /// # Errors
@@ -163,16 +71,16 @@ impl HistogramSample {
         let counts = |floats: &[f64], deltas: &[i64]| if is_float { floats.to_vec() } else { absolute(deltas) };
         let histogram = Histogram {
             schema,
-            counter_reset: match self.reset_hint {
-                1 => CounterReset::Reset,
-                2 => CounterReset::NotReset,
-                3 => CounterReset::Gauge,
-                _ => CounterReset::Unknown,
+            counter_reset: match self.reset_hint() {
+                ResetHint::Unknown => CounterReset::Unknown,
+                ResetHint::Reset => CounterReset::Reset,
+                ResetHint::NotReset => CounterReset::NotReset,
+                ResetHint::Gauge => CounterReset::Gauge,
             },
             zero_threshold: self.zero_threshold,
             zero_count: match self.zero_count {
-                Some(ZeroCount::Whole(count)) => count as f64,
-                Some(ZeroCount::Float(count)) => count,
+                Some(ZeroCount::WholeZeros(count)) => count as f64,
+                Some(ZeroCount::FloatZeros(count)) => count,
                 None => 0.0,
             },
             count: match self.count {
