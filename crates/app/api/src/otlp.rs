@@ -54,7 +54,7 @@ async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, 
 /// Stores what is valid of a request.
 async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Faults, Refusal> {
     let tenant = tenant_of(caller)?;
-    let encoding = encoding_of(headers).map_err(Refusal::Invalid)?;
+    let encoding = encoding_of(headers)?;
     let (body, charge) = read_body(app, body).await?;
     let (received, charge) = convert(app, tenant, body, encoding, charge).await?;
     store(app, tenant, received, &charge).await.map(|(_, faults)| faults)
@@ -78,7 +78,7 @@ async fn convert(
 }
 
 /// The encoding that the headers announce, and whether the body is compressed. Errors have the words of Prometheus.
-fn encoding_of(headers: &HeaderMap) -> Result<(OtlpEncoding, bool), String> {
+fn encoding_of(headers: &HeaderMap) -> Result<(OtlpEncoding, bool), Refusal> {
     let text = |name: HeaderName| {
         headers.get(name).map_or_else(String::new, |value| String::from_utf8_lossy(value.as_bytes()).into_owned())
     };
@@ -88,12 +88,14 @@ fn encoding_of(headers: &HeaderMap) -> Result<(OtlpEncoding, bool), String> {
         "application/json" => OtlpEncoding::Json,
         _ => {
             let supported = "[application/json, application/x-protobuf]";
-            return Err(format!("unsupported content type: {content_type}, supported: {supported}"));
+            return Err(Refusal::Invalid(format!("unsupported content type: {content_type}, supported: {supported}")));
         }
     };
     match text(header::CONTENT_ENCODING).as_str() {
         "" | "identity" => Ok((encoding, false)),
         "gzip" => Ok((encoding, true)),
-        other => Err(format!("unsupported compression: {other}. Only \"gzip\" or no compression supported")),
+        other => Err(Refusal::Invalid(format!(
+            "unsupported compression: {other}. Only \"gzip\" or no compression supported"
+        ))),
     }
 }

@@ -14,7 +14,6 @@ use receiver::{
 
 use crate::answer::success;
 use crate::app::App;
-use crate::backend::WriteError;
 use crate::caller::Caller;
 use crate::endpoint::{Origin, Parameter};
 use crate::json::{Json, ToJson};
@@ -68,7 +67,7 @@ async fn merge(
 /// `DELETE`: deletes the group.
 async fn delete(State(app): State<Arc<App>>, caller: Caller, Path(group): Path<String>) -> Response {
     let deleted = async {
-        let (tenant, group) = (tenant_of(&caller)?, read_group(&group).map_err(Refusal::Invalid)?);
+        let (tenant, group) = (tenant_of(&caller)?, read_group(&group)?);
         change(&app, tenant, &group, GroupChange::Delete).await
     };
     deleted.await.map_or_else(refuse, |()| StatusCode::ACCEPTED.into_response())
@@ -82,7 +81,7 @@ async fn push(
     body: Body,
     of: fn(Vec<PushedFamily>) -> GroupChange,
 ) -> Result<(), Refusal> {
-    let (tenant, group) = (tenant_of(caller)?, read_group(group).map_err(Refusal::Invalid)?);
+    let (tenant, group) = (tenant_of(caller)?, read_group(group)?);
     let text = |name| headers.get(name).map_or("", |value: &http::HeaderValue| value.to_str().unwrap_or_default());
     let content_type = text(header::CONTENT_TYPE).to_owned();
     let is_gzip = match text(header::CONTENT_ENCODING) {
@@ -94,7 +93,7 @@ async fn push(
     let labels = group.clone();
     let reading = app.pool.run(move || {
         let body = if is_gzip { decompress_gzip(&body)? } else { body };
-        read_pushed(&body, &content_type, &labels).map_err(Refusal::Invalid)
+        read_pushed(&body, &content_type, &labels)
     });
     let outcome = match reading.await {
         Ok(families) => change(app, tenant, &group, of(families)).await,
@@ -109,10 +108,7 @@ async fn push(
 }
 
 async fn change(app: &App, tenant: &TenantId, group: &GroupLabels, change: GroupChange) -> Result<(), Refusal> {
-    app.backend.change_group(tenant, group, change).await.map_err(|error| match error {
-        WriteError::Unavailable(fault) => Refusal::Busy(fault),
-        WriteError::Invalid(fault) => Refusal::Invalid(fault),
-    })
+    Ok(app.backend.change_group(tenant, group, change).await?)
 }
 
 /// `/api/v1/metrics`

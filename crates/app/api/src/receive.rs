@@ -10,7 +10,6 @@ use receiver::{Counts, Faults, MAX_REQUEST_BYTES, Received, Refusal, Written};
 use series::Charge;
 
 use crate::app::App;
-use crate::backend::WriteError;
 use crate::caller::Caller;
 use crate::lifecycle::failure;
 
@@ -77,13 +76,9 @@ pub(crate) async fn store(
     // A large request by itself is no overload: it would never be accepted.
     let is_overloaded = app.receiving.used().saturating_sub(charge.bytes()) > OVERLOAD_BYTES;
     let rejections = match series.is_empty() && metadata.is_empty() {
-        true => Ok(Vec::new()),
-        false => app.backend.write(tenant, Written { series, metadata, is_overloaded }).await,
+        true => Vec::new(),
+        false => app.backend.write(tenant, Written { series, metadata, is_overloaded }).await?,
     };
-    let rejections = rejections.map_err(|error| match error {
-        WriteError::Unavailable(fault) => Refusal::Busy(fault),
-        WriteError::Invalid(fault) => Refusal::Invalid(fault),
-    })?;
     for rejection in rejections {
         counts.subtract(&rejection);
         if rejection.floats + rejection.histograms == 0 && !protocol.reports_exemplars() {

@@ -16,6 +16,8 @@ use crate::tls::{self, Material};
 /// Why the web configuration can't be used.
 #[derive(Debug)]
 pub enum InvalidWebConfig {
+    /// The file at this path can't be read.
+    Read(PathBuf, io::Error),
     /// The file has mistakes.
     File(Errors),
     /// A certificate or a key can't be used.
@@ -25,6 +27,7 @@ pub enum InvalidWebConfig {
 impl std::fmt::Display for InvalidWebConfig {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
+            Self::Read(path, error) => write!(f, "read {}: {error}", path.display()),
             Self::File(errors) => errors.fmt(f),
             Self::Tls(why) => f.write_str(why),
         }
@@ -127,6 +130,5 @@ impl Loaded {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, InvalidWebConfig> {
-    let fail = |error: io::Error| InvalidWebConfig::Tls(format!("read {}: {error}", path.display()));
-    std::fs::read(path).map_err(fail)
+    std::fs::read(path).map_err(|error| InvalidWebConfig::Read(path.to_owned(), error))
 }

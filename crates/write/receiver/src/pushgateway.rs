@@ -9,6 +9,8 @@ use exposition::{Format, Item, Options, Parser};
 use go_compat::quote;
 use model::{BUCKET_LABEL, Labels, LabelsBuilder, METRIC_NAME, MetricType, Value, is_legacy_label_name};
 
+use crate::Refusal;
+
 /// Ends the name of a label whose value is in base64.
 const BASE64: &str = "@base64";
 /// The most that the labels of all series of a group may have together. Each series has those of its group, so a short push can have
@@ -143,29 +145,30 @@ impl Seen {
 ///
 /// # Errors
 /// What is wrong, in the words of Pushgateway.
-pub fn read_group(path: &str) -> Result<GroupLabels, String> {
+pub fn read_group(path: &str) -> Result<GroupLabels, Refusal> {
     let components: Vec<&str> = path.split('/').collect();
     if !components.len().is_multiple_of(2) {
-        return Err(format!("odd number of components in label string {}", quote(path)));
+        return Err(Refusal::Invalid(format!("odd number of components in label string {}", quote(path))));
     }
     let mut labels = GroupLabels::new();
     for (at, pair) in components.chunks_exact(2).enumerate() {
         let (name, value) = (pair[0], pair[1]);
         let plain = name.strip_suffix(BASE64).unwrap_or(name);
         if (at == 0) != (plain == "job") || !is_legacy_label_name(plain) || plain.starts_with("__") {
-            return Err(format!("improper label name {}", quote(plain)));
+            return Err(Refusal::Invalid(format!("improper label name {}", quote(plain))));
         }
         let value = if plain == name { value.to_owned() } else { decode(plain, value)? };
         labels.insert(plain.to_owned(), value);
     }
     if labels["job"].is_empty() {
-        return Err("job name is required".to_owned());
+        return Err(Refusal::Invalid("job name is required".to_owned()));
     }
     Ok(labels)
 }
 
-fn decode(name: &str, value: &str) -> Result<String, String> {
-    let invalid = |why: String| format!("invalid base64 encoding for label {name}={}: {why}", quote(value));
+fn decode(name: &str, value: &str) -> Result<String, Refusal> {
+    let invalid =
+        |why: String| Refusal::Invalid(format!("invalid base64 encoding for label {name}={}: {why}", quote(value)));
     let bytes = URL_SAFE_NO_PAD.decode(value.trim_end_matches('=')).map_err(|error| invalid(error.to_string()))?;
     String::from_utf8(bytes).map_err(|error| invalid(error.to_string()))
 }
@@ -174,37 +177,37 @@ fn decode(name: &str, value: &str) -> Result<String, String> {
 ///
 /// # Errors
 /// What is wrong: nothing of the push is valid then.
-pub fn read_pushed(page: &[u8], content_type: &str, group: &GroupLabels) -> Result<Vec<PushedFamily>, String> {
+pub fn read_pushed(page: &[u8], content_type: &str, group: &GroupLabels) -> Result<Vec<PushedFamily>, Refusal> {
     let is_protobuf = content_type.trim_start().starts_with("application/vnd.google.protobuf");
     let (format, page) =
         if is_protobuf { (Format::Protobuf, Cow::from(page)) } else { (Format::Text, strict(page).into()) };
     let mut parser = Parser::new(&page, format, Options { keep_classic_histograms: true, ..Options::default() });
     let (mut families, mut seen) = (Families::default(), Seen::default());
-    while let Some(item) = parser.next().map_err(|error| error.to_string())? {
+    while let Some(item) = parser.next().map_err(|error| Refusal::Invalid(error.to_string()))? {
         match item {
             Item::Type { family, metric_type } => families.named(&family).metric_type = metric_type,
             Item::Help { family, help } => families.named(&family).help = help.into_owned(),
             Item::Sample(sample) => {
                 let metric = sample.series.metric().into_owned();
                 if sample.timestamp.is_some() {
-                    return Err(format!("pushed metrics must not have timestamps: {metric}"));
+                    return Err(Refusal::Invalid(format!("pushed metrics must not have timestamps: {metric}")));
                 }
                 if [PUSH_TIME, FAILURE_TIME].contains(&metric.as_str()) {
-                    return Err(format!("pushed metrics must not contain {metric}"));
+                    return Err(Refusal::Invalid(format!("pushed metrics must not contain {metric}")));
                 }
-                sample.check_histogram().map_err(|error| format!("{metric}: {error}"))?;
+                sample.check_histogram().map_err(|error| Refusal::Invalid(format!("{metric}: {error}")))?;
                 if let Some(name) = sample.series.repeated_label() {
-                    return Err(format!("{metric}: label {name} is repeated"));
+                    return Err(Refusal::Invalid(format!("{metric}: label {name} is repeated")));
                 }
                 let labels = with_group(&sample.series.labels(), group);
-                seen.add(&labels)?;
+                seen.add(&labels).map_err(Refusal::Invalid)?;
                 families.of_sample(&metric).series.push((labels, sample.value));
             }
             Item::Unit { .. } | Item::Comment(_) => {}
         }
     }
     for family in families.all.iter_mut().filter(|family| family.metric_type == MetricType::Histogram) {
-        add_last_buckets(family, &mut seen)?;
+        add_last_buckets(family, &mut seen).map_err(Refusal::Invalid)?;
     }
     Ok(families.all.into_iter().filter(|family| !family.series.is_empty()).collect())
 }
@@ -309,7 +312,7 @@ mod tests {
             ("job/", "job name is required"),
             ("job@base64/!", "invalid base64 encoding for label job=\"!\""),
         ] {
-            let error = read(path).unwrap_err();
+            let error = read(path).unwrap_err().to_string();
             assert!(error.contains(fault), "{path}: {error}");
         }
     }
@@ -341,7 +344,7 @@ mod tests {
             ("x{job=\"1\"} 1\nx{job=\"2\"} 1\n", "x{job=\"a\"} was collected before"),
             ("x{\n", "x{"),
         ] {
-            let error = read_pushed(page.as_bytes(), "", &group).unwrap_err();
+            let error = read_pushed(page.as_bytes(), "", &group).unwrap_err().to_string();
             assert!(error.contains(fault), "{page}: {error}");
         }
     }
@@ -373,7 +376,7 @@ mod tests {
     fn the_labels_of_the_group_count_for_each_series() {
         let labels = read_group(&format!("job/{}", "x".repeat(1 << 20))).unwrap();
         let page: String = (0..100).map(|number| format!("m{number} 1\n")).collect();
-        let error = read_pushed(page.as_bytes(), "", &labels).unwrap_err();
+        let error = read_pushed(page.as_bytes(), "", &labels).unwrap_err().to_string();
         assert!(error.contains("may have 48 MiB") && error.contains("the first 48 series"), "{error}");
     }
 }

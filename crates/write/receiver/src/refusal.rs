@@ -6,6 +6,7 @@ use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
 use series::Charge;
 
+use crate::WriteError;
 use crate::footprint::{Shape, footprint};
 
 /// The maximum size of a request, before and after decompression.
@@ -25,6 +26,15 @@ pub enum Refusal {
     /// The same request may succeed later.
     #[error("{0}")]
     Busy(String),
+}
+
+impl From<WriteError> for Refusal {
+    fn from(error: WriteError) -> Self {
+        match error {
+            WriteError::Unavailable(fault) => Self::Busy(fault),
+            WriteError::Invalid(fault) => Self::Invalid(fault),
+        }
+    }
 }
 
 /// Charges the memory of a message and of its decoded form.
