@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use api::{ApiConfig, Backend, MetadataByMetric, NotReady, RuntimeInfo, Scope, TargetStates, Targets};
+use api::{
+    ApiConfig, MetadataByMetric, NotReady, QueryBackend, RulesBackend, RuntimeInfo, Scope, StatusBackend, TargetStates,
+    Targets, TargetsBackend, WriteBackend,
+};
 use axum::Router;
 use axum::body::Body;
 use engine::{Engine, EngineOptions};
@@ -47,13 +50,9 @@ pub fn ask(request: Request<Body>) -> (StatusCode, Vec<u8>) {
 
 struct Process(Arc<MemoryStorage>);
 
-impl Backend for Process {
+impl QueryBackend for Process {
     fn queryable(&self, _: &TenantId, _: Consistency) -> Arc<dyn Queryable> {
         self.0.clone()
-    }
-
-    fn readiness(&self) -> Result<(), NotReady> {
-        Ok(())
     }
 
     fn metadata<'a>(
@@ -63,7 +62,11 @@ impl Backend for Process {
     ) -> BoxFuture<'a, Result<MetadataByMetric, QueryError>> {
         Box::pin(async { Ok(MetadataByMetric::new()) })
     }
+}
 
+impl WriteBackend for Process {}
+
+impl TargetsBackend for Process {
     fn targets<'a>(
         &'a self,
         _: &'a TenantId,
@@ -74,8 +77,16 @@ impl Backend for Process {
         Box::pin(async { Ok(Targets::default()) })
     }
 
-    fn scrape_pools<'a>(&'a self, _: &'a TenantId) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
+    fn scrape_pools<'a>(&'a self, _: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
         Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
+impl RulesBackend for Process {}
+
+impl StatusBackend for Process {
+    fn readiness(&self) -> Result<(), NotReady> {
+        Ok(())
     }
 
     fn config_yaml(&self) -> String {

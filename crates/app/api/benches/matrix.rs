@@ -4,7 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::{ApiConfig, Backend, MetadataByMetric, NotReady, RuntimeInfo, Scope, TargetStates, Targets};
+use api::{
+    ApiConfig, MetadataByMetric, NotReady, QueryBackend, RulesBackend, RuntimeInfo, Scope, StatusBackend, TargetStates,
+    Targets, TargetsBackend, WriteBackend,
+};
 use axum::Router;
 use axum::body::Body;
 use divan::counter::ItemsCount;
@@ -90,13 +93,9 @@ fn server() -> (Engine, Arc<dyn Queryable>, Router) {
 
 struct Process(Arc<dyn Queryable>);
 
-impl Backend for Process {
+impl QueryBackend for Process {
     fn queryable(&self, _: &TenantId, _: Consistency) -> Arc<dyn Queryable> {
         self.0.clone()
-    }
-
-    fn readiness(&self) -> Result<(), NotReady> {
-        Ok(())
     }
 
     fn metadata<'a>(
@@ -106,7 +105,11 @@ impl Backend for Process {
     ) -> BoxFuture<'a, Result<MetadataByMetric, QueryError>> {
         Box::pin(async { Ok(MetadataByMetric::new()) })
     }
+}
 
+impl WriteBackend for Process {}
+
+impl TargetsBackend for Process {
     fn targets<'a>(
         &'a self,
         _: &'a TenantId,
@@ -119,6 +122,14 @@ impl Backend for Process {
 
     fn scrape_pools<'a>(&'a self, _: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
         Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
+impl RulesBackend for Process {}
+
+impl StatusBackend for Process {
+    fn readiness(&self) -> Result<(), NotReady> {
+        Ok(())
     }
 
     fn config_yaml(&self) -> String {
@@ -137,11 +148,11 @@ impl Backend for Process {
         Box::pin(async { Ok(()) })
     }
 
-    fn cluster_status(&self) -> BoxFuture<'_, Result<String, QueryError>> {
-        Box::pin(async { Ok("{}".to_owned()) })
-    }
-
     fn metrics_text(&self) -> String {
         String::new()
+    }
+
+    fn cluster_status(&self) -> BoxFuture<'_, Result<String, QueryError>> {
+        Box::pin(async { Ok("{}".to_owned()) })
     }
 }

@@ -1,4 +1,4 @@
-//! Pages of scrapers that other processes can't connect to: see [`Backend::scraper_page`](crate::Backend::scraper_page).
+//! Pages of scrapers that other processes can't connect to: see [`crate::TargetsBackend::scraper_page`].
 
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use model::TenantId;
 use tower::ServiceExt;
 
 use crate::app::App;
+use crate::backend::ScraperPageError;
 use crate::caller::{Caller, TENANT_HEADER};
 use crate::endpoint::Parameter;
 use crate::lifecycle::not_found;
@@ -75,16 +76,16 @@ fn of_tenants(caller: &Caller, path: &str) -> String {
 
 async fn page(app: &App, key: &str, path: &str, query: Option<String>) -> Response {
     match app.backend.scraper_page(key, &format!("{path}?{}", query.unwrap_or_default())).await {
-        None => not_found().await.into_response(),
-        Some(Ok((404, _))) if path.starts_with(OF_TENANTS) => {
+        Ok((404, _)) if path.starts_with(OF_TENANTS) => {
             let why = "the scraper has an older version, which lists only the targets of the default tenant";
             (StatusCode::BAD_GATEWAY, why).into_response()
         }
-        Some(Ok((status, body))) => {
+        Ok((status, body)) => {
             let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
             (status, [(header::CONTENT_TYPE, "application/json")], body).into_response()
         }
-        Some(Err(why)) => (StatusCode::BAD_GATEWAY, why).into_response(),
+        Err(ScraperPageError::NoGateway) => not_found().await,
+        Err(ScraperPageError::NoAnswer(why)) => (StatusCode::BAD_GATEWAY, why).into_response(),
     }
 }
 

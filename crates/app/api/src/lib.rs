@@ -26,8 +26,8 @@
 //! }
 //! ```
 //!
-//! A process implements [`Backend`]; for optional data that it does not provide, responses are those of an empty
-//! Prometheus. Responses are byte for byte those of Prometheus wherever clients could notice a difference, and errors
+//! A process implements the traits of [`Backend`]; for optional data that it does not provide, responses are those of an
+//! empty Prometheus. Responses are byte for byte those of Prometheus wherever clients could notice a difference, and errors
 //! have the same texts and codes.
 //!
 //! Each module declares its routes beside their handlers, with their scopes and descriptions. [`endpoint::subjects`] lists them all.
@@ -81,11 +81,7 @@ mod status;
 mod targets;
 mod tenants;
 
-pub use backend::{
-    ActiveTarget, Alert, AlertingRule, AlertmanagerRequest, Alertmanagers, Backend, Backfilled, BlockSize, BuildInfo,
-    DroppedTarget, Features, HeadStats, Health, MetadataByMetric, NotReady, Notice, QueryCeilings, QueryLog, Rule,
-    RuleGroup, RuleGroups, RuntimeInfo, Scope, TargetMetadata, TargetStates, Targets, WriteError,
-};
+pub use backend::*;
 pub use config::{ApiConfig, ServeConfig};
 pub use gateway::answer_to;
 pub use links::MAX_LINK_BYTES;

@@ -4,11 +4,56 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use http::Method;
-use model::{Labels, Timestamp};
+use model::{Labels, TenantId, TimeRange, Timestamp};
 use serde::Deserialize;
+use series::QueryError;
 
+use super::{Scope, WriteError};
 use crate::json::parse;
+
+/// What the routes for rules and alerts need of a process.
+pub trait RulesBackend {
+    /// The rule groups.
+    fn rule_groups<'a>(
+        &'a self,
+        _tenant: &'a TenantId,
+        _scope: Scope,
+    ) -> BoxFuture<'a, Result<RuleGroups, QueryError>> {
+        Box::pin(async { Ok(RuleGroups::default()) })
+    }
+
+    /// The PrometheusRule objects that this process offers to rulers, as JSON. `known` is the hash of those that the ruler has.
+    fn rule_objects(&self, _known: &str) -> String {
+        r#"{"state":"off"}"#.to_owned()
+    }
+
+    /// Evaluates the rules that record a metric, and those that they need, from the start of a range on, for a limited time.
+    fn backfill<'a>(
+        &'a self,
+        _tenant: &'a TenantId,
+        _metric: &'a str,
+        _range: TimeRange,
+    ) -> BoxFuture<'a, Result<Backfilled, WriteError>> {
+        Box::pin(async { Err(WriteError::Invalid("this process evaluates no rules".to_owned())) })
+    }
+
+    /// The Alertmanagers that this process sends the alerts of a tenant to.
+    fn alertmanagers(&self, _tenant: Option<&TenantId>) -> Alertmanagers {
+        Alertmanagers::default()
+    }
+
+    /// Carries out a request with the Alertmanagers that get alerts of this tenant from this process. Returns the status code, and
+    /// the body, which is JSON if the code reports success.
+    fn alertmanager<'a>(
+        &'a self,
+        _tenant: &'a TenantId,
+        _request: AlertmanagerRequest<'a>,
+    ) -> BoxFuture<'a, Result<(u16, Bytes), String>> {
+        Box::pin(async { Err("this process sends no alerts".to_owned()) })
+    }
+}
 
 /// The rule groups of a tenant.
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -1,6 +1,63 @@
 //! Status information about a process.
 
-use model::Timestamp;
+use std::collections::BTreeMap;
+
+use futures::future::BoxFuture;
+use model::{TenantId, Timestamp};
+use series::QueryError;
+
+/// What the routes for the status and the lifecycle need of a process.
+pub trait StatusBackend {
+    /// Whether requests can be served.
+    ///
+    /// # Errors
+    /// The reason if they can't.
+    fn readiness(&self) -> Result<(), NotReady>;
+
+    /// What users of the web pages should know about the process and its cluster.
+    fn notices(&self) -> BoxFuture<'_, Vec<Notice>> {
+        Box::pin(async { Vec::new() })
+    }
+
+    /// The combined size of the heads, which have the series of all tenants.
+    fn head_stats(&self) -> BoxFuture<'_, Result<Option<HeadStats>, QueryError>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// The blocks of a tenant, in any order.
+    fn blocks(&self, _tenant: &TenantId) -> Vec<BlockSize> {
+        Vec::new()
+    }
+
+    /// The loaded configuration as YAML, with defaults and without secrets.
+    fn config_yaml(&self) -> String;
+
+    /// The command-line flags by name, without dashes.
+    fn flags(&self) -> BTreeMap<String, String>;
+
+    /// The features of other parts of the process, such as service discovery mechanisms.
+    fn features(&self) -> Features {
+        Features::new()
+    }
+
+    /// Runtime information about the process.
+    fn runtime_info(&self) -> RuntimeInfo;
+
+    /// Reloads the configuration.
+    ///
+    /// # Errors
+    /// What is wrong with it; the previous configuration is then kept.
+    fn reload(&self) -> BoxFuture<'_, Result<(), String>>;
+
+    /// The metrics of the process in OpenMetrics text format.
+    fn metrics_text(&self) -> String;
+
+    /// The state of the cluster for its operators, as JSON.
+    ///
+    /// # Errors
+    /// The nodes that did not respond.
+    fn cluster_status(&self) -> BoxFuture<'_, Result<String, QueryError>>;
+}
 
 /// The size of the heads.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -94,3 +151,21 @@ pub struct BlockSize {
     /// The number of its samples.
     pub samples: u64,
 }
+
+/// Why a process can't serve requests.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NotReady {
+    /// The process is starting, and waits for this.
+    #[error("{0}")]
+    Starting(String),
+    /// The process was ready, and a shard is being opened or elects a leader. Requests are served: they wait for the shards that they
+    /// need.
+    #[error("{0}")]
+    Degraded(String),
+    /// The process is shutting down.
+    #[error("stopping")]
+    Stopping,
+}
+
+/// Whether features are enabled, by category and name.
+pub type Features = BTreeMap<String, BTreeMap<String, bool>>;

@@ -3,10 +3,60 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::{Labels, Metadata, Timestamp};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use model::{Labels, Metadata, TenantId, Timestamp};
 use serde::Deserialize;
+use series::QueryError;
 
+use super::Scope;
 use crate::json::parse;
+
+/// What the routes for targets and scrape pools need of a process.
+pub trait TargetsBackend {
+    /// The targets in the given states, of one scrape pool or of all, sorted by pool.
+    fn targets<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        states: TargetStates,
+        scrape_pool: Option<&'a str>,
+        scope: Scope,
+    ) -> BoxFuture<'a, Result<Targets, QueryError>>;
+
+    /// The metadata that active targets expose for a metric, or for all, in any order.
+    fn target_metadata<'a>(
+        &'a self,
+        _tenant: &'a TenantId,
+        _metric: Option<&'a str>,
+        _scope: Scope,
+    ) -> BoxFuture<'a, Result<Vec<TargetMetadata>, QueryError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// The names of the scrape pools of a tenant, in any order.
+    fn scrape_pools<'a>(&'a self, tenant: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>>;
+
+    /// The configuration of a scrape pool as YAML, without secrets; `None` if there is no such pool, or if it is also
+    /// that of another tenant.
+    fn scrape_pool_config(&self, _tenant: Option<&TenantId>, _scrape_pool: &str) -> Option<String> {
+        None
+    }
+
+    /// The relabelling rules of a scrape pool; `None` as for [`Self::scrape_pool_config`].
+    fn relabel_rules(&self, _tenant: Option<&TenantId>, _scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
+        None
+    }
+
+    /// The page of a scraper that other processes can't connect to: its status code and body. `key` is the name that this process,
+    /// its gateway, has given it, and `path` the path with the query.
+    fn scraper_page<'a>(
+        &'a self,
+        _key: &'a str,
+        _path: &'a str,
+    ) -> BoxFuture<'a, Result<(u16, Bytes), ScraperPageError>> {
+        Box::pin(async { Err(ScraperPageError::NoGateway) })
+    }
+}
 
 /// The targets of a tenant.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -133,4 +183,15 @@ impl Health {
             Self::Down => "down",
         }
     }
+}
+
+/// Why there is no page of a scraper.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ScraperPageError {
+    /// This process does not have the role `gateway`.
+    #[error("this process is no gateway")]
+    NoGateway,
+    /// The scraper is not connected, or did not answer.
+    #[error("{0}")]
+    NoAnswer(String),
 }

@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use api::{
-    ApiConfig, Backend, MetadataByMetric, NotReady, Notice, QueryCeilings, QueryLog, RuleGroup, RuleGroups,
-    RuntimeInfo, Scope, TargetMetadata, TargetStates, Targets, WriteError,
+    ApiConfig, MetadataByMetric, NotReady, Notice, QueryBackend, QueryCeilings, QueryLog, RuleGroup, RuleGroups,
+    RulesBackend, RuntimeInfo, Scope, StatusBackend, TargetMetadata, TargetStates, Targets, TargetsBackend,
+    WriteBackend, WriteError,
 };
 use axum::Router;
 use axum::body::Body;
@@ -214,13 +215,9 @@ pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
 }
 
-impl Backend for Process {
+impl QueryBackend for Process {
     fn queryable(&self, _: &TenantId, _: Consistency) -> Arc<dyn Queryable> {
         if self.answers_never { Arc::new(Silent) } else { self.storage.clone() }
-    }
-
-    fn readiness(&self) -> Result<(), NotReady> {
-        self.not_ready.clone().map_or(Ok(()), Err)
     }
 
     fn metadata<'a>(
@@ -234,41 +231,23 @@ impl Backend for Process {
         Box::pin(async move { Ok(all) })
     }
 
-    fn alertmanager<'a>(
-        &'a self,
-        _: &'a TenantId,
-        request: api::AlertmanagerRequest<'a>,
-    ) -> BoxFuture<'a, Result<(u16, Bytes), String>> {
-        let api::AlertmanagerRequest::Forward(method, path, body) = request else {
-            return Box::pin(async { Err("there is no Alertmanager".to_owned()) });
-        };
-        self.asked.lock().unwrap().push(format!("{method} {path} {}", String::from_utf8_lossy(&body)));
-        let answer = self.alertmanager.map(|(status, body)| (status, Bytes::from(body)));
-        Box::pin(async move { answer.ok_or_else(|| "there is no Alertmanager".to_owned()) })
+    fn query_ceilings(&self) -> QueryCeilings {
+        self.ceilings
     }
 
-    fn notices(&self) -> BoxFuture<'_, Vec<Notice>> {
-        Box::pin(async { self.notices.clone() })
+    fn query_began(&self, text: &str, _: &TenantId) -> Box<dyn Send> {
+        let Some(watch) = &self.watch else { return Box::new(()) };
+        watch.began.lock().unwrap().push(text.to_owned());
+        watch.running.fetch_add(1, Ordering::Relaxed);
+        Box::new(Watched(watch.clone()))
     }
 
-    fn rule_groups<'a>(&'a self, _: &'a TenantId, _: Scope) -> BoxFuture<'a, Result<RuleGroups, QueryError>> {
-        Box::pin(async { Ok(RuleGroups { groups: self.rule_groups.clone(), warnings: Vec::new() }) })
+    fn query_log(&self) -> Option<Arc<dyn QueryLog>> {
+        self.watch.clone().map(|watch| watch as Arc<dyn QueryLog>)
     }
+}
 
-    fn targets<'a>(
-        &'a self,
-        _: &'a TenantId,
-        states: TargetStates,
-        scrape_pool: Option<&'a str>,
-        _: api::Scope,
-    ) -> BoxFuture<'a, Result<Targets, QueryError>> {
-        let mut targets = self.targets.clone();
-        let is_wanted = |pool: &str| scrape_pool.is_none_or(|wanted| wanted == pool);
-        targets.active.retain(|target| states.has_active() && is_wanted(&target.scrape_pool));
-        targets.dropped.retain(|target| states.has_dropped() && is_wanted(&target.scrape_pool));
-        Box::pin(async move { Ok(targets) })
-    }
-
+impl WriteBackend for Process {
     fn write<'a>(
         &'a self,
         tenant: &'a TenantId,
@@ -279,10 +258,6 @@ impl Backend for Process {
         let error = writes.error.lock().unwrap().clone();
         let answer = error.map_or_else(|| Ok(writes.rejections.lock().unwrap().clone()), Err);
         Box::pin(async move { answer })
-    }
-
-    fn otlp_settings(&self) -> OtlpSettings {
-        OtlpSettings { adds_suffixes: true, ..OtlpSettings::default() }
     }
 
     fn change_group<'a>(
@@ -302,9 +277,24 @@ impl Backend for Process {
         groups.values().map(|group| Arc::new(group.clone())).collect()
     }
 
-    fn scrape_pools<'a>(&'a self, _: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
-        let pools = self.targets.active.iter().map(|target| target.scrape_pool.clone()).collect();
-        Box::pin(async move { Ok(pools) })
+    fn otlp_settings(&self) -> OtlpSettings {
+        OtlpSettings { adds_suffixes: true, ..OtlpSettings::default() }
+    }
+}
+
+impl TargetsBackend for Process {
+    fn targets<'a>(
+        &'a self,
+        _: &'a TenantId,
+        states: TargetStates,
+        scrape_pool: Option<&'a str>,
+        _: api::Scope,
+    ) -> BoxFuture<'a, Result<Targets, QueryError>> {
+        let mut targets = self.targets.clone();
+        let is_wanted = |pool: &str| scrape_pool.is_none_or(|wanted| wanted == pool);
+        targets.active.retain(|target| states.has_active() && is_wanted(&target.scrape_pool));
+        targets.dropped.retain(|target| states.has_dropped() && is_wanted(&target.scrape_pool));
+        Box::pin(async move { Ok(targets) })
     }
 
     fn target_metadata<'a>(
@@ -318,8 +308,42 @@ impl Backend for Process {
         Box::pin(async move { Ok(found) })
     }
 
+    fn scrape_pools<'a>(&'a self, _: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
+        let pools = self.targets.active.iter().map(|target| target.scrape_pool.clone()).collect();
+        Box::pin(async move { Ok(pools) })
+    }
+
     fn relabel_rules(&self, _: Option<&TenantId>, scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
         (scrape_pool == "p").then(|| self.relabel_rules.clone())
+    }
+}
+
+impl RulesBackend for Process {
+    fn rule_groups<'a>(&'a self, _: &'a TenantId, _: Scope) -> BoxFuture<'a, Result<RuleGroups, QueryError>> {
+        Box::pin(async { Ok(RuleGroups { groups: self.rule_groups.clone(), warnings: Vec::new() }) })
+    }
+
+    fn alertmanager<'a>(
+        &'a self,
+        _: &'a TenantId,
+        request: api::AlertmanagerRequest<'a>,
+    ) -> BoxFuture<'a, Result<(u16, Bytes), String>> {
+        let api::AlertmanagerRequest::Forward(method, path, body) = request else {
+            return Box::pin(async { Err("there is no Alertmanager".to_owned()) });
+        };
+        self.asked.lock().unwrap().push(format!("{method} {path} {}", String::from_utf8_lossy(&body)));
+        let answer = self.alertmanager.map(|(status, body)| (status, Bytes::from(body)));
+        Box::pin(async move { answer.ok_or_else(|| "there is no Alertmanager".to_owned()) })
+    }
+}
+
+impl StatusBackend for Process {
+    fn readiness(&self) -> Result<(), NotReady> {
+        self.not_ready.clone().map_or(Ok(()), Err)
+    }
+
+    fn notices(&self) -> BoxFuture<'_, Vec<Notice>> {
+        Box::pin(async { self.notices.clone() })
     }
 
     fn config_yaml(&self) -> String {
@@ -337,21 +361,6 @@ impl Backend for Process {
     fn reload(&self) -> BoxFuture<'_, Result<(), String>> {
         let result = self.reload_fault.clone().map_or(Ok(()), Err);
         Box::pin(async move { result })
-    }
-
-    fn query_ceilings(&self) -> QueryCeilings {
-        self.ceilings
-    }
-
-    fn query_began(&self, text: &str, _: &TenantId) -> Box<dyn Send> {
-        let Some(watch) = &self.watch else { return Box::new(()) };
-        watch.began.lock().unwrap().push(text.to_owned());
-        watch.running.fetch_add(1, Ordering::Relaxed);
-        Box::new(Watched(watch.clone()))
-    }
-
-    fn query_log(&self) -> Option<Arc<dyn QueryLog>> {
-        self.watch.clone().map(|watch| watch as Arc<dyn QueryLog>)
     }
 
     fn metrics_text(&self) -> String {

@@ -1,19 +1,63 @@
-//! The rule groups of all rulers.
+//! The rule groups of all rulers, and the Alertmanagers of this one.
+
+mod alertmanager;
+mod backfill;
 
 use std::collections::BTreeMap;
 
-use api::{Alert, AlertingRule, Rule, RuleGroup, RuleGroups, Scope};
+use api::{
+    Alert, AlertingRule, AlertmanagerRequest, Alertmanagers, Backfilled, Rule, RuleGroup, RuleGroups, RulesBackend,
+    Scope, WriteError,
+};
+use bytes::Bytes;
 use cluster_state::{ScraperId, ring_of_tenant};
-use model::{TenantId, Timestamp};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use model::{TenantId, TimeRange, Timestamp};
 use ruler::{GroupStatus, Health, RuleStatus};
+use series::QueryError;
 use transport::RULERS;
 
 use super::ProcessBackend;
 use crate::roles::ruler::RulerRole;
 
+impl RulesBackend for ProcessBackend {
+    fn rule_groups<'a>(&'a self, tenant: &'a TenantId, scope: Scope) -> BoxFuture<'a, Result<RuleGroups, QueryError>> {
+        self.all_rule_groups(tenant, scope).map(Ok).boxed()
+    }
+
+    fn rule_objects(&self, known: &str) -> String {
+        self.settings.offering.answer(known)
+    }
+
+    fn backfill<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        metric: &'a str,
+        range: TimeRange,
+    ) -> BoxFuture<'a, Result<Backfilled, WriteError>> {
+        self.backfill_rules(tenant, metric, range).boxed()
+    }
+
+    fn alertmanagers(&self, tenant: Option<&TenantId>) -> Alertmanagers {
+        let ruler = tenant.map_or(self.settings.ruler(), |tenant| self.ruler_of(tenant).ok());
+        let found = ruler.map(|ruler| ruler.notifier.alertmanagers());
+        found
+            .map_or_else(Alertmanagers::default, |found| Alertmanagers { active: found.active, dropped: found.dropped })
+    }
+
+    fn alertmanager<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        request: AlertmanagerRequest<'a>,
+    ) -> BoxFuture<'a, Result<(u16, Bytes), String>> {
+        self.ask_alertmanager(tenant, request).boxed()
+    }
+}
+
 impl ProcessBackend {
     /// The rules of a tenant, if this process evaluates them.
-    pub(super) fn ruler_of(&self, tenant: &TenantId) -> Result<&RulerRole, String> {
+    fn ruler_of(&self, tenant: &TenantId) -> Result<&RulerRole, String> {
         if *tenant != self.flags.scrape.tenant {
             return Err(format!("the rules of this process, and their alerts, belong to another tenant than {tenant}"));
         }
@@ -21,7 +65,7 @@ impl ProcessBackend {
     }
 
     /// All groups, each with the status that its owner has.
-    pub(super) async fn all_rule_groups(&self, tenant: &TenantId, scope: Scope) -> RuleGroups {
+    async fn all_rule_groups(&self, tenant: &TenantId, scope: Scope) -> RuleGroups {
         if *tenant != self.flags.scrape.tenant {
             return RuleGroups::default();
         }

@@ -1,33 +1,58 @@
 //! Samples that clients write.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use api::WriteError;
+use api::{WriteBackend, WriteError};
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use model::TenantId;
 use push_writer::{PairLabels, WriteOptions};
 use pushgateway::PushError;
-use receiver::{Deltas, GroupChange, GroupLabels, OtlpSettings, Promoted, Rejection, Written};
+use receiver::{Deltas, GroupChange, GroupLabels, OtlpSettings, Promoted, PushedGroup, Rejection, Written};
 
 use super::ProcessBackend;
 
-impl ProcessBackend {
-    /// Changes a group of pushed metrics.
-    pub(super) async fn change_pushed_group(
-        &self,
-        tenant: &TenantId,
-        group: &GroupLabels,
-        change: GroupChange,
-    ) -> Result<(), WriteError> {
-        let disabled = || WriteError::Invalid("this process does not take pushed metrics".to_owned());
-        let pushgateway = self.pushgateway.as_ref().ok_or_else(disabled)?;
-        pushgateway.change(tenant, group, change).await.map_err(|error| match error {
-            PushError::Unavailable(fault) => WriteError::Unavailable(fault),
-            PushError::Invalid(fault) => WriteError::Invalid(fault),
-        })
+impl WriteBackend for ProcessBackend {
+    fn write<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        written: Written,
+    ) -> BoxFuture<'a, Result<Vec<Rejection>, WriteError>> {
+        async move {
+            let absent = || WriteError::Unavailable("this process does not store samples".to_owned());
+            let writer = self.writer.as_ref().ok_or_else(absent)?;
+            let window = self.settings.current().config.storage.tsdb.as_ref().map(|tsdb| tsdb.out_of_order_time_window);
+            let pairs =
+                PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };
+            let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs };
+            writer.write(tenant, written, options).await
+        }
+        .boxed()
     }
 
-    /// The section `otlp` of the configuration, and flags.
-    pub(super) fn settings_of_otlp(&self) -> OtlpSettings {
+    fn change_group<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        group: &'a GroupLabels,
+        change: GroupChange,
+    ) -> BoxFuture<'a, Result<(), WriteError>> {
+        async move {
+            let disabled = || WriteError::Invalid("this process does not take pushed metrics".to_owned());
+            let pushgateway = self.pushgateway.as_ref().ok_or_else(disabled)?;
+            pushgateway.change(tenant, group, change).await.map_err(|error| match error {
+                PushError::Unavailable(fault) => WriteError::Unavailable(fault),
+                PushError::Invalid(fault) => WriteError::Invalid(fault),
+            })
+        }
+        .boxed()
+    }
+
+    fn pushed_groups(&self, tenant: &TenantId) -> Vec<Arc<PushedGroup>> {
+        self.pushgateway.as_ref().map_or_else(Vec::new, |pushgateway| pushgateway.groups(tenant))
+    }
+
+    fn otlp_settings(&self) -> OtlpSettings {
         let loaded = self.settings.current();
         let otlp = &loaded.config.otlp;
         let names = |names: &[String]| names.iter().cloned().collect::<BTreeSet<String>>();
@@ -56,14 +81,7 @@ impl ProcessBackend {
         }
     }
 
-    /// Stores samples, and returns what the shards have rejected.
-    pub(super) async fn write_series(&self, tenant: &TenantId, written: Written) -> Result<Vec<Rejection>, WriteError> {
-        let absent = || WriteError::Unavailable("this process does not store samples".to_owned());
-        let writer = self.writer.as_ref().ok_or_else(absent)?;
-        let window = self.settings.current().config.storage.tsdb.as_ref().map(|tsdb| tsdb.out_of_order_time_window);
-        let pairs =
-            PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };
-        let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs };
-        writer.write(tenant, written, options).await
+    fn cluster_id(&self) -> Option<u128> {
+        Some(self.client.state().cluster_id).filter(|id| *id != 0)
     }
 }

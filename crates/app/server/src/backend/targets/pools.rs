@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use api::{Backend, DroppedTarget, Scope, TargetStates, Targets};
+use api::{DroppedTarget, Scope, TargetStates, Targets, TargetsBackend};
 use config::scrape::ScrapeConfig;
 use model::{Labels, TenantId};
 use scraper::PoolTargets;
 use series::QueryError;
 
-use super::ProcessBackend;
+use crate::backend::ProcessBackend;
 
 /// The label with the tenant of a target.
 const TENANT: &str = "__tenant_id__";

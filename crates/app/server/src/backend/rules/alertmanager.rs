@@ -7,7 +7,7 @@ use model::TenantId;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
-use super::ProcessBackend;
+use crate::backend::ProcessBackend;
 
 impl ProcessBackend {
     /// Returns the status code and the body, which is JSON if the code reports success.

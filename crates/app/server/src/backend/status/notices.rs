@@ -4,7 +4,8 @@ use api::Notice;
 use bucket::BucketProbe;
 use cluster_status::ClusterStatus;
 
-use super::{LEADER_LIMIT, ProcessBackend};
+use super::LEADER_LIMIT;
+use crate::backend::ProcessBackend;
 
 /// One block is uploaded at a time. More than one waits only if the bucket fails.
 const USUAL_CUTS: u32 = 1;

@@ -8,7 +8,7 @@ use push_writer::{PairLabels, WriteOptions};
 use receiver::Written;
 use record::PushedBatch;
 
-use super::ProcessBackend;
+use crate::backend::ProcessBackend;
 
 /// After this time a request begins no further slice, so that it ends before the timeouts of proxies.
 const REQUEST_TIME: Duration = Duration::from_secs(10);

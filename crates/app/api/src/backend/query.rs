@@ -1,0 +1,74 @@
+//! Storage, the limits and logs of queries, and short links.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use model::{Metadata, TenantId};
+use series::{Consistency, QueryError, Queryable};
+
+/// What the routes for queries need of a process.
+pub trait QueryBackend {
+    /// The storage of a tenant.
+    fn queryable(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable>;
+
+    /// The same with the series of `remote_read` endpoints. Their failures are warnings in the trace of the query.
+    fn queryable_with_remote(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
+        self.queryable(tenant, consistency)
+    }
+
+    /// The metadata of a metric, or of all metrics.
+    fn metadata<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        metric: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<MetadataByMetric, QueryError>>;
+
+    /// The cost limits of queries, if there are any.
+    fn query_ceilings(&self) -> QueryCeilings {
+        QueryCeilings::default()
+    }
+
+    /// Called when the evaluation of a query starts. The returned value is dropped when it ends.
+    fn query_began(&self, _text: &str, _tenant: &TenantId) -> Box<dyn Send> {
+        Box::new(())
+    }
+
+    /// The log for evaluated queries, if it is enabled.
+    fn query_log(&self) -> Option<Arc<dyn QueryLog>> {
+        None
+    }
+
+    /// Keeps what a short link leads to, for all processes.
+    fn save_link<'a>(&'a self, _id: &'a str, _target: &'a str) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async { Err("this process keeps no links".to_owned()) })
+    }
+
+    /// What a short link leads to; `None` if there is no such link.
+    fn link<'a>(&'a self, _id: &'a str) -> BoxFuture<'a, Result<Option<String>, String>> {
+        Box::pin(async { Ok(None) })
+    }
+}
+
+/// The cost limits of queries: the feature `query-cost`. By default there are no limits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct QueryCeilings {
+    /// The maximum number of series read; 0 means no limit.
+    pub series: u64,
+    /// The maximum number of samples read; 0 means no limit.
+    pub samples: u64,
+    /// The maximum duration, if it differs from the engine's timeout.
+    pub duration: Option<Duration>,
+    /// The usual gap between samples of a series, for estimates.
+    pub scrape_interval: Duration,
+}
+
+/// Types, help texts and units by metric; a metric may have several.
+pub type MetadataByMetric = BTreeMap<Box<str>, BTreeSet<Metadata>>;
+
+/// The log of evaluated queries: Prometheus' `query_log_file`.
+pub trait QueryLog: Send + Sync {
+    /// Writes a line of JSON, including the line break. Must not block.
+    fn write(&self, line: &[u8]);
+}

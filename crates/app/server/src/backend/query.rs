@@ -1,0 +1,69 @@
+//! Storage, the limits and logs of queries, and short links.
+
+mod links;
+
+use std::sync::Arc;
+
+use api::{MetadataByMetric, QueryBackend, QueryCeilings, QueryLog};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use model::TenantId;
+use series::{Consistency, QueryError, Queryable};
+
+use super::ProcessBackend;
+use crate::sources::{no_storage, not_a_querier};
+
+impl QueryBackend for ProcessBackend {
+    fn queryable(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
+        self.querier.as_ref().map_or_else(no_storage, |querier| querier.storage(tenant, consistency))
+    }
+
+    fn queryable_with_remote(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
+        let local = self.queryable(tenant, consistency);
+        match self.settings.remote() {
+            Some(remote) => remote.beside(tenant, local),
+            None => local,
+        }
+    }
+
+    fn metadata<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        metric: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<MetadataByMetric, QueryError>> {
+        match &self.querier {
+            Some(querier) => querier.metadata(tenant, metric).boxed(),
+            None => async { Err(not_a_querier()) }.boxed(),
+        }
+    }
+
+    fn query_ceilings(&self) -> QueryCeilings {
+        let loaded = self.settings.current();
+        let global = &loaded.config.global;
+        QueryCeilings {
+            series: global.query_max_series,
+            samples: global.query_max_samples_read,
+            duration: Some(global.query_max_duration).filter(|duration| !duration.is_zero()),
+            scrape_interval: global.scrape_interval,
+        }
+    }
+
+    fn query_began(&self, text: &str, tenant: &TenantId) -> Box<dyn Send> {
+        match &self.active_queries {
+            Some(active) => active.began(text, tenant),
+            None => Box::new(()),
+        }
+    }
+
+    fn query_log(&self) -> Option<Arc<dyn QueryLog>> {
+        self.settings.query_log().map(|log| log as Arc<dyn QueryLog>)
+    }
+
+    fn save_link<'a>(&'a self, id: &'a str, target: &'a str) -> BoxFuture<'a, Result<(), String>> {
+        links::save(&self.bucket, id, target).boxed()
+    }
+
+    fn link<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Option<String>, String>> {
+        links::load(&self.bucket, id).boxed()
+    }
+}

@@ -1,0 +1,115 @@
+//! The status of this process and of its cluster.
+
+mod notices;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use api::{BlockSize, Features, HeadStats, NotReady, Notice, RuntimeInfo, StatusBackend};
+use cluster_status::ClusterStatus;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use model::{TenantId, TimeRange};
+use querier::Querier;
+use series::QueryError;
+
+use super::ProcessBackend;
+use crate::features::features;
+
+/// The timeout of a status request to meta.
+const STATUS_LIMIT: Duration = Duration::from_secs(5);
+/// How long pages and `ctl` wait for the leader of meta, before they get what is known without it.
+const LEADER_LIMIT: Duration = Duration::from_secs(2);
+
+impl StatusBackend for ProcessBackend {
+    fn readiness(&self) -> Result<(), NotReady> {
+        if self.is_stopping.load(Ordering::Relaxed) {
+            return Err(NotReady::Stopping);
+        }
+        if self.client.state().shard_map.is_none() {
+            return Err(NotReady::Starting("the state of the cluster is not loaded yet".to_owned()));
+        }
+        let ingester = self.ingester.as_ref().map_or(Ok(()), |ingester| ingester.readiness());
+        let querier = self.querier.as_ref().map_or(Ok(()), Querier::readiness);
+        let readiness = ingester.and(querier);
+        let was_ready = self.was_ready.fetch_or(readiness.is_ok(), Ordering::Relaxed);
+        readiness.map_err(if was_ready { NotReady::Degraded } else { NotReady::Starting })
+    }
+
+    fn notices(&self) -> BoxFuture<'_, Vec<Notice>> {
+        self.all_notices().boxed()
+    }
+
+    fn head_stats(&self) -> BoxFuture<'_, Result<Option<HeadStats>, QueryError>> {
+        async move {
+            let status = self.client.status(STATUS_LIMIT).await;
+            let status = status.map_err(|error| QueryError::Unavailable(error.message))?;
+            let status = ClusterStatus::from(&status);
+            let replicas = status.nodes.iter().flat_map(|node| &node.replicas);
+            let series = replicas.filter(|replica| replica.is_leader).map(|replica| replica.series).sum();
+            Ok(Some(HeadStats { series, ..HeadStats::default() }))
+        }
+        .boxed()
+    }
+
+    fn blocks(&self, tenant: &TenantId) -> Vec<BlockSize> {
+        let state = self.client.state();
+        let sizes = state.blocks.overlapping(tenant, TimeRange::ALL).map(|(_, block)| BlockSize {
+            last_ms: block.range.end().as_ms() - 1,
+            bytes: block.size_bytes,
+            samples: block.sample_count,
+        });
+        sizes.collect()
+    }
+
+    fn config_yaml(&self) -> String {
+        self.settings.current().config.to_yaml()
+    }
+
+    fn flags(&self) -> BTreeMap<String, String> {
+        self.flags.shown.clone()
+    }
+
+    fn features(&self) -> Features {
+        features(&self.flags)
+    }
+
+    fn runtime_info(&self) -> RuntimeInfo {
+        let (config_is_loaded, config_time) = self.settings.last_load();
+        let metrics = tokio::runtime::Handle::current().metrics();
+        RuntimeInfo {
+            start_time: self.started,
+            working_directory: std::env::current_dir()
+                .map_or_else(|_| String::new(), |path| path.display().to_string()),
+            hostname: std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned(),
+            config_is_loaded,
+            config_time,
+            corruption_count: 0,
+            task_count: metrics.num_alive_tasks() as u64,
+            thread_count: metrics.num_workers() as u64,
+            storage_retention: self.settings.retention().to_string(),
+        }
+    }
+
+    fn reload(&self) -> BoxFuture<'_, Result<(), String>> {
+        async { self.settings.reload() }.boxed()
+    }
+
+    fn metrics_text(&self) -> String {
+        self.registry.encode().expect("writing into a string can't fail")
+    }
+
+    fn cluster_status(&self) -> BoxFuture<'_, Result<String, QueryError>> {
+        async {
+            let status = ClusterStatus::load(&self.client, LEADER_LIMIT).await;
+            let mut status = status.map_err(|error| QueryError::Unavailable(format!("meta: {error}")))?;
+            if !self.flags.tls.is_on() && !self.flags.is_single_process() {
+                let warning = "this process has no certificate, so its connections to other processes are plain text";
+                status.warnings.push(format!("{warning}: see SECURITY.md"));
+            }
+            Ok(status.to_json().to_string())
+        }
+        .boxed()
+    }
+}

@@ -1,0 +1,177 @@
+//! The targets of all scrapers.
+
+mod pools;
+
+use api::{ActiveTarget, Health, Scope, ScraperPageError, TargetMetadata, TargetStates, Targets, TargetsBackend};
+use bytes::Bytes;
+use cluster_state::ScraperId;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use model::{TenantId, Timestamp};
+use scraper::PoolTargets;
+use series::QueryError;
+use transport::is_reserved;
+
+use super::ProcessBackend;
+use crate::external_url::ExternalUrl;
+use crate::flags::span;
+
+impl TargetsBackend for ProcessBackend {
+    fn targets<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        states: TargetStates,
+        scrape_pool: Option<&'a str>,
+        scope: Scope,
+    ) -> BoxFuture<'a, Result<Targets, QueryError>> {
+        async move {
+            let mut all = self.own_targets(tenant, states);
+            if scope == Scope::Cluster {
+                let ask = |address: String| async move { self.peers.targets(&address, tenant, states).await };
+                let (answers, silent) = self.ask_others(|id| self.is_other_scraper(id), ask).await;
+                all.silent_scrapers.extend(silent);
+                let state = self.client.state();
+                let silent_rings =
+                    state.scrapers.rings().filter(|(name, ring)| name.is_named() && ring.members.is_empty());
+                let silent_rings = silent_rings.filter(|(name, _)| !is_reserved(name.as_str()));
+                all.silent_scrapers.extend(silent_rings.map(|(name, _)| format!("ring {name} has no scraper")));
+                for others in answers {
+                    all.active.extend(others.active);
+                    all.warnings.extend(others.warnings);
+                    // Every scraper discovers all targets, so all drop the same ones.
+                    if self.settings.scraper().is_none() && all.dropped_counts.is_empty() {
+                        all.dropped = others.dropped;
+                        all.dropped_counts = others.dropped_counts;
+                    }
+                }
+            }
+            // All scrapers of a ring follow the same monitors.
+            all.warnings.sort();
+            all.warnings.dedup();
+            if let Some(pool) = scrape_pool {
+                all.active.retain(|target| target.scrape_pool == pool);
+                all.dropped.retain(|target| target.scrape_pool == pool);
+            }
+            all.active.sort_by(|a, b| (&a.scrape_pool, &a.labels).cmp(&(&b.scrape_pool, &b.labels)));
+            Ok(all)
+        }
+        .boxed()
+    }
+
+    fn target_metadata<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        metric: Option<&'a str>,
+        scope: Scope,
+    ) -> BoxFuture<'a, Result<Vec<TargetMetadata>, QueryError>> {
+        async move {
+            let mut all = self.own_target_metadata(tenant, metric);
+            if scope == Scope::Cluster {
+                let ask = |address: String| async move { self.peers.target_metadata(&address, tenant, metric).await };
+                let (answers, silent) = self.ask_others(|id| self.is_other_scraper(id), ask).await;
+                silent.iter().for_each(|why| tracing::warn!(why, "the metadata of some targets are missing"));
+                all.extend(answers.into_iter().flatten());
+            }
+            Ok(all)
+        }
+        .boxed()
+    }
+
+    fn scrape_pools<'a>(&'a self, tenant: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
+        self.pool_names(tenant).boxed()
+    }
+
+    fn scrape_pool_config(&self, tenant: Option<&TenantId>, scrape_pool: &str) -> Option<String> {
+        Some(self.pool_config(tenant, scrape_pool)?.to_yaml())
+    }
+
+    fn relabel_rules(&self, tenant: Option<&TenantId>, scrape_pool: &str) -> Option<Vec<relabel::Rule>> {
+        let config = self.pool_config(tenant, scrape_pool)?;
+        let rules = config::relabel::compile(&config.relabel_configs, config.names());
+        Some(rules.expect("the configuration was checked when it was loaded"))
+    }
+
+    fn scraper_page<'a>(
+        &'a self,
+        key: &'a str,
+        path: &'a str,
+    ) -> BoxFuture<'a, Result<(u16, Bytes), ScraperPageError>> {
+        async move {
+            let gateway = self.gateway.as_ref().ok_or(ScraperPageError::NoGateway)?;
+            gateway.pages().get(key, path).await.map_err(ScraperPageError::NoAnswer)
+        }
+        .boxed()
+    }
+}
+
+impl ProcessBackend {
+    /// The targets that this process scrapes.
+    fn own_targets(&self, tenant: &TenantId, states: TargetStates) -> Targets {
+        let mut targets = Targets::default();
+        if *tenant == self.flags.scrape.tenant {
+            targets.warnings = self.settings.rejected_monitors();
+        }
+        let Some(scraper) = self.settings.scraper() else { return targets };
+        for pool in scraper.targets() {
+            if states.has_active() {
+                targets.active.extend(active_of(&pool, tenant, &self.external_url, &self.scraper));
+            }
+            if states.has_dropped() {
+                pools::add_dropped(pool, tenant, &self.flags.scrape.tenant, &mut targets);
+            }
+        }
+        targets
+    }
+
+    /// The metadata of one metric or of all, from the targets that this process scrapes.
+    fn own_target_metadata(&self, tenant: &TenantId, metric: Option<&str>) -> Vec<TargetMetadata> {
+        let mut all = Vec::new();
+        let Some(scraper) = self.settings.scraper() else { return all };
+        let pools = scraper.targets();
+        let is_wanted = |active: &&scraper::ActiveTarget| active.is_owned && active.target.tenant == *tenant;
+        for active in pools.iter().flat_map(|pool| &pool.active).filter(is_wanted) {
+            let families = active.status.families.iter();
+            let wanted = families.filter(|(family, _)| metric.is_none_or(|metric| metric == &**family));
+            all.extend(wanted.map(|(family, metadata)| TargetMetadata {
+                target: active.target.labels.clone(),
+                metric: family.clone(),
+                metadata: metadata.clone(),
+            }));
+        }
+        all
+    }
+
+    fn is_other_scraper(&self, id: &ScraperId) -> bool {
+        !is_reserved(id.ring.as_str()) && (self.settings.scraper().is_none() || *id != self.scraper)
+    }
+}
+
+/// The targets of a pool that this process scrapes.
+fn active_of<'a>(
+    pool: &'a PoolTargets,
+    tenant: &'a TenantId,
+    external_url: &'a ExternalUrl,
+    owner: &'a ScraperId,
+) -> impl Iterator<Item = ActiveTarget> + 'a {
+    pool.active.iter().filter(|active| active.is_owned && active.target.tenant == *tenant).map(move |active| {
+        let (target, status) = (&active.target, &active.status);
+        ActiveTarget {
+            discovered_labels: target.discovered.clone(),
+            labels: target.labels.clone(),
+            scrape_pool: pool.scrape_pool.clone(),
+            scrape_url: target.url.clone(),
+            global_url: external_url.global_url(&target.url),
+            last_error: status.last_error.clone(),
+            last_scrape: status.last_scrape_ms.map(Timestamp),
+            last_scrape_duration: status.last_duration,
+            health: match status.health {
+                scraper::Health::Up => Health::Up,
+                scraper::Health::Down => Health::Down,
+                scraper::Health::Unknown => Health::Unknown,
+            },
+            scrape_interval: span(target.interval),
+            scrape_timeout: span(target.timeout),
+            owner: Some((owner.ring.as_str().to_owned(), owner.name.clone())),
+        }
+    })
+}
