@@ -21,5 +21,5 @@ pub use feature::{
 };
 pub use mend::CatalogMend;
 pub use outside::{GATEWAY, ThroughGateway};
-pub use scrapers::{Ring, ScraperId, ScraperMember, Scrapers, ring_of_tenant};
+pub use scrapers::{Ring, ScraperId, ScraperMember, Scrapers};
 pub use state::{Block, Change, ClusterParams, ClusterState, Node, NodeState};

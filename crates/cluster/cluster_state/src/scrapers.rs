@@ -3,22 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use model::{RingName, TenantId};
+use model::RingName;
 use ring::ScraperRing;
-use xxhash_rust::xxh3::xxh3_64;
-
-use crate::feature::SHARED_STATE;
-
-/// The ring in which the rulers or the senders of a tenant share their work: `workers` is the ring of those of the default tenant.
-/// Below [`SHARED_STATE`] all tenants have that one, since older ingesters refuse others with the certificate for it.
-pub fn ring_of_tenant(workers: &str, tenant: &TenantId, feature_level: u32) -> RingName {
-    let own = || {
-        let hashed = || RingName::new(&format!("{workers}.{:016x}", xxh3_64(tenant.as_str().as_bytes())));
-        RingName::new(&format!("{workers}.{tenant}")).or_else(hashed)
-    };
-    let is_shared = feature_level < SHARED_STATE || *tenant == TenantId::default();
-    if is_shared { RingName::new(workers) } else { own() }.expect("the names of these rings are valid")
-}
 
 /// A scraper. Names are unique within a ring.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

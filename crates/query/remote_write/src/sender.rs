@@ -4,17 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, ring_of_tenant};
+use cluster_state::ClusterState;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use membership::{Backlogs, Cluster, Identity, ItemWork, RingMember, WorkerRing};
 use model::{Labels, TargetId, TenantId};
-use scraper::{Cluster, ItemWork, RingMember, RingMemberConfig};
 use series::{QueryError, Queryable};
 use shared_state::SharedState;
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
-use transport::SENDERS;
 
 use crate::endpoint::{Endpoint, Settings};
 use crate::metadata::Families;
@@ -153,7 +152,7 @@ struct Assigning {
 impl Assigning {
     async fn run(mut self, cluster: Arc<dyn Cluster>, tasks: Tasks) {
         let (mut states, tenant) = (cluster.watch(), self.shared.config.tenant.clone());
-        let ring_in = |state: &ClusterState| ring_of_tenant(SENDERS, &tenant, state.feature_level);
+        let ring_in = |state: &ClusterState| WorkerRing::Senders.of_tenant(&tenant, state.feature_level);
         while !self.stop.is_stopped() {
             let is_ready = async {
                 let is_known = states.wait_for(|state| state.version > 0).await.is_ok();
@@ -164,8 +163,9 @@ impl Assigning {
                 () = self.stop.stopped() => return,
             }
             let (Config { name, address, .. }, ring) = (self.shared.config.clone(), ring_in(&states.borrow()));
-            let config = RingMemberConfig { ring: ring.clone(), name, incarnation: self.shared.env.rng.u64(), address };
-            let mut member = RingMember::join(config, cluster.clone(), self.shared.env.clock.clone(), &tasks);
+            let identity = Identity { ring: ring.clone(), name, incarnation: self.shared.env.rng.u64(), address };
+            let mut member =
+                RingMember::join(identity, Backlogs::Ignore, cluster.clone(), self.shared.env.clock.clone(), &tasks);
             while !self.stop.is_stopped() && self.assign(&mut member) {
                 tokio::select! {
                     () = member.changed() => {}

@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
+use membership::Backlog;
 use parking_lot::Mutex;
-use scraper::Backlog;
 use stdx::{Clock, Instant};
 use tokio::sync::watch;
 

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use distributor::Dropped;
-use scraper::NotStored;
+use row_writer::NotStored;
 
 /// Why a rule was not evaluated, or its result not stored.
 #[derive(Clone, Debug, PartialEq, Eq)]

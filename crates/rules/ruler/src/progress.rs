@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use go_compat::quote;
 use model::{Labels, METRIC_NAME, TargetId, Value};
+use row_writer::ComputedSeries;
 use rules::Group;
-use scraper::ComputedSeries;
 use series::Consistency;
 
 use crate::failure::Failure;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Labels, TargetId, Value};
+use row_writer::{ComputedSeries, ComputedTick, Stored};
 use rules::{Alerts, At, Group, Rule};
-use scraper::{ComputedSeries, ComputedTick, Stored};
 use shared_state::StateError;
 use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::Xxh3;

@@ -4,21 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterState, ring_of_tenant};
+use cluster_state::ClusterState;
 use engine::Engine;
-use model::{Matcher, RingName, TargetId, TenantId, TimeRange};
+use membership::{Backlog, Backlogs, Cluster, Identity, ItemWork, RingMember, WorkerRing};
+use model::{Matcher, TargetId, TenantId, TimeRange};
 use notifier::Notifier;
 use parking_lot::Mutex;
 use receiver::WriteError;
+use row_writer::Sink;
 use rules::{Context, Group};
-use scraper::{Backlog, Cluster, ItemWork, RingMember, RingMemberConfig, Sink};
 use series::{Consistency, Queryable};
 use shared_state::SharedState;
 use stdx::{ByteSize, Clock, Tasks};
 use telemetry::Registry;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::Instant;
-use transport::RULERS;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::backfill::Backfill;
@@ -124,7 +124,7 @@ pub struct Environment<F> {
     pub clock: Clock,
     /// The metrics registry.
     pub registry: Registry,
-    /// The task group of this process.
+    /// The tasks of this process.
     pub tasks: Tasks,
 }
 
@@ -160,9 +160,9 @@ impl Ruler {
     {
         let Environment { cluster, sink, state, engine, query_memory, storage, notifier, clock, registry, tasks } =
             environment;
-        let ring = RingName::new(RULERS).expect("the name is valid");
+        let ring = WorkerRing::Rulers.name();
         let Config { name, incarnation, address, .. } = config.clone();
-        let member = RingMemberConfig { ring: ring.clone(), name: name.clone(), incarnation, address };
+        let identity = Identity { ring: ring.clone(), name: name.clone(), incarnation, address };
         let (backlog, reported) = watch::channel(Backlog::Unknown);
         let outage = Arc::new(Outage::new(BacklogWait::new(reported, clock.clone())));
         let shared = Arc::new(Shared {
@@ -207,7 +207,7 @@ impl Ruler {
             backlog,
             tasks,
         };
-        ruler.assigning.spawn_until_stopped("ruler", assigning.run(member, left));
+        ruler.assigning.spawn_until_stopped("ruler", assigning.run(identity, left));
         ruler
     }
 
@@ -283,18 +283,19 @@ struct Assigning {
 
 impl Assigning {
     /// Evaluates groups as a member of its tenant's ring until it has left. That ring changes with the feature level.
-    async fn run(self, config: RingMemberConfig, mut leaving: watch::Receiver<Option<Duration>>) {
+    async fn run(self, identity: Identity, mut leaving: watch::Receiver<Option<Duration>>) {
         let mut states = self.cluster.watch();
-        let ring_in = |state: &ClusterState| ring_of_tenant(RULERS, &self.shared.tenant, state.feature_level);
+        let ring_in = |state: &ClusterState| WorkerRing::Rulers.of_tenant(&self.shared.tenant, state.feature_level);
         let mut is_leaving = tokio::select! {
             _ = states.wait_for(|state| state.version > 0 || state.feature_level > 0) => false,
             _ = leaving.wait_for(Option::is_some) => true,
         };
         while !is_leaving {
             let ring = ring_in(&states.borrow());
-            let config = RingMemberConfig { ring: ring.clone(), ..config.clone() };
+            let identity = Identity { ring: ring.clone(), ..identity.clone() };
             let (cluster, clock) = (self.cluster.clone(), self.shared.clock.clone());
-            let mut member = RingMember::join_watching(config, cluster, clock, &self.tasks, self.backlog.clone());
+            let mut member =
+                RingMember::join(identity, Backlogs::Watch(self.backlog.clone()), cluster, clock, &self.tasks);
             let handle = member.leaving();
             let leave = async {
                 let limit = tokio::select! {

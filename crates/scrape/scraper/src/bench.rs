@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use exposition::{Format, Options};
 use model::{Labels, RingName, TargetId, TenantId};
-use proto::entry::{Outcome, Record};
+use proto::entry::Record;
+use row_writer::{Header, Shipment, Stamp};
 
 use crate::job::Job;
-use crate::page::{Page, Pages, Reply, Report, Stamp, Tools};
-use crate::shipment::{Header, Shipment};
+use crate::page::{Page, Pages, Report, Tools};
 use crate::target::Target;
 
 /// A target whose pages are converted to records, as in scrape loops.
@@ -67,10 +67,9 @@ impl Pipeline {
             writer: 0,
             stamp,
         };
-        let shipments = Shipment::rows(&header, rows);
-        let records = (0..).zip(shipments).map(|(part, shipment)| {
-            let (record, reply) = shipment.into_parts();
-            self.pages.on_reply(part, &Reply { outcome: Some(Outcome::Stored), ..reply });
+        let records = Shipment::rows(&header, rows).into_iter().map(|shipment| {
+            let (record, shipped) = shipment.into_record();
+            self.pages.layouts.on_shipped(&shipped);
             record
         });
         records.collect()

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use parking_lot::Mutex;
+use row_writer::Shipped;
 
-use crate::shipment::Shipped;
 use crate::target::Target;
 
 /// A file with a line of JSON for each part of a scrape that its shard has acknowledged.

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
+use membership::LeaseEvent;
 use model::format_duration;
-use proto::entry::{Outcome, RecordAnswer};
+use row_writer::DeliveryMetrics;
 use telemetry::metrics::histogram::exponential_buckets;
 use telemetry::{Counter, Family, FloatGauge, Gauge, Histogram, Registry, latency_histogram};
-
-use crate::shipment::Shipped;
 
 /// One label with a value from the configuration.
 type Label = [(&'static str, String); 1];
@@ -28,26 +27,19 @@ pub(crate) struct Metrics {
     pub(crate) exceeded_body_size_limit: Counter,
     pub(crate) exceeded_sample_limit: Counter,
     pub(crate) exceeded_bucket_limit: Counter,
-    pub(crate) duplicate_timestamp: Counter,
-    pub(crate) out_of_order: Counter,
-    pub(crate) out_of_bounds: Counter,
-    pub(crate) refused_series: Counter,
+    pub(crate) delivery: DeliveryMetrics,
     pub(crate) scrape_duration: Histogram,
     pages: Family<FixedLabel, Counter>,
     pub(crate) samples: Counter,
     pub(crate) missed_scrapes: Counter,
     pub(crate) withheld_failures: Counter,
-    pub(crate) clock_offset_seconds: FloatGauge,
+    clock_offset_seconds: FloatGauge,
     /// The deprecated version of the previous metric, with the opposite sign.
-    pub(crate) clock_skew_seconds: FloatGauge,
-    pub(crate) lease_held: Gauge,
-    pub(crate) membership_epoch: Gauge,
-    pub(crate) stand_in_targets: Gauge,
+    clock_skew_seconds: FloatGauge,
+    lease_held: Gauge,
+    membership_epoch: Gauge,
+    stand_in_targets: Gauge,
     lease_renewals: Family<FixedLabel, Counter>,
-    pub(crate) disk_buffer_bytes: Gauge,
-    pub(crate) disk_buffer_capacity_bytes: Gauge,
-    dropped_by_disk_buffer: Family<FixedLabel, Counter>,
-    pub(crate) damaged_buffer_files: Counter,
 }
 
 fn interval_histogram() -> Histogram {
@@ -101,19 +93,7 @@ impl Metrics {
                 "target_scrapes_exceeded_native_histogram_bucket_limit",
                 "Total number of scrapes that hit the native histogram bucket limit",
             ),
-            duplicate_timestamp: counter(
-                "target_scrapes_sample_duplicate_timestamp",
-                "Total number of samples rejected due to duplicate timestamps",
-            ),
-            out_of_order: counter(
-                "target_scrapes_sample_out_of_order",
-                "Total number of samples rejected because they are out of order",
-            ),
-            out_of_bounds: counter(
-                "target_scrapes_sample_out_of_bounds",
-                "Total number of samples rejected because their timestamp is too old or too far in the future",
-            ),
-            refused_series: counter("target_scrapes_refused_series", "Total number of series rejected by a shard"),
+            delivery: DeliveryMetrics::register(registry),
             scrape_duration: registry.register(
                 "target_scrape_duration_seconds",
                 "Time from the start of a scrape until its samples are being sent, in seconds",
@@ -151,20 +131,6 @@ impl Metrics {
                 "Current number of targets scraped in place of their owner, which has not discovered them",
             ),
             lease_renewals: by_kind("scraper_lease_renewals", "Total number of lease renewals by result", "result"),
-            disk_buffer_bytes: gauge("scraper_disk_buffer_bytes", "Size of the scrapes that are kept on disk"),
-            disk_buffer_capacity_bytes: gauge(
-                "scraper_disk_buffer_capacity_bytes",
-                "Maximum size of the scrapes that are kept on disk; 0 without a disk buffer",
-            ),
-            dropped_by_disk_buffer: by_kind(
-                "scraper_disk_buffer_dropped_samples",
-                "Total number of samples that the disk buffer dropped, by reason: it was full, or writing failed",
-                "reason",
-            ),
-            damaged_buffer_files: counter(
-                "scraper_disk_buffer_damaged_files",
-                "Total number of damaged files in the disk buffer, whose samples are lost",
-            ),
         }
     }
 
@@ -196,29 +162,27 @@ impl Metrics {
         self.pages.get_or_create(&[("how", how)]).inc();
     }
 
-    /// Counts samples that the disk buffer could not keep.
-    pub(crate) fn count_not_kept(&self, reason: &'static str, samples: u64) {
-        self.dropped_by_disk_buffer.get_or_create(&[("reason", reason)]).inc_by(samples);
-    }
-
-    /// Counts what shards say of the parts of a scrape. Dropped samples are counted where they are dropped.
-    pub(crate) fn count_answers(&self, shipped: &[Shipped]) {
-        let answers = shipped.iter().filter_map(|shipped| shipped.delivery.as_ref()?.as_ref().ok());
-        answers.for_each(|answer| self.count_answer(answer));
-    }
-
-    /// Counts what a shard says of a record.
-    pub(crate) fn count_answer(&self, answer: &RecordAnswer) {
-        self.out_of_order.inc_by(answer.out_of_order.into());
-        self.duplicate_timestamp.inc_by(answer.duplicate_timestamp.into());
-        self.out_of_bounds.inc_by(answer.too_old.into());
-        self.refused_series.inc_by(answer.refused_series.into());
-        if answer.outcome() == Outcome::Malformed {
-            tracing::error!(reason = answer.reason, "shard refused a row");
+    pub(crate) fn observe_lease(&self, event: LeaseEvent) {
+        match event {
+            LeaseEvent::Renewed => self.count_renewal("renewed"),
+            LeaseEvent::RenewalFailed => self.count_renewal("failed"),
+            LeaseEvent::Held(is_held) => {
+                self.lease_held.set(is_held.into());
+            }
+            LeaseEvent::Epoch(epoch) => {
+                self.membership_epoch.set(epoch as i64);
+            }
+            LeaseEvent::ClockSkew(skew_ms) => {
+                self.clock_offset_seconds.set(-skew_ms as f64 / 1000.0);
+                self.clock_skew_seconds.set(skew_ms as f64 / 1000.0);
+            }
+            LeaseEvent::StandIn(targets) => {
+                self.stand_in_targets.set(targets as i64);
+            }
         }
     }
 
-    pub(crate) fn count_renewal(&self, result: &'static str) {
+    fn count_renewal(&self, result: &'static str) {
         self.lease_renewals.get_or_create(&[("result", result)]).inc();
     }
 }

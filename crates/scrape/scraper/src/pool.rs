@@ -6,19 +6,19 @@ mod successors;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as MapEntry;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use discovery::Discovered;
 use http_client::HttpClient;
+use membership::{ItemWork, Ownership};
 use model::{Labels, TargetId};
 use parking_lot::Mutex;
 use stdx::Tasks;
 use tokio::sync::{Notify, watch};
 
-use crate::acting::Acting;
 use crate::job::Job;
-use crate::membership::Ownership;
+use crate::progress::Progress;
 use crate::scrape_loop::{Order, ScrapeLoop, Settings, Shared, Work};
 use crate::status::{ActiveTarget, PoolTargets, SharedStatus};
 use relabelled::{Found, Relabelled};
@@ -33,10 +33,8 @@ const TAKEOVER_TIME: Duration = Duration::from_secs(15);
 pub(crate) struct PoolContext {
     pub(crate) shared: Arc<Shared>,
     pub(crate) ownership: watch::Receiver<Ownership>,
-    /// The number of targets that this scraper owns, in all pools.
-    pub(crate) owned: Arc<AtomicU32>,
-    /// The membership versions that the pools have applied.
-    pub(crate) acting: Arc<Acting>,
+    /// The membership versions that the pools have applied, and their targets.
+    pub(crate) progress: Arc<Progress>,
     /// The loops of targets.
     pub(crate) loops: Tasks,
 }
@@ -183,7 +181,7 @@ impl Pool {
                 self.send_orders(&mut state, &ownership);
                 if state.is_complete && !state.is_removed {
                     let known = state.entries.iter().filter(|(_, entry)| entry.is_discovered()).map(|(id, _)| *id);
-                    self.context.acting.note(&state.job.name, ownership.epoch(), known.collect());
+                    self.context.progress.note(&state.job.name, ownership.epoch(), known.collect());
                 }
                 if state.is_removed && state.entries.is_empty() {
                     return;
@@ -281,7 +279,7 @@ impl Pool {
             entry.orders.is_some() || !entry.is_over(now_ms)
         });
         let before = std::mem::replace(&mut state.owned, owned);
-        self.context.owned.fetch_add(owned.wrapping_sub(before), Ordering::Relaxed);
+        self.context.progress.owned.fetch_add(owned.wrapping_sub(before), Ordering::Relaxed);
         if !state.is_removed {
             self.context.shared.metrics.set_owned(&state.job.name, owned as usize);
         }
@@ -315,18 +313,14 @@ impl Entry {
 
     /// The current work for the target.
     fn work(&mut self, id: TargetId, ownership: &Ownership, is_leaving: bool) -> Work {
-        if !ownership.is_member() {
-            return Work::Stop;
-        }
-        if let Some(removed_ms) = self.removed_ms {
+        if let Some(removed_ms) = self.removed_ms.filter(|_| ownership.is_member()) {
             return Work::End { removed_ms, is_leaving };
         }
-        if ownership.owns(id) {
-            self.lost = None;
-            return Work::Scrape;
+        match ownership.work(id, &mut self.lost) {
+            ItemWork::Own => Work::Scrape,
+            ItemWork::HandOver => Work::HandOver,
+            ItemWork::Stop => Work::Stop,
         }
-        let lost = *self.lost.get_or_insert(ownership.epoch());
-        if ownership.is_settled(lost) { Work::Stop } else { Work::HandOver }
     }
 }
 

@@ -15,6 +15,7 @@ use http_client::HttpClient;
 use model::{RingName, TenantId};
 use parking_lot::Mutex;
 use proto::entry::Outcome;
+use row_writer::{Header, Outbox, PartOrder, PartRow, Shipment, Shipped, Stamp};
 use stdx::{Clock, CpuPool};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -23,11 +24,9 @@ use crate::fetch::{Fetched, ScrapeError, decode, fetch};
 use crate::job::Job;
 use crate::journal::Journal;
 use crate::metrics::Metrics;
-use crate::outbox::Outbox;
-use crate::page::{Counts, Page, PageError, Pages, PartRow, Report, Stamp, Tools};
+use crate::page::{Counts, Page, PageError, Pages, Report, Tools};
 use crate::pool::Pools;
 use crate::schedule::Schedule;
-use crate::shipment::{Header, PartOrder, Shipment, Shipped};
 use crate::status::{Health, SharedStatus};
 use crate::target::Target;
 
@@ -238,8 +237,7 @@ impl ScrapeLoop {
         let failed_without_lease = error.is_some() && (order.is_cut_off || self.orders.borrow().is_cut_off);
         let header = Header { failed_without_lease, ..self.header(order, schedule, stamp) };
         let shipments = Shipment::rows(&header, rows);
-        let part_order =
-            if self.pages.parts_are_confirmed(tick_ms) { PartOrder::Together } else { PartOrder::AfterParents };
+        let part_order = self.pages.layouts.part_order(tick_ms);
         let is_shared = order.is_shared || self.shared_until.is_some_and(|until| start < until);
         if error.is_some() && is_shared {
             // The former owner may scrape successfully, and the first result for a tick wins: its result has arrived by the end
@@ -288,7 +286,7 @@ impl ScrapeLoop {
         let deliveries = shared.outbox.push(tenant, &shared.ring, &series);
         let answered = async move {
             // Dropped samples are counted where they are dropped.
-            deliveries.await.iter().flatten().for_each(|answer| shared.metrics.count_answer(answer));
+            deliveries.await.iter().flatten().for_each(|answer| shared.metrics.delivery.count_answer(answer));
             Vec::new()
         };
         self.under_way.push(answered.boxed());
@@ -308,10 +306,10 @@ impl ScrapeLoop {
     /// Handles the outcome of a scrape.
     fn settle(&mut self, shipped: Vec<Shipped>) {
         for shipped in shipped {
-            self.pages.on_reply(shipped.part, &shipped.reply);
+            self.pages.layouts.on_shipped(&shipped);
             // Dropped samples are counted where they are dropped.
             let Some(Ok(answer)) = &shipped.delivery else { continue };
-            self.shared.metrics.count_answer(answer);
+            self.shared.metrics.delivery.count_answer(answer);
             let outcome = match answer.outcome() {
                 Outcome::Stored => "stored",
                 Outcome::Duplicate => "duplicate",
@@ -329,11 +327,11 @@ impl ScrapeLoop {
         status.last_error = error.map_or_else(String::new, ToString::to_string);
         status.last_scrape_ms = Some(wall_ms);
         status.last_duration = duration;
-        status.families = self.pages.families().clone();
+        status.families = self.pages.layouts.families().clone();
         drop(status);
         let metrics = &self.shared.metrics;
-        metrics.duplicate_timestamp.inc_by(counts.duplicates.into());
-        metrics.out_of_bounds.inc_by(counts.out_of_bounds.into());
+        metrics.delivery.duplicate_timestamp.inc_by(counts.duplicates.into());
+        metrics.delivery.out_of_bounds.inc_by(counts.out_of_bounds.into());
         match error {
             Some(ScrapeError::BodySize) => metrics.exceeded_body_size_limit.inc(),
             Some(ScrapeError::Page(PageError::SampleLimit)) => metrics.exceeded_sample_limit.inc(),

@@ -4,29 +4,25 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use discovery::Discovered;
 use http::HeaderValue;
 use http_client::{HttpClient, HttpClientConfig, HttpError};
+use membership::{Cluster, Identity, LastMembership, LeaseKeeper, Ownership};
 use model::{RingName, TenantId};
 use parking_lot::Mutex;
+use row_writer::{DiskBufferConfig, Outbox, Sink};
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
 
-use crate::acting::Acting;
-use crate::disk_buffer::{DiskBuffer, DiskBufferConfig};
 use crate::job::Job;
 use crate::journal::Journal;
-use crate::membership::{Cluster, Member, Membership, Ownership};
 use crate::metrics::Metrics;
-use crate::outbox::Outbox;
 use crate::pool::{Pool, PoolContext, Pools};
-use crate::remembered;
+use crate::progress::{Progress, ScrapeWorker};
 use crate::scrape_loop::Shared;
-use crate::shipment::Sink;
 use crate::status::PoolTargets;
 
 /// The identity and settings of a scraper.
@@ -72,7 +68,7 @@ pub struct Environment {
     pub cpu: CpuPool,
     /// The metrics registry.
     pub registry: Registry,
-    /// The task group of this process.
+    /// The tasks of this process.
     pub tasks: Tasks,
 }
 
@@ -81,8 +77,7 @@ pub struct Scraper {
     shared: Arc<Shared>,
     make_client: MakeClient,
     ownership: watch::Receiver<Ownership>,
-    owned: Arc<AtomicU32>,
-    acting: Arc<Acting>,
+    progress: Arc<Progress>,
     pools: Mutex<BTreeMap<String, Arc<Pool>>>,
     /// The tasks of the pools.
     tasks: Tasks,
@@ -100,49 +95,44 @@ impl Scraper {
     pub fn new(config: Config, environment: Environment) -> io::Result<Self> {
         let Environment { cluster, sink, make_client, clock, rng, cpu, registry, tasks } = environment;
         let metrics = Metrics::register(&registry);
-        let (owned, acting) = (Arc::new(AtomicU32::new(0)), Arc::new(Acting::default()));
         let Config { ring, name, incarnation, address, tenant, is_behind_gateway, version, journal, disk_buffer } =
             config;
-        let member = Member {
+        let last_membership = disk_buffer.as_ref().map(|config| LastMembership {
             ring: ring.clone(),
-            name,
-            incarnation,
-            address,
+            disk: config.disk.clone(),
+            folder: config.folder.clone(),
+        });
+        let last = last_membership.as_ref().map(LastMembership::load).transpose()?.flatten();
+        let (mut outbox, buffering) = (Outbox::new(sink, clock.clone()), tasks.child());
+        if let Some(config) = disk_buffer {
+            outbox = outbox.with_disk_buffer(config, cpu.clone(), metrics.delivery.clone(), &buffering)?;
+        }
+        let progress = Arc::new(Progress::default());
+        let worker = ScrapeWorker {
+            progress: progress.clone(),
             tenant: tenant.clone(),
             is_behind_gateway,
-            outbox: Arc::default(),
-            backlog: watch::Sender::default(),
+            outbox: outbox.clone(),
+            metrics: metrics.clone(),
         };
-        let reported = member.outbox.clone();
-        let last = disk_buffer.as_ref().map(|config| remembered::load(&*config.disk, &config.folder, &ring));
-        let last = last.transpose()?.flatten();
-        let (mut membership, ownership) =
-            Membership::new(cluster, member, clock.clone(), metrics.clone(), owned.clone(), acting.clone(), last);
-        let disk = disk_buffer.map(|config| {
-            let keeping = remembered::keep(
-                ownership.clone(),
-                ring.clone(),
-                config.disk.clone(),
-                config.folder.clone(),
-                cpu.clone(),
-            );
-            tasks.spawn_until_stopped("scraper-remembered", keeping);
-            DiskBuffer::open(config, sink.clone(), clock.clone(), cpu.clone(), metrics.clone())
-        });
-        let (disk, buffering) = (disk.transpose()?, tasks.child());
-        if disk.as_ref().is_some_and(|disk| disk.is_in_use()) {
-            // The process before this one has ended during an outage, which probably goes on.
-            membership.resume_at_once();
+        let identity = Identity { ring: ring.clone(), name, incarnation, address };
+        let (mut keeper, ownership) = LeaseKeeper::new(identity, Arc::new(worker), cluster, clock.clone());
+        if let Some(last) = last {
+            keeper.resume_with(last);
         }
-        if let Some(disk) = &disk {
-            buffering.spawn("scraper-disk-buffer", disk.clone().run(buffering.clone()));
+        if outbox.is_on_disk() {
+            // The process before this one has ended during an outage, which probably goes on.
+            keeper.resume_at_once();
+        }
+        if let Some(file) = last_membership {
+            tasks.spawn_until_stopped("scraper-remembered", file.keep(ownership.clone(), cpu.clone()));
         }
         let user_agent = HeaderValue::try_from(format!("Ringwood/{version}"));
         let shared = Shared {
             ring,
             tenant,
             user_agent: user_agent.unwrap_or(HeaderValue::from_static("Ringwood")),
-            outbox: reported.get_or_init(|| Outbox::new(sink, clock.clone(), disk)).clone(),
+            outbox,
             pools: Pools::default(),
             clock,
             cpu,
@@ -155,8 +145,7 @@ impl Scraper {
             shared: Arc::new(shared),
             make_client,
             ownership,
-            owned,
-            acting,
+            progress,
             pools: Mutex::default(),
             tasks: tasks.child(),
             loops: tasks.child(),
@@ -164,7 +153,7 @@ impl Scraper {
             buffering,
         };
         let (stop, loops) = (scraper.membership.clone(), scraper.loops.clone());
-        scraper.membership.spawn("scraper-membership", membership.run(async move { stop.stopped().await }, loops));
+        scraper.membership.spawn("scraper-membership", keeper.run(async move { stop.stopped().await }, loops));
         Ok(scraper)
     }
 
@@ -177,7 +166,7 @@ impl Scraper {
         let mut before = std::mem::take(&mut *pools);
         let mut failed = Vec::new();
         let external_labels = jobs.first().map(|(job, _)| job.external_labels.to_string()).unwrap_or_default();
-        self.acting.set_jobs(jobs.iter().map(|(job, _)| &job.name), external_labels);
+        self.progress.set_jobs(jobs.iter().map(|(job, _)| &job.name), external_labels);
         for (job, discovered) in jobs {
             let name = job.name.clone();
             let pool = before.remove(&name);
@@ -193,7 +182,7 @@ impl Scraper {
                 Err(error) => {
                     match pool {
                         Some(pool) => drop(pools.insert(name.clone(), pool)),
-                        None => self.acting.forget_job(&name),
+                        None => self.progress.forget_job(&name),
                     }
                     failed.push((name, error));
                     continue;
@@ -218,8 +207,7 @@ impl Scraper {
         let context = PoolContext {
             shared: self.shared.clone(),
             ownership: self.ownership.clone(),
-            owned: self.owned.clone(),
-            acting: self.acting.clone(),
+            progress: self.progress.clone(),
             loops: self.loops.clone(),
         };
         Pool::start(context, job, client, discovered, &self.tasks)

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{Labels, Metadata};
+use model::Labels;
 use parking_lot::Mutex;
+use row_writer::Families;
 
 use crate::target::Target;
 
@@ -30,9 +31,6 @@ impl Health {
         }
     }
 }
-
-/// The metadata of a page's families, in its order: their names as written there, types, help texts and units.
-pub type Families = Arc<[(Box<str>, Metadata)]>;
 
 /// The result of the last scrape of a target by this scraper.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{RingName, TenantId};
+use membership::{Backlogs, Cluster, Identity, Leaving, RingMember, WorkerRing};
+use model::TenantId;
 use receiver::{GroupChange, GroupLabels, PushedGroup};
-use scraper::{Cluster, Leaving, RingMember, RingMemberConfig, Sink};
+use row_writer::Sink;
 use shared_state::{Listing, SharedState, StateError};
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::{Counter, Gauge, Registry};
-use transport::RECEIVERS;
 
 use crate::repeating::Repeating;
 use crate::store::Store;
@@ -46,7 +46,7 @@ pub struct Environment {
     pub clock: Clock,
     /// The metrics registry.
     pub registry: Registry,
-    /// The task group of this process.
+    /// The tasks of this process.
     pub tasks: Tasks,
 }
 
@@ -73,10 +73,12 @@ impl Pushgateway {
     /// Joins the other receivers at once.
     pub fn start(config: Config, environment: Environment) -> Self {
         let Environment { cluster, sink, state, cpu, rng, clock, registry, tasks } = environment;
-        let ring = RingName::new(RECEIVERS).expect("the name is valid");
+        let ring = WorkerRing::Receivers.name();
         let Config { name, incarnation, address, interval } = config;
-        let member = RingMemberConfig { ring: ring.clone(), name, incarnation, address };
-        let member = RingMember::join(member, cluster, clock.clone(), &tasks);
+        let identity = Identity { ring: ring.clone(), name, incarnation, address };
+        let reported = sink.clone();
+        let backlogs = Backlogs::Report(Box::new(move || reported.has_backlog()));
+        let member = RingMember::join(identity, backlogs, cluster, clock.clone(), &tasks);
         let leaving = member.leaving();
         let store = Arc::new(Store::new(state, cpu, clock.clone(), rng));
         let interval_ms = i64::try_from(interval.as_millis()).unwrap_or(i64::MAX).max(1);

@@ -4,8 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use membership::{Assignment, ItemWork, RingMember};
 use model::{RingName, TargetId};
-use scraper::{Assignment, BufferedSeries, ComputedTick, ItemWork, RingMember, Sink};
+use row_writer::{BufferedSeries, ComputedTick, Sink};
 use stdx::{Clock, Tasks};
 use telemetry::Counter;
 
@@ -24,7 +25,6 @@ pub(crate) struct Repeating {
 impl Repeating {
     pub(crate) async fn run(self, mut member: RingMember) {
         let mut stored: HashMap<TargetId, BufferedSeries> = HashMap::new();
-        member.report_backlog_of(self.sink.clone());
         self.assign(&mut member);
         let mut next = self.tick_before(self.clock.wall_ms()) + self.interval_ms;
         loop {

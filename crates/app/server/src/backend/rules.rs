@@ -10,13 +10,13 @@ use api::{
     Scope, WriteError,
 };
 use bytes::Bytes;
-use cluster_state::{ScraperId, ring_of_tenant};
+use cluster_state::ScraperId;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use membership::WorkerRing;
 use model::{TenantId, TimeRange, Timestamp};
 use ruler::{GroupStatus, Health, RuleStatus};
 use series::QueryError;
-use transport::RULERS;
 
 use super::ProcessBackend;
 use crate::roles::ruler::RulerRole;
@@ -78,7 +78,7 @@ impl ProcessBackend {
             let warnings = ruler.map_or_else(Vec::new, RulerRole::warnings);
             return RuleGroups { groups: groups.into_values().collect(), warnings };
         }
-        let ring = ring_of_tenant(RULERS, tenant, self.client.state().feature_level);
+        let ring = WorkerRing::Rulers.of_tenant(tenant, self.client.state().feature_level);
         let is_other = |id: &ScraperId| id.ring == ring && !(ruler.is_some() && id.name == self.scraper.name);
         let ask = |address: String| async move { self.peers.rule_groups(&address, tenant).await };
         let (answers, mut warnings) = self.ask_others(is_other, ask).await;

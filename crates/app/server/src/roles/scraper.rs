@@ -11,7 +11,8 @@ use discovery::{Context, Discoverer};
 use http_client::HttpClient;
 use model::{Labels, RingName};
 use parking_lot::Mutex;
-use scraper::{DiskBufferConfig, Environment, Job, Scraper};
+use row_writer::DiskBufferConfig;
+use scraper::{Environment, Job, Scraper};
 use stdx::RealDisk;
 
 use crate::addresses::{http_address, member_name};

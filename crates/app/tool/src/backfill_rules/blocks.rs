@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use proto::entry;
 use proto::entry::entry::Entry as Command;
-use scraper::Sink;
+use row_writer::Sink;
 use shard::ShardMachine;
 
 use super::BLOCK_MS;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use api::rfc3339;
 use model::{Labels, RingName, STALE_NAN, Timestamp, Value};
+use row_writer::{ComputedSeries, ComputedTick, Sink};
 use rules::{Alerts, At, Context, Group, Rule};
-use scraper::{ComputedSeries, ComputedTick, Sink};
 
 use super::blocks::PastShard;
 use super::results::Results;

@@ -6,10 +6,9 @@ use std::time::Duration;
 use cluster_state::{ClusterState, FEATURE_LEVEL, ScraperId, ScraperMember};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use model::RingName;
+use membership::{Cluster, WorkerRing};
 use parking_lot::Mutex;
 use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
-use scraper::Cluster;
 use tokio::sync::watch;
 use transport::{ErrorKind, RpcError};
 
@@ -30,7 +29,7 @@ impl FakeCluster {
     }
 
     fn set(&self, name: &str, member: Option<ScraperMember>) {
-        let id = ScraperId { ring: RingName::new(transport::RULERS).unwrap(), name: name.to_owned() };
+        let id = ScraperId { ring: WorkerRing::Rulers.name(), name: name.to_owned() };
         self.state.send_if_modified(|state| {
             let is_news = state.scrapers.get(&id) != member.as_ref();
             if is_news {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Labels, RingName, TargetId, TenantId, Value};
-use scraper::{ComputedSeries, ComputedTick, Sink};
+use row_writer::{ComputedSeries, ComputedTick, Sink};
 use serde_json::json;
 
 use crate::{INTERVAL, World};

@@ -11,7 +11,7 @@ use model::{RingName, TenantId};
 use parking_lot::Mutex;
 use prost::Message;
 use proto::entry;
-use scraper::Sink;
+use row_writer::Sink;
 use series::{Budget, Consistency, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Texts};
 use shard::ShardMachine;
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use exposition::{Item, Parser, Sample};
 use model::{Histogram, Labels, Metadata, Timestamp, Value};
+use row_writer::{NumberedExemplar, Numbers, Several};
 
 use super::attach::attach;
-use super::several::Several;
-use super::{Counts, NumberedExemplar, Numbers, Page, PageError, buckets, float_of};
+use super::{Counts, Page, PageError, buckets};
 
 /// The most buckets, spans and bounds of a histogram, in total: the limit of a shard.
 const MAX_HISTOGRAM_CELLS: usize = 16_384;
@@ -32,22 +32,6 @@ pub(super) struct Parsed {
 }
 
 impl Parsed {
-    /// Computed series, which have different labels.
-    pub(super) fn computed(series: Vec<(Labels, Value)>) -> Self {
-        let mut parsed = Self::default();
-        for (labels, value) in series {
-            let number = parsed.values.len() as u32;
-            parsed.values.push(float_of(&value));
-            let histogram = match value {
-                Value::Histogram(histogram) => Some(histogram),
-                Value::Float(_) => None,
-            };
-            push_sparse(&mut parsed.histograms, number, histogram);
-            parsed.series.push((labels, number));
-        }
-        parsed
-    }
-
     pub(super) fn numbers(&self) -> Numbers<'_> {
         Numbers {
             values: &self.values,
@@ -56,16 +40,17 @@ impl Parsed {
             starts: Some(&self.starts),
             exemplars: &self.exemplars,
             several: Some(&self.several),
+            ..Numbers::default()
         }
     }
 
     fn push_numbers(&mut self, sample: &Sample<'_>, honor_timestamps: bool) {
         let number = self.values.len() as u32;
-        self.values.push(float_of(&sample.value));
-        let histogram = match &sample.value {
-            Value::Histogram(histogram) => Some(histogram.clone()),
-            Value::Float(_) => None,
+        let (value, histogram) = match &sample.value {
+            Value::Float(value) => (*value, None),
+            Value::Histogram(histogram) => (0.0, Some(histogram.clone())),
         };
+        self.values.push(value);
         push_sparse(&mut self.timestamps, number, sample.timestamp.filter(|_| honor_timestamps));
         push_sparse(&mut self.starts, number, sample.start_timestamp);
         let is_histogram = histogram.is_some();
@@ -169,9 +154,7 @@ impl Reading<'_> {
             self.exceeded = Some(PageError::SampleLimit);
         }
         match first {
-            Some(first) => {
-                self.parsed.several.entry(first).or_insert_with(|| Several::new(labels)).further.push(number)
-            }
+            Some(first) => self.parsed.several.entry(first).or_insert_with(|| Several::new(labels)).push(number),
             None => self.parsed.series.push((labels, number)),
         }
         Ok(())

@@ -8,45 +8,22 @@ use crate::job::Job;
 use crate::status::Health;
 use crate::target::Target;
 
-/// The planned and actual times of a scrape.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Stamp {
-    /// The planned time in ms, which identifies the scrape.
-    pub(crate) tick_ms: i64,
-    /// The time of its samples, in ms.
-    pub(crate) timestamp_ms: i64,
-    /// This node's clock, in ms.
-    pub(crate) wall_ms: i64,
-}
-
-/// The report series, in order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ReportSeries {
-    Up,
-    Duration,
-    Scraped,
-    PostRelabel,
-    Added,
-    Timeout,
-    SampleLimit,
-    BodySize,
-}
-
-use ReportSeries::{Added, BodySize, Duration, PostRelabel, SampleLimit, Scraped, Timeout, Up};
-
-const SERIES: [(ReportSeries, &str); 5] = [
-    (Up, "up"),
-    (Duration, "scrape_duration_seconds"),
-    (Scraped, "scrape_samples_scraped"),
-    (PostRelabel, "scrape_samples_post_metric_relabeling"),
-    (Added, "scrape_series_added"),
+/// The names of the report series, in the order of [`Report::values`].
+const NAMES: [&str; 8] = [
+    "up",
+    "scrape_duration_seconds",
+    "scrape_samples_scraped",
+    "scrape_samples_post_metric_relabeling",
+    "scrape_series_added",
+    "scrape_timeout_seconds",
+    "scrape_sample_limit",
+    "scrape_body_size_bytes",
 ];
-
-const EXTRA_SERIES: [(ReportSeries, &str); 3] =
-    [(Timeout, "scrape_timeout_seconds"), (SampleLimit, "scrape_sample_limit"), (BodySize, "scrape_body_size_bytes")];
+/// How many of them a job without `extra_scrape_metrics` has.
+const BASIC_SERIES: usize = 5;
 
 /// The values of the report series.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Report {
     pub(crate) health: Health,
     pub(crate) duration_seconds: f64,
@@ -58,46 +35,24 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    pub(super) fn value(&self, series: ReportSeries) -> f64 {
-        match series {
-            Up => f64::from(u8::from(self.health == Health::Up)),
-            Duration => self.duration_seconds,
-            Scraped => self.counts.scraped.into(),
-            PostRelabel => self.counts.post_relabel.into(),
-            Added => self.counts.added.into(),
-            Timeout => self.timeout_seconds,
-            SampleLimit => self.sample_limit as f64,
-            BodySize => self.body_size as f64,
-        }
+    /// The values of all report series that a job may have.
+    pub(super) fn values(&self) -> [f64; NAMES.len()] {
+        [
+            f64::from(u8::from(self.health == Health::Up)),
+            self.duration_seconds,
+            self.counts.scraped.into(),
+            self.counts.post_relabel.into(),
+            self.counts.added.into(),
+            self.timeout_seconds,
+            self.sample_limit as f64,
+            self.body_size as f64,
+        ]
     }
 }
 
-/// The series that are stored beside those of a page.
-#[derive(Clone, Copy)]
-pub(super) enum Beside<'a> {
-    /// The report series of a scrape.
-    Report(&'a Job, &'a Target),
-    /// None: the series are computed.
-    Nothing,
-}
-
-impl Beside<'_> {
-    pub(super) fn series(self) -> Vec<(ReportSeries, Labels)> {
-        match self {
-            Self::Report(job, target) => report_series(&target.labels, job),
-            Self::Nothing => Vec::new(),
-        }
-    }
-
-    pub(super) fn has_extra(self) -> bool {
-        matches!(self, Self::Report(job, _) if job.extra_scrape_metrics)
-    }
-}
-
-/// The report series of a target with their labels.
-fn report_series(target: &Labels, job: &Job) -> Vec<(ReportSeries, Labels)> {
-    let extra = if job.extra_scrape_metrics { &EXTRA_SERIES[..] } else { &[] };
-    let series = SERIES.iter().chain(extra);
-    let labels = |name| with_external(LabelsBuilder::from(target).set(METRIC_NAME, name).build(), &job.external_labels);
-    series.map(|(series, name)| (*series, labels(name))).collect()
+/// The labels of a target's report series.
+pub(super) fn report_series(job: &Job, target: &Target) -> Vec<Labels> {
+    let names = if job.extra_scrape_metrics { &NAMES[..] } else { &NAMES[..BASIC_SERIES] };
+    let labels = |name| LabelsBuilder::from(&target.labels).set(METRIC_NAME, name).build();
+    names.iter().map(|name| with_external(labels(*name), &job.external_labels)).collect()
 }

@@ -1,14 +1,17 @@
 mod properties;
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use exposition::Options;
+use fake_shard::{FakeShard, Samples};
 use model::{NameScheme, RingName, TargetId, TenantId};
 use proto::entry::{Outcome, Scrape};
 use relabel::{Action, Rule, RuleConfig};
+use row_writer::{Header, Shipment, Sink, ship};
 
 use super::*;
 use crate::job::Limits;
-use crate::shipment::{Header, PartOrder, Shipment, Sink, ship};
-use crate::tests::{FakeShard, Samples};
 
 const INTERVAL_MS: i64 = 15_000;
 
@@ -45,7 +48,7 @@ impl Bench {
             timeout: std::time::Duration::from_secs(10),
             options: Options { start_timestamps: true, ignore_native_histograms: true, ..Options::default() },
         };
-        let shard = Arc::new(FakeShard::new());
+        let shard = Arc::new(FakeShard::default());
         Self {
             job,
             target,
@@ -100,10 +103,9 @@ impl Bench {
             writer: 0,
             stamp,
         };
-        let part_order =
-            if self.pages.parts_are_confirmed(stamp.tick_ms) { PartOrder::Together } else { PartOrder::AfterParents };
+        let part_order = self.pages.layouts.part_order(stamp.tick_ms);
         for shipped in ship(self.shard.clone(), Shipment::rows(&header, rows), part_order).await {
-            self.pages.on_reply(shipped.part, &shipped.reply);
+            self.pages.layouts.on_shipped(&shipped);
         }
     }
 
@@ -414,9 +416,9 @@ async fn large_targets_are_split_and_failures_are_sent_to_every_part() {
     let mut bench = Bench::new(Job::new("j"));
     let page = |count: u32, value: u32| (0..count).map(|at| format!("m{{n=\"{at}\"}} {value}\n")).collect::<String>();
     bench.scrape(&page(5_000, 1)).await;
-    assert_eq!(bench.pages.parts.len(), 1);
+    assert_eq!(bench.pages.layouts.part_count(), 1);
     let grown = bench.scrape(&page(20_000, 2)).await;
-    assert_eq!(bench.pages.parts.len(), 4);
+    assert_eq!(bench.pages.layouts.part_count(), 4);
     assert_eq!(
         grown.records.iter().map(|(scrape, _)| (scrape.part, scrape.parts)).collect::<Vec<_>>(),
         [(0, 4), (1, 4), (2, 4), (3, 4)]
@@ -434,10 +436,10 @@ async fn large_targets_are_split_and_failures_are_sent_to_every_part() {
     assert_eq!(bench.value("up"), Some(0.0));
     // The number only grows.
     bench.scrape(&page(10, 4)).await;
-    assert_eq!(bench.pages.parts.len(), 4);
+    assert_eq!(bench.pages.layouts.part_count(), 4);
 }
 
-fn bench_value(all: &std::collections::BTreeMap<String, Samples>, at: u32) -> Option<f64> {
+fn bench_value(all: &BTreeMap<String, Samples>, at: u32) -> Option<f64> {
     all[&format!("m{{instance=\"i\", job=\"j\", n=\"{at}\"}}")].last().unwrap().1
 }
 

@@ -10,12 +10,12 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use model::Labels;
+use row_writer::{PartOrder, Shipment, Shipped, Stamp};
 
 use super::{Order, Outcomes, ScrapeLoop, Settings, Shared};
 use crate::fetch::fetch;
-use crate::page::{Pages, Stamp};
+use crate::page::Pages;
 use crate::schedule::Schedule;
-use crate::shipment::{PartOrder, Shipment};
 
 /// The series that a successor writes.
 struct Continued {
@@ -28,7 +28,7 @@ impl ScrapeLoop {
     /// Writes the staleness markers for `tick_ms`, the first tick without a scrape. Returns false if a new order arrives first.
     pub(super) async fn end(&mut self, order: &Order, schedule: Schedule, tick_ms: i64, is_leaving: bool) -> bool {
         let (shared, target) = (self.shared.clone(), &order.settings.target);
-        let own = self.pages.series();
+        let own = self.pages.layouts.series();
         let varying = varying_labels(&target.labels, &own);
         if !is_leaving && !self.wait_until(tick_ms).await {
             return false;
@@ -59,7 +59,7 @@ impl ScrapeLoop {
     async fn send_final_records(&mut self, order: &Order, schedule: Schedule, stamp: Stamp, continued: &[Labels]) {
         let header = self.header(order, schedule, stamp);
         // If the target is discovered again, its series start from scratch.
-        let known = std::mem::take(&mut self.pages).part_count();
+        let known = std::mem::take(&mut self.pages).layouts.part_count();
         let records = move |parts| Shipment::final_records(&header, parts, continued);
         if known > 0 {
             return self.send(stamp, records(known), PartOrder::Together);
@@ -72,7 +72,7 @@ impl ScrapeLoop {
             // The record stays in the buffer.
             _ = orders.wait_for(|order| order.work == super::Work::Scrape) => return,
         };
-        let reported = shipped.iter().filter_map(|part| part.reply.reported_parts).map(|reported| reported.parts).max();
+        let reported = shipped.iter().filter_map(Shipped::reported_parts).max();
         if let Some(parts) = reported.filter(|parts| *parts > 1 && parts.is_power_of_two()) {
             self.send(stamp, records(parts).split_off(1), PartOrder::Together);
         }
@@ -87,7 +87,7 @@ impl Shared {
         let fetched = fetch(successor.clone(), self.user_agent.clone()).await;
         let reading = self.cpu.run(move || {
             let Outcomes { pages, error, .. } = shared.read(Pages::default(), &successor, fetched, stamp, start);
-            Continued { series: pages.series(), has_failed: error.is_some() }
+            Continued { series: pages.layouts.series(), has_failed: error.is_some() }
         });
         reading.await
     }

@@ -7,14 +7,13 @@ use std::time::Duration;
 use cluster_state::{ClusterState, FEATURE_LEVEL, ScraperId, ScraperMember};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use membership::Cluster;
 use model::RingName;
 use parking_lot::Mutex;
 use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
 use stdx::Clock;
 use tokio::sync::watch;
 use transport::{ErrorKind, RpcError};
-
-use crate::membership::Cluster;
 
 pub(crate) struct FakeCluster {
     state: watch::Sender<Arc<ClusterState>>,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use discovery::{Discovered, TargetGroup};
+use fake_shard::FakeShard;
 use http_client::HttpClient;
 use model::{Labels, RingName, TenantId};
 use proto::entry::{Outcome, ScrapeKind};
@@ -15,8 +16,8 @@ use telemetry::Registry;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::cluster::FakeCluster;
 use super::server::{Server, TestResponse};
-use super::{FakeCluster, FakeShard};
 use crate::job::Job;
 use crate::scraper::{Config, Environment, Scraper};
 use crate::status::{ActiveTarget, Health};
@@ -61,7 +62,7 @@ impl World {
         Self {
             cluster: Arc::new(FakeCluster::new(clock.clone())),
             clock,
-            shard: Arc::new(FakeShard::new()),
+            shard: Arc::new(FakeShard::default()),
             server: Server::start(TestResponse::page(page.to_owned()), &tasks).await,
             tasks,
             folder: tempfile::tempdir().unwrap(),

@@ -1,0 +1,80 @@
+//! The last membership on disk, with which a worker that can't reach the cluster after a restart goes on.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use model::RingName;
+use ring::ScraperRing;
+use serde::{Deserialize, Serialize};
+use stdx::{CpuPool, Disk};
+use tokio::sync::watch;
+
+use crate::ownership::Ownership;
+
+const FILE: &str = "membership.json";
+
+/// The file with the last membership of a ring.
+pub struct LastMembership {
+    /// The ring.
+    pub ring: RingName,
+    /// The file system.
+    pub disk: Arc<dyn Disk>,
+    /// The folder of the file.
+    pub folder: PathBuf,
+}
+
+/// The content of the file.
+#[derive(Debug, Serialize, Deserialize)]
+struct Saved {
+    ring: String,
+    epoch: u64,
+    #[serde(rename = "scrapers")]
+    members: Vec<String>,
+}
+
+impl LastMembership {
+    /// Reads it; `None` if there is none, or it is that of another ring.
+    ///
+    /// # Errors
+    /// If the file cannot be read.
+    pub fn load(&self) -> io::Result<Option<ScraperRing>> {
+        let path = self.folder.join(FILE);
+        let bytes = match self.disk.map(&path) {
+            Ok(bytes) => bytes,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        let saved: Saved = serde_json::from_slice(&bytes)
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("{}: {error}", path.display())))?;
+        let members = saved.members.into_iter().map(String::into_boxed_str);
+        Ok((saved.ring == self.ring.as_str()).then(|| ScraperRing::new(saved.epoch, members)))
+    }
+
+    /// Writes each new membership, until the worker stops.
+    pub async fn keep(self, mut ownership: watch::Receiver<Ownership>, cpu: CpuPool) {
+        let mut written = None;
+        loop {
+            // A worker that has left continues with the items that it had before.
+            let members =
+                Some(ownership.borrow_and_update().clone()).filter(|it| !it.is_leaving()).and_then(|it| it.members());
+            if let Some((epoch, members)) = members.filter(|(epoch, _)| written != Some(*epoch)) {
+                let (disk, path) = (self.disk.clone(), self.folder.join(FILE));
+                let saved = Saved { ring: self.ring.as_str().to_owned(), epoch, members };
+                let written_file = cpu.run(move || {
+                    let text = serde_json::to_vec(&saved).map_err(io::Error::other)?;
+                    disk.write_atomic(&path, &[&text])
+                });
+                match written_file.await {
+                    Ok(()) => written = Some(epoch),
+                    Err(error) => {
+                        tracing::warn!(%error, folder = %self.folder.display(), "cannot write the membership")
+                    }
+                }
+            }
+            if ownership.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,512 @@
+//! The lease of a worker, and the ownership that follows from it. A worker that can't renew its lease keeps its items, because the
+//! other members of its ring have most likely lost the connection, too.
+
+use std::collections::BTreeSet;
+use std::future::Future;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster_state::{ClusterState, FEATURE_LEVEL, LEAVING_SCRAPERS, NAMED_RINGS, how_to_raise};
+use model::TargetId;
+use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
+use ring::ScraperRing;
+use stdx::{Clock, Tasks};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::cluster::Cluster;
+use crate::ownership::{Ownership, without};
+use crate::worker::{Identity, LeaseEvent, ScraperReport, WorkReport, Worker};
+
+/// How often the lease is renewed.
+const RENEWAL: Duration = Duration::from_millis(500);
+/// How often the discovered items are sent while those of other workers differ.
+const SENDING_ITEMS: Duration = Duration::from_secs(5);
+/// How long all workers must have discovered the same items before none stands in for an owner. Longer than it takes
+/// meta to notice a difference, for example after workers have returned.
+const AGREEMENT: Duration = Duration::from_secs(30);
+/// How long a worker that had lost its lease waits for others to return before it takes more items: as long as it was
+/// away, up to this.
+const RETURN_DELAY: Duration = Duration::from_secs(10);
+/// The same until meta's report of backlogs is trusted: meta does not know those of workers whose leases have expired.
+const REPORT_DELAY: Duration = Duration::from_secs(5);
+/// How long a worker tries to get a lease after its start before it continues with the last membership that it had.
+const RESUMING_DELAY: Duration = Duration::from_secs(2);
+/// How long one renewal may take.
+const RENEWAL_LIMIT: Duration = Duration::from_secs(1);
+/// How long this worker waits for others to report that they work on its former items. A worker that has not discovered them
+/// by then is not expected to.
+const HANDOVER_LIMIT: Duration = Duration::from_secs(60);
+/// How long it waits if this cannot be reported, because some worker or meta has an older version.
+const BLIND_HANDOVER_DELAY: Duration = Duration::from_secs(2);
+/// A clock that is off by more is reported.
+const SUSPICIOUS_SKEW_MS: i64 = 2_000;
+/// With a clock that is off by more, no work is done: the wrong timestamps would block later samples.
+const EXCESSIVE_SKEW_MS: i64 = 30_000;
+
+/// What is known of the backlogs of all scrapers and receivers of the cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Backlog {
+    /// Nothing, because this process has no lease.
+    #[default]
+    Unknown,
+    /// This process has just regained its lease. Others may not have reported their backlogs yet.
+    Returning,
+    /// Some process has a backlog, or has not reported lately.
+    Pending,
+    /// No process that holds a lease has a backlog.
+    Delivered,
+}
+
+/// Renews the lease of a worker, and publishes the ownership that follows from it.
+pub struct LeaseKeeper {
+    identity: Identity,
+    worker: Arc<dyn Worker>,
+    cluster: Arc<dyn Cluster>,
+    clock: Clock,
+    /// Meta is asked for the backlogs of all processes while this has receivers.
+    backlog: watch::Sender<Backlog>,
+    state: watch::Receiver<Arc<ClusterState>>,
+    ownership: watch::Sender<Ownership>,
+    lease: Option<Lease>,
+    /// The current membership version, and when it was received.
+    known_since: (u64, Instant),
+    /// Whether this worker is handing over its items.
+    is_leaving: bool,
+    /// When the discovered items were sent last; `None` while all workers have discovered the same ones.
+    items_sent: Option<Instant>,
+    /// Since when all workers have discovered the same items.
+    agreeing_since: Option<Instant>,
+    /// Since when this worker continues without a lease.
+    cut_off_since: Option<Instant>,
+    /// When it has last regained its lease, and how long it was without one.
+    returned: Option<(Instant, Duration)>,
+    /// The last membership that this worker had before it was started, and when to continue with it.
+    resuming: Option<(Instant, ScraperRing)>,
+    /// Whether it was logged that the cluster does not support rings with names yet.
+    is_ring_refused: bool,
+    skew: Skew,
+}
+
+/// The right to work for a limited time.
+#[derive(Clone, Copy)]
+struct Lease {
+    until: Instant,
+    epoch: u64,
+}
+
+/// The offset of this node's clock, classified.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Skew {
+    Fine,
+    Suspicious,
+    Excessive,
+}
+
+impl LeaseKeeper {
+    /// A keeper without a lease, and the ownership that it publishes while it [runs](Self::run).
+    pub fn new(
+        identity: Identity,
+        worker: Arc<dyn Worker>,
+        cluster: Arc<dyn Cluster>,
+        clock: Clock,
+    ) -> (Self, watch::Receiver<Ownership>) {
+        let (ownership, watched) = watch::channel(Ownership::nothing(&identity.name));
+        let state = cluster.watch();
+        let known_since = (0, clock.now());
+        let keeper = Self {
+            identity,
+            worker,
+            cluster,
+            clock,
+            backlog: watch::Sender::default(),
+            state,
+            ownership,
+            lease: None,
+            known_since,
+            is_leaving: false,
+            items_sent: None,
+            agreeing_since: None,
+            cut_off_since: None,
+            returned: None,
+            resuming: None,
+            is_ring_refused: false,
+            skew: Skew::Fine,
+        };
+        (keeper, watched)
+    }
+
+    /// Sends to `backlog` what is known of the backlogs of all processes.
+    pub(crate) fn watch_backlogs(&mut self, backlog: watch::Sender<Backlog>) {
+        self.backlog = backlog;
+    }
+
+    /// Continues with the membership from before a restart, unless there is a lease within two seconds.
+    pub fn resume_with(&mut self, last: ScraperRing) {
+        self.resuming = Some((self.clock.now() + RESUMING_DELAY, last));
+    }
+
+    /// Continues with that membership, if there is one, without waiting for a lease.
+    pub fn resume_at_once(&mut self) {
+        if let Some((time, _)) = &mut self.resuming {
+            *time = self.clock.now();
+        }
+    }
+
+    /// Renews the lease until `stopped`, then until other workers have taken over all items and `work` has ended. Then
+    /// releases it.
+    pub async fn run(mut self, stopped: impl Future<Output = ()>, work: Tasks) {
+        tokio::select! {
+            () = self.renew() => {}
+            () = stopped => {}
+        }
+        self.is_leaving = true;
+        if self.supports_leaving() {
+            tokio::select! {
+                () = self.renew() => {}
+                () = work.wait() => {}
+            }
+            self.leave().await;
+        } else {
+            self.leave().await;
+            // Without items there is nothing to hand over.
+            let has_items = self.worker.report().owned > 0;
+            self.ownership.send_modify(Ownership::release_all);
+            if has_items {
+                self.clock.sleep(BLIND_HANDOVER_DELAY).await;
+            }
+            self.ownership.send_if_modified(|ownership| ownership.settle(u64::MAX));
+            work.wait().await;
+        }
+    }
+
+    async fn leave(&self) {
+        let Identity { ring, name, incarnation, .. } = self.identity.clone();
+        let request = LeaveRequest { name, incarnation, ring: ring.as_str().to_owned() };
+        if let Err(error) = self.cluster.leave(request, RENEWAL_LIMIT).await {
+            tracing::info!(%error, "cannot release the lease, it will expire");
+        }
+        self.worker.observe(LeaseEvent::Held(false));
+    }
+
+    async fn renew(&mut self) {
+        loop {
+            self.wait_for_ring_support().await;
+            let asked_ms = self.clock.wall_ms();
+            let request = self.request();
+            let (cluster, asks_for_backlog) = (self.cluster.clone(), request.asks_for_backlog);
+            let reply = self.meanwhile(async move { cluster.lease(request, RENEWAL_LIMIT).await }).await;
+            match reply {
+                Ok(reply) => {
+                    self.worker.observe(LeaseEvent::Renewed);
+                    self.take(&reply, asked_ms);
+                    if asks_for_backlog {
+                        self.publish_backlog(match reply.backlog_is_pending {
+                            _ if self.is_returning(REPORT_DELAY) => Backlog::Returning,
+                            true => Backlog::Pending,
+                            false => Backlog::Delivered,
+                        });
+                    }
+                }
+                Err(error) => {
+                    self.worker.observe(LeaseEvent::RenewalFailed);
+                    tracing::debug!(%error, "cannot renew the lease");
+                }
+            }
+            let pause = self.clock.clone();
+            self.meanwhile(async move { pause.sleep(RENEWAL).await }).await;
+        }
+    }
+
+    /// Waits until the cluster supports rings with names, if this worker's has one. An older leader of meta would ignore the
+    /// ring, and mix the items of different rings.
+    async fn wait_for_ring_support(&mut self) {
+        while self.identity.ring.is_named() && self.state.borrow().feature_level < NAMED_RINGS {
+            let state = self.state.borrow().clone();
+            if state.version > 0 && !std::mem::replace(&mut self.is_ring_refused, true) {
+                let why = how_to_raise(&state, NAMED_RINGS);
+                tracing::warn!(ring = %self.identity.ring, why, "this process can't join its ring yet");
+            }
+            let pause = self.clock.clone();
+            self.meanwhile(async move { pause.sleep(RENEWAL).await }).await;
+        }
+    }
+
+    fn request(&mut self) -> LeaseRequest {
+        let Identity { ring, name, incarnation, address } = self.identity.clone();
+        let WorkReport { owned, applied_epoch, known, has_backlog, scraper } = self.worker.report();
+        let ScraperReport { tenant, external_labels, is_behind_gateway } = scraper.unwrap_or_default();
+        let now = self.clock.now();
+        let sends_items = self.items_sent.is_some_and(|sent| now.duration_since(sent) >= SENDING_ITEMS);
+        if sends_items {
+            self.items_sent = Some(now);
+        }
+        LeaseRequest {
+            name,
+            incarnation,
+            address,
+            targets: owned,
+            // With such a clock no work is done here: other workers take over.
+            leaving: (self.is_leaving || self.skew == Skew::Excessive) && self.supports_leaving(),
+            acting_epoch: Some(applied_epoch.min(self.ownership.borrow().epoch())),
+            ring: ring.as_str().to_owned(),
+            tenant: tenant.as_str().to_owned(),
+            external_labels,
+            discovered: known.count,
+            discovered_hash: known.hash,
+            known_targets: if sends_items { encode_items(&self.worker.known_items()) } else { Bytes::new() },
+            behind_gateway: is_behind_gateway,
+            has_backlog,
+            asks_for_backlog: self.backlog.receiver_count() > 0,
+            feature_level: FEATURE_LEVEL,
+        }
+    }
+
+    fn publish_backlog(&self, backlog: Backlog) {
+        self.backlog.send_if_modified(|known| std::mem::replace(known, backlog) != backlog);
+    }
+
+    /// Whether the lease was regained less long ago than it was missing, and less than `limit` ago.
+    fn is_returning(&self, limit: Duration) -> bool {
+        self.returned.is_some_and(|(at, away)| self.clock.now() < at + away.min(limit))
+    }
+
+    /// Whether all nodes support leaving workers.
+    fn supports_leaving(&self) -> bool {
+        self.state.borrow().feature_level >= LEAVING_SCRAPERS
+    }
+
+    /// Runs `work`, and handles membership changes and the end of the lease meanwhile.
+    async fn meanwhile<T>(&mut self, work: impl Future<Output = T>) -> T {
+        let mut work = std::pin::pin!(work);
+        let clock = self.clock.clone();
+        loop {
+            let until = self.lease.map(|lease| lease.until);
+            let end = async {
+                match until {
+                    Some(until) => clock.sleep_until(until).await,
+                    None => std::future::pending().await,
+                }
+            };
+            let resuming = self.resuming.as_ref().map(|(time, _)| *time);
+            let resume = async {
+                match resuming {
+                    Some(time) => clock.sleep_until(time).await,
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! {
+                done = &mut work => return done,
+                () = resume => self.resume(),
+                () = end => {
+                    tracing::warn!(ring = %self.identity.ring, "the lease expired; keeping all work until the cluster is reachable");
+                    self.lease = None;
+                    self.cut_off_since = until;
+                    self.publish_backlog(Backlog::Unknown);
+                }
+                Ok(()) = self.state.changed() => {}
+            }
+            self.publish();
+        }
+    }
+
+    /// Takes the items of the last membership, because the cluster can't be reached since the start.
+    fn resume(&mut self) {
+        let Some((_, ring)) = self.resuming.take() else { return };
+        if self.is_leaving || self.ownership.borrow().is_member() {
+            return;
+        }
+        tracing::warn!("continuing the work from before the restart until the cluster is reachable");
+        self.cut_off_since = Some(self.clock.now());
+        self.ownership.send_modify(|ownership| {
+            ownership.settled = ring.epoch();
+            ownership.before = ring.clone();
+            ownership.live = Arc::new(ring.members().map(str::to_owned).collect());
+            ownership.ring = Some(ring);
+        });
+    }
+
+    fn take(&mut self, reply: &LeaseReply, asked_ms: i64) {
+        self.resuming = None;
+        let now_ms = self.clock.wall_ms();
+        // The reply is half a round trip old.
+        // 0: meta has no cluster time yet.
+        if reply.wall_ms != 0 {
+            self.check_skew(reply.wall_ms - (asked_ms + (now_ms - asked_ms) / 2));
+        }
+        let now = self.clock.now();
+        let until = now + Duration::from_millis(reply.lease_ms.unsigned_abs());
+        // A worker that has held its lease without interruption keeps using its last membership until it receives a newer one,
+        // like all others. No other worker takes over its items before it has reported that it applied that.
+        let held = self.lease.filter(|held| held.until > now);
+        // A process that was paused may not have noticed the end of its lease.
+        let ended = self.lease.map(|lease| lease.until).filter(|_| held.is_none());
+        if let Some(since) = self.cut_off_since.take().or(ended) {
+            self.returned = Some((now, now.duration_since(since)));
+        }
+        let epoch = held.map_or(reply.epoch, |held| held.epoch);
+        self.lease = Some(Lease { until, epoch });
+        self.publish();
+        self.settle(reply.settled_epoch);
+        self.stand_in(reply);
+    }
+
+    /// Takes the items whose owners have not discovered them.
+    fn stand_in(&mut self, reply: &LeaseReply) {
+        let items = match (reply.targets_differ, &reply.stand_in_targets) {
+            (false, _) => {
+                self.items_sent = None;
+                let now = self.clock.now();
+                if now.duration_since(*self.agreeing_since.get_or_insert(now)) < AGREEMENT {
+                    return;
+                }
+                BTreeSet::new()
+            }
+            (true, None) => {
+                // The items are sent with the next renewal.
+                self.items_sent.get_or_insert_with(|| self.clock.now() - SENDING_ITEMS);
+                return;
+            }
+            (true, Some(ids)) => {
+                self.agreeing_since = None;
+                decode_items(ids)
+            }
+        };
+        self.worker.observe(LeaseEvent::StandIn(items.len()));
+        self.ownership.send_if_modified(|ownership| {
+            let has_changed = *ownership.stand_in != items;
+            if has_changed && ownership.stand_in.is_empty() {
+                tracing::warn!(
+                    ring = %self.identity.ring,
+                    count = items.len(),
+                    "taking over work that its owners have not discovered; do the configurations differ?"
+                );
+            }
+            if has_changed {
+                ownership.stand_in = Arc::new(items);
+            }
+            has_changed
+        });
+    }
+
+    /// Handles the membership version that all workers have applied, as reported by meta; `None` if meta does not support
+    /// that.
+    fn settle(&self, settled: Option<u64>) {
+        let (epoch, since) = self.known_since;
+        let limit = if settled.is_some() { HANDOVER_LIMIT } else { BLIND_HANDOVER_DELAY };
+        let is_over = self.clock.now().duration_since(since) > limit;
+        let settled = if is_over { epoch } else { settled.unwrap_or(0) };
+        self.ownership.send_if_modified(|ownership| ownership.settle(settled));
+    }
+
+    fn check_skew(&mut self, skew_ms: i64) {
+        self.worker.observe(LeaseEvent::ClockSkew(skew_ms));
+        let skew = match skew_ms.abs() {
+            size if size > EXCESSIVE_SKEW_MS => Skew::Excessive,
+            size if size > SUSPICIOUS_SKEW_MS => Skew::Suspicious,
+            _ => Skew::Fine,
+        };
+        if skew == self.skew {
+            return;
+        }
+        self.skew = skew;
+        match skew {
+            Skew::Fine => tracing::info!(skew_ms, "the local clock agrees with the cluster's time again"),
+            Skew::Suspicious => tracing::warn!(skew_ms, "the local clock differs from the cluster's time"),
+            Skew::Excessive => {
+                tracing::error!(
+                    skew_ms,
+                    "the local clock differs too much from the cluster's time; this process stops its work"
+                )
+            }
+        }
+    }
+
+    /// Publishes the current ownership, if it has changed.
+    fn publish(&mut self) {
+        let state = self.state.borrow_and_update().clone();
+        let ring = state.scrapers.ring(&self.identity.ring).cloned().unwrap_or_default();
+        if self.known_since.0 != ring.epoch {
+            self.known_since = (ring.epoch, self.clock.now());
+        }
+        let listed = ring.members.get(&self.identity.name);
+        let is_listed = listed.is_some_and(|listed| listed.incarnation == self.identity.incarnation);
+        let lease = self.lease.filter(|lease| is_listed && ring.epoch >= lease.epoch);
+        let may_work = lease.is_some() && self.skew != Skew::Excessive;
+        self.worker.observe(LeaseEvent::Held(may_work));
+        let keeps = self.ownership.borrow().is_member() && (lease.is_none() || self.is_returning(RETURN_DELAY));
+        let is_cut_off = keeps && lease.is_none();
+        self.ownership
+            .send_if_modified(|ownership| std::mem::replace(&mut ownership.is_cut_off, is_cut_off) != is_cut_off);
+        if keeps && self.skew != Skew::Excessive {
+            return;
+        }
+        self.worker.observe(LeaseEvent::Epoch(ring.epoch));
+        self.ownership.send_if_modified(|ownership| {
+            if !may_work {
+                return ownership.ring.take().is_some();
+            }
+            if ownership.ring.as_ref().is_some_and(|known| known.epoch() == ring.epoch) {
+                return false;
+            }
+            let hash_ring = ring.hash_ring();
+            if ownership.ring.is_none() {
+                // A worker that was absent takes its items back from the workers that took over. None did if its absence
+                // was not noticed.
+                let was_missed = ownership.settled < hash_ring.epoch();
+                ownership.before = if was_missed { without(&hash_ring, &ownership.me) } else { hash_ring.clone() };
+            }
+            ownership.live = Arc::new(ring.members.keys().cloned().collect());
+            ownership.ring = Some(hash_ring);
+            true
+        });
+    }
+}
+
+/// The ids of items, 16 bytes each.
+fn encode_items(items: &[TargetId]) -> Bytes {
+    items.iter().flat_map(|item| item.0.to_be_bytes()).collect()
+}
+
+fn decode_items(ids: &[u8]) -> BTreeSet<TargetId> {
+    let (ids, _) = ids.as_chunks::<16>();
+    ids.iter().map(|id| TargetId(u128::from_be_bytes(*id))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_cluster::{TestCluster, identity};
+
+    struct Idle;
+
+    impl Worker for Idle {
+        fn report(&self) -> WorkReport {
+            WorkReport::default()
+        }
+
+        fn known_items(&self) -> Vec<TargetId> {
+            Vec::new()
+        }
+    }
+
+    #[tokio::test]
+    async fn lease_holders_keep_items_until_they_receive_a_newer_membership() {
+        let cluster = TestCluster::new();
+        cluster.join(&identity("b"));
+        let (mut keeper, ownership) = LeaseKeeper::new(identity("b"), Arc::new(Idle), cluster, Clock::system());
+        let reply =
+            |epoch| LeaseReply { epoch, lease_ms: 60_000, wall_ms: 0, settled_epoch: Some(0), ..LeaseReply::default() };
+        keeper.take(&reply(1), 0);
+        assert!(ownership.borrow().is_member());
+        // It reported that it is leaving, and meta's reply arrived before the membership change.
+        keeper.take(&reply(2), 0);
+        assert!(ownership.borrow().is_member(), "no other worker has taken over its items yet");
+        assert!(!ownership.borrow().is_cut_off());
+        // The members changed while it held no lease. Others may have its items, which it keeps until it has that membership.
+        keeper.lease = None;
+        keeper.take(&reply(3), 0);
+        assert!(ownership.borrow().is_member() && ownership.borrow().is_cut_off());
+    }
+}

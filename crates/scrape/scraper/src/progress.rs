@@ -1,0 +1,150 @@
+//! What a scraper reports with its lease: the membership version that it has applied, and the targets that it knows.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use membership::{ItemDigest, LeaseEvent, ScraperReport, WorkReport, Worker};
+use model::{TargetId, TenantId};
+use parking_lot::Mutex;
+use row_writer::Outbox;
+
+use crate::metrics::Metrics;
+
+/// A scraper as the holder of a lease.
+pub(crate) struct ScrapeWorker {
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) tenant: TenantId,
+    pub(crate) is_behind_gateway: bool,
+    pub(crate) outbox: Outbox,
+    pub(crate) metrics: Metrics,
+}
+
+impl Worker for ScrapeWorker {
+    fn report(&self) -> WorkReport {
+        let has_backlog = self.outbox.has_backlog();
+        let jobs = self.progress.jobs.lock();
+        WorkReport {
+            owned: self.progress.owned.load(Ordering::Relaxed),
+            applied_epoch: jobs.applied_epoch(),
+            known: ItemDigest::of(jobs.targets()),
+            has_backlog,
+            scraper: Some(ScraperReport {
+                tenant: self.tenant.clone(),
+                external_labels: jobs.external_labels.clone(),
+                is_behind_gateway: self.is_behind_gateway,
+            }),
+        }
+    }
+
+    fn known_items(&self) -> Vec<TargetId> {
+        self.progress.jobs.lock().targets().copied().collect()
+    }
+
+    fn observe(&self, event: LeaseEvent) {
+        self.metrics.observe_lease(event);
+    }
+}
+
+/// The progress of each job.
+///
+/// Other scrapers stop scraping targets that moved to this scraper once it reports the version. Hence it reports a version only
+/// when each of its own targets has a scrape loop.
+#[derive(Debug, Default)]
+pub(crate) struct Progress {
+    /// The number of targets that this scraper owns, in all jobs.
+    pub(crate) owned: AtomicU32,
+    jobs: Mutex<Jobs>,
+}
+
+#[derive(Debug, Default)]
+struct Jobs {
+    /// `None` until jobs are configured.
+    by_name: Option<BTreeMap<String, JobProgress>>,
+    external_labels: String,
+}
+
+#[derive(Clone, Debug, Default)]
+struct JobProgress {
+    /// The membership version that the job has applied to its targets.
+    epoch: u64,
+    /// The discovered targets, whichever scraper owns them.
+    targets: Arc<[TargetId]>,
+}
+
+impl Progress {
+    /// Sets the configured jobs. New ones have not applied any version.
+    pub(crate) fn set_jobs<'a>(&self, names: impl Iterator<Item = &'a String>, external_labels: String) {
+        let mut jobs = self.jobs.lock();
+        let before = jobs.by_name.take().unwrap_or_default();
+        let progress = |name: &String| before.get(name).cloned().unwrap_or_default();
+        jobs.by_name = Some(names.map(|name| (name.clone(), progress(name))).collect());
+        jobs.external_labels = external_labels;
+    }
+
+    /// Removes a job without targets.
+    pub(crate) fn forget_job(&self, name: &str) {
+        if let Some(jobs) = &mut self.jobs.lock().by_name {
+            jobs.remove(name);
+        }
+    }
+
+    /// Records that all targets of a job that this scraper owns in that membership version have a loop.
+    pub(crate) fn note(&self, job: &str, epoch: u64, targets: Arc<[TargetId]>) {
+        if let Some(progress) = self.jobs.lock().by_name.as_mut().and_then(|jobs| jobs.get_mut(job)) {
+            *progress = JobProgress { epoch, targets };
+        }
+    }
+}
+
+impl Jobs {
+    /// The version that all jobs have applied: see [`WorkReport::applied_epoch`].
+    fn applied_epoch(&self) -> u64 {
+        self.by_name.as_ref().map_or(0, |jobs| jobs.values().map(|job| job.epoch).fold(u64::MAX, u64::min))
+    }
+
+    fn targets(&self) -> impl Iterator<Item = &TargetId> {
+        self.by_name.iter().flat_map(BTreeMap::values).flat_map(|job| job.targets.iter())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_slowest_job_determines_the_epoch() {
+        let (progress, names) = (Progress::default(), ["a".to_owned(), "b".to_owned()]);
+        let note = |job: &str, epoch| progress.note(job, epoch, [].into());
+        let set = |count: usize| progress.set_jobs(names[..count].iter(), String::new());
+        let applied = || progress.jobs.lock().applied_epoch();
+        assert_eq!(applied(), 0, "no jobs are configured yet");
+        set(0);
+        assert_eq!(applied(), u64::MAX, "there are none");
+        set(1);
+        note("a", 7);
+        assert_eq!(applied(), 7);
+        set(2);
+        assert_eq!(applied(), 0, "one is new");
+        note("b", 6);
+        note("c", 1);
+        assert_eq!(applied(), 6);
+        progress.forget_job("b");
+        assert_eq!(applied(), 7);
+    }
+
+    #[test]
+    fn scrapers_with_the_same_targets_report_the_same_digest() {
+        let digest = |jobs: [&[u128]; 2]| {
+            let (progress, names) = (Progress::default(), ["a".to_owned(), "b".to_owned()]);
+            progress.set_jobs(names.iter(), "{}".to_owned());
+            for (name, targets) in names.iter().zip(jobs) {
+                progress.note(name, 1, targets.iter().copied().map(TargetId).collect());
+            }
+            ItemDigest::of(progress.jobs.lock().targets())
+        };
+        assert_eq!(digest([&[1, 2], &[3]]), digest([&[2, 1], &[3]]));
+        assert_eq!(digest([&[1, 2], &[3]]).count, 3);
+        assert_ne!(digest([&[1, 2], &[3]]), digest([&[1, 2], &[4]]));
+    }
+}

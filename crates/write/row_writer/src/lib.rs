@@ -1,0 +1,39 @@
+//! Writes the series of a target to its shards as rows.
+//!
+//! At each of its ticks, a target has a *result*: what a scrape has read, or a rule has computed. The ordered series of a result are
+//! its *layout*, which a shard receives once; after that, each result is a row of values. A shard stores each tick once, whichever
+//! processes send it, and ends the series that are missing in a row.
+//!
+//! ```text
+//! result ──TargetRows──▶ a row for each part ──▶ Shipment ──ship, or Outbox──▶ Sink
+//!              ▲                                                                 │
+//!              └─────────────────────────────Shipped─────────────────────────────┘
+//! ```
+//!
+//! [`ComputedSeries`] and [`BufferedSeries`] take all these steps for a list of labels and values. A scraper takes them one by one,
+//! because it reads only the [`Numbers`] of a page whose series have not changed.
+
+mod computed;
+mod definition;
+mod disk_buffer;
+mod handshake;
+mod metrics;
+mod numbers;
+mod outbox;
+mod part;
+mod row;
+mod several;
+mod shipment;
+mod sink;
+mod target_rows;
+
+pub use computed::{BufferedSeries, ComputedSeries, ComputedTick, NotStored, Stored};
+pub use disk_buffer::DiskBufferConfig;
+pub use metrics::DeliveryMetrics;
+pub use numbers::{NumberedExemplar, Numbers, Stamp};
+pub use outbox::Outbox;
+pub use row::{PartRow, Scratch};
+pub use several::Several;
+pub use shipment::{Header, PartOrder, Shipment, Shipped, ship};
+pub use sink::Sink;
+pub use target_rows::{Families, ResultSeries, TargetRows};

@@ -1,0 +1,234 @@
+//! One part of a target: its layout and its rows.
+
+use std::collections::{BTreeSet, HashSet};
+
+use model::{Labels, LayoutHash, Metadata, Timestamp};
+use proto::entry;
+
+use crate::definition::{delta, places};
+use crate::handshake::{Handshake, Reply};
+use crate::numbers::{MAX_AHEAD_MS, Numbers, Stamp};
+use crate::row::{Extras, PartRow, Scratch, SentExemplars, all_present, is_set, set};
+use crate::shipment::ReportedParts;
+
+/// The source of a slot whose series is not in the result.
+const ABSENT: u32 = u32::MAX;
+
+/// The state of one part of a target.
+#[derive(Debug, Default)]
+pub(crate) struct Part {
+    handshake: Handshake,
+    /// The number of each slot's sample in the result, or [`ABSENT`].
+    sources: Vec<u32>,
+    /// The slots of report series, and the indices of their values. If the result has a sample of the same series, it takes
+    /// precedence.
+    report: Vec<(u32, usize)>,
+    /// The slots with samples in results with the current series; `None`: all.
+    present: Option<Vec<u64>>,
+    sent_exemplars: SentExemplars,
+    /// The number of parts that the shard has reported.
+    reported_parts: Option<ReportedParts>,
+}
+
+/// The series of a part in one result.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Placing<'a> {
+    /// With the numbers of their samples.
+    pub(crate) result: Vec<(&'a Labels, u32)>,
+    /// With the indices of their values.
+    pub(crate) report: Vec<(&'a Labels, usize)>,
+    /// Whether the layout must have no other series, because some may belong to other parts by now.
+    pub(crate) is_exact: bool,
+    /// Series that were in the last result before a split, and are missing now. The layout has them once more, so that they get a
+    /// staleness marker.
+    pub(crate) gone: Vec<&'a Labels>,
+}
+
+impl<'a> Placing<'a> {
+    /// All series without duplicates: the result may have a series with the labels of a report series.
+    fn series(&self) -> Vec<&'a Labels> {
+        let mut seen = HashSet::new();
+        let result = self.result.iter().map(|(labels, _)| *labels);
+        let all = result.chain(self.report.iter().map(|(labels, _)| *labels)).chain(self.gone.iter().copied());
+        all.filter(|labels| seen.insert(*labels)).collect()
+    }
+}
+
+impl Part {
+    /// The series of this part in the last result.
+    pub(crate) fn in_result(&self) -> Vec<Labels> {
+        let series = self.handshake.series().into_iter().zip(&self.sources);
+        series.filter(|(_, source)| **source != ABSENT).map(|(labels, _)| labels).collect()
+    }
+
+    /// The series of its layout.
+    pub(crate) fn series(&self) -> Vec<Labels> {
+        self.handshake.series()
+    }
+
+    pub(crate) fn reported_parts(&self) -> Option<ReportedParts> {
+        self.reported_parts
+    }
+
+    /// Assigns a slot to each series. Returns how many of the result's series were not in the last one.
+    pub(crate) fn place(
+        &mut self,
+        placing: &Placing<'_>,
+        families: &[(Box<str>, Metadata)],
+        has_new_families: bool,
+    ) -> u32 {
+        let old = self.handshake.series();
+        let old_places = places(&old);
+        let was_there = |labels: &Labels| old_places.get(labels).is_some_and(|at| self.sources[*at as usize] != ABSENT);
+        let added = placing.result.iter().filter(|(labels, _)| !was_there(labels)).count();
+
+        let wanted = placing.series();
+        let kept: BTreeSet<u32> = wanted.iter().filter_map(|labels| old_places.get(labels).copied()).collect();
+        let appended: Vec<&Labels> = wanted.iter().copied().filter(|labels| !old_places.contains_key(labels)).collect();
+        let keeps_most = kept.len() * 2 >= old.len();
+        let is_enough = self.handshake.has_layout() && appended.is_empty() && !has_new_families && !placing.is_exact;
+        let slots = match self.handshake.known_layout() {
+            // Missing series stay in the layout: they may come back, and absent slots cost next to nothing.
+            _ if keeps_most && is_enough => old,
+            Some(base) if keeps_most && kept.len() >= appended.len() => {
+                let removed = (0..old.len() as u32).filter(|slot| !kept.contains(slot)).collect();
+                let new_families = if has_new_families { families } else { &[] };
+                let delta = delta(base, removed, &appended, new_families);
+                let series = kept.iter().map(|slot| &old[*slot as usize]).chain(appended);
+                let series: Vec<Labels> = series.cloned().collect();
+                self.set_layout(&series, families, Some(delta));
+                series
+            }
+            _ => {
+                let series: Vec<Labels> = wanted.into_iter().cloned().collect();
+                self.set_layout(&series, families, None);
+                series
+            }
+        };
+        self.set_sources(placing, &slots);
+        added as u32
+    }
+
+    fn set_layout(
+        &mut self,
+        series: &[Labels],
+        families: &[(Box<str>, Metadata)],
+        delta: Option<(LayoutHash, entry::LayoutDelta)>,
+    ) {
+        self.handshake.set_layout(series, families, delta);
+        self.sent_exemplars.clear();
+    }
+
+    /// Sets the sample number of each slot.
+    fn set_sources(&mut self, placing: &Placing<'_>, slots: &[Labels]) {
+        let places = places(slots);
+        self.sources.clear();
+        self.sources.resize(slots.len(), ABSENT);
+        for (labels, sample) in &placing.result {
+            self.sources[places[labels] as usize] = *sample;
+        }
+        self.report = placing.report.iter().map(|(labels, index)| (places[labels], *index)).collect();
+        let mut present = vec![0; slots.len().div_ceil(64)];
+        let in_result = (0u32..).zip(&self.sources).filter(|(_, source)| **source != ABSENT).map(|(slot, _)| slot);
+        in_result.chain(self.report.iter().map(|(slot, _)| *slot)).for_each(|slot| set(&mut present, slot, true));
+        self.present = (present != all_present(slots.len())).then_some(present);
+    }
+
+    /// The row of a result, and how many of its samples were dropped because they are far in the future.
+    pub(crate) fn full_row(&mut self, numbers: &Numbers<'_>, stamp: Stamp, scratch: &mut Scratch) -> (PartRow, u32) {
+        let values = numbers.values;
+        scratch.values.clear();
+        scratch.values.extend(self.sources.iter().map(|at| values.get(*at as usize).copied().unwrap_or(0.0)));
+        for (slot, index) in &self.report {
+            if self.sources[*slot as usize] == ABSENT {
+                scratch.values[*slot as usize] = numbers.report[*index];
+            }
+        }
+        let mut extras = Extras::default();
+        let mut present = self.present.clone();
+        let mut out_of_bounds = 0;
+        if !numbers.timestamps.is_empty() {
+            extras.track_timestamps_staleness = numbers.track_timestamps_staleness;
+            out_of_bounds = self.put_timestamps(numbers, stamp, &mut present, &mut extras);
+        }
+        self.put_histograms(numbers, present.as_deref(), &mut extras);
+        if let Some(starts) = numbers.starts {
+            self.note_starts(starts);
+        }
+        if !numbers.exemplars.is_empty() {
+            extras.exemplars = self.sent_exemplars.news(numbers, &self.sources, stamp.timestamp_ms);
+        }
+        (self.handshake.encode(present, extras, scratch), out_of_bounds)
+    }
+
+    /// The row of a tick that has only report series.
+    pub(crate) fn empty_row(&mut self, report: &[f64], scratch: &mut Scratch) -> PartRow {
+        scratch.values.clear();
+        scratch.values.resize(self.sources.len(), 0.0);
+        let mut present = vec![0; self.sources.len().div_ceil(64)];
+        for (slot, index) in &self.report {
+            scratch.values[*slot as usize] = report[*index];
+            set(&mut present, *slot, true);
+        }
+        let present = (present != all_present(self.sources.len())).then_some(present);
+        self.handshake.encode(present, Extras::default(), scratch)
+    }
+
+    fn put_timestamps(
+        &self,
+        numbers: &Numbers<'_>,
+        stamp: Stamp,
+        present: &mut Option<Vec<u64>>,
+        extras: &mut Extras,
+    ) -> u32 {
+        let mut out_of_bounds = 0;
+        // Series with several samples are stored separately. If staleness is tracked for them, their first sample is in the
+        // row, too, because shards detect missing series by rows.
+        let separate = numbers.several.filter(|_| !extras.track_timestamps_staleness);
+        for (slot, source) in (0u32..).zip(&self.sources) {
+            let Some(Some(time)) = numbers.timestamps.get(*source as usize) else { continue };
+            let time = time.as_ms();
+            if separate.is_some_and(|separate| separate.contains_key(source)) {
+                set(present.get_or_insert_with(|| all_present(self.sources.len())), slot, false);
+                continue;
+            }
+            if time > stamp.wall_ms.saturating_add(MAX_AHEAD_MS) {
+                set(present.get_or_insert_with(|| all_present(self.sources.len())), slot, false);
+                out_of_bounds += 1;
+                continue;
+            }
+            extras.timed_slots.push(slot);
+            extras.timed_offsets.push(time.saturating_sub(stamp.timestamp_ms));
+        }
+        out_of_bounds
+    }
+
+    fn put_histograms(&self, numbers: &Numbers<'_>, present: Option<&[u64]>, extras: &mut Extras) {
+        if numbers.histograms.is_empty() {
+            return;
+        }
+        for (slot, source) in (0u32..).zip(&self.sources) {
+            if let Some(Some(histogram)) = numbers.histograms.get(*source as usize)
+                && present.is_none_or(|present| is_set(present, slot))
+            {
+                extras.histogram_slots.push(slot);
+                extras.histograms.push(histogram.clone());
+            }
+        }
+    }
+
+    /// Updates the start timestamps from a result that has them.
+    fn note_starts(&mut self, starts: &[Option<Timestamp>]) {
+        let start_of = |source: u32| starts.get(source as usize).copied().flatten();
+        let known = (0u32..).zip(&self.sources).filter_map(|(slot, source)| Some((slot, start_of(*source)?.as_ms())));
+        self.handshake.set_starts(known.filter(|(_, start)| *start != 0).collect());
+    }
+
+    /// Updates the state with the reply to a row.
+    pub(crate) fn on_reply(&mut self, reply: &Reply) {
+        self.reported_parts = reply.reported_parts.or(self.reported_parts);
+        if let Some(exchange) = &reply.exchange {
+            self.handshake.on_reply(exchange, reply.outcome);
+        }
+    }
+}

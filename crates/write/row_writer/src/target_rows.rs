@@ -1,0 +1,195 @@
+//! The parts of a target, and the assignment of its series to them.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use model::{Labels, Metadata};
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::definition::families_hash;
+use crate::numbers::{Numbers, Stamp};
+use crate::part::{Part, Placing};
+use crate::row::{PartRow, Scratch};
+use crate::shipment::{PartOrder, Shipped};
+
+/// A target is split when it has more series than this for each part.
+const MAX_PART_SERIES: usize = 8192;
+
+/// The metadata of metric families, in the order of their result: their names as written there, types, help texts and units.
+pub type Families = Arc<[(Box<str>, Metadata)]>;
+
+/// The series of a result.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ResultSeries<'a> {
+    /// The series, without duplicates, each with the number of its first sample in the [`Numbers`].
+    pub series: &'a [(Labels, u32)],
+    /// The metadata of their metric families.
+    pub families: &'a [(Box<str>, Metadata)],
+    /// Series about the target, such as `up`, which have values even if a tick has no result. One of `series` with the same labels
+    /// takes precedence.
+    pub report: &'a [Labels],
+}
+
+/// Encodes the results of one target as rows, and keeps what its shards are known to have.
+#[derive(Debug)]
+pub struct TargetRows {
+    /// Hashes of the last result's series and their positions, and of its metric families.
+    series_hash: u128,
+    families_hash: u128,
+    families: Families,
+    parts: Vec<Part>,
+    /// The minimum number of parts, as reported by shards.
+    known_parts: u32,
+    /// Whether layouts have missing series that now belong to other parts, which only one row of each layout may have.
+    has_missing_series: bool,
+    max_part_series: usize,
+}
+
+impl Default for TargetRows {
+    fn default() -> Self {
+        Self::with_max_part_series(MAX_PART_SERIES)
+    }
+}
+
+impl TargetRows {
+    /// A target without series, which is split when it has more than `max_part_series` for each part.
+    ///
+    /// # Panics
+    /// If that is zero.
+    pub fn with_max_part_series(max_part_series: usize) -> Self {
+        assert!(max_part_series > 0, "a part has room for series");
+        Self {
+            series_hash: 0,
+            families_hash: 0,
+            families: Families::default(),
+            parts: Vec::new(),
+            known_parts: 0,
+            has_missing_series: false,
+            max_part_series,
+        }
+    }
+
+    /// The metric families of the last result that had series.
+    pub fn families(&self) -> &Families {
+        &self.families
+    }
+
+    /// The known number of parts of the target; 0 before the first [`Self::set_series`].
+    pub fn part_count(&self) -> u32 {
+        if self.parts.is_empty() { 0 } else { self.known_parts.max(self.parts.len() as u32) }
+    }
+
+    /// The series of the layouts: those of the last result, the report series, and possibly some of earlier results.
+    pub fn series(&self) -> Vec<Labels> {
+        self.parts.iter().flat_map(Part::series).collect()
+    }
+
+    /// Whether [`Self::set_series`] may be left out for a result with the same series as the last one. False while the target is
+    /// being split.
+    pub fn has_placed_series(&self) -> bool {
+        !self.parts.is_empty() && !self.has_grown() && !self.has_missing_series
+    }
+
+    /// Sets the series of the following rows. Returns how many were not in the last result.
+    pub fn set_series(&mut self, result: ResultSeries<'_>) -> u32 {
+        let hash = series_hash(result);
+        let is_as_before = std::mem::replace(&mut self.series_hash, hash) == hash && self.has_placed_series();
+        if is_as_before { 0 } else { self.place(result) }
+    }
+
+    /// A row for each part, and how many samples were dropped because they are far in the future.
+    pub fn rows(&mut self, numbers: &Numbers<'_>, stamp: Stamp, scratch: &mut Scratch) -> (Vec<PartRow>, u32) {
+        let (mut rows, mut out_of_bounds) = (Vec::with_capacity(self.parts.len()), 0);
+        for part in &mut self.parts {
+            let (row, dropped) = part.full_row(numbers, stamp, scratch);
+            out_of_bounds += dropped;
+            rows.push(row);
+        }
+        (rows, out_of_bounds)
+    }
+
+    /// The rows of a tick without a result, which have only these values of the report series. All other series end.
+    pub fn report_rows(&mut self, report: &[f64], scratch: &mut Scratch) -> Vec<PartRow> {
+        self.parts.iter_mut().map(|part| part.empty_row(report, scratch)).collect()
+    }
+
+    /// The order in which the rows of a tick are sent: all at once if the tick can't have been stored in fewer parts.
+    pub fn part_order(&self, tick_ms: i64) -> PartOrder {
+        let parts = self.parts.len();
+        let is_confirmed = |part: &Part| part.reported_parts().is_some_and(|it| it.keeps(parts as u32, tick_ms));
+        // The parts from which others were split off.
+        if self.parts[..parts / 2].iter().all(is_confirmed) { PartOrder::Together } else { PartOrder::AfterParents }
+    }
+
+    /// Updates the state with the outcome of one row.
+    pub fn on_shipped(&mut self, shipped: &Shipped) {
+        if let Some(part) = self.parts.get_mut(shipped.part as usize) {
+            part.on_reply(&shipped.reply);
+        }
+        self.known_parts = self.known_parts.max(shipped.reported_parts().unwrap_or(0));
+    }
+
+    fn has_grown(&self) -> bool {
+        self.parts.len() < self.known_parts as usize
+    }
+
+    /// Assigns each series to a part and a slot. Returns how many were not in the last result.
+    fn place(&mut self, result: ResultSeries<'_>) -> u32 {
+        let ResultSeries { series, families, report } = result;
+        let count = series.len() + report.len();
+        let old_parts = self.parts.len();
+        let mut parts = old_parts.max(self.known_parts as usize).max(1);
+        while count > parts * self.max_part_series {
+            parts *= 2;
+        }
+        let was_split = old_parts > 0 && parts > old_parts;
+        let had_missing_series = std::mem::take(&mut self.has_missing_series);
+        let last: Vec<Vec<Labels>> =
+            if was_split { self.parts.iter().map(Part::in_result).collect() } else { Vec::new() };
+        // If shards reported the split, another writer has already written the staleness markers for it.
+        let is_first = !self.has_grown();
+        self.parts.resize_with(parts, Part::default);
+        let families_hash = families_hash(families);
+        let has_new_families = families_hash != self.families_hash && !series.is_empty();
+        if has_new_families {
+            self.families_hash = families_hash;
+            self.families = families.into();
+        }
+        let mut placed: Vec<Placing<'_>> =
+            vec![Placing { is_exact: was_split || had_missing_series, ..Placing::default() }; parts];
+        for (labels, sample) in series {
+            placed[ring::part_of(labels, parts as u32) as usize].result.push((labels, *sample));
+        }
+        for (index, labels) in report.iter().enumerate() {
+            placed[ring::part_of(labels, parts as u32) as usize].report.push((labels, index));
+        }
+        let now: HashSet<&Labels> =
+            if was_split { series.iter().map(|(labels, _)| labels).collect() } else { HashSet::new() };
+        for (placing, last) in placed.iter_mut().zip(&last).filter(|_| is_first) {
+            placing.gone = last.iter().filter(|labels| !now.contains(labels)).collect();
+            self.has_missing_series |= !placing.gone.is_empty();
+        }
+        let placing = self.parts.iter_mut().zip(placed);
+        let added = placing.map(|(part, placing)| part.place(&placing, families, has_new_families)).sum();
+        if was_split {
+            // Series that moved to another part are not new.
+            let before: HashSet<&Labels> = last.iter().flatten().collect();
+            return series.iter().filter(|(labels, _)| !before.contains(labels)).count() as u32;
+        }
+        added
+    }
+}
+
+/// A hash of everything that the slots of a target depend on.
+fn series_hash(result: ResultSeries<'_>) -> u128 {
+    let mut hash = Xxh3::new();
+    hash.update(&(result.report.len() as u64).to_le_bytes());
+    hash.update(&families_hash(result.families).to_le_bytes());
+    let series = result.series.iter().map(|(labels, sample)| (labels, *sample));
+    for (labels, number) in result.report.iter().zip(0u32..).chain(series) {
+        hash.update(&number.to_le_bytes());
+        hash.update(&(labels.size_bytes() as u64).to_le_bytes());
+        hash.update(labels.canonical_bytes());
+    }
+    hash.digest128()
+}
