@@ -66,6 +66,8 @@ fn every_option_renders() {
     let Some(release) = Release::with("", &["--set", options]) else { return };
     let manifest = &release.manifest;
     assert!(manifest.contains("ringwood:scraper?ring=east\n") && manifest.contains("ring=_receivers\n"));
+    assert!(manifest.contains("ring=_rulers\n") && manifest.contains("- urn:ringwood:ruler\n"));
+    assert!(!manifest.contains("- ringwood:ruler"), "release 0.2.0 refuses such a certificate");
     assert_eq!(check(&release), 7);
     assert!(manifest.contains("ringwood:scraper?ring=a\n") && manifest.contains("name: prometheus-operated"));
 }

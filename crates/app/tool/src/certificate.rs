@@ -34,10 +34,7 @@ pub(crate) fn run(options: &Certificate) -> Result<ExitCode, String> {
     let read = |file: &Path| std::fs::read_to_string(file).map_err(|error| format!("read {}: {error}", file.display()));
     let issuer = Pair { certificate: read(&authority)?, key: read(&authority_key)? };
     let tenants: Vec<String> = options.tenants.iter().map(|tenant| tenant.as_str().to_owned()).collect();
-    let mut uris: Vec<String> =
-        options.roles.iter().map(|role| Certified::uri(*role, options.ring.as_str(), &tenants)).collect();
-    // A ruler stores its results as the member of a ring.
-    uris.extend(options.ruler.then(|| Certified::uri(Role::Scraper, RULERS, &tenants)));
+    let uris = uris_of(options, &tenants);
     let names: Vec<String> = options.roles.iter().map(ToString::to_string).collect();
     let made = issue(&issuer, &names.join(" and "), &uris, options.days)
         .map_err(|error| format!("{}: {error}", authority.display()))?;
@@ -47,6 +44,19 @@ pub(crate) fn run(options: &Certificate) -> Result<ExitCode, String> {
     write(&certificate_file, &made.certificate, false)?;
     println!("made {} and {}", certificate_file.display(), key_file.display());
     Ok(ExitCode::SUCCESS)
+}
+
+fn uris_of(options: &Certificate, tenants: &[String]) -> Vec<String> {
+    let mut roles = options.roles.clone();
+    if options.ruler && roles.contains(&Role::Querier) {
+        roles.push(Role::Ruler);
+    }
+    let mut uris = Certified::uris(&roles, options.ring.as_str(), tenants);
+    if options.ruler && !roles.contains(&Role::Ruler) {
+        // The flag allows storing results. Unlike the role, it does not allow reading.
+        uris.extend(Certified::uris(&[Role::Scraper], RULERS, tenants));
+    }
+    uris
 }
 
 /// A certificate and its key, as PEM.
@@ -105,4 +115,26 @@ fn write(path: &Path, text: &str, is_secret: bool) -> Result<(), String> {
 
 fn failed(error: impl std::fmt::Display) -> String {
     format!("make the certificate: {error}")
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, FromArgMatches};
+
+    use super::*;
+
+    fn uris(arguments: &str) -> Vec<String> {
+        let command = Certificate::augment_args(clap::Command::new("certificate")).no_binary_name(true);
+        let matches = command.try_get_matches_from(arguments.split(' ')).unwrap();
+        uris_of(&Certificate::from_arg_matches(&matches).unwrap(), &[])
+    }
+
+    #[test]
+    fn only_a_process_that_may_read_is_named_a_ruler() {
+        let ruler = ["ringwood:querier", "ringwood:scraper?ring=_rulers", "urn:ringwood:ruler"];
+        for arguments in ["ruler", "querier ruler", "querier --ruler", "ruler --ruler"] {
+            assert_eq!(uris(arguments), ruler, "{arguments}");
+        }
+        assert_eq!(uris("scraper --ruler"), ["ringwood:scraper", "ringwood:scraper?ring=_rulers"]);
+    }
 }

@@ -85,16 +85,16 @@ pub(crate) enum ToolCommand {
 /// The arguments of `ringwood tool certificate`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Certificate {
-    /// Roles of the process: ingester, querier, scraper, receiver, gateway or operator (for `ringwood ctl`).
+    /// Roles of the process: ingester, querier, scraper, receiver, ruler, gateway or operator (for `ringwood ctl`).
     #[arg(required = true, value_parser = clap::value_parser!(transport::Role))]
     pub(crate) roles: Vec<transport::Role>,
     /// Ring of a scraper.
     #[arg(long, default_value = "", hide_default_value = true, value_parser = ring)]
     pub(crate) ring: model::RingName,
-    /// Tenant that a scraper or receiver may write for. Can be specified multiple times. Default: all.
+    /// Tenant that a scraper, receiver or ruler may write for. Can be specified multiple times. Default: all.
     #[arg(long = "tenant", value_parser = tenant)]
     pub(crate) tenants: Vec<model::TenantId>,
-    /// Whether the process evaluates rules.
+    /// Also allow storing the results of rules. With the role querier, this equals the role ruler.
     #[arg(long)]
     pub(crate) ruler: bool,
     /// Directory of the authority: ca.pem, which all processes need, and ca-key.pem, which must stay secret.

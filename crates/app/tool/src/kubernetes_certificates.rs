@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use kubernetes::Requests;
 use serde_json::{Value, json};
 use stdx::Clock;
-use transport::{Certified, RECEIVERS, RULERS, Role};
+use transport::{Certified, Role};
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 
@@ -59,14 +59,14 @@ async fn keep(options: &KubernetesCertificates, secrets: &Secrets, clock: &Clock
     for (suffix, role, ring) in own.chain(edges) {
         let name = format!("{}-tls-{suffix}", secrets.prefix);
         let known = secrets.read(&name).await?;
-        let mut uris = vec![Certified::uri(role, ring, &[])];
-        match role {
+        let roles = match role {
             // For `ringwood ctl` in a pod of the cluster.
-            Role::Ingester => uris.push(Certified::uri(Role::Operator, "", &[])),
+            Role::Ingester => vec![role, Role::Operator],
             // Queriers evaluate rules and receive samples, and store both.
-            Role::Querier => uris.extend([RULERS, RECEIVERS].map(|ring| Certified::uri(Role::Scraper, ring, &[]))),
-            _ => {}
-        }
+            Role::Querier => vec![role, Role::Ruler, Role::Receiver],
+            _ => vec![role],
+        };
+        let uris = Certified::uris(&roles, ring, &[]);
         if known.as_ref().is_some_and(|known| is_fresh(known, &issuer, &uris, clock)) {
             continue;
         }

@@ -7,65 +7,48 @@ use std::sync::Arc;
 use http::Extensions;
 use tonic::Status;
 
-use crate::worker_rings::{RECEIVERS, SENDERS, without_tenant};
+use crate::role::{Role, UnknownRole};
+use crate::worker_rings::{RECEIVERS, RULERS, SENDERS, without_tenant};
 
-/// The scheme of the URIs in certificates that say what a process may be, such as `ringwood:scraper?ring=eu-west-1`.
+/// The scheme of the URIs in certificates that say what a process may be, such as `ringwood:scraper?ring=eu-west-1`. A process
+/// refuses a certificate that has such a URI with a role that it does not know.
 const SCHEME: &str = "ringwood:";
+/// What precedes such a URI if processes that do not know its role are to ignore it. Release 0.2.0 ignores all of these.
+const OPTIONAL: &str = "urn:";
 
-/// What a process may be.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Role {
-    /// Stores shards, and decides about the cluster.
-    Ingester,
-    /// Reads.
-    Querier,
-    /// Writes the records of its ring.
-    Scraper,
-    /// Writes samples that clients push. It is a scraper of the ring of receivers, which is how certificates name it.
-    Receiver,
-    /// Passes on the records of scrapers in other networks.
-    Gateway,
-    /// Runs `ringwood ctl`.
-    Operator,
-}
-
-const ROLES: [(&str, Role); 6] = [
-    ("ingester", Role::Ingester),
-    ("querier", Role::Querier),
-    ("scraper", Role::Scraper),
-    ("receiver", Role::Receiver),
-    ("gateway", Role::Gateway),
-    ("operator", Role::Operator),
-];
-
-impl fmt::Display for Role {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(ROLES.iter().find(|(_, role)| role == self).map_or("", |(name, _)| name))
-    }
-}
-
-impl std::str::FromStr for Role {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let found = ROLES.iter().find(|(name, _)| *name == text).map(|(_, role)| *role);
-        found.ok_or_else(|| {
-            let names: Vec<_> = ROLES.iter().map(|(name, _)| *name).collect();
-            format!("{text:?} is not a role: use one of {}", names.join(", "))
-        })
-    }
+/// Why a certificate allows nothing.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CertificateError {
+    /// It can't be parsed.
+    #[error("{0}")]
+    Unreadable(String),
+    /// A URI has an unknown role.
+    #[error(transparent)]
+    Role(#[from] UnknownRole),
+    /// A URI has an unknown parameter, which may be a restriction.
+    #[error("{pair:?} in the URI {uri} is not supported")]
+    Parameter {
+        /// The parameter with its value.
+        pair: String,
+        /// The URI.
+        uri: String,
+    },
+    /// No URI names a role.
+    #[error("the certificate has no URI such as ringwood:ingester, which says what its owner may be")]
+    NoRole,
 }
 
 /// What a certificate allows a process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Certified {
+    /// Only roles that have permissions of their own: see [`grants`].
     roles: BTreeSet<Role>,
     /// What a scraper may write.
     writes: Vec<Writes>,
 }
 
 /// The records that a certificate allows to write.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 struct Writes {
     /// The ring; empty: the one without a name.
     ring: String,
@@ -78,41 +61,51 @@ impl Certified {
     ///
     /// # Errors
     /// If a URI of Ringwood is invalid, or there is none.
-    pub fn from_uris<'a>(uris: impl Iterator<Item = &'a str>) -> Result<Self, String> {
+    pub fn from_uris<'a>(uris: impl Iterator<Item = &'a str>) -> Result<Self, CertificateError> {
         let mut certified = Self::default();
-        for rest in uris.filter_map(|uri| uri.strip_prefix(SCHEME)) {
+        for uri in uris {
+            let Some(rest) = uri.strip_prefix(OPTIONAL).unwrap_or(uri).strip_prefix(SCHEME) else { continue };
             let (role, query) = rest.split_once('?').unwrap_or((rest, ""));
-            let mut role = role.parse()?;
-            let mut writes = Writes::default();
+            let role = match role.parse() {
+                Err(_) if uri.starts_with(OPTIONAL) => continue,
+                role => role?,
+            };
+            let (mut ring, mut tenants) = ("", BTreeSet::new());
             for pair in query.split('&').filter(|pair| !pair.is_empty()) {
                 match pair.split_once('=') {
-                    Some(("ring", ring)) => ring.clone_into(&mut writes.ring),
-                    Some(("tenant", tenant)) => drop(writes.tenants.insert(tenant.to_owned())),
-                    _ => return Err(format!("{pair:?} in the URI {SCHEME}{rest} is not supported")),
+                    Some(("ring", name)) => ring = name,
+                    Some(("tenant", tenant)) => drop(tenants.insert(tenant.to_owned())),
+                    _ => return Err(CertificateError::Parameter { pair: pair.to_owned(), uri: uri.to_owned() }),
                 }
             }
-            if role == Role::Receiver {
-                (role, writes.ring) = (Role::Scraper, RECEIVERS.to_owned());
+            for (role, ring) in grants(role, ring) {
+                certified.roles.insert(role);
+                let writes = Writes { ring: ring.to_owned(), tenants: tenants.clone() };
+                if role == Role::Scraper && !certified.writes.contains(&writes) {
+                    certified.writes.push(writes);
+                }
             }
-            certified.roles.insert(role);
-            certified.writes.extend((role == Role::Scraper).then_some(writes));
         }
-        if certified.roles.is_empty() {
-            return Err(format!(
-                "the certificate has no URI such as {SCHEME}ingester, which says what its owner may be"
-            ));
-        }
-        Ok(certified)
+        if certified.roles.is_empty() { Err(CertificateError::NoRole) } else { Ok(certified) }
     }
 
-    /// The URI for a role.
-    pub fn uri(role: Role, ring: &str, tenants: &[String]) -> String {
-        // Earlier releases refuse a certificate with the name of a role that they do not know.
-        let (role, ring) = if role == Role::Receiver { (Role::Scraper, RECEIVERS) } else { (role, ring) };
-        let ring = (!ring.is_empty()).then(|| format!("ring={ring}"));
-        let pairs: Vec<_> = ring.into_iter().chain(tenants.iter().map(|tenant| format!("tenant={tenant}"))).collect();
-        let query = if pairs.is_empty() { String::new() } else { format!("?{}", pairs.join("&")) };
-        format!("{SCHEME}{role}{query}")
+    /// The URIs for a process with these roles, in a form that release 0.2.0 accepts with the same permissions. `ring` is that of a
+    /// scraper; without `tenants`, the process may write for all.
+    pub fn uris(roles: &[Role], ring: &str, tenants: &[String]) -> Vec<String> {
+        let uri = |(role, ring): (Role, &str)| {
+            let ring = (!ring.is_empty()).then(|| format!("ring={ring}"));
+            let pairs: Vec<_> =
+                ring.into_iter().chain(tenants.iter().map(|tenant| format!("tenant={tenant}"))).collect();
+            let query = if pairs.is_empty() { String::new() } else { format!("?{}", pairs.join("&")) };
+            format!("{SCHEME}{role}{query}")
+        };
+        let mut uris: Vec<String> = roles.iter().flat_map(|role| grants(*role, ring)).map(uri).collect();
+        if roles.contains(&Role::Ruler) {
+            uris.push(format!("{OPTIONAL}{}", uri((Role::Ruler, ""))));
+        }
+        let mut seen = BTreeSet::new();
+        uris.retain(|uri| seen.insert(uri.clone()));
+        uris
     }
 
     /// Whether it allows one of these roles.
@@ -133,6 +126,15 @@ impl Certified {
             is_ring && (writes.tenants.is_empty() || tenant.is_empty() || writes.tenants.contains(tenant))
         };
         self.writes.iter().any(allows)
+    }
+}
+
+/// The roles in [`METHODS`](crate::METHODS) whose permissions a role has, each with its ring. `ring` is the one in its URI.
+fn grants(role: Role, ring: &str) -> Vec<(Role, &str)> {
+    match role {
+        Role::Receiver => vec![(Role::Scraper, RECEIVERS)],
+        Role::Ruler => vec![(Role::Querier, ring), (Role::Scraper, RULERS)],
+        Role::Ingester | Role::Querier | Role::Scraper | Role::Gateway | Role::Operator => vec![(role, ring)],
     }
 }
 
@@ -187,7 +189,7 @@ mod tests {
 
     #[test]
     fn certificates_limit_roles_rings_and_tenants() {
-        let uri = Certified::uri(Role::Scraper, "east", &["a".to_owned(), "b".to_owned()]);
+        let uri = Certified::uris(&[Role::Scraper], "east", &["a".to_owned(), "b".to_owned()]).remove(0);
         assert_eq!(uri, "ringwood:scraper?ring=east&tenant=a&tenant=b");
         let scraper = Certified::from_uris([uri.as_str(), "spiffe://other"].into_iter()).unwrap();
         assert!(scraper.is_any(&[Role::Ingester, Role::Scraper]) && !scraper.is_any(&[Role::Ingester]));
@@ -196,7 +198,7 @@ mod tests {
         let ruler = Certified::from_uris([uri.as_str(), "ringwood:scraper?ring=rules"].into_iter()).unwrap();
         assert!(ruler.may_write("east", "a") && ruler.may_write("rules", "c") && !ruler.may_write("east", "c"));
         let receiver = Certified::from_uris(["ringwood:scraper?ring=_receivers"].into_iter()).unwrap();
-        assert_eq!(Certified::uri(Role::Receiver, "", &[]), "ringwood:scraper?ring=_receivers");
+        assert_eq!(Certified::uris(&[Role::Receiver], "", &[]), ["ringwood:scraper?ring=_receivers"]);
         assert_eq!(Certified::from_uris(["ringwood:receiver"].into_iter()).unwrap(), receiver);
         assert!(!receiver.is_any(&[Role::Querier]));
         assert!(receiver.may_write(SENDERS, "a") && !ruler.may_write(SENDERS, "a"));
@@ -206,10 +208,45 @@ mod tests {
         for (uri, why) in [
             ("ringwood:king", "\"king\" is not a role"),
             ("ringwood:scraper?rong=a", "\"rong=a\" in the URI"),
+            ("urn:ringwood:ruler?rong=a", "\"rong=a\" in the URI urn:ringwood:ruler"),
+            ("urn:ringwood:king", "has no URI such as ringwood:ingester"),
             ("https://a", "has no URI such as ringwood:ingester"),
         ] {
-            let error = Certified::from_uris([uri].into_iter()).unwrap_err();
+            let error = Certified::from_uris([uri].into_iter()).unwrap_err().to_string();
             assert!(error.contains(why), "{error}");
+        }
+    }
+
+    fn certified(uris: &[&str]) -> Certified {
+        Certified::from_uris(uris.iter().copied()).unwrap()
+    }
+
+    #[test]
+    fn a_ruler_reads_and_writes_for_the_ring_of_rulers() {
+        let ruler = certified(&["ringwood:ruler?tenant=a"]);
+        assert!(ruler.is_any(&[Role::Querier]) && !ruler.is_any(&[Role::Ingester, Role::Gateway, Role::Operator]));
+        assert!(ruler.may_write(RULERS, "a") && ruler.may_write("_rulers.a", "a") && !ruler.may_write(RULERS, "b"));
+        assert!(!ruler.may_write("", "a") && !ruler.may_write(RECEIVERS, "a"));
+        assert_eq!(certified(&["ringwood:ruler?ring=east&tenant=a"]), ruler, "it can't name another ring");
+        assert_eq!(certified(&["urn:ringwood:ruler?tenant=a", "urn:ringwood:king?realm=b"]), ruler);
+        let issued =
+            ["ringwood:querier?tenant=a", "ringwood:scraper?ring=_rulers&tenant=a", "urn:ringwood:ruler?tenant=a"];
+        assert_eq!(Certified::uris(&[Role::Querier, Role::Ruler], "", &["a".to_owned()]), issued);
+        assert_eq!(certified(&issued), ruler);
+    }
+
+    /// Release 0.2.0 reads only URIs that begin with `ringwood:`, and refuses a certificate if one has another role than these.
+    #[test]
+    fn release_0_2_accepts_issued_certificates_with_the_same_permissions() {
+        const KNOWN: [&str; 5] = ["ingester", "querier", "scraper", "gateway", "operator"];
+        for role in Role::ALL {
+            let issued = Certified::uris(&[role], "east", &["a".to_owned()]);
+            let read: Vec<&str> =
+                issued.iter().map(String::as_str).filter(|uri| uri.starts_with("ringwood:")).collect();
+            for uri in &read {
+                assert!(KNOWN.contains(&uri.split([':', '?']).nth(1).unwrap()), "{uri}");
+            }
+            assert_eq!(certified(&read), certified(&[&format!("ringwood:{role}?ring=east&tenant=a")]), "{role}");
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use tonic::Status;
 
-use crate::peer::{Peer, Role};
+use crate::peer::Peer;
+use crate::role::Role;
 use Role::{Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.

@@ -27,12 +27,13 @@ impl Authority {
         Self { folder, issuer: Issuer::new(params, key) }
     }
 
-    fn sign(&self, uri: &str) -> TlsFiles {
+    /// Makes a certificate with URIs that are separated by spaces.
+    fn sign(&self, uris: &str) -> TlsFiles {
         let mut params = CertificateParams::default();
-        params.subject_alt_names.push(SanType::URI(uri.try_into().unwrap()));
+        params.subject_alt_names.extend(uris.split(' ').map(|uri| SanType::URI(uri.try_into().unwrap())));
         let key = KeyPair::generate().unwrap();
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
-        let path = |ending: &str| self.folder.path().join(format!("{}{ending}", uri.replace([':', '?', '/'], "-")));
+        let path = |ending: &str| self.folder.path().join(format!("{}{ending}", uris.replace([':', '?', '/'], "-")));
         std::fs::write(path(".pem"), certificate.pem()).unwrap();
         std::fs::write(path("-key.pem"), key.serialize_pem()).unwrap();
         TlsFiles { certificate: path(".pem"), key: path("-key.pem"), authority: self.folder.path().join("ca.pem") }
@@ -99,6 +100,18 @@ async fn only_certificates_of_the_authority_with_the_right_role_are_accepted() {
     assert!(meet(&node, &stranger).await.is_none());
     let unnamed = ClusterTls::load(authority.sign("https://example.org"), true);
     assert!(unnamed.err().unwrap().contains("has no URI such as ringwood:ingester"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_ruler_is_known_by_its_own_uri_and_by_the_issued_ones() {
+    let (net, authority) = (MemoryNet::default(), Authority::new());
+    let node = with_tls(&net, authority.sign("ringwood:ingester"), true);
+    let expected = Certified::from_uris(["ringwood:querier", "ringwood:scraper?ring=_rulers"].into_iter()).unwrap();
+    for uris in ["ringwood:ruler", "urn:ringwood:ruler", &Certified::uris(&[Role::Ruler], "", &[]).join(" ")] {
+        let ruler = with_tls(&net, authority.sign(uris), true);
+        let Some(Peer::Certified(certified)) = meet(&node, &ruler).await else { panic!("{uris} is refused") };
+        assert_eq!(*certified, expected, "{uris}");
+    }
 }
 
 #[test]

@@ -12,14 +12,16 @@ use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
 use x509_parser::extensions::{GeneralName, ParsedExtension};
 
-use crate::peer::{Certified, Role};
+use crate::peer::{self, Certified};
+use crate::role::Role;
 
 /// What a certificate allows.
 ///
 /// # Errors
 /// If it can't be parsed, or does not say it.
-pub(super) fn certified(certificate: &CertificateDer<'_>) -> Result<Certified, String> {
-    let (_, parsed) = x509_parser::parse_x509_certificate(certificate).map_err(|error| error.to_string())?;
+pub(super) fn certified(certificate: &CertificateDer<'_>) -> Result<Certified, peer::CertificateError> {
+    let (_, parsed) = x509_parser::parse_x509_certificate(certificate)
+        .map_err(|error| peer::CertificateError::Unreadable(error.to_string()))?;
     let names = parsed.extensions().iter().filter_map(|extension| match extension.parsed_extension() {
         ParsedExtension::SubjectAlternativeName(names) => Some(&names.general_names),
         _ => None,
