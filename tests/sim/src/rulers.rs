@@ -216,7 +216,7 @@ fn config(number: u64, tenant: &TenantId) -> ruler::Config {
 }
 
 fn add_alertmanager(notifier: &Notifier) {
-    let group = notifier::Group {
+    let set = notifier::AlertmanagerSet {
         name: "simulated".to_owned(),
         client: HttpClientConfig::default(),
         timeout: INTERVAL,
@@ -225,6 +225,6 @@ fn add_alertmanager(notifier: &Notifier) {
         relabel: Vec::new(),
         alert_relabel: Vec::new(),
     };
-    notifier.apply(notifier::Settings::default(), vec![group]).unwrap();
+    notifier.apply(notifier::Settings::default(), vec![set]).unwrap();
     notifier.set_targets("simulated", vec![Labels::from_pairs([("__address__", "alertmanager:9093")])]);
 }

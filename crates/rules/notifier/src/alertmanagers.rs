@@ -5,7 +5,7 @@ use model::{Labels, LabelsBuilder};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use relabel::Keep;
 
-use crate::settings::Group;
+use crate::settings::AlertmanagerSet;
 
 const ADDRESS: &str = "__address__";
 const SCHEME: &str = "__scheme__";
@@ -26,26 +26,26 @@ pub struct Alertmanagers {
 }
 
 impl Alertmanagers {
-    /// The Alertmanagers of a group. Of targets with the same URL, only the first one is active.
-    pub(crate) fn of_targets(group: &Group, targets: &[Labels]) -> Self {
+    /// The Alertmanagers of a set. Of targets with the same URL, only the first one is active.
+    pub(crate) fn of_targets(set: &AlertmanagerSet, targets: &[Labels]) -> Self {
         let mut found = Self::default();
-        let path = path(&group.path_prefix);
+        let path = path(&set.path_prefix);
         for target in targets {
             let mut labels = LabelsBuilder::from(target);
-            for (name, value) in [(SCHEME, &group.scheme), (PATH, &path)] {
+            for (name, value) in [(SCHEME, &set.scheme), (PATH, &path)] {
                 if target.get(name).is_none() {
                     labels.set(name, value);
                 }
             }
             let before = url(&labels);
-            if relabel::apply(&group.relabel, &mut labels) == Keep::No {
+            if relabel::apply(&set.relabel, &mut labels) == Keep::No {
                 found.dropped.push(before);
                 continue;
             }
             let address = labels.get(ADDRESS).unwrap_or_default();
             if address.contains('/') {
                 let error = format!("{} is not a valid hostname", quote(address));
-                tracing::error!(group = group.name, error, "ignored a discovered Alertmanager");
+                tracing::error!(group = set.name, error, "ignored a discovered Alertmanager");
                 continue;
             }
             let url = url(&labels);
@@ -100,8 +100,8 @@ mod tests {
 
     use super::*;
 
-    fn group(path_prefix: &str, relabel: Vec<RuleConfig>) -> Group {
-        Group {
+    fn set(path_prefix: &str, relabel: Vec<RuleConfig>) -> AlertmanagerSet {
+        AlertmanagerSet {
             name: "config-0".to_owned(),
             client: HttpClientConfig::default(),
             timeout: Duration::from_secs(10),
@@ -113,9 +113,9 @@ mod tests {
     }
 
     #[track_caller]
-    fn check(group: &Group, targets: &[&[(&str, &str)]], active: &[&str], dropped: &[&str]) {
+    fn check(set: &AlertmanagerSet, targets: &[&[(&str, &str)]], active: &[&str], dropped: &[&str]) {
         let targets: Vec<_> = targets.iter().map(|target| Labels::from_pairs(target.iter().copied())).collect();
-        let Alertmanagers { active: found, dropped: found_dropped } = Alertmanagers::of_targets(group, &targets);
+        let Alertmanagers { active: found, dropped: found_dropped } = Alertmanagers::of_targets(set, &targets);
         assert_eq!((found.as_slice(), found_dropped.as_slice()), (&*to_owned(active), &*to_owned(dropped)));
     }
 
@@ -137,12 +137,12 @@ mod tests {
             ("/ä b?", "/%C3%A4%20b%3F/api/v2/alerts"),
         ];
         for (prefix, path) in prefixes {
-            check(&group(prefix, Vec::new()), &[&[(ADDRESS, "h:1")]], &[&format!("http://h:1{path}")], &[]);
+            check(&set(prefix, Vec::new()), &[&[(ADDRESS, "h:1")]], &[&format!("http://h:1{path}")], &[]);
         }
         let hosts = [("am", "am"), ("[::1]:9093", "[::1]:9093"), ("[fe80::1%eth0]:9093", "[fe80::1%25eth0]:9093")];
         for (address, host) in hosts {
             let url = format!("http://{host}/x%20y");
-            check(&group("", Vec::new()), &[&[(ADDRESS, address), (PATH, "x y")]], &[&url], &[]);
+            check(&set("", Vec::new()), &[&[(ADDRESS, address), (PATH, "x y")]], &[&url], &[]);
             http_client::parse_url(&url).unwrap();
         }
     }
@@ -175,6 +175,6 @@ mod tests {
             &[(ADDRESS, "f:1"), ("__meta_address", "a:1")],
         ];
         let active = ["http://a:1/api/v2/alerts", "https://c:1/push", "https://e:1/api/v2/alerts"];
-        check(&group("/", rules), &targets, &active, &["http://b:1/api/v2/alerts"]);
+        check(&set("/", rules), &targets, &active, &["http://b:1/api/v2/alerts"]);
     }
 }

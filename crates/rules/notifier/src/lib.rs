@@ -6,10 +6,10 @@
 //!
 //! use http_client::HttpClientConfig;
 //! use model::Labels;
-//! use notifier::{Group, Notifier, Settings};
+//! use notifier::{AlertmanagerSet, Notifier, Settings};
 //!
 //! let notifier = Notifier::new(stdx::Clock::system(), &telemetry::Registry::new(), &stdx::Tasks::new());
-//! let group = Group {
+//! let set = AlertmanagerSet {
 //!     name: "config-0".to_owned(),
 //!     client: HttpClientConfig::default(),
 //!     timeout: Duration::from_secs(10),
@@ -18,7 +18,7 @@
 //!     relabel: Vec::new(),
 //!     alert_relabel: Vec::new(),
 //! };
-//! notifier.apply(Settings::default(), vec![group])?;
+//! notifier.apply(Settings::default(), vec![set])?;
 //! notifier.set_targets("config-0", vec![Labels::from_pairs([("__address__", "localhost:9093")])]);
 //! notifier.send(alerts);
 //! notifier.drain(Duration::from_secs(10)).await;
@@ -41,4 +41,4 @@ pub use alert::Alert;
 pub use alertmanagers::Alertmanagers;
 pub use notifier::Notifier;
 pub use request::Endpoint;
-pub use settings::{Group, Settings};
+pub use settings::{AlertmanagerSet, Settings};

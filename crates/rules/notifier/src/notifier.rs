@@ -15,7 +15,7 @@ use crate::alertmanagers::Alertmanagers;
 use crate::metrics::Metrics;
 use crate::request::Endpoint;
 use crate::sender::{Connection, Sender};
-use crate::settings::{Group, Settings};
+use crate::settings::{AlertmanagerSet, Settings};
 
 /// Sends alerts to Alertmanagers. Cheap to clone; clones share the queues.
 ///
@@ -35,15 +35,15 @@ struct Shared {
 #[derive(Default)]
 struct State {
     settings: Settings,
-    groups: Vec<Discovered>,
+    sets: Vec<Discovered>,
     /// The senders of removed Alertmanagers, which end once their queues are empty.
     leaving: Vec<Arc<Sender>>,
     is_stopping: bool,
 }
 
-/// A group with its Alertmanagers.
+/// A set with its Alertmanagers.
 struct Discovered {
-    group: Group,
+    set: AlertmanagerSet,
     client: HttpClient,
     targets: Vec<Labels>,
     alertmanagers: Alertmanagers,
@@ -67,28 +67,28 @@ impl Notifier {
         Self(Arc::new(Shared { clock, metrics, tasks, transport, state: Mutex::default() }))
     }
 
-    /// Replaces the settings. The targets of a group are kept by its name, and the queues of Alertmanagers by their URL. Must be
-    /// called before [`Self::set_targets`] for new groups, and within a runtime.
+    /// Replaces the settings. The targets of a set are kept by its name, and the queues of Alertmanagers by their URL. Must be
+    /// called before [`Self::set_targets`] for new sets, and within a runtime.
     ///
     /// # Errors
-    /// If the client settings of a group are invalid. Nothing is changed then.
-    pub fn apply(&self, settings: Settings, groups: Vec<Group>) -> Result<(), String> {
+    /// If the client settings of a set are invalid. Nothing is changed then.
+    pub fn apply(&self, settings: Settings, sets: Vec<AlertmanagerSet>) -> Result<(), String> {
         let mut state = self.0.state.lock();
         let mut clients = Vec::new();
-        for group in &groups {
+        for set in &sets {
             // A client with the same settings has open connections and tokens.
-            let known = state.groups.iter().find(|known| known.group.client == group.client);
-            let client = known.map_or_else(|| self.0.client(&group.client), |known| Ok(known.client.clone()));
-            clients.push(client.map_err(|error| format!("alertmanagers of {}: {error}", group.name))?);
+            let known = state.sets.iter().find(|known| known.set.client == set.client);
+            let client = known.map_or_else(|| self.0.client(&set.client), |known| Ok(known.client.clone()));
+            clients.push(client.map_err(|error| format!("alertmanagers of {}: {error}", set.name))?);
         }
-        let mut before = std::mem::take(&mut state.groups);
-        for (group, client) in groups.into_iter().zip(clients) {
-            let known = before.iter_mut().find(|known| known.group.name == group.name);
+        let mut before = std::mem::take(&mut state.sets);
+        for (set, client) in sets.into_iter().zip(clients) {
+            let known = before.iter_mut().find(|known| known.set.name == set.name);
             let (targets, senders) = known.map_or_else(Default::default, |known| {
                 (std::mem::take(&mut known.targets), std::mem::take(&mut known.senders))
             });
-            let alertmanagers = Alertmanagers::of_targets(&group, &targets);
-            state.groups.push(Discovered { group, client, targets, alertmanagers, senders });
+            let alertmanagers = Alertmanagers::of_targets(&set, &targets);
+            state.sets.push(Discovered { set, client, targets, alertmanagers, senders });
         }
         state.leaving.extend(before.into_iter().flat_map(|removed| removed.senders));
         self.0.metrics.queue_capacity.set(settings.queue_capacity as i64);
@@ -97,14 +97,14 @@ impl Notifier {
         Ok(())
     }
 
-    /// Replaces the discovered targets of a group: label sets with `__address__` and `__meta_*`. Must be called within a runtime.
-    pub fn set_targets(&self, group: &str, targets: Vec<Labels>) {
+    /// Replaces the discovered targets of a set: label sets with `__address__` and `__meta_*`. Must be called within a runtime.
+    pub fn set_targets(&self, set: &str, targets: Vec<Labels>) {
         let mut state = self.0.state.lock();
-        let Some(known) = state.groups.iter_mut().find(|known| known.group.name == group) else {
-            tracing::warn!(group, "ignored discovered Alertmanagers of an unknown group");
+        let Some(known) = state.sets.iter_mut().find(|known| known.set.name == set) else {
+            tracing::warn!(group = set, "ignored discovered Alertmanagers of an unknown group");
             return;
         };
-        known.alertmanagers = Alertmanagers::of_targets(&known.group, &targets);
+        known.alertmanagers = Alertmanagers::of_targets(&known.set, &targets);
         known.targets = targets;
         self.update_senders(&mut state);
     }
@@ -118,8 +118,8 @@ impl Notifier {
         let settings = &state.settings;
         let alerts = alerts.into_iter().map(Arc::new).collect();
         let alerts = relabelled(alerts, &settings.external_labels, &settings.alert_relabel);
-        for discovered in state.groups.iter().filter(|discovered| !discovered.senders.is_empty()) {
-            let alerts = relabelled(alerts.clone(), &Labels::empty(), &discovered.group.alert_relabel);
+        for discovered in state.sets.iter().filter(|discovered| !discovered.senders.is_empty()) {
+            let alerts = relabelled(alerts.clone(), &Labels::empty(), &discovered.set.alert_relabel);
             discovered.senders.iter().for_each(|sender| sender.push(&alerts, settings.queue_capacity));
         }
     }
@@ -128,7 +128,7 @@ impl Notifier {
     pub fn alertmanagers(&self) -> Alertmanagers {
         let state = self.0.state.lock();
         let mut all = Alertmanagers::default();
-        for Discovered { alertmanagers, .. } in &state.groups {
+        for Discovered { alertmanagers, .. } in &state.sets {
             all.active.extend_from_slice(&alertmanagers.active);
             all.dropped.extend_from_slice(&alertmanagers.dropped);
         }
@@ -137,14 +137,7 @@ impl Notifier {
 
     /// Why Alertmanagers did not accept the last alerts that were sent to them.
     pub fn problems(&self) -> Vec<String> {
-        self.0
-            .state
-            .lock()
-            .groups
-            .iter()
-            .flat_map(|group| &group.senders)
-            .filter_map(|sender| sender.problem())
-            .collect()
+        self.0.state.lock().sets.iter().flat_map(|set| &set.senders).filter_map(|sender| sender.problem()).collect()
     }
 
     /// Delivers what is queued, for at most `limit`, and stops. Remaining alerts are dropped and counted.
@@ -154,7 +147,7 @@ impl Notifier {
         let senders: Vec<_> = {
             let mut state = self.0.state.lock();
             state.is_stopping = true;
-            let active = state.groups.iter().flat_map(|discovered| &discovered.senders);
+            let active = state.sets.iter().flat_map(|discovered| &discovered.senders);
             active.chain(&state.leaving).cloned().collect()
         };
         senders.iter().for_each(|sender| sender.close());
@@ -173,12 +166,12 @@ impl Notifier {
             return;
         }
         let mut known = Vec::new();
-        state.groups.iter_mut().for_each(|discovered| known.append(&mut discovered.senders));
+        state.sets.iter_mut().for_each(|discovered| known.append(&mut discovered.senders));
         known.append(&mut state.leaving);
         let mut active_count = 0;
-        for Discovered { group, client, alertmanagers, senders, .. } in &mut state.groups {
+        for Discovered { set, client, alertmanagers, senders, .. } in &mut state.sets {
             let (client, batch_size) = (client.clone(), state.settings.batch_size.max(1));
-            let connection = Connection { client, timeout: group.timeout, batch_size };
+            let connection = Connection { client, timeout: set.timeout, batch_size };
             for url in &alertmanagers.active {
                 let kept = known.iter().position(|sender| sender.url == *url).map(|at| known.remove(at));
                 if let Some(sender) = &kept {
@@ -199,12 +192,12 @@ impl Notifier {
         let endpoint = |found: &Discovered, url: &String| Endpoint {
             url: url.clone(),
             client: found.client.clone(),
-            timeout: found.group.timeout,
+            timeout: found.set.timeout,
             external_labels: state.settings.external_labels.clone(),
-            relabel: [&state.settings.alert_relabel[..], &found.group.alert_relabel].concat(),
+            relabel: [&state.settings.alert_relabel[..], &found.set.alert_relabel].concat(),
         };
         state
-            .groups
+            .sets
             .iter()
             .flat_map(|found| found.alertmanagers.active.iter().map(move |url| endpoint(found, url)))
             .collect()
@@ -242,8 +235,8 @@ impl Shared {
             return false;
         }
         state.leaving.retain(|sender| !Arc::ptr_eq(sender, ended));
-        let active = state.groups.iter().flat_map(|discovered| &discovered.senders);
-        // Another group may have an Alertmanager with the same URL. During shutdown, this one is still in its group, so that the
+        let active = state.sets.iter().flat_map(|discovered| &discovered.senders);
+        // Another set may have an Alertmanager with the same URL. During shutdown, this one is still in its set, so that the
         // last scrape sees its metrics.
         if !active.chain(&state.leaving).any(|sender| sender.url == ended.url) {
             self.metrics.remove(&ended.url);

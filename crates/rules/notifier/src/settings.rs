@@ -28,8 +28,8 @@ impl Default for Settings {
 
 /// Alertmanagers with common settings: an entry of `alerting.alertmanagers`.
 #[derive(Clone, Debug)]
-pub struct Group {
-    /// The name by which discovery refers to the group: `config-0` for the first one, as in Prometheus.
+pub struct AlertmanagerSet {
+    /// The name by which discovery refers to the set: `config-0` for the first one, as in Prometheus.
     pub name: String,
     /// The HTTP client settings.
     pub client: HttpClientConfig,

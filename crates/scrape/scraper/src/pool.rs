@@ -197,7 +197,7 @@ impl Pool {
         }
     }
 
-    /// The job and its discovered groups, if either has changed.
+    /// The job and its discovered target groups, if either has changed.
     fn take_changes(&self) -> Option<(Arc<Job>, HttpClient, Discovered)> {
         let mut state = self.state.lock();
         if !std::mem::take(&mut state.is_stale) && !state.discovered.has_changed().unwrap_or(false) {

@@ -91,14 +91,14 @@ pub enum TargetError {
 }
 
 /// The labels of a target as discovery found it, with what the job adds: what relabelling starts from.
-pub(crate) fn discovered_labels(job: &Job, group: &Labels, own: &Labels) -> LabelsBuilder {
+pub(crate) fn discovered_labels(job: &Job, common: &Labels, own: &Labels) -> LabelsBuilder {
     let mut labels = LabelsBuilder::from(own);
     let mut add = |name: &str, value: &str| {
         if labels.get(name).is_none() {
             labels.set(name, value);
         }
     };
-    group.iter().for_each(|(name, value)| add(name, value));
+    common.iter().for_each(|(name, value)| add(name, value));
     add(JOB, &job.name);
     add(INTERVAL, &duration_label(job.interval));
     add(TIMEOUT, &duration_label(job.timeout));
@@ -116,13 +116,13 @@ pub(crate) fn discovered_labels(job: &Job, group: &Labels, own: &Labels) -> Labe
 }
 
 impl Target {
-    /// Creates a target from a discovered label set; missing labels come from its group, and then from the job. Its samples
+    /// Creates a target from a discovered label set; missing labels come from its target group, and then from the job. Its samples
     /// belong to `tenant`, unless a label names another one.
     ///
     /// # Errors
     /// If the labels that control scraping are invalid.
-    pub fn populate(tenant: &TenantId, job: &Job, group: &Labels, own: &Labels) -> Result<Populated, TargetError> {
-        let mut labels = discovered_labels(job, group, own);
+    pub fn populate(tenant: &TenantId, job: &Job, common: &Labels, own: &Labels) -> Result<Populated, TargetError> {
+        let mut labels = discovered_labels(job, common, own);
         let discovered = labels.build();
         if relabel::apply(&job.relabel_rules, &mut labels) == Keep::No {
             return Ok(Populated::Dropped(discovered));

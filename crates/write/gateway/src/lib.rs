@@ -40,7 +40,7 @@ pub struct Environment {
     pub clock: Clock,
     /// The random number generator.
     pub rng: Rng,
-    /// The task group of this process.
+    /// The tasks of this process.
     pub tasks: Tasks,
 }
 

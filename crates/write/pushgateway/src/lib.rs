@@ -1,7 +1,8 @@
 //! Keeps the metrics that batch jobs push, as Pushgateway does.
 //!
-//! A group of pushed metrics is a value of the shared state, so that it survives every process. The receivers share the groups like
-//! scrapers share targets: each group has one owner, which stores its last values in every interval until it is deleted.
+//! As in Pushgateway's API, a *group* is the metrics that were pushed with one grouping key. It is a value of the shared state, so that
+//! it survives every process. The receivers share the groups as members of a ring: each group has one owner, which stores its last
+//! values in every interval until it is deleted.
 
 mod format;
 mod pushgateway;

@@ -234,8 +234,8 @@ impl RulerRole {
     }
 }
 
-fn group_of(name: &str, config: &Alertmanager, names: NameScheme) -> Result<notifier::Group, relabel::Error> {
-    Ok(notifier::Group {
+fn group_of(name: &str, config: &Alertmanager, names: NameScheme) -> Result<notifier::AlertmanagerSet, relabel::Error> {
+    Ok(notifier::AlertmanagerSet {
         name: name.to_owned(),
         client: config.http.client(),
         timeout: config.timeout,

@@ -7,12 +7,12 @@ use std::time::Duration;
 use std::{env, fs};
 
 use http_client::{HttpClient, HttpClientConfig, Request, parse_url};
-use notifier::{Alert, Group, Notifier, Settings};
+use notifier::{Alert, AlertmanagerSet, Notifier, Settings};
 use serde_json::Value;
 use stdx::{Clock, Tasks};
 use telemetry::Registry;
 
-use crate::{alert, group, targets, until};
+use crate::{alert, set, targets, until};
 
 const CONFIG: &str = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
 
@@ -79,7 +79,9 @@ async fn alertmanager_shows_what_was_sent() {
     let Some(alertmanager) = Alertmanager::start(folder.path()).await else { return };
     let (clock, registry) = (Clock::system(), Registry::new());
     let notifier = Notifier::new(clock.clone(), &registry, &Tasks::new());
-    notifier.apply(Settings::default(), vec![Group { path_prefix: "/am".to_owned(), ..group("config-0") }]).unwrap();
+    notifier
+        .apply(Settings::default(), vec![AlertmanagerSet { path_prefix: "/am".to_owned(), ..set("config-0") }])
+        .unwrap();
     notifier.set_targets("config-0", targets(&[&alertmanager.address]));
 
     let now = clock.wall_ms();

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use http_client::HttpClientConfig;
 use model::Labels;
-use notifier::{Alert, Group, Notifier, Settings};
+use notifier::{Alert, AlertmanagerSet, Notifier, Settings};
 use stdx::Clock;
 
 fn alert(name: &str) -> Alert {
@@ -30,8 +30,8 @@ fn alerts(names: impl IntoIterator<Item = u32>) -> Vec<Alert> {
     names.into_iter().map(|name| alert(&name.to_string())).collect()
 }
 
-fn group(name: &str) -> Group {
-    Group {
+fn set(name: &str) -> AlertmanagerSet {
+    AlertmanagerSet {
         name: name.to_owned(),
         client: HttpClientConfig::default(),
         timeout: Duration::from_secs(10),
@@ -46,9 +46,9 @@ fn targets(addresses: &[&str]) -> Vec<Labels> {
     addresses.iter().map(|address| Labels::from_pairs([("__address__", *address)])).collect()
 }
 
-/// Applies default settings and one group with these addresses.
+/// Applies default settings and one set with these addresses.
 fn connect(notifier: &Notifier, addresses: &[&str]) {
-    notifier.apply(Settings::default(), vec![group("config-0")]).unwrap();
+    notifier.apply(Settings::default(), vec![set("config-0")]).unwrap();
     notifier.set_targets("config-0", targets(addresses));
 }
 

@@ -8,7 +8,7 @@ use notifier::Settings;
 use parking_lot::Mutex;
 
 use crate::simulated::{Answers, Simulation};
-use crate::{alerts, connect, group, targets, until};
+use crate::{alerts, connect, set, targets, until};
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_alertmanager_delays_no_other() {
@@ -66,7 +66,7 @@ async fn a_full_queue_drops_the_oldest_alerts() {
     let simulation = Simulation::new();
     let Simulation { notifier, alertmanagers, .. } = &simulation;
     alertmanagers.set("slow", Answers::After(Duration::from_secs(1), 200));
-    notifier.apply(Settings { queue_capacity: 10, ..Settings::default() }, vec![group("config-0")]).unwrap();
+    notifier.apply(Settings { queue_capacity: 10, ..Settings::default() }, vec![set("config-0")]).unwrap();
     notifier.set_targets("config-0", targets(&["slow"]));
     assert_eq!(simulation.total("queue_capacity"), 10.0);
     notifier.send(alerts([0]));

@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use http_client::{Authentication, HttpClientConfig, Source, TlsConfig};
 use model::{Labels, NameScheme};
-use notifier::{Alertmanagers, Group, Notifier, Settings};
+use notifier::{AlertmanagerSet, Alertmanagers, Notifier, Settings};
 use relabel::{Action, Rule, RuleConfig};
 use stdx::{Clock, Tasks};
 use telemetry::Registry;
 
 use crate::simulated::{Answers, Simulation};
-use crate::{alerts, connect, group, targets, until};
+use crate::{alerts, connect, set, targets, until};
 
-fn with_token(token: &str) -> Group {
+fn with_token(token: &str) -> AlertmanagerSet {
     let credentials = Some(Source::Text(token.to_owned()));
     let authentication = Authentication::Credentials { scheme: "Bearer".to_owned(), credentials };
-    Group { client: HttpClientConfig { authentication, ..HttpClientConfig::default() }, ..group("config-0") }
+    AlertmanagerSet { client: HttpClientConfig { authentication, ..HttpClientConfig::default() }, ..set("config-0") }
 }
 
 fn url(host: &str) -> String {
@@ -32,7 +32,7 @@ async fn queues_survive_new_client_settings() {
     notifier.send(alerts([0]));
     until("the first request", async || alertmanagers.sizes("a").len() == 1).await;
     notifier.send(alerts(1..4));
-    notifier.apply(Settings::default(), vec![with_token("new"), group("config-1")]).unwrap();
+    notifier.apply(Settings::default(), vec![with_token("new"), set("config-1")]).unwrap();
     until("delivery", async || simulation.metric("sent_total", "a") == Some(4.0)).await;
     let received = alertmanagers.received("a").into_iter();
     let received: Vec<_> = received.map(|request| (request.authorization.unwrap(), request.names.len())).collect();
@@ -62,18 +62,18 @@ async fn removed_alertmanagers_get_what_was_queued() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn queues_survive_a_new_position_of_their_group() {
+async fn queues_survive_a_new_position_of_their_set() {
     let simulation = Simulation::new();
     let Simulation { notifier, alertmanagers, .. } = &simulation;
     alertmanagers.set("b", Answers::After(Duration::from_secs(1), 200));
-    notifier.apply(Settings::default(), vec![group("config-0"), group("config-1")]).unwrap();
+    notifier.apply(Settings::default(), vec![set("config-0"), set("config-1")]).unwrap();
     notifier.set_targets("config-0", targets(&["a"]));
     notifier.set_targets("config-1", targets(&["b"]));
     notifier.send(alerts([0]));
     until("the first request", async || alertmanagers.sizes("b").len() == 1).await;
     notifier.send(alerts([1]));
     // The first entry was removed from the configuration. Discovery reports the targets of the other one later.
-    notifier.apply(Settings::default(), vec![group("config-0")]).unwrap();
+    notifier.apply(Settings::default(), vec![set("config-0")]).unwrap();
     assert_eq!(notifier.alertmanagers().active, [url("a")]);
     notifier.set_targets("config-0", targets(&["b"]));
     notifier.send(alerts([2]));
@@ -82,7 +82,7 @@ async fn queues_survive_a_new_position_of_their_group() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_group_relabels_its_alerts() {
+async fn each_set_relabels_its_alerts() {
     let simulation = Simulation::new();
     let Simulation { notifier, alertmanagers, .. } = &simulation;
     let rule = |source: &str, action, regex: &str, replacement: &str| {
@@ -102,9 +102,9 @@ async fn each_group_relabels_its_alerts() {
         ..Settings::default()
     };
     let renamed =
-        Group { alert_relabel: rule("alertname", Action::Replace, "in-(.*)", "$1-only"), ..group("config-0") };
-    let nothing = Group { alert_relabel: rule("alertname", Action::Keep, "other", ""), ..group("config-1") };
-    notifier.apply(settings, vec![renamed, nothing, group("config-2")]).unwrap();
+        AlertmanagerSet { alert_relabel: rule("alertname", Action::Replace, "in-(.*)", "$1-only"), ..set("config-0") };
+    let nothing = AlertmanagerSet { alert_relabel: rule("alertname", Action::Keep, "other", ""), ..set("config-1") };
+    notifier.apply(settings, vec![renamed, nothing, set("config-2")]).unwrap();
     for (name, address) in
         [("config-0", "renamed"), ("config-1", "nothing"), ("config-2", "all"), ("config-3", "unknown")]
     {
@@ -124,7 +124,8 @@ async fn invalid_settings_change_nothing() {
     let notifier = Notifier::new(Clock::system(), &Registry::new(), &Tasks::new());
     connect(&notifier, &["127.0.0.1:1"]);
     let tls = TlsConfig { ca: Some(Source::Text("no certificate".to_owned())), ..TlsConfig::default() };
-    let invalid = Group { client: HttpClientConfig { tls, ..HttpClientConfig::default() }, ..group("config-1") };
+    let invalid =
+        AlertmanagerSet { client: HttpClientConfig { tls, ..HttpClientConfig::default() }, ..set("config-1") };
     let error = notifier.apply(Settings::default(), vec![invalid]).unwrap_err();
     assert!(error.starts_with("alertmanagers of config-1: tls settings: "), "{error}");
     assert_eq!(notifier.alertmanagers().active, [url("127.0.0.1:1")]);

@@ -91,7 +91,7 @@ impl World {
     fn start(&self, rules: &str, max_catch_up: Duration) -> Running {
         let (registry, tasks, clock) = (Registry::new(), Tasks::new(), self.clock.clone());
         let notifier = Notifier::with_transport(clock.clone(), &registry, &tasks, self.alertmanager.clone());
-        let alertmanagers = notifier::Group {
+        let alertmanagers = notifier::AlertmanagerSet {
             name: "config-0".to_owned(),
             client: HttpClientConfig::default(),
             timeout: Duration::from_secs(10),

@@ -1,4 +1,4 @@
-//! Turns the discovered groups of a job into targets, and keeps the results for groups that do not change.
+//! Turns the discovered target groups of a job into targets, and keeps the results for those that do not change.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! A fake metadata group with configurable replies.
+//! A fake meta with configurable replies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

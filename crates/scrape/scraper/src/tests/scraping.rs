@@ -1,4 +1,4 @@
-//! Tests of scrapers with a real HTTP server, a fake shard and a fake metadata group.
+//! Tests of scrapers with a real HTTP server, a fake shard and a fake meta.
 
 mod successors;
 
