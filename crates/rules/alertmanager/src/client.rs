@@ -2,20 +2,34 @@
 
 use bytes::Bytes;
 use http::Method;
-use notifier::Notifier;
+use notifier::{NoAnswer, Notifier};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-pub(crate) async fn list(notifier: &Notifier, path: &str) -> Result<Vec<Value>, String> {
+/// Why a request to Alertmanager has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum ApiError {
+    /// No Alertmanager has answered.
+    #[error(transparent)]
+    NoAnswer(#[from] NoAnswer),
+    /// The response for a path has this status code instead of 200, and this body.
+    #[error("{0}: status {1}: {2}")]
+    Status(String, u16, String),
+    /// The response for a path is not the expected JSON.
+    #[error("{0}: {1}")]
+    Json(String, serde_json::Error),
+}
+
+pub(crate) async fn list(notifier: &Notifier, path: &str) -> Result<Vec<Value>, ApiError> {
     decode(path, notifier.ask(Method::GET, path, Bytes::new()).await?)
 }
 
 /// Creates a silence, or changes the one with its id.
-pub(crate) async fn put_silence(notifier: &Notifier, silence: &Value) -> Result<(), String> {
+pub(crate) async fn put_silence(notifier: &Notifier, silence: &Value) -> Result<(), ApiError> {
     body_of("silences", notifier.ask(Method::POST, "silences", silence.to_string().into()).await?).map(drop)
 }
 
-pub(crate) async fn end_silence(notifier: &Notifier, silence: &Value) -> Result<(), String> {
+pub(crate) async fn end_silence(notifier: &Notifier, silence: &Value) -> Result<(), ApiError> {
     let path = format!("silence/{}", silence["id"].as_str().unwrap_or_default());
     body_of(&path, notifier.ask(Method::DELETE, &path, Bytes::new()).await?).map(drop)
 }
@@ -24,14 +38,14 @@ pub(crate) fn comment_of(silence: &Value) -> &str {
     silence["comment"].as_str().unwrap_or_default()
 }
 
-pub(crate) fn decode<T: DeserializeOwned>(path: &str, answer: (u16, Bytes)) -> Result<T, String> {
-    serde_json::from_slice(&body_of(path, answer)?).map_err(|error| format!("{path}: {error}"))
+pub(crate) fn decode<T: DeserializeOwned>(path: &str, answer: (u16, Bytes)) -> Result<T, ApiError> {
+    serde_json::from_slice(&body_of(path, answer)?).map_err(|error| ApiError::Json(path.to_owned(), error))
 }
 
-fn body_of(path: &str, (status, body): (u16, Bytes)) -> Result<Bytes, String> {
+fn body_of(path: &str, (status, body): (u16, Bytes)) -> Result<Bytes, ApiError> {
     match status {
         200 => Ok(body),
-        _ => Err(format!("{path}: status {status}: {}", String::from_utf8_lossy(&body).trim())),
+        _ => Err(ApiError::Status(path.to_owned(), status, String::from_utf8_lossy(&body).trim().to_owned())),
     }
 }
 

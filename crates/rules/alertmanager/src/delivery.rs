@@ -28,15 +28,17 @@ pub async fn deliveries(notifier: &Notifier, alert: &Labels) -> Value {
 async fn ask(endpoint: &Endpoint, labels: &Labels) -> Result<Value, String> {
     let filter = format!("alertname={}", quote(labels.value("alertname")));
     let path = format!("alerts?filter={}", utf8_percent_encode(&filter, NON_ALPHANUMERIC));
-    let (alerts, status) = try_join(endpoint.get(&path), endpoint.get("status")).await?;
+    let (alerts, status) =
+        try_join(endpoint.get(&path), endpoint.get("status")).await.map_err(|error| error.to_string())?;
     let sent: Value = labels.iter().collect();
-    let mut report = match decode::<Vec<Value>>("alerts", alerts)?.into_iter().find(|alert| alert["labels"] == sent) {
+    let alerts: Vec<Value> = decode("alerts", alerts).map_err(|error| error.to_string())?;
+    let mut report = match alerts.into_iter().find(|alert| alert["labels"] == sent) {
         Some(alert) => json!({"state": "received", "receivedAt": alert["updatedAt"], "status": alert["status"]}),
         None => json!({"state": "absent"}),
     };
     report["labels"] = sent;
     let routes = |status: Value| routes_of(status["config"]["original"].as_str().unwrap_or_default(), labels);
-    match decode("status", status).and_then(routes) {
+    match decode("status", status).map_err(|error| error.to_string()).and_then(routes) {
         Ok(routes) => report["routes"] = json!(routes),
         Err(error) => report["error"] = format!("read the configuration of Alertmanager: {error}").into(),
     }

@@ -8,7 +8,8 @@ mod route;
 mod schedule;
 mod schedules;
 
+pub use client::ApiError;
 pub use delivery::deliveries;
 pub use renew::renew_silences;
 pub use schedule::Schedule;
-pub use schedules::Schedules;
+pub use schedules::{ScheduleError, Schedules};

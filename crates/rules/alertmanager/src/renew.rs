@@ -7,7 +7,7 @@ use notifier::Notifier;
 use serde_json::Value;
 use stdx::Clock;
 
-use crate::client::{comment_of, list, now, put_silence};
+use crate::client::{ApiError, comment_of, list, now, put_silence};
 
 /// How the comment of such a silence begins. The web pages write it.
 const MARK: &str = "[until resolved]";
@@ -19,12 +19,12 @@ pub async fn renew_silences(notifier: Notifier, clock: Clock, interval: Duration
     loop {
         clock.sleep(interval.clamp(Duration::from_secs(1), LENGTH / 10)).await;
         if let Err(error) = renew_due(&notifier, now(&clock)).await {
-            tracing::warn!(error, "can't renew silences");
+            tracing::warn!(%error, "can't renew silences");
         }
     }
 }
 
-async fn renew_due(notifier: &Notifier, now: Timestamp) -> Result<(), String> {
+async fn renew_due(notifier: &Notifier, now: Timestamp) -> Result<(), ApiError> {
     let is_due = |silence: &Value| {
         let end = silence["endsAt"].as_str().and_then(|end| end.parse::<Timestamp>().ok());
         silence["status"]["state"] == "active"

@@ -5,16 +5,27 @@ use std::time::Duration;
 use model::TenantId;
 use notifier::Notifier;
 use serde_json::{Value, json};
-use shared_state::{Key, Listing, SharedState, Space};
+use shared_state::{Key, Listing, SharedState, Space, StateError};
 use stdx::{Clock, Rng};
 
-use crate::client::{comment_of, end_silence, list, now, put_silence};
+use crate::client::{ApiError, comment_of, end_silence, list, now, put_silence};
 use crate::schedule::Schedule;
 
 /// How long before its window a silence is created. An outage of rulers or of meta that is shorter has no effect.
 const LEAD: Duration = Duration::from_secs(24 * 3600);
 /// The longest time between two checks. It is random, so that two rulers rarely create the same silence.
 const INTERVAL_MS: u64 = 600_000;
+
+/// Why a change of schedules is not complete. It may be repeated.
+#[derive(Debug, thiserror::Error)]
+pub enum ScheduleError {
+    /// Meta has failed, or has refused the change.
+    #[error(transparent)]
+    State(#[from] StateError),
+    /// Alertmanager has failed, or has refused a silence.
+    #[error(transparent)]
+    Alertmanager(#[from] ApiError),
+}
 
 /// The schedules of a tenant.
 #[derive(Clone)]
@@ -35,7 +46,7 @@ impl Schedules {
     ///
     /// # Errors
     /// If they can't be read.
-    pub async fn list(&self) -> Result<Value, String> {
+    pub async fn list(&self) -> Result<Value, StateError> {
         let shown = |(id, schedule): (String, Result<Schedule, String>)| match schedule {
             Ok(schedule) => {
                 let next = schedule.windows(now(&self.clock)).next().map(|window| window.start.to_string());
@@ -50,10 +61,10 @@ impl Schedules {
     ///
     /// # Errors
     /// If meta or Alertmanager fails.
-    pub async fn add(&self, schedule: &Schedule) -> Result<String, String> {
+    pub async fn add(&self, schedule: &Schedule) -> Result<String, ScheduleError> {
         let (mut silences, json) = (list(&self.notifier, "silences").await?, schedule.spec.to_json());
         let id = format!("{:016x}", xxhash_rust::xxh3::xxh3_64(json.as_bytes()));
-        self.state.put(&self.key(&id), Some(json.into())).await.map_err(|error| error.to_string())?;
+        self.state.put(&self.key(&id), Some(json.into())).await?;
         // The same schedule may have been removed a moment ago.
         silences.retain(|silence| !has_expired(silence));
         self.create_due(&id, schedule, &silences).await?;
@@ -64,12 +75,12 @@ impl Schedules {
     ///
     /// # Errors
     /// If meta or Alertmanager fails.
-    pub async fn remove(&self, id: &str) -> Result<(), String> {
+    pub async fn remove(&self, id: &str) -> Result<(), ScheduleError> {
         let (silences, mark) = (list(&self.notifier, "silences").await?, mark_of(id));
         for silence in silences.iter().filter(|it| comment_of(it).contains(&mark) && !has_expired(it)) {
             end_silence(&self.notifier, silence).await?;
         }
-        self.state.put(&self.key(id), None).await.map_err(|error| error.to_string())
+        Ok(self.state.put(&self.key(id), None).await?)
     }
 
     /// Creates silences before their windows. Never returns.
@@ -79,19 +90,20 @@ impl Schedules {
             if !self.notifier.endpoints().is_empty()
                 && let Err(error) = self.create_all_due().await
             {
-                tracing::warn!(error, "can't create scheduled silences");
+                tracing::warn!(%error, "can't create scheduled silences");
             }
         }
     }
 
-    async fn create_all_due(&self) -> Result<(), String> {
+    async fn create_all_due(&self) -> Result<(), ScheduleError> {
         let schedules = self.load().await?;
         if schedules.is_empty() {
             return Ok(());
         }
         let silences = list(&self.notifier, "silences").await?;
         for (id, schedule) in schedules {
-            if let Err(error) = async { self.create_due(&id, &schedule?, &silences).await }.await {
+            let create = async { self.create_due(&id, &schedule?, &silences).await.map_err(|error| error.to_string()) };
+            if let Err(error) = create.await {
                 tracing::warn!(schedule = id, error, "can't create a scheduled silence");
             }
         }
@@ -99,7 +111,7 @@ impl Schedules {
     }
 
     /// Creates the silences that are due and not among `silences`. So one that a person has ended stays ended.
-    async fn create_due(&self, id: &str, schedule: &Schedule, silences: &[Value]) -> Result<(), String> {
+    async fn create_due(&self, id: &str, schedule: &Schedule, silences: &[Value]) -> Result<(), ApiError> {
         let (now, spec) = (now(&self.clock), &schedule.spec);
         let due: Vec<_> = schedule.windows(now).take_while(|window| window.start <= now + LEAD).collect();
         for window in due {
@@ -118,12 +130,11 @@ impl Schedules {
         Ok(())
     }
 
-    async fn load(&self) -> Result<Vec<(String, Result<Schedule, String>)>, String> {
+    async fn load(&self) -> Result<Vec<(String, Result<Schedule, String>)>, StateError> {
         let mut listing = Listing::default();
-        self.state.list(Space::Schedules, Some(&self.tenant), &mut listing).await.map_err(|error| error.to_string())?;
+        self.state.list(Space::Schedules, Some(&self.tenant), &mut listing).await?;
         let ids = listing.versions.into_keys().map(|key| key.name).collect();
-        let found =
-            self.state.get_many(Space::Schedules, &self.tenant, ids).await.map_err(|error| error.to_string())?;
+        let found = self.state.get_many(Space::Schedules, &self.tenant, ids).await?;
         Ok(found.entries.into_iter().map(|(id, entry)| (id, Schedule::parse(&entry.value))).collect())
     }
 

@@ -40,5 +40,5 @@ mod warnings;
 pub use alert::Alert;
 pub use alertmanagers::Alertmanagers;
 pub use notifier::Notifier;
-pub use request::Endpoint;
+pub use request::{Endpoint, NoAnswer, RequestError};
 pub use settings::{AlertmanagerSet, Settings};

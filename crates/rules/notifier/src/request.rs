@@ -1,9 +1,11 @@
 //! Other requests to Alertmanagers, for their alerts and silences.
 
+use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderValue};
+use http::uri::InvalidUri;
 use http_client::{HeaderMap, HttpClient, HttpError, Method, Request, parse_url};
 use model::Labels;
 
@@ -12,6 +14,41 @@ use crate::notifier::Notifier;
 
 /// The largest answer: all alerts of a large installation.
 const MAX_ANSWER_BYTES: u64 = 64 << 20;
+
+/// Why one Alertmanager has not answered.
+#[derive(Debug, thiserror::Error)]
+pub enum RequestError {
+    /// The root of its API is not known.
+    #[error("silences are only known for paths that end with /alerts")]
+    UnknownRoot,
+    /// The URL is invalid.
+    #[error(transparent)]
+    InvalidUrl(#[from] InvalidUri),
+    /// The request has failed.
+    #[error("{}", .0.message())]
+    Http(HttpError),
+}
+
+impl RequestError {
+    /// Whether the Alertmanager may have received the request.
+    fn may_have_arrived(&self) -> bool {
+        matches!(self, Self::Http(error) if !matches!(error, HttpError::Dial { .. } | HttpError::Tls { .. }))
+    }
+}
+
+/// No Alertmanager has answered: the URLs of those that were asked, each with its error.
+#[derive(Debug, thiserror::Error)]
+pub struct NoAnswer(pub Vec<(String, RequestError)>);
+
+impl fmt::Display for NoAnswer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.0.is_empty() {
+            return f.write_str("there is no Alertmanager");
+        }
+        let failures: Vec<String> = self.0.iter().map(|(url, error)| format!("{url}: {error}")).collect();
+        f.write_str(&failures.join("; "))
+    }
+}
 
 /// One Alertmanager.
 #[derive(Debug)]
@@ -34,15 +71,18 @@ impl Endpoint {
     ///
     /// # Errors
     /// If there is no answer.
-    pub async fn get(&self, path: &str) -> Result<(u16, Bytes), String> {
-        answer(&self.client, self.request(Method::GET, path, Bytes::new())?).await.map_err(|error| error.message())
+    pub async fn get(&self, path: &str) -> Result<(u16, Bytes), RequestError> {
+        self.ask(Method::GET, path, Bytes::new()).await
     }
 
-    fn request(&self, method: Method, path: &str, body: Bytes) -> Result<Request, String> {
-        let root = self.url.strip_suffix("alerts").ok_or("silences are only known for paths that end with /alerts")?;
-        let uri = parse_url(&format!("{root}{path}")).map_err(|error| error.to_string())?;
+    async fn ask(&self, method: Method, path: &str, body: Bytes) -> Result<(u16, Bytes), RequestError> {
+        let root = self.url.strip_suffix("alerts").ok_or(RequestError::UnknownRoot)?;
+        let uri = parse_url(&format!("{root}{path}"))?;
         let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static("application/json"))]);
-        Ok(Request { method, headers, body, max_bytes: MAX_ANSWER_BYTES, ..Request::get(uri, self.timeout) })
+        let request = Request { method, headers, body, max_bytes: MAX_ANSWER_BYTES, ..Request::get(uri, self.timeout) };
+        let response = self.client.send(request).await.map_err(RequestError::Http)?;
+        let body = response.decoded(MAX_ANSWER_BYTES).map_err(RequestError::Http)?;
+        Ok((response.status.as_u16(), body))
     }
 }
 
@@ -52,34 +92,19 @@ impl Notifier {
     ///
     /// # Errors
     /// Why none of them answers.
-    pub async fn ask(&self, method: Method, path: &str, body: Bytes) -> Result<(u16, Bytes), String> {
+    pub async fn ask(&self, method: Method, path: &str, body: Bytes) -> Result<(u16, Bytes), NoAnswer> {
         let mut failures = Vec::new();
         for endpoint in self.endpoints() {
-            let url = &endpoint.url;
-            let request = match endpoint.request(method.clone(), path, body.clone()) {
-                Ok(request) => request,
-                Err(why) => {
-                    failures.push(format!("{url}: {why}"));
-                    continue;
-                }
-            };
-            match answer(&endpoint.client, request).await {
+            let error = match endpoint.ask(method.clone(), path, body.clone()).await {
                 Ok(answer) => return Ok(answer),
-                Err(error) => {
-                    failures.push(format!("{url}: {}", error.message()));
-                    // It may have got the request.
-                    if method != Method::GET && !matches!(error, HttpError::Dial { .. } | HttpError::Tls { .. }) {
-                        break;
-                    }
-                }
+                Err(error) => error,
+            };
+            let may_have_changed = method != Method::GET && error.may_have_arrived();
+            failures.push((endpoint.url, error));
+            if may_have_changed {
+                break;
             }
         }
-        Err(if failures.is_empty() { "there is no Alertmanager".to_owned() } else { failures.join("; ") })
+        Err(NoAnswer(failures))
     }
-}
-
-async fn answer(client: &HttpClient, request: Request) -> Result<(u16, Bytes), HttpError> {
-    let response = client.send(request).await?;
-    let body = response.decoded(MAX_ANSWER_BYTES)?;
-    Ok((response.status.as_u16(), body))
 }

@@ -60,6 +60,20 @@ struct Awaited {
     replies: BTreeMap<u64, oneshot::Sender<PageReply>>,
 }
 
+/// Why a scraper has not answered a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum PageError {
+    /// It may be connected to another gateway.
+    #[error("the scraper is not connected to this gateway")]
+    NotConnected,
+    /// It has not answered within this time.
+    #[error("the scraper did not answer within {0:?}")]
+    Timeout(Duration),
+    /// Its connection ended after the request.
+    #[error("the scraper has disconnected")]
+    Disconnected,
+}
+
 impl ScraperPages {
     pub(crate) fn new(clock: Clock, tasks: Tasks) -> Self {
         Self { clock, tasks, scrapers: Arc::default() }
@@ -70,9 +84,9 @@ impl ScraperPages {
     ///
     /// # Errors
     /// If the scraper is not connected, or does not answer in time.
-    pub async fn get(&self, key: &str, path: &str) -> Result<(u16, Bytes), String> {
+    pub async fn get(&self, key: &str, path: &str) -> Result<(u16, Bytes), PageError> {
         let scraper = self.scrapers.lock().get(key).cloned();
-        let scraper = scraper.ok_or("the scraper is not connected to this gateway")?;
+        let scraper = scraper.ok_or(PageError::NotConnected)?;
         let (sender, reply) = oneshot::channel();
         let id = {
             let mut awaited = scraper.awaited.lock();
@@ -87,8 +101,8 @@ impl ScraperPages {
         };
         let reply = self.clock.timeout(LIMIT, asked).await;
         scraper.awaited.lock().replies.remove(&id);
-        let reply = reply.ok_or_else(|| format!("the scraper did not answer within {LIMIT:?}"))?;
-        let reply = reply.ok_or("the scraper has disconnected")?;
+        let reply = reply.ok_or(PageError::Timeout(LIMIT))?;
+        let reply = reply.ok_or(PageError::Disconnected)?;
         Ok((u16::try_from(reply.status).unwrap_or(502), reply.body))
     }
 }

@@ -88,15 +88,26 @@ fn series_message((labels, value): &(Labels, Value)) -> Result<SeriesMessage, St
     Ok(SeriesMessage { labels: labels.iter().map(|(name, value)| label(name, value)).collect(), value, histogram })
 }
 
+/// Why the bytes of a group can't be decoded.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Damage {
+    #[error(transparent)]
+    Message(#[from] prost::DecodeError),
+    #[error(transparent)]
+    Histogram(#[from] chunk::DecodeError),
+    #[error("a column without a histogram")]
+    EmptyColumn,
+}
+
 /// Decodes a group.
 ///
 /// # Errors
 /// What is wrong with the bytes.
-pub(crate) fn decode(bytes: &[u8]) -> Result<PushedGroup, String> {
-    let message = GroupMessage::decode(bytes).map_err(|error| error.to_string())?;
+pub(crate) fn decode(bytes: &[u8]) -> Result<PushedGroup, Damage> {
+    let message = GroupMessage::decode(bytes)?;
     let mut families = Vec::with_capacity(message.families.len());
     for family in message.families {
-        let series: Result<_, String> = family.series.into_iter().map(series_of).collect();
+        let series: Result<_, Damage> = family.series.into_iter().map(series_of).collect();
         let metric_type: MetricType = family.metric_type.parse().unwrap_or_default();
         families.push(PushedFamily { name: family.name, metric_type, help: family.help, series: series? });
     }
@@ -109,14 +120,14 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<PushedGroup, String> {
     })
 }
 
-fn series_of(message: SeriesMessage) -> Result<(Labels, Value), String> {
+fn series_of(message: SeriesMessage) -> Result<(Labels, Value), Damage> {
     let labels = Labels::from_pairs(message.labels.iter().map(|label| (label.name.as_str(), label.value.as_str())));
     if message.histogram.is_empty() {
         return Ok((labels, Value::Float(message.value)));
     }
     let mut histograms: Vec<Histogram> = Vec::new();
-    chunk::histograms::decode(&message.histogram, 1, &mut histograms).map_err(|error| error.to_string())?;
-    let histogram = histograms.pop().ok_or("a column without a histogram")?;
+    chunk::histograms::decode(&message.histogram, 1, &mut histograms)?;
+    let histogram = histograms.pop().ok_or(Damage::EmptyColumn)?;
     Ok((labels, Value::Histogram(Arc::new(histogram))))
 }
 

@@ -98,7 +98,7 @@ impl TargetsBackend for ProcessBackend {
     ) -> BoxFuture<'a, Result<(u16, Bytes), ScraperPageError>> {
         async move {
             let gateway = self.gateway.as_ref().ok_or(ScraperPageError::NoGateway)?;
-            gateway.pages().get(key, path).await.map_err(ScraperPageError::NoAnswer)
+            gateway.pages().get(key, path).await.map_err(|error| ScraperPageError::NoAnswer(error.to_string()))
         }
         .boxed()
     }

@@ -18,17 +18,25 @@ impl ProcessBackend {
     ) -> Result<(u16, Bytes), String> {
         let ruler = self.ruler_of(tenant)?;
         let answer = match request {
-            Request::Forward(method, path, body) => return checked(ruler.notifier.ask(method, path, body).await?),
+            Request::Forward(method, path, body) => {
+                return checked(ruler.notifier.ask(method, path, body).await.map_err(text)?);
+            }
             Request::Delivery(labels) => deliveries(&ruler.notifier, &labels).await,
-            Request::Schedules => ruler.schedules.list().await?,
+            Request::Schedules => ruler.schedules.list().await.map_err(text)?,
             Request::AddSchedule(body) => match Schedule::parse(&body) {
-                Ok(schedule) => json!({"id": ruler.schedules.add(&schedule).await?}),
+                Ok(schedule) => json!({"id": ruler.schedules.add(&schedule).await.map_err(text)?}),
                 Err(fault) => return Ok((400, fault.into())),
             },
-            Request::RemoveSchedule(id) => return ruler.schedules.remove(id).await.map(|()| (204, Bytes::new())),
+            Request::RemoveSchedule(id) => {
+                return ruler.schedules.remove(id).await.map(|()| (204, Bytes::new())).map_err(text);
+            }
         };
         Ok((200, answer.to_string().into()))
     }
+}
+
+fn text(error: impl ToString) -> String {
+    error.to_string()
 }
 
 fn checked((status, body): (u16, Bytes)) -> Result<(u16, Bytes), String> {
