@@ -14,7 +14,6 @@ mod node_exporter;
 mod process;
 mod queries;
 mod reload;
-mod ring_rules;
 mod roles;
 mod rule_files;
 mod rule_objects;

@@ -23,7 +23,7 @@ use self::scraper::ScraperRole;
 use crate::process::Process;
 use crate::reload::{ReloadedRoles, Settings};
 use crate::services::{Service, Services};
-use crate::{addresses, certificates, monitors, ring_rules, rule_objects};
+use crate::{addresses, certificates, monitors, rule_objects};
 
 /// The role of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -93,7 +93,7 @@ impl Roles {
         let settings = Arc::new(Settings::load(process, security.as_ref(), reloaded)?);
         monitors::follow(process, &settings)?;
         rule_objects::follow(process, &settings)?;
-        ring_rules::follow(process, &services.client, &settings)?;
+        ruler::ring_rules::follow(process, &services.client, &settings)?;
 
         let receiver = has(Role::Receiver).then(|| ReceiverRole::start(process, &services, &settings));
         Ok(Self { ingester, gateway, scraper, ruler, querier, receiver, services, settings, security })

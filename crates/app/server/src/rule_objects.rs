@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kubernetes::{ApiServer, Kind, Metadata, Selectors};
+use ruler::{Offer, RingRules};
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::process::Process;
 use crate::reload::Settings;
-use crate::ring_rules::{Offer, RingRules};
 
 /// How long to wait for further changes after the first.
 const SETTLE_TIME: Duration = Duration::from_secs(1);

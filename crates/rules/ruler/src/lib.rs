@@ -21,6 +21,7 @@ mod plan;
 mod progress;
 mod queries;
 mod restore;
+mod ring_rules;
 mod rule_state;
 mod ruler;
 mod saved;
@@ -30,5 +31,6 @@ mod status;
 
 pub use backfill::Backfill;
 pub use links::graph_link;
+pub use ring_rules::{FetchedRules, Offer, Offering, RingRules, RingRulesFetcher, Scrapers};
 pub use ruler::{Config, Environment, Ruler};
 pub use status::{GroupStatus, Health, RuleStatus};

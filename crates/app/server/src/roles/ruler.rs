@@ -3,6 +3,8 @@
 //! Needs the querier, the engine, the distributor and service discovery. Starts the ruler, the notifier with the discovery of
 //! Alertmanagers, and the tasks that renew and schedule silences.
 
+pub(super) mod ring_rules;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -15,14 +17,13 @@ use model::{Labels, LabelsBuilder, NameScheme, RingName};
 use notifier::Notifier;
 use parking_lot::Mutex;
 use promql::ParseOptions;
-use ruler::Ruler;
+use ruler::{RingRules, Ruler};
 use rules::{Defaults, Group};
 use stdx::Tasks;
 use tokio::sync::watch;
 
 use crate::addresses::{external_address, http_address, member_name};
 use crate::process::Process;
-use crate::ring_rules::RingRules;
 use crate::rule_files;
 use crate::services::Services;
 

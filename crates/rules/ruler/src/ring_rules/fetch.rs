@@ -6,50 +6,32 @@ use std::time::Duration;
 
 use cluster_state::Client;
 use cluster_status::ClusterStatus;
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
+use membership::WorkerRing;
 use model::{RingName, TenantId};
-use peers::Peers;
 use shared_state::{Key, SharedState, Space};
-use transport::is_reserved;
+use stdx::Clock;
 
 use super::{Offer, RingRules};
-use crate::process::Process;
-use crate::reload::Settings;
 
 /// The time between two requests to a ring.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The timeout of a status request to meta.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
 
-/// Keeps the rules of rings up to date, if this process is a ruler.
-///
-/// # Errors
-/// If the settings for requests to other processes are invalid.
-pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings>) -> Result<(), String> {
-    if settings.ruler().is_none() {
-        return Ok(());
-    }
-    let fetcher = Fetcher {
-        client: client.clone(),
-        peers: Peers::new(process.flags.web.http_config_file.as_deref(), process.clock.clone())?,
-        state: process.shared_state(client),
-        tenant: process.flags.scrape.tenant.clone(),
-    };
-    let (settings, clock, cpu) = (settings.clone(), process.clock.clone(), process.pools.evaluating.clone());
-    process.tasks.spawn_until_stopped("ring-rules", async move {
-        let mut rings = BTreeMap::new();
-        fetcher.client.reached(1).await;
-        loop {
-            let warnings = fetcher.update_all(&mut rings).await;
-            let rules = rings.iter().map(|(name, known)| (name.clone(), known.rules.clone()));
-            let (rules, settings) = (rules.filter(|(_, rules)| !rules.files.is_empty()).collect(), settings.clone());
-            if let Err(why) = cpu.run(move || settings.set_ring_rules(rules, warnings)).await {
-                tracing::error!(why, "can't apply the PrometheusRule objects of rings");
-            }
-            clock.sleep(INTERVAL).await;
-        }
-    });
-    Ok(())
+/// The HTTP API of scrapers.
+pub trait Scrapers: Send + Sync + 'static {
+    /// The offer of the scraper at an address, for a ruler that has the rules with the hash `known`. The error is shown to users.
+    fn offer<'a>(&'a self, address: &'a str, known: &'a str) -> BoxFuture<'a, Result<Offer, String>>;
+}
+
+/// The rules of all rings at one time.
+#[derive(Debug)]
+pub struct FetchedRules {
+    /// The rules of each ring that has some.
+    pub rings: BTreeMap<RingName, Arc<RingRules>>,
+    /// For users: why the rules of a ring may be outdated, or are not evaluated.
+    pub warnings: Vec<String>,
 }
 
 /// What a ruler has of a ring.
@@ -65,19 +47,38 @@ struct Known {
     refusal: Option<String>,
 }
 
-struct Fetcher {
-    client: Client,
-    peers: Peers,
+/// Fetches the rules that the scrapers of named rings offer.
+pub struct RingRulesFetcher {
+    /// The connection to meta, which has the rings.
+    pub client: Client,
+    /// Offer the rules.
+    pub scrapers: Box<dyn Scrapers>,
     /// Has the last rules of each ring, for rulers that start while the ring can't be reached.
-    state: SharedState,
-    tenant: TenantId,
+    pub state: SharedState,
+    /// The tenant of the ruler. Rules of rings with another tenant are refused.
+    pub tenant: TenantId,
 }
 
-impl Fetcher {
+impl RingRulesFetcher {
+    /// Passes the rules of all rings to `apply` every few seconds, whether or not they have changed. Never returns.
+    pub async fn run<F: Future<Output = ()>>(self, clock: Clock, apply: impl Fn(FetchedRules) -> F) {
+        let mut known = BTreeMap::new();
+        self.client.reached(1).await;
+        loop {
+            let warnings = self.update_all(&mut known).await;
+            let rules = known.iter().map(|(name, known)| (name.clone(), known.rules.clone()));
+            let rings = rules.filter(|(_, rules)| !rules.files.is_empty()).collect();
+            apply(FetchedRules { rings, warnings }).await;
+            clock.sleep(INTERVAL).await;
+        }
+    }
+
     /// Returns warnings for users.
     async fn update_all(&self, rings: &mut BTreeMap<RingName, Known>) -> Vec<String> {
         let state = self.client.state();
-        for (name, _) in state.scrapers.rings().filter(|(name, _)| name.is_named() && !is_reserved(name.as_str())) {
+        for (name, _) in
+            state.scrapers.rings().filter(|(name, _)| name.is_named() && WorkerRing::of(name.as_str()).is_none())
+        {
             rings.entry(name.clone()).or_default();
         }
         let updates = rings.iter_mut().map(|(name, known)| async move {
@@ -136,7 +137,7 @@ impl Fetcher {
     async fn ask(&self, addresses: &[&str], hash: &str) -> Result<Option<RingRules>, String> {
         let mut outcome = Ok((!addresses.is_empty()).then(RingRules::default));
         for address in addresses {
-            match self.peers.rule_objects(address, hash).await {
+            match self.scrapers.offer(address, hash).await {
                 Ok(Offer::Loaded(rules)) => return Ok(Some(rules)),
                 Ok(Offer::Unchanged) => return Ok(None),
                 Ok(Offer::Off) => {}

@@ -9,22 +9,22 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128;
 
-pub(crate) use self::fetch::follow;
+pub use self::fetch::{FetchedRules, RingRulesFetcher, Scrapers};
 
 /// The PrometheusRule objects of a ring.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct RingRules {
+pub struct RingRules {
     /// The external labels that are stored with the ring's series.
-    pub(crate) labels: BTreeMap<String, String>,
+    pub labels: BTreeMap<String, String>,
     /// The rule file of each object, by namespace and name.
-    pub(crate) files: BTreeMap<String, String>,
+    pub files: BTreeMap<String, String>,
     /// The objects whose rules see all series.
-    pub(crate) global: BTreeSet<String>,
+    pub global: BTreeSet<String>,
 }
 
 impl RingRules {
     /// The labels of the series that the rules of an object see.
-    pub(crate) fn scope_of(&self, object: &str) -> Labels {
+    pub fn scope_of(&self, object: &str) -> Labels {
         let labels = self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         if self.global.contains(object) { Labels::empty() } else { Labels::from_pairs(labels) }
     }
@@ -41,7 +41,7 @@ impl RingRules {
 /// The answer of a scraper to a ruler.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "lowercase")]
-pub(crate) enum Offer {
+pub enum Offer {
     /// It does not follow PrometheusRule objects.
     #[default]
     Off,
@@ -49,22 +49,24 @@ pub(crate) enum Offer {
     Loading,
     /// They are those that the ruler has.
     Unchanged,
+    /// The objects, which differ from those that the ruler has.
     Loaded(RingRules),
 }
 
 /// What a scraper offers.
 #[derive(Default)]
-pub(crate) struct Offering {
-    pub(crate) offer: Mutex<Offer>,
+pub struct Offering {
+    /// Its objects, without the labels.
+    pub offer: Mutex<Offer>,
     /// The external labels of its ring.
-    pub(crate) labels: Mutex<Labels>,
+    pub labels: Mutex<Labels>,
     /// False until a Prometheus resource, which may change the labels, is read.
-    pub(crate) has_final_labels: Mutex<bool>,
+    pub has_final_labels: Mutex<bool>,
 }
 
 impl Offering {
     /// The offer as JSON, for a ruler that has the rules with the hash `known`.
-    pub(crate) fn answer(&self, known: &str) -> String {
+    pub fn answer(&self, known: &str) -> String {
         let labels = self.has_final_labels.lock().then(|| self.labels.lock().clone());
         let offer = match (self.offer.lock().clone(), labels) {
             (Offer::Loaded(_), None) => Offer::Loading,
