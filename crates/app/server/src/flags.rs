@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use shared_flags::{ClusterTlsFlags, duration};
+use transport::Role;
 
 use self::cluster::ClusterFlags;
 use self::kubernetes::KubernetesFlags;
@@ -32,7 +33,7 @@ use self::shards::ShardFlags;
 pub use self::shown::read_command_line;
 use self::storage::StorageFlags;
 use self::web::WebFlags;
-use crate::roles::Role;
+use crate::roles::RoleFlag;
 
 /// Server flags. Each can also be set by an environment variable: `--storage.path` by `RINGWOOD_STORAGE_PATH`.
 #[derive(Clone, Debug, Parser)]
@@ -40,7 +41,7 @@ use crate::roles::Role;
 pub struct ServerFlags {
     /// Comma separated roles of this process: scraper, ingester, querier, ruler, receiver, gateway, or all but gateway.
     #[arg(long = "role", env = "RINGWOOD_ROLE", default_value = "all", value_delimiter = ',')]
-    pub(crate) role: Vec<Role>,
+    pub(crate) role: Vec<RoleFlag>,
     /// Prometheus configuration file. By default, the process scrapes itself, and a node_exporter at localhost:9100 if one is
     /// running.
     #[arg(long = "config.file", env = "RINGWOOD_CONFIG_FILE")]
@@ -108,8 +109,7 @@ impl ServerFlags {
 
     /// Whether the process has a role. The flag of a protocol makes any process a receiver.
     pub(crate) fn has(&self, role: Role) -> bool {
-        self.role.iter().any(|own| *own == role || *own == Role::All && role != Role::Gateway)
-            || role == Role::Receiver && self.receiver.has_protocol()
+        self.role.iter().any(|own| own.includes(role)) || role == Role::Receiver && self.receiver.has_protocol()
     }
 
     /// Whether a feature flag of Prometheus is set.

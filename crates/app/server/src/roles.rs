@@ -11,8 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use clap::builder::PossibleValue;
 use futures::future::OptionFuture;
 use http_security::WebSecurity;
+use transport::Role;
 
 use self::gateway::GatewayRole;
 use self::ingester::IngesterRole;
@@ -25,23 +27,50 @@ use crate::reload::{ReloadedRoles, Settings};
 use crate::services::{Service, Services};
 use crate::{addresses, certificates, monitors, rule_objects};
 
-/// The role of a process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Role {
-    /// All roles except for gateway. Samples are received only by protocols whose flag is set.
+/// A value of `--role`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RoleFlag {
     All,
-    /// Scrapes its share of the targets.
-    Scraper,
-    /// Stores shards.
-    Ingester,
-    /// Answers queries, and sends its share of `remote_write`.
-    Querier,
-    /// Evaluates its share of the rule groups, and sends alerts.
-    Ruler,
-    /// Receives samples by remote write, OTLP over HTTP and Influx line protocol, and by other protocols whose flag is set.
-    Receiver,
-    /// Connects scrapers of other networks to the cluster.
-    Gateway,
+    One(Role),
+}
+
+impl RoleFlag {
+    /// Whether it starts a role.
+    pub(crate) fn includes(self, role: Role) -> bool {
+        match self {
+            Self::All => !matches!(role, Role::Gateway | Role::Operator),
+            Self::One(own) => own == role,
+        }
+    }
+}
+
+impl ValueEnum for RoleFlag {
+    fn value_variants<'a>() -> &'a [Self] {
+        use Role::{Gateway, Ingester, Querier, Receiver, Ruler, Scraper};
+        use RoleFlag::{All, One};
+        &[All, One(Scraper), One(Ingester), One(Querier), One(Ruler), One(Receiver), One(Gateway)]
+    }
+
+    fn to_possible_value(&self) -> Option<PossibleValue> {
+        let Self::One(role) = self else {
+            let help = "All roles except for gateway. Samples are received only by protocols whose flag is set";
+            return Some(PossibleValue::new("all").help(help));
+        };
+        let help = match role {
+            Role::Scraper => "Scrapes its share of the targets",
+            Role::Ingester => "Stores shards",
+            Role::Querier => "Answers queries, and sends its share of `remote_write`",
+            Role::Ruler => "Evaluates its share of the rule groups, and sends alerts",
+            Role::Receiver => {
+                "Receives samples by remote write, OTLP over HTTP and Influx line protocol, and by other protocols whose flag \
+                 is set"
+            }
+            Role::Gateway => "Connects scrapers of other networks to the cluster",
+            // `ringwood ctl` has this role, and no server.
+            Role::Operator => return None,
+        };
+        Some(PossibleValue::new(role.name()).help(help))
+    }
 }
 
 /// The services that a role needs, apart from those that every process has.
@@ -50,7 +79,7 @@ fn needs(role: Role) -> &'static [Service] {
         Role::Scraper | Role::Receiver => &[Service::Distributor],
         Role::Querier => &[Service::Catalog, Service::Querier],
         Role::Ruler => &[Service::Catalog, Service::Querier, Service::Distributor],
-        Role::Ingester | Role::Gateway | Role::All => &[],
+        Role::Ingester | Role::Gateway | Role::Operator => &[],
     }
 }
 
@@ -75,7 +104,7 @@ impl Roles {
     /// If one of them can't start.
     pub(crate) async fn start(process: &Process) -> Result<Self, String> {
         let has = |role| process.flags.has(role);
-        let needed = Role::value_variants().iter().filter(|role| has(**role)).flat_map(|role| needs(*role));
+        let needed = Role::ALL.into_iter().filter(|role| has(*role)).flat_map(needs);
         let needed: Vec<Service> = needed.copied().collect();
 
         let ingester = if has(Role::Ingester) { Some(IngesterRole::start(process).await?) } else { None };

@@ -10,11 +10,11 @@ use distributor::Distributor;
 use ingester::Ingester;
 use stdx::Clock;
 use telemetry::init_logging;
-use transport::{Listener, Net, TcpNet};
+use transport::{Listener, Net, Role, TcpNet};
 
 use crate::flags::ServerFlags;
 use crate::process::Process;
-use crate::roles::{Role, Roles};
+use crate::roles::{RoleFlag, Roles};
 use crate::{http_server, node_exporter, settings};
 
 /// Runs the server until it is stopped.
@@ -45,7 +45,7 @@ fn check_flags(flags: &ServerFlags) -> Result<(), String> {
             "--role: a gateway and an ingester need a process each, because both serve --grpc.listen-address".into()
         );
     }
-    if flags.cluster.gateway.is_some() && flags.role != [Role::Scraper] {
+    if flags.cluster.gateway.is_some() && flags.role != [RoleFlag::One(Role::Scraper)] {
         return Err("--cluster.gateway: only a process with --role=scraper can connect through a gateway".into());
     }
     if flags.enables("otlp-deltatocumulative") && flags.enables("otlp-native-delta-ingestion") {

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use clap::{ArgMatches, Command, Parser};
 use stdx::ByteSize;
+use transport::Role;
 
 use super::prometheus::{Translated, translate};
 use super::{ServerFlags, span};
-use crate::roles::Role;
+use crate::roles::RoleFlag;
 
 /// Flags whose environment variable was renamed with them: the argument, its variable, and the former variable.
 const FORMER_VARIABLES: [(&str, &str, &str); 4] = [
@@ -34,7 +35,7 @@ pub fn read_command_line<T: Parser>(
     let mut parsed = T::from_arg_matches(&matches)?;
     let flags = server(&mut parsed);
     (flags.shown, flags.warnings) = (shown(&command, &matches), warnings);
-    if flags.role.contains(&Role::Receiver) {
+    if flags.role.contains(&RoleFlag::One(Role::Receiver)) {
         enable_receivers(flags);
     }
     Ok(parsed)
