@@ -15,12 +15,12 @@ use futures::TryFutureExt;
 use futures::future::join_all;
 use gateway::Gateway;
 use ingester::Ingester;
+use membership::WorkerRing;
 use model::Timestamp;
 use peers::{PeerError, Peers};
 use pushgateway::Pushgateway;
 use querier::Querier;
 use telemetry::Registry;
-use transport::{RULERS, without_tenant};
 
 use crate::external_url::ExternalUrl;
 use crate::flags::ServerFlags;
@@ -65,7 +65,7 @@ impl ProcessBackend {
     {
         let state = self.client.state();
         let others = state.scrapers.iter().filter(|(id, _)| is_other(id)).map(|(id, member)| {
-            let what = if without_tenant(id.ring.as_str()) == RULERS {
+            let what = if WorkerRing::of(id.ring.as_str()) == Some(WorkerRing::Rulers) {
                 format!("ruler {}", id.name)
             } else {
                 format!("scraper {id}")

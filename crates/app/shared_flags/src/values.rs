@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use membership::WorkerRing;
 use model::{RingName, TenantId};
 
 /// Reads a duration as Prometheus writes it, such as `1h30m`.
@@ -13,7 +14,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 /// Reads the name of a ring other than that of the rulers.
 pub fn ring(text: &str) -> Result<RingName, String> {
     let most = RingName::MAX_LENGTH;
-    if text == transport::RULERS {
+    if text == WorkerRing::Rulers.name().as_str() {
         return Err("this is the ring of rulers".to_owned());
     }
     RingName::new(text).ok_or_else(|| format!("a ring name has up to {most} letters, digits and the characters - _ ."))
@@ -21,7 +22,7 @@ pub fn ring(text: &str) -> Result<RingName, String> {
 
 /// Reads the name of a ring of scrapers.
 pub fn scrape_ring(text: &str) -> Result<RingName, String> {
-    if transport::is_reserved(text) {
+    if WorkerRing::of(text).is_some() {
         return Err("this is a ring of rulers, of receivers, or of the senders of remote write".to_owned());
     }
     ring(text)

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster_state::NAMED_RINGS;
+use membership::WorkerRing;
 use model::{NodeId, ShardId};
 use proto::meta::{self as wire, NodeState, StatusReply};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use transport::{RULERS, is_reserved, without_tenant};
 
 use crate::rings::{RingStatus, rings_of, warnings_of};
 use crate::tenants::{TenantStatus, tenants_of};
@@ -216,10 +216,10 @@ impl From<&StatusReply> for ClusterStatus {
         let moves = map.into_iter().flat_map(|map| &map.moves);
         let (rulers, scrapers): (Vec<_>, Vec<_>) = scrapers_of(reply)
             .into_iter()
-            .filter(|member| without_tenant(&member.ring) == RULERS || !is_reserved(&member.ring))
-            .partition(|member| without_tenant(&member.ring) == RULERS);
+            .filter(|member| matches!(WorkerRing::of(&member.ring), None | Some(WorkerRing::Rulers)))
+            .partition(|member| WorkerRing::of(&member.ring) == Some(WorkerRing::Rulers));
         let named = reply.scrapers.iter().flat_map(|scrapers| &scrapers.rings).map(|ring| ring.name.clone());
-        let named = named.filter(|name| !is_reserved(name));
+        let named = named.filter(|name| WorkerRing::of(name).is_none());
         let rings = rings_of(named, &scrapers);
         let status = Self {
             cluster_id: cluster_id.map(|byte| format!("{byte:02x}")).collect(),

@@ -1,4 +1,4 @@
-//! The rings of other processes than scrapers. Certificates name them, and scrapers can't join them.
+//! The names of the reserved rings, which certificates have. `membership::WorkerRing` is the interface to these rings.
 
 /// The ring of receivers.
 pub const RECEIVERS: &str = "_receivers";
@@ -13,9 +13,4 @@ pub fn without_tenant(ring: &str) -> &str {
         .map(|(workers, _)| workers)
         .filter(|workers| [RULERS, SENDERS].contains(workers))
         .unwrap_or(ring)
-}
-
-/// Whether a ring is one of these.
-pub fn is_reserved(ring: &str) -> bool {
-    [RECEIVERS, RULERS, SENDERS].contains(&without_tenant(ring))
 }

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use cluster_state::ScraperId;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use membership::WorkerRing;
 use model::{TenantId, Timestamp};
 use scraper::PoolTargets;
 use series::QueryError;
-use transport::is_reserved;
 
 use super::ProcessBackend;
 use crate::external_url::ExternalUrl;
@@ -33,7 +33,7 @@ impl TargetsBackend for ProcessBackend {
                 let state = self.client.state();
                 let silent_rings =
                     state.scrapers.rings().filter(|(name, ring)| name.is_named() && ring.members.is_empty());
-                let silent_rings = silent_rings.filter(|(name, _)| !is_reserved(name.as_str()));
+                let silent_rings = silent_rings.filter(|(name, _)| WorkerRing::of(name.as_str()).is_none());
                 all.silent_scrapers.extend(silent_rings.map(|(name, _)| format!("ring {name} has no scraper")));
                 for others in answers {
                     all.active.extend(others.active);
@@ -142,7 +142,7 @@ impl ProcessBackend {
     }
 
     fn is_other_scraper(&self, id: &ScraperId) -> bool {
-        !is_reserved(id.ring.as_str()) && (self.settings.scraper().is_none() || *id != self.scraper)
+        WorkerRing::of(id.ring.as_str()).is_none() && (self.settings.scraper().is_none() || *id != self.scraper)
     }
 }
 
