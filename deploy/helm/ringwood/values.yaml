@@ -1,8 +1,11 @@
 # Names are those of kube-prometheus-stack where it has the same setting. `helm install` works without any values.
 # known/applied.yaml lists the further values of that chart that are applied.
 
+# Replaces the name of the chart in the names of objects.
 nameOverride: ""
+# The beginning of the names of objects, instead of the names of release and chart.
 fullnameOverride: ""
+# The namespace of the objects, instead of that of the release.
 namespaceOverride: ""
 # Labels for all objects.
 commonLabels: {}
@@ -14,6 +17,7 @@ global:
   nodeSelector: {}
   tolerations: []
 
+# The image of Ringwood. There is no public one yet.
 image:
   registry: ""
   repository: ringwood
@@ -42,7 +46,8 @@ crds:
   # Scrapers create the definitions of ServiceMonitor and the other kinds if they are missing. They never change or delete one.
   enabled: true
 
-# Whether the first generation of this chart installed the release: see the README. `helm upgrade` finds that out, Argo CD does not.
+# Whether the first generation of this chart installed the release: see "Earlier releases" in the chart's README.
+# `helm upgrade` finds that out, Argo CD does not.
 earlierRelease: false
 
 upgradeJob:
@@ -50,6 +55,7 @@ upgradeJob:
   # few ingesters.
   enabled: true
 
+# Settings for mode: edge.
 edge:
   # Address of the gateway in the other installation.
   gateway: ""
@@ -60,12 +66,14 @@ edge:
 
 # Certificates for the connections between Ringwood's processes.
 tls:
-  # ringwood: a small pod makes them, and renews them.
-  # cert-manager: cert-manager does, which must be installed.
-  # secrets: you provide the Secrets <release>-tls-<role> with tls.crt, tls.key and ca.crt.
-  # none: connections are plain text.
+  # Where the certificates come from:
+  # - ringwood: a small pod makes them, and renews them.
+  # - cert-manager: cert-manager does, which must be installed.
+  # - secrets: you provide the Secrets <release>-tls-<role> with tls.crt, tls.key and ca.crt.
+  # - none: connections are plain text.
   provider: ringwood
 
+# The bucket that has all blocks.
 objectStorage:
   # s3://bucket/prefix, gs://... or az://... Without it, an S3 server on one volume stands in.
   url: ""
@@ -100,7 +108,9 @@ ingester:
   nodeZoneLabel: topology.kubernetes.io/zone
   # A label of the pods that is used instead.
   zoneLabel: ""
+  # Further flags, such as --shards=128.
   extraArgs: []
+  # Further environment variables, as in the spec of a container.
   extraEnv: []
   podAnnotations: {}
   podLabels: {}
@@ -112,6 +122,7 @@ ingester:
   podDisruptionBudget: {enabled: true, maxUnavailable: 1}
 
 scraper:
+  # Scrapers divide the targets among themselves.
   replicas: 2
   # Whether scrapers may read Secrets and ConfigMaps, which monitors refer to for credentials.
   readSecrets: true
@@ -126,7 +137,7 @@ scraper:
     requests: {cpu: 100m, memory: 256Mi}
   autoscaling:
     enabled: false
-    # Keeps `replicas` in the manifest, for the upgrade that enables autoscaling: see the README.
+    # Keeps `replicas` in the manifest, for the upgrade that enables autoscaling: see the chart's README.
     keepReplicas: false
     minReplicas: 2
     maxReplicas: 10
@@ -134,7 +145,9 @@ scraper:
     # For each pod. Needs an adapter that serves rate(ringwood_scraper_samples_total) as ringwood_scraper_samples_per_second.
     targetSamplesPerSecond: 0
   terminationGracePeriodSeconds: 90
+  # Further flags.
   extraArgs: []
+  # Further environment variables, as in the spec of a container.
   extraEnv: []
   podAnnotations: {}
   podLabels: {}
@@ -146,6 +159,7 @@ scraper:
   podDisruptionBudget: {enabled: true, maxUnavailable: 1}
 
 querier:
+  # Queriers serve the API and the web pages, and evaluate the rules.
   replicas: 2
   resources:
     requests: {cpu: 100m, memory: 256Mi}
@@ -153,7 +167,9 @@ querier:
   # Further sections of the queriers' prometheus.yml, such as otlp or remote_write.
   extraConfig: {}
   terminationGracePeriodSeconds: 90
+  # Further flags.
   extraArgs: []
+  # Further environment variables, as in the spec of a container.
   extraEnv: []
   podAnnotations: {}
   podLabels: {}
@@ -175,7 +191,9 @@ gateway:
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, targetCPUUtilizationPercentage: 80}
   service: {type: LoadBalancer, port: 9095, annotations: {}, loadBalancerSourceRanges: []}
   terminationGracePeriodSeconds: 90
+  # Further flags.
   extraArgs: []
+  # Further environment variables, as in the spec of a container.
   extraEnv: []
   podAnnotations: {}
   podLabels: {}
@@ -212,8 +230,9 @@ prometheus:
     paths: []
     pathType: ImplementationSpecific
     tls: []
-  # Each has a name, and the fields of the monitor's spec.
+  # Further ServiceMonitors. Each has a name, and the fields of the monitor's spec.
   additionalServiceMonitors: []
+  # Further PodMonitors, in the same form.
   additionalPodMonitors: []
   # Settings for all ServiceMonitors, PodMonitors, Probes and ScrapeConfigs, as in the Prometheus resource of
   # prometheus-operator. All of these objects are selected, in all namespaces.
@@ -227,18 +246,22 @@ prometheus:
     probeSelectorNilUsesHelmValues: false
     scrapeConfigSelectorNilUsesHelmValues: false
 
-    # How long blocks are kept in the bucket, and how large those of a tenant may be. Default: no limits.
+    # How long blocks are kept in the bucket. Default: for ever.
     retention: ""
+    # How large the blocks of a tenant may be. Default: no limit.
     retentionSize: ""
     # Alertmanagers outside of this release, as in kube-prometheus-stack.
     alertingEndpoints: []
     additionalAlertManagerConfigs: []
-    # Queriers act on these three.
+    # Endpoints to which the queriers send all samples.
     remoteWrite: []
+    # Endpoints whose series the queriers add to those of the cluster.
     remoteRead: []
+    # How late pushed samples may be.
     tsdb: {outOfOrderTimeWindow: ""}
-    # Names of objects that scrapers and queriers find in /etc/prometheus/secrets and /etc/prometheus/configmaps.
+    # Names of Secrets that scrapers and queriers find in /etc/prometheus/secrets.
     secrets: []
+    # Names of ConfigMaps that they find in /etc/prometheus/configmaps.
     configMaps: []
 
 # Alerts and recording rules for Kubernetes and for Ringwood itself.
@@ -274,8 +297,9 @@ alertmanager:
     externalUrl: ""
     # As in kube-prometheus-stack: {volumeClaimTemplate: {spec: ...}}. Without it, a new pod has no silences until another one sends them.
     storage: {}
-    # Names of objects that Alertmanager finds in /etc/alertmanager/secrets and /etc/alertmanager/configmaps.
+    # Names of Secrets that Alertmanager finds in /etc/alertmanager/secrets.
     secrets: []
+    # Names of ConfigMaps that it finds in /etc/alertmanager/configmaps.
     configMaps: []
     # A Secret with alertmanager.yaml, instead of `config`. Changes are loaded without an upgrade.
     configSecret: ""
@@ -291,7 +315,9 @@ alertmanager:
   resources:
     requests: {cpu: 10m, memory: 32Mi}
 
+# The job for the kubelets.
 kubelet: {enabled: true}
+# The job for the API server.
 kubeApiServer:
   enabled: true
   serviceMonitor:
@@ -300,12 +326,15 @@ kubeApiServer:
       - sourceLabels: [__name__]
         regex: (apiserver_(request_duration_seconds|request_body_size_bytes|response_sizes|watch_.+)|etcd_request_duration_seconds)_bucket
         action: drop
+# The job for CoreDNS.
 coreDns: {enabled: true}
-# These are scraped unless `enabled` is false. Where a managed cluster hides them, they have no targets and cause no alerts.
+# It is scraped unless `enabled` is false. Where a managed cluster hides it, it has no targets and causes no alerts.
 kubeControllerManager: {}
+# As kubeControllerManager.
 kubeScheduler: {}
+# As kubeControllerManager.
 kubeEtcd: {}
-# Listens on 127.0.0.1 unless `metricsBindAddress` of kube-proxy is set.
+# As kubeControllerManager. It listens on 127.0.0.1 unless `metricsBindAddress` of kube-proxy is set.
 kubeProxy: {}
 
 nodeExporter:

@@ -9,4 +9,6 @@ mod packaging;
 mod pods;
 mod release;
 mod scraping;
+mod start;
 mod storage;
+mod values_page;

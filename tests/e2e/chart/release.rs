@@ -155,7 +155,7 @@ pub(crate) fn parse(text: &str) -> Value {
     yaml::parse(text).unwrap_or_else(|error| panic!("{error}:\n{text}")).map_or(Value::Null, |node| to_json(&node))
 }
 
-fn to_json(node: &Node) -> Value {
+pub(crate) fn to_json(node: &Node) -> Value {
     match &node.content {
         Content::Scalar { .. } if node.is_null() => Value::Null,
         Content::Scalar { text, is_plain: true } => serde_json::from_str(text).unwrap_or_else(|_| Value::from(&**text)),

@@ -30,7 +30,7 @@ fn rules(port: u16) -> Option<(Vec<String>, Vec<String>)> {
     Some((rules.collect::<Option<_>>()?, warnings.filter_map(|text| text.as_str().map(str::to_owned)).collect()))
 }
 
-fn kubeconfig(server: &FakeKubernetes) -> String {
+pub(crate) fn kubeconfig(server: &FakeKubernetes) -> String {
     format!(
         "apiVersion: v1\nkind: Config\ncurrent-context: test\nclusters: [{{name: test, cluster: {{server: '{}'}}}}]\n\
          users: [{{name: test, user: {{}}}}]\ncontexts: [{{name: test, context: {{cluster: test, user: test}}}}]\n",

@@ -3,5 +3,5 @@
 mod ports;
 mod status;
 
-pub use ports::free_ports;
+pub use ports::{free_ports, free_range};
 pub use status::{is_settled, list, node_at};

@@ -1,0 +1,5 @@
+//! The commands of `docs/start`, read from the pages. `docs/internals/testing.md` lists what is substituted, and what is not run.
+
+mod first_steps;
+mod several_machines;
+mod shell;
