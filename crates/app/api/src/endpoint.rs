@@ -1,4 +1,4 @@
-//! What the routes declare about themselves. The OpenAPI document is generated from it.
+//! What the routes declare about themselves. The OpenAPI document and `docs/reference/http-api.md` are generated from it.
 
 mod parameter;
 

@@ -20,7 +20,8 @@ pub(crate) fn routes() -> Vec<Route> {
             .post_or_put(reload)
             .refusing_get(wrong_method)
             .changing()
-            .refused_without("--web.enable-lifecycle"),
+            .refused_without("--web.enable-lifecycle")
+            .note("`--web.enable-lifecycle` is on by default."),
         Route::of_cluster("/-/quit", "Stop the process. Not enabled.")
             .post_or_put(not_enabled)
             .refusing_get(wrong_method)

@@ -13,6 +13,7 @@ mod protocol;
 mod queries;
 mod query_log;
 mod receivers;
+mod reference;
 mod remote_read;
 mod remote_write;
 mod rules;
