@@ -3,18 +3,18 @@
 //! ```text
 //! footer page, compressed:
 //!   flags     u8              bit 0: series are sorted in the order of their labels
-//!   groups    varint
+//!   stripes    varint
 //!   times     varint          how many times pages
 //!   names     varint          how many label names
 //!   values    varint each     for each label name, how many values pages
 //!   base      signed          the time of the first sample
-//!   metrics   texts           for each group, its first and its last metric name
+//!   metrics   texts           for each stripe, its first and its last metric name
 //!   labels    texts           the label names, ascending
-//!   samples   column          of each group
-//!   data      column          of each group: bytes of its data pages
-//!   starts    column          of each group: the time of its first sample, less base
-//!   spans     column          of each group: ms from its first to its last sample
-//!   index     pages           one for each group; held: series
+//!   samples   column          of each stripe
+//!   data      column          of each stripe: bytes of its data pages
+//!   starts    column          of each stripe: the time of its first sample, less base
+//!   spans     column          of each stripe: ms from its first to its last sample
+//!   index     pages           one for each stripe; held: series
 //!   times     pages           held: columns of timestamps; not compressed
 //!   directory pages           one; held: columns of timestamps
 //!   values    pages           held: label values
@@ -29,7 +29,7 @@
 //!   magic     8 bytes
 //! ```
 //!
-//! The block starts with the same magic. It is followed, without gaps, by the data of the groups, times pages, values
+//! The block starts with the same magic. It is followed, without gaps, by the data of the stripes, times pages, values
 //! pages (label by label), index pages, the directory of the timestamp columns, the footer page and the trailer.
 
 use bytes::Bytes;
@@ -49,7 +49,7 @@ pub(crate) const MAGIC: [u8; 8] = *b"RWBLOCK\n";
 pub(crate) const VERSION: u32 = 1;
 /// The length of the trailer.
 pub(crate) const TRAILER_BYTES: usize = 28;
-/// The maximum number of groups, pages of a kind and label names that a reader accepts: it bounds allocations for
+/// The maximum number of stripes, pages of a kind and label names that a reader accepts: it bounds allocations for
 /// corrupt input.
 const MAX_LISTED: usize = 1 << 20;
 
@@ -62,7 +62,7 @@ pub(crate) struct Footer {
     pub(crate) start: u64,
     /// Whether series are sorted by labels, not only by metric names.
     pub(crate) in_label_order: bool,
-    pub(crate) groups: Vec<GroupEntry>,
+    pub(crate) stripes: Vec<StripeEntry>,
     /// Held: columns of timestamps.
     pub(crate) times: Vec<PageEntry>,
     /// Held: all columns of timestamps, at most [`MAX_COLUMNS`].
@@ -71,9 +71,9 @@ pub(crate) struct Footer {
     pub(crate) labels: Vec<LabelEntry>,
 }
 
-/// A group as listed in the footer.
+/// A stripe as listed in the footer.
 #[derive(Clone, Debug)]
-pub(crate) struct GroupEntry {
+pub(crate) struct StripeEntry {
     pub(crate) first_metric: Box<str>,
     pub(crate) last_metric: Box<str>,
     pub(crate) samples: u64,
@@ -121,7 +121,7 @@ impl Footer {
     pub(crate) fn encode(&self) -> Result<Vec<u8>, WriteError> {
         let values = self.labels.iter().map(|label| label.pages.len()).sum();
         for (what, size) in [
-            ("number of groups", self.groups.len()),
+            ("number of stripes", self.stripes.len()),
             ("number of times pages", self.times.len()),
             ("number of label names", self.labels.len()),
             ("number of values pages", values),
@@ -135,23 +135,23 @@ impl Footer {
 
     pub(crate) fn encode_raw(&self) -> Vec<u8> {
         let mut raw = vec![if self.in_label_order { IN_LABEL_ORDER } else { 0 }];
-        for count in [self.groups.len(), self.times.len(), self.labels.len()] {
+        for count in [self.stripes.len(), self.times.len(), self.labels.len()] {
             put_varint(count as u64, &mut raw);
         }
         for label in &self.labels {
             put_varint(label.pages.len() as u64, &mut raw);
         }
-        let base = self.groups.iter().map(|group| group.first).min().unwrap_or_default();
+        let base = self.stripes.iter().map(|stripe| stripe.first).min().unwrap_or_default();
         put_signed(base, &mut raw);
         let metrics: Vec<&str> =
-            self.groups.iter().flat_map(|group| [&*group.first_metric, &*group.last_metric]).collect();
+            self.stripes.iter().flat_map(|stripe| [&*stripe.first_metric, &*stripe.last_metric]).collect();
         texts::encode(metrics.into_iter(), &mut raw);
         texts::encode(self.labels.iter().map(|label| &*label.name), &mut raw);
-        column::encode(self.groups.iter().map(|group| group.samples), &mut raw);
-        column::encode(self.groups.iter().map(|group| group.data_bytes), &mut raw);
-        column::encode(self.groups.iter().map(|group| group.first.abs_diff(base)), &mut raw);
-        column::encode(self.groups.iter().map(|group| group.last.abs_diff(group.first)), &mut raw);
-        encode_pages(&self.groups.iter().map(|group| group.index).collect::<Vec<_>>(), &mut raw);
+        column::encode(self.stripes.iter().map(|stripe| stripe.samples), &mut raw);
+        column::encode(self.stripes.iter().map(|stripe| stripe.data_bytes), &mut raw);
+        column::encode(self.stripes.iter().map(|stripe| stripe.first.abs_diff(base)), &mut raw);
+        column::encode(self.stripes.iter().map(|stripe| stripe.last.abs_diff(stripe.first)), &mut raw);
+        encode_pages(&self.stripes.iter().map(|stripe| stripe.index).collect::<Vec<_>>(), &mut raw);
         encode_pages(&self.times, &mut raw);
         encode_pages(&[self.directory], &mut raw);
         encode_pages(&self.labels.iter().flat_map(|label| label.pages.iter().copied()).collect::<Vec<_>>(), &mut raw);
@@ -161,7 +161,7 @@ impl Footer {
     fn decode(raw: &Bytes, footer_start: u64) -> Result<Self, Damage> {
         let mut reader = Reader::new("footer", raw);
         let flags = reader.byte()?;
-        let groups = reader.count("a number of groups", MAX_LISTED)?;
+        let stripes = reader.count("a number of stripes", MAX_LISTED)?;
         let times = reader.count("a number of times pages", MAX_LISTED)?;
         let names = reader.count("a number of label names", MAX_LISTED)?;
         let mut values = Vec::new();
@@ -172,11 +172,11 @@ impl Footer {
             values.push(pages);
         }
         let base = reader.signed()?;
-        let metrics = Texts::take(raw, &mut reader, 2 * groups)?;
+        let metrics = Texts::take(raw, &mut reader, 2 * stripes)?;
         let names = Texts::take(raw, &mut reader, names)?;
-        let mut column = || Column::take(raw, &mut reader, groups);
+        let mut column = || Column::take(raw, &mut reader, stripes);
         let [samples, data, starts, spans] = [column()?, column()?, column()?, column()?];
-        let mut lists = [groups, times, 1, values_sum].into_iter();
+        let mut lists = [stripes, times, 1, values_sum].into_iter();
         let mut pages = || PageList::take(raw, &mut reader, lists.next().unwrap_or_default());
         let [index, times, directory, values_pages] = [pages()?, pages()?, pages()?, pages()?];
         reader.end()?;
@@ -198,9 +198,9 @@ impl Footer {
         let labels = names.iter().zip(values);
         let labels = labels
             .map(|(name, pages)| LabelEntry { name: name.into(), pages: values_pages.by_ref().take(pages).collect() });
-        let group = |at: usize| {
+        let stripe = |at: usize| {
             let first = base.wrapping_add_unsigned(starts.get(at));
-            GroupEntry {
+            StripeEntry {
                 first_metric: metrics.get(2 * at).into(),
                 last_metric: metrics.get(2 * at + 1).into(),
                 samples: samples.get(at),
@@ -211,9 +211,9 @@ impl Footer {
                 index: index[at],
             }
         };
-        let groups = (0..groups).map(group).collect();
+        let stripes = (0..stripes).map(stripe).collect();
         let in_label_order = flags & IN_LABEL_ORDER != 0;
-        Ok(Self { start: footer_start, in_label_order, groups, times, directory, labels: labels.collect() })
+        Ok(Self { start: footer_start, in_label_order, stripes, times, directory, labels: labels.collect() })
     }
 
     /// The entry of a label name.
@@ -224,18 +224,18 @@ impl Footer {
 
     /// The number of series.
     pub(crate) fn series_count(&self) -> u64 {
-        self.groups.iter().fold(0, |sum, group| sum.wrapping_add(group.index.held))
+        self.stripes.iter().fold(0, |sum, stripe| sum.wrapping_add(stripe.index.held))
     }
 
     /// The number of samples.
     pub(crate) fn sample_count(&self) -> u64 {
-        self.groups.iter().fold(0, |sum, group| sum.wrapping_add(group.samples))
+        self.stripes.iter().fold(0, |sum, stripe| sum.wrapping_add(stripe.samples))
     }
 
     /// The time range from the first sample (inclusive) to just after the last one.
     pub(crate) fn range(&self) -> TimeRange {
-        let first = self.groups.iter().map(|group| group.first).min();
-        let last = self.groups.iter().map(|group| group.last).max();
+        let first = self.stripes.iter().map(|stripe| stripe.first).min();
+        let last = self.stripes.iter().map(|stripe| stripe.last).max();
         match first.zip(last) {
             Some((first, last)) => TimeRange::inclusive(Timestamp(first), Timestamp(last)),
             None => TimeRange::new(Timestamp(0), Timestamp(0)),
@@ -244,11 +244,11 @@ impl Footer {
 
     /// The approximate size in memory.
     pub(crate) fn size_bytes(&self) -> usize {
-        let groups = self.groups.iter().map(|group| group.first_metric.len() + group.last_metric.len());
+        let stripes = self.stripes.iter().map(|stripe| stripe.first_metric.len() + stripe.last_metric.len());
         let labels = self.labels.iter().map(|label| label.name.len() + label.pages.len() * size_of::<PageEntry>());
-        groups.sum::<usize>()
+        stripes.sum::<usize>()
             + labels.sum::<usize>()
-            + self.groups.len() * size_of::<GroupEntry>()
+            + self.stripes.len() * size_of::<StripeEntry>()
             + self.labels.len() * size_of::<LabelEntry>()
             + self.times.len() * size_of::<PageEntry>()
     }

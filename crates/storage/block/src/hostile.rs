@@ -57,22 +57,22 @@ fn rebuild(block: &Bytes, part: Part, change: impl Fn(&mut Vec<u8>)) -> Bytes {
     let trailer = Trailer::decode(block, length).unwrap();
     let tail = block.slice(block.len() - trailer.length as usize..);
     let mut footer = trailer.decode_footer(&tail, length).unwrap();
-    let Footer { groups, times, directory, labels, .. } = &mut footer;
+    let Footer { stripes, times, directory, labels, .. } = &mut footer;
     let mut out = MAGIC.to_vec();
     let mut data_sum = None;
-    for group in groups.iter_mut() {
-        let mut data = block[group.data_start as usize..(group.data_start + group.data_bytes) as usize].to_vec();
+    for stripe in stripes.iter_mut() {
+        let mut data = block[stripe.data_start as usize..(stripe.data_start + stripe.data_bytes) as usize].to_vec();
         if matches!(part, Part::Data) {
             change(&mut data);
             // The index contains the lengths of chunks.
-            data.resize(group.data_bytes as usize, 0);
+            data.resize(stripe.data_bytes as usize, 0);
             data_sum = Some(xxh3_64(&data));
         }
         out.extend_from_slice(&data);
     }
     let rest = times.iter_mut().map(|page| (Part::Times, page));
     let rest = rest.chain(labels.iter_mut().flat_map(|label| &mut label.pages).map(|page| (Part::Values, page)));
-    let rest = rest.chain(groups.iter_mut().map(|group| (Part::Index, &mut group.index)));
+    let rest = rest.chain(stripes.iter_mut().map(|stripe| (Part::Index, &mut stripe.index)));
     for (of, page) in rest.chain([(Part::Directory, directory)]) {
         out.extend_from_slice(&replace(block, page, |raw| {
             if of as u8 == part as u8 {

@@ -1,4 +1,4 @@
-//! The cached index of a block: its footer, the index pages of groups, and the timestamp directory.
+//! The cached index of a block: its footer, the index pages of stripes, and the timestamp directory.
 
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
@@ -8,10 +8,10 @@ use series::QueryError;
 
 use crate::ByteRanges;
 use crate::error::Damage;
-use crate::footer::{Footer, GroupEntry, PageEntry};
-use crate::group::Group;
+use crate::footer::{Footer, PageEntry, StripeEntry};
 use crate::page::{Page, PageName};
 use crate::pages::Pages;
+use crate::stripe::Stripe;
 use crate::times::Directory;
 use crate::yield_now::yield_now;
 
@@ -20,7 +20,7 @@ use crate::yield_now::yield_now;
 pub(crate) struct Index {
     pub(crate) pages: Pages,
     pub(crate) footer: Footer,
-    groups: Box<[OnceLock<Group>]>,
+    stripes: Box<[OnceLock<Stripe>]>,
     directory: OnceLock<Directory>,
 }
 
@@ -28,42 +28,42 @@ impl Index {
     /// Reads the footer.
     pub(crate) async fn open(name: Arc<str>, source: Arc<dyn ByteRanges>) -> Result<Self, QueryError> {
         let (pages, footer) = Pages::open(name, source).await?;
-        let groups = footer.groups.iter().map(|_| OnceLock::new()).collect();
-        Ok(Self { pages, footer, groups, directory: OnceLock::new() })
+        let stripes = footer.stripes.iter().map(|_| OnceLock::new()).collect();
+        Ok(Self { pages, footer, stripes, directory: OnceLock::new() })
     }
 
-    /// The groups that may have matching series with samples in the range, judging by the footer.
+    /// The stripes that may have matching series with samples in the range, judging by the footer.
     pub(crate) fn candidates(&self, matchers: &[Matcher], range: TimeRange) -> Vec<usize> {
         let lacks = |matcher: &Matcher| !matcher.matches_empty() && self.footer.label(matcher.name()).is_none();
         if matchers.iter().any(lacks) {
             return Vec::new();
         }
-        let may_match = |group: &GroupEntry| {
-            let times = TimeRange::inclusive(Timestamp(group.first), Timestamp(group.last));
-            times.overlaps(range) && matchers.iter().all(|matcher| metrics_may_match(group, matcher))
+        let may_match = |stripe: &StripeEntry| {
+            let times = TimeRange::inclusive(Timestamp(stripe.first), Timestamp(stripe.last));
+            times.overlaps(range) && matchers.iter().all(|matcher| metrics_may_match(stripe, matcher))
         };
-        let groups = self.footer.groups.iter().enumerate();
-        groups.filter(|(_, group)| may_match(group)).map(|(at, _)| at).collect()
+        let stripes = self.footer.stripes.iter().enumerate();
+        stripes.filter(|(_, stripe)| may_match(stripe)).map(|(at, _)| at).collect()
     }
 
-    /// Loads the index pages of these groups, unless they are loaded.
+    /// Loads the index pages of these stripes, unless they are loaded.
     ///
     /// # Errors
     /// If a page can't be read.
-    pub(crate) async fn load_groups(&self, groups: &[usize]) -> Result<(), QueryError> {
-        self.load(groups, false).await
+    pub(crate) async fn load_stripes(&self, stripes: &[usize]) -> Result<(), QueryError> {
+        self.load(stripes, false).await
     }
 
-    /// Loads the index pages of these groups and the timestamp directory, unless they are loaded.
+    /// Loads the index pages of these stripes and the timestamp directory, unless they are loaded.
     ///
     /// # Errors
     /// If a page can't be read.
-    pub(crate) async fn load_all_of(&self, groups: &[usize]) -> Result<(), QueryError> {
-        self.load(groups, self.directory.get().is_none()).await
+    pub(crate) async fn load_all_of(&self, stripes: &[usize]) -> Result<(), QueryError> {
+        self.load(stripes, self.directory.get().is_none()).await
     }
 
-    async fn load(&self, groups: &[usize], with_directory: bool) -> Result<(), QueryError> {
-        let missing: Vec<_> = groups.iter().copied().filter(|at| self.groups[*at].get().is_none()).collect();
+    async fn load(&self, stripes: &[usize], with_directory: bool) -> Result<(), QueryError> {
+        let missing: Vec<_> = stripes.iter().copied().filter(|at| self.stripes[*at].get().is_none()).collect();
         let mut pages: Vec<Page> = missing.iter().map(|at| self.index_page(*at)).collect();
         if with_directory {
             pages.push(self.footer.directory.page(PageName::Directory));
@@ -79,19 +79,19 @@ impl Index {
             let _ = self.directory.set(directory);
         }
         for (at, bytes) in missing.into_iter().zip(read) {
-            let entry = &self.footer.groups[at];
+            let entry = &self.footer.stripes[at];
             let raw = entry.index.decompress(&bytes);
-            let group = raw.and_then(|raw| Group::decode(&raw, entry.index.held, entry.data_bytes));
-            let group = group.map_err(|damage| self.corrupt_index(at, &damage))?;
-            let _ = self.groups[at].set(group);
+            let stripe = raw.and_then(|raw| Stripe::decode(&raw, entry.index.held, entry.data_bytes));
+            let stripe = stripe.map_err(|damage| self.corrupt_index(at, &damage))?;
+            let _ = self.stripes[at].set(stripe);
             yield_now().await;
         }
         Ok(())
     }
 
-    /// A loaded group.
-    pub(crate) fn group(&self, at: usize) -> &Group {
-        self.groups[at].get().expect("the caller has loaded it")
+    /// A loaded stripe.
+    pub(crate) fn stripe(&self, at: usize) -> &Stripe {
+        self.stripes[at].get().expect("the caller has loaded it")
     }
 
     /// The loaded directory.
@@ -133,9 +133,9 @@ impl Index {
         self.footer.times[at].page(PageName::Times(at))
     }
 
-    /// The index page of a group.
+    /// The index page of a stripe.
     pub(crate) fn index_page(&self, at: usize) -> Page {
-        self.footer.groups[at].index.page(PageName::Index(at))
+        self.footer.stripes[at].index.page(PageName::Index(at))
     }
 
     /// The error for a damaged page.
@@ -145,33 +145,33 @@ impl Index {
 
     /// The error for a damaged index page.
     pub(crate) fn corrupt_index(&self, at: usize, damage: &Damage) -> QueryError {
-        self.corrupt(&PageName::Index(at), self.footer.groups[at].index.start, damage)
+        self.corrupt(&PageName::Index(at), self.footer.stripes[at].index.start, damage)
     }
 
-    /// The approximate size in memory. It grows as groups are loaded.
+    /// The approximate size in memory. It grows as stripes are loaded.
     pub(crate) fn size_bytes(&self) -> usize {
-        self.size_of(self.groups.iter())
+        self.size_of(self.stripes.iter())
     }
 
-    /// The same if only these groups were loaded.
-    pub(crate) fn size_with(&self, groups: &[usize]) -> usize {
-        self.size_of(groups.iter().map(|at| &self.groups[*at]))
+    /// The same if only these stripes were loaded.
+    pub(crate) fn size_with(&self, stripes: &[usize]) -> usize {
+        self.size_of(stripes.iter().map(|at| &self.stripes[*at]))
     }
 
-    fn size_of<'a>(&self, groups: impl Iterator<Item = &'a OnceLock<Group>>) -> usize {
-        let groups = groups.filter_map(OnceLock::get).map(Group::size_bytes);
+    fn size_of<'a>(&self, stripes: impl Iterator<Item = &'a OnceLock<Stripe>>) -> usize {
+        let stripes = stripes.filter_map(OnceLock::get).map(Stripe::size_bytes);
         let directory = self.directory.get().map_or(0, Directory::size_bytes);
-        self.pages.size_bytes() + self.footer.size_bytes() + groups.sum::<usize>() + directory
+        self.pages.size_bytes() + self.footer.size_bytes() + stripes.sum::<usize>() + directory
     }
 }
 
-/// Whether series of a group may pass the matcher, judging by its metric names.
-fn metrics_may_match(group: &GroupEntry, matcher: &Matcher) -> bool {
+/// Whether series of a stripe may pass the matcher, judging by its metric names.
+fn metrics_may_match(stripe: &StripeEntry, matcher: &Matcher) -> bool {
     if matcher.name() != METRIC_NAME {
         return true;
     }
-    if group.first_metric == group.last_metric {
-        return matcher.matches(&group.first_metric);
+    if stripe.first_metric == stripe.last_metric {
+        return matcher.matches(&stripe.first_metric);
     }
-    matcher.op() != MatchOp::Equal || (&*group.first_metric..=&*group.last_metric).contains(&matcher.value())
+    matcher.op() != MatchOp::Equal || (&*stripe.first_metric..=&*stripe.last_metric).contains(&matcher.value())
 }

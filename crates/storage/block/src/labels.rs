@@ -7,9 +7,9 @@ use series::{Charge, LabelQuery, QueryError, Texts};
 
 use crate::error::Damage;
 use crate::footer::PageEntry;
-use crate::group::Group;
 use crate::index::Index;
 use crate::page::{Page, PageName};
+use crate::stripe::Stripe;
 use crate::texts;
 use crate::yield_now::yield_now;
 
@@ -21,7 +21,8 @@ pub(crate) async fn names(index: &Index, query: LabelQuery) -> Result<Texts, Que
         return Ok(names.collect::<Texts>().cut(query.limit));
     }
     let mut names = Found::new(&query)?;
-    for_each_match(index, &query, |group, series| group.names_of(series).try_for_each(|name| names.add(name))).await?;
+    for_each_match(index, &query, |stripe, series| stripe.names_of(series).try_for_each(|name| names.add(name)))
+        .await?;
     Ok(names.texts.iter().collect::<Texts>().cut(query.limit))
 }
 
@@ -30,14 +31,14 @@ pub(crate) async fn values(index: &Index, name: String, query: LabelQuery) -> Re
     if query.matchers.is_empty() {
         return listed_values(index, &name, &query).await;
     }
-    // A series must have the label: this skips groups without it.
+    // A series must have the label: this skips stripes without it.
     let has_label = Matcher::new(model::MatchOp::NotEqual, &name, "");
     let has_label = has_label.map_err(|error| QueryError::Execution(error.to_string()))?;
     let matchers = query.matchers.iter().cloned().chain([has_label]).collect();
     let wanted = LabelQuery { matchers, ..query.clone() };
     let mut values = Found::new(&query)?;
-    for_each_match(index, &wanted, |group, series| {
-        group.values_of(&name, series).try_for_each(|value| values.add(value))
+    for_each_match(index, &wanted, |stripe, series| {
+        stripe.values_of(&name, series).try_for_each(|value| values.add(value))
     })
     .await?;
     Ok(values.texts.iter().collect::<Texts>().cut(query.limit))
@@ -98,16 +99,16 @@ pub(crate) fn values_page_name(label: &str, page: usize) -> PageName {
     PageName::Values { label: label.to_owned(), page }
 }
 
-/// Passes each group with matching series to `visit`, with these series.
+/// Passes each stripe with matching series to `visit`, with these series.
 async fn for_each_match(
     index: &Index,
     query: &LabelQuery,
-    mut visit: impl FnMut(&Group, &[usize]) -> Result<(), QueryError>,
+    mut visit: impl FnMut(&Stripe, &[usize]) -> Result<(), QueryError>,
 ) -> Result<(), QueryError> {
     let candidates = index.candidates(&query.matchers, query.range);
-    index.load_groups(&candidates).await?;
-    for group in candidates.into_iter().map(|at| index.group(at)) {
-        visit(group, &group.select(&query.matchers))?;
+    index.load_stripes(&candidates).await?;
+    for stripe in candidates.into_iter().map(|at| index.stripe(at)) {
+        visit(stripe, &stripe.select(&query.matchers))?;
         yield_now().await;
     }
     Ok(())

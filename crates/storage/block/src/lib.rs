@@ -39,7 +39,6 @@
 mod column;
 mod error;
 mod footer;
-mod group;
 #[cfg(test)]
 mod hostile;
 mod index;
@@ -51,6 +50,7 @@ mod parts;
 mod reader;
 mod select;
 mod source;
+mod stripe;
 mod summary;
 mod texts;
 mod times;

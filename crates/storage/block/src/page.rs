@@ -19,7 +19,7 @@ const COMPRESSION_LEVEL: i32 = 3;
 /// The name of a page in error messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PageName {
-    Data { group: usize, page: usize },
+    Data { stripe: usize, page: usize },
     Times(usize),
     Values { label: String, page: usize },
     Index(usize),
@@ -30,10 +30,10 @@ pub(crate) enum PageName {
 impl fmt::Display for PageName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Data { group, page } => write!(f, "data page {page} of group {group}"),
+            Self::Data { stripe, page } => write!(f, "data page {page} of stripe {stripe}"),
             Self::Times(page) => write!(f, "times page {page}"),
             Self::Values { label, page } => write!(f, "values page {page} of label {label:?}"),
-            Self::Index(group) => write!(f, "index page of group {group}"),
+            Self::Index(stripe) => write!(f, "index page of stripe {stripe}"),
             Self::Directory => f.write_str("times directory"),
             Self::Footer => f.write_str("footer"),
         }

@@ -12,9 +12,9 @@ use model::{Labels, TimeRange, Timestamp};
 use series::{Budget, Charge, Chunk, QueryError, Select, Series, SeriesStream, Times};
 
 use crate::error::Damage;
-use crate::group::{ChunkEntry, DataPage};
 use crate::index::Index;
 use crate::page::{Page, PageName};
+use crate::stripe::{ChunkEntry, DataPage};
 use crate::times::Directory;
 use crate::yield_now::yield_now;
 
@@ -70,18 +70,18 @@ pub(crate) async fn select(
     budget: Budget,
     reads: Reads,
 ) -> Result<SeriesStream, QueryError> {
-    let groups = index.candidates(&select.matchers, select.range);
-    if groups.is_empty() {
+    let stripes = index.candidates(&select.matchers, select.range);
+    if stripes.is_empty() {
         return Ok(stream::empty().boxed());
     }
-    index.load_all_of(&groups).await?;
+    index.load_all_of(&stripes).await?;
     let mut plan = Plan::default();
     let what = what(&select);
-    let index_bytes = if reads.is_one_of_many { index.size_with(&groups) as u64 } else { 0 };
+    let index_bytes = if reads.is_one_of_many { index.size_with(&stripes) as u64 } else { 0 };
     let mut charge = budget.charge(index_bytes, || what.to_string())?;
-    for group in groups {
+    for stripe in stripes {
         let before = plan.size_bytes();
-        plan.add_group(&index, group, &select)?;
+        plan.add_stripe(&index, stripe, &select)?;
         charge.grow(plan.size_bytes() - before, || what.to_string())?;
         yield_now().await;
     }
@@ -116,7 +116,7 @@ struct Plan {
 
 /// A selected series.
 struct Pick {
-    group: u32,
+    stripe: u32,
     series: u32,
     // The range of its chunks in the plan.
     chunks: Range<u32>,
@@ -132,7 +132,7 @@ struct PlannedChunk {
 
 impl Pick {
     fn labels(&self, index: &Index) -> Labels {
-        index.group(self.group as usize).labels(self.series as usize)
+        index.stripe(self.stripe as usize).labels(self.series as usize)
     }
 
     fn chunks<'a>(&self, plan: &'a Plan) -> &'a [PlannedChunk] {
@@ -141,37 +141,37 @@ impl Pick {
 }
 
 impl Plan {
-    /// Adds the matching series of a group.
-    fn add_group(&mut self, index: &Index, at: usize, select: &Select) -> Result<(), QueryError> {
-        let group = index.group(at);
-        let found = group.select(&select.matchers);
+    /// Adds the matching series of a stripe.
+    fn add_stripe(&mut self, index: &Index, at: usize, select: &Select) -> Result<(), QueryError> {
+        let stripe = index.stripe(at);
+        let found = stripe.select(&select.matchers);
         if found.is_empty() {
             return Ok(());
         }
-        let data_start = index.footer.groups[at].data_start;
+        let data_start = index.footer.stripes[at].data_start;
         let first_page = self.pages.len() as u32;
         // Most series have one chunk. With amortized growth the lists could take twice the necessary memory.
         self.picks.reserve(found.len());
         self.chunks.reserve(found.len());
-        for (page, DataPage { range, checksum }) in group.data_pages().iter().cloned().enumerate() {
-            let name = PageName::Data { group: at, page };
+        for (page, DataPage { range, checksum }) in stripe.data_pages().iter().cloned().enumerate() {
+            let name = PageName::Data { stripe: at, page };
             self.pages.push(Page { name, range: data_start + range.start..data_start + range.end, checksum });
         }
         for series in found {
             let start = self.chunks.len() as u32;
-            for chunk in group.chunks(series) {
+            for chunk in stripe.chunks(series) {
                 let (column, held) =
                     located(index.directory(), &chunk).map_err(|damage| index.corrupt_index(at, &damage))?;
                 if held.overlaps(select.range) {
-                    let page = group.page_of(&chunk);
-                    let page_start = group.data_pages()[page].range.start;
+                    let page = stripe.page_of(&chunk);
+                    let page_start = stripe.data_pages()[page].range.start;
                     let bytes = (chunk.range.start - page_start) as u32..(chunk.range.end - page_start) as u32;
                     self.chunks.push(PlannedChunk { column, page: first_page + page as u32, bytes });
                 }
             }
             let chunks = start..self.chunks.len() as u32;
             if !chunks.is_empty() {
-                self.picks.push(Pick { group: at as u32, series: series as u32, chunks });
+                self.picks.push(Pick { stripe: at as u32, series: series as u32, chunks });
             }
         }
         Ok(())

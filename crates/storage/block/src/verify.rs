@@ -13,10 +13,10 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::{Damage, ensure};
 use crate::footer::MAGIC;
-use crate::group::ChunkEntry;
 use crate::index::Index;
 use crate::labels::{decode_values, values_page_name};
 use crate::page::PageName;
+use crate::stripe::ChunkEntry;
 use crate::{BlockReader, BlockSummary, times};
 
 pub use pages::{PageFault, damaged_pages};
@@ -26,7 +26,7 @@ const STEP_BYTES: u64 = 4 << 20;
 
 /// Reads and decodes the whole block, and verifies all checksums, orders, references, counts and bounds.
 ///
-/// Reads the block twice: sequentially for the hash, and page by page. Keeps one group in memory at a time, besides
+/// Reads the block twice: sequentially for the hash, and page by page. Keeps one stripe in memory at a time, besides
 /// timestamp columns and label texts. Takes about 2 ns of CPU time per sample, so it should not run on
 /// latency-sensitive threads.
 ///
@@ -38,8 +38,8 @@ pub async fn verify(reader: &BlockReader) -> Result<BlockSummary, QueryError> {
     let columns = columns(index).await?;
     let mut check =
         Check { index, columns, previous: None, in_label_order: true, texts: BTreeMap::new(), chunk_count: 0 };
-    for at in 0..index.footer.groups.len() {
-        check.group(at).await?;
+    for at in 0..index.footer.stripes.len() {
+        check.stripe(at).await?;
     }
     if index.footer.in_label_order && !check.in_label_order {
         return Err(footer_is_wrong(index, "its series are not in the order of their labels"));
@@ -106,7 +106,7 @@ struct Check<'a> {
     chunk_count: u64,
 }
 
-/// The totals of a group's chunks.
+/// The totals of a stripe's chunks.
 #[derive(Default)]
 struct Found {
     samples: u64,
@@ -122,35 +122,35 @@ impl Found {
 }
 
 impl Check<'_> {
-    async fn group(&mut self, at: usize) -> Result<(), QueryError> {
-        self.index.load_groups(&[at]).await?;
+    async fn stripe(&mut self, at: usize) -> Result<(), QueryError> {
+        self.index.load_stripes(&[at]).await?;
         self.labels(at).map_err(|damage| self.index.corrupt_index(at, &damage))?;
-        let group = self.index.group(at);
-        let start = self.index.footer.groups[at].data_start;
+        let stripe = self.index.stripe(at);
+        let start = self.index.footer.stripes[at].data_start;
         let pages = pages::data_pages(self.index, at);
         let data = self.index.pages.read(&pages).await?;
         let mut found = Found::default();
-        for chunk in (0..group.len()).flat_map(|series| group.chunks(series)) {
-            let page = group.page_of(&chunk);
-            let page_start = group.data_pages()[page].range.start;
+        for chunk in (0..stripe.len()).flat_map(|series| stripe.chunks(series)) {
+            let page = stripe.page_of(&chunk);
+            let page_start = stripe.data_pages()[page].range.start;
             let bytes = (chunk.range.start - page_start) as usize..(chunk.range.end - page_start) as usize;
             let checked = self.chunk(&data[page][bytes], &chunk, &mut found);
             checked.map_err(|damage| self.index.corrupt(&pages[page].name, start + chunk.range.start, &damage))?;
         }
-        self.chunk_count += group.chunk_count() as u64;
-        let entry = &self.index.footer.groups[at];
+        self.chunk_count += stripe.chunk_count() as u64;
+        let entry = &self.index.footer.stripes[at];
         if found.samples != entry.samples || found.bounds != Some((entry.first, entry.last)) {
-            return Err(footer_is_wrong(self.index, "a group has another number of samples"));
+            return Err(footer_is_wrong(self.index, "a stripe has another number of samples"));
         }
         Ok(())
     }
 
     fn labels(&mut self, at: usize) -> Result<(), Damage> {
-        let group = self.index.group(at);
-        let entry = &self.index.footer.groups[at];
-        ensure(group.len() > 0, "it has no series")?;
-        for series in 0..group.len() {
-            let labels = group.labels(series);
+        let stripe = self.index.stripe(at);
+        let entry = &self.index.footer.stripes[at];
+        ensure(stripe.len() > 0, "it has no series")?;
+        for series in 0..stripe.len() {
+            let labels = stripe.labels(series);
             ensure(series > 0 || labels.metric() == &*entry.first_metric, "it begins with another metric")?;
             if let Some(previous) = &self.previous {
                 let ascends = (previous.metric(), previous) < (labels.metric(), &labels);
@@ -161,7 +161,7 @@ impl Check<'_> {
         }
         let last = self.previous.as_ref().map(Labels::metric);
         ensure(last == Some(&*entry.last_metric), "it ends with another metric")?;
-        for (name, values) in group.texts() {
+        for (name, values) in stripe.texts() {
             self.texts.entry(name.to_owned()).or_default().extend(values.map(str::to_owned));
         }
         Ok(())

@@ -10,9 +10,9 @@ use model::Labels;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use crate::error::WriteError;
-use crate::footer::{Footer, GroupEntry, LabelEntry, MAGIC, PageEntry};
-use crate::group::GroupBuilder;
+use crate::footer::{Footer, LabelEntry, MAGIC, PageEntry, StripeEntry};
 use crate::page::compress;
+use crate::stripe::StripeBuilder;
 use crate::times::TimesBuilder;
 use crate::{BlockSummary, TimesRef, texts};
 
@@ -30,16 +30,16 @@ pub struct ChunkRef<'a> {
 
 /// Writes a block.
 ///
-/// Memory is needed for one group of series (a few MiB), all label texts, and the trailing parts of the block: index
+/// Memory is needed for one stripe of series (a few MiB), all label texts, and the trailing parts of the block: index
 /// pages and timestamp columns, together a few bytes per series. Everything else is written to `W` immediately. The
 /// output is deterministic.
 pub struct BlockWriter<W> {
     out: Output<W>,
     times: TimesBuilder,
-    group: GroupBuilder,
-    stats: GroupStats,
-    groups: Vec<GroupEntry>,
-    // The index pages of the finished groups.
+    stripe: StripeBuilder,
+    stats: StripeStats,
+    stripes: Vec<StripeEntry>,
+    // The index pages of the finished stripes.
     index: Vec<Vec<u8>>,
     values: BTreeMap<Box<str>, HashSet<Box<str>, FixedState>>,
     previous: Option<Labels>,
@@ -47,9 +47,9 @@ pub struct BlockWriter<W> {
     chunk_count: u64,
 }
 
-/// The footer entry of the current group.
+/// The footer entry of the current stripe.
 #[derive(Default)]
-struct GroupStats {
+struct StripeStats {
     first_metric: Box<str>,
     last_metric: Box<str>,
     samples: u64,
@@ -69,7 +69,7 @@ struct Checked<'a> {
 }
 
 impl<W: Write> BlockWriter<W> {
-    /// Starts a block. `out` should be buffered: it receives the data of a group at a time.
+    /// Starts a block. `out` should be buffered: it receives the data of a stripe at a time.
     ///
     /// # Errors
     /// If writing to `out` fails.
@@ -79,9 +79,9 @@ impl<W: Write> BlockWriter<W> {
         Ok(Self {
             out,
             times: TimesBuilder::default(),
-            group: GroupBuilder::default(),
-            stats: GroupStats::default(),
-            groups: Vec::new(),
+            stripe: StripeBuilder::default(),
+            stats: StripeStats::default(),
+            stripes: Vec::new(),
             index: Vec::new(),
             values: BTreeMap::new(),
             previous: None,
@@ -119,18 +119,18 @@ impl<W: Write> BlockWriter<W> {
         if checked.is_empty() {
             return Ok(());
         }
-        if self.group.is_full() {
-            self.finish_group()?;
+        if self.stripe.is_full() {
+            self.finish_stripe()?;
         }
-        if self.group.is_empty() {
+        if self.stripe.is_empty() {
             self.stats.first_metric = labels.metric().into();
         }
         if *self.stats.last_metric != *labels.metric() {
             self.stats.last_metric = labels.metric().into();
         }
-        self.group.add_series(labels);
+        self.stripe.add_series(labels);
         for chunk in checked {
-            self.group.add_chunk(chunk.bytes, chunk.times.index(), chunk.late, chunk.early);
+            self.stripe.add_chunk(chunk.bytes, chunk.times.index(), chunk.late, chunk.early);
             self.stats.samples += chunk.samples;
             let (first, last) = self.stats.bounds.unwrap_or(chunk.bounds);
             self.stats.bounds = Some((first.min(chunk.bounds.0), last.max(chunk.bounds.1)));
@@ -142,22 +142,22 @@ impl<W: Write> BlockWriter<W> {
     /// Finishes the block, and returns `W` with the summary.
     ///
     /// # Errors
-    /// If writing fails, or a group has more labels than readers accept.
+    /// If writing fails, or a stripe has more labels than readers accept.
     pub fn finish(mut self) -> Result<(W, BlockSummary), WriteError> {
-        if !self.group.is_empty() {
-            self.finish_group()?;
+        if !self.stripe.is_empty() {
+            self.finish_stripe()?;
         }
         let times = self.write_times()?;
         let labels = self.write_values()?;
-        for (group, index) in self.groups.iter_mut().zip(&self.index) {
-            group.index.start = self.out.write(index)?;
+        for (stripe, index) in self.stripes.iter_mut().zip(&self.index) {
+            stripe.index.start = self.out.write(index)?;
         }
         let directory = self.times.directory();
         let directory = self.out.write_compressed("times directory", &directory, self.times.len())?;
         let footer = Footer {
             start: self.out.written,
             in_label_order: self.in_label_order,
-            groups: self.groups,
+            stripes: self.stripes,
             times,
             directory,
             labels,
@@ -202,23 +202,23 @@ impl<W: Write> BlockWriter<W> {
         Ok(Some(Checked { bytes, times, samples, bounds, late, early }))
     }
 
-    fn finish_group(&mut self) -> Result<(), WriteError> {
-        for (name, values) in self.group.texts() {
+    fn finish_stripe(&mut self) -> Result<(), WriteError> {
+        for (name, values) in self.stripe.texts() {
             let known = self.values.entry(name.into()).or_default();
             for value in values.filter(|value| !known.contains(*value)).collect::<Vec<_>>() {
                 known.insert(value.into());
             }
         }
-        let series = self.group.len() as u64;
+        let series = self.stripe.len() as u64;
         let stats = std::mem::take(&mut self.stats);
-        let (raw, data) = self.group.finish();
+        let (raw, data) = self.stripe.finish();
         let limit = u32::MAX as usize;
         if data.len() > limit {
-            return Err(WriteError::TooLarge { what: "data of a group of series", size: data.len(), limit });
+            return Err(WriteError::TooLarge { what: "data of a stripe of series", size: data.len(), limit });
         }
         let index = compress("index page", &raw)?;
-        let (first, last) = stats.bounds.expect("a group has a series, and a series a sample");
-        self.groups.push(GroupEntry {
+        let (first, last) = stats.bounds.expect("a stripe has a series, and a series a sample");
+        self.stripes.push(StripeEntry {
             first_metric: stats.first_metric,
             last_metric: stats.last_metric,
             samples: stats.samples,
@@ -227,7 +227,7 @@ impl<W: Write> BlockWriter<W> {
             data_start: self.out.write(&data)?,
             data_bytes: data.len() as u64,
             index: PageEntry {
-                start: 0, // Set when the group is written.
+                start: 0, // Set when the stripe is written.
                 bytes: index.len() as u64,
                 raw: raw.len() as u64,
                 held: series,

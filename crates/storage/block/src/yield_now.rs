@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::task::Poll;
 
-/// Yields to other tasks. Decoding or searching a group takes about 0.1 ms, so a query over hundreds of groups would
+/// Yields to other tasks. Decoding or searching a stripe takes about 0.1 ms, so a query over hundreds of stripes would
 /// delay them.
 pub(crate) async fn yield_now() {
     let mut gave_way = false;

@@ -5,10 +5,10 @@ use std::ops::Range;
 use series::QueryError;
 
 use crate::BlockReader;
-use crate::group::DataPage;
 use crate::index::Index;
 use crate::labels::values_page_name;
 use crate::page::{Page, PageName};
+use crate::stripe::DataPage;
 
 /// A damaged page.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub struct PageFault {
     pub what: String,
 }
 
-/// Verifies the checksum of every page, and returns all failures. Data pages of a group whose index page is damaged are
+/// Verifies the checksum of every page, and returns all failures. Data pages of a stripe whose index page is damaged are
 /// skipped, since their positions are unknown.
 ///
 /// # Errors
@@ -37,9 +37,9 @@ pub async fn damaged_pages(reader: &BlockReader) -> Result<Vec<PageFault>, Query
     for page in &pages {
         check(index, page, &mut faults).await?;
     }
-    for (at, group) in footer.groups.iter().enumerate() {
-        let page = group.index.page(PageName::Index(at));
-        match index.load_groups(&[at]).await {
+    for (at, stripe) in footer.stripes.iter().enumerate() {
+        let page = stripe.index.page(PageName::Index(at));
+        match index.load_stripes(&[at]).await {
             Ok(()) => {
                 for page in data_pages(index, at) {
                     check(index, &page, &mut faults).await?;
@@ -64,13 +64,13 @@ async fn check(index: &Index, page: &Page, faults: &mut Vec<PageFault>) -> Resul
     }
 }
 
-/// The data pages of a loaded group.
+/// The data pages of a loaded stripe.
 pub(super) fn data_pages(index: &Index, at: usize) -> Vec<Page> {
-    let start = index.footer.groups[at].data_start;
+    let start = index.footer.stripes[at].data_start;
     let page = |(page, of): (usize, &DataPage)| Page {
-        name: PageName::Data { group: at, page },
+        name: PageName::Data { stripe: at, page },
         range: start + of.range.start..start + of.range.end,
         checksum: of.checksum,
     };
-    index.group(at).data_pages().iter().enumerate().map(page).collect()
+    index.stripe(at).data_pages().iter().enumerate().map(page).collect()
 }

@@ -86,7 +86,7 @@ fn errors_name_the_damaged_page() {
     let mut damaged = bytes.to_vec();
     damaged[8] ^= 1;
     let error = everything(&damaged.into()).unwrap_err().to_string();
-    assert!(error.starts_with("block test: data page 0 of group 0 at byte 8: the checksum is "), "{error}");
+    assert!(error.starts_with("block test: data page 0 of stripe 0 at byte 8: the checksum is "), "{error}");
 }
 
 /// A source whose first reads return damaged bytes.

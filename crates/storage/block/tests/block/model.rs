@@ -101,7 +101,7 @@ proptest! {
     }
 }
 
-/// Enough series and texts for several groups, values pages and batches.
+/// Enough series and texts for several stripes, values pages and batches.
 #[test]
 fn large_blocks_round_trip() {
     let mut world = World::new();

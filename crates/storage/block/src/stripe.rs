@@ -1,4 +1,4 @@
-//! The index page of a group: the labels of its series, and the positions of their chunks.
+//! The index page of a stripe: the labels of its series, and the positions of their chunks.
 //!
 //! ```text
 //! series   varint
@@ -18,7 +18,7 @@
 //! ```
 //!
 //! Chunks are listed series by series, and stored contiguously in this order in the data pages, which are contiguous
-//! within the group. There are no postings: scanning the column of a label's ids is as fast as reading them.
+//! within the stripe. There are no postings: scanning the column of a label's ids is as fast as reading them.
 
 mod builder;
 
@@ -32,11 +32,11 @@ use crate::column::Column;
 use crate::error::{Damage, ensure};
 use crate::texts::Texts;
 
-pub(crate) use builder::GroupBuilder;
+pub(crate) use builder::StripeBuilder;
 
-/// The maximum number of series in a group.
+/// The maximum number of series in a stripe.
 pub(crate) const MAX_SERIES: usize = 4096;
-/// The maximum number of chunks, label names and label values of a group that a reader accepts: it bounds allocations
+/// The maximum number of chunks, label names and label values of a stripe that a reader accepts: it bounds allocations
 /// for corrupt input.
 const MAX_LISTED: usize = 1 << 22;
 
@@ -44,7 +44,7 @@ const WHAT: &str = "index page";
 
 /// A decoded index page.
 #[derive(Debug)]
-pub(crate) struct Group {
+pub(crate) struct Stripe {
     texts: Texts,
     labels: Vec<LabelColumn>,
     // The end of each series' chunks in the list of all chunks.
@@ -57,10 +57,10 @@ pub(crate) struct Group {
     data_pages: Box<[DataPage]>,
 }
 
-/// A data page of a group.
+/// A data page of a stripe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DataPage {
-    /// Its range in the data of the group.
+    /// Its range in the data of the stripe.
     pub(crate) range: Range<u64>,
     pub(crate) checksum: u64,
 }
@@ -76,12 +76,12 @@ struct LabelColumn {
     ids: Column,
 }
 
-/// A chunk of a group.
+/// A chunk of a stripe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ChunkEntry {
     /// The number of its timestamp column. Not validated.
     pub(crate) times: u64,
-    /// Its range in the data of the group.
+    /// Its range in the data of the stripe.
     pub(crate) range: Range<u64>,
     /// The time from its first timestamp to its first sample, and from its last sample to its last timestamp, in ms.
     /// Not validated.
@@ -89,14 +89,14 @@ pub(crate) struct ChunkEntry {
     pub(crate) early: u64,
 }
 
-impl Group {
-    /// Decodes the decompressed index page of a group with `held` series and `data_bytes` bytes of data.
+impl Stripe {
+    /// Decodes the decompressed index page of a stripe with `held` series and `data_bytes` bytes of data.
     pub(crate) fn decode(page: &Bytes, held: u64, data_bytes: u64) -> Result<Self, Damage> {
         let mut reader = Reader::new(WHAT, page);
-        let series = reader.count("a group's number of series", MAX_SERIES)?;
-        let chunks = reader.count("a group's number of chunks", MAX_LISTED)?;
-        let pages = reader.count("a group's number of data pages", MAX_LISTED)?;
-        let names = reader.count("a group's number of label names", MAX_LISTED)?;
+        let series = reader.count("a stripe's number of series", MAX_SERIES)?;
+        let chunks = reader.count("a stripe's number of chunks", MAX_LISTED)?;
+        let pages = reader.count("a stripe's number of data pages", MAX_LISTED)?;
+        let names = reader.count("a stripe's number of label names", MAX_LISTED)?;
         let mut labels = Vec::new();
         let mut text_count = names;
         for name in 0..names {
@@ -105,7 +105,7 @@ impl Group {
             text_count += values;
         }
         if text_count > MAX_LISTED {
-            return Err(Damage::Structure("it lists more texts than any group has"));
+            return Err(Damage::Structure("it lists more texts than any stripe has"));
         }
         let texts = Texts::take(page, &mut reader, text_count)?;
         let mut column = |count| Column::take(page, &mut reader, count);
@@ -121,9 +121,9 @@ impl Group {
         let chunk_ends = ends(&counts, chunks as u64, "its series have other chunks than it lists")?;
         let page_ends = ends(&held_chunks, chunks as u64, "its data pages have other chunks than it lists")?;
         let data_pages = data_pages(&page_ends, &data_ends, &sums);
-        let group = Self { texts, labels, chunk_ends, data_ends, times, late, early, data_pages };
-        group.check_labels()?;
-        Ok(group)
+        let stripe = Self { texts, labels, chunk_ends, data_ends, times, late, early, data_pages };
+        stripe.check_labels()?;
+        Ok(stripe)
     }
 
     /// Validates the labels.

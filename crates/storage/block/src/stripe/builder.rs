@@ -1,4 +1,4 @@
-//! Builds groups.
+//! Builds stripes.
 
 use std::collections::{BTreeMap, HashMap};
 use std::mem;
@@ -11,15 +11,15 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{ChunkEntry, MAX_SERIES};
 use crate::{column, texts};
 
-/// The size in bytes of chunks, or of label texts, at which a group is full: readers hold several groups at once.
+/// The size in bytes of chunks, or of label texts, at which a stripe is full: readers hold several stripes at once.
 const FULL_BYTES: usize = 1 << 20;
 /// The size in bytes of the chunks that share a checksum: large enough for a network request, small enough to read for
 /// one series.
 const DATA_PAGE_BYTES: usize = 64 << 10;
 
-/// Collects series until the group is full.
+/// Collects series until the stripe is full.
 #[derive(Default)]
-pub(crate) struct GroupBuilder {
+pub(crate) struct StripeBuilder {
     labels: BTreeMap<Box<str>, LabelBuilder>,
     text_bytes: usize,
     counts: Vec<u64>,
@@ -36,7 +36,7 @@ struct LabelBuilder {
     of_series: Vec<u64>,
 }
 
-impl GroupBuilder {
+impl StripeBuilder {
     pub(crate) fn is_empty(&self) -> bool {
         self.counts.is_empty()
     }
