@@ -165,7 +165,7 @@ fuzz-monitors: tools ## Compare the translation of random monitoring objects wit
 	CLUSTERS=$${CLUSTERS:-5000} cargo test --package ringwood-monitors --test operator -- --nocapture --ignored random
 
 promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: make promqltest-cluster RINGWOOD_SHARED=DIR (has conformance/promqltest).
-	for options in --shards=1 "--shards=1 --ship" --shards=4 "--shards=4 --ship"; do \
+	for options in --shards=1 "--shards=1 --ship" --shards=4 "--shards=4 --ship" "--shards=4 --ship --compact"; do \
 		echo "$$options" && $${CARGO_TARGET_DIR:-target}/release/ringwood tool promqltest --cluster $$options \
 			$${RINGWOOD_SHARED:-../shared}/conformance/promqltest/*.test || exit 1; \
 	done

@@ -59,8 +59,12 @@ fn bucket_faults_lose_no_data_and_are_reported_by_queries() {
     let Some(store) = Store::start() else { return };
     let form = number("CHAOS_ROUNDS").map_or(Form::SHORT, Form::long);
     let fleet = Fleet::start(TARGETS);
-    let options =
-        Options { block_window: form.window, local_retention: "0s", store: Some(store), ..Options::default() };
+    let options = Options {
+        block_window: form.window,
+        local_retention: "0s",
+        store: Some(store),
+        ..Options::without_compaction()
+    };
     let mut cluster = Cluster::start(&fleet, options);
     wait_for_blocks(&cluster, 4);
     let queries = Queries::ask_for(cluster.querier_port, RECENT, TARGETS);

@@ -56,6 +56,13 @@ impl Default for Options {
     }
 }
 
+impl Options {
+    /// The default settings without compaction, for tests that count blocks. Earlier releases do not have this flag.
+    pub(crate) fn without_compaction() -> Self {
+        Self { flags: vec!["--compaction.enabled=false".to_owned()], ..Self::default() }
+    }
+}
+
 /// Six processes and their folder. They end with the test.
 pub(crate) struct Cluster {
     folder: TempDir,

@@ -156,7 +156,7 @@ fn forget_commits(check: &mut NodeCheck, whole: &BTreeMap<u32, GroupCheck>) {
 /// Runs a cluster until it has files of every kind, ends it, and copies the data directory of an ingester and the bucket.
 fn leave_behind(folder: &Path) {
     let fleet = Fleet::start(12);
-    let options = Options { block_window: "10s", snapshot_bytes: "16KiB", ..Options::default() };
+    let options = Options { block_window: "10s", snapshot_bytes: "16KiB", ..Options::without_compaction() };
     let mut cluster = Cluster::start(&fleet, options);
     let shipped = |cluster: &Cluster| cluster.status()["data"]["blocks"]["count"].as_u64();
     wait_until("blocks are shipped", Duration::from_secs(120), || (shipped(&cluster)? >= 8).then_some(()));

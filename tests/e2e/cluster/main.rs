@@ -12,6 +12,7 @@ mod buckets;
 mod chaos;
 mod churn;
 mod cluster;
+mod compaction;
 mod dist;
 mod elastic;
 mod flags;

@@ -143,7 +143,8 @@ fn shards_without_replicas_can_be_recreated() {
 #[test]
 fn damage_is_detected_and_new_clusters_recover_the_bucket() {
     let fleet = Fleet::start(8);
-    let options = Options { block_window: "20s", local_retention: "0s", snapshot_bytes: "4KiB", ..Options::default() };
+    let options =
+        Options { block_window: "20s", local_retention: "0s", snapshot_bytes: "4KiB", ..Options::without_compaction() };
     let mut cluster = Cluster::start(&fleet, options);
     let bucket = cluster.bucket_url();
     wait_until("every shard has shipped a block", Duration::from_secs(120), || {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bucket::Bucket;
 use cluster_state::ClusterParams;
 use consensus::Timing;
-use ingester::{Ingester, IngesterConfig, IngesterEnv, IngesterError, TenantSizing};
+use ingester::{CompactionConfig, Ingester, IngesterConfig, IngesterEnv, IngesterError, TenantSizing};
 use parking_lot::Mutex;
 use retention::Limits;
 use stdx::{Clock, Rng, Tasks};
@@ -143,6 +143,10 @@ impl World {
             scrub_every: SCRUB_EVERY,
             max_exemplars: self.max_exemplars.subscribe(),
             retention: self.retention.subscribe(),
+            compaction: CompactionConfig {
+                settings: compactor::Settings { is_enabled: false, ..Default::default() },
+                ..Default::default()
+            },
             replace_after: Some(REPLACE_AFTER),
             move_slots_after: None,
             tenants: TENANT_SIZING,

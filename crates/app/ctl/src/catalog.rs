@@ -1,11 +1,12 @@
-//! `ringwood ctl catalog`: compares the catalog with the blocks in the bucket.
+//! `ringwood ctl catalog`: compares the catalog with the blocks and runs in the bucket.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use bucket::{BlockKeys, Bucket, BucketConfig, Uploaded, list_blocks};
-use cluster_state::{Block, CatalogMend, ClusterState};
+use bucket::{BlockKeys, Bucket, BucketConfig, RUNS_FOLDER, Uploaded, list_blocks};
+use cluster_state::{Block, CatalogMend, ClusterState, ManifestRef};
 use cluster_status::ClusterStatus;
 use model::BlockId;
+use runs::SavedCatalog;
 use serde_json::{Value, json};
 use stdx::{Clock, Rng};
 use telemetry::Registry;
@@ -13,6 +14,7 @@ use telemetry::Registry;
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::flags::{BucketPlace, BucketSettings};
 use crate::output::CommandOutput;
+use crate::saved_runs::{FoundRuns, restore};
 
 /// How many blocks are sent to meta in one request, so that an entry of its log stays below a megabyte.
 const BLOCKS_PER_PART: usize = 1000;
@@ -47,6 +49,7 @@ pub fn entry_of(block: &Uploaded) -> (BlockId, Block) {
         hash: summary.hash,
         series_count: summary.series_count,
         sample_count: summary.sample_count,
+        added_version: 0,
     };
     (block.meta.id, entry)
 }
@@ -72,7 +75,7 @@ impl Difference {
         for block in blocks {
             let (id, entry) = entry_of(block);
             match state.blocks.get(&id) {
-                Some(known) if **known == entry => {}
+                Some(known) if **known == Block { added_version: known.added_version, ..entry.clone() } => {}
                 // A second upload of the block: one leader has put it into a pack, and another one has not.
                 Some(known) if BlockKeys::pack_of(&known.key) != BlockKeys::pack_of(&entry.key) && has_file(known) => {}
                 Some(_) => difference.changed.push((id, entry)),
@@ -94,7 +97,8 @@ pub(crate) async fn confirm_retention(status: &ClusterStatus, place: &BucketPlac
     let bucket = open(&place.url, &place.settings)?;
     let cluster_id = u128::from_str_radix(&status.cluster_id, 16);
     let cluster_id = cluster_id.map_err(|error| format!("the cluster's id {:?}: {error}", status.cluster_id))?;
-    if bucket.list("blocks").await.map_err(|error| stdx::error_chain(&error))?.is_empty() {
+    let list = async |folder| bucket.list(folder).await.map_err(|error| stdx::error_chain(&error));
+    if list(RUNS_FOLDER).await?.is_empty() && list(BlockKeys::FOLDER).await?.is_empty() {
         return Err(format!("{} has no blocks: is it the right bucket?", place.url));
     }
     retention::confirm(&bucket, cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
@@ -124,24 +128,60 @@ pub(crate) async fn rebuild(cluster: &Cluster, place: &BucketPlace, dry_run: boo
     let bucket = open(&place.url, &place.settings)?;
     // A block is in the bucket before it is in the catalog, so the catalog has to be read first.
     let state = cluster.state().await?;
-    let listed = bucket.list("").await.map_err(|error| stdx::error_chain(&error))?;
-    let sizes: BTreeMap<&str, u64> = listed.iter().map(|object| (&*object.key, object.size_bytes)).collect();
-    let (mut blocks, unread) = blocks_of(&bucket).await?;
-    blocks.retain(|block| sizes.contains_key(&*block.key));
-    if blocks.is_empty() && !state.blocks.is_empty() {
-        return Err(format!(
-            "{} has no blocks, and the catalog has {}: is it the right bucket?",
-            place.url,
-            state.blocks.len()
-        ));
+    let saved = SavedCatalog::newest(&bucket, state.cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
+    // The cluster may have saved a later version since the state was read.
+    let known = cluster.state().await?.runs.history.sequence;
+    let later = saved.filter(|saved| saved.history.sequence > known);
+    let objects = keys_of(&bucket).await?;
+    let (mut blocks, mut unread) = blocks_of(&bucket).await?;
+    blocks.retain(|block| objects.contains(&block.key));
+    // If meta has lost changes, it may also have lost the runs that replace these blocks.
+    if later.is_none() {
+        drop_replaced(&bucket, &state, &mut blocks).await?;
     }
-    let difference = Difference::of(&state, &blocks, |block| sizes.contains_key(&*block.key));
+    let own: Vec<ManifestRef> = state.runs.manifests().map(|manifest| ManifestRef::clone(manifest)).collect();
+    let references = later.as_ref().map_or(&own, |saved| &saved.manifests);
+    let runs = FoundRuns::of(&bucket, references.iter(), |key| objects.contains(key)).await?;
+    let listed = state.blocks.len() as u64 + state.runs.file_count();
+    if blocks.is_empty() && runs.file_count() == 0 && runs.missing.is_empty() && listed > 0 {
+        return Err(format!("{} has no blocks, and the catalog has {listed}: is it the right bucket?", place.url));
+    }
+    let difference = Difference::of(&state, &blocks, |block| objects.contains(&block.key));
     if !dry_run {
+        if let Some(saved) = &later {
+            restore(cluster, &state, saved).await?;
+        }
+        runs.forget_missing(cluster, &bucket).await?;
         let added = difference.unknown.iter().chain(&difference.changed).cloned().collect();
         let removed = difference.missing.iter().map(|(id, _)| *id).collect();
         repair_catalog(cluster, CatalogMend { blocks: added, removed, adopted_before_ms: None }).await?;
     }
-    Ok(output_of(&difference, &unread, dry_run, state.blocks.len()))
+    unread.extend(runs.unread.iter().cloned());
+    let mut output = output_of(&difference, &unread, dry_run, state.blocks.len() + runs.file_count());
+    let restored =
+        later.iter().map(|saved| format!("~ the runs of version {} in the bucket\n", saved.history.sequence));
+    output.text.insert_str(0, &restored.chain(runs.missing.iter().map(|key| format!("- {key}\n"))).collect::<String>());
+    output.data["restoredRuns"] = later.is_some().into();
+    output.data["forgottenRunFiles"] = runs.missing.into();
+    Ok(output)
+}
+
+/// The keys of all objects.
+pub(crate) async fn keys_of(bucket: &Bucket) -> Result<BTreeSet<String>, String> {
+    let listed = bucket.list("").await.map_err(|error| stdx::error_chain(&error))?;
+    Ok(listed.into_iter().map(|object| object.key).collect())
+}
+
+/// Leaves out the blocks that the cluster has merged into runs, and is going to delete.
+pub(crate) async fn drop_replaced(
+    bucket: &Bucket,
+    state: &ClusterState,
+    blocks: &mut Vec<Uploaded>,
+) -> Result<(), String> {
+    let replaced =
+        retention::replaced_blocks(bucket, state.cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
+    blocks.retain(|block| state.blocks.contains_key(&block.meta.id) || !replaced.contains(&block.meta.id));
+    Ok(())
 }
 
 /// Sends a repair to meta in parts, with the removals in the last one. Each part can be repeated.

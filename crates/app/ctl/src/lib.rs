@@ -9,6 +9,7 @@ mod flags;
 mod orders;
 mod output;
 mod recover;
+mod saved_runs;
 mod slots;
 mod status;
 mod table;

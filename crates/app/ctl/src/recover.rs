@@ -9,12 +9,14 @@ use cluster_state::CatalogMend;
 use model::{ShardId, Timestamp};
 use proto::meta::RecoverShard;
 use proto::meta::place_request::Order;
+use runs::SavedCatalog;
 use serde_json::{Value, json};
 
-use crate::catalog::{blocks_of, clusters_of, entry_of, open, repair_catalog};
+use crate::catalog::{blocks_of, clusters_of, drop_replaced, entry_of, keys_of, open, repair_catalog};
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::flags::BucketPlace;
 use crate::output::{CommandOutput, Output, confirm, progress};
+use crate::saved_runs::{FoundRuns, saved_catalogs};
 
 /// The data of one shard of a lost cluster that are in the bucket.
 #[derive(Debug, PartialEq, Eq)]
@@ -30,7 +32,7 @@ struct Kept {
     missing_cuts: Vec<(u64, i64, i64)>,
 }
 
-/// Adopts the blocks of a cluster whose ingesters are all lost.
+/// Adopts the blocks and runs of a cluster whose ingesters are all lost.
 pub(crate) async fn bucket(
     cluster: &Cluster,
     place: &BucketPlace,
@@ -39,38 +41,49 @@ pub(crate) async fn bucket(
 ) -> Result<CommandOutput, String> {
     let store = open(&place.url, &place.settings)?;
     let state = cluster.state().await?;
-    let (blocks, unread) = blocks_of(&store).await?;
+    let (mut blocks, mut unread) = blocks_of(&store).await?;
+    // An earlier attempt may have adopted blocks that are merged by now.
+    drop_replaced(&store, &state, &mut blocks).await?;
     let clusters = clusters_of(&blocks);
     if clusters.contains(&state.cluster_id) {
         return Err("this cluster has blocks of its own in the bucket, so it is not a new one: `ringwood ctl catalog \
                     rebuild` repairs its catalog"
             .to_owned());
     }
-    let Some(before_ms) = blocks.iter().map(|block| end_of(block).max(block.meta.cut_end_ms())).max() else {
+    // Blocks are listed first: those that are deleted meanwhile are in the runs that are read afterwards.
+    let mut lost = saved_catalogs(&store, Some(&state)).await.map_err(|error| stdx::error_chain(&error))?;
+    lost.remove(&state.cluster_id);
+    let (objects, references) = (keys_of(&store).await?, lost.values().flat_map(|catalog| &catalog.manifests));
+    let runs = FoundRuns::of(&store, references, |key| objects.contains(key)).await?;
+    unread.extend(runs.missing.iter().map(|key| format!("{key}: it is missing")).chain(runs.unread.iter().cloned()));
+    let ends = blocks.iter().map(|block| end_of(block).max(block.meta.cut_end_ms()));
+    let ends = ends.chain(runs.range().map(|range| range.end().as_ms())).chain(state.adopted_before_ms);
+    let Some(before_ms) = ends.max() else {
         return Err(format!("{} has no blocks: is it the right bucket?", place.url));
     };
-    let kept = kept(&blocks);
+    let (kept, count) = (kept(&blocks, &lost), blocks.len() + runs.file_count());
     for line in lines(&kept, &unread) {
         progress(output, &line);
     }
-    confirm(yes, &format!("The cluster will adopt {} blocks.", blocks.len()))?;
+    confirm(yes, &format!("The cluster will adopt {count} blocks and files of runs."))?;
     let withdrawn = retention::withdraw_confirmation(&store, state.cluster_id).await;
     withdrawn.map_err(|error| format!("protect the blocks from the retention: {}", stdx::error_chain(&error)))?;
     progress(
         output,
         "if blocks are beyond this cluster's retention, none is deleted until `ringwood ctl retention confirm`",
     );
+    runs.adopt(cluster, &store, &lost).await?;
     let entries = blocks.iter().map(entry_of).collect();
     repair_catalog(cluster, CatalogMend { blocks: entries, removed: Vec::new(), adopted_before_ms: Some(before_ms) })
         .await?;
     let data = json!({
-        "blocks": blocks.len(),
+        "blocks": count,
         "before": rfc3339(Timestamp(before_ms)),
         "shards": kept.iter().map(to_json).collect::<Vec<_>>(),
         "unreadable": unread,
     });
     let before = rfc3339(Timestamp(before_ms));
-    let text = format!("the catalog has {} blocks, with all remaining samples before {before}\n", blocks.len());
+    let text = format!("the catalog has {count} blocks, with all remaining samples before {before}\n");
     Ok(CommandOutput { data, text, is_good: unread.is_empty() })
 }
 
@@ -90,8 +103,7 @@ pub(crate) async fn shard(
     output: Output,
 ) -> Result<CommandOutput, String> {
     let state = cluster.state().await?;
-    let shipped =
-        state.blocks.values().filter(|block| block.shard == shard).map(|block| block.range.end().as_ms()).max();
+    let shipped = state.shipped_until_ms(shard);
     let newest = match survivor {
         Some(node) => Some(newest_of(cluster, shard, node).await?),
         None => None,
@@ -164,13 +176,21 @@ fn end_of(block: &Uploaded) -> i64 {
     block.meta.summary.range.end().as_ms()
 }
 
-/// The remaining data of each shard that has a block.
-fn kept(blocks: &[Uploaded]) -> Vec<Kept> {
+/// The remaining data of each shard that has a block, or samples in runs.
+fn kept(blocks: &[Uploaded], catalogs: &BTreeMap<u128, SavedCatalog>) -> Vec<Kept> {
     let mut shards: BTreeMap<(u128, ShardId), Vec<&Uploaded>> = BTreeMap::new();
     for block in blocks {
         shards.entry((block.meta.origin.cluster_id, block.meta.origin.shard)).or_default().push(block);
     }
+    for (cluster_id, catalog) in catalogs {
+        for shard in catalog.history.merged_until_ms.keys() {
+            shards.entry((*cluster_id, *shard)).or_default();
+        }
+    }
     let of = |((cluster_id, shard), blocks): ((u128, ShardId), Vec<&Uploaded>)| {
+        let catalog = catalogs.get(&cluster_id);
+        let merged_until_ms = catalog.and_then(|catalog| catalog.history.merged_until_ms.get(&shard)).copied();
+        let runs = catalog.iter().flat_map(|catalog| &catalog.manifests).map(|manifest| manifest.range.start().as_ms());
         let cuts: BTreeMap<u64, i64> =
             blocks.iter().map(|block| (block.meta.origin.cut, block.meta.cut_end_ms())).collect();
         let starts = blocks.iter().map(|block| block.meta.summary.range.start().as_ms());
@@ -184,9 +204,10 @@ fn kept(blocks: &[Uploaded]) -> Vec<Kept> {
         Kept {
             cluster_id,
             shard,
-            first_ms: starts.min().unwrap_or(0),
-            lost_from_ms: cuts.values().copied().max().unwrap_or(0),
-            missing_cuts: missing.collect(),
+            first_ms: starts.chain(runs).min().unwrap_or(0),
+            lost_from_ms: cuts.values().copied().chain(merged_until_ms).max().unwrap_or(0),
+            // The blocks of earlier cuts were merged, and deleted.
+            missing_cuts: missing.filter(|(_, before, _)| Some(*before) >= merged_until_ms).collect(),
         }
     };
     shards.into_iter().map(of).collect()
@@ -214,7 +235,7 @@ fn lines(kept: &[Kept], unread: &[String]) -> Vec<String> {
         }
     }
     lines.push("shards without any block in the bucket are completely lost, and not in this list".to_owned());
-    lines.extend(unread.iter().map(|what| format!("lost, because its meta.json can't be read: {what}")));
+    lines.extend(unread.iter().map(|what| format!("lost, because it can't be read: {what}")));
     lines
 }
 
@@ -254,7 +275,7 @@ mod tests {
     #[test]
     fn losses_begin_at_the_end_of_the_last_cut_and_cuts_without_a_block_are_listed() {
         let blocks = [block(1, 2, 1_000, 2_000), block(1, 5, 4_000, 5_000), block(3, 1, 0, 3_000)];
-        let kept = kept(&blocks);
+        let kept = kept(&blocks, &BTreeMap::new());
         let of = |shard, first_ms, lost_from_ms, missing_cuts| Kept {
             cluster_id: 9,
             shard: ShardId(shard),

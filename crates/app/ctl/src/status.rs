@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_status::{ClusterStatus, NodeStatus, ReplicaStatus, ScraperStatus, ShardStatus, TenantStatus};
+use cluster_status::{
+    ClusterStatus, CompactionStatus, NodeStatus, ReplicaStatus, ScraperStatus, ShardStatus, TenantStatus,
+};
 use model::SLOT_COUNT;
 use serde_json::{Value, json};
 
@@ -26,7 +28,7 @@ pub(crate) fn shards_of(status: &ClusterStatus) -> Value {
 /// The state of the cluster as text.
 pub(crate) fn text_of(status: &ClusterStatus) -> String {
     format!(
-        "cluster {}  version {}  {}  feature level {}{}\n\n{}{}{}\n{}\n{}{}{}\ncatalog: {} blocks, {} bytes\n",
+        "cluster {}  version {}  {}  feature level {}{}\n\n{}{}{}\n{}\n{}{}{}\ncatalog: {} blocks, {} bytes\n{}",
         plain(&status.cluster_id),
         status.version,
         if status.is_stale {
@@ -45,7 +47,36 @@ pub(crate) fn text_of(status: &ClusterStatus) -> String {
         rulers_text(status),
         status.blocks.count,
         status.blocks.bytes,
+        status.compaction.as_ref().map(compaction_text).unwrap_or_default(),
     )
+}
+
+/// The backlog, the failures and the workers of compaction.
+fn compaction_text(status: &CompactionStatus) -> String {
+    let CompactionStatus {
+        blocks,
+        block_bytes,
+        runs,
+        run_bytes,
+        queued_jobs,
+        running_jobs,
+        completed_jobs,
+        failed_jobs,
+        ..
+    } = status;
+    let mut lines = vec![format!(
+        "compaction: {blocks} blocks wait ({block_bytes} bytes), {runs} runs ({run_bytes} bytes); jobs: {running_jobs} running, \
+         {queued_jobs} queued, {completed_jobs} completed, {failed_jobs} failed"
+    )];
+    lines.extend((!status.paused.is_empty()).then(|| format!("  paused: {}", plain(&status.paused))));
+    lines.extend((!status.last_error.is_empty()).then(|| format!("  last failure: {}", plain(&status.last_error))));
+    lines.extend(status.damaged.iter().map(|what| format!("  left out: {}", plain(what))));
+    for worker in status.workers.iter().filter(|worker| !worker.is_ingester || !worker.task.is_empty()) {
+        let task =
+            if worker.task.is_empty() { "is idle".to_owned() } else { format!("merges {}", plain(&worker.task)) };
+        lines.push(format!("  {} {task}", plain(&worker.name)));
+    }
+    lines.join("\n") + "\n"
 }
 
 /// When the feature level will rise.

@@ -1,6 +1,7 @@
 //! `ringwood ctl verify`: finds damage in a data directory or a bucket, without changing anything.
 
 mod bucket;
+mod runs;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use stdx::Clock;
 use tokio::sync::watch;
 use verify::{Fault, NodeCheck, check_node};
 
+use crate::catalog::drop_replaced;
 use crate::cluster::Cluster;
 use crate::flags::{BucketSettings, Place};
 use crate::output::CommandOutput;
@@ -51,13 +53,22 @@ pub(crate) async fn verify(what: &str, settings: &BucketSettings, place: &Place)
     let mut checked = ::bucket::check_bucket(&store, begins).await.map_err(|error| stdx::error_chain(&error))?;
     let removed = retention::removed_blocks(&store).await.map_err(|error| stdx::error_chain(&error))?;
     checked.blocks.retain(|block| !removed.contains(&block.meta.id));
-    let state = match catalog {
-        Some((state, cluster)) => {
-            Some(with_shipped(&state, &checked.blocks, cluster.client.watch(), &cluster.clock).await)
-        }
-        None => None,
-    };
-    Ok(output_of(bucket::report(checked, state.as_ref())))
+    let mut state = None;
+    if let Some((before, cluster)) = &catalog {
+        // Blocks that were merged meanwhile may be deleted already.
+        let (mut before, newest) = (ClusterState::clone(before), cluster.state().await?);
+        let merged: Vec<BlockId> =
+            before.blocks.keys().filter(|id| !newest.blocks.contains_key(*id)).copied().collect();
+        merged.iter().for_each(|id| before.blocks.remove(id));
+        checked.blocks.retain(|block| merged.binary_search(&block.meta.id).is_err());
+        drop_replaced(&store, &before, &mut checked.blocks).await?;
+        let shipped = with_shipped(&before, &checked.blocks, cluster.client.watch(), &cluster.clock).await;
+        drop_replaced(&store, &shipped, &mut checked.blocks).await?;
+        state = Some(shipped);
+    }
+    let mut report = bucket::report(checked, state.as_ref());
+    runs::check(&store, catalog.as_ref().map(|(_, cluster)| cluster), &mut report).await?;
+    Ok(output_of(report))
 }
 
 /// Adds those of `blocks` to a catalog that the cluster has shipped since, or is about to: a block is in the bucket before it is in
@@ -70,11 +81,13 @@ async fn with_shipped(
 ) -> ClusterState {
     let own = blocks.iter().filter(|block| block.meta.origin.cluster_id == before.cluster_id);
     let unknown: Vec<BlockId> = own.map(|block| block.meta.id).filter(|id| !before.blocks.contains_key(id)).collect();
-    // Blocks that are still unknown after this time are reported as faults.
-    let has_all = |state: &Arc<ClusterState>| unknown.iter().all(|id| state.blocks.contains_key(id));
+    // Blocks that are still unknown after this time are reported as faults. Those that arrive may be merged soon afterwards.
+    let mut state = before.clone();
+    let has_all = |newest: &Arc<ClusterState>| {
+        state.blocks.extend(unknown.iter().filter_map(|id| Some((*id, newest.blocks.get(id)?.clone()))));
+        unknown.iter().all(|id| state.blocks.contains_key(id))
+    };
     clock.timeout(SHIPPING_LIMIT, async { states.wait_for(has_all).await.is_ok() }).await;
-    let (newest, mut state) = (states.borrow().clone(), before.clone());
-    state.blocks.extend(unknown.iter().filter_map(|id| Some((*id, newest.blocks.get(id)?.clone()))));
     state
 }
 

@@ -1,6 +1,7 @@
 //! The flags of the server, and their environment variables. Each subject has a file in `flags/`, and a heading in `--help`.
 
 mod cluster;
+mod compaction;
 mod kubernetes;
 mod listen;
 mod prometheus;
@@ -23,6 +24,7 @@ use shared_flags::{ClusterTlsFlags, duration};
 use transport::Role;
 
 use self::cluster::ClusterFlags;
+use self::compaction::CompactionFlags;
 use self::kubernetes::KubernetesFlags;
 use self::query::QueryFlags;
 use self::receiver::ReceiverFlags;
@@ -39,7 +41,7 @@ use crate::roles::RoleFlag;
 #[derive(Clone, Debug, Parser)]
 #[command(next_help_heading = "General")]
 pub struct ServerFlags {
-    /// Comma separated roles of this process: scraper, ingester, querier, ruler, receiver, gateway, or all but gateway.
+    /// Comma separated roles of this process: scraper, ingester, querier, ruler, receiver, compactor, gateway, or all but gateway.
     #[arg(long = "role", env = "RINGWOOD_ROLE", default_value = "all", value_delimiter = ',')]
     pub(crate) role: Vec<RoleFlag>,
     /// Prometheus configuration file. By default, the process scrapes itself, and a node_exporter at localhost:9100 if one is
@@ -80,6 +82,8 @@ pub struct ServerFlags {
     pub(crate) rules: RuleFlags,
     #[command(flatten, next_help_heading = "Storage")]
     pub(crate) storage: StorageFlags,
+    #[command(flatten, next_help_heading = "Compaction")]
+    pub(crate) compaction: CompactionFlags,
     #[command(flatten, next_help_heading = "Cluster")]
     pub(crate) cluster: ClusterFlags,
     #[command(flatten, next_help_heading = "TLS between processes")]

@@ -1,5 +1,6 @@
 //! All roles at a glance: what each needs, and in which order they start and stop. Each role has a file in `roles/`.
 
+mod compactor;
 pub(crate) mod gateway;
 pub(crate) mod ingester;
 pub(crate) mod querier;
@@ -46,9 +47,9 @@ impl RoleFlag {
 
 impl ValueEnum for RoleFlag {
     fn value_variants<'a>() -> &'a [Self] {
-        use Role::{Gateway, Ingester, Querier, Receiver, Ruler, Scraper};
+        use Role::{Compactor, Gateway, Ingester, Querier, Receiver, Ruler, Scraper};
         use RoleFlag::{All, One};
-        &[All, One(Scraper), One(Ingester), One(Querier), One(Ruler), One(Receiver), One(Gateway)]
+        &[All, One(Scraper), One(Ingester), One(Querier), One(Ruler), One(Receiver), One(Compactor), One(Gateway)]
     }
 
     fn to_possible_value(&self) -> Option<PossibleValue> {
@@ -65,6 +66,7 @@ impl ValueEnum for RoleFlag {
                 "Receives samples by remote write, OTLP over HTTP and Influx line protocol, and by other protocols whose flag \
                  is set"
             }
+            Role::Compactor => "Merges blocks into runs. While there is none, ingesters do that",
             Role::Gateway => "Connects scrapers of other networks to the cluster",
             // `ringwood ctl` has this role, and no server.
             Role::Operator => return None,
@@ -79,7 +81,7 @@ fn needs(role: Role) -> &'static [Service] {
         Role::Scraper | Role::Receiver => &[Service::Distributor],
         Role::Querier => &[Service::Catalog, Service::Querier],
         Role::Ruler => &[Service::Catalog, Service::Querier, Service::Distributor],
-        Role::Ingester | Role::Gateway | Role::Operator => &[],
+        Role::Ingester | Role::Compactor | Role::Gateway | Role::Operator => &[],
     }
 }
 
@@ -112,6 +114,9 @@ impl Roles {
         let security = certificates::load_patiently(&process.clock, || addresses::web_security(&process.flags)).await?;
         let services = Services::start(process, &needed, ingester.as_ref().map(|role| &*role.ingester))?;
         let gateway = if has(Role::Gateway) { Some(GatewayRole::start(process, &services).await?) } else { None };
+        if has(Role::Compactor) && !has(Role::Ingester) {
+            compactor::start(process, &services)?;
+        }
         let scraper = if has(Role::Scraper) { Some(ScraperRole::start(process, &services)?) } else { None };
         let ruler = has(Role::Ruler).then(|| RulerRole::start(process, &services));
         let querier = has(Role::Querier).then(|| QuerierRole::start(process, &services));

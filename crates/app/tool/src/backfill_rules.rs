@@ -11,11 +11,10 @@ use std::time::Duration;
 use api::{parse_time, rfc3339};
 use block::BlockOrigin;
 use clap::Args;
-use cluster_state::CatalogMend;
+use cluster_state::{CatalogMend, NO_SHARD};
 use ctl::{BucketPlace, Cluster, Place, entry_of, open, repair_catalog};
 use model::{Labels, NameScheme, TenantId, Timestamp};
 use promql::ParseOptions;
-use querier::NO_SHARD;
 use rules::{Defaults, Group};
 use stdx::Clock;
 

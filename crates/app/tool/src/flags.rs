@@ -85,7 +85,7 @@ pub(crate) enum ToolCommand {
 /// The arguments of `ringwood tool certificate`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Certificate {
-    /// Roles of the process: ingester, querier, scraper, receiver, ruler, gateway or operator (for `ringwood ctl`).
+    /// Roles of the process: ingester, querier, scraper, receiver, ruler, compactor, gateway or operator (for `ringwood ctl`).
     #[arg(required = true, value_parser = clap::value_parser!(transport::Role))]
     pub(crate) roles: Vec<transport::Role>,
     /// Ring of a scraper.
@@ -148,6 +148,9 @@ pub(crate) struct Promqltest {
     /// Cut about two thirds of the loaded samples and ship them to a bucket before running queries.
     #[arg(long, requires = "cluster")]
     pub(crate) ship: bool,
+    /// Also merge the shipped blocks into runs before running queries.
+    #[arg(long, requires = "ship")]
+    pub(crate) compact: bool,
 }
 
 /// The server, and the output format.

@@ -41,7 +41,7 @@ async fn run_file(file: &Path, options: &Promqltest) -> Result<Report, String> {
     if !options.cluster {
         return Ok(script.run(&mut MemoryBackend::new(settings())).await);
     }
-    let options = Options { shards: options.shards, ship: options.ship };
+    let options = Options { shards: options.shards, ship: options.ship, compact: options.compact };
     let mut backend = Compared::new(settings(), ScriptCluster::new(options));
     let report = script.run(&mut backend).await;
     // Stops the cluster, and removes its directory.
@@ -61,7 +61,7 @@ mod tests {
         let is_wanted = |file: &std::path::PathBuf| SCRIPTS.iter().any(|name| file.ends_with(name));
         let files = files.into_iter().filter(is_wanted).collect();
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-        let code = runtime.block_on(run(&Promqltest { files, cluster: true, shards, ship })).unwrap();
+        let code = runtime.block_on(run(&Promqltest { files, cluster: true, shards, ship, compact: false })).unwrap();
         assert_eq!(format!("{code:?}"), format!("{:?}", ExitCode::SUCCESS));
     }
 

@@ -118,6 +118,7 @@ mod tests {
                 hash: 0,
                 series_count: 0,
                 sample_count: 0,
+                added_version: 0,
             };
             catalog.insert(BlockId(rng.below(200).into()), Arc::new(block));
             catalog.remove(&BlockId(rng.below(400).into()));

@@ -20,6 +20,7 @@ use transport::{Client as Connection, ErrorKind, Nodes, RpcError, deadline};
 use crate::feature::FEATURE_LEVEL;
 use crate::mend::CatalogMend;
 use crate::outside::ThroughGateway;
+use crate::runs::Replacement;
 use crate::state::{ClusterState, NodeState};
 use crate::wire;
 
@@ -190,6 +191,20 @@ impl Client {
             async move { client.mend_catalog(request).await }
         });
         Ok(repaired.await?.version)
+    }
+
+    /// Replaces blocks and manifests, and returns the version of the state with these changes.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Rejected`] if the catalog is not as expected, which an attempt whose answer was lost may have caused; other kinds
+    /// when no leader answered within `limit`.
+    pub async fn replace(&self, replacement: &Replacement, limit: Duration) -> Result<u64, RpcError> {
+        let request = wire::replacement_to_proto(replacement);
+        let replaced = self.ask(limit, |mut client| {
+            let request = request.clone();
+            async move { client.replace(request).await }
+        });
+        Ok(replaced.await?.version)
     }
 
     /// The current shard map of the leader, which may be newer than that in [`Self::state`].

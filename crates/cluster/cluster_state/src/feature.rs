@@ -23,6 +23,8 @@ pub const SMALL_TENANTS: u32 = 4;
 pub const SHARED_STATE: u32 = 5;
 /// Since this level the shard map and the shards forget tenants that have no series.
 pub const FORGOTTEN_TENANTS: u32 = 5;
+/// Since this level blocks are merged into runs.
+pub const RUNS: u32 = 5;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

@@ -8,6 +8,7 @@ mod client;
 mod feature;
 mod mend;
 mod outside;
+mod runs;
 mod scrapers;
 mod state;
 #[expect(missing_docs, reason = "each function converts the type in its name")]
@@ -16,10 +17,11 @@ pub mod wire;
 pub use catalog::Catalog;
 pub use client::{Client, ClientConfig, KnownStatus, status_without_leader};
 pub use feature::{
-    FEATURE_LEVEL, FORGOTTEN_TENANTS, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, SHARED_STATE, SMALL_TENANTS,
+    FEATURE_LEVEL, FORGOTTEN_TENANTS, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, RUNS, SHARED_STATE, SMALL_TENANTS,
     check_level, how_to_raise, is_at_birth, level_of,
 };
 pub use mend::CatalogMend;
 pub use outside::{GATEWAY, ThroughGateway};
+pub use runs::{DAY_MS, ManifestChange, ManifestRef, Replacement, RunHistory, Runs, day_of, day_range, period_of};
 pub use scrapers::{Ring, ScraperId, ScraperMember, Scrapers};
-pub use state::{Block, Change, ClusterParams, ClusterState, Node, NodeState};
+pub use state::{Block, Change, ClusterParams, ClusterState, NO_SHARD, Node, NodeState};

@@ -7,7 +7,12 @@ use model::{BlockId, NodeId, ShardId, TenantId, TimeRange};
 use ring::ShardMap;
 
 use crate::catalog::Catalog;
+use crate::runs::{ManifestRef, RunHistory, Runs};
 use crate::scrapers::Scrapers;
+
+/// The shard of blocks that were not cut from a shard, such as results of rules for the past. They may have samples of any time, so
+/// that queries read them whatever the shards hold.
+pub const NO_SHARD: ShardId = ShardId(u32::MAX);
 
 /// The parameters that are fixed when a cluster is formed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,6 +74,17 @@ pub struct Block {
     pub series_count: u64,
     /// The number of samples.
     pub sample_count: u64,
+    /// The version that added it to the catalog, which meta assigns. 0 for blocks of earlier releases, and for those that a repair
+    /// has added.
+    pub added_version: u64,
+}
+
+impl Block {
+    /// Of two samples of a series at the same time, that of a run is used, or else that of the block with the lowest rank. A later
+    /// block has a higher one, so merging the lowest blocks into a run changes no answer.
+    pub fn rank(&self, id: BlockId) -> (u64, ShardId, u64, BlockId) {
+        (self.added_version, self.shard, self.cut, id)
+    }
 }
 
 /// The whole state of the metadata group, at one version.
@@ -90,8 +106,10 @@ pub struct ClusterState {
     pub shard_map: Option<Arc<ShardMap>>,
     /// The scrapers with a lease.
     pub scrapers: Arc<Scrapers>,
-    /// The catalog: a block exists if and only if it is listed here.
+    /// The catalog of blocks that are not merged yet: a block exists if and only if it is listed here.
     pub blocks: Catalog,
+    /// The rest of the catalog: the runs into which blocks were merged.
+    pub runs: Runs,
     /// All samples of blocks that were adopted from another cluster are before this time, in ms. `None`: there are no such
     /// blocks.
     pub adopted_before_ms: Option<i64>,
@@ -121,10 +139,30 @@ pub enum Change {
     Block(BlockId, Arc<Block>),
     /// A block was removed.
     RemovedBlock(BlockId),
+    /// The manifest of a tenant and period was added or replaced.
+    Manifest(Arc<ManifestRef>),
+    /// The last run of a tenant and period was removed.
+    RemovedManifest(TenantId, i64),
+    /// Blocks or manifests were replaced.
+    RunHistory(Arc<RunHistory>),
     /// The catalog has all blocks that were adopted from another cluster. Their samples are before this time, in ms.
     Adopted(i64),
     /// The feature level was raised.
     FeatureLevel(u32),
+}
+
+impl Change {
+    /// Whether only watchers of the catalog receive it.
+    pub fn is_of_catalog(&self) -> bool {
+        matches!(
+            self,
+            Self::Block(..)
+                | Self::RemovedBlock(_)
+                | Self::Manifest(_)
+                | Self::RemovedManifest(..)
+                | Self::RunHistory(_)
+        )
+    }
 }
 
 impl ClusterState {
@@ -145,6 +183,11 @@ impl ClusterState {
                 Change::Scrapers(scrapers) => self.scrapers = scrapers,
                 Change::Block(id, block) => self.blocks.insert(id, block),
                 Change::RemovedBlock(id) => self.blocks.remove(&id),
+                Change::Manifest(manifest) => {
+                    self.runs.manifests.insert((manifest.tenant.clone(), manifest.period()), manifest);
+                }
+                Change::RemovedManifest(tenant, period) => drop(self.runs.manifests.remove(&(tenant, period))),
+                Change::RunHistory(history) => self.runs.history = history,
                 Change::Adopted(before_ms) => self.adopted_before_ms = Some(before_ms),
                 Change::FeatureLevel(level) => self.feature_level = level,
             }
@@ -163,8 +206,21 @@ impl ClusterState {
         changes.extend(self.adopted_before_ms.map(Change::Adopted));
         // Binaries without feature levels must not receive the first one.
         changes.extend((self.feature_level > 0).then_some(Change::FeatureLevel(self.feature_level)));
+        if catalog && self.runs.history.sequence > 0 {
+            changes.push(Change::RunHistory(self.runs.history.clone()));
+            changes.extend(self.runs.manifests().cloned().map(Change::Manifest));
+        }
         let blocks = catalog.then(|| imbl::OrdMap::clone(&self.blocks)).into_iter().flatten();
         changes.into_iter().chain(blocks.map(|(id, block)| Change::Block(id, block)))
+    }
+
+    /// The time just after the newest sample that a shard has shipped, in ms. Visits all blocks.
+    pub fn shipped_until_ms(&self, shard: ShardId) -> Option<i64> {
+        let blocks = self.blocks.values().filter(|block| block.shard == shard);
+        blocks
+            .map(|block| block.range.end().as_ms())
+            .chain(self.runs.history.merged_until_ms.get(&shard).copied())
+            .max()
     }
 
     /// The nodes that are up, ascending.

@@ -1,5 +1,7 @@
 //! Converts the state and its changes to messages and back.
 
+mod runs;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -10,6 +12,11 @@ use ring::{Shard, ShardMap, SlotMove, TenantSlots};
 
 use crate::scrapers::{Ring, ScraperMember, Scrapers};
 use crate::state::{Block, Change, ClusterParams, Node, NodeState};
+
+pub use runs::{
+    history_from_proto, history_to_proto, manifest_from_proto, manifest_to_proto, range_from_proto, range_to_proto,
+    replacement_from_proto, replacement_to_proto,
+};
 
 /// A message lacks a required field, or is inconsistent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -194,6 +201,10 @@ pub fn ring_from_proto(name: &str) -> Result<RingName, WireError> {
     RingName::new(name).ok_or_else(invalid)
 }
 
+fn tenant_from_proto(name: &str) -> Result<TenantId, WireError> {
+    TenantId::new(name).ok_or_else(|| malformed(format!("invalid tenant {name:?}")))
+}
+
 pub fn block_to_proto(id: BlockId, block: &Block) -> meta::Block {
     meta::Block {
         id: id_to_proto(id.0),
@@ -208,14 +219,13 @@ pub fn block_to_proto(id: BlockId, block: &Block) -> meta::Block {
         hash: id_to_proto(block.hash),
         series_count: block.series_count,
         sample_count: block.sample_count,
+        added_version: block.added_version,
     }
 }
 
 pub fn block_from_proto(message: &meta::Block) -> Result<(BlockId, Block), WireError> {
-    let tenant =
-        TenantId::new(&message.tenant).ok_or_else(|| malformed(format!("invalid tenant {:?}", message.tenant)))?;
     let block = Block {
-        tenant,
+        tenant: tenant_from_proto(&message.tenant)?,
         shard: ShardId(message.shard),
         cut: message.cut,
         range: TimeRange::inclusive(Timestamp(message.min_time_ms), Timestamp(message.max_time_ms)),
@@ -225,6 +235,7 @@ pub fn block_from_proto(message: &meta::Block) -> Result<(BlockId, Block), WireE
         hash: id_from_proto(&message.hash)?,
         series_count: message.series_count,
         sample_count: message.sample_count,
+        added_version: message.added_version,
     };
     Ok((BlockId(id_from_proto(&message.id)?), block))
 }
@@ -242,6 +253,11 @@ pub fn change_to_proto(change: &Change) -> meta::Change {
         Change::Scrapers(scrapers) => Wire::Scrapers(scrapers_to_proto(scrapers)),
         Change::Block(id, block) => Wire::Block(block_to_proto(*id, block)),
         Change::RemovedBlock(id) => Wire::RemovedBlock(id_to_proto(id.0)),
+        Change::Manifest(manifest) => Wire::Manifest(manifest_to_proto(manifest)),
+        Change::RemovedManifest(tenant, number) => {
+            Wire::RemovedManifest(meta::Period { tenant: tenant.as_str().to_owned(), number: *number })
+        }
+        Change::RunHistory(history) => Wire::RunHistory(history_to_proto(history)),
         Change::Adopted(before_ms) => Wire::AdoptedBeforeMs(*before_ms),
         Change::FeatureLevel(level) => Wire::FeatureLevel(*level),
     };
@@ -270,6 +286,9 @@ pub fn change_from_proto(message: meta::Change) -> Result<Change, WireError> {
             Change::Block(id, Arc::new(block))
         }
         Wire::RemovedBlock(id) => Change::RemovedBlock(BlockId(id_from_proto(&id)?)),
+        Wire::Manifest(manifest) => Change::Manifest(Arc::new(manifest_from_proto(manifest)?)),
+        Wire::RemovedManifest(period) => Change::RemovedManifest(tenant_from_proto(&period.tenant)?, period.number),
+        Wire::RunHistory(history) => Change::RunHistory(Arc::new(history_from_proto(&history)?)),
         Wire::AdoptedBeforeMs(before_ms) => Change::Adopted(before_ms),
         Wire::FeatureLevel(level) => Change::FeatureLevel(level),
     })

@@ -1,10 +1,12 @@
 //! The status of a cluster, as `/api/v1/status/cluster` and `ctl --output=json` show it, and as `ctl` reads it.
 
+mod compaction;
 mod liveness;
 mod rings;
 mod status;
 mod tenants;
 
+pub use compaction::{CompactionStatus, CompactionWorker};
 pub use rings::RingStatus;
 pub use status::{Blocks, ClusterStatus, NodeStatus, ReplicaStatus, ScraperStatus, ShardStatus, SlotMove};
 pub use tenants::TenantStatus;

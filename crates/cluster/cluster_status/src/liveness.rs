@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_state::{Client, KnownStatus};
+use cluster_state::{Client, KnownStatus, RUNS};
 use meta::LEASE;
 use transport::{ErrorKind, RpcError};
 
 use crate::status::{ClusterStatus, ShardStatus};
+
+/// How long the leader of meta may take to add the status of compaction.
+const COMPACTION_LIMIT: Duration = Duration::from_secs(1);
 
 impl ClusterStatus {
     /// The status from the leader of meta, or else what is known without it. `limit` is how long to wait for a leader.
@@ -16,7 +19,12 @@ impl ClusterStatus {
     /// If the request is rejected, or nothing is known.
     pub async fn load(client: &Client, limit: Duration) -> Result<Self, RpcError> {
         match client.known_status(limit).await? {
-            KnownStatus::Current(reply) => Ok(Self::from(&reply)),
+            KnownStatus::Current(reply) if reply.feature_level < RUNS => Ok(Self::from(&reply)),
+            KnownStatus::Current(reply) => {
+                // The leader may have changed just now, and the rest of the status is still worth showing.
+                let compaction = compactor::status(client, limit.min(COMPACTION_LIMIT)).await.ok().map(Into::into);
+                Ok(Self { compaction, ..Self::from(&reply) })
+            }
             KnownStatus::WithoutLeader { newest: Some(reply), answers } => Ok(Self::from(&reply).stale(&answers)),
             KnownStatus::WithoutLeader { newest: None, answers } => {
                 let each = answers.iter().map(|(address, has_answered)| match has_answered {

@@ -9,6 +9,7 @@ use proto::meta::{self as wire, NodeState, StatusReply};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::CompactionStatus;
 use crate::rings::{RingStatus, rings_of, warnings_of};
 use crate::tenants::{TenantStatus, tenants_of};
 
@@ -60,6 +61,8 @@ pub struct ClusterStatus {
     pub rulers: Vec<ScraperStatus>,
     /// The size of the catalog.
     pub blocks: Blocks,
+    /// `None`: it is not known, because meta has no leader or the cluster has an earlier feature level.
+    pub compaction: Option<CompactionStatus>,
 }
 
 /// An ingester.
@@ -240,6 +243,7 @@ impl From<&StatusReply> for ClusterStatus {
             scrapers,
             rulers,
             blocks: Blocks { count: reply.block_count, bytes: reply.block_bytes },
+            compaction: None,
         };
         status.with_living_leaders()
     }

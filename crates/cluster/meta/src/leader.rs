@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_state::{CatalogMend, ClusterState, Node, NodeState, ScraperId, wire};
+use cluster_state::{CatalogMend, ClusterState, Node, NodeState, RUNS, ScraperId, how_to_raise, wire};
 use consensus::{Group, RaftRole, Step};
 use futures::future::BoxFuture;
 use model::{BlockId, NodeId, RingName, ShardId, TenantId};
@@ -199,6 +199,20 @@ impl Leader {
     pub async fn remove_blocks(&self, removed: Vec<BlockId>) -> Result<(), RpcError> {
         let change = CatalogMend { removed, ..CatalogMend::default() };
         self.propose(Command::MendCatalog(change.to_proto())).await.map(drop)
+    }
+
+    /// Replaces blocks and manifests, and returns the version with these changes.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Rejected`] if the catalog is not as expected; other kinds if this node is not the leader, or the group has no
+    /// majority.
+    pub async fn replace(&self, request: meta::ReplaceRequest) -> Result<u64, RpcError> {
+        // Replicas of an earlier release would stop at the command.
+        let state = self.group.view().await.1.into_state();
+        if state.feature_level < RUNS {
+            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, RUNS)));
+        }
+        Ok(self.propose(Command::Replace(request)).await?.version)
     }
 
     /// Records the heartbeat of an ingester. Refuses a second process with the same node id.

@@ -1,5 +1,7 @@
 //! The state machine of the metadata group: applies commands to the cluster's state.
 
+mod catalog;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
@@ -9,7 +11,7 @@ use cluster_state::{
     Change, ClusterState, FEATURE_LEVEL, Node, NodeState, SHARED_STATE, ScraperId, ScraperMember, Scrapers, wire,
 };
 use consensus::{SnapshotReader, SnapshotWriter, StateMachine, TooNew};
-use model::{BlockId, NodeId, ShardId};
+use model::{NodeId, ShardId};
 use prost::Message;
 use proto::meta;
 use proto::meta::command::Command;
@@ -152,6 +154,7 @@ impl MetaMachine {
             Command::AddBlocks(request) => self.add_blocks(request),
             Command::Place(request) => self.place(&request),
             Command::MendCatalog(request) => self.mend_catalog(&request),
+            Command::Replace(request) => self.replace(request),
             Command::RaiseFeatureLevel(level) => {
                 Ok((self.raise_feature_level(level, Table::of_upgraded_cluster), None))
             }
@@ -375,49 +378,6 @@ impl MetaMachine {
         vec![Change::Scrapers(Arc::new(scrapers))]
     }
 
-    /// Each cut is added once and in order. A shard leader that retries after a crash gets the same answer again.
-    fn add_blocks(&mut self, request: meta::AddBlocksRequest) -> Decision {
-        let shard = ShardId(request.shard);
-        match self.shipped.get(&shard) {
-            Some(_) if stdx::bug_injected("list blocks without a condition") => {}
-            Some((last, _)) if request.cut <= *last => return Ok((Vec::new(), None)),
-            Some((last, _)) if request.cut != last + 1 => {
-                return Err(format!("cut {} of shard {shard} comes before cut {}", request.cut, last + 1));
-            }
-            // The first cut since the shard was created or recovered: see `place`.
-            _ => {}
-        }
-        let mut changes = Vec::new();
-        for message in &request.blocks {
-            let (id, block) = wire::block_from_proto(message).map_err(|error| error.to_string())?;
-            if block.shard != shard || block.cut != request.cut {
-                return Err(format!("block {id} is not of cut {} of shard {shard}", request.cut));
-            }
-            changes.push(Change::Block(id, Arc::new(block)));
-        }
-        // An empty cut has a version, too: the shard waits for the version that includes the cut.
-        self.shipped.insert(shard, (request.cut, self.state.version + u64::from(!changes.is_empty())));
-        Ok((changes, None))
-    }
-
-    /// Makes the catalog match the bucket. The record of shipped cuts belongs to the shards and does not change.
-    fn mend_catalog(&self, request: &meta::MendCatalogRequest) -> Decision {
-        let mut changes = Vec::new();
-        for message in &request.blocks {
-            let (id, block) = wire::block_from_proto(message).map_err(|error| error.to_string())?;
-            if self.state.blocks.get(&id).is_none_or(|known| **known != block) {
-                changes.push(Change::Block(id, Arc::new(block)));
-            }
-        }
-        for id in &request.removed {
-            let id = BlockId(wire::id_from_proto(id).map_err(|error| error.to_string())?);
-            changes.extend(self.state.blocks.contains_key(&id).then_some(Change::RemovedBlock(id)));
-        }
-        let later = |before: &i64| self.state.adopted_before_ms.is_none_or(|known| known < *before);
-        changes.extend(request.adopted_before_ms.filter(later).map(Change::Adopted));
-        Ok((changes, None))
-    }
-
     /// `first_table` makes the shared state that the cluster begins with, if the level has some.
     fn raise_feature_level(&mut self, level: u32, first_table: fn() -> Table) -> Vec<Change> {
         if level >= SHARED_STATE {
@@ -468,6 +428,8 @@ impl MetaMachine {
             adopted_before_ms: state.adopted_before_ms,
             feature_level: state.feature_level,
             shared_state: self.shared_state.as_ref().map(Table::to_proto),
+            manifests: state.runs.manifests().map(|manifest| wire::manifest_to_proto(manifest)).collect(),
+            run_history: (state.runs.history.sequence > 0).then(|| wire::history_to_proto(&state.runs.history)),
         }
     }
 
@@ -478,6 +440,8 @@ impl MetaMachine {
         let wires = wires.chain(message.shard_map.map(Wire::ShardMap));
         let wires = wires.chain(message.scrapers.map(Wire::Scrapers));
         let wires = wires.chain(message.blocks.into_iter().map(Wire::Block));
+        let wires = wires.chain(message.manifests.into_iter().map(Wire::Manifest));
+        let wires = wires.chain(message.run_history.map(Wire::RunHistory));
         let wires = wires.chain(message.adopted_before_ms.map(Wire::AdoptedBeforeMs));
         let wires = wires.chain(Some(Wire::FeatureLevel(message.feature_level)));
         let changes = wires.map(|change| wire::change_from_proto(meta::Change { change: Some(change) }));

@@ -123,6 +123,14 @@ impl MetaService {
             .ok_or_else(|| RpcError::new(ErrorKind::NotLeader(None), "this node has no metadata replica"))
     }
 
+    /// The state with everything that was committed, if this node is the leader of meta.
+    ///
+    /// # Errors
+    /// [`ErrorKind::NotLeader`] with the leader, if it is known.
+    pub async fn leader_state(&self) -> Result<ClusterState, RpcError> {
+        Ok(self.leading().await?.group.view().await.1.into_state())
+    }
+
     /// The replica, if it is the leader, once it has applied everything that was committed.
     async fn leading(&self) -> Result<&Replica, RpcError> {
         let replica = self.replica()?;
@@ -345,6 +353,11 @@ impl Meta for MetaService {
         let replica = self.leading().await?;
         let answer = replica.leader.propose(Command::MendCatalog(request.into_inner())).await?;
         Ok(Response::new(meta::MendCatalogReply { version: answer.version }))
+    }
+
+    async fn replace(&self, request: Request<meta::ReplaceRequest>) -> Result<Response<meta::ReplaceReply>, Status> {
+        let version = self.leading().await?.leader.replace(request.into_inner()).await?;
+        Ok(Response::new(meta::ReplaceReply { version }))
     }
 
     async fn drain(&self, request: Request<meta::DrainRequest>) -> Result<Response<meta::DrainReply>, Status> {

@@ -20,6 +20,8 @@ macro_rules! messages {
 }
 
 messages! {
+    /// How compactors get their work.
+    compaction = "ringwood.compaction.v1";
     /// What a data shard replicates, and the answers to it.
     entry = "ringwood.entry.v1";
     /// What a snapshot of a shard has beside its segment files.
@@ -32,6 +34,8 @@ messages! {
     meta = "ringwood.meta.v1";
     /// What replicas of a group say to each other, and how entries lie in the log.
     raft = "ringwood.raft.v1";
+    /// Runs, and the documents in the bucket that list them.
+    runs = "ringwood.runs.v1";
     /// How queriers read from ingesters.
     select = "ringwood.select.v1";
     /// State that several processes change.

@@ -97,11 +97,13 @@ impl Certified {
             let pairs: Vec<_> =
                 ring.into_iter().chain(tenants.iter().map(|tenant| format!("tenant={tenant}"))).collect();
             let query = if pairs.is_empty() { String::new() } else { format!("?{}", pairs.join("&")) };
-            format!("{SCHEME}{role}{query}")
+            // Release 0.2.0 does not know these roles.
+            let prefix = if matches!(role, Role::Ruler | Role::Compactor) { OPTIONAL } else { "" };
+            format!("{prefix}{SCHEME}{role}{query}")
         };
         let mut uris: Vec<String> = roles.iter().flat_map(|role| grants(*role, ring)).map(uri).collect();
         if roles.contains(&Role::Ruler) {
-            uris.push(format!("{OPTIONAL}{}", uri((Role::Ruler, ""))));
+            uris.push(uri((Role::Ruler, "")));
         }
         let mut seen = BTreeSet::new();
         uris.retain(|uri| seen.insert(uri.clone()));
@@ -134,7 +136,9 @@ fn grants(role: Role, ring: &str) -> Vec<(Role, &str)> {
     match role {
         Role::Receiver => vec![(Role::Scraper, RECEIVERS)],
         Role::Ruler => vec![(Role::Querier, ring), (Role::Scraper, RULERS)],
-        Role::Ingester | Role::Querier | Role::Scraper | Role::Gateway | Role::Operator => vec![(role, ring)],
+        Role::Ingester | Role::Querier | Role::Scraper | Role::Gateway | Role::Compactor | Role::Operator => {
+            vec![(role, ring)]
+        }
     }
 }
 
@@ -239,7 +243,8 @@ mod tests {
     #[test]
     fn release_0_2_accepts_issued_certificates_with_the_same_permissions() {
         const KNOWN: [&str; 5] = ["ingester", "querier", "scraper", "gateway", "operator"];
-        for role in Role::ALL {
+        // It has no work for compactors.
+        for role in Role::ALL.into_iter().filter(|role| *role != Role::Compactor) {
             let issued = Certified::uris(&[role], "east", &["a".to_owned()]);
             let read: Vec<&str> =
                 issued.iter().map(String::as_str).filter(|uri| uri.starts_with("ringwood:")).collect();

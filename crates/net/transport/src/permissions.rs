@@ -4,29 +4,32 @@ use tonic::Status;
 
 use crate::peer::Peer;
 use crate::role::Role;
-use Role::{Gateway, Ingester, Operator, Querier, Scraper};
+use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 35] = [
+pub const METHODS: [(&str, &[Role]); 38] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
     ("ringwood.meta.v1.Meta/Beat", &[Ingester]),
     ("ringwood.meta.v1.Meta/Lease", &[Ingester, Scraper, Gateway]),
     ("ringwood.meta.v1.Meta/Leave", &[Ingester, Scraper, Gateway]),
-    ("ringwood.meta.v1.Meta/Watch", &[Ingester, Querier, Scraper, Gateway, Operator]),
+    ("ringwood.meta.v1.Meta/Watch", &[Ingester, Querier, Scraper, Gateway, Compactor, Operator]),
     ("ringwood.meta.v1.Meta/AddBlocks", &[Ingester]),
     ("ringwood.meta.v1.Meta/MendCatalog", &[Operator]),
+    ("ringwood.meta.v1.Meta/Replace", &[Operator]),
     ("ringwood.meta.v1.Meta/Drain", &[Operator]),
     ("ringwood.meta.v1.Meta/Remove", &[Operator]),
     ("ringwood.meta.v1.Meta/Place", &[Operator]),
     ("ringwood.meta.v1.Meta/MoveSlot", &[Operator]),
     ("ringwood.meta.v1.Meta/Finalize", &[Operator]),
     ("ringwood.meta.v1.Meta/RemoveRing", &[Operator]),
-    ("ringwood.meta.v1.Meta/Status", &[Ingester, Querier, Scraper, Gateway, Operator]),
+    ("ringwood.meta.v1.Meta/Status", &[Ingester, Querier, Scraper, Gateway, Compactor, Operator]),
     ("ringwood.state.v1.SharedState/Get", &[Ingester, Scraper]),
     ("ringwood.state.v1.SharedState/List", &[Ingester, Scraper]),
     ("ringwood.state.v1.SharedState/Swap", &[Ingester, Scraper]),
+    ("ringwood.compaction.v1.Compaction/Work", &[Ingester, Compactor]),
+    ("ringwood.compaction.v1.Compaction/Status", &[Ingester, Querier, Scraper, Gateway, Compactor, Operator]),
     ("ringwood.ingest.v1.Ingest/Append", &[Ingester, Scraper, Gateway]),
     ("ringwood.ingest.v1.Ingest/ReadIndex", &[Ingester, Querier]),
     ("ringwood.ingest.v1.Ingest/ChangeReplicas", &[Ingester]),

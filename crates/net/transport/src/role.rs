@@ -18,6 +18,8 @@ pub enum Role {
     Ruler,
     /// Passes on the records of scrapers in other networks.
     Gateway,
+    /// Merges blocks into runs.
+    Compactor,
     /// Runs `ringwood ctl`.
     Operator,
 }
@@ -29,8 +31,16 @@ pub struct UnknownRole(String);
 
 impl Role {
     /// All roles.
-    pub const ALL: [Self; 7] =
-        [Self::Ingester, Self::Querier, Self::Scraper, Self::Receiver, Self::Ruler, Self::Gateway, Self::Operator];
+    pub const ALL: [Self; 8] = [
+        Self::Ingester,
+        Self::Querier,
+        Self::Scraper,
+        Self::Receiver,
+        Self::Ruler,
+        Self::Gateway,
+        Self::Compactor,
+        Self::Operator,
+    ];
 
     /// The name in flags and certificates.
     pub fn name(self) -> &'static str {
@@ -41,6 +51,7 @@ impl Role {
             Self::Receiver => "receiver",
             Self::Ruler => "ruler",
             Self::Gateway => "gateway",
+            Self::Compactor => "compactor",
             Self::Operator => "operator",
         }
     }

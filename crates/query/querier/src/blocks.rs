@@ -14,6 +14,7 @@ use cluster_state::Block;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::BlockId;
 use parking_lot::Mutex;
+use runs::RunFile;
 use series::{Budget, Charge, Chunk, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Source, Texts};
 use stdx::Clock;
 use telemetry::Registry;
@@ -23,7 +24,7 @@ use crate::timer::Timer;
 
 /// The time limit for reading from the bucket: enough for some retries if the store responds at all. After that the
 /// query fails with what is missing, and does not delay queries that need no blocks.
-const DEADLINE: Duration = Duration::from_secs(10);
+pub(crate) const DEADLINE: Duration = Duration::from_secs(10);
 /// How many blocks a query opens at once. More would only queue for the bucket, ahead of other queries.
 const CONCURRENCY: usize = 64;
 /// The most of a block that is read ahead so that it can be closed.
@@ -47,8 +48,20 @@ impl Default for CacheLimits {
     }
 }
 
-/// A block of the catalog.
-pub(crate) type Listed = (BlockId, Arc<Block>);
+/// A block of the catalog, or a file of a run, which has the same format.
+pub(crate) enum Listed {
+    Block(BlockId, Arc<Block>),
+    Run(Arc<RunFile>),
+}
+
+impl Listed {
+    fn id(&self) -> BlockId {
+        match self {
+            Self::Block(id, _) => *id,
+            Self::Run(file) => file.id(),
+        }
+    }
+}
 
 /// Reads blocks, and caches the most recently used ones. Cheap to clone.
 #[derive(Clone)]
@@ -101,7 +114,7 @@ impl Blocks {
         let reader = Timer::new(&self.clock, budget, Source::BlockIndexes).wait(self.open(listed)).await?;
         let timer = Timer::of_block(&self.clock, budget, &reader);
         let rest = timer.wait(reader.beside(count).select(select.clone(), budget)).await;
-        let index_bytes = self.keep(listed.0, reader);
+        let index_bytes = self.keep(listed.id(), reader);
         let (mut rest, mut ahead) = (timer.stream(rest?), ReadAhead::new(budget)?);
         while let Some(batch) = rest.try_next().await? {
             ahead.add(batch, count)?;
@@ -129,7 +142,7 @@ impl Blocks {
                 Some(name) => reader.label_values(name, query.clone()).await,
                 None => reader.label_names(query.clone()).await,
             };
-            self.keep(blocks[at].0, reader);
+            self.keep(blocks[at].id(), reader);
             texts
         };
         let (mut found, mut charges) =
@@ -147,13 +160,17 @@ impl Blocks {
         Ok(Texts::union(texts, query.limit))
     }
 
-    async fn open(&self, (id, block): &Listed) -> Result<BlockReader, QueryError> {
-        if let Some(reader) = self.open.lock().get(*id) {
+    async fn open(&self, listed: &Listed) -> Result<BlockReader, QueryError> {
+        if let Some(reader) = self.open.lock().get(listed.id()) {
             return Ok(reader);
         }
-        let ranges = BlockRanges::new(self.bucket.clone(), self.pages.clone(), &block.key, block.size_bytes);
-        let source: Arc<dyn ByteRanges> = Arc::new(ranges.at(block.offset_bytes));
-        BlockReader::open(&block.key, source).await
+        let (key, offset_bytes, size_bytes) = match listed {
+            Listed::Block(_, block) => (&block.key, block.offset_bytes, block.size_bytes),
+            Listed::Run(file) => (&file.key, 0, file.size_bytes),
+        };
+        let ranges = BlockRanges::new(self.bucket.clone(), self.pages.clone(), key, size_bytes);
+        let source: Arc<dyn ByteRanges> = Arc::new(ranges.at(offset_bytes));
+        BlockReader::open(key, source).await
     }
 
     /// Caches a reader after its use, and returns its size.

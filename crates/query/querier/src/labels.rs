@@ -29,7 +29,7 @@ pub(crate) async fn texts(querier: &Querier, source: LabelSource<'_>, query: Lab
     }));
     let answers = answers.await?;
     let held: Vec<(ShardId, Held)> = answers.iter().map(|(_, held, _)| *held).collect();
-    let blocks = querier.needed_blocks(source.tenant, query.range, &held).await?;
+    let blocks = querier.needed_blocks(source.tenant, &query.matchers, query.range, &held).await?;
     let (texts, _charges): (Vec<Texts>, Vec<_>) = answers.into_iter().map(|(texts, _, charge)| (texts, charge)).unzip();
     querier.blocks.texts(&blocks, (source.name, &query), texts, &budget).await
 }

@@ -1,7 +1,7 @@
 //! Presents shards and blocks as one storage.
 //!
 //! A [`Querier`] plans each query from one version of the catalog. It asks one replica of each shard, which reports the
-//! time from which on it holds all samples; older samples are read from the shard's blocks. Samples that are in both
+//! time from which on it holds all samples; older samples are read from the shard's blocks, and from the runs into which blocks were merged. Samples that are in both
 //! are equal, and returned once. If a replica fails, another one continues the response. If no replica of a shard
 //! responds, the query fails with an error that names the shard: results are never partial.
 
@@ -13,6 +13,7 @@ mod labels;
 mod local;
 mod metric_locations;
 mod metrics;
+mod plan;
 mod push_down;
 mod shard_stream;
 mod shards;
@@ -20,4 +21,4 @@ mod storage;
 mod timer;
 
 pub use blocks::CacheLimits;
-pub use storage::{NO_SHARD, Querier, QuerierEnv};
+pub use storage::{Querier, QuerierEnv};

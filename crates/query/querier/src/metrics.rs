@@ -20,7 +20,7 @@ impl Metrics {
         Self {
             failovers: counter("querier_failovers", "Requests sent to another replica because one failed."),
             failures: counter("querier_shard_failures", "Requests that every replica of a shard failed."),
-            blocks: counter("querier_blocks", "Blocks read by queries."),
+            blocks: counter("querier_blocks", "Blocks and files of runs read by queries."),
             pushdowns: renamed(("querier_pushdowns", "querier_folds"), "Aggregations evaluated by the shards."),
             pushdowns_declined: renamed(
                 ("querier_pushdowns_declined", "querier_declined_folds"),

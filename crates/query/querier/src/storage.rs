@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use bucket::Bucket;
-use cluster_state::{Block, Client, ClusterState};
+use cluster_state::{Client, ClusterState};
 use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
-use model::{METRIC_NAME, Metadata, ShardId, TenantId, TimeRange, Timestamp};
+use model::{METRIC_NAME, Metadata, ShardId, TenantId};
 use proto::select as wire;
 use proto::select::select_client::SelectClient;
+use runs::Manifests;
 use series::{
     Budget, Consistency, CountParts, CountRequest, ExemplarQuery, LabelQuery, LocalSelection, LocalShard, LocalShards,
     PartialAggregates, PushDownRequest, QueryError, Queryable, Select, SeriesExemplars, SeriesStream, Texts, merge,
@@ -19,7 +19,7 @@ use stdx::{Clock, Rng};
 use telemetry::Registry;
 use transport::Nodes;
 
-use crate::blocks::{Blocks, CacheLimits, Listed};
+use crate::blocks::{Blocks, CacheLimits, DEADLINE};
 use crate::exemplars::exemplars;
 use crate::frames::prefetch;
 use crate::labels::{self, LabelSource};
@@ -28,13 +28,6 @@ use crate::metric_locations::MetricLocations;
 use crate::metrics::Metrics;
 use crate::shard_stream::{Held, ShardSelection, ShardStream};
 use crate::shards::{ReplicaError, Shards};
-
-/// How long a query waits for the version of the catalog that a shard requires.
-const CATALOG_LIMIT: Duration = Duration::from_secs(5);
-
-/// The shard of blocks that were not cut from a shard, such as results of rules for the past. They may have samples of any time, so
-/// that queries read them whatever the shards hold.
-pub const NO_SHARD: ShardId = ShardId(u32::MAX);
 
 /// The dependencies of a querier.
 pub struct QuerierEnv {
@@ -59,17 +52,24 @@ pub struct QuerierEnv {
 /// Reads shards and blocks as one storage. Cheap to clone.
 #[derive(Clone)]
 pub struct Querier {
-    shards: Shards,
+    pub(crate) shards: Shards,
     local: Option<Arc<dyn LocalShards>>,
     pub(crate) blocks: Blocks,
+    pub(crate) manifests: Manifests,
 }
 
 impl Querier {
     /// Creates a querier for the cluster that the client follows.
     pub fn new(env: QuerierEnv) -> Self {
         let QuerierEnv { client, nodes, local, bucket, cache, clock, rng, registry } = env;
+        let manifests = Manifests::new(bucket.with_deadline(DEADLINE));
         let blocks = Blocks::new(bucket, cache, clock.clone(), &registry);
-        Self { shards: Shards { client, nodes, clock, rng, metrics: Metrics::new(&registry) }, local, blocks }
+        Self {
+            shards: Shards { client, nodes, clock, rng, metrics: Metrics::new(&registry) },
+            local,
+            blocks,
+            manifests,
+        }
     }
 
     /// The storage of a tenant.
@@ -152,46 +152,6 @@ impl Querier {
             Some(_) => Ok(state),
             None => Err(QueryError::Unavailable("the cluster is not known yet: no ingester has answered".to_owned())),
         }
-    }
-
-    /// The cluster state, at least as new as the shards require.
-    async fn state_for(&self, held: &[(ShardId, Held)]) -> Result<Arc<ClusterState>, QueryError> {
-        let version = held.iter().map(|(_, held)| held.catalog_version).max().unwrap_or(0);
-        let reached = self.shards.clock.timeout(CATALOG_LIMIT, self.shards.client.reached(version)).await;
-        reached.ok_or_else(|| {
-            QueryError::Unavailable(format!("the querier has not received version {version} of the catalog yet"))
-        })
-    }
-
-    /// The blocks that a query needs beside the shards: those of each shard with samples before the time from
-    /// which on the shard holds everything. Earlier cuts come first: they take precedence if a sample is in several.
-    pub(crate) async fn needed_blocks(
-        &self,
-        tenant: &TenantId,
-        range: TimeRange,
-        held: &[(ShardId, Held)],
-    ) -> Result<Vec<Listed>, QueryError> {
-        let needs_blocks = held.iter().any(|(_, held)| held.from_ms > range.start().as_ms());
-        if !needs_blocks && !self.has_blocks_beside_shards(tenant, range)? {
-            return Ok(Vec::new());
-        }
-        let state = self.state_for(held).await?;
-        let from: BTreeMap<ShardId, i64> = held.iter().map(|(shard, held)| (*shard, held.from_ms)).collect();
-        let wanted = |block: &Block| {
-            // A retired shard has handed its data over to others, but its blocks remain assigned to it.
-            let end = from.get(&block.shard).map_or(i64::MAX, |from| *from);
-            block.range.overlaps(range.intersection(TimeRange::new(Timestamp(i64::MIN), Timestamp(end))))
-        };
-        let blocks = state.blocks.overlapping(tenant, range).filter(|(_, block)| wanted(block));
-        let mut blocks: Vec<Listed> = blocks.map(|(id, block)| (id, block.clone())).collect();
-        blocks.sort_by_key(|(id, block)| (block.shard, block.cut, *id));
-        self.shards.metrics.blocks.inc_by(blocks.len() as u64);
-        Ok(blocks)
-    }
-
-    /// Whether there are blocks of [`NO_SHARD`] with samples in a range.
-    fn has_blocks_beside_shards(&self, tenant: &TenantId, range: TimeRange) -> Result<bool, QueryError> {
-        Ok(self.state()?.blocks.overlapping(tenant, range).any(|(_, block)| block.shard == NO_SHARD))
     }
 }
 
@@ -281,7 +241,7 @@ impl Storage {
 
     async fn select_all(&self, select: Select, budget: Budget) -> Result<SeriesStream, QueryError> {
         let (held, opened) = self.open_shards(&select, &budget).await?;
-        let blocks = self.querier.needed_blocks(&self.tenant, select.range, &held).await?;
+        let blocks = self.querier.needed_blocks(&self.tenant, &select.matchers, select.range, &held).await?;
         let mut streams = self.querier.blocks.select(&blocks, &select, &budget).await?;
         streams.extend(opened.into_iter().map(ShardStream::into_series));
         Ok(merge(streams))
@@ -307,7 +267,7 @@ impl Queryable for Storage {
             }
             let (selections, skipped) = self.selections(&request.select, &budget).await?;
             let needs_blocks = skipped.iter().any(|(_, held)| held.from_ms > request.select.range.start().as_ms());
-            if needs_blocks || self.querier.has_blocks_beside_shards(&self.tenant, request.select.range)? {
+            if needs_blocks || self.querier.has_backfilled_samples(&self.tenant, request.select.range)? {
                 return Ok(None);
             }
             crate::push_down::push_down(&self.querier.shards, selections, &request).boxed().await
@@ -318,7 +278,7 @@ impl Queryable for Storage {
         let budget = budget.clone();
         Box::pin(async move {
             let Some(replicas) = self.local_replicas().await? else { return Ok(None) };
-            if self.querier.has_blocks_beside_shards(&self.tenant, request.select.range)? {
+            if self.querier.has_backfilled_samples(&self.tenant, request.select.range)? {
                 return Ok(None);
             }
             let (mut parts, mut charge) = (Vec::new(), budget.charge(0, String::new)?);

@@ -41,6 +41,15 @@ pub enum Chunk {
     },
 }
 
+/// Where the reset hints of decoded histograms come from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ResetHints {
+    /// Each histogram is compared with the previous one in its chunk: sources do not set hints, and the engine's annotations depend
+    /// on them.
+    Observed,
+    Stored,
+}
+
 impl Series {
     /// Reads the samples in `range` into `samples`, which is cleared first.
     ///
@@ -51,17 +60,31 @@ impl Series {
     /// # Errors
     /// [`QueryError::Corrupt`] if a chunk does not decode.
     pub fn read(&self, range: TimeRange, samples: &mut Samples) -> Result<(), QueryError> {
+        self.read_with(range, ResetHints::Observed, samples).map(drop)
+    }
+
+    /// Like [`Self::read`], for samples that are stored again: histograms keep their stored reset hints. Returns the number of samples
+    /// in the range, including those that lost against another one with their timestamp.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub fn read_stored(&self, range: TimeRange, samples: &mut Samples) -> Result<usize, QueryError> {
+        self.read_with(range, ResetHints::Stored, samples)
+    }
+
+    fn read_with(&self, range: TimeRange, hints: ResetHints, samples: &mut Samples) -> Result<usize, QueryError> {
         samples.clear();
         let mut in_order = true;
         for chunk in &self.chunks {
             let [floats, histograms] = [samples.float_times.len(), samples.histogram_times.len()];
-            chunk.append_to(range, samples)?;
+            chunk.append_to(range, hints, samples)?;
             in_order &= follows(&samples.float_times, floats) && follows(&samples.histogram_times, histograms);
         }
+        let count = samples.len();
         if !in_order || !samples.floats.is_empty() && !samples.histograms.is_empty() {
             put_in_order(samples);
         }
-        Ok(())
+        Ok(count)
     }
 
     /// The approximate size in memory, without timestamp columns.
@@ -76,7 +99,7 @@ fn follows(times: &[i64], at: usize) -> bool {
 }
 
 impl Chunk {
-    fn append_to(&self, range: TimeRange, samples: &mut Samples) -> Result<(), QueryError> {
+    fn append_to(&self, range: TimeRange, hints: ResetHints, samples: &mut Samples) -> Result<(), QueryError> {
         match self {
             &Self::Float { time_ms, value, start_ms } => {
                 if range.contains(Timestamp(time_ms)) {
@@ -90,7 +113,8 @@ impl Chunk {
             }
             Self::Encoded { times, bytes } => {
                 let times = times.get()?;
-                append_encoded(bytes, times, range, samples).map_err(|error| QueryError::Corrupt(error.to_string()))
+                append_encoded(bytes, times, range, hints, samples)
+                    .map_err(|error| QueryError::Corrupt(error.to_string()))
             }
         }
     }
@@ -118,7 +142,13 @@ fn append_samples(from: &Samples, range: TimeRange, samples: &mut Samples) {
     extend_starts(&mut samples.histogram_starts, &from.histogram_starts, histograms, count);
 }
 
-fn append_encoded(bytes: &[u8], times: &[i64], range: TimeRange, samples: &mut Samples) -> Result<(), DecodeError> {
+fn append_encoded(
+    bytes: &[u8],
+    times: &[i64],
+    range: TimeRange,
+    hints: ResetHints,
+    samples: &mut Samples,
+) -> Result<(), DecodeError> {
     let chunk = chunk::Chunk::parse(bytes)?;
     let mut starts = Vec::new();
     chunk.read_starts_into(times, range, Markers::Keep, &mut starts)?;
@@ -131,7 +161,7 @@ fn append_encoded(bytes: &[u8], times: &[i64], range: TimeRange, samples: &mut S
         }
         Kind::Histograms => {
             let before = samples.histograms.len();
-            append_histograms(&chunk, times, range, samples)?;
+            append_histograms(&chunk, times, range, hints, samples)?;
             let count = samples.histograms.len();
             extend_starts(&mut samples.histogram_starts, &starts, 0..count - before, count);
         }
@@ -139,18 +169,18 @@ fn append_encoded(bytes: &[u8], times: &[i64], range: TimeRange, samples: &mut S
     Ok(())
 }
 
-/// Adds the histograms in a range, and sets their reset hints by comparing each with the previous one in the chunk:
-/// sources do not set them, and the engine's annotations depend on them.
+/// Adds the histograms in a range.
 fn append_histograms(
     chunk: &chunk::Chunk<'_>,
     times: &[i64],
     range: TimeRange,
+    hints: ResetHints,
     samples: &mut Samples,
 ) -> Result<(), DecodeError> {
     let (mut all_times, mut all) = (Vec::new(), Vec::<Histogram>::new());
     chunk.read_into(times, TimeRange::ALL, Markers::Keep, &mut all_times, &mut all)?;
     let wanted = within(&all_times, range);
-    for at in wanted.clone() {
+    for at in wanted.clone().filter(|_| hints == ResetHints::Observed) {
         let (earlier, rest) = all.split_at_mut(at);
         rest[0].observe_reset(earlier.last());
     }

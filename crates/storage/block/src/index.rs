@@ -3,17 +3,17 @@
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
-use model::{METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp};
+use model::{Matcher, TimeRange, Timestamp};
 use series::QueryError;
 
-use crate::ByteRanges;
 use crate::error::Damage;
 use crate::footer::{Footer, PageEntry, StripeEntry};
 use crate::page::{Page, PageName};
 use crate::pages::Pages;
-use crate::stripe::Stripe;
+use crate::stripe::{DataPage, Stripe};
 use crate::times::Directory;
 use crate::yield_now::yield_now;
+use crate::{ByteRanges, metrics_may_match};
 
 /// The positions of everything in a block.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl Index {
         }
         let may_match = |stripe: &StripeEntry| {
             let times = TimeRange::inclusive(Timestamp(stripe.first), Timestamp(stripe.last));
-            times.overlaps(range) && matchers.iter().all(|matcher| metrics_may_match(stripe, matcher))
+            times.overlaps(range) && metrics_may_match(&stripe.first_metric, &stripe.last_metric, matchers)
         };
         let stripes = self.footer.stripes.iter().enumerate();
         stripes.filter(|(_, stripe)| may_match(stripe)).map(|(at, _)| at).collect()
@@ -79,14 +79,29 @@ impl Index {
             let _ = self.directory.set(directory);
         }
         for (at, bytes) in missing.into_iter().zip(read) {
-            let entry = &self.footer.stripes[at];
-            let raw = entry.index.decompress(&bytes);
-            let stripe = raw.and_then(|raw| Stripe::decode(&raw, entry.index.held, entry.data_bytes));
-            let stripe = stripe.map_err(|damage| self.corrupt_index(at, &damage))?;
-            let _ = self.stripes[at].set(stripe);
+            let _ = self.stripes[at].set(self.decode_stripe(at, &bytes)?);
             yield_now().await;
         }
         Ok(())
+    }
+
+    /// Decodes the index page of a stripe.
+    pub(crate) fn decode_stripe(&self, at: usize, page: &[u8]) -> Result<Stripe, QueryError> {
+        let entry = &self.footer.stripes[at];
+        let stripe =
+            entry.index.decompress(page).and_then(|raw| Stripe::decode(&raw, entry.index.held, entry.data_bytes));
+        stripe.map_err(|damage| self.corrupt_index(at, &damage))
+    }
+
+    /// The data pages of a stripe.
+    pub(crate) fn data_pages(&self, at: usize, stripe: &Stripe) -> Vec<Page> {
+        let start = self.footer.stripes[at].data_start;
+        let page = |(page, of): (usize, &DataPage)| Page {
+            name: PageName::Data { stripe: at, page },
+            range: start + of.range.start..start + of.range.end,
+            checksum: of.checksum,
+        };
+        stripe.data_pages().iter().enumerate().map(page).collect()
     }
 
     /// A loaded stripe.
@@ -163,15 +178,4 @@ impl Index {
         let directory = self.directory.get().map_or(0, Directory::size_bytes);
         self.pages.size_bytes() + self.footer.size_bytes() + stripes.sum::<usize>() + directory
     }
-}
-
-/// Whether series of a stripe may pass the matcher, judging by its metric names.
-fn metrics_may_match(stripe: &StripeEntry, matcher: &Matcher) -> bool {
-    if matcher.name() != METRIC_NAME {
-        return true;
-    }
-    if stripe.first_metric == stripe.last_metric {
-        return matcher.matches(&stripe.first_metric);
-    }
-    matcher.op() != MatchOp::Equal || (&*stripe.first_metric..=&*stripe.last_metric).contains(&matcher.value())
 }

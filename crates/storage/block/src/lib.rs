@@ -4,7 +4,7 @@
 //! [`BlockReader`] selects from a block over any [`ByteRanges`] with few reads: the footer has the positions of all
 //! pages, the index pages of the selected metrics determine the matching series, and then data and timestamps are read
 //! concurrently. Every page has a checksum, which is verified on each read; [`verify`] checks the whole block. The
-//! format is described in `docs/formats/block.md`.
+//! [`Cursor`] reads it from beginning to end. The format is described in `docs/formats/block.md`.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -37,6 +37,7 @@
 //! ```
 
 mod column;
+mod cursor;
 mod error;
 mod footer;
 #[cfg(test)]
@@ -44,6 +45,7 @@ mod hostile;
 mod index;
 mod labels;
 mod meta;
+mod metric_range;
 mod page;
 mod pages;
 mod parts;
@@ -58,8 +60,10 @@ mod verify;
 mod writer;
 mod yield_now;
 
+pub use cursor::Cursor;
 pub use error::WriteError;
 pub use meta::{BlockMeta, BlockOrigin, MetaError};
+pub use metric_range::{MetricRange, metrics_may_match};
 pub use parts::Parts;
 pub use reader::BlockReader;
 pub use source::ByteRanges;

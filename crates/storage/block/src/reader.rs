@@ -58,7 +58,12 @@ impl BlockReader {
         self.index.size_bytes()
     }
 
-    pub(crate) fn index(&self) -> &Index {
+    /// The first metric name of each stripe, in order, with the number of its samples.
+    pub fn stripes(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.index.footer.stripes.iter().map(|stripe| (&*stripe.first_metric, stripe.samples))
+    }
+
+    pub(crate) fn index(&self) -> &Arc<Index> {
         &self.index
     }
 }

@@ -13,8 +13,8 @@ use series::{Budget, Charge, Chunk, QueryError, Select, Series, SeriesStream, Ti
 
 use crate::error::Damage;
 use crate::index::Index;
-use crate::page::{Page, PageName};
-use crate::stripe::{ChunkEntry, DataPage};
+use crate::page::Page;
+use crate::stripe::ChunkEntry;
 use crate::times::Directory;
 use crate::yield_now::yield_now;
 
@@ -148,15 +148,11 @@ impl Plan {
         if found.is_empty() {
             return Ok(());
         }
-        let data_start = index.footer.stripes[at].data_start;
         let first_page = self.pages.len() as u32;
         // Most series have one chunk. With amortized growth the lists could take twice the necessary memory.
         self.picks.reserve(found.len());
         self.chunks.reserve(found.len());
-        for (page, DataPage { range, checksum }) in stripe.data_pages().iter().cloned().enumerate() {
-            let name = PageName::Data { stripe: at, page };
-            self.pages.push(Page { name, range: data_start + range.start..data_start + range.end, checksum });
-        }
+        self.pages.extend(index.data_pages(at, stripe));
         for series in found {
             let start = self.chunks.len() as u32;
             for chunk in stripe.chunks(series) {
@@ -224,7 +220,7 @@ impl Plan {
 }
 
 /// The timestamp column of a chunk, and the time range of its samples.
-fn located(directory: &Directory, chunk: &ChunkEntry) -> Result<(u32, TimeRange), Damage> {
+pub(crate) fn located(directory: &Directory, chunk: &ChunkEntry) -> Result<(u32, TimeRange), Damage> {
     let column = u32::try_from(chunk.times).ok().filter(|column| (*column as usize) < directory.len());
     let column = column.ok_or(Damage::Structure("it refers to timestamps that the block does not have"))?;
     let (first, last) = directory.bounds(column as usize);

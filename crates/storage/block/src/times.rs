@@ -96,6 +96,11 @@ impl TimesBuilder {
         self.columns.len()
     }
 
+    /// The approximate size in memory.
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.bytes.len() + self.columns.len() * (size_of::<ColumnEntry>() + size_of::<(u128, TimesRef)>())
+    }
+
     /// The pages, each with its number of columns.
     pub(crate) fn pages(&self) -> Vec<(usize, &[u8])> {
         let mut pages = Vec::new();

@@ -127,7 +127,7 @@ impl Check<'_> {
         self.labels(at).map_err(|damage| self.index.corrupt_index(at, &damage))?;
         let stripe = self.index.stripe(at);
         let start = self.index.footer.stripes[at].data_start;
-        let pages = pages::data_pages(self.index, at);
+        let pages = self.index.data_pages(at, stripe);
         let data = self.index.pages.read(&pages).await?;
         let mut found = Found::default();
         for chunk in (0..stripe.len()).flat_map(|series| stripe.chunks(series)) {

@@ -18,6 +18,8 @@ use crate::{BlockSummary, TimesRef, texts};
 
 /// The size in bytes of the label values that share a page.
 const VALUES_PAGE_BYTES: usize = 256 << 10;
+/// The memory of a label value in addition to its text.
+const VALUE_OVERHEAD_BYTES: usize = 40;
 
 /// An encoded chunk of a series.
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +44,8 @@ pub struct BlockWriter<W> {
     // The index pages of the finished stripes.
     index: Vec<Vec<u8>>,
     values: BTreeMap<Box<str>, HashSet<Box<str>, FixedState>>,
+    /// The approximate memory of `index` and `values`.
+    index_bytes: usize,
     previous: Option<Labels>,
     in_label_order: bool,
     chunk_count: u64,
@@ -84,6 +88,7 @@ impl<W: Write> BlockWriter<W> {
             stripes: Vec::new(),
             index: Vec::new(),
             values: BTreeMap::new(),
+            index_bytes: 0,
             previous: None,
             in_label_order: true,
             chunk_count: 0,
@@ -137,6 +142,16 @@ impl<W: Write> BlockWriter<W> {
             self.chunk_count += 1;
         }
         Ok(())
+    }
+
+    /// The number of bytes that were written to `W`.
+    pub fn written_bytes(&self) -> u64 {
+        self.out.written
+    }
+
+    /// The approximate memory of what is written only at the end: timestamps, label values and index pages.
+    pub fn held_bytes(&self) -> usize {
+        self.index_bytes + self.times.size_bytes()
     }
 
     /// Finishes the block, and returns `W` with the summary.
@@ -206,6 +221,7 @@ impl<W: Write> BlockWriter<W> {
         for (name, values) in self.stripe.texts() {
             let known = self.values.entry(name.into()).or_default();
             for value in values.filter(|value| !known.contains(*value)).collect::<Vec<_>>() {
+                self.index_bytes += value.len() + VALUE_OVERHEAD_BYTES;
                 known.insert(value.into());
             }
         }
@@ -234,6 +250,7 @@ impl<W: Write> BlockWriter<W> {
                 checksum: xxh3_64(&index),
             },
         });
+        self.index_bytes += index.len();
         self.index.push(index);
         Ok(())
     }

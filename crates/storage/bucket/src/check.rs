@@ -1,16 +1,15 @@
 //! Checks a bucket, without changing anything.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
-use block::{BlockReader, ByteRanges, damaged_pages, verify};
+use block::{BlockReader, BlockSummary, ByteRanges, damaged_pages, verify};
 use series::QueryError;
 use telemetry::Registry;
 
-use crate::keys::{BLOCKS, CATALOGS, RETENTION_FOLDER, catalog, catalog_version};
-use crate::{
-    BlockKeys, BlockRanges, Bucket, BucketError, Catalogs, ErrorKind, Listed, PageCache, Uploaded, list_blocks,
-};
+use crate::keys::{BLOCKS, CATALOG_FOLDER, RETENTION_FOLDER, RUNS_FOLDER};
+use crate::{BlockKeys, BlockRanges, Bucket, BucketError, ErrorKind, Listed, PageCache, Uploaded, list_blocks};
 
 /// Blocks up to this size are read at once, larger ones page by page.
 const WHOLE_BYTES: u64 = 256 << 20;
@@ -28,7 +27,7 @@ pub struct BucketCheck {
     pub size_bytes: u64,
     /// All faults.
     pub faults: Vec<BucketFault>,
-    /// Objects that belong to no block and no catalog: from failed or running uploads, or from other programs.
+    /// Objects that belong to no block, outside the folders of runs and records: from failed or running uploads, or from other programs.
     pub unnamed: Vec<Listed>,
 }
 
@@ -48,24 +47,21 @@ pub struct BucketFault {
 /// The kind of a fault, by its consequences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultKind {
-    /// A `meta.json` can't be read: a rebuilt catalog lacks the block.
+    /// A `meta.json` or a manifest can't be read: a rebuilt catalog lacks what it describes.
     Meta,
     /// The file of a block is missing.
     Missing,
     /// The file of a block is damaged, or is not the one in `meta.json`.
     Block,
-    /// A saved version of the catalog can't be read.
-    Catalog,
 }
 
-/// Checks a whole bucket: every `meta.json`, every page of every block with its checksum, order, references and counts, and
-/// every saved catalog. `begins` is called before each block is read.
+/// Checks a whole bucket: every `meta.json`, every page of every block with its checksum, order, references and counts.
+/// `begins` is called before each block is read.
 ///
 /// # Errors
 /// If a request fails. Damage is reported in the result.
 pub async fn check_bucket(bucket: &Bucket, mut begins: impl FnMut(&Uploaded)) -> Result<BucketCheck, BucketError> {
     let listed = bucket.list("").await?;
-    let sizes: BTreeMap<&str, u64> = listed.iter().map(|object| (&*object.key, object.size_bytes)).collect();
     let mut check = BucketCheck {
         object_count: listed.len(),
         size_bytes: listed.iter().map(|object| object.size_bytes).sum(),
@@ -97,71 +93,77 @@ pub async fn check_bucket(bucket: &Bucket, mut begins: impl FnMut(&Uploaded)) ->
             }
         }
     }
-    for block in &check.blocks {
-        begins(block);
-        let found = match sizes.get(&*block.key) {
-            Some(size) => check_block(bucket, block, *size).await?,
-            None => vec![fault(block, None, FaultKind::Missing, "it is missing")],
-        };
-        check.faults.extend(found);
-    }
-    for version in listed.iter().filter_map(|object| catalog_version(&object.key)) {
-        named.insert(catalog(version));
-        match Catalogs::new(bucket.clone()).read(version).await {
-            Err(error) if error.kind() == ErrorKind::Corrupt => {
-                let (key, what) = (catalog(version), stdx::error_chain(&error));
-                check.faults.push(BucketFault { key, offset: None, kind: FaultKind::Catalog, what });
-            }
-            read => drop(read?),
+    for block in std::mem::take(&mut check.blocks) {
+        begins(&block);
+        let (expected, start) = (block.meta.summary, block.offset_bytes);
+        let compare = |found: &BlockSummary| (*found != expected).then(|| format!("meta.json has {expected:?}"));
+        let found = check_file(bucket, &block.key, start..start.saturating_add(expected.size_bytes), compare).await;
+        // A running cluster may have deleted the block meanwhile, and begins with its `meta.json`.
+        if !found.as_ref().is_ok_and(Vec::is_empty)
+            && bucket.size(&block.meta_key()).await.is_err_and(|error| error.kind() == ErrorKind::NotFound)
+        {
+            continue;
         }
+        check.faults.extend(found?);
+        check.blocks.push(block);
     }
-    let is_ours = |key: &str| key.starts_with(BLOCKS) || key.starts_with(CATALOGS);
-    let is_record = |key: &str| key.starts_with(RETENTION_FOLDER);
+    let is_ours = |key: &str| key.starts_with(BLOCKS);
+    let is_record =
+        |key: &str| [RETENTION_FOLDER, RUNS_FOLDER, CATALOG_FOLDER].iter().any(|folder| key.starts_with(folder));
     check.unnamed =
         listed.into_iter().filter(|object| !named.contains(&object.key) && !is_record(&object.key)).collect();
     check.unnamed.sort_by_key(|object| !is_ours(&object.key));
     Ok(check)
 }
 
-async fn check_block(bucket: &Bucket, block: &Uploaded, size: u64) -> Result<Vec<BucketFault>, BucketError> {
-    let expected = block.meta.summary;
-    let end = block.offset_bytes.saturating_add(expected.size_bytes);
-    if size < end || size > end && BlockKeys::pack_of(&block.key).is_none() {
-        let what = format!("it has {size} bytes instead of {end}");
-        return Ok(vec![fault(block, Some(size.min(end)), FaultKind::Block, what)]);
+/// Checks the block at a place in a file: all of the file, unless that is a pack. `compare` is given what the block has, and says what
+/// was expected instead, if anything.
+///
+/// # Errors
+/// If a request fails. Damage is reported in the result.
+pub async fn check_file(
+    bucket: &Bucket,
+    key: &str,
+    place: Range<u64>,
+    compare: impl FnOnce(&BlockSummary) -> Option<String>,
+) -> Result<Vec<BucketFault>, BucketError> {
+    let fault = |offset: Option<u64>, kind, what: String| BucketFault {
+        key: key.to_owned(),
+        offset: offset.or((place.start > 0).then_some(place.start)),
+        kind,
+        what,
+    };
+    let size = match bucket.size(key).await {
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            return Ok(vec![fault(None, FaultKind::Missing, "it is missing".to_owned())]);
+        }
+        size => size?,
+    };
+    if size < place.end || size > place.end && BlockKeys::pack_of(key).is_none() {
+        let what = format!("it has {size} bytes instead of {}", place.end);
+        return Ok(vec![fault(Some(size.min(place.end)), FaultKind::Block, what)]);
     }
     let source: Arc<dyn ByteRanges> = if size <= WHOLE_BYTES {
-        Arc::new(bucket.read_range(&block.key, block.offset_bytes..end).await?)
+        Arc::new(bucket.read_range(key, place.clone()).await?)
     } else {
         let cache = PageCache::new(CACHE_BYTES, &Registry::new());
-        Arc::new(BlockRanges::new(bucket.clone(), cache, &block.key, expected.size_bytes).at(block.offset_bytes))
+        Arc::new(BlockRanges::new(bucket.clone(), cache, key, place.end - place.start).at(place.start))
     };
-    let corrupt = |offset, error: QueryError| fault(block, offset, FaultKind::Block, error.to_string());
-    let reader = match BlockReader::open(&block.meta.id.to_string(), source).await {
+    let corrupt = |error: QueryError| vec![fault(None, FaultKind::Block, error.to_string())];
+    let reader = match BlockReader::open(key, source).await {
         Ok(reader) => reader,
-        Err(error) => return Ok(vec![corrupt(None, error)]),
+        Err(error) => return Ok(corrupt(error)),
     };
     let pages = match damaged_pages(&reader).await {
         Ok(pages) => pages,
-        Err(error) => return Ok(vec![corrupt(None, error)]),
+        Err(error) => return Ok(corrupt(error)),
     };
     if !pages.is_empty() {
-        let of = |page: block::PageFault| {
-            fault(block, Some(block.offset_bytes + page.range.start), FaultKind::Block, page.what)
-        };
+        let of = |page: block::PageFault| fault(Some(place.start + page.range.start), FaultKind::Block, page.what);
         return Ok(pages.into_iter().map(of).collect());
     }
-    Ok(match verify(&reader).await {
-        Ok(found) if found == expected => Vec::new(),
-        Ok(found) => {
-            let what = format!("it has {found:?}, but meta.json has {expected:?}");
-            vec![fault(block, None, FaultKind::Block, what)]
-        }
-        Err(error) => vec![corrupt(None, error)],
-    })
-}
-
-fn fault(block: &Uploaded, offset: Option<u64>, kind: FaultKind, what: impl Into<String>) -> BucketFault {
-    let offset = offset.or((block.offset_bytes > 0).then_some(block.offset_bytes));
-    BucketFault { key: block.key.clone(), offset, kind, what: what.into() }
+    Ok(verify(&reader).await.map_or_else(corrupt, |found| {
+        let differs = compare(&found).map(|expected| format!("it has {found:?}, but {expected}"));
+        differs.map(|what| fault(None, FaultKind::Block, what)).into_iter().collect()
+    }))
 }

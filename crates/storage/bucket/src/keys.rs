@@ -4,7 +4,7 @@
 //! blocks/<tenant>/<ULID>/<hash>.rwb      the file of a block, or of a failed upload
 //! blocks/<tenant>/<ULID>/meta.json       refers to the file, and makes it a block
 //! blocks/=packs/<ULID>/…                 the same for a pack: small blocks of several tenants in one file
-//! catalog/<version, 20 digits>.json.zst  a saved version of the catalog
+//! runs/…, catalog/…                      runs, their manifests and saved catalogs: see the crate `runs`
 //! retention/…                            blocks that are being deleted: see the crate `retention`
 //! ```
 
@@ -15,12 +15,13 @@ use model::{BlockId, TenantId};
 pub(crate) const BLOCKS: &str = "blocks";
 /// The prefix of all packs. No tenant can have this name.
 const PACKS: &str = "blocks/=packs/";
-/// The prefix of all catalogs.
-pub(crate) const CATALOGS: &str = "catalog";
+/// The prefix of all runs and their manifests.
+pub const RUNS_FOLDER: &str = "runs";
+/// The prefix of all saved catalogs.
+pub const CATALOG_FOLDER: &str = "catalog";
 /// The prefix of the records of blocks that are being deleted.
 pub const RETENTION_FOLDER: &str = "retention";
 const META: &str = "meta.json";
-const CATALOG_ENDING: &str = ".json.zst";
 
 /// The keys of the objects of a block, or of a pack.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +46,13 @@ impl BlockKeys {
     /// The id of the pack that has the object with this key; `None` for other objects.
     pub fn pack_of(key: &str) -> Option<BlockId> {
         BlockId::parse(key.strip_prefix(PACKS)?.split_once('/')?.0)
+    }
+
+    /// The keys of the block or the pack that has the object with this key.
+    pub fn of_file(key: &str) -> Option<Self> {
+        let (folder, _) = key.rsplit_once('/')?;
+        BlockId::parse(folder.strip_prefix(BLOCKS)?.rsplit_once('/')?.1)?;
+        Some(Self { folder: folder.to_owned() })
     }
 
     /// The keys of a block.
@@ -73,17 +81,6 @@ impl BlockKeys {
     }
 }
 
-/// The key of a version of the catalog.
-pub(crate) fn catalog(version: u64) -> String {
-    format!("{CATALOGS}/{version:020}{CATALOG_ENDING}")
-}
-
-/// The version of the catalog with this key; `None` for other keys.
-pub(crate) fn catalog_version(key: &str) -> Option<u64> {
-    let digits = key.strip_prefix(CATALOGS)?.strip_prefix('/')?.strip_suffix(CATALOG_ENDING)?;
-    (digits.len() == 20).then(|| digits.parse().ok()).flatten()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -94,10 +91,5 @@ mod tests {
         assert_eq!(keys.meta(), "blocks/team-(a)/00000000000000000000000007/meta.json");
         assert_eq!(keys.file("x.rwb"), "blocks/team-(a)/00000000000000000000000007/x.rwb");
         assert!(BlockKeys::is_meta(&keys.meta()) && !BlockKeys::is_meta("blocks/a/b/xmeta.json"));
-        assert_eq!(catalog(12), "catalog/00000000000000000012.json.zst");
-        assert_eq!(catalog_version(&catalog(u64::MAX)), Some(u64::MAX));
-        for key in ["catalog/12.json.zst", "catalog/0000000000000000001x.json.zst", "x/00000000000000000012.json.zst"] {
-            assert_eq!(catalog_version(key), None, "{key}");
-        }
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! A [`Bucket`] is a directory of an object store: memory, a local directory, S3 and compatible stores, Google Cloud Storage,
 //! or Azure. Objects are never overwritten: an object is created only if it does not exist. [`upload_block`] uploads a block
-//! exactly once, however often it is repeated; [`BlockRanges`] reads pages of blocks through a [`PageCache`]; [`Catalogs`]
-//! saves versions of the catalog. [`BlockKeys`] defines the keys of blocks.
+//! exactly once, however often it is repeated; [`BlockRanges`] reads pages of blocks through a [`PageCache`].
+//! [`BlockKeys`] defines the keys of blocks.
 //!
 //! ```
 //! use bucket::{Bucket, BucketConfig, ErrorKind};
@@ -25,7 +25,6 @@
 
 mod bucket;
 mod cache;
-mod catalog;
 mod check;
 mod config;
 pub mod contract;
@@ -38,18 +37,19 @@ mod metrics;
 mod probe;
 mod ranges;
 mod response;
+mod scratch;
 mod store;
 mod upload;
 mod write;
 
 pub use bucket::{Bucket, Listed};
 pub use cache::PageCache;
-pub use catalog::Catalogs;
-pub use check::{BucketCheck, BucketFault, FaultKind, check_bucket};
+pub use check::{BucketCheck, BucketFault, FaultKind, check_bucket, check_file};
 pub use config::{BucketConfig, folder_of};
 pub use error::{BucketError, ErrorKind, Operation};
 pub use faults::{Fault, Faults, RandomFaults};
-pub use keys::{BlockKeys, RETENTION_FOLDER};
+pub use keys::{BlockKeys, CATALOG_FOLDER, RETENTION_FOLDER, RUNS_FOLDER};
 pub use probe::{BucketProbe, Usability};
 pub use ranges::BlockRanges;
-pub use upload::{PACK_BLOCKS, Uploaded, delete_block, list_blocks, upload_block, upload_pack};
+pub use scratch::Scratch;
+pub use upload::{PACK_BLOCKS, Uploaded, delete_block, list_blocks, upload_block, upload_file, upload_pack};

@@ -142,7 +142,11 @@ fn parse_meta(key: &str, json: &[u8]) -> Result<Vec<Uploaded>, Failure> {
     Ok(Uploaded::in_file(&keys, blocks))
 }
 
-async fn upload_file(
+/// Uploads a file whose key has its hash, and reads it back to verify it.
+///
+/// # Errors
+/// If a request fails; [`ErrorKind::Corrupt`] if the object has other contents.
+pub async fn upload_file(
     bucket: &Bucket,
     key: &str,
     (size_bytes, expected): (u64, u128),

@@ -2,20 +2,23 @@
 
 use std::sync::{Arc, OnceLock};
 
+use proto::compaction::compaction_server::Compaction;
 use proto::ingest::ingest_server::Ingest;
 use proto::select::select_server::Select;
-use proto::{ingest, select};
+use proto::{compaction, ingest, select};
 use tonic::{Request, Response, Status, Streaming};
 use transport::{ErrorKind, RpcError};
 
+use crate::compaction::CompactionService;
 use crate::ingest_service::IngestService;
 use crate::select_service::SelectService;
 
-/// Both services, once they are set.
+/// The services, once they are set.
 #[derive(Clone)]
 pub(crate) struct DeferredServices {
     ingest: DeferredService<IngestService>,
     select: DeferredService<SelectService>,
+    compaction: DeferredService<CompactionService>,
 }
 
 /// A service that is set after its server has started. Until then, its calls fail as unavailable.
@@ -29,7 +32,11 @@ impl<S> Clone for DeferredService<S> {
 
 impl DeferredServices {
     pub(crate) fn new() -> Self {
-        Self { ingest: DeferredService(Arc::default()), select: DeferredService(Arc::default()) }
+        Self {
+            ingest: DeferredService(Arc::default()),
+            select: DeferredService(Arc::default()),
+            compaction: DeferredService(Arc::default()),
+        }
     }
 
     pub(crate) fn ingest(&self) -> DeferredService<IngestService> {
@@ -40,9 +47,15 @@ impl DeferredServices {
         self.select.clone()
     }
 
+    pub(crate) fn compaction(&self) -> DeferredService<CompactionService> {
+        self.compaction.clone()
+    }
+
     /// Sets the services, which answer requests from then on.
-    pub(crate) fn set(&self, ingest: IngestService, select: SelectService) {
-        let first = self.ingest.0.set(ingest).is_ok() && self.select.0.set(select).is_ok();
+    pub(crate) fn set(&self, ingest: IngestService, select: SelectService, compaction: CompactionService) {
+        let first = self.ingest.0.set(ingest).is_ok()
+            && self.select.0.set(select).is_ok()
+            && self.compaction.0.set(compaction).is_ok();
         debug_assert!(first, "the services of a node are set once");
     }
 }
@@ -149,5 +162,16 @@ impl Select for DeferredService<SelectService> {
         request: Request<select::ExemplarsRequest>,
     ) -> Result<Response<select::ExemplarsReply>, Status> {
         self.get()?.exemplars(request).await
+    }
+}
+
+#[tonic::async_trait]
+impl Compaction for DeferredService<CompactionService> {
+    async fn work(&self, request: Request<compaction::WorkRequest>) -> Result<Response<compaction::WorkReply>, Status> {
+        Ok(Response::new(self.get()?.work(request.into_inner()).await?))
+    }
+
+    async fn status(&self, _: Request<compaction::StatusRequest>) -> Result<Response<compaction::StatusReply>, Status> {
+        Ok(Response::new(self.get()?.status().await?))
     }
 }

@@ -6,6 +6,8 @@
 mod batch;
 mod bucket_status;
 mod budget;
+mod catalog;
+mod compaction;
 mod damage;
 mod deferred;
 mod digests;
@@ -20,7 +22,6 @@ mod node;
 mod replica;
 mod replicas;
 mod resizes;
-mod retained;
 mod scrub;
 mod select_service;
 mod shard_steps;
@@ -30,6 +31,7 @@ mod slots;
 mod snapshots;
 mod time;
 
+pub use compaction::CompactionConfig;
 pub use fatal::FatalError;
 pub use limits::limits_of;
 pub use meta::TenantSizing;

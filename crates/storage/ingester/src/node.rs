@@ -15,11 +15,12 @@ use meta::{
     Bootstrap, BootstrapError, Identity, IdentityFile, Leader, MetaMachine, MetaService, PlacementDelays, TenantSizing,
 };
 use model::{NodeId, ShardId};
+use proto::compaction::compaction_server::CompactionServer;
 use proto::ingest::ingest_server::IngestServer;
 use proto::meta as wire;
 use proto::select::select_server::SelectServer;
 use raftlog::LogDevice;
-use retention::{Limits, Retention};
+use retention::Limits;
 use stdx::{Clock, CpuPool, Disk, Rng, Tasks, Throttle};
 use telemetry::Registry;
 use tokio::sync::{mpsc, watch};
@@ -28,6 +29,7 @@ use transport::{Listener, Nodes, serve};
 
 use crate::bucket_status::BucketStatus;
 use crate::budget::MemoryBudget;
+use crate::compaction::{CompactionConfig, CompactionService, start_worker};
 use crate::damage::Damage;
 use crate::deferred::DeferredServices;
 use crate::fatal::{FatalError, FatalErrors};
@@ -36,7 +38,6 @@ use crate::ingest_service::IngestService;
 use crate::local_reads::LocalReads;
 use crate::metrics::Metrics;
 use crate::replicas::{Replicas, ReplicasEnv};
-use crate::retained::RetainedCatalog;
 use crate::select_service::SelectService;
 use crate::shard_steps::shard_steps;
 use crate::shared::keep_shared_state;
@@ -84,6 +85,8 @@ pub struct IngesterConfig {
     pub max_exemplars: watch::Receiver<Option<u64>>,
     /// How long blocks are kept in the bucket. The value of the leader of meta applies.
     pub retention: watch::Receiver<Limits>,
+    /// The settings of compaction.
+    pub compaction: CompactionConfig,
     /// Nodes without a heartbeat for this long are replaced, if other nodes have room; `None`: never.
     pub replace_after: Option<Duration>,
     /// Slots of a shard that ingests far more than others for this long move to other shards; `None`: only operators move
@@ -188,6 +191,7 @@ impl Ingester {
         let routes = Routes::new(RaftService::new(groups.clone(), losses))
             .add_service(service.clone().into_server())
             .add_service(service.shared_state_server())
+            .add_service(CompactionServer::new(deferred.compaction()).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(IngestServer::new(deferred.ingest()).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(SelectServer::new(deferred.select()).max_encoding_message_size(MESSAGE_BYTES));
         let nodes = env.nodes.clone();
@@ -223,10 +227,7 @@ impl Ingester {
         if let Some(first) = founding.as_ref().filter(|first| first.meta_nodes().contains(&identity.node)) {
             first.bootstrap_meta(identity, &meta_group, &leader, &env.clock).await?;
         }
-        let catalog = Arc::new(RetainedCatalog(leader.clone()));
-        let limits = config.retention.clone();
-        let retention = Retention::new(catalog, env.bucket.clone(), limits, env.clock.clone(), &env.registry);
-        env.tasks.spawn_until_stopped("retention", retention.run());
+        let compaction = CompactionService::start(service.clone(), leader.clone(), &config, &env);
         keep_shared_state(leader.clone(), meta_group.clone(), &env);
         env.tasks.spawn_until_stopped("meta-leader", async move { leader.run().await });
 
@@ -252,7 +253,8 @@ impl Ingester {
             replay_limit: ReplayLimit::new(config.snapshot_bytes),
             max_exemplars: config.max_exemplars.clone(),
         });
-        deferred.set(IngestService(replicas.clone()), SelectService(replicas.clone()));
+        deferred.set(IngestService(replicas.clone()), SelectService(replicas.clone()), compaction);
+        start_worker(identity.node, &client, &config, &env);
         env.tasks.spawn_until_stopped(
             "lost-connections",
             campaign_after_disconnect(lost, meta_group.clone(), replicas.clone()),

@@ -5,7 +5,6 @@
 //! that are in both.
 
 mod cuts;
-mod scratch;
 mod uploads;
 
 use std::collections::HashMap;
@@ -15,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use block::{BlockMeta, BlockOrigin, BlockSummary, BlockWriter, ChunkRef, Parts, TimesRef, WriteError};
-use bucket::{Bucket, BucketConfig, BucketError, Uploaded};
+use bucket::{Bucket, BucketConfig, BucketError, Scratch, Uploaded};
 use bytes::Bytes;
 use cluster_state::{Client, SMALL_TENANTS};
 use head::CutContents;
@@ -28,7 +27,6 @@ use tokio::sync::Semaphore;
 use transport::RpcError;
 
 use self::cuts::CutSchedule;
-use self::scratch::Scratch;
 use self::uploads::Uploads;
 use crate::metrics::Metrics;
 use crate::replica::Replica;
@@ -141,10 +139,8 @@ impl Shipper {
         }
         let state = self.client.state();
         // If the shard has cut nothing yet, the blocks with its number are from before its reset.
-        let blocks = (last_cut == 0).then(|| state.blocks.values()).into_iter().flatten();
-        let earlier = blocks.filter(|block| block.shard == replica.shard);
-        let ends = earlier.map(|block| block.range.end().as_ms());
-        let Some(drop_before_ms) = ends.chain(state.adopted_before_ms).max() else { return Ok(()) };
+        let earlier_ms = (last_cut == 0).then(|| state.shipped_until_ms(replica.shard)).flatten();
+        let Some(drop_before_ms) = earlier_ms.max(state.adopted_before_ms) else { return Ok(()) };
         let catalog_version = state.version;
         propose(replica, self.shipped(cut, catalog_version, drop_before_ms)).await
     }
@@ -228,8 +224,7 @@ pub fn build_block(contents: &CutContents) -> Result<(Vec<Bytes>, BlockSummary),
 /// Like [`build_block`], in bounded memory.
 fn build_in_scratch(contents: &CutContents, scratch: Scratch) -> Result<(Vec<Bytes>, BlockSummary), WriteError> {
     let (scratch, summary) = write_block(contents, scratch)?;
-    let block = scratch.finish()?;
-    Ok((block.chunks(PART_BYTES).map(|part| block.slice_ref(part)).collect(), summary))
+    Ok((scratch.finish()?, summary))
 }
 
 fn write_block<W: Write>(contents: &CutContents, out: W) -> Result<(W, BlockSummary), WriteError> {
@@ -265,6 +260,7 @@ fn catalog_entry(uploaded: &Uploaded) -> wire::Block {
         hash: Bytes::copy_from_slice(&summary.hash.to_be_bytes()),
         series_count: summary.series_count,
         sample_count: summary.sample_count,
+        added_version: 0,
     }
 }
 

@@ -1,15 +1,17 @@
-//! Deletes the blocks that are beyond the configured age or size.
+//! Removes the blocks and runs that are beyond the configured age or size, and deletes what has left the catalog.
 //!
-//! The leader of meta runs [`Retention`]. It first removes a block from the catalog, so that new queries don't read it, and deletes
-//! its files an hour later, when no query reads them any more. In between, a record in the bucket names the block, so that the next
-//! leader goes on: docs/operate/buckets.md.
+//! The leader of meta runs [`Retention`]. Blocks and runs first leave the catalog, here or by compaction, so that new queries don't read
+//! them. Their files are deleted after a delay, when no query reads them any more. In between, a record in the bucket names them, so
+//! that the next leader goes on: docs/operate/buckets.md.
 
 mod limits;
 mod metrics;
 mod records;
+mod replaced;
 mod retention;
 mod sweep;
 
 pub use limits::Limits;
 pub use records::{confirm, removed_blocks, withdraw_confirmation};
-pub use retention::{Catalog, Retention, RetentionError};
+pub use replaced::replaced_blocks;
+pub use retention::{Retention, RetentionError};

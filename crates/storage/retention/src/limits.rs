@@ -1,4 +1,4 @@
-//! The limits, and the blocks that are beyond them.
+//! The limits, and the blocks and runs that are beyond them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -6,16 +6,19 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::Block;
-use model::{BlockId, TenantId};
+use cluster_state::{Block, ClusterState};
+use model::{BlockId, TenantId, TimeRange, Timestamp};
+use runs::{Manifests, Run, RunsError};
 use stdx::ByteSize;
 
-/// How long blocks are kept. The first limit that is reached applies.
+use crate::replaced::due_ms;
+
+/// How long blocks and runs are kept. The first limit that is reached applies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Limits {
-    /// The age of a block's newest sample; `None`: blocks of any age are kept.
+    /// The age of the newest sample of a block or run; `None`: no limit.
     pub time: Option<Duration>,
-    /// The size of all blocks of a tenant; `None`: no limit.
+    /// The size of all blocks and runs of a tenant; `None`: no limit.
     pub size: Option<ByteSize>,
 }
 
@@ -25,33 +28,91 @@ impl Limits {
         *self != Self::default()
     }
 
-    /// The blocks beyond the limits.
-    pub(crate) fn beyond(
+    /// The blocks and runs beyond the limits. The runs of a damaged manifest are left out, so that less is removed.
+    pub(crate) async fn beyond(
         &self,
-        blocks: &imbl::OrdMap<BlockId, Arc<Block>>,
+        state: &ClusterState,
+        manifests: &Manifests,
         now_ms: i64,
-    ) -> BTreeMap<BlockId, Arc<Block>> {
-        let mut beyond = BTreeMap::new();
-        if let Some(time) = self.time {
-            let oldest_ms = now_ms.saturating_sub(i64::try_from(time.as_millis()).unwrap_or(i64::MAX));
-            let is_old = |block: &Block| block.range.end().as_ms() <= oldest_ms;
-            let old = blocks.iter().filter(|(_, block)| is_old(block));
-            beyond.extend(old.map(|(id, block)| (*id, block.clone())));
+    ) -> Result<Beyond, RunsError> {
+        let mut tenants: BTreeMap<&TenantId, Vec<Stored>> = BTreeMap::new();
+        for (id, block) in state.blocks.iter() {
+            tenants.entry(&block.tenant).or_default().push(Stored::Block(*id, block.clone()));
         }
-        let Some(limit) = self.size else { return beyond };
-        let mut by_tenant: BTreeMap<&TenantId, Vec<(BlockId, &Arc<Block>)>> = BTreeMap::new();
-        for (id, block) in blocks {
-            by_tenant.entry(&block.tenant).or_default().push((*id, block));
+        for reference in state.runs.manifests() {
+            tenants.entry(&reference.tenant).or_default();
         }
-        for mut of_tenant in by_tenant.into_values() {
-            of_tenant.sort_unstable_by_key(|(id, block)| Reverse((block.range.end(), *id)));
+        let oldest_ms = self.time.map_or(i64::MIN, |time| due_ms(now_ms, time));
+        let limit_bytes = self.size.map_or(u64::MAX, ByteSize::bytes);
+        let mut beyond = Beyond::default();
+        for (tenant, mut stored) in tenants {
+            let references: Vec<_> = state.runs.overlapping(tenant, TimeRange::ALL).collect();
+            let bytes = stored.iter().map(Stored::size_bytes).chain(references.iter().map(|it| it.size_bytes));
+            let is_too_large = bytes.sum::<u64>() > limit_bytes;
+            for reference in references {
+                if !is_too_large && reference.range.start().as_ms() >= oldest_ms {
+                    break;
+                }
+                match manifests.load(reference).await {
+                    Ok(manifest) => stored.extend(manifest.runs.iter().cloned().map(Stored::Run)),
+                    Err(error @ RunsError::Damaged { .. }) => tracing::warn!(%error, "retention skips a manifest"),
+                    Err(error) => return Err(error),
+                }
+            }
+            stored.sort_by_cached_key(|stored| Reverse(stored.order()));
             let mut bytes = 0u64;
-            beyond.extend(of_tenant.into_iter().filter_map(|(id, block)| {
-                bytes = bytes.saturating_add(block.size_bytes);
-                (bytes > limit.bytes()).then(|| (id, block.clone()))
-            }));
+            for stored in stored {
+                bytes = bytes.saturating_add(stored.size_bytes());
+                match stored {
+                    _ if bytes <= limit_bytes && stored.order().0.as_ms() > oldest_ms => {}
+                    Stored::Block(id, block) => drop(beyond.blocks.insert(id, block)),
+                    Stored::Run(run) => beyond.runs.entry(tenant.clone()).or_default().push(run),
+                }
+            }
         }
-        beyond
+        Ok(beyond)
+    }
+}
+
+/// What retention keeps or removes as a whole.
+enum Stored {
+    Block(BlockId, Arc<Block>),
+    Run(Arc<Run>),
+}
+
+impl Stored {
+    /// The time just after its newest sample, and its id.
+    fn order(&self) -> (Timestamp, BlockId) {
+        match self {
+            Self::Block(id, block) => (block.range.end(), *id),
+            Self::Run(run) => (run.range().end(), run.id),
+        }
+    }
+
+    fn size_bytes(&self) -> u64 {
+        match self {
+            Self::Block(_, block) => block.size_bytes,
+            Self::Run(run) => run.size_bytes(),
+        }
+    }
+}
+
+/// The blocks and runs beyond the limits.
+#[derive(Debug, Default)]
+pub(crate) struct Beyond {
+    pub(crate) blocks: BTreeMap<BlockId, Arc<Block>>,
+    pub(crate) runs: BTreeMap<TenantId, Vec<Arc<Run>>>,
+}
+
+impl Beyond {
+    /// The number of blocks and runs.
+    pub(crate) fn count(&self) -> usize {
+        self.blocks.len() + self.runs.values().map(Vec::len).sum::<usize>()
+    }
+
+    pub(crate) fn size_bytes(&self) -> u64 {
+        let runs = self.runs.values().flatten().map(|run| run.size_bytes());
+        self.blocks.values().map(|block| block.size_bytes).chain(runs).sum()
     }
 }
 
@@ -68,7 +129,11 @@ impl fmt::Display for Limits {
 
 #[cfg(test)]
 mod tests {
-    use model::{ShardId, TimeRange, Timestamp};
+    use bucket::{Bucket, BucketConfig};
+    use futures::FutureExt;
+    use model::ShardId;
+    use stdx::{Clock, Rng};
+    use telemetry::Registry;
 
     use super::*;
 
@@ -90,15 +155,20 @@ mod tests {
                 hash: 0,
                 series_count: 1,
                 sample_count: 1,
+                added_version: 0,
             };
             (BlockId(id), Arc::new(block))
         })
     }
 
     fn beyond(time: Option<u64>, size: Option<u64>) -> Vec<u128> {
-        let all = blocks("a", 0..5).chain(blocks("b", 10..12)).collect();
+        let state =
+            ClusterState { blocks: blocks("a", 0..5).chain(blocks("b", 10..12)).collect(), ..ClusterState::default() };
+        let bucket =
+            Bucket::open(BucketConfig::new("memory://"), Clock::system(), &Rng::from_seed(1), &Registry::new());
         let limits = Limits { time: time.map(|hours| Duration::from_secs(hours * 3600)), size: size.map(ByteSize) };
-        limits.beyond(&all, 5 * HOUR_MS).into_keys().map(|id| id.0).collect()
+        let beyond = limits.beyond(&state, &Manifests::new(bucket.unwrap()), 5 * HOUR_MS).now_or_never();
+        beyond.unwrap().unwrap().blocks.into_keys().map(|id| id.0).collect()
     }
 
     #[test]

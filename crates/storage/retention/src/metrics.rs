@@ -19,14 +19,17 @@ impl Metrics {
         Self {
             removed_blocks: counter(
                 "retention_removed_blocks",
-                "Blocks removed from the catalog because of their age, or the size of all blocks.",
+                "Blocks and runs removed from the catalog because of their age, or the size of all blocks.",
             ),
-            deleted_blocks: counter("retention_deleted_blocks", "Removed blocks whose files were deleted."),
-            deleted_files: counter("retention_deleted_files", "Files of interrupted uploads that were deleted."),
+            deleted_blocks: counter("retention_deleted_blocks", "Removed or merged blocks whose files were deleted."),
+            deleted_files: counter(
+                "retention_deleted_files",
+                "Files of interrupted uploads and compaction jobs that were deleted.",
+            ),
             failures: counter("retention_failures", "Failed attempts to remove or delete blocks."),
             unconfirmed_blocks: gauge(
                 "retention_unconfirmed_blocks",
-                "Blocks beyond the retention that are kept until `ringwood ctl retention confirm`.",
+                "Blocks and runs beyond the retention that are kept until `ringwood ctl retention confirm`.",
             ),
             unknown_blocks: gauge(
                 "retention_unknown_blocks",

@@ -1,4 +1,4 @@
-//! Removes blocks from the catalog, and deletes their files later.
+//! Removes blocks and runs from the catalog, and deletes their files later.
 
 #[cfg(test)]
 mod tests;
@@ -9,39 +9,34 @@ use std::time::Duration;
 
 use bucket::{BlockKeys, Bucket, BucketError, delete_block};
 use cluster_state::{Block, ClusterState};
-use futures::future::{BoxFuture, try_join_all};
+use futures::future::try_join_all;
 use model::BlockId;
+use runs::{Catalog, Edit, Editor, RunsError, SavedCatalog};
 use stdx::{ByteSize, Clock, Instant};
 use telemetry::Registry;
 use tokio::sync::watch;
+use transport::RpcError;
 
 use crate::Limits;
+use crate::limits::Beyond;
 use crate::metrics::Metrics;
 use crate::records::{self, Records};
+use crate::replaced::{Removals, due_ms};
 use crate::sweep::Sweep;
 
-/// How long the files of a removed block are kept, for queries that read an older version of the catalog.
-const KEPT: Duration = Duration::from_secs(3600);
 /// The longest pause between two checks.
 const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
+/// How soon a change of runs is saved in the bucket. A saved version also shows if meta loses changes.
+const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 /// How many blocks are removed from the catalog in one change.
 const BLOCKS_PER_CHANGE: usize = 1000;
 /// How many requests are sent to the bucket at once.
-const REQUESTS: usize = 16;
+pub(crate) const REQUESTS: usize = 16;
 /// The interval of warnings about blocks that wait for a confirmation.
 const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 /// How often the whole bucket is listed, to find files of interrupted uploads.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(24 * 3600);
-
-/// The catalog of blocks.
-pub trait Catalog: Send + Sync {
-    /// The newest state, and the cluster's time in ms. `None` if this node is not the leader of meta, or does not know the time.
-    fn leading(&self) -> BoxFuture<'_, Option<(ClusterState, i64)>>;
-
-    /// Removes blocks from the catalog.
-    fn remove(&self, blocks: Vec<BlockId>) -> BoxFuture<'_, Result<(), String>>;
-}
 
 /// Why blocks could not be removed or deleted.
 #[derive(Debug, thiserror::Error)]
@@ -51,42 +46,68 @@ pub enum RetentionError {
     Bucket(#[from] BucketError),
     /// The catalog could not be changed.
     #[error("remove blocks from the catalog: {0}")]
-    Catalog(String),
+    Catalog(RpcError),
+    /// Runs could not be read or changed.
+    #[error(transparent)]
+    Runs(#[from] RunsError),
 }
 
-/// Keeps the blocks within limits.
+/// Keeps blocks and runs within limits, and deletes those that have left the catalog.
 pub struct Retention {
     catalog: Arc<dyn Catalog>,
     bucket: Bucket,
+    editor: Editor,
     limits: watch::Receiver<Limits>,
+    /// How long files are kept after they have left the catalog, for queries that read an earlier version of it.
+    delay: Duration,
     clock: Clock,
     metrics: Metrics,
     /// Whether there may be removed blocks whose files still exist.
     has_removed: bool,
+    removals: Removals,
+    /// The sequence number of the catalog of runs that this leader has saved last.
+    saved_sequence: Option<u64>,
     warned: Option<Instant>,
     swept: Option<Instant>,
 }
 
 impl Retention {
-    /// Keeps the blocks of `catalog`, whose files are in `bucket`, within `limits`.
+    /// Keeps `catalog` within `limits`, and deletes files from the bucket of `editor` `delay` after they have left it.
     pub fn new(
         catalog: Arc<dyn Catalog>,
-        bucket: Bucket,
+        editor: Editor,
         limits: watch::Receiver<Limits>,
+        delay: Duration,
         clock: Clock,
         registry: &Registry,
     ) -> Self {
         let metrics = Metrics::register(registry);
-        Self { catalog, bucket, limits, clock, metrics, has_removed: true, warned: None, swept: None }
+        let (bucket, removals) = (editor.manifests().bucket().clone(), Removals::default());
+        Self {
+            catalog,
+            bucket,
+            editor,
+            limits,
+            delay,
+            clock,
+            metrics,
+            has_removed: true,
+            removals,
+            saved_sequence: None,
+            warned: None,
+            swept: None,
+        }
     }
 
     /// Checks the limits again and again while this node is the leader of meta. Never returns.
     pub async fn run(mut self) {
+        let mut checked = self.clock.now();
         loop {
             let limits = *self.limits.borrow();
-            let pause = limits.time.map_or(LONGEST_PAUSE, |time| time / 10);
+            let pause = limits.time.map_or(LONGEST_PAUSE, |time| time / 10).min(self.delay / 4);
+            let pause = pause.clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
             tokio::select! {
-                () = self.clock.sleep(pause.clamp(SHORTEST_PAUSE, LONGEST_PAUSE)) => {}
+                () = self.clock.sleep(pause.min(SAVE_INTERVAL)) => {}
                 // A shorter limit may need a shorter pause.
                 Ok(()) = self.limits.changed() => continue,
             }
@@ -94,17 +115,35 @@ impl Retention {
                 // The next leader has its own figures.
                 self.metrics.unconfirmed_blocks.set(0);
                 self.metrics.unknown_blocks.set(0);
-                (self.has_removed, self.warned, self.swept) = (true, None, None);
+                (self.has_removed, self.saved_sequence, self.warned, self.swept) = (true, None, None, None);
                 continue;
             };
-            if let Err(error) = self.check(&state, now_ms).await {
+            let result = if self.clock.now().duration_since(checked) >= pause {
+                checked = self.clock.now();
+                self.check(&state, now_ms).await
+            } else if state.runs.history.sequence > 0 {
+                self.save(&state).await
+            } else {
+                Ok(())
+            };
+            if let Err(error) = result {
                 self.metrics.failures.inc();
                 tracing::warn!(
                     error = stdx::error_chain(&error),
-                    "can't delete blocks beyond the retention; trying again"
+                    "can't save the catalog or delete blocks; trying again"
                 );
             }
         }
+    }
+
+    /// Saves the references to runs in the bucket, if they have changed.
+    async fn save(&mut self, state: &ClusterState) -> Result<(), RetentionError> {
+        let sequence = Some(state.runs.history.sequence);
+        if self.saved_sequence != sequence {
+            SavedCatalog::save(&self.bucket, state).await?;
+            (self.has_removed, self.saved_sequence) = (true, sequence);
+        }
+        Ok(())
     }
 
     /// Removes the blocks beyond the limits, and deletes those that were removed long enough ago.
@@ -113,14 +152,39 @@ impl Retention {
     /// If a request fails. The next call continues.
     pub async fn check(&mut self, state: &ClusterState, now_ms: i64) -> Result<(), RetentionError> {
         let limits = *self.limits.borrow();
-        if !limits.is_set() && !self.has_removed {
+        let sequence = state.runs.history.sequence;
+        let sweeps = (limits.is_set() || sequence > 0)
+            && self.swept.is_none_or(|swept| self.clock.now().duration_since(swept) >= SWEEP_INTERVAL);
+        if !limits.is_set() && !self.has_removed && self.saved_sequence == Some(sequence) && !sweeps {
             return Ok(());
         }
+        // Nothing is deleted before the bucket alone has all samples without it.
+        self.save(state).await?;
         let records = Records::read(&self.bucket, state.cluster_id).await?;
-        self.has_removed = !records.removed.is_empty();
-        self.delete_removed(&records, state, now_ms).await?;
-        let beyond = limits.beyond(&state.blocks, now_ms);
-        let unconfirmed = if records.is_confirmed { 0 } else { beyond.len() };
+        self.removals.update(&self.bucket, state.cluster_id).await?;
+        self.has_removed = !records.removed.is_empty() || !self.removals.is_empty();
+        // The limits apply even if some files can't be deleted.
+        let deleted = self.delete_removed(&records, state, now_ms).await;
+        let may_delete = self.apply_limits(limits, &records, state, now_ms).await?;
+        if sweeps {
+            self.sweep(state, &records, may_delete, now_ms).await?;
+        }
+        deleted
+    }
+
+    /// Removes what is beyond the limits. Returns whether there are limits, and they are confirmed.
+    async fn apply_limits(
+        &mut self,
+        limits: Limits,
+        records: &Records,
+        state: &ClusterState,
+        now_ms: i64,
+    ) -> Result<bool, RetentionError> {
+        let beyond = match limits.is_set() {
+            true => limits.beyond(state, self.editor.manifests(), now_ms).await?,
+            false => Beyond::default(),
+        };
+        let unconfirmed = if records.is_confirmed { 0 } else { beyond.count() };
         self.metrics.unconfirmed_blocks.set(unconfirmed as i64);
         if unconfirmed > 0 {
             self.warn_unconfirmed(&beyond, limits);
@@ -128,14 +192,27 @@ impl Retention {
             // Without a confirmation, nothing was there before the limits that would be lost.
             match (records.is_adopting, state.adopted_before_ms) {
                 // The catalog does not have all adopted blocks yet.
-                (true, None) => return Ok(()),
+                (true, None) => return Ok(false),
                 (true, Some(_)) => records::confirm(&self.bucket, state.cluster_id).await?,
                 (false, _) if !records.is_confirmed => records::confirm_own(&self.bucket, state.cluster_id).await?,
                 (false, _) => {}
             }
-            self.remove(state.cluster_id, beyond, now_ms).await?;
-            self.sweep(state, &records, now_ms).await?;
+            self.remove(state.cluster_id, beyond.blocks, now_ms).await?;
+            for (tenant, removed) in beyond.runs {
+                self.remove_runs(Edit { tenant, removed, ..Edit::default() }).await?;
+            }
         }
+        Ok(unconfirmed == 0 && limits.is_set())
+    }
+
+    async fn remove_runs(&self, edit: Edit) -> Result<(), RetentionError> {
+        match self.editor.commit(&*self.catalog, &edit).await {
+            // Compaction has just replaced one of them. The next check sees the result.
+            Err(RunsError::Gone(_)) => return Ok(()),
+            result => result?,
+        }
+        self.metrics.removed_blocks.inc_by(edit.removed.len() as u64);
+        tracing::info!(tenant = %edit.tenant, runs = edit.removed.len(), "removed runs beyond the retention; their files are deleted later");
         Ok(())
     }
 
@@ -159,17 +236,20 @@ impl Retention {
             let ids = part.iter().map(|(id, _)| *id).collect();
             self.catalog.remove(ids).await.map_err(RetentionError::Catalog)?;
             self.metrics.removed_blocks.inc_by(part.len() as u64);
-            tracing::info!(
-                blocks = part.len(),
-                "removed blocks beyond the retention; their files are deleted in an hour"
-            );
+            tracing::info!(blocks = part.len(), "removed blocks beyond the retention; their files are deleted later");
         }
         Ok(())
     }
 
-    /// Deletes the files of blocks that were removed long enough ago.
-    async fn delete_removed(&self, records: &Records, state: &ClusterState, now_ms: i64) -> Result<(), RetentionError> {
-        let is_due = |at_ms: i64| now_ms.saturating_sub(at_ms) >= KEPT.as_millis() as i64;
+    /// Deletes the files of blocks and runs that were removed long enough ago.
+    async fn delete_removed(
+        &mut self,
+        records: &Records,
+        state: &ClusterState,
+        now_ms: i64,
+    ) -> Result<(), RetentionError> {
+        let due_ms = due_ms(now_ms, self.delay);
+        let is_due = |at_ms: i64| at_ms <= due_ms;
         let delete = |(id, removed): (&BlockId, &records::Removed)| {
             let (bucket, keys) = (
                 self.bucket.clone(),
@@ -191,7 +271,8 @@ impl Retention {
         // A pack is deleted with its last block. Until then, records keep its other blocks out of a rebuilt catalog.
         let recent = records.removed.values().filter(|removed| !is_due(removed.at_ms)).map(|removed| removed.pack);
         let listed = state.blocks.values().map(|block| BlockKeys::pack_of(&block.key));
-        let needed: BTreeSet<BlockId> = listed.chain(recent).flatten().collect();
+        let needed: BTreeSet<BlockId> =
+            listed.chain(recent).flatten().chain(self.removals.packs_after(due_ms)).collect();
         let waits = |id, pack: Option<BlockId>| {
             !state.blocks.contains_key(id) && pack.is_some_and(|pack| needed.contains(&pack))
         };
@@ -201,39 +282,46 @@ impl Retention {
             let deleted = try_join_all(some.iter().copied().map(delete)).await?;
             self.metrics.deleted_blocks.inc_by(deleted.iter().sum());
         }
+        let deleted = self.removals.delete_due(self.editor.manifests(), state, due_ms, &needed).await?;
+        self.metrics.deleted_blocks.inc_by(deleted);
         Ok(())
     }
 
-    fn warn_unconfirmed(&mut self, beyond: &BTreeMap<BlockId, Arc<Block>>, limits: Limits) {
+    fn warn_unconfirmed(&mut self, beyond: &Beyond, limits: Limits) {
         let now = self.clock.now();
         if self.warned.is_some_and(|warned| now.duration_since(warned) < WARNING_INTERVAL) {
             return;
         }
         self.warned = Some(now);
-        let bytes = beyond.values().map(|block| block.size_bytes).sum();
         tracing::warn!(
             retention = %limits,
-            blocks = beyond.len(),
-            size = %ByteSize(bytes),
+            blocks = beyond.count(),
+            size = %ByteSize(beyond.size_bytes()),
             bucket = self.bucket.url(),
             "blocks are beyond the retention; they are deleted once `ringwood ctl retention confirm` allows it"
         );
     }
 
-    /// Once a day, deletes the files of interrupted uploads.
-    async fn sweep(&mut self, state: &ClusterState, records: &Records, now_ms: i64) -> Result<(), RetentionError> {
-        let now = self.clock.now();
-        if self.swept.is_some_and(|swept| now.duration_since(swept) < SWEEP_INTERVAL) {
-            return Ok(());
+    /// Deletes the files of interrupted jobs, and with `of_blocks` those of interrupted uploads.
+    async fn sweep(
+        &mut self,
+        state: &ClusterState,
+        records: &Records,
+        of_blocks: bool,
+        now_ms: i64,
+    ) -> Result<(), RetentionError> {
+        if of_blocks {
+            let listed = self.bucket.list(BlockKeys::FOLDER).await?;
+            let removed = records.removed.keys().copied().chain(self.removals.blocks()).collect();
+            let sweep = Sweep::of(&listed, state, &removed, now_ms);
+            for key in &sweep.abandoned {
+                self.bucket.delete(key).await?;
+                self.metrics.deleted_files.inc();
+            }
+            self.metrics.unknown_blocks.set(sweep.unknown_blocks as i64);
         }
-        let listed = self.bucket.list(BlockKeys::FOLDER).await?;
-        let sweep = Sweep::of(&listed, state, records, now_ms);
-        for key in &sweep.abandoned {
-            self.bucket.delete(key).await?;
-            self.metrics.deleted_files.inc();
-        }
-        self.metrics.unknown_blocks.set(sweep.unknown_blocks as i64);
-        self.swept = Some(now);
+        self.swept = Some(self.clock.now());
+        self.metrics.deleted_files.inc_by(self.removals.sweep(self.editor.manifests(), state, now_ms).await?);
         Ok(())
     }
 }

@@ -102,6 +102,7 @@ impl Meta for MetaService {
         beat: meta::HeartbeatRequest => meta::HeartbeatReply;
         add_blocks: meta::AddBlocksRequest => meta::AddBlocksReply;
         mend_catalog: meta::MendCatalogRequest => meta::MendCatalogReply;
+        replace: meta::ReplaceRequest => meta::ReplaceReply;
         drain: meta::DrainRequest => meta::DrainReply;
         remove: meta::RemoveRequest => meta::RemoveReply;
         place: meta::PlaceRequest => meta::PlaceReply;

@@ -9,6 +9,9 @@ use verify::Fault;
 use super::Report;
 use crate::catalog::Difference;
 
+/// What to do about a damaged object.
+pub(super) const RESTORE: &str = "restore the object from a copy or from the store's versions";
+
 /// The report on a bucket, and on its differences from a catalog.
 pub(super) fn report(check: BucketCheck, state: Option<&ClusterState>) -> Report {
     let counts = vec![
@@ -40,27 +43,20 @@ pub(super) fn report(check: BucketCheck, state: Option<&ClusterState>) -> Report
     report
 }
 
-fn times(range: model::TimeRange) -> String {
+pub(super) fn times(range: model::TimeRange) -> String {
     format!("from {} to {}", rfc3339(range.start()), rfc3339(Timestamp(range.end().as_ms() - 1)))
 }
 
-fn of_object(fault: &BucketFault, samples: &str) -> Fault {
-    let restore = "restore the object from a copy or from the store's versions; else `ringwood ctl catalog rebuild`";
+pub(super) fn of_object(fault: &BucketFault, samples: &str) -> Fault {
+    let restore = format!("{RESTORE}; else `ringwood ctl catalog rebuild`");
     let (means, mend) = match fault.kind {
-        FaultKind::Meta => (
-            "a rebuilt catalog lacks the block".to_owned(),
-            "restore the object from a copy or from the store's versions".to_owned(),
-        ),
+        FaultKind::Meta => ("a rebuilt catalog lacks the block".to_owned(), RESTORE.to_owned()),
         FaultKind::Missing => (
             format!("samples {samples} are gone"),
             format!("{restore} removes the block from the catalog, and queries return results without it"),
         ),
-        FaultKind::Block => (
-            format!("samples {samples} may be unreadable: queries that need a damaged page fail"),
-            "restore the object from a copy or from the store's versions".to_owned(),
-        ),
-        FaultKind::Catalog => {
-            ("a saved catalog is lost; the cluster has its own".to_owned(), "delete the object".to_owned())
+        FaultKind::Block => {
+            (format!("samples {samples} may be unreadable: queries that need a damaged page fail"), RESTORE.to_owned())
         }
     };
     Fault { file: fault.key.clone(), offset: fault.offset, what: fault.what.clone(), means, mend }

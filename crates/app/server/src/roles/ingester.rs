@@ -13,9 +13,10 @@ use std::time::Duration;
 
 use cluster_state::ClusterParams;
 use consensus::{GroupError, LOG_TAIL, Timing};
-use ingester::{Ingester, IngesterConfig, IngesterEnv, IngesterError};
+use ingester::{CompactionConfig, Ingester, IngesterConfig, IngesterEnv, IngesterError};
 use rocks_device::{LogMetrics, OpenError, RocksDevice};
 use stdx::{CpuPool, RealDisk};
+use transport::Role;
 
 use self::scaling::Scaling;
 use crate::addresses::grpc_address;
@@ -95,6 +96,15 @@ async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<In
         scrub_every: SCRUB_EVERY,
         max_exemplars: process.max_exemplars.subscribe(),
         retention: process.retention.subscribe(),
+        compaction: CompactionConfig {
+            settings: compactor::Settings {
+                is_enabled: flags.compaction.is_enabled,
+                wait_for_shards: flags.compaction.wait_for_shards,
+                ..compactor::Settings::default()
+            },
+            deletion_delay: flags.compaction.deletion_delay,
+            is_compactor: flags.has(Role::Compactor),
+        },
         replace_after: Some(flags.shards.replace_after).filter(|after| !after.is_zero()),
         move_slots_after: Some(flags.shards.move_slots_after).filter(|after| !after.is_zero()),
         tenants: ingester::TenantSizing {

@@ -38,6 +38,8 @@ pub(super) struct Options {
     pub(super) shards: u32,
     /// Whether some of the loaded samples are only in the bucket when queries run.
     pub(super) ship: bool,
+    /// Whether these are merged into runs first.
+    pub(super) compact: bool,
 }
 
 /// Loads samples into a cluster and queries it.
@@ -62,7 +64,7 @@ impl ScriptCluster {
 
     /// Appends samples to the running cluster.
     async fn append(&mut self, series: Vec<PushedSeries>) -> Result<(), String> {
-        started(self.cluster.get_mut(), self.options.shards).await?.push(&series).await
+        started(self.cluster.get_mut(), self.options).await?.push(&series).await
     }
 
     /// Starts a new cluster with all samples, old and new, partly in blocks. Blocks in the bucket are immutable, so each load
@@ -78,22 +80,25 @@ impl ScriptCluster {
         let times = |samples: &Samples| samples.iter().map(|sample| sample.timestamp.as_ms()).max();
         let last_ms = self.loaded.values().filter_map(times).max().unwrap_or(0);
         // The first window has two thirds of the time, and is cut; the second one has the rest.
-        let cluster = Cluster::start(self.options.shards, last_ms * 2 / 3 + 1).await?;
+        let cluster = Cluster::start(self.options, last_ms * 2 / 3 + 1).await?;
         let all = self.loaded.iter().map(|(labels, samples)| (labels.clone(), samples.clone()));
         let all: Vec<_> =
             all.map(|(labels, samples)| PushedSeries { labels, samples, exemplars: Vec::new() }).collect();
         cluster.push(&all).await?;
         cluster.ship(&all).await?;
+        let is_merged =
+            || std::future::ready(!self.options.compact || cluster.ingester().client().state().blocks.is_empty());
+        cluster.until("the blocks were not merged", is_merged).await?;
         *self.cluster.get_mut() = Some(cluster);
         Ok(())
     }
 }
 
 /// The running cluster, or a new one.
-async fn started(cluster: &mut Option<Cluster>, shards: u32) -> Result<&Cluster, String> {
+async fn started(cluster: &mut Option<Cluster>, options: Options) -> Result<&Cluster, String> {
     let running = match cluster.take() {
         Some(running) => running,
-        None => Cluster::start(shards, WINDOW_MS).await?,
+        None => Cluster::start(options, WINDOW_MS).await?,
     };
     Ok(cluster.insert(running))
 }
@@ -122,7 +127,7 @@ impl HttpServer for ScriptCluster {
     fn get<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Json, String>> {
         async move {
             let mut cluster = self.cluster.lock().await;
-            started(&mut cluster, self.options.shards).await?.client.get(path).await
+            started(&mut cluster, self.options).await?.client.get(path).await
         }
         .boxed()
     }
@@ -149,13 +154,13 @@ impl TimeSource for ManualTime {
 }
 
 impl Cluster {
-    async fn start(shards: u32, window_ms: i64) -> Result<Self, String> {
+    async fn start(options: Options, window_ms: i64) -> Result<Self, String> {
         let folder = tempfile::tempdir().map_err(|error| format!("make a folder: {error}"))?;
-        let flags = flags(&folder, shards, window_ms)?;
+        let flags = flags(&folder, options, window_ms)?;
         let http = TcpNet.listen("127.0.0.1:0").await.map_err(|error| format!("listen: {error}"))?;
         let url = format!("http://{}", http.address().map_err(|error| format!("listen: {error}"))?);
         let wall_ms = Arc::new(AtomicI64::new(0));
-        let params = ClusterParams { shards, replication: 1, block_window_ms: window_ms };
+        let params = ClusterParams { shards: options.shards, replication: 1, block_window_ms: window_ms };
         let clock = Clock::new(ManualTime(wall_ms.clone()));
         let running = Running::start(flags, clock.clone(), http).await?;
         let client = Client::new(&url, &[("X-Read-Consistency".to_owned(), "strong".to_owned())], None)?;
@@ -210,8 +215,8 @@ impl Cluster {
         self.wall_ms.store(window_ms + ingester::limits_of(self.params).tick_window_ms, Ordering::Relaxed);
         let is_shipped = || async {
             let state = self.ingester().client().state();
-            let shipped: BTreeSet<ShardId> = state.blocks.values().map(|block| block.shard).collect();
-            shipped.is_superset(&due) && self.ingester().unshipped_cuts().await == 0
+            due.iter().all(|shard| state.shipped_until_ms(*shard).is_some())
+                && self.ingester().unshipped_cuts().await == 0
         };
         self.until("the first window was not shipped", is_shipped).await
     }
@@ -231,7 +236,7 @@ impl Cluster {
 }
 
 /// A process of all roles, with what the scripts assume.
-fn flags(folder: &TempDir, shards: u32, window_ms: i64) -> Result<ServerFlags, String> {
+fn flags(folder: &TempDir, options: Options, window_ms: i64) -> Result<ServerFlags, String> {
     let config = folder.path().join("prometheus.yml");
     std::fs::write(&config, "").map_err(|error| format!("write {}: {error}", config.display()))?;
     let path = |path: &std::path::Path| path.display().to_string();
@@ -249,7 +254,9 @@ fn flags(folder: &TempDir, shards: u32, window_ms: i64) -> Result<ServerFlags, S
         ("durability", "memory".to_owned()),
         ("bucket.url", "memory://".to_owned()),
         ("role", "all".to_owned()),
-        ("shards", shards.to_string()),
+        ("shards", options.shards.to_string()),
+        ("compaction.enabled", options.compact.to_string()),
+        ("compaction.wait-for-shards", "0s".to_owned()),
         ("replication-factor", "1".to_owned()),
         ("block.duration", format!("{window_ms}ms")),
         ("query.max-samples", assumed.max_samples.to_string()),

@@ -50,8 +50,8 @@ pub fn status_without_leader(state: &ClusterState, age: Option<Duration>) -> Sta
         nodes: nodes.collect(),
         shard_map: state.shard_map.as_deref().map(wire::shard_map_to_proto),
         scrapers: Some(wire::scrapers_to_proto(&state.scrapers)),
-        block_count: state.blocks.len() as u64,
-        block_bytes: state.blocks.size_bytes(),
+        block_count: state.blocks.len() as u64 + state.runs.file_count(),
+        block_bytes: state.blocks.size_bytes() + state.runs.size_bytes(),
         feature_level: level_of(state.feature_level),
         age_ms: age.map(|age| age.as_millis() as i64),
         ..StatusReply::default()

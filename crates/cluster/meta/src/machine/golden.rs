@@ -64,6 +64,7 @@ fn golden() -> meta::State {
         series_count: 1000,
         sample_count: 480_000,
         offset_bytes: 654,
+        added_version: 40,
     };
     meta::State {
         version: 42,
@@ -86,6 +87,21 @@ fn golden() -> meta::State {
         adopted_before_ms: Some(1_600_000_000_000),
         feature_level: 5,
         shared_state: Some(golden_shared_state()),
+        manifests: vec![meta::ManifestRef {
+            tenant: "team-a".to_owned(),
+            key: "runs/a".to_owned(),
+            range: Some(meta::TimeRange { start_ms: 1_699_000_000_000, end_ms: 1_699_100_000_000 }),
+            backfilled: Some(meta::TimeRange { start_ms: 1_699_000_000_000, end_ms: 1_699_000_000_001 }),
+            day_count: 2,
+            run_count: 3,
+            file_count: 4,
+            size_bytes: 5,
+        }],
+        run_history: Some(meta::RunHistory {
+            sequence: 6,
+            merged: vec![meta::MergedShard { shard: 1, until_ms: 1_699_100_000_000 }],
+            adopted_clusters: vec![wire::id_to_proto(8)],
+        }),
     }
 }
 
@@ -98,9 +114,11 @@ fn golden_shared_state() -> proto::state::Table {
     Table { last_version: 9, entries, pending: vec![Space::Schedules.into()], upgraded_ms: Some(1_600_000_000_000) }
 }
 
-/// The same state as level 4 had it: without shared state.
+/// The same state as level 4 had it: without shared state and runs.
 fn golden_of_level_4() -> meta::State {
-    let mut state = meta::State { feature_level: 4, shared_state: None, ..golden() };
+    let mut state =
+        meta::State { feature_level: 4, shared_state: None, manifests: Vec::new(), run_history: None, ..golden() };
+    state.blocks[0].added_version = 0;
     if let Some(map) = &mut state.shard_map {
         map.forgotten_resize = 0;
     }

@@ -72,7 +72,7 @@ fn changes_since(view: &MetaView, version: u64, catalog: bool) -> (bool, Box<dyn
     let Some(recent) = view.changes_since(version).filter(|_| version > 0) else {
         return (true, Box::new(view.state().whole(catalog)));
     };
-    let is_wanted = move |change: &Change| catalog || !matches!(change, Change::Block(..) | Change::RemovedBlock(_));
+    let is_wanted = move |change: &Change| catalog || !change.is_of_catalog();
     (false, Box::new(recent.into_iter().flat_map(|changes| changes.to_vec()).filter(is_wanted)))
 }
 

@@ -51,9 +51,10 @@ async fn blocks() -> (Blocks, Vec<Listed>) {
             hash: summary.hash,
             series_count: summary.series_count,
             sample_count: summary.sample_count,
+            added_version: 0,
         };
         bucket.create(&block.key, file.clone()).await.unwrap();
-        listed.push((BlockId(number as u128), Arc::new(block)));
+        listed.push(Listed::Block(BlockId(number as u128), Arc::new(block)));
     }
     let limits = CacheLimits { page_bytes: 0, index_bytes: 1 << 20 };
     (Blocks::new(bucket.with_faults(Arc::new(Slow)), limits, clock, &registry), listed)

@@ -8,7 +8,6 @@ use crate::BlockReader;
 use crate::index::Index;
 use crate::labels::values_page_name;
 use crate::page::{Page, PageName};
-use crate::stripe::DataPage;
 
 /// A damaged page.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +40,7 @@ pub async fn damaged_pages(reader: &BlockReader) -> Result<Vec<PageFault>, Query
         let page = stripe.index.page(PageName::Index(at));
         match index.load_stripes(&[at]).await {
             Ok(()) => {
-                for page in data_pages(index, at) {
+                for page in index.data_pages(at, index.stripe(at)) {
                     check(index, &page, &mut faults).await?;
                 }
             }
@@ -62,15 +61,4 @@ async fn check(index: &Index, page: &Page, faults: &mut Vec<PageFault>) -> Resul
         }
         Err(error) => Err(error),
     }
-}
-
-/// The data pages of a loaded stripe.
-pub(super) fn data_pages(index: &Index, at: usize) -> Vec<Page> {
-    let start = index.footer.stripes[at].data_start;
-    let page = |(page, of): (usize, &DataPage)| Page {
-        name: PageName::Data { stripe: at, page },
-        range: start + of.range.start..start + of.range.end,
-        checksum: of.checksum,
-    };
-    index.stripe(at).data_pages().iter().enumerate().map(page).collect()
 }

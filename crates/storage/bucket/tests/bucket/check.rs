@@ -1,7 +1,7 @@
 //! Tests that faults in a bucket are found.
 
 use block::{BlockOrigin, BlockWriter, ChunkRef};
-use bucket::{BucketCheck, Catalogs, FaultKind, Uploaded, check_bucket, upload_block};
+use bucket::{BucketCheck, FaultKind, Uploaded, check_bucket, upload_block};
 use bytes::Bytes;
 use model::{Labels, ShardId, TenantId};
 use proptest::prelude::*;
@@ -43,7 +43,7 @@ fn kinds(check: &BucketCheck) -> Vec<FaultKind> {
 async fn an_intact_bucket_has_no_faults_and_unknown_objects_are_listed() {
     let (folder, bucket) = open_folder();
     let block = upload(&bucket, 1).await;
-    Catalogs::new(bucket.clone()).save(7, b"[]").await.unwrap();
+    bucket.create("runs/a", "checked elsewhere".into()).await.unwrap();
     bucket.create("notes.txt", "mine".into()).await.unwrap();
     bucket.create("blocks/team-a/00000000000000000000000009/x.rwb", "nothing".into()).await.unwrap();
     let found = check(&bucket).await;
@@ -63,15 +63,13 @@ async fn missing_truncated_and_invalid_objects_are_found() {
     std::fs::write(path(&blocks[1].key), &file[..file.len() - 9]).unwrap();
     let meta = path(&blocks[2].key).with_file_name("meta.json");
     std::fs::write(meta, "{").unwrap();
-    std::fs::create_dir(path("catalog")).unwrap();
-    std::fs::write(path("catalog/00000000000000000007.json.zst"), "no catalog").unwrap();
     let found = check(&bucket).await;
     let kind_of = |key: &str| found.faults.iter().find(|fault| fault.key == key).map(|fault| fault.kind);
     assert_eq!(kind_of(&blocks[0].key), Some(FaultKind::Missing));
     assert_eq!(kind_of(&blocks[1].key), Some(FaultKind::Block));
     let mut others = kinds(&found);
     others.retain(|kind| ![FaultKind::Missing, FaultKind::Block].contains(kind));
-    assert_eq!((others, found.faults.len()), (vec![FaultKind::Meta, FaultKind::Catalog], 4));
+    assert_eq!((others, found.faults.len()), (vec![FaultKind::Meta], 3));
     assert_eq!(found.unnamed.len(), 1, "the file of the block without meta.json");
 }
 

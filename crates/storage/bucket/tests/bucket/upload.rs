@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use block::{BlockMeta, BlockOrigin, BlockSummary};
 use bucket::{
-    BlockKeys, Bucket, BucketConfig, Catalogs, ErrorKind, Fault, Faults, Operation, RandomFaults, Uploaded,
-    delete_block, list_blocks, upload_block,
+    BlockKeys, Bucket, BucketConfig, ErrorKind, Fault, Faults, Operation, RandomFaults, Uploaded, delete_block,
+    list_blocks, upload_block,
 };
 use bytes::Bytes;
 use futures::future::join_all;
@@ -145,23 +145,4 @@ async fn an_invalid_meta_json_is_corrupt() {
     let other = BlockMeta::new(ID, BlockOrigin { cut: 10, ..origin() }, file("x").0);
     bucket.create(&keys.meta(), other.to_json().into()).await.unwrap();
     assert_eq!(upload(&bucket, "x").await.unwrap_err().kind(), ErrorKind::Corrupt);
-}
-
-#[tokio::test(start_paused = true)]
-async fn catalogs_are_numbered() {
-    let bucket = memory();
-    let catalogs = Catalogs::new(bucket.clone());
-    for version in [3, 1, 20] {
-        catalogs.save(version, format!("[{version}]").as_bytes()).await.unwrap();
-    }
-    catalogs.save(3, b"[3, again]").await.unwrap();
-    bucket.create("catalog/other", "x".into()).await.unwrap();
-    assert_eq!(catalogs.versions().await.unwrap(), [1, 3, 20]);
-    assert_eq!(catalogs.read(3).await.unwrap(), "[3]");
-    assert_eq!(catalogs.read(4).await.unwrap_err().kind(), ErrorKind::NotFound);
-    catalogs.prune(2).await.unwrap();
-    assert_eq!(catalogs.versions().await.unwrap(), [3, 20]);
-    let key = format!("catalog/{:020}.json.zst", 30);
-    bucket.create(&key, "no zstd".into()).await.unwrap();
-    assert_eq!(catalogs.read(30).await.unwrap_err().kind(), ErrorKind::Corrupt);
 }

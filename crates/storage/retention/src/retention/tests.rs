@@ -3,10 +3,12 @@
 use block::{BlockMeta, BlockOrigin, BlockSummary};
 use bucket::{BucketConfig, Uploaded, upload_block, upload_pack};
 use bytes::Bytes;
-use cluster_state::Change;
+use cluster_state::{Change, Replacement};
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use model::{ShardId, TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
+use runs::Manifests;
 use stdx::Rng;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -24,11 +26,15 @@ impl Catalog for State {
         async { Some((self.0.lock().clone(), 1)) }.boxed()
     }
 
-    fn remove(&self, blocks: Vec<BlockId>) -> BoxFuture<'_, Result<(), String>> {
+    fn remove(&self, blocks: Vec<BlockId>) -> BoxFuture<'_, Result<(), RpcError>> {
         let mut state = self.0.lock();
         let version = state.version + 1;
         state.apply(version, blocks.into_iter().map(Change::RemovedBlock));
         async { Ok(()) }.boxed()
+    }
+
+    fn replace(&self, _: Replacement) -> BoxFuture<'_, Result<(), RpcError>> {
+        unreachable!("the tests with runs are those of the compactor")
     }
 }
 
@@ -53,7 +59,14 @@ impl Fixture {
             state.apply(1, [Change::Block(id, Arc::new(block))]);
         }
         let limits = watch::Sender::<Limits>::default();
-        let retention = Retention::new(catalog.clone(), bucket.clone(), limits.subscribe(), clock, &registry);
+        let retention = Retention::new(
+            catalog.clone(),
+            Editor::new(Manifests::new(bucket.clone()), Rng::from_seed(1)),
+            limits.subscribe(),
+            Duration::from_secs(3600),
+            clock,
+            &registry,
+        );
         Self { bucket, catalog, limits, retention }
     }
 
@@ -102,6 +115,7 @@ fn entry(uploaded: Uploaded) -> (BlockId, Block) {
         hash: summary.hash,
         series_count: 1,
         sample_count: 1,
+        added_version: 0,
     };
     (id, block)
 }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use cluster_state::Client;
+use cluster_state::{Client, NO_SHARD};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
-use querier::{NO_SHARD, Querier};
+use querier::Querier;
 use remote_read::Reader;
 use remote_write::{Families, Sender};
 use series::{Consistency, QueryError, Queryable};
@@ -83,7 +83,9 @@ impl Remote {
             let state = self.local.client.state();
             let oldest = state.blocks.overlapping(tenant, TimeRange::ALL).filter(|(_, block)| block.shard != NO_SHARD);
             let oldest = oldest.min_by_key(|(id, _)| *id);
-            let start_ms = oldest.map_or(self.clock.wall_ms(), |(_, block)| block.range.start().as_ms());
+            let oldest =
+                oldest.map(|(_, block)| block.range.start()).into_iter().chain(state.runs.first_shipped(tenant));
+            let start_ms = oldest.min().map_or(self.clock.wall_ms(), Timestamp::as_ms);
             Timestamp(start_ms + 2 * state.params.as_ref().map_or(0, |params| params.block_window_ms))
         })
     }

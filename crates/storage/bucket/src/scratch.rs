@@ -7,11 +7,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use stdx::{Disk, NewFile};
 
+use crate::BucketConfig;
+
 /// The most of a block that is kept in memory.
 const MEMORY_BYTES: usize = if cfg!(test) { 10 } else { 16 << 20 };
 
-/// The bytes of a block: in memory, and in a file once they exceed [`MEMORY_BYTES`].
-pub(super) struct Scratch {
+/// The bytes of a block: in memory, and in a file once they exceed 16 MiB.
+pub struct Scratch {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     buffer: Vec<u8>,
@@ -20,12 +22,20 @@ pub(super) struct Scratch {
 
 impl Scratch {
     /// No other block may use the path meanwhile.
-    pub(super) fn new(disk: Arc<dyn Disk>, path: PathBuf) -> Self {
+    pub fn new(disk: Arc<dyn Disk>, path: PathBuf) -> Self {
         Self { disk, path, buffer: Vec::new(), file: None }
     }
 
-    /// All bytes. Those of a file are mapped, so the kernel can drop them; its room is free again when they are dropped.
-    pub(super) fn finish(mut self) -> io::Result<Bytes> {
+    /// All bytes, in parts for an upload. Those of a file are mapped, so the kernel can drop them; its room is free again when they are dropped.
+    ///
+    /// # Errors
+    /// If the file can't be written or mapped.
+    pub fn finish(self) -> io::Result<Vec<Bytes>> {
+        let bytes = self.into_bytes()?;
+        Ok(bytes.chunks(BucketConfig::PART_BYTES).map(|part| bytes.slice_ref(part)).collect())
+    }
+
+    fn into_bytes(mut self) -> io::Result<Bytes> {
         if self.file.is_none() {
             return Ok(std::mem::take(&mut self.buffer).into());
         }
@@ -87,7 +97,7 @@ mod tests {
             let mut scratch = Scratch::new(Arc::new(RealDisk), path.clone());
             (0..pieces).for_each(|_| scratch.write_all(b"abcd").unwrap());
             assert!(scratch.buffer.len() <= MEMORY_BYTES && path.try_exists().unwrap() == has_file);
-            assert_eq!(scratch.finish().unwrap(), "abcd".repeat(pieces));
+            assert_eq!(scratch.finish().unwrap(), ["abcd".repeat(pieces)]);
             assert!(!path.try_exists().unwrap());
         }
     }

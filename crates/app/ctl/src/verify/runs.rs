@@ -1,0 +1,92 @@
+//! Checks the runs in a bucket.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bucket::{Bucket, BucketFault, FaultKind};
+use cluster_state::ManifestRef;
+use runs::{Manifests, RunFile, RunsError, check_manifest, copies_of};
+use stdx::error_chain;
+use verify::Fault;
+
+use super::Report;
+use super::bucket::{RESTORE, of_object, times};
+use crate::cluster::Cluster;
+use crate::saved_runs::saved_catalogs;
+
+/// Checks the runs that a cluster has, or else those of the catalogs that are saved in the bucket.
+pub(super) async fn check(bucket: &Bucket, cluster: Option<&Cluster>, report: &mut Report) -> Result<(), String> {
+    let (mut faults, mut files, mut runs) = (Vec::new(), Vec::new(), 0);
+    for reference in references(bucket, cluster, &mut report.faults).await? {
+        let begins = |file: &RunFile| eprintln!("run {} ({} bytes)", file.key, file.size_bytes);
+        let checked = check_manifest(bucket, &reference, begins).await.map_err(|error| error_chain(&error))?;
+        let ranges: BTreeMap<&str, _> = checked.manifest.files().map(|file| (&*file.key, file.range)).collect();
+        for fault in &checked.faults {
+            let range = ranges.get(&*fault.key).copied().unwrap_or(reference.range);
+            faults.push(fault_of(fault, &format!("of tenant {} {}", reference.tenant, times(range))));
+        }
+        runs += checked.manifest.runs.len() as u64;
+        files.extend(checked.manifest.files().cloned());
+    }
+    if !faults.is_empty() {
+        // A running cluster may have replaced and deleted objects meanwhile.
+        let needed = listed_keys(bucket, references(bucket, cluster, &mut Vec::new()).await?).await?;
+        report.faults.extend(faults.into_iter().filter(|fault| needed.contains(&fault.file)));
+    }
+    for (name, count) in &mut report.counts {
+        *count += match *name {
+            "blocks" | "catalog" => files.len() as u64,
+            "series" => files.iter().map(|file| file.series_count).sum(),
+            "samples" => files.iter().map(|file| file.sample_count).sum(),
+            _ => 0,
+        };
+    }
+    report.counts.push(("runs", runs));
+    Ok(())
+}
+
+/// The current manifests. A saved catalog that is damaged is added to `faults`.
+async fn references(
+    bucket: &Bucket,
+    cluster: Option<&Cluster>,
+    faults: &mut Vec<Fault>,
+) -> Result<Vec<ManifestRef>, String> {
+    let saved = match saved_catalogs(bucket, None).await {
+        Ok(saved) => saved.into_values().flat_map(|catalog| catalog.manifests).collect(),
+        Err(RunsError::Damaged { key, what }) => {
+            let means = "a new cluster can't adopt the runs".to_owned();
+            let mend = format!("a running cluster saves its catalog again with its next job; else {RESTORE}");
+            faults.push(Fault { file: key, offset: None, what, means, mend });
+            Vec::new()
+        }
+        Err(error) => return Err(error_chain(&error)),
+    };
+    match cluster {
+        Some(cluster) => Ok(cluster.state().await?.runs.manifests().map(|it| ManifestRef::clone(it)).collect()),
+        None => Ok(saved),
+    }
+}
+
+async fn listed_keys(bucket: &Bucket, references: Vec<ManifestRef>) -> Result<BTreeSet<String>, String> {
+    let (manifests, mut keys) = (Manifests::new(bucket.clone()), BTreeSet::new());
+    for reference in references {
+        keys.extend(copies_of(&reference.key));
+        match manifests.load(&reference).await {
+            Ok(manifest) => keys.extend(manifest.files().map(|file| file.key.clone())),
+            // Its own keys are enough to keep its faults.
+            Err(RunsError::Damaged { .. }) => {}
+            Err(error) => return Err(error_chain(&error)),
+        }
+    }
+    Ok(keys)
+}
+
+fn fault_of(fault: &BucketFault, samples: &str) -> Fault {
+    match fault.kind {
+        FaultKind::Meta => Fault {
+            means: format!("if both copies of this manifest are damaged, the runs {samples} can't be found"),
+            mend: format!("copy its other copy, whose key differs by the ending .copy, or {RESTORE}"),
+            ..of_object(fault, samples)
+        },
+        FaultKind::Missing | FaultKind::Block => of_object(fault, samples),
+    }
+}

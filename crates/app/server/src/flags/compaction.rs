@@ -1,0 +1,38 @@
+//! The flags for compaction.
+
+use std::time::Duration;
+
+use clap::Args;
+use shared_flags::duration;
+
+/// The flags for compaction. They are set on ingesters, and those of the leader of meta apply.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct CompactionFlags {
+    /// Whether blocks are merged into runs. Set on ingesters.
+    #[arg(
+        id = "compaction.enabled",
+        long = "compaction.enabled",
+        env = "RINGWOOD_COMPACTION_ENABLED",
+        value_name = "BOOL",
+        default_value = "true",
+        action = clap::ArgAction::Set
+    )]
+    pub(crate) is_enabled: bool,
+    /// How long the blocks of a window wait for those of the other shards before they are merged. Set on ingesters.
+    #[arg(
+        long = "compaction.wait-for-shards",
+        env = "RINGWOOD_COMPACTION_WAIT_FOR_SHARDS",
+        default_value = "30m",
+        value_parser = duration
+    )]
+    pub(crate) wait_for_shards: Duration,
+    /// How long files stay in the bucket after compaction or retention has taken them out of the catalog. Queries that take longer
+    /// may fail. Set on ingesters.
+    #[arg(
+        long = "compaction.deletion-delay",
+        env = "RINGWOOD_COMPACTION_DELETION_DELAY",
+        default_value = "1h",
+        value_parser = duration
+    )]
+    pub(crate) deletion_delay: Duration,
+}

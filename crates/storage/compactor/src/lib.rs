@@ -1,0 +1,19 @@
+//! Merges the blocks of all shards into runs, and the runs of a day into one.
+//!
+//! The leader of meta runs the [`Scheduler`]: it plans jobs, hands their tasks to workers, and commits the results. A [`Worker`] keeps
+//! no state: it merges the inputs of a task into new files, and reads these back. `docs/adr/0009-compaction.md` has the reasons.
+
+mod job;
+mod merge;
+mod metrics;
+mod plan;
+mod scheduler;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod worker;
+
+pub use merge::Merger;
+pub use scheduler::{Scheduler, SchedulerEnv};
+pub use settings::{RunLimits, Settings};
+pub use worker::{ThroughMeta, WorkSource, Worker, status};

@@ -1,0 +1,60 @@
+//! Decides what is merged next, newest data first.
+
+mod blocks;
+mod days;
+
+use std::collections::BTreeSet;
+
+use cluster_state::ClusterState;
+use model::{BlockId, TimeRange};
+
+use crate::RunLimits;
+
+/// The memory for the inputs of a job.
+const INPUT_MEMORY_BYTES: u64 = 256 << 20;
+/// The most jobs of each kind in one plan.
+pub(crate) const PLANNED_JOBS: usize = 64;
+
+/// Plans jobs from one version of the catalog. No input is in two jobs.
+pub(crate) struct Planner {
+    pub(crate) state: ClusterState,
+    pub(crate) now_ms: i64,
+    pub(crate) limits: RunLimits,
+    /// A day that is not over is merged when it has more runs than this.
+    pub(crate) open_day_runs: usize,
+    /// Blocks that were added up to this version have waited long enough for those of other shards.
+    pub(crate) settled_version: u64,
+    /// The inputs of planned jobs, and of those that have failed a moment ago.
+    pub(crate) busy: BTreeSet<BlockId>,
+    /// The inputs that can't be read.
+    pub(crate) damaged: BTreeSet<BlockId>,
+}
+
+/// The memory that a job needs for an input of this size: one stripe with its index and timestamps, or all of a small block.
+fn memory_bytes(size_bytes: u64) -> u64 {
+    size_bytes.saturating_mul(8).saturating_add(32 << 10).min(4 << 20)
+}
+
+/// The totals of some inputs.
+#[derive(Clone, Copy, Default)]
+struct Totals {
+    range: Option<TimeRange>,
+    size_bytes: u64,
+    memory_bytes: u64,
+}
+
+impl Totals {
+    fn with(self, range: TimeRange, size_bytes: u64) -> Self {
+        Self {
+            range: Some(self.range.map_or(range, |known| known.union(range))),
+            size_bytes: self.size_bytes + size_bytes,
+            memory_bytes: self.memory_bytes + memory_bytes(size_bytes),
+        }
+    }
+
+    /// Whether the inputs may become one run, in one job.
+    fn is_within(self, limits: RunLimits) -> bool {
+        let span_ms = self.range.map_or(0, |range| range.end().as_ms().abs_diff(range.start().as_ms()));
+        span_ms <= limits.span_ms && self.size_bytes <= limits.size_bytes && self.memory_bytes <= INPUT_MEMORY_BYTES
+    }
+}

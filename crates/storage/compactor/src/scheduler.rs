@@ -1,0 +1,227 @@
+//! Plans jobs, hands their tasks to workers, and commits the results.
+
+mod board;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use block::MetricRange;
+use cluster_state::{ClusterState, RUNS, how_to_raise};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use model::BlockId;
+use parking_lot::Mutex;
+use proto::compaction as wire;
+use runs::{Catalog, Editor, RunsError};
+use stdx::{Clock, CpuPool, Instant, Rng};
+use telemetry::Registry;
+use tokio::sync::Notify;
+use transport::{ErrorKind, RpcError};
+
+use self::board::Board;
+use crate::job::{Input, Job};
+use crate::metrics::SchedulerMetrics;
+use crate::plan::{PLANNED_JOBS, Planner};
+use crate::{RunLimits, Settings, WorkSource};
+
+/// The dependencies of a scheduler.
+pub struct SchedulerEnv {
+    /// The catalog.
+    pub catalog: Arc<dyn Catalog>,
+    /// Reads and writes manifests.
+    pub editor: Editor,
+    /// The current limits of runs.
+    pub limits: Box<dyn Fn() -> RunLimits + Send + Sync>,
+    /// The pool that plans.
+    pub cpu: CpuPool,
+    /// The clock.
+    pub clock: Clock,
+    /// The source of randomness.
+    pub rng: Rng,
+}
+
+/// Every ingester has one, but only that of the leader of meta works.
+///
+/// It keeps its jobs in memory only. The next leader plans them again, and the files of unfinished ones are deleted after a day.
+pub struct Scheduler {
+    settings: Settings,
+    env: SchedulerEnv,
+    metrics: SchedulerMetrics,
+    /// `None` while this node does not lead.
+    board: Mutex<Option<Board>>,
+    /// Notified when a task has ended.
+    progress: Notify,
+}
+
+/// What the scheduler remembers of its plans while it leads.
+#[derive(Default)]
+struct Planning {
+    /// When each version of the state was first seen, oldest first.
+    versions: VecDeque<(Instant, u64)>,
+    /// The version that the state had [`Settings::wait_for_shards`] ago.
+    settled_version: u64,
+    /// The versions of the last plan that found nothing, and when it was made.
+    fruitless: Option<((u64, u64), Instant)>,
+}
+
+impl Scheduler {
+    /// A scheduler that does nothing until it is [run](Self::run).
+    pub fn new(settings: Settings, env: SchedulerEnv, registry: &Registry) -> Self {
+        let metrics = SchedulerMetrics::register(registry);
+        Self { settings, env, metrics, board: Mutex::new(None), progress: Notify::new() }
+    }
+
+    /// Works whenever this node leads meta. Never returns.
+    pub async fn run(&self) {
+        let mut planning = Planning::default();
+        loop {
+            let interval = self.settings.lease / 10;
+            self.env.clock.timeout(interval, self.progress.notified()).await;
+            let Some((state, _)) = self.env.catalog.leading().await else {
+                (*self.board.lock(), planning) = (None, Planning::default());
+                self.report(&ClusterState::default());
+                continue;
+            };
+            let now = self.env.clock.now();
+            let new = || Board::new(self.settings, state.cluster_id, self.metrics.clone(), now);
+            self.board.lock().get_or_insert_with(new).expire(now);
+            while let Some((job, results)) = self.with_board(Board::take_finished).flatten() {
+                self.commit(&job, results).await;
+            }
+            // Plans must see what was just committed.
+            let Some((state, now_ms)) = self.env.catalog.leading().await else { continue };
+            if self.why_paused(&state).is_none() && planning.is_due(&state, &self.settings, self.env.clock.now()) {
+                let has_planned = self.plan(&state, now_ms, planning.settled_version).await;
+                let versions = (state.version, planning.settled_version);
+                planning.fruitless = (!has_planned).then(|| (versions, self.env.clock.now()));
+            }
+            self.report(&state);
+        }
+    }
+
+    /// The status for operators, given the state of the leader of meta.
+    pub fn status(&self, state: &ClusterState) -> wire::StatusReply {
+        let now = self.env.clock.now();
+        wire::StatusReply {
+            paused: self.why_paused(state).unwrap_or_default(),
+            block_count: state.blocks.len() as u64,
+            block_bytes: state.blocks.size_bytes(),
+            run_count: state.runs.manifests().map(|manifest| manifest.run_count).sum(),
+            run_bytes: state.runs.size_bytes(),
+            ..self.with_board(|board| board.status(now)).unwrap_or_default()
+        }
+    }
+
+    fn with_board<T>(&self, work: impl FnOnce(&mut Board) -> T) -> Option<T> {
+        self.board.lock().as_mut().map(work)
+    }
+
+    fn why_paused(&self, state: &ClusterState) -> Option<String> {
+        if state.feature_level < RUNS {
+            return Some(how_to_raise(state, RUNS));
+        }
+        (!self.settings.is_enabled).then(|| "it is turned off on the leader of meta".to_owned())
+    }
+
+    /// Plans further jobs once workers have begun the earlier ones. Returns false if there is nothing to do.
+    async fn plan(&self, state: &ClusterState, now_ms: i64, settled_version: u64) -> bool {
+        let Some((busy, damaged)) = self.with_board(|board| board.excluded_inputs()).flatten() else { return true };
+        let (limits, open_day_runs) = ((self.env.limits)(), self.settings.open_day_runs);
+        let mut planner =
+            Planner { state: state.clone(), now_ms, limits, open_day_runs, settled_version, busy, damaged };
+        let (mut jobs, planner) = self.env.cpu.run(move || (planner.block_jobs(), planner)).await;
+        let limit = jobs.len() + PLANNED_JOBS;
+        let mut references: Vec<_> = state.runs.manifests().filter(|it| it.run_count > it.day_count).collect();
+        references.sort_by_key(|reference| std::cmp::Reverse(reference.period()));
+        for reference in references {
+            match self.env.editor.manifests().load(reference).await {
+                Ok(manifest) => jobs.extend(planner.day_jobs(&reference.tenant, &manifest)),
+                Err(error) => {
+                    let message =
+                        format!("plan the runs of tenant {}: {}", reference.tenant, stdx::error_chain(&error));
+                    self.with_board(|board| board.note_failure(message, self.env.clock.now()));
+                    // Each further request would wait for the bucket as long.
+                    if matches!(error, RunsError::Bucket(_)) {
+                        break;
+                    }
+                }
+            }
+            if jobs.len() >= limit {
+                break;
+            }
+        }
+        let has_planned = !jobs.is_empty();
+        for job in jobs {
+            // If the largest input can't be read, a single task finds out why.
+            let ranges = job.split(self.env.editor.manifests().bucket(), self.settings.task_bytes).await;
+            self.with_board(|board| board.add(job, ranges.unwrap_or_else(|_| vec![MetricRange::default()])));
+        }
+        has_planned
+    }
+
+    async fn commit(&self, job: &Job, results: Vec<wire::Done>) {
+        let result = match job.edit(results, || self.new_id()) {
+            Ok(edit) => match self.env.editor.commit(&*self.env.catalog, &edit).await {
+                // Retention has removed an input. The others are planned again.
+                Err(RunsError::Gone(_)) => return,
+                result => result.map_err(|error| stdx::error_chain(&error)),
+            },
+            Err(why) => Err(why),
+        };
+        match result {
+            Ok(()) => {
+                tracing::info!(%job, "merged into runs");
+                let blocks = job.inputs.iter().filter(|input| matches!(input, Input::Block(..)));
+                self.metrics.merged_blocks.inc_by(blocks.count() as u64);
+                self.with_board(Board::note_completion);
+            }
+            Err(why) => drop(self.with_board(|board| board.fail(job, &why, self.env.clock.now()))),
+        }
+    }
+
+    fn new_id(&self) -> BlockId {
+        BlockId::new(self.env.clock.wall_ms(), self.env.rng.u128())
+    }
+
+    fn report(&self, state: &ClusterState) {
+        let status = self.with_board(|board| board.status(self.env.clock.now())).unwrap_or_default();
+        self.metrics.planned_jobs.set((status.queued_jobs + status.running_jobs).into());
+        self.metrics.damaged_inputs.set(status.damaged.len() as i64);
+        self.metrics.compactors.set(status.workers.iter().filter(|worker| !worker.is_stand_in).count() as i64);
+        self.metrics.unmerged_blocks.set(state.blocks.len() as i64);
+        self.metrics.unmerged_bytes.set(state.blocks.size_bytes().cast_signed());
+        self.metrics.run_bytes.set(state.runs.size_bytes().cast_signed());
+    }
+}
+
+impl WorkSource for Scheduler {
+    fn work(&self, request: wire::WorkRequest) -> BoxFuture<'_, Result<wire::WorkReply, RpcError>> {
+        if request.outcome.is_some() {
+            self.progress.notify_one();
+        }
+        let reply = self.with_board(|board| board.work(request, self.env.clock.now(), || self.new_id()));
+        std::future::ready(
+            reply.ok_or_else(|| RpcError::new(ErrorKind::Unavailable, "this node does not schedule compaction yet")),
+        )
+        .boxed()
+    }
+}
+
+impl Planning {
+    /// Whether a plan may find something new: the state has changed, blocks have waited long enough, or some time has passed.
+    fn is_due(&mut self, state: &ClusterState, settings: &Settings, now: Instant) -> bool {
+        if self.versions.back().map_or(self.settled_version, |(_, version)| *version) != state.version {
+            self.versions.push_back((now, state.version));
+        }
+        while let Some((_, version)) =
+            self.versions.pop_front_if(|(at, _)| now.duration_since(*at) >= settings.wait_for_shards)
+        {
+            self.settled_version = version;
+        }
+        let pause: Duration = settings.lease * 2;
+        self.fruitless.is_none_or(|(versions, at)| {
+            versions != (state.version, self.settled_version) || now.duration_since(at) >= pause
+        })
+    }
+}

@@ -1,0 +1,85 @@
+//! An ingester's part in compaction and retention: it schedules and deletes while it leads meta, and merges while no compactor does.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::Client;
+use compactor::{Merger, RunLimits, Scheduler, SchedulerEnv, Settings, ThroughMeta, WorkSource, Worker};
+use meta::{Leader, MetaService};
+use model::NodeId;
+use proto::compaction as wire;
+use retention::Retention;
+use runs::{Editor, Manifests};
+use transport::RpcError;
+
+use crate::catalog::LeaderCatalog;
+use crate::{IngesterConfig, IngesterEnv};
+
+/// The settings of compaction.
+#[derive(Clone, Copy, Debug)]
+pub struct CompactionConfig {
+    /// The settings of the scheduler. Those of the leader of meta apply.
+    pub settings: Settings,
+    /// How long objects stay in the bucket after they have left the catalog, for queries that read an earlier version of it.
+    pub deletion_delay: Duration,
+    /// Whether this process has the role of a compactor too. Otherwise it merges only while no compactor has a lease.
+    pub is_compactor: bool,
+}
+
+impl Default for CompactionConfig {
+    fn default() -> Self {
+        Self { settings: Settings::default(), deletion_delay: Duration::from_secs(3600), is_compactor: false }
+    }
+}
+
+/// Answers compactors, if this node leads meta.
+pub(crate) struct CompactionService {
+    meta: MetaService,
+    scheduler: Arc<Scheduler>,
+}
+
+impl CompactionService {
+    /// Starts the scheduler and retention.
+    pub(crate) fn start(meta: MetaService, leader: Arc<Leader>, config: &IngesterConfig, env: &IngesterEnv) -> Self {
+        let catalog = Arc::new(LeaderCatalog(leader));
+        let editor = Editor::new(Manifests::new(env.bucket.clone()), env.rng.fork());
+        let (limits, delay) = (config.retention.clone(), config.compaction.deletion_delay);
+        let retention =
+            Retention::new(catalog.clone(), editor.clone(), limits.clone(), delay, env.clock.clone(), &env.registry);
+        env.tasks.spawn_until_stopped("retention", retention.run());
+
+        let limits = Box::new(move || {
+            let limits = *limits.borrow();
+            RunLimits::for_retention(limits.time, limits.size.map(|size| size.bytes()))
+        });
+        let (cpu, clock, rng) = (env.saving.sibling("plans"), env.clock.clone(), env.rng.fork());
+        let scheduler_env = SchedulerEnv { catalog, editor, limits, cpu, clock, rng };
+        let scheduler = Arc::new(Scheduler::new(config.compaction.settings, scheduler_env, &env.registry));
+        let running = scheduler.clone();
+        env.tasks.spawn_until_stopped("compaction-scheduler", async move { running.run().await });
+        Self { meta, scheduler }
+    }
+
+    pub(crate) async fn work(&self, request: wire::WorkRequest) -> Result<wire::WorkReply, RpcError> {
+        self.meta.leader_state().await?;
+        self.scheduler.work(request).await
+    }
+
+    pub(crate) async fn status(&self) -> Result<wire::StatusReply, RpcError> {
+        Ok(self.scheduler.status(&self.meta.leader_state().await?))
+    }
+}
+
+/// Starts the worker of this node.
+pub(crate) fn start_worker(node: NodeId, client: &Client, config: &IngesterConfig, env: &IngesterEnv) {
+    let (cpu, scratch_file) = (env.saving.sibling("compaction"), config.folder.join("run.tmp"));
+    let worker = Worker {
+        name: format!("node {node}"),
+        incarnation: env.rng.u64(),
+        is_stand_in: !config.compaction.is_compactor,
+        source: Arc::new(ThroughMeta(client.clone())),
+        merger: Merger::new(env.bucket.clone(), cpu, env.disk.clone(), scratch_file, &env.registry),
+        clock: env.clock.clone(),
+    };
+    env.tasks.spawn_until_stopped("compactor", worker.run());
+}

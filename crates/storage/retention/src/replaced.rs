@@ -1,0 +1,163 @@
+//! Deletes the blocks, runs and manifests that compaction or retention has taken out of the catalog.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bucket::{BlockKeys, Bucket, delete_block};
+use cluster_state::{ClusterState, ManifestRef};
+use futures::future::try_join_all;
+use model::{BlockId, TimeRange};
+use runs::{Manifests, Removal, RunKeys, RunsError, copies_of};
+
+use crate::retention::REQUESTS;
+use crate::sweep::is_abandoned;
+
+/// The removals of a cluster, with their times in ms, by their keys.
+#[derive(Debug, Default)]
+pub(crate) struct Removals(BTreeMap<String, (i64, Removal)>);
+
+impl Removals {
+    /// Reads the removals that are not known yet, and forgets those that are gone.
+    pub(crate) async fn update(&mut self, bucket: &Bucket, cluster_id: u128) -> Result<(), RunsError> {
+        let listed: BTreeMap<String, i64> = Removal::list(bucket, cluster_id).await?.into_iter().collect();
+        self.0.retain(|key, _| listed.contains_key(key));
+        let new: Vec<(String, i64)> = listed.into_iter().filter(|(key, _)| !self.0.contains_key(key)).collect();
+        for some in new.chunks(REQUESTS) {
+            self.0.extend(try_join_all(some.iter().cloned().map(|(key, at_ms)| read(bucket, key, at_ms))).await?);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// All blocks that they name.
+    pub(crate) fn blocks(&self) -> impl Iterator<Item = BlockId> {
+        self.0.values().flat_map(|(_, removal)| &removal.blocks).map(|(id, _)| *id)
+    }
+
+    /// The packs of the blocks that were removed after a time.
+    pub(crate) fn packs_after(&self, due_ms: i64) -> impl Iterator<Item = BlockId> {
+        self.after(due_ms).flat_map(|removal| &removal.blocks).filter_map(|(_, key)| BlockKeys::pack_of(key))
+    }
+
+    fn after(&self, time_ms: i64) -> impl Iterator<Item = &Removal> {
+        self.0.values().filter(move |(at_ms, _)| *at_ms > time_ms).map(|(_, removal)| removal)
+    }
+
+    /// Deletes what the removals up to a time name, unless the catalog has it, and then the removals. `state` must be saved in the
+    /// bucket. Returns the number of deleted blocks.
+    pub(crate) async fn delete_due(
+        &mut self,
+        manifests: &Manifests,
+        state: &ClusterState,
+        due_ms: i64,
+        needed_packs: &BTreeSet<BlockId>,
+    ) -> Result<u64, RunsError> {
+        // The change of an earlier removal may have failed, and a later one have taken the same objects out just now.
+        let keys_of = |removal: &Removal| {
+            removal.blocks.iter().map(|(_, key)| key).chain(&removal.keys).cloned().collect::<Vec<_>>()
+        };
+        let recent: BTreeSet<String> = self.after(due_ms).flat_map(keys_of).collect();
+        let due = self.0.iter().filter(|(_, (at_ms, _))| *at_ms <= due_ms);
+        let due: Vec<(String, Removal)> = due.map(|(key, (_, removal))| (key.clone(), removal.clone())).collect();
+        let (bucket, mut deleted, mut deleted_packs, mut damage) = (manifests.bucket(), 0, BTreeSet::new(), None);
+        for (record, removal) in due {
+            let listed =
+                match listed_keys(manifests, state.runs.overlapping(&removal.tenant, TimeRange::ALL).collect()).await {
+                    // Other tenants are not affected.
+                    Err(error @ RunsError::Damaged { .. }) => {
+                        damage = Some(error);
+                        continue;
+                    }
+                    listed => listed?,
+                };
+            let keys: Vec<&String> =
+                removal.keys.iter().filter(|key| !listed.contains(*key) && !recent.contains(*key)).collect();
+            for some in keys.chunks(REQUESTS) {
+                try_join_all(some.iter().map(|key| bucket.delete(key)).collect::<Vec<_>>()).await?;
+            }
+            let (mut folders, mut waits) = (Vec::new(), false);
+            for (_, key) in removal.blocks.iter().filter(|(id, _)| !state.blocks.contains_key(id)) {
+                match BlockKeys::pack_of(key) {
+                    // A pack is deleted with its last block. Until then, the removal keeps this one out of a rebuilt catalog.
+                    Some(pack) if needed_packs.contains(&pack) => waits = true,
+                    Some(pack) if !deleted_packs.insert(pack) => {}
+                    _ => folders.extend(BlockKeys::of_file(key).filter(|_| !recent.contains(key))),
+                }
+            }
+            for some in folders.chunks(REQUESTS) {
+                try_join_all(some.iter().map(|folder| delete_block(bucket, folder)).collect::<Vec<_>>()).await?;
+            }
+            deleted += folders.len() as u64;
+            if !waits {
+                bucket.delete(&record).await?;
+                self.0.remove(&record);
+            } else if let Some((_, kept)) = self.0.get_mut(&record) {
+                // The next check does not repeat these requests.
+                kept.keys.clear();
+                kept.blocks.retain(|(_, key)| BlockKeys::pack_of(key).is_some_and(|pack| needed_packs.contains(&pack)));
+            }
+        }
+        damage.map_or(Ok(deleted), Err)
+    }
+
+    /// Deletes the files and manifests of jobs that were never committed, and returns their number. `state` must be saved in the
+    /// bucket, and have been read before the removals.
+    pub(crate) async fn sweep(
+        &self,
+        manifests: &Manifests,
+        state: &ClusterState,
+        now_ms: i64,
+    ) -> Result<u64, RunsError> {
+        let mut needed = listed_keys(manifests, state.runs.manifests().collect()).await?;
+        needed.extend(self.0.values().flat_map(|(_, removal)| removal.keys.iter().cloned()));
+        let mut objects = manifests.bucket().list(&RunKeys(state.cluster_id).folder()).await?;
+        objects.retain(|object| is_abandoned(object, now_ms) && !needed.contains(&object.key));
+        for object in &objects {
+            manifests.bucket().delete(&object.key).await?;
+        }
+        Ok(objects.len() as u64)
+    }
+}
+
+/// A removal that is damaged names nothing: its runs are left to the sweep, and its blocks stay in the bucket.
+async fn read(bucket: &Bucket, key: String, at_ms: i64) -> Result<(String, (i64, Removal)), RunsError> {
+    let removal = match Removal::read(bucket, &key).await {
+        Err(error @ RunsError::Damaged { .. }) => {
+            tracing::warn!(%error, "a record of replaced objects can't be read");
+            Removal::default()
+        }
+        removal => removal?,
+    };
+    Ok((key, (at_ms, removal)))
+}
+
+/// The keys of some manifests and of the files of their runs.
+async fn listed_keys(
+    manifests: &Manifests,
+    references: Vec<&std::sync::Arc<ManifestRef>>,
+) -> Result<BTreeSet<String>, RunsError> {
+    let mut keys = BTreeSet::new();
+    for reference in references {
+        keys.extend(copies_of(&reference.key));
+        keys.extend(manifests.load(reference).await?.files().map(|file| file.key.clone()));
+    }
+    Ok(keys)
+}
+
+/// The blocks that compaction has replaced in a cluster, or is about to, and whose files will be deleted.
+///
+/// # Errors
+/// If the store can't be asked.
+pub async fn replaced_blocks(bucket: &Bucket, cluster_id: u128) -> Result<BTreeSet<BlockId>, RunsError> {
+    let mut removals = Removals::default();
+    removals.update(bucket, cluster_id).await?;
+    Ok(removals.blocks().collect())
+}
+
+/// The time up to which removals are due.
+pub(crate) fn due_ms(now_ms: i64, delay: Duration) -> i64 {
+    now_ms.saturating_sub(i64::try_from(delay.as_millis()).unwrap_or(i64::MAX))
+}

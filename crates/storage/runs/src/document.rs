@@ -1,0 +1,77 @@
+//! Documents in the bucket: a compressed message with a checksum.
+
+use bucket::{Bucket, ErrorKind};
+use bytes::Bytes;
+use prost::Message;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::RunsError;
+
+/// The start of a document. Its last byte is the version of the format.
+const MAGIC: &[u8; 8] = b"RWRUNS\n\x01";
+/// The largest message: a manifest with about a million files.
+const LIMIT_BYTES: usize = 256 << 20;
+const COMPRESSION_LEVEL: i32 = 3;
+
+/// The keys of both copies of a manifest or a saved catalog. Without these, intact runs could not be found.
+pub fn copies_of(key: &str) -> [String; 2] {
+    [key.to_owned(), format!("{key}.copy")]
+}
+
+pub(crate) fn encode(message: &impl Message) -> Bytes {
+    let compressed = zstd::bulk::compress(&message.encode_to_vec(), COMPRESSION_LEVEL);
+    let mut bytes = [&MAGIC[..], &compressed.expect("the buffer has room for the worst case")].concat();
+    bytes.extend(xxh3_64(&bytes).to_le_bytes());
+    bytes.into()
+}
+
+/// The error says what is wrong, for a person.
+pub(crate) fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, String> {
+    let (checked, sum) = bytes.split_last_chunk().ok_or("it is too short")?;
+    if xxh3_64(checked) != u64::from_le_bytes(*sum) {
+        return Err("its checksum is wrong".to_owned());
+    }
+    let compressed = checked.strip_prefix(MAGIC).ok_or("its format is not supported")?;
+    let length = zstd::zstd_safe::get_frame_content_size(compressed).ok().flatten();
+    let length = length.filter(|length| *length <= LIMIT_BYTES as u64).ok_or("its size is invalid")?;
+    let plain =
+        zstd::bulk::decompress(compressed, length as usize).map_err(|error| format!("decompress it: {error}"))?;
+    M::decode(&plain[..]).map_err(|error| error.to_string())
+}
+
+/// Reads one object, and parses it.
+pub(crate) async fn read<T>(bucket: &Bucket, key: &str, parse: fn(&[u8]) -> Result<T, String>) -> Result<T, RunsError> {
+    let damaged = |what| RunsError::Damaged { key: key.to_owned(), what };
+    match bucket.read(key, LIMIT_BYTES as u64).await {
+        Err(error) if error.kind() == ErrorKind::NotFound => Err(damaged("it is missing".to_owned())),
+        bytes => parse(&bytes?).map_err(damaged),
+    }
+}
+
+/// Reads a document that has two copies.
+pub(crate) async fn read_any<T>(
+    bucket: &Bucket,
+    key: &str,
+    parse: fn(&[u8]) -> Result<T, String>,
+) -> Result<T, RunsError> {
+    let [first, second] = copies_of(key);
+    match read(bucket, &first, parse).await {
+        Err(RunsError::Damaged { .. }) => read(bucket, &second, parse).await,
+        read => read,
+    }
+}
+
+/// Writes both copies of a document, and reads them back.
+pub(crate) async fn write_both(bucket: &Bucket, key: &str, bytes: Bytes) -> Result<(), RunsError> {
+    let write = |key: String| {
+        let bytes = bytes.clone();
+        async move {
+            bucket.create(&key, bytes.clone()).await?;
+            if bucket.read(&key, LIMIT_BYTES as u64).await? != bytes {
+                return Err(RunsError::Damaged { key, what: "it differs from what was just written".to_owned() });
+            }
+            Ok(())
+        }
+    };
+    futures::future::try_join_all(copies_of(key).map(write)).await.map(drop)
+}

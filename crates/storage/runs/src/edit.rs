@@ -1,0 +1,129 @@
+//! Changes the runs of a tenant.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use cluster_state::{ClusterState, ManifestChange, Replacement, period_of};
+use model::{BlockId, TenantId};
+use stdx::Rng;
+use transport::ErrorKind;
+
+use crate::{Catalog, Manifest, Manifests, Removal, Run, RunKeys, RunsError, SavedCatalog, copies_of};
+
+/// How often an edit is prepared. Compaction and retention may change the same manifest at the same time.
+const ATTEMPTS: usize = 3;
+
+/// A change of the runs of one tenant.
+#[derive(Clone, Debug, Default)]
+pub struct Edit {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The blocks whose samples are in the added runs.
+    pub merged_blocks: Vec<BlockId>,
+    /// The runs that are removed.
+    pub removed: Vec<Arc<Run>>,
+    /// The new runs. In each manifest they take the place of the first removed run, or else come last.
+    pub added: Vec<Arc<Run>>,
+    /// Runs of another cluster. They come first, because they are older. Those that are listed already are skipped.
+    pub adopted: Vec<Arc<Run>>,
+}
+
+impl Edit {
+    /// Changes the manifest of a period.
+    fn apply(&self, period: i64, manifest: &mut Manifest) -> Result<(), RunsError> {
+        let of_period = |runs: &[Arc<Run>]| -> Vec<Arc<Run>> {
+            runs.iter().filter(|run| period_of(run.range().start()) == period).cloned().collect()
+        };
+        let runs = &mut manifest.runs;
+        let mut place = runs.len();
+        for removed in of_period(&self.removed) {
+            let at = runs.iter().position(|run| run.id == removed.id);
+            let at = at.ok_or_else(|| RunsError::Gone(format!("run {}", removed.id)))?;
+            runs.remove(at);
+            place = place.min(at);
+        }
+        runs.splice(place..place, of_period(&self.added));
+        let mut adopted = of_period(&self.adopted);
+        adopted.retain(|adopted| runs.iter().all(|run| run.id != adopted.id));
+        runs.splice(0..0, adopted);
+        Ok(())
+    }
+}
+
+/// Writes what edits need into the bucket.
+#[derive(Clone)]
+pub struct Editor {
+    manifests: Manifests,
+    rng: Rng,
+}
+
+impl Editor {
+    /// An editor for these manifests.
+    pub fn new(manifests: Manifests, rng: Rng) -> Self {
+        Self { manifests, rng }
+    }
+
+    /// The manifests that it reads and writes.
+    pub fn manifests(&self) -> &Manifests {
+        &self.manifests
+    }
+
+    /// Makes an edit, as the leader of meta.
+    ///
+    /// # Errors
+    /// As [`Self::prepare`], and if meta does not make the change. After [`RunsError::Meta`] it may have been made nevertheless.
+    pub async fn commit(&self, catalog: &dyn Catalog, edit: &Edit) -> Result<(), RunsError> {
+        let mut attempt = 1;
+        loop {
+            let (state, now_ms) = catalog.leading().await.ok_or(RunsError::NotLeader)?;
+            let result = match self.prepare(&state, now_ms, edit).await {
+                Ok(replacement) => catalog.replace(replacement).await.map_err(RunsError::Meta),
+                Err(error) => Err(error),
+            };
+            match result {
+                Err(RunsError::Meta(error)) if error.kind == ErrorKind::Rejected && attempt < ATTEMPTS => {}
+                // A later state may have been saved since this one was read.
+                Err(RunsError::Outdated { .. }) if attempt < ATTEMPTS => {}
+                result => return result,
+            }
+            attempt += 1;
+        }
+    }
+
+    /// Writes the new manifests and the removal of an edit, and returns the request for meta.
+    ///
+    /// # Errors
+    /// [`RunsError::Gone`] if the state lacks what the edit replaces; [`RunsError::Outdated`]; if a request fails.
+    pub async fn prepare(&self, state: &ClusterState, now_ms: i64, edit: &Edit) -> Result<Replacement, RunsError> {
+        let (bucket, keys, tenant) = (self.manifests.bucket(), RunKeys(state.cluster_id), &edit.tenant);
+        let new_id = || BlockId::new(now_ms, self.rng.u128());
+        let mut removal = Removal { tenant: tenant.clone(), ..Removal::default() };
+        for id in &edit.merged_blocks {
+            let block = state.blocks.get(id).ok_or_else(|| RunsError::Gone(format!("block {id}")))?;
+            removal.blocks.push((*id, block.key.clone()));
+        }
+        removal.keys.extend(edit.removed.iter().flat_map(|run| &run.files).map(|file| file.key.clone()));
+        SavedCatalog::check_current(bucket, state).await?;
+
+        let runs = edit.removed.iter().chain(&edit.added).chain(&edit.adopted);
+        let periods: BTreeSet<i64> = runs.map(|run| period_of(run.range().start())).collect();
+        let mut changes = Vec::new();
+        for period in periods {
+            let current = state.runs.manifest(tenant, period);
+            let mut manifest = match current {
+                Some(current) => Manifest::clone(&*self.manifests.load(current).await?),
+                None => Manifest::default(),
+            };
+            edit.apply(period, &mut manifest)?;
+            let new = manifest.reference(tenant, keys.manifest(tenant, new_id()));
+            if let Some(new) = &new {
+                self.manifests.write(&new.key, manifest).await?;
+            }
+            let expected_key = current.map(|current| current.key.clone());
+            removal.keys.extend(expected_key.iter().flat_map(|key| copies_of(key)));
+            changes.push(ManifestChange { tenant: tenant.clone(), period, expected_key, new });
+        }
+        bucket.create(&keys.removal(now_ms, new_id()), removal.encode()).await?;
+        Ok(Replacement { merged_blocks: edit.merged_blocks.clone(), manifests: changes, adopted: None })
+    }
+}

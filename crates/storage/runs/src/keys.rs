@@ -1,0 +1,65 @@
+//! The keys of runs and documents.
+//!
+//! ```text
+//! runs/<cluster>/<tenant>/<ULID of a task>/<hash>.rwb   a file of a run
+//! runs/<cluster>/<tenant>/<ULID>.manifest               a manifest
+//! catalog/<cluster>/versions/<sequence number>          a saved catalog
+//! catalog/<cluster>/removals/<time in ms>-<ULID>        a removal
+//! ```
+//!
+//! No key is used twice, so an object that is being deleted is never needed again.
+
+use bucket::{CATALOG_FOLDER, RUNS_FOLDER};
+use model::{BlockId, TenantId};
+
+/// The keys of the cluster with this id.
+#[derive(Clone, Copy, Debug)]
+pub struct RunKeys(pub u128);
+
+impl RunKeys {
+    /// The prefix of the runs and manifests that the cluster has written.
+    pub fn folder(self) -> String {
+        format!("{RUNS_FOLDER}/{:032x}", self.0)
+    }
+
+    /// The prefix of the files that a task writes.
+    pub fn task(self, tenant: &TenantId, task: BlockId) -> String {
+        format!("{}/{tenant}/{task}", self.folder())
+    }
+
+    /// The key of a file below the prefix of its task.
+    pub fn file(task: &str, hash: u128) -> String {
+        format!("{task}/{hash:032x}.rwb")
+    }
+
+    pub(crate) fn manifest(self, tenant: &TenantId, id: BlockId) -> String {
+        format!("{}/{tenant}/{id}.manifest", self.folder())
+    }
+
+    pub(crate) fn versions(self) -> String {
+        format!("{CATALOG_FOLDER}/{:032x}/versions", self.0)
+    }
+
+    pub(crate) fn version(self, sequence: u64) -> String {
+        format!("{}/{sequence:020}", self.versions())
+    }
+
+    /// The cluster and the sequence number of a saved catalog, or of its copy; `None` for other keys.
+    pub(crate) fn parse_version(key: &str) -> Option<(u128, u64)> {
+        let (cluster, name) = key.strip_prefix(CATALOG_FOLDER)?.strip_prefix('/')?.split_once("/versions/")?;
+        Some((u128::from_str_radix(cluster, 16).ok()?, name.get(..20)?.parse().ok()?))
+    }
+
+    pub(crate) fn removals(self) -> String {
+        format!("{CATALOG_FOLDER}/{:032x}/removals", self.0)
+    }
+
+    pub(crate) fn removal(self, at_ms: i64, id: BlockId) -> String {
+        format!("{}/{at_ms:020}-{id}", self.removals())
+    }
+
+    /// The time of a removal, in ms; `None` for other keys.
+    pub(crate) fn parse_removal(key: &str) -> Option<i64> {
+        key.rsplit_once("/removals/")?.1.split_once('-')?.0.parse().ok()
+    }
+}

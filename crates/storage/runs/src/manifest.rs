@@ -1,0 +1,185 @@
+//! Runs, their files, and the list of them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use block::{BlockSummary, metrics_may_match};
+use bytes::Bytes;
+use cluster_state::wire::{WireError, id_from_proto, id_to_proto, range_from_proto, range_to_proto};
+use cluster_state::{ManifestRef, day_of};
+use model::{BlockId, Matcher, TenantId, TimeRange, Timestamp};
+use proto::runs as wire;
+use xxhash_rust::xxh3::xxh3_128;
+
+use crate::document;
+
+/// A file of a run, in the format of a block.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RunFile {
+    /// Its key in the bucket.
+    pub key: String,
+    /// From its first sample to just after its last one.
+    pub range: TimeRange,
+    /// Its size.
+    pub size_bytes: u64,
+    /// xxh3 of its bytes.
+    pub hash: u128,
+    /// The number of series.
+    pub series_count: u64,
+    /// The number of samples.
+    pub sample_count: u64,
+    /// The metric name of its first series.
+    pub first_metric: String,
+    /// The metric name of its last series.
+    pub last_metric: String,
+}
+
+impl RunFile {
+    /// The entry for a file that was just written.
+    pub fn new(key: String, summary: &BlockSummary, (first_metric, last_metric): (String, String)) -> Self {
+        let BlockSummary { range, size_bytes, hash, series_count, sample_count, .. } = *summary;
+        Self { key, range, size_bytes, hash, series_count, sample_count, first_metric, last_metric }
+    }
+
+    /// An id for caches. It is derived from the key, because a file with the same hash may have been deleted.
+    pub fn id(&self) -> BlockId {
+        BlockId(xxh3_128(self.key.as_bytes()))
+    }
+
+    /// Whether it may have matching series with samples in a range.
+    pub fn may_match(&self, matchers: &[Matcher], range: TimeRange) -> bool {
+        self.range.overlaps(range) && metrics_may_match(&self.first_metric, &self.last_metric, matchers)
+    }
+
+    /// The message.
+    pub fn to_proto(&self) -> wire::File {
+        wire::File {
+            key: self.key.clone(),
+            range: Some(range_to_proto(self.range)),
+            size_bytes: self.size_bytes,
+            hash: id_to_proto(self.hash),
+            series_count: self.series_count,
+            sample_count: self.sample_count,
+            first_metric: self.first_metric.clone(),
+            last_metric: self.last_metric.clone(),
+        }
+    }
+
+    /// The file of a message.
+    ///
+    /// # Errors
+    /// If its range or its hash is invalid.
+    pub fn from_proto(message: wire::File) -> Result<Self, WireError> {
+        let wire::File { key, range, size_bytes, hash, series_count, sample_count, first_metric, last_metric } =
+            message;
+        let (range, hash) = (range_from_proto(range)?, id_from_proto(&hash)?);
+        Ok(Self { key, range, size_bytes, hash, series_count, sample_count, first_metric, last_metric })
+    }
+}
+
+/// Samples of one tenant within one UTC day, sorted by metric name and labels.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Run {
+    /// Its id.
+    pub id: BlockId,
+    /// At least one file, in the order of their series. A series is in one of them.
+    pub files: Vec<Arc<RunFile>>,
+    /// The wrapping sum of the hashes of the blocks that were merged into it. Merging runs does not change the sum over a day.
+    pub content: u128,
+    /// Where it may have samples that no shard has.
+    pub backfilled: Option<TimeRange>,
+}
+
+impl Run {
+    /// From its first sample to just after its last one.
+    pub fn range(&self) -> TimeRange {
+        let none = TimeRange::new(Timestamp(0), Timestamp(0));
+        self.files.iter().map(|file| file.range).fold(none, TimeRange::union)
+    }
+
+    /// The number of its UTC day.
+    pub fn day(&self) -> i64 {
+        day_of(self.range().start())
+    }
+
+    /// The size of its files.
+    pub fn size_bytes(&self) -> u64 {
+        self.files.iter().map(|file| file.size_bytes).sum()
+    }
+
+    /// The number of samples.
+    pub fn sample_count(&self) -> u64 {
+        self.files.iter().map(|file| file.sample_count).sum()
+    }
+
+    fn to_proto(&self) -> wire::Run {
+        wire::Run {
+            id: id_to_proto(self.id.0),
+            files: self.files.iter().map(|file| file.to_proto()).collect(),
+            content: id_to_proto(self.content),
+            backfilled: self.backfilled.map(range_to_proto),
+        }
+    }
+
+    fn from_proto(message: wire::Run) -> Result<Self, WireError> {
+        let files = message.files.into_iter().map(|file| RunFile::from_proto(file).map(Arc::new));
+        Ok(Self {
+            id: BlockId(id_from_proto(&message.id)?),
+            files: files.collect::<Result<_, _>>()?,
+            content: id_from_proto(&message.content)?,
+            backfilled: message.backfilled.map(|range| range_from_proto(Some(range))).transpose()?,
+        })
+    }
+}
+
+/// The runs of one tenant and period.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Manifest {
+    /// Of two samples of a series at the same time, that of the earlier run is used.
+    pub runs: Vec<Arc<Run>>,
+}
+
+impl Manifest {
+    /// The document.
+    pub fn encode(&self) -> Bytes {
+        document::encode(&wire::Manifest { runs: self.runs.iter().map(|run| run.to_proto()).collect() })
+    }
+
+    /// Parses a document.
+    ///
+    /// # Errors
+    /// What is wrong with it, for a person.
+    pub fn decode(bytes: &[u8]) -> Result<Self, String> {
+        let runs = document::decode::<wire::Manifest>(bytes)?.runs;
+        if runs.iter().any(|run| run.files.is_empty()) {
+            return Err("it lists a run without files".to_owned());
+        }
+        let runs = runs.into_iter().map(|run| Run::from_proto(run).map(Arc::new));
+        Ok(Self { runs: runs.collect::<Result<_, _>>().map_err(|error| error.to_string())? })
+    }
+
+    /// The files of all runs.
+    pub fn files(&self) -> impl Iterator<Item = &Arc<RunFile>> {
+        self.runs.iter().flat_map(|run| &run.files)
+    }
+
+    /// The reference that meta keeps; `None` if there are no runs.
+    pub(crate) fn reference(&self, tenant: &TenantId, key: String) -> Option<ManifestRef> {
+        Some(ManifestRef {
+            tenant: tenant.clone(),
+            key,
+            range: self.runs.iter().map(|run| run.range()).reduce(TimeRange::union)?,
+            backfilled: self.runs.iter().filter_map(|run| run.backfilled).reduce(TimeRange::union),
+            day_count: self.runs.iter().map(|run| run.day()).collect::<BTreeSet<_>>().len() as u64,
+            run_count: self.runs.len() as u64,
+            file_count: self.files().count() as u64,
+            size_bytes: self.runs.iter().map(|run| run.size_bytes()).sum(),
+        })
+    }
+
+    /// The approximate size in memory.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let texts = |file: &Arc<RunFile>| file.key.len() + file.first_metric.len() + file.last_metric.len();
+        self.files().map(|file| size_of::<RunFile>() + texts(file)).sum::<usize>() + self.runs.len() * size_of::<Run>()
+    }
+}

@@ -1,0 +1,76 @@
+//! Compaction in a cluster of processes: its workers, deletion, and the commands that know runs.
+
+use std::path::{Path, PathBuf};
+
+use processes::free_ports;
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
+use crate::fleet::Fleet;
+use crate::journal::{check, readable};
+
+fn compaction(cluster: &Cluster) -> Value {
+    cluster.status()["data"]["compaction"].clone()
+}
+
+/// The files of blocks or of runs below a folder.
+fn files(folder: &Path) -> Vec<PathBuf> {
+    // The cluster deletes files meanwhile.
+    let paths = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+    paths
+        .flat_map(|path| if path.extension().is_some_and(|it| it == "rwb") { vec![path] } else { files(&path) })
+        .collect()
+}
+
+#[test]
+fn blocks_become_runs_from_which_a_new_cluster_answers() {
+    let fleet = Fleet::start(8);
+    let flags = ["--compaction.wait-for-shards=3s", "--compaction.deletion-delay=5s"].map(str::to_owned).into();
+    let mut cluster =
+        Cluster::start(&fleet, Options { block_window: "10s", local_retention: "0s", flags, ..Options::default() });
+    cluster.add("compactor", free_ports(1)[0], vec!["--role=compactor".to_owned()]);
+    let (bucket, blocks) = (cluster.bucket_url(), cluster.path("bucket/blocks"));
+    let first = wait_until("a block is shipped", TIMEOUT, || files(&blocks).pop());
+    wait_until("it is merged and deleted", TIMEOUT, || (!first.try_exists().unwrap()).then_some(()));
+    assert!(cluster.sum("compactor", "ringwood_compactor_samples_total") > 0.0);
+    check(&cluster, &fleet);
+    let verified = cluster.order(&["verify", &bucket]);
+    assert!(verified["counts"]["runs"].as_u64().unwrap() > 0, "{verified}");
+
+    cluster.kill("compactor");
+    wait_until("ingesters take over", TIMEOUT, || {
+        (cluster.sum("ingester", "ringwood_compactor_samples_total") > 0.0).then_some(())
+    });
+    check(&cluster, &fleet);
+    let before = readable(&cluster);
+    cluster.end("scraper-1");
+    cluster.end("scraper-2");
+    let newest_ms = before.keys().map(|(_, time)| *time).max().unwrap();
+    wait_until("all samples are only in runs", TIMEOUT, || {
+        let has_aged = stdx::Clock::system().wall_ms() > newest_ms + 40_000;
+        (has_aged && compaction(&cluster)["blocks"] == 0 && files(&blocks).is_empty()).then_some(())
+    });
+    assert_eq!(compaction(&cluster)["failedJobs"], 0);
+
+    cluster.lose_all_ingesters();
+    cluster.kill("scraper-1");
+    cluster.kill("scraper-2");
+    cluster.wait_until_ready("querier");
+    cluster.order(&["status", "--wait"]);
+    // The second time changes nothing.
+    for _ in 0..2 {
+        cluster.order(&["recover", "bucket", "--yes", "--bucket.url", &bucket]);
+    }
+    wait_until("the new cluster has all samples", TIMEOUT, || {
+        let after = readable(&cluster);
+        before.iter().all(|(key, value)| after.get(key) == Some(value)).then_some(())
+    });
+
+    let lost = files(&cluster.path("bucket/runs")).into_iter().max().unwrap();
+    std::fs::remove_file(&lost).unwrap();
+    let (code, found) = cluster.ctl(&["verify", &bucket]);
+    assert!(code == 1 && lost.ends_with(found["faults"][0]["file"].as_str().unwrap()), "{found}");
+    let rebuilt = cluster.order(&["catalog", "rebuild", "--bucket.url", &bucket]);
+    assert_eq!(rebuilt["forgottenRunFiles"], json!([found["faults"][0]["file"]]));
+    cluster.order(&["verify", &bucket]);
+}
