@@ -291,3 +291,95 @@ tests:
             exp_annotations:
               summary: "Alerts do not reach the Alertmanager http://a/api/v2/alerts."
               runbook: docs/runbooks/RingwoodNotificationsFailing.md
+  - name: compaction is stuck across an election in meta, until a job completes
+    interval: 1m
+    input_series:
+      - series: ringwood_compaction_planned_jobs{job="ringwood", instance="a"}
+        values: 3x90 0x150
+      - series: ringwood_compaction_planned_jobs{job="ringwood", instance="b"}
+        values: 0x95 3x145
+      - series: ringwood_compaction_completed_jobs_total{job="ringwood", instance="a"}
+        values: 7x240
+      - series: ringwood_compaction_completed_jobs_total{job="ringwood", instance="b"}
+        values: 0x200 1x40
+    alert_rule_test:
+      - {eval_time: 170m, alertname: RingwoodCompactionStuck}
+      - eval_time: 190m
+        alertname: RingwoodCompactionStuck
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "Compaction has not completed any of its jobs for hours: queries over long ranges get slower."
+              runbook: docs/runbooks/RingwoodCompactionStuck.md
+      - {eval_time: 210m, alertname: RingwoodCompactionStuck}
+  - name: compaction without jobs is not stuck
+    interval: 1m
+    input_series:
+      - series: ringwood_compaction_planned_jobs{job="ringwood", instance="a"}
+        values: 0x240
+      - series: ringwood_compaction_completed_jobs_total{job="ringwood", instance="a"}
+        values: 7x240
+    alert_rule_test:
+      - {eval_time: 4h, alertname: RingwoodCompactionStuck}
+  - name: compaction with a backlog is not stuck while jobs complete
+    interval: 1m
+    input_series:
+      - series: ringwood_compaction_planned_jobs{job="ringwood", instance="a"}
+        values: 8x240
+      - series: ringwood_compaction_completed_jobs_total{job="ringwood", instance="a"}
+        values: 0x49 1x49 2x49 3x49 4x49
+    alert_rule_test:
+      - {eval_time: 4h, alertname: RingwoodCompactionStuck}
+  - name: failures of compaction and deletion that go on are alerts
+    interval: 1m
+    input_series:
+      - series: ringwood_compaction_failed_jobs_total{job="ringwood", instance="a"}
+        values: 0+1x60 60x90
+      - series: ringwood_compaction_failed_jobs_total{job="ringwood", instance="b"}
+        values: 0x60 0+1x90
+      - series: ringwood_retention_failures_total{job="ringwood", instance="a"}
+        values: 0+1x150
+    alert_rule_test:
+      - {eval_time: 110m, alertname: RingwoodCompactionFailing}
+      - {eval_time: 110m, alertname: RingwoodDeletionFailing}
+      - eval_time: 130m
+        alertname: RingwoodCompactionFailing
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "Jobs of compaction keep failing. No data are lost, but their blocks are not merged."
+              runbook: docs/runbooks/RingwoodCompactionFailing.md
+      - eval_time: 130m
+        alertname: RingwoodDeletionFailing
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "Blocks that are merged or beyond the retention cannot be deleted: the bucket grows."
+              runbook: docs/runbooks/RingwoodDeletionFailing.md
+  - name: an hourly attempt at a damaged input and a short outage of the bucket are not
+    interval: 1m
+    input_series:
+      - series: ringwood_compaction_failed_jobs_total{job="ringwood", instance="a"}
+        values: 0 1x59 2x59 3x59
+      - series: ringwood_retention_failures_total{job="ringwood", instance="a"}
+        values: 0+1x20 20x160
+    alert_rule_test:
+      - {eval_time: 130m, alertname: RingwoodCompactionFailing}
+      - {eval_time: 130m, alertname: RingwoodDeletionFailing}
+  - name: a damaged input is one alert, also while it is tried again
+    interval: 1m
+    input_series:
+      - series: ringwood_compaction_damaged_inputs{job="ringwood", instance="a"}
+        values: 0x9 2x59 0x4 2x59 0x40
+      - series: ringwood_compaction_damaged_inputs{job="ringwood", instance="b"}
+        values: 0x175
+    alert_rule_test:
+      - {eval_time: 9m, alertname: RingwoodCompactionInputDamaged}
+      - eval_time: 74m
+        alertname: RingwoodCompactionInputDamaged
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "2 blocks or runs in the bucket are damaged or missing."
+              runbook: docs/runbooks/RingwoodCompactionInputDamaged.md
+      - {eval_time: 170m, alertname: RingwoodCompactionInputDamaged}

@@ -50,6 +50,38 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not shipped any of its waiting cuts for hours."
           runbook: docs/runbooks/RingwoodShippingStuck.md
+      # The gauges of compaction are 0 for a while after an election in meta, and while a job waits to be repeated.
+      - alert: RingwoodCompactionStuck
+        expr: |
+          max(max_over_time(ringwood_compaction_planned_jobs{job="ringwood"}[15m])) > 0
+            unless
+          sum(increase(ringwood_compaction_completed_jobs_total{job="ringwood"}[1h])) > 0
+        for: 3h
+        labels: {severity: warning}
+        annotations:
+          summary: "Compaction has not completed any of its jobs for hours: queries over long ranges get slower."
+          runbook: docs/runbooks/RingwoodCompactionStuck.md
+      - alert: RingwoodCompactionFailing
+        expr: sum(increase(ringwood_compaction_failed_jobs_total{job="ringwood"}[30m])) > 0
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "Jobs of compaction keep failing. No data are lost, but their blocks are not merged."
+          runbook: docs/runbooks/RingwoodCompactionFailing.md
+      - alert: RingwoodCompactionInputDamaged
+        expr: max(max_over_time(ringwood_compaction_damaged_inputs{job="ringwood"}[30m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} blocks or runs in the bucket are damaged or missing."
+          runbook: docs/runbooks/RingwoodCompactionInputDamaged.md
+      - alert: RingwoodDeletionFailing
+        expr: sum(increase(ringwood_retention_failures_total{job="ringwood"}[30m])) > 0
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "Blocks that are merged or beyond the retention cannot be deleted: the bucket grows."
+          runbook: docs/runbooks/RingwoodDeletionFailing.md
       - alert: RingwoodDiskFilling
         expr: |
           ringwood_ingester_disk_bytes{job="ringwood"} / (ringwood_ingester_disk_limit_bytes{job="ringwood"} > 0) > 0.9
