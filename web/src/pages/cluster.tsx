@@ -1,10 +1,11 @@
-/** Rings, nodes and shards, and what is wrong with them. */
+/** Rings, nodes, shards and compaction, and what is wrong with them. */
 
 import { useMemo } from "preact/hooks";
 
 import { ApiError } from "../api/client.ts";
 import { Failure, State } from "../parts/basics.tsx";
 import { Blocks } from "../parts/blocks.tsx";
+import { Compaction, type CompactionStatus } from "../parts/compaction.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { roughDuration } from "../text/duration.ts";
@@ -71,6 +72,7 @@ interface Status {
   scrapers: Member[];
   rulers: Member[];
   blocks: { count: number; bytes: number };
+  compaction: CompactionStatus | null;
 }
 
 /** A scraper or ruler without a heartbeat for this long is considered away. */
@@ -142,6 +144,8 @@ function Overview({ status }: { status: Status }) {
       />
       <h2>Blocks</h2>
       <Blocks />
+      <h2>Compaction</h2>
+      <Compaction status={status.compaction} />
       <h2>Shards</h2>
       <GrowingTable
         label="Shards"

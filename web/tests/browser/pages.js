@@ -14,7 +14,7 @@ export const PAGES = {
   "service-discovery": "dropped",
   cardinality: "in the last three hours",
   queries: "Slowest",
-  cluster: "leader of meta",
+  cluster: ", leader of meta",
   "alertmanager-discovery": "gets alerts",
   config: "scrape_configs",
   flags: "--config.file",

@@ -55,6 +55,40 @@ test("cardinality is narrowed by clicks", () =>
     await sees(page, "unexpected end of input");
   }));
 
+test("compaction has its backlog, failures and workers", () =>
+  open("cluster", async (page) => {
+    await sees(page, "Not merged yet");
+    const { data } = await (await page.request.get(`${base}api/v1/status/cluster`)).json();
+    await page.route("**/api/v1/status/cluster*", (route) => route.fulfill({ json: { status: "success", data } }));
+    const show = async (compaction, text) => {
+      data.compaction = compaction;
+      await page.evaluate(() => dispatchEvent(new Event("ready")));
+      await sees(page, text);
+    };
+    const markup = "<img src=x><b>team</b>";
+    const task = `64 blocks of tenant ${markup} from 2026-12-22T12:00:00Z, part 2 of 3`;
+    const workers = [
+      { name: "ringwood-compactor-6d5f7c9b8-x2x7q.monitoring.svc.cluster.local:9090", isIngester: false, task },
+      { name: "node 1", isIngester: true, task: "" },
+    ];
+    const damaged = [`blocks/${markup}/01JFQ8Z5X4N7M2K9R3T6V8W0YB/index: the checksum does not match`];
+    const counts = { blocks: 23_040, blockBytes: 3 << 20, runs: 1, runBytes: 1 << 30, queuedJobs: 5, runningJobs: 1, completedJobs: 1200, failedJobs: 2 };
+    const busy = { ...counts, paused: "", lastError: `merge ${task}: access denied`, damaged, workers };
+    await show(busy, "Not merged yet: 23,040 blocks with 3 MiB. Merged: 1 run with 1 GiB.");
+    await sees(page, "5 queued, 1 running; 1,200 completed and 2 failed");
+    await sees(page, `Last failure: ${busy.lastError}`);
+    await sees(page, damaged[0]);
+    const cells = await page.getByRole("table", { name: "Workers of compaction" }).locator("td").allTextContents();
+    assert.deepEqual(cells, [workers[0].name, "compactor", "merging", task, "node 1", "ingester", "standby", ""]);
+    await isReadable(page);
+    await page.setViewportSize(PHONE);
+    await isReadable(page);
+
+    await show({ ...busy, paused: "it is turned off", lastError: "", damaged: [], workers: [] }, "Compaction is paused: it is turned off");
+    assert.equal(await page.getByText(/Last failure|damaged or missing/).count(), 0);
+    await show(null, "Not known: meta has no leader");
+  }));
+
 test("a running query is ended", () =>
   open("queries", async (page) => {
     let isEnded = false;
