@@ -69,7 +69,8 @@ tls:
   # Where the certificates come from:
   # - ringwood: a small pod makes them, and renews them.
   # - cert-manager: cert-manager does, which must be installed.
-  # - secrets: you provide the Secrets <release>-tls-<role> with tls.crt, tls.key and ca.crt.
+  # - secrets: you provide the Secrets <release>-tls-<role> with tls.crt, tls.key and ca.crt, for ingester, scraper, querier
+  #   and compactor, and for gateway if it is enabled.
   # - none: connections are plain text.
   provider: ringwood
 
@@ -170,6 +171,28 @@ querier:
   # Further flags.
   extraArgs: []
   # Further environment variables, as in the spec of a container.
+  extraEnv: []
+  podAnnotations: {}
+  podLabels: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  topologySpreadConstraints: []
+  priorityClassName: ""
+  podDisruptionBudget: {enabled: true, maxUnavailable: 1}
+
+# Compactors merge the blocks in the bucket. While there is none, ingesters do that.
+compactor:
+  # Default: 1. It is 0 if the bucket is a folder, and in an earlier release with tls.provider: secrets.
+  replicas: null
+  # A compactor uses at most one core, about 400Mi of memory, and about 300Mi of an emptyDir.
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+  autoscaling: {enabled: false, minReplicas: 1, maxReplicas: 4, targetCPUUtilizationPercentage: 80}
+  terminationGracePeriodSeconds: 30
+  # Unless these have a flag --bucket.*, compactors get those of ingester.extraArgs.
+  extraArgs: []
+  # Compactors also get ingester.extraEnv, except for the variables of flags other than --bucket.*.
   extraEnv: []
   podAnnotations: {}
   podLabels: {}

@@ -52,7 +52,7 @@ fn values_files_are_accepted() {
             arguments.extend(["--set", "clusterName=east,edge.gateway=metrics.example.org:9095"]);
         }
         let Some(release) = Release::with("", &arguments) else { return };
-        assert_eq!(check(&release), if file.ends_with("edge.yaml") { 3 } else { 7 }, "{}", file.display());
+        assert_eq!(check(&release), if file.ends_with("edge.yaml") { 3 } else { 8 }, "{}", file.display());
     }
 }
 
@@ -68,7 +68,7 @@ fn every_option_renders() {
     assert!(manifest.contains("ringwood:scraper?ring=east\n") && manifest.contains("ring=_receivers\n"));
     assert!(manifest.contains("ring=_rulers\n") && manifest.contains("- urn:ringwood:ruler\n"));
     assert!(!manifest.contains("- ringwood:ruler"), "release 0.2.0 refuses such a certificate");
-    assert_eq!(check(&release), 7);
+    assert_eq!(check(&release), 8);
     assert!(manifest.contains("ringwood:scraper?ring=a\n") && manifest.contains("name: prometheus-operated"));
 }
 
@@ -81,7 +81,7 @@ fn values_are_converted() {
     let values = testkit::workspace_root().join("tests/e2e/chart/options.yaml");
     let Some(release) = Release::with("", &["--values", values.to_str().unwrap()]) else { return };
     let manifest = format!("{}{}", release.manifest, release.file("querier.yml"));
-    assert_eq!(check(&release), 8);
+    assert_eq!(check(&release), 9);
     for expected in [
         "password_file: /etc/prometheus/secrets/cloud/password",
         "mountPath: /etc/prometheus/secrets/cloud\n",

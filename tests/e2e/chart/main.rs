@@ -3,6 +3,7 @@
 
 mod accepted;
 mod alerting;
+mod compactors;
 mod effects;
 mod grafana;
 mod packaging;

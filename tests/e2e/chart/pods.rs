@@ -15,7 +15,9 @@ prometheus:
     podAntiAffinity: hard
 alertmanager: {alertmanagerSpec: {tolerations: [{key: alerts, operator: Exists}]}}";
     let Some(release) = Release::new(values) else { return };
-    for pod in ["-ingester", "-scraper", "", "-store", "-certificates", "-upgrade"].map(|ending| release.pod(ending)) {
+    for pod in ["-ingester", "-scraper", "", "-compactor", "-store", "-certificates", "-upgrade"]
+        .map(|ending| release.pod(ending))
+    {
         assert_eq!(
             json!([pod["nodeSelector"]["pool"], pod["tolerations"][0]["key"]]),
             json!(["monitoring", "monitoring"])

@@ -47,7 +47,7 @@ func TestShort(t *testing.T) {
 
 func (r *release) checkTargets(t *testing.T) {
 	jobs := map[string]int{
-		"ringwood": 7, "kubelet": 9, "apiserver": 1, "coredns": 1, "node-exporter": 3, "kube-state-metrics": 1,
+		"ringwood": 8, "kubelet": 9, "apiserver": 1, "coredns": 1, "node-exporter": 3, "kube-state-metrics": 1,
 		"alertmanager": 2, "web": 6, "shop/web": 6,
 	}
 	for job, targets := range jobs {

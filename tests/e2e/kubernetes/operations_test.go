@@ -21,7 +21,7 @@ func TestOperations(t *testing.T) {
 	r.apply(t, "shop.yaml")
 	r.waitForIngesters(t, 3)
 	r.waitFor(t, `sum(up{namespace="shop"})`, shopTargets)
-	r.waitFor(t, `sum(up{job="ringwood"})`, 7)
+	r.waitFor(t, `sum(up{job="ringwood"})`, 8)
 	load := startLoad(t, r.server)
 	for _, step := range []struct {
 		name    string
@@ -79,7 +79,7 @@ func (r *release) scaleIngesters(t *testing.T) {
 
 func (r *release) upgradeAndRollBack(t *testing.T) {
 	checkImage := func(isNext bool) {
-		for _, component := range []string{"ingester", "scraper", "querier"} {
+		for _, component := range []string{"ingester", "scraper", "querier", "compactor"} {
 			for name, pod := range r.pods(component) {
 				if image := pod.Spec.Containers[0].Image; (image == "ringwood:next") != isNext {
 					t.Errorf("%s has the image %s", name, image)

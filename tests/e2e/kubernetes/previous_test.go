@@ -37,6 +37,7 @@ func TestUpgradeFromPrevious(t *testing.T) {
 	}
 	r.waitForRollout(t)
 	r.waitForIngesters(t, 3)
+	r.waitFor(t, `sum(up{component="compactor"})`, 1)
 	r.checkWrites(t, before.acknowledged)
 	if phase := r.field(t, "pvc/buffer-ringwood-pv-scraper-1", ".status.phase"); phase != "Bound" {
 		t.Errorf("the claim of a scraper is %s", phase)

@@ -3,9 +3,9 @@
 
 # Applied by every generation of the chart.
 first:
-  "": [clusterName, commonLabels, defaultClusterLabel, earlierRelease, edge, extraManifests, fullnameOverride, gateway, ipFamily, mode,
-    nameOverride, namespaceOverride, networkPolicy, objectStorage, openshift, platform, querier, scraper, serviceAccount, tls, upgradeJob,
-    additionalPrometheusRules]
+  "": [clusterName, commonLabels, compactor, defaultClusterLabel, earlierRelease, edge, extraManifests, fullnameOverride, gateway, ipFamily,
+    mode, nameOverride, namespaceOverride, networkPolicy, objectStorage, openshift, platform, querier, scraper, serviceAccount, tls,
+    upgradeJob, additionalPrometheusRules]
   additionalPrometheusRulesMap.*: [groups]
   alertmanager: [affinity, config, enabled, image, nodeSelector, priorityClassName, resources, templateFiles, tolerations]
   alertmanager.alertmanagerSpec: [externalUrl, replicas, resources, retention, routePrefix]

@@ -14,6 +14,10 @@ querier:
   extraArgs: [--query.cache-bytes=2GiB, --query.memory-limit=2GiB]
   resources:
     requests: {cpu: "2", memory: 8Gi}
+compactor:
+  replicas: 2
+  resources:
+    requests: {cpu: "1", memory: 512Mi}
 kubeStateMetrics:
   resources:
     requests: {cpu: 500m, memory: 2Gi}

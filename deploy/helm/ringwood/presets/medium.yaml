@@ -10,6 +10,9 @@ scraper:
 querier:
   resources:
     requests: {cpu: "1", memory: 2Gi}
+compactor:
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
 kubeStateMetrics:
   resources:
     requests: {cpu: 100m, memory: 256Mi}

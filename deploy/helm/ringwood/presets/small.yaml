@@ -5,4 +5,6 @@ ingester:
     requests: {cpu: 100m, memory: 512Mi}
 scraper: {replicas: 1}
 querier: {replicas: 1}
+# The ingester merges its blocks.
+compactor: {replicas: 0}
 alertmanager: {alertmanagerSpec: {replicas: 1}}

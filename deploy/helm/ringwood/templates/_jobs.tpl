@@ -57,7 +57,7 @@ relabel_configs:
 {{- define "ringwood.releaseJobs" -}}
 - job_name: ringwood
   monitor: {{ .Values.prometheus.serviceMonitor | default dict | toJson }}
-  {{- include "ringwood.ownTargets" (dict "root" . "components" "ingester, scraper, querier, gateway" "portName" "http-web") | nindent 2 }}
+  {{- include "ringwood.ownTargets" (dict "root" . "components" "ingester, scraper, querier, compactor, gateway" "portName" "http-web") | nindent 2 }}
     - {source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_component], target_label: component}
     {{- with include "ringwood.routePrefix" . }}
     - {source_labels: [component], regex: querier, target_label: __metrics_path__, replacement: {{ . }}/metrics}

@@ -63,7 +63,9 @@ spec:
       {{- end }}
       ports:
         - {name: http-web, containerPort: 9090}
+        {{- if ne .component "compactor" }}
         - {name: grpc, containerPort: 9095}
+        {{- end }}
       {{- if and (has .component (list "querier" "gateway")) (semverCompare ">=1.30-0" .root.Capabilities.KubeVersion.Version) }}
       # A Service sends requests to a pod for a moment after its deletion has begun.
       lifecycle:

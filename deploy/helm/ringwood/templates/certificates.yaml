@@ -1,4 +1,4 @@
-{{- $roles := list "ingester" "querier" "scraper" }}
+{{- $roles := list "ingester" "querier" "scraper" "compactor" }}
 {{- if .Values.gateway.enabled }}
 {{- $roles = append $roles "gateway" }}
 {{- end }}
@@ -9,7 +9,7 @@
 {{- $name := printf "%s-certificates" $full }}
 {{- $object := dict "root" . "component" "certificates" "name" $name "own" dict }}
 {{- $secrets := list (printf "%s-authority" $full) }}
-{{- range list "ingester" "querier" "scraper" "gateway" }}
+{{- range list "ingester" "querier" "scraper" "compactor" "gateway" }}
 {{- $secrets = append $secrets (printf "%s-tls-%s" $full .) }}
 {{- end }}
 {{- range $rings }}

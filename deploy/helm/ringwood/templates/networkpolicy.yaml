@@ -6,7 +6,7 @@ metadata:
 spec:
   podSelector:
     matchExpressions:
-      - {key: app.kubernetes.io/component, operator: In, values: [ingester, scraper, querier]}
+      - {key: app.kubernetes.io/component, operator: In, values: [ingester, scraper, querier, compactor]}
     matchLabels:
       app.kubernetes.io/name: {{ include "ringwood.name" . }}
       app.kubernetes.io/instance: {{ .Release.Name }}
