@@ -30,7 +30,7 @@ release: build-packages
 run: release ## Build and run a whole cluster in one process: http://localhost:9090.
 	exec $${CARGO_TARGET_DIR:-target}/release/ringwood --storage.path=data
 
-cluster: release s3-server alertmanager ## Start three ingesters, two scrapers, a querier and two Alertmanagers on this machine.
+cluster: release s3-server alertmanager ## Start three ingesters, two scrapers, a querier, a compactor and two Alertmanagers on this machine.
 	deploy/cluster up
 
 cluster-down: ## Stop the cluster that `make cluster` started.

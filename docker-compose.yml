@@ -1,5 +1,5 @@
-# Three ingesters, each in a zone of its own, two scrapers, a querier that evaluates rules, two Alertmanagers, an
-# S3-compatible store, a node_exporter and Grafana.
+# Three ingesters, each in a zone of its own, two scrapers, a querier that evaluates rules, a compactor, two
+# Alertmanagers, an S3-compatible store, a node_exporter and Grafana.
 # `make cluster` starts the processes of Ringwood with the same flags on this machine, without containers.
 
 x-ringwood: &ringwood
@@ -90,6 +90,14 @@ services:
       - tls:/tls:ro
     ports: ["9090:9090"]
 
+  compactor:
+    <<: *ringwood
+    command: ["--role=compactor"]
+    environment:
+      <<: *environment
+      RINGWOOD_WEB_ADVERTISE_ADDRESS: compactor:9090
+    volumes: ["tls:/tls:ro"]
+
   alertmanager-1: &alertmanager
     image: prom/alertmanager:v0.28.1
     restart: unless-stopped
@@ -119,7 +127,7 @@ services:
     build:
       context: .
       dockerfile: deploy/Dockerfile
-    command: ["tool", "certificate", "ingester", "scraper", "querier", "operator", "--authority=/tls", "--out=/tls/process"]
+    command: ["tool", "certificate", "ingester", "scraper", "querier", "compactor", "operator", "--authority=/tls", "--out=/tls/process"]
     volumes: ["tls:/tls"]
 
   # A bucket of the store is a folder.

@@ -15,6 +15,7 @@ scrape_configs:
           - scraper-1:9090
           - scraper-2:9090
           - querier:9090
+          - compactor:9090
   - job_name: node
     static_configs:
       - targets: ["node-exporter:9100"]

@@ -38,3 +38,16 @@ fn compose_builds_one_image_and_has_the_images_of_the_chart() {
         assert!(items(&service["volumes"]).any(|volume| volume.as_str().unwrap().ends_with(":/data")));
     }
 }
+
+#[test]
+fn compose_has_a_certificate_and_a_target_for_each_process() {
+    let compose = parse(include_str!("../../../docker-compose.yml"));
+    let config = parse(include_str!("../../../deploy/prometheus.yml"));
+    let targets = &config["scrape_configs"][0]["static_configs"][0]["targets"];
+    for name in ["ingester-1", "ingester-2", "ingester-3", "scraper-1", "scraper-2", "querier", "compactor"] {
+        let role = name.split('-').next().unwrap();
+        assert!(compose["services"][name]["command"][0].as_str().unwrap().starts_with(&format!("--role={role}")));
+        assert!(items(&compose["services"]["certificates"]["command"]).any(|argument| argument == role), "{name}");
+        assert!(items(targets).any(|target| *target == format!("{name}:9090")), "{name}");
+    }
+}
