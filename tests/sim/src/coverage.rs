@@ -82,6 +82,10 @@ pub enum Event {
     NewTerm,
     /// A block was added to the catalog.
     BlockShipped,
+    /// Blocks or runs were replaced by new runs.
+    RunsReplaced,
+    /// A compactor paused for longer than its lease.
+    CompactorPaused,
     /// A scenario has reached all its states.
     ScenarioCompleted,
 }

@@ -86,6 +86,7 @@ impl Bug {
                 has_direct_ring: false,
                 has_rulers: false,
                 has_batch_jobs: false,
+                has_compaction: false,
                 ..Plan::from_seed(seed)
             },
         }
@@ -119,6 +120,7 @@ fn plan(seed: u64, lasts_seconds: u64, faults: impl IntoIterator<Item = Planned>
         has_direct_ring: false,
         has_rulers: false,
         has_batch_jobs: false,
+        has_compaction: false,
         faults: faults.into_iter().collect(),
     }
 }

@@ -7,6 +7,7 @@ mod bucket;
 mod bugs;
 mod campaign;
 mod cluster;
+mod compactors;
 mod coverage;
 mod direct_ring;
 mod directed;

@@ -99,6 +99,9 @@ pub struct Plan {
     /// Whether batch jobs push metrics.
     #[serde(default)]
     pub has_batch_jobs: bool,
+    /// Whether blocks are merged into runs.
+    #[serde(default)]
+    pub has_compaction: bool,
     /// The faults.
     pub faults: Vec<Planned>,
 }
@@ -192,6 +195,7 @@ impl Plan {
             has_direct_ring,
             has_rulers,
             has_batch_jobs: seed.is_multiple_of(7),
+            has_compaction: seed % 5 < 3,
             faults,
         }
     }

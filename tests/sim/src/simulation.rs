@@ -102,6 +102,7 @@ async fn run_plan(plan: Plan, bug: Bug) -> RunOutcome {
     let params = ClusterParams { shards: SHARDS, replication: 3, block_window_ms: WINDOW_MS };
     let mut world = World::with_bug(&names, params, clock.clone(), rng.fork(), bug);
     world.local_retention = plan.local_retention;
+    world.has_compaction = plan.has_compaction;
     world.longest_step = plan.step_latency;
     world.wires.set_latency(Duration::from_micros(50), plan.net_latency);
     for name in &names {
@@ -138,6 +139,9 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     let tasks = Tasks::new();
     let watcher = Watcher::new(shared.clone(), cluster.clone());
     tasks.spawn_until_stopped("watcher", async move { watcher.run().await });
+    if plan.has_compaction {
+        crate::compactors::start(shared, &tasks);
+    }
     let readers = shared.clone();
     tasks.spawn_until_stopped("reader", async move { read_continuously(readers).await });
     let (writing, nemesis) = (Writers::new(shared.clone()), Nemesis::new(shared.clone(), cluster.clone()));

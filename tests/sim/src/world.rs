@@ -8,7 +8,7 @@ use std::time::Duration;
 use bucket::Bucket;
 use cluster_state::ClusterParams;
 use consensus::Timing;
-use ingester::{CompactionConfig, Ingester, IngesterConfig, IngesterEnv, IngesterError, TenantSizing};
+use ingester::{Ingester, IngesterConfig, IngesterEnv, IngesterError, TenantSizing};
 use parking_lot::Mutex;
 use retention::Limits;
 use stdx::{Clock, Rng, Tasks};
@@ -46,6 +46,8 @@ pub struct World {
     bug: Bug,
     params: ClusterParams,
     pub(crate) local_retention: Duration,
+    /// Whether blocks are merged into runs.
+    pub(crate) has_compaction: bool,
     log_tail: u64,
     /// The longest time of a step of blocking work, apart from stalls.
     pub(crate) longest_step: Duration,
@@ -92,6 +94,7 @@ impl World {
             bug,
             params,
             local_retention: Duration::ZERO,
+            has_compaction: false,
             longest_step: Duration::ZERO,
             log_tail: [4, consensus::LOG_TAIL][rng.below(2) as usize],
             clock,
@@ -143,10 +146,7 @@ impl World {
             scrub_every: SCRUB_EVERY,
             max_exemplars: self.max_exemplars.subscribe(),
             retention: self.retention.subscribe(),
-            compaction: CompactionConfig {
-                settings: compactor::Settings { is_enabled: false, ..Default::default() },
-                ..Default::default()
-            },
+            compaction: crate::compactors::config(self.has_compaction),
             replace_after: Some(REPLACE_AFTER),
             move_slots_after: None,
             tenants: TENANT_SIZING,

@@ -1,8 +1,9 @@
-//! Every block of the catalog is in the bucket, and the blocks of a shard do not overlap.
+//! Every block and run of the catalog is in the bucket, and the blocks of a shard do not overlap.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{ShardId, TenantId, Timestamp};
+use runs::Manifests;
 
 use crate::Event;
 use crate::simulation::Shared;
@@ -14,6 +15,15 @@ pub(super) async fn check(shared: &Shared) {
         Err(error) => return shared.violated(format!("the bucket can't be listed: {error}")),
     };
     shared.world.coverage.add(Event::BlockShipped, state.blocks.len() as u64);
+    shared.world.coverage.add(Event::RunsReplaced, state.runs.history.sequence);
+    for reference in state.runs.manifests() {
+        match Manifests::new(shared.world.bucket.clone()).load(reference).await {
+            Ok(manifest) => manifest.files().filter(|file| !listed.contains(&file.key)).for_each(|file| {
+                shared.violated(format!("a manifest has {}, but the bucket does not", file.key));
+            }),
+            Err(error) => shared.violated(format!("a manifest of the catalog can't be read: {error}")),
+        }
+    }
     let mut ends: BTreeMap<(ShardId, TenantId), Timestamp> = BTreeMap::new();
     let mut blocks: Vec<_> = state.blocks.values().collect();
     blocks.sort_by_key(|block| (block.shard, block.tenant.clone(), block.range.start()));

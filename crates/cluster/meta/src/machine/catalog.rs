@@ -76,7 +76,7 @@ impl MetaMachine {
         }
         for change in replacement.manifests {
             let current = self.state.runs.manifest(&change.tenant, change.period).map(|manifest| &manifest.key);
-            if current != change.expected_key.as_ref() && !stdx::bug_injected("replace any manifest") {
+            if current != change.expected_key.as_ref() {
                 return Err(format!("the manifest of tenant {} has changed", change.tenant));
             }
             changes.push(match change.new {

@@ -89,7 +89,7 @@ impl Planner {
                 other.rank(*id) < rank && !taken.contains_key(&other.rank(*id)) && !self.damaged.contains(id)
             });
             let mut lower: Vec<Entry> = lower.map(|(id, other)| (id, other.clone())).collect();
-            if !lower.is_empty() && !stdx::bug_injected("merge blocks in any order") {
+            if !lower.is_empty() {
                 lower.sort_by_key(lowest_last);
                 stack.push((id, block));
                 stack.extend(lower);
