@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bucket::DiskCache;
 use cluster_state::{Client, ClientConfig, ThroughGateway};
 use discovery::Context;
 use distributor::Distributor;
@@ -11,9 +12,13 @@ use kubernetes::{Kubernetes, ServiceAccount};
 use promql::ParseOptions;
 use push_writer::Writer;
 use querier::{CacheLimits, Querier, QuerierEnv};
+use stdx::CpuPool;
 
 use crate::process::Process;
 use crate::settings;
+
+/// How many files of the cache on disk are read or written at once.
+const DISK_CACHE_THREADS: usize = 8;
 
 /// A service that is started only for the roles that need it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,13 +49,13 @@ impl Services {
     /// `ingester` is that of this process, which the services reach without the network.
     ///
     /// # Errors
-    /// If the flags name no cluster, or the configuration file is invalid.
+    /// If the flags name no cluster, the configuration file is invalid, or the cache on disk can't be opened.
     pub(crate) fn start(process: &Process, needed: &[Service], ingester: Option<&Ingester>) -> Result<Self, String> {
         let client = match ingester {
             Some(ingester) => ingester.client().clone(),
             None => connect(process, needed.contains(&Service::Catalog))?,
         };
-        let querier = needed.contains(&Service::Querier).then(|| querier(process, &client, ingester));
+        let querier = needed.contains(&Service::Querier).then(|| querier(process, &client, ingester)).transpose()?;
         let distributor = needed.contains(&Service::Distributor).then(|| distributor(process, &client));
         let writer = distributor.as_deref().map(|distributor| {
             Arc::new(Writer::new(distributor.clone(), client.clone(), process.clock.clone(), &process.registry))
@@ -87,18 +92,25 @@ fn connect(process: &Process, catalog: bool) -> Result<Client, String> {
     Ok(Client::start(config, &process.tasks))
 }
 
-fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> Querier {
-    let page_bytes = process.flags.query.cache_bytes.bytes();
-    Querier::new(QuerierEnv {
+fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> Result<Querier, String> {
+    let (page_bytes, mut bucket) = (process.flags.query.cache_bytes.bytes(), process.bucket.clone());
+    if let Some(limit) = process.flags.query.disk_cache_bytes.filter(|limit| limit.bytes() > 0 && !bucket.is_folder()) {
+        let (folder, pool) = (process.flags.storage.path.join("cache"), CpuPool::new(DISK_CACHE_THREADS));
+        let cache = DiskCache::open(&folder, limit.bytes(), pool, &process.registry, &process.tasks);
+        bucket = bucket.with_disk_cache(
+            cache.map_err(|error| format!("--query.disk-cache-bytes: open {}: {error}", folder.display()))?,
+        );
+    }
+    Ok(Querier::new(QuerierEnv {
         client: client.clone(),
         nodes: process.nodes.clone(),
         local: ingester.map(Ingester::local_shards),
-        bucket: process.bucket.clone(),
+        bucket,
         cache: CacheLimits { page_bytes, index_bytes: page_bytes as usize / 2 },
         clock: process.clock.clone(),
         rng: process.rng.fork(),
         registry: process.registry.clone(),
-    })
+    }))
 }
 
 fn distributor(process: &Process, client: &Client) -> Arc<Distributor> {

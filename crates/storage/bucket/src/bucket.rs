@@ -18,7 +18,7 @@ use tokio::sync::Semaphore;
 use crate::error::Failure;
 use crate::folder::Folder;
 use crate::metrics::Metrics;
-use crate::{BucketConfig, BucketError, ErrorKind, Fault, Faults, Operation, store};
+use crate::{BucketConfig, BucketError, DiskCache, ErrorKind, Fault, Faults, Operation, store};
 
 const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
@@ -38,6 +38,7 @@ pub struct Bucket {
     /// The time after which operations are not retried.
     deadline: Duration,
     faults: Option<Arc<dyn Faults>>,
+    pub(crate) disk_cache: Option<DiskCache>,
 }
 
 pub(crate) struct Core {
@@ -87,12 +88,17 @@ impl Bucket {
         let unconditional = OnceLock::new();
         let core = Core { url, config, clock, rng: rng.fork(), metrics, permits, folder, unconditional };
         let core = Arc::new(core);
-        Ok(Self { store, core, deadline, faults: None })
+        Ok(Self { store, core, deadline, faults: None, disk_cache: None })
     }
 
     /// The same bucket, with injected faults.
     pub fn with_faults(&self, faults: Arc<dyn Faults>) -> Self {
         Self { faults: Some(faults), ..self.clone() }
+    }
+
+    /// The same bucket, whose [`BlockRanges`](crate::BlockRanges) are also cached on disk.
+    pub fn with_disk_cache(&self, cache: DiskCache) -> Self {
+        Self { disk_cache: Some(cache), ..self.clone() }
     }
 
     /// The same bucket, with another deadline for retries.

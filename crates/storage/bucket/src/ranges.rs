@@ -14,9 +14,9 @@ use crate::{Bucket, BucketError, PageCache};
 /// Ranges with a smaller gap are read in one request, because a request costs as much as reading 64 KiB.
 const GAP_BYTES: u64 = 64 << 10;
 /// The largest merged request. Larger ones would be slower than several concurrent requests.
-const RUN_BYTES: u64 = 4 << 20;
+const REQUEST_BYTES: u64 = 4 << 20;
 
-/// The file of a block, read through a cache.
+/// The file of a block, read through the caches.
 ///
 /// Nearby ranges are read in one request, all requests of a call run concurrently, and concurrent reads of the same range share
 /// one request.
@@ -45,77 +45,94 @@ impl BlockRanges {
     }
 
     async fn read_all(&self, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, BucketError> {
-        if !self.cache.keeps() {
+        if !self.cache.keeps() && self.bucket.disk_cache.is_none() {
             return self.read_alone(ranges).await;
         }
         let mut found = Vec::with_capacity(ranges.len());
         for range in &ranges {
             found.push(self.cache.get(&self.key, range).await);
         }
-        let missing = ranges.iter().zip(&found).filter(|(_, found)| found.is_none()).map(|(range, _)| range.clone());
-        let runs = self.runs(missing.collect());
-        let runs = &runs;
+        let missing = |found: &[Option<Bytes>]| -> Vec<Range<u64>> {
+            ranges.iter().zip(found).filter(|(_, found)| found.is_none()).map(|(range, _)| range.clone()).collect()
+        };
+        if let Some(disk) = &self.bucket.disk_cache {
+            let wanted = missing(&found);
+            let (on_disk, gaps) =
+                (disk.get(&self.key, &wanted).await, (0..found.len()).filter(|at| found[*at].is_none()));
+            for (at, bytes) in gaps.collect::<Vec<_>>().into_iter().zip(on_disk) {
+                let Some(bytes) = bytes else { continue };
+                found[at] = Some(self.cache.get_or_read(&self.key, &ranges[at], std::future::ready(Ok(bytes))).await?);
+            }
+        }
+        let requests = &self.requests(missing(&found));
         try_join_all(ranges.iter().zip(found).map(|(range, found)| async move {
             if let Some(bytes) = found {
                 return Ok(bytes);
             }
-            self.cache.get_or_read(&self.key, range, Run::of(runs, range).copy(range)).await
+            let read = async {
+                let bytes = Request::of(requests, range).copy(range).await?;
+                if let Some(disk) = &self.bucket.disk_cache {
+                    disk.put(&self.key, range, bytes.clone());
+                }
+                Ok(bytes)
+            };
+            self.cache.get_or_read(&self.key, range, read).await
         }))
         .await
     }
 
     /// Reads ranges without the cache.
     async fn read_alone(&self, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>, BucketError> {
-        let runs = self.runs(ranges.clone());
-        let runs = &runs;
-        try_join_all(ranges.iter().map(|range| Run::of(runs, range).slice(range))).await
+        let requests = self.requests(ranges.clone());
+        let requests = &requests;
+        try_join_all(ranges.iter().map(|range| Request::of(requests, range).slice(range))).await
     }
 
     /// The merged requests for these ranges, ascending.
-    fn runs(&self, mut ranges: Vec<Range<u64>>) -> Vec<Run> {
+    fn requests(&self, mut ranges: Vec<Range<u64>>) -> Vec<Request> {
         ranges.sort_unstable_by_key(|range| (range.start, range.end));
-        let mut runs: Vec<Range<u64>> = Vec::new();
+        let mut requests: Vec<Range<u64>> = Vec::new();
         for range in ranges {
-            match runs.last_mut() {
+            match requests.last_mut() {
                 Some(last)
                     if range.start <= last.end.saturating_add(GAP_BYTES)
-                        && (range.end <= last.end || range.end - last.start <= RUN_BYTES) =>
+                        && (range.end <= last.end || range.end - last.start <= REQUEST_BYTES) =>
                 {
                     last.end = last.end.max(range.end);
                 }
-                _ => runs.push(range),
+                _ => requests.push(range),
             }
         }
-        let run = |range: Range<u64>| {
+        let request = |range: Range<u64>| {
             let (bucket, key, wanted) = (self.bucket.clone(), self.key.clone(), range.clone());
             let bytes = async move { bucket.read_range(&key, wanted).await }.boxed().shared();
-            Run { range, bytes }
+            Request { range, bytes }
         };
-        runs.into_iter().map(run).collect()
+        requests.into_iter().map(request).collect()
     }
 }
 
 /// A request for several ranges, which is sent when the first of them is polled.
-struct Run {
+struct Request {
     range: Range<u64>,
     bytes: Shared<BoxFuture<'static, Result<Bytes, BucketError>>>,
 }
 
-impl Run {
-    /// The run that includes a range. `runs` must ascend.
-    fn of<'a>(runs: &'a [Self], range: &Range<u64>) -> &'a Self {
-        let run = runs.partition_point(|run| run.range.start <= range.start).checked_sub(1);
-        &runs[run.expect("there is a run for each missing range")]
+impl Request {
+    /// The request that includes a range. `requests` must ascend.
+    fn of<'a>(requests: &'a [Self], range: &Range<u64>) -> &'a Self {
+        let request = requests.partition_point(|request| request.range.start <= range.start).checked_sub(1);
+        &requests[request.expect("there is a request for each missing range")]
     }
 
-    /// The bytes of a range, which share the memory of the whole run.
+    /// The bytes of a range, which share the memory of the whole request.
     async fn slice(&self, range: &Range<u64>) -> Result<Bytes, BucketError> {
         let bytes = self.bytes.clone().await?;
         let start = (range.start - self.range.start) as usize;
         Ok(bytes.slice(start..start + (range.end - range.start) as usize))
     }
 
-    /// The bytes of a range, copied so that the cache does not keep the whole run in memory.
+    /// The bytes of a range, copied so that the cache does not keep the whole request in memory.
     async fn copy(&self, range: &Range<u64>) -> Result<Bytes, BucketError> {
         let bytes = self.slice(range).await?;
         Ok(if *range == self.range { bytes } else { Bytes::copy_from_slice(&bytes) })
@@ -139,6 +156,10 @@ impl ByteRanges for BlockRanges {
     }
 
     fn discard(&self, range: Range<u64>) {
-        self.cache.forget(&self.key, &self.in_file(range));
+        let range = self.in_file(range);
+        self.cache.forget(&self.key, &range);
+        if let Some(disk) = &self.bucket.disk_cache {
+            disk.forget(&self.key, &range);
+        }
     }
 }

@@ -60,4 +60,8 @@ pub(crate) struct QueryFlags {
     /// index cache gets half as much in addition.
     #[arg(long = "query.cache-bytes", env = "RINGWOOD_QUERY_CACHE_BYTES", default_value = "256MiB")]
     pub(crate) cache_bytes: ByteSize,
+    /// Size of a cache for block pages in the directory `cache` of `--storage.path`, which survives restarts (unused if the bucket is a
+    /// local directory). Default: none.
+    #[arg(long = "query.disk-cache-bytes", env = "RINGWOOD_QUERY_DISK_CACHE_BYTES")]
+    pub(crate) disk_cache_bytes: Option<ByteSize>,
 }
