@@ -33,7 +33,7 @@ pub(crate) async fn over_time(State(app): State<Arc<App>>, caller: Caller) -> Re
         blocks.extend_from_slice(&found);
         size_of_val(&*found)
     };
-    caller.ask_each(&app, |tenant| Box::pin(std::future::ready(Ok(app.backend.blocks(tenant)))), keep).await?;
+    caller.ask_each(&app, |tenant| app.backend.blocks(tenant), keep).await?;
     Ok(success(periods(&blocks)))
 }
 

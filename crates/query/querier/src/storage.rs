@@ -138,6 +138,11 @@ impl Querier {
         Ok(said)
     }
 
+    /// The manifests of runs, with the cache of this querier.
+    pub fn manifests(&self) -> Manifests {
+        self.manifests.clone()
+    }
+
     /// Whether the cluster state is known.
     ///
     /// # Errors

@@ -24,9 +24,9 @@ pub trait StatusBackend {
         Box::pin(async { Ok(None) })
     }
 
-    /// The blocks of a tenant, in any order.
-    fn blocks(&self, _tenant: &TenantId) -> Vec<BlockSize> {
-        Vec::new()
+    /// The blocks of a tenant and the files of its runs, in any order.
+    fn blocks<'a>(&'a self, _tenant: &'a TenantId) -> BoxFuture<'a, Result<Vec<BlockSize>, QueryError>> {
+        Box::pin(async { Ok(Vec::new()) })
     }
 
     /// The loaded configuration as YAML, with defaults and without secrets.

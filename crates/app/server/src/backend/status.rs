@@ -12,6 +12,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{TenantId, TimeRange};
 use querier::Querier;
+use runs::Manifests;
 use series::QueryError;
 
 use super::ProcessBackend;
@@ -53,14 +54,19 @@ impl StatusBackend for ProcessBackend {
         .boxed()
     }
 
-    fn blocks(&self, tenant: &TenantId) -> Vec<BlockSize> {
-        let state = self.client.state();
-        let sizes = state.blocks.overlapping(tenant, TimeRange::ALL).map(|(_, block)| BlockSize {
-            last_ms: block.range.end().as_ms() - 1,
-            bytes: block.size_bytes,
-            samples: block.sample_count,
-        });
-        sizes.collect()
+    fn blocks<'a>(&'a self, tenant: &'a TenantId) -> BoxFuture<'a, Result<Vec<BlockSize>, QueryError>> {
+        async move {
+            let state = self.client.state();
+            let manifests =
+                self.querier.as_ref().map_or_else(|| Manifests::new(self.bucket.clone()), Querier::manifests);
+            let runs = manifests.runs(&state, tenant, TimeRange::ALL).await?;
+            let size =
+                |range: TimeRange, bytes, samples| BlockSize { last_ms: range.end().as_ms() - 1, bytes, samples };
+            let files = runs.iter().flat_map(|run| &run.files).map(|it| size(it.range, it.size_bytes, it.sample_count));
+            let blocks = state.blocks.overlapping(tenant, TimeRange::ALL);
+            Ok(files.chain(blocks.map(|(_, it)| size(it.range, it.size_bytes, it.sample_count))).collect())
+        }
+        .boxed()
     }
 
     fn config_yaml(&self) -> String {
