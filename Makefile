@@ -157,15 +157,15 @@ compare-api: release tools ## Compare the HTTP API with that of Prometheus, with
 corpus: release tools ## Compare the results of public dashboard and rule queries with Prometheus, over recorded scrapes with changing values.
 	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus
 
-fuzz-promql: tools ## Compare the PromQL engine with that of Prometheus on random queries: make fuzz-promql SECONDS=60 SEED=1.
+fuzz-promql: tools ## Compare the PromQL engine with that of Prometheus on random queries: make fuzz-promql SECONDS=60 SEED=1 SLICE_SECONDS=0.
 	cargo run --release --package ringwood-compare-promql --bin fuzz-promql -- \
-		--seconds=$${SECONDS:-60} --seed=$${SEED:-1}
+		--seconds=$${SECONDS:-60} --seed=$${SEED:-1} --slice-seconds=$${SLICE_SECONDS:-0}
 
 fuzz-monitors: tools ## Compare the translation of random monitoring objects with prometheus-operator: make fuzz-monitors CLUSTERS=5000 SEED=1.
 	CLUSTERS=$${CLUSTERS:-5000} cargo test --package ringwood-monitors --test operator -- --nocapture --ignored random
 
 promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: make promqltest-cluster RINGWOOD_SHARED=DIR (has conformance/promqltest).
-	for options in --shards=1 "--shards=1 --ship" --shards=4 "--shards=4 --ship" "--shards=4 --ship --compact"; do \
+	for options in --shards=1 "--shards=1 --ship" --shards=4 "--shards=4 --ship" "--shards=4 --ship --compact" "--shards=4 --ship --compact --slice=1m"; do \
 		echo "$$options" && $${CARGO_TARGET_DIR:-target}/release/ringwood tool promqltest --cluster $$options \
 			$${RINGWOOD_SHARED:-../shared}/conformance/promqltest/*.test || exit 1; \
 	done

@@ -24,6 +24,7 @@ mod hardware;
 mod hot;
 mod http;
 mod journal;
+mod long_queries;
 mod memory;
 mod metrics_page;
 mod monitoring;

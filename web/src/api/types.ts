@@ -51,6 +51,8 @@ export interface Statistics {
     execTotalTime: number;
   };
   samples: { totalQueryableSamples: number; samplesRead?: number; seriesTouched?: number; peakSamples: number };
+  /** Absent in the responses of Prometheus and of earlier releases. */
+  work?: { slices: number; cachedSlices: number; sharedSlices: number; bucketRequests: number; bucketBytes: number };
 }
 
 export interface Read {

@@ -2,12 +2,12 @@
 
 import type { QueryResult } from "../api/types.ts";
 import { roughDuration } from "../text/duration.ts";
-import { count } from "../text/number.ts";
+import { bytes, count, whole } from "../text/number.ts";
 import { Reads } from "./reads.tsx";
 
 /** `notes` follow the cost in the summary. */
 export function Cost({ took, data, notes = [] }: { took: number; data: QueryResult; notes?: string[] }) {
-  const { timings, samples } = data.stats ?? {};
+  const { timings, samples, work } = data.stats ?? {};
   return (
     <details class="cost">
       <summary>
@@ -35,6 +35,23 @@ export function Cost({ took, data, notes = [] }: { took: number; data: QueryResu
           )}
           <dt>most samples in memory</dt>
           <dd>{count(samples.peakSamples, "sample")}</dd>
+          {work && work.slices > 0 && (
+            <>
+              <dt>slices</dt>
+              <dd>
+                {whole(work.slices)}, {whole(work.cachedSlices)} from the cache
+                {work.sharedSlices > 0 && `, ${whole(work.sharedSlices)} from other queriers`}
+              </dd>
+            </>
+          )}
+          {work && (
+            <>
+              <dt>read from the bucket</dt>
+              <dd>
+                {bytes(work.bucketBytes)} in {count(work.bucketRequests, "request")}
+              </dd>
+            </>
+          )}
         </dl>
       )}
       {data.reads && <Reads reads={data.reads} />}

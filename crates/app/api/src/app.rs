@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use engine::Engine;
+use frontend::Frontend;
 use model::Timestamp;
 use promql::ParseOptions;
 use series::{Budget, QueryError};
@@ -18,6 +19,8 @@ pub(crate) struct App {
     pub(crate) config: ApiConfig,
     pub(crate) backend: Arc<dyn Backend>,
     pub(crate) engine: Engine,
+    /// Evaluates queries with the engine, the long ones in slices.
+    pub(crate) frontend: Frontend,
     pub(crate) clock: Clock,
     /// For CPU-bound work that would delay other requests.
     pub(crate) pool: CpuPool,

@@ -19,6 +19,7 @@ use crate::tenants::ManyTenants;
 pub(crate) const TENANT_HEADER: &str = "x-scope-orgid";
 const CONSISTENCY_HEADER: &str = "x-read-consistency";
 const PUSH_DOWN_HEADER: &str = "x-query-push-down";
+const SLICES_HEADER: &str = "x-query-slices";
 const START_TIMESTAMPS_HEADER: &str = "x-prometheus-use-start-timestamps";
 
 /// The request headers that apply to all queries.
@@ -33,6 +34,8 @@ pub(crate) struct Caller {
     pub(crate) consistency: Consistency,
     /// Whether storage may run aggregations itself.
     pub(crate) push_down: bool,
+    /// Whether long queries may be evaluated in slices.
+    pub(crate) slices: bool,
     /// Whether rates use start timestamps, as sent by the client; empty for the server's default.
     pub(crate) start_timestamps: String,
 }
@@ -71,16 +74,10 @@ impl<S: Sync> FromRequestParts<S> for Caller {
                 ApiError::bad_data(format!("{} {fault}", quote(&name)))
             })?,
         };
-        let push_down = match header(&parts.headers, PUSH_DOWN_HEADER).as_deref() {
-            None | Some("on") => true,
-            Some("off") => false,
-            Some(other) => {
-                let fault = "in header X-Query-Push-Down is neither on nor off";
-                return Err(ApiError::bad_data(format!("{} {fault}", quote(other))));
-            }
-        };
+        let push_down = is_on(&parts.headers, PUSH_DOWN_HEADER, "X-Query-Push-Down")?;
+        let slices = is_on(&parts.headers, SLICES_HEADER, "X-Query-Slices")?;
         let start_timestamps = header(&parts.headers, START_TIMESTAMPS_HEADER).unwrap_or_default();
-        Ok(Self { tenant, others, is_operator, consistency, push_down, start_timestamps })
+        Ok(Self { tenant, others, is_operator, consistency, push_down, slices, start_timestamps })
     }
 }
 
@@ -169,6 +166,15 @@ impl Caller {
 /// Whether a request is that of a tenant, and not that of an operator.
 pub(crate) fn names_tenant(headers: &HeaderMap) -> bool {
     headers.contains_key(TENANT_HEADER)
+}
+
+/// Whether a header that is `on` by default is not `off`. `shown` is its name in messages.
+fn is_on(headers: &HeaderMap, name: &str, shown: &str) -> Result<bool, ApiError> {
+    match header(headers, name).as_deref() {
+        None | Some("on") => Ok(true),
+        Some("off") => Ok(false),
+        Some(other) => Err(ApiError::bad_data(format!("{} in header {shown} is neither on nor off", quote(other)))),
+    }
 }
 
 /// The value of a header. Invalid UTF-8 is replaced with U+FFFD, which no valid value contains.

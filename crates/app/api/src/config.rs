@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use frontend::FrontendConfig;
 use model::Labels;
 use stdx::ByteSize;
 
@@ -21,6 +22,8 @@ pub struct ApiConfig {
     pub max_concurrent_queries: usize,
     /// The memory limit of a query.
     pub query_memory: ByteSize,
+    /// How long queries are sliced and cached.
+    pub frontend: FrontendConfig,
     /// Whether `/-/reload` is enabled.
     pub lifecycle_is_enabled: bool,
     /// Whether per-step statistics are available: `promql-per-step-stats`.
@@ -77,6 +80,7 @@ impl Default for ApiConfig {
             max_concurrent_queries: 20,
             // A matrix of thirty million values; twenty such queries at a time take ten gigabytes.
             query_memory: ByteSize::mib(512),
+            frontend: FrontendConfig::default(),
             lifecycle_is_enabled: false,
             per_step_stats: false,
             query_cost_is_enabled: false,

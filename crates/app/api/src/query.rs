@@ -14,6 +14,7 @@ use std::time::Duration;
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
 use engine::{PushDown, Query, QueryRequest, QueryResult, Value};
+use futures::FutureExt;
 use go_compat::quote;
 use http::StatusCode;
 use series::{Budget, QueryError, Trace};
@@ -278,10 +279,12 @@ async fn evaluate(
     let running = app.backend.query_began(&logged.text, &caller.tenant);
     let mut listed = app.queries.add(&logged.text, caller.owner(), &app.clock);
     listed.is_kept = !is_unlisted;
-    let storage = caller.storage_with_remote(app);
+    let (storage, trace) = (caller.storage_with_remote(app), query.request().budget.trace().clone());
     let left = limit.saturating_sub(waited);
+    let evaluation =
+        if caller.slices { app.frontend.run(query, storage).boxed() } else { app.engine.run(query, storage).boxed() };
     let result = tokio::select! {
-        result = app.clock.timeout(left, app.engine.run(query, storage)) => result,
+        result = app.clock.timeout(left, evaluation) => result,
         () = listed.canceled() => Some(Err(QueryError::Canceled { during: EVALUATION })),
     };
     drop((turn, running, listed));
@@ -294,7 +297,12 @@ async fn evaluate(
         Err(error) => app.metrics.failed(error),
     }
     if let Some(log) = app.backend.query_log() {
-        log.write(&log_line(&logged, caller, result.as_ref().map(|result| &result.statistics), app.now()));
+        log.write(&log_line(
+            &logged,
+            caller,
+            result.as_ref().map(|result| (&result.statistics, trace.work())),
+            app.now(),
+        ));
     }
     Ok(result?)
 }

@@ -8,6 +8,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::get;
 use engine::Engine;
+use frontend::Frontend;
 use model::Timestamp;
 use series::Budget;
 use stdx::{Clock, CpuPool};
@@ -89,8 +90,22 @@ pub fn routers(
     let (queries, usage) = (Queries::default(), Usage::new(Timestamp(clock.wall_ms())));
     let receiving = Budget::new(receive::RECEIVING_BYTES);
     let delta_totals = receiver::DeltaTotals::default();
-    let app =
-        App { config, backend, engine, clock, pool, gate, read_gate, receiving, delta_totals, queries, usage, metrics };
+    let frontend = Frontend::new(config.frontend, engine.clone(), clock.clone(), pool.clone(), registry);
+    let app = App {
+        config,
+        backend,
+        engine,
+        frontend,
+        clock,
+        pool,
+        gate,
+        read_gate,
+        receiving,
+        delta_totals,
+        queries,
+        usage,
+        metrics,
+    };
     let app = Arc::new(app);
     let otlp_grpc = otlp::grpc::routes().layer(from_fn_with_state(app.clone(), count)).with_state(app.clone());
     let (in_api, outside_of_api) = routes::all().partition(|route| route.endpoint.is_in_api);

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use api::{ApiConfig, BuildInfo, ServeConfig};
 use cluster_state::ScraperId;
+use frontend::FrontendConfig;
 use futures::{FutureExt, Stream, StreamExt};
 use gateway::AnswerPage;
 use http_security::Authenticate;
@@ -101,6 +102,7 @@ fn api_config(flags: &ServerFlags, settings: &Settings, external_path: String) -
         cors_origin: flags.web.cors_origin.clone(),
         max_concurrent_queries: flags.query.max_concurrency,
         query_memory: flags.query.memory_limit,
+        frontend: FrontendConfig { slice: flags.query.slice_duration, cache: flags.query.results_cache_bytes },
         lifecycle_is_enabled: flags.web.enable_lifecycle,
         per_step_stats: flags.enables("promql-per-step-stats"),
         query_cost_is_enabled: flags.enables("query-cost"),

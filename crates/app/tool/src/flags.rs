@@ -1,10 +1,11 @@
 //! The flags and commands of `ringwood tool`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 use ctl::Output;
-use shared_flags::{name_in_namespace, ring, scrape_ring, setting, tenant};
+use shared_flags::{duration, name_in_namespace, ring, scrape_ring, setting, tenant};
 
 /// The arguments of `ringwood tool`.
 #[derive(Debug, Parser)]
@@ -151,6 +152,9 @@ pub(crate) struct Promqltest {
     /// Also merge the shipped blocks into runs before running queries.
     #[arg(long, requires = "ship")]
     pub(crate) compact: bool,
+    /// Length of the slices in which the cluster evaluates longer range queries.
+    #[arg(long, default_value = "1d", value_parser = duration, requires = "cluster")]
+    pub(crate) slice: Duration,
 }
 
 /// The server, and the output format.

@@ -41,7 +41,8 @@ async fn run_file(file: &Path, options: &Promqltest) -> Result<Report, String> {
     if !options.cluster {
         return Ok(script.run(&mut MemoryBackend::new(settings())).await);
     }
-    let options = Options { shards: options.shards, ship: options.ship, compact: options.compact };
+    let options =
+        Options { shards: options.shards, ship: options.ship, compact: options.compact, slice: options.slice };
     let mut backend = Compared::new(settings(), ScriptCluster::new(options));
     let report = script.run(&mut backend).await;
     // Stops the cluster, and removes its directory.
@@ -51,27 +52,30 @@ async fn run_file(file: &Path, options: &Promqltest) -> Result<Report, String> {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     /// Scripts for which a whole cluster must return the same results as the engine alone.
     const SCRIPTS: [&str; 4] = ["staleness.test", "range_queries.test", "fill-modifier.test", "at_modifier.test"];
 
-    fn check(shards: u32, ship: bool) {
+    fn check(shards: u32, ship: bool, slice: Duration) {
         let files = testkit::shared_files("conformance/promqltest", ".test");
         let is_wanted = |file: &std::path::PathBuf| SCRIPTS.iter().any(|name| file.ends_with(name));
         let files = files.into_iter().filter(is_wanted).collect();
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-        let code = runtime.block_on(run(&Promqltest { files, cluster: true, shards, ship, compact: false })).unwrap();
+        let code =
+            runtime.block_on(run(&Promqltest { files, cluster: true, shards, ship, compact: false, slice })).unwrap();
         assert_eq!(format!("{code:?}"), format!("{:?}", ExitCode::SUCCESS));
     }
 
     #[test]
     fn scripts_pass_with_one_shard() {
-        check(1, false);
+        check(1, false, Duration::ZERO);
     }
 
     #[test]
-    fn scripts_pass_with_four_shards_and_a_bucket() {
-        check(4, true);
+    fn scripts_pass_in_slices_with_four_shards_and_a_bucket() {
+        check(4, true, Duration::from_secs(60));
     }
 }

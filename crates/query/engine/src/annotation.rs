@@ -1,11 +1,15 @@
 //! Annotations: warnings and notices that accompany a query's result.
 
+mod of_slice;
+
 use std::collections::{BTreeMap, HashMap};
 
 use foldhash::fast::RandomState;
-use go_compat::{format_float_digits, format_float_g, quote};
+use go_compat::{format_float_g, quote};
 use promql::Span;
 use series::NoCounter;
+
+pub use of_slice::{Decreases, Repeats, SliceAnnotation};
 
 /// The severity of an annotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -97,21 +101,27 @@ pub(crate) struct UnmergeableAnnotations;
 
 /// The last annotation of an operator at each step: Prometheus reports only that one.
 #[derive(Debug, Default)]
-pub(crate) struct LastAnnotations(BTreeMap<usize, (Span, AnnotationKind)>);
+pub(crate) struct LastAnnotations {
+    by_step: BTreeMap<usize, (Span, AnnotationKind)>,
+    /// Whether a step had different annotations, so that the order of the series decided.
+    pub(crate) had_choice: bool,
+}
 
 impl LastAnnotations {
     pub(crate) fn set(&mut self, step: usize, span: Span, annotation: AnnotationKind) {
-        self.0.insert(step, (span, annotation));
+        self.had_choice |= self.by_step.get(&step).is_some_and(|(_, earlier)| *earlier != annotation);
+        self.by_step.insert(step, (span, annotation));
     }
 
     /// Whether there are no annotations.
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.by_step.is_empty()
     }
 
     /// Adds the annotations of later series.
     pub(crate) fn absorb(&mut self, later: Self) {
-        self.0.extend(later.0);
+        self.had_choice |= later.had_choice;
+        later.by_step.into_iter().for_each(|(step, (span, annotation))| self.set(step, span, annotation));
     }
 }
 
@@ -122,15 +132,7 @@ struct Entry {
     /// Its position in the query. Equal annotations keep the last one.
     span: Span,
     count: u64,
-    details: Option<Details>,
-}
-
-/// The merged details of all [`AnnotationKind::ForcedMonotonicity`] annotations of a metric.
-#[derive(Clone, Copy, Debug)]
-struct Details {
-    times: (i64, i64),
-    buckets: (f64, f64),
-    max_diff: f64,
+    details: Option<Decreases>,
 }
 
 impl Annotations {
@@ -151,7 +153,7 @@ impl Annotations {
     /// Adds [`AnnotationKind::ForcedMonotonicity`].
     pub(crate) fn add_forced_monotonicity(&mut self, span: Span, forced: ForcedMonotonicity, metric: &str) {
         let ForcedMonotonicity { time, min_bucket, max_bucket, max_diff } = forced;
-        let details = Some(Details { times: (time, time), buckets: (min_bucket, max_bucket), max_diff });
+        let details = Some(Decreases { times: (time, time), buckets: (min_bucket, max_bucket), max_diff });
         let annotation = AnnotationKind::ForcedMonotonicity;
         self.merge(Entry { annotation, metric: metric.into(), span, count: 1, details });
     }
@@ -165,7 +167,7 @@ impl Annotations {
 
     /// Adds the last annotations of all steps.
     pub(crate) fn add_last(&mut self, annotations: LastAnnotations) {
-        annotations.0.into_values().for_each(|(span, annotation)| self.add(span, annotation, ""));
+        annotations.by_step.into_values().for_each(|(span, annotation)| self.add(span, annotation, ""));
     }
 
     /// Whether there are no annotations.
@@ -187,10 +189,14 @@ impl Annotations {
         }
     }
 
-    /// The texts of the annotations for the query `text`.
-    pub(crate) fn render(&self, text: &str) -> Vec<Annotation> {
-        let render = |entry: &Entry| Annotation { severity: entry.annotation.severity(), text: entry.render(text) };
-        self.entries.iter().map(render).collect()
+    /// Whether the text of an annotation says how often it occurred.
+    pub(crate) fn has_counted(&self) -> bool {
+        self.entries.iter().any(|entry| entry.repeats() != Repeats::Uncounted)
+    }
+
+    /// The annotations, worded for the query `text`.
+    pub(crate) fn word(&self, text: &str) -> Vec<SliceAnnotation> {
+        self.entries.iter().map(|entry| entry.word(text)).collect()
     }
 
     fn merge(&mut self, entry: Entry) {
@@ -222,38 +228,21 @@ impl Entry {
         }
     }
 
-    fn render(&self, query: &str) -> String {
-        let prefix = match self.annotation.severity() {
-            Severity::Warning => "PromQL warning",
-            Severity::Info => "PromQL info",
-        };
-        let (message, position) = (self.annotation.message(&self.metric), self.span.position(query));
-        match (&self.details, &self.annotation) {
-            (Some(details), _) => format!("{prefix}: {message}, {} ({position})", details.render(self.count)),
-            (None, AnnotationKind::OverlappingStart) if self.count > 1 => {
-                format!("{prefix}: {message} ({} occurrences) ({position})", self.count)
-            }
-            _ => format!("{prefix}: {message} ({position})"),
+    fn repeats(&self) -> Repeats {
+        match (self.details, &self.annotation) {
+            (Some(details), _) => Repeats::Decreases(self.count, details),
+            (None, AnnotationKind::OverlappingStart) => Repeats::Occurrences(self.count),
+            (None, _) => Repeats::Uncounted,
         }
     }
-}
 
-impl Details {
-    fn absorb(&mut self, other: &Self) {
-        self.times = (self.times.0.min(other.times.0), self.times.1.max(other.times.1));
-        self.buckets = (self.buckets.0.min(other.buckets.0), self.buckets.1.max(other.buckets.1));
-        self.max_diff = self.max_diff.max(other.max_diff);
-    }
-
-    fn render(&self, count: u64) -> String {
-        format!(
-            "from buckets {} to {}, with a max diff of {}, over {count} samples from {} to {}",
-            format_float_g(self.buckets.0),
-            format_float_g(self.buckets.1),
-            format_float_digits(self.max_diff, 2),
-            crate::date::rfc3339(self.times.0),
-            crate::date::rfc3339(self.times.1),
-        )
+    fn word(&self, query: &str) -> SliceAnnotation {
+        SliceAnnotation {
+            severity: self.annotation.severity(),
+            message: self.annotation.message(&self.metric),
+            position: self.span.position(query).to_string(),
+            repeats: self.repeats(),
+        }
     }
 }
 

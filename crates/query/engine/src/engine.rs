@@ -14,7 +14,7 @@ use crate::push_down::question;
 use crate::query::fold_bounds;
 use crate::run::{Pushing, QueryOutput, Run, Workload, into_output};
 use crate::watch::Watch;
-use crate::{EngineOptions, InvalidQuery, PushDown, Query, QueryRequest, QueryResult, QueryTimes};
+use crate::{EngineOptions, InvalidQuery, PushDown, Query, QueryRequest, QueryResult, QueryTimes, SliceAnnotation};
 
 /// Evaluates queries. Clones share the same engine.
 #[derive(Clone, Debug)]
@@ -71,6 +71,17 @@ impl Engine {
     /// # Errors
     /// If storage fails, a limit is reached, or the evaluation fails.
     pub async fn run(&self, query: Query, storage: Arc<dyn Queryable>) -> Result<QueryResult, QueryError> {
+        let QueryOutput { value, annotations, statistics, charge, .. } = self.output(query, storage).await?;
+        Ok(QueryResult {
+            value,
+            annotations: annotations.iter().map(SliceAnnotation::render).collect(),
+            statistics,
+            charge,
+        })
+    }
+
+    /// Plans and evaluates a query.
+    pub(crate) async fn output(&self, query: Query, storage: Arc<dyn Queryable>) -> Result<QueryOutput, QueryError> {
         let started = self.clock.now();
         let plan = self.plan(&query)?;
         let prepared = self.clock.now();
@@ -78,15 +89,14 @@ impl Engine {
         let allowed = if self.options.push_down { request.push_down } else { PushDown::Never };
         let pushing = Some(Pushing { query: question(&self.options, &request, &plan), allowed });
         let (run, watch) = self.start(&request, plan, storage, pushing.filter(|_| allowed != PushDown::Never));
-        let (answer, evaluated) = watch.until_deadline(self.evaluate(run, request)).await?;
-        let mut statistics = answer.statistics;
+        let (mut answer, evaluated) = watch.until_deadline(self.evaluate(run, request)).await?;
+        let statistics = &mut answer.statistics;
         let total = self.clock.now().saturating_duration_since(started);
         statistics.timings.query_preparation = prepared.saturating_duration_since(started);
         statistics.timings.inner_eval = evaluated.saturating_duration_since(prepared);
         statistics.timings.eval_total = total;
         statistics.timings.exec_total = total;
-        let (value, annotations, charge) = (answer.value, answer.annotations, answer.charge);
-        Ok(QueryResult { value, annotations, statistics, charge })
+        Ok(answer)
     }
 
     /// Executes a plan and builds the result. Also returns when the execution ended.
@@ -149,7 +159,7 @@ impl Engine {
         (run, watch)
     }
 
-    fn settings(&self, request: &QueryRequest) -> Settings {
+    pub(crate) fn settings(&self, request: &QueryRequest) -> Settings {
         let options = &*self.options;
         let naming = if options.features.delayed_name_removal { Naming::Delayed } else { Naming::Eager };
         Settings {

@@ -83,6 +83,8 @@ pub(crate) struct Record {
     pub(crate) smoothed: u64,
     pub(crate) annotations: Annotations,
     pub(crate) last_annotations: LastAnnotations,
+    /// Whether the order of its input decided which series it selected.
+    pub(crate) has_ties: bool,
 }
 
 impl Record {
@@ -96,6 +98,7 @@ impl Record {
         self.smoothed += other.smoothed;
         self.annotations.absorb(other.annotations);
         self.last_annotations.absorb(other.last_annotations);
+        self.has_ties |= other.has_ties;
     }
 
     /// # Errors
@@ -128,6 +131,8 @@ pub(crate) struct Totals {
     /// The number of series read from storage, counted once per selector.
     pub(crate) series: u64,
     pub(crate) annotations: Annotations,
+    /// Whether the same steps may have another result or other annotations as a part of a longer range.
+    pub(crate) depends_on_range: bool,
 }
 
 impl Ledger {
@@ -165,13 +170,18 @@ impl Ledger {
             hand_over(&inner, scope.grid, (relation, counted), &mut reads[outer], scopes[outer].grid);
         }
         let series = self.records.iter().map(|record| record.series).sum();
+        // Neighbouring ranges share steps of subqueries, and each evaluates what is invariant.
+        let depends_on_range = nodes.iter().zip(&self.records).any(|(node, record)| {
+            let is_repeated = scopes[node.scope].outer.is_some() && record.annotations.has_counted();
+            is_repeated || record.has_ties || record.last_annotations.had_choice
+        });
         let mut annotations = Annotations::default();
         for record in self.records {
             annotations.absorb(record.annotations);
             annotations.add_last(record.last_annotations);
         }
         let peak_samples = passages.last().map_or(0, |memory_use| memory_use.peak);
-        Totals { peak_samples, reads: reads.swap_remove(0), series, annotations }
+        Totals { peak_samples, reads: reads.swap_remove(0), series, annotations, depends_on_range }
     }
 
     /// The samples in memory while a node is evaluated, and those that remain afterwards.

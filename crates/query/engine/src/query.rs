@@ -159,6 +159,11 @@ pub(crate) fn fold_bounds(expr: &mut Expr, times: QueryTimes) {
 }
 
 impl Query {
+    /// The request.
+    pub fn request(&self) -> &QueryRequest {
+        &self.request
+    }
+
     /// The expression, with all duration expressions evaluated.
     pub fn expr(&self) -> &Expr {
         &self.expr

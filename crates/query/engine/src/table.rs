@@ -180,11 +180,16 @@ impl Table {
     /// Adds a series, with a float or [`ABSENT`] for each step, and its histograms. A series without values is not
     /// added.
     pub(crate) fn push_column(&mut self, id: Identity, column: Vec<f64>, histograms: Vec<HistogramAt>) {
+        self.push_floats(id, 0, column, histograms);
+    }
+
+    /// Like [`Self::push_column`], for a column that begins at a step.
+    pub(crate) fn push_floats(&mut self, id: Identity, step: usize, column: Vec<f64>, histograms: Vec<HistogramAt>) {
         let (first, end) = present_part(&column);
         if first < end || !histograms.is_empty() {
             let at = self.floats.adopt(column);
             let at = Place { at: at.at + first as u32, ..at };
-            self.push(Meta { id, at, first: first as u32, len: (end - first) as u32, histograms });
+            self.push(Meta { id, at, first: (step + first) as u32, len: (end - first) as u32, histograms });
         }
     }
 

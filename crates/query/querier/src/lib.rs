@@ -7,8 +7,10 @@
 
 mod batches;
 mod blocks;
+mod content;
 mod exemplars;
 mod frames;
+mod history;
 mod labels;
 mod local;
 mod metric_locations;

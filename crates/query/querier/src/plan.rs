@@ -18,7 +18,7 @@ const CATALOG_LIMIT: Duration = Duration::from_secs(5);
 
 impl Querier {
     /// The cluster state, at least as new as the shards require.
-    async fn state_for(&self, held: &[(ShardId, Held)]) -> Result<Arc<ClusterState>, QueryError> {
+    pub(crate) async fn state_for(&self, held: &[(ShardId, Held)]) -> Result<Arc<ClusterState>, QueryError> {
         let version = held.iter().map(|(_, held)| held.catalog_version).max().unwrap_or(0);
         let reached = self.shards.clock.timeout(CATALOG_LIMIT, self.shards.client.reached(version)).await;
         reached.ok_or_else(|| {

@@ -35,6 +35,8 @@ pub(crate) struct Held {
     pub(crate) from_ms: i64,
     /// The first version of the catalog that lists these blocks.
     pub(crate) catalog_version: u64,
+    /// The replica has no sample of the tenant before this time, in ms; `None` if that is not known.
+    pub(crate) oldest_ms: Option<i64>,
 }
 
 /// A response in progress.
@@ -162,7 +164,7 @@ impl ShardStream {
 
 pub(crate) fn held_of(header: &wire::Header) -> Held {
     let from_ms = if stdx::bug_injected("read no blocks") { i64::MIN } else { header.held_from_ms };
-    Held { from_ms, catalog_version: header.catalog_version }
+    Held { from_ms, catalog_version: header.catalog_version, oldest_ms: header.oldest_ms }
 }
 
 pub(crate) fn matcher_to_wire(matcher: &Matcher) -> wire::Matcher {

@@ -12,8 +12,9 @@ use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use runs::Manifests;
 use series::{
-    Budget, Consistency, CountParts, CountRequest, ExemplarQuery, LabelQuery, LocalSelection, LocalShard, LocalShards,
-    PartialAggregates, PushDownRequest, QueryError, Queryable, Select, SeriesExemplars, SeriesStream, Texts, merge,
+    Budget, Consistency, CountParts, CountRequest, ExemplarQuery, History, HistoryEnd, LabelQuery, LocalSelection,
+    LocalShard, LocalShards, PartialAggregates, PushDownRequest, QueryError, Queryable, Select, SeriesExemplars,
+    SeriesStream, Texts, merge,
 };
 use stdx::{Clock, Rng};
 use telemetry::Registry;
@@ -22,6 +23,7 @@ use transport::Nodes;
 use crate::blocks::{Blocks, CacheLimits, DEADLINE};
 use crate::exemplars::exemplars;
 use crate::frames::prefetch;
+use crate::history::history;
 use crate::labels::{self, LabelSource};
 use crate::local::LocalReplicas;
 use crate::metric_locations::MetricLocations;
@@ -220,7 +222,7 @@ impl Storage {
         let (mut all_held, mut streams) = (Vec::with_capacity(replicas.len()), Vec::new());
         for (shard, replica) in replicas {
             let LocalSelection { held_from_ms, catalog_version, series } = replica.select(&self.tenant, select).await;
-            let held = Held { from_ms: held_from_ms, catalog_version };
+            let held = Held { from_ms: held_from_ms, catalog_version, oldest_ms: None };
             all_held.push((*shard, held));
             streams.extend(series.map(|series| {
                 ShardStream::local(self.querier.shards.clone(), self.selection(*shard, select, budget), held, series)
@@ -255,8 +257,11 @@ impl Storage {
 
 impl Queryable for Storage {
     fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-        let budget = budget.clone();
-        Box::pin(self.select_all(select, budget))
+        Box::pin(bucket::traced(budget.trace().clone(), self.select_all(select, budget.clone())))
+    }
+
+    fn history(&self, known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
+        Box::pin(history(&self.querier, self.label_source(Some(METRIC_NAME)), known))
     }
 
     fn push_down(

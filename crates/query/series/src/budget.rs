@@ -17,6 +17,8 @@ struct Account {
     used: AtomicU64,
     peak: AtomicU64,
     trace: Trace,
+    /// The budget that this one is a part of.
+    whole: Option<Budget>,
 }
 
 impl Budget {
@@ -27,7 +29,20 @@ impl Budget {
 
     /// Creates a budget that takes a trace to all storage that the query reads.
     pub fn traced(limit_bytes: u64, trace: Trace) -> Self {
-        Self(Arc::new(Account { limit: limit_bytes, used: AtomicU64::new(0), peak: AtomicU64::new(0), trace }))
+        let (used, peak) = (AtomicU64::new(0), AtomicU64::new(0));
+        Self(Arc::new(Account { limit: limit_bytes, used, peak, trace, whole: None }))
+    }
+
+    /// Creates a budget that measures a part of the query. Its charges also count for this one, whose limit and trace it has.
+    pub fn part(&self) -> Self {
+        let (used, peak) = (AtomicU64::new(0), AtomicU64::new(0));
+        Self(Arc::new(Account {
+            limit: self.limit(),
+            used,
+            peak,
+            trace: self.trace().clone(),
+            whole: Some(self.clone()),
+        }))
     }
 
     /// The trace of the query.
@@ -66,6 +81,26 @@ impl Budget {
     }
 }
 
+impl Account {
+    /// Adds bytes, unless that exceeds the limit. Returns whether they were added.
+    fn add(&self, bytes: u64) -> bool {
+        let used = self.used.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
+        if used > self.limit || self.whole.as_ref().is_some_and(|whole| !whole.0.add(bytes)) {
+            self.used.fetch_sub(bytes, Ordering::Relaxed);
+            return false;
+        }
+        self.peak.fetch_max(used, Ordering::Relaxed);
+        true
+    }
+
+    fn remove(&self, bytes: u64) {
+        self.used.fetch_sub(bytes, Ordering::Relaxed);
+        if let Some(whole) = &self.whole {
+            whole.0.remove(bytes);
+        }
+    }
+}
+
 impl fmt::Debug for Budget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Budget({} of {})", self.used(), self.limit())
@@ -85,13 +120,9 @@ impl Charge {
     /// # Errors
     /// As [`Budget::charge`]; the charge is then unchanged.
     pub fn grow(&mut self, bytes: u64, what: impl FnOnce() -> String) -> Result<(), QueryError> {
-        let account = &self.budget.0;
-        let used = account.used.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
-        if used > account.limit {
-            account.used.fetch_sub(bytes, Ordering::Relaxed);
-            return Err(QueryError::OverBudget { limit_bytes: account.limit, what: what() });
+        if !self.budget.0.add(bytes) {
+            return Err(QueryError::OverBudget { limit_bytes: self.budget.limit(), what: what() });
         }
-        account.peak.fetch_max(used, Ordering::Relaxed);
         self.bytes += bytes;
         Ok(())
     }
@@ -117,7 +148,7 @@ impl Charge {
     pub fn shrink(&mut self, bytes: u64) {
         let bytes = bytes.min(self.bytes);
         self.bytes -= bytes;
-        self.budget.0.used.fetch_sub(bytes, Ordering::Relaxed);
+        self.budget.0.remove(bytes);
     }
 }
 
@@ -167,5 +198,16 @@ mod tests {
         drop(first);
         drop(second);
         assert_eq!((budget.used(), budget.peak()), (0, 90));
+    }
+
+    #[test]
+    fn parts_share_the_limit_and_are_measured_separately() {
+        let whole = Budget::new(100);
+        let (one, other) = (whole.part(), whole.part());
+        let first = one.charge(60, String::new).unwrap();
+        assert!(other.charge(50, String::new).is_err());
+        let _second = other.charge(40, String::new).unwrap();
+        drop(first);
+        assert_eq!([&whole, &one, &other].map(|budget| (budget.used(), budget.peak())), [(40, 100), (0, 60), (40, 40)]);
     }
 }

@@ -7,7 +7,10 @@ use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use model::{Exemplar, Labels, Matcher, TimeRange, Timestamp};
 
-use crate::{Budget, Charge, CountParts, CountRequest, PartialAggregates, PushDownRequest, QueryError, Series, Texts};
+use crate::{
+    Budget, Charge, CountParts, CountRequest, History, HistoryEnd, PartialAggregates, PushDownRequest, QueryError,
+    Series, Texts,
+};
 
 /// A request for series.
 #[derive(Clone, Debug)]
@@ -136,6 +139,15 @@ pub trait Queryable: Send + Sync {
     /// # Errors
     /// As [`Queryable::select`].
     fn count(&self, _request: CountRequest, _budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// The samples that are only in the bucket. `None` if storage can't tell which these are. Shards are not asked if the end is
+    /// `known`, because another process has asked them for the same query.
+    ///
+    /// # Errors
+    /// As [`Queryable::select`].
+    fn history(&self, _known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
         Box::pin(async { Ok(None) })
     }
 

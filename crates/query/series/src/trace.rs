@@ -17,6 +17,22 @@ pub struct Trace {
 struct Reports {
     warnings: BTreeSet<String>,
     reads: BTreeMap<Source, Reads>,
+    work: Work,
+}
+
+/// The work that a query has caused.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Work {
+    /// The slices of which the result consists; 0 if the query was evaluated as a whole.
+    pub slices: u64,
+    /// Those of them that came from a results cache.
+    pub cached_slices: u64,
+    /// Those of them that came from other queriers.
+    pub shared_slices: u64,
+    /// The successful requests to the bucket.
+    pub bucket_requests: u64,
+    /// The bytes that these returned.
+    pub bucket_bytes: u64,
 }
 
 /// Where series are read.
@@ -77,6 +93,21 @@ impl Trace {
     /// The reads by source.
     pub fn reads(&self) -> BTreeMap<Source, Reads> {
         self.reports().reads.clone()
+    }
+
+    /// Adds work.
+    pub fn add_work(&self, more: Work) {
+        let work = &mut self.reports().work;
+        work.slices += more.slices;
+        work.cached_slices += more.cached_slices;
+        work.shared_slices += more.shared_slices;
+        work.bucket_requests += more.bucket_requests;
+        work.bucket_bytes += more.bucket_bytes;
+    }
+
+    /// The work so far.
+    pub fn work(&self) -> Work {
+        self.reports().work
     }
 
     fn reports(&self) -> MutexGuard<'_, Reports> {

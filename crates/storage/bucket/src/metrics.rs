@@ -42,6 +42,7 @@ impl Metrics {
 
     pub(crate) fn read(&self, bytes: usize) {
         self.read_bytes.inc_by(bytes as u64);
+        crate::query_trace::count_read(bytes);
     }
 
     pub(crate) fn written(&self, bytes: usize) {

@@ -9,6 +9,7 @@ use futures::future::{BoxFuture, FutureExt, Shared, try_join_all};
 use series::QueryError;
 use stdx::Driven;
 
+use crate::query_trace::inherit;
 use crate::{Bucket, BucketError, PageCache};
 
 /// Ranges with a smaller gap are read in one request, because a request costs as much as reading 64 KiB.
@@ -152,7 +153,7 @@ impl ByteRanges for BlockRanges {
         // A query that merges many blocks polls their reads only in turns, and an unpolled read would keep a permit of the
         // bucket.
         let source = self.clone();
-        async move { Ok(Driven::new(async move { source.read_all(ranges).await }).await?) }.boxed()
+        async move { Ok(Driven::new(inherit(async move { source.read_all(ranges).await })).await?) }.boxed()
     }
 
     fn discard(&self, range: Range<u64>) {

@@ -112,6 +112,7 @@ impl Head {
         for tenant in self.tenants.keys().cloned().collect::<Vec<_>>() {
             let head = Arc::make_mut(self.tenants.get_mut(&tenant).expect("it is one of the keys"));
             head.drop_data(dropping);
+            head.find_oldest();
             if head.is_empty() {
                 self.tenants.remove(&tenant);
             }

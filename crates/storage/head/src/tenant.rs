@@ -42,6 +42,8 @@ pub(crate) struct TenantHead {
     pub(crate) families: OrdMap<u64, Families>,
     /// The newest time of any sample, in ms.
     pub(crate) newest: Option<i64>,
+    /// The oldest time of any sample, in ms. It is not saved, so only reads may depend on it.
+    pub(crate) oldest: Option<i64>,
     /// Granules that are in no cut yet, in the order in which they were closed.
     pub(crate) uncut: imbl::Vector<Owned>,
     /// The elections of HA pairs, by target.
@@ -91,6 +93,9 @@ impl TenantHead {
             ScrapeKind::Final => scrape.end(),
             ScrapeKind::Row => scrape.append().unwrap_or_else(|answer| answer),
         };
+        if self.oldest.is_none_or(|oldest| row.timestamp_ms < oldest) {
+            self.oldest = self.oldest.into_iter().chain(target.first_time()).min();
+        }
         if row.feature_level >= PARTS_ARE_KEPT {
             (answer.parts, answer.parts_since_ms) = (target.parts, target.parts_since);
         }
@@ -208,8 +213,19 @@ impl TenantHead {
             place.append(sample, &bounds, &mut |granule| closed.push(Owned { owner: Owner::Standalone(at), granule }));
         if appended == Appended::Stored {
             self.newest = self.newest.max(Some(time));
+            self.oldest = Some(self.oldest.map_or(time, |oldest| oldest.min(time)));
         }
         appended
+    }
+
+    /// Finds the oldest sample, after data were loaded or dropped.
+    pub(crate) fn find_oldest(&mut self) {
+        let targets = self.targets.iter().flatten().filter_map(|target| target.first_time());
+        let standalone = self
+            .standalone
+            .iter()
+            .flat_map(|series| series.granules().iter().map(|granule| granule.bounds().0).chain(series.oldest_open()));
+        self.oldest = targets.chain(standalone).min();
     }
 
     pub(crate) fn new_series(&mut self, place: Place) -> u32 {

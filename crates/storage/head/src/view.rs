@@ -64,6 +64,11 @@ impl HeadView {
         (self.0.held_from_ms, self.0.held_version)
     }
 
+    /// The time in ms before which the head has no sample of a tenant; `None` if it has none at all. Cheap.
+    pub fn oldest_ms(&self, tenant: &TenantId) -> Option<i64> {
+        self.0.tenants.get(tenant)?.oldest
+    }
+
     /// The cuts that are not shipped yet, ascending, each with its end in ms.
     pub fn unshipped_cuts(&self) -> impl Iterator<Item = (u64, i64)> {
         self.0.cuts.iter().map(|(cut, granules)| (*cut, granules.end_ms))

@@ -146,7 +146,7 @@ impl SelectService {
                         };
                     }
                 };
-                let header = header(count, &view);
+                let header = header(count, &view, &scope.tenant);
                 let guard = CancelGuard::default();
                 let is_wanted = guard.is_wanted();
                 let is_short = HeadView::is_small_lookup(&name, &scope.matchers, scope.range);
@@ -206,9 +206,10 @@ fn consistency_of(consistency: select::Consistency) -> Consistency {
     }
 }
 
-fn header(applied_count: u64, view: &ShardView) -> select::Header {
+fn header(applied_count: u64, view: &ShardView, tenant: &TenantId) -> select::Header {
     let (held_from_ms, catalog_version) = view.held_from();
-    select::Header { applied_count, held_from_ms, catalog_version }
+    let oldest_ms = Some(view.oldest_ms(tenant).unwrap_or(i64::MAX));
+    select::Header { applied_count, held_from_ms, catalog_version, oldest_ms }
 }
 
 fn shard_error(error: &RpcError) -> select::ShardError {
@@ -268,7 +269,7 @@ async fn select_shard(
     let started = replicas.clock().now();
     let replica = replicas.require(shard).map_err(|error| shard_error(&error))?;
     let (count, view) = replica.view(scope.consistency).await.map_err(|error| shard_error(&error))?;
-    if !send(frames, shard.0, Frame::Header(header(count, &view))).await {
+    if !send(frames, shard.0, Frame::Header(header(count, &view, &scope.tenant))).await {
         return Ok(end);
     }
     let scope = scope.clone();

@@ -97,6 +97,7 @@ fn normal(request: &Request, answer: &Answer) -> Option<Value> {
     }
     if let Some(statistics) = data.get_mut("stats").and_then(Value::as_object_mut) {
         statistics.remove("timings");
+        statistics.remove("work");
     }
     Some(json)
 }

@@ -26,6 +26,9 @@ struct Args {
     /// Runs the queries of this script instead, ignoring its expectations.
     #[arg(long)]
     script: Option<PathBuf>,
+    /// Our engine evaluates range queries in slices of this many seconds; 0: as a whole.
+    #[arg(long, default_value_t = 0)]
+    slice_seconds: u64,
 }
 
 fn main() -> ExitCode {
@@ -34,11 +37,14 @@ fn main() -> ExitCode {
         tell("the oracle is missing: `make tools` builds it");
         return ExitCode::FAILURE;
     };
-    let differences = match &args.script {
-        Some(script) => ask_script(&program, script),
-        None if args.corpus => ask_collections(&program, args.seed),
-        None => ask_at_random(&program, &args),
-    };
+    let differences = Pair::start(&program).and_then(|mut pair| {
+        pair.use_slices(Duration::from_secs(args.slice_seconds));
+        match &args.script {
+            Some(script) => ask_script(pair, script),
+            None if args.corpus => ask_collections(pair, args.seed),
+            None => ask_at_random(pair, &args),
+        }
+    });
     match differences {
         Ok(0) => ExitCode::SUCCESS,
         Ok(_) => ExitCode::FAILURE,
@@ -61,8 +67,7 @@ fn tell_of(tally: &Tally, from: usize) {
 }
 
 /// Returns the number of differences.
-fn ask_at_random(program: &Path, args: &Args) -> Result<usize, OracleError> {
-    let mut pair = Pair::start(program)?;
+fn ask_at_random(mut pair: Pair, args: &Args) -> Result<usize, OracleError> {
     let mut campaign = Campaign::new(args.seed, corpus());
     let clock = Clock::system();
     let end = clock.now() + Duration::from_secs(args.seconds);
@@ -77,18 +82,17 @@ fn ask_at_random(program: &Path, args: &Args) -> Result<usize, OracleError> {
 }
 
 /// Returns the number of differences.
-fn ask_script(program: &Path, script: &Path) -> Result<usize, OracleError> {
+fn ask_script(mut pair: Pair, script: &Path) -> Result<usize, OracleError> {
     let read = std::fs::read_to_string(script);
     let text = read.map_err(|source| OracleError::Talk { program: script.to_owned(), source })?;
-    let tally = survey_scripts(&mut Pair::start(program)?, &text, Mode::of_script(&text))?;
+    let tally = survey_scripts(&mut pair, &text, Mode::of_script(&text))?;
     tell_of(&tally, 0);
     tell(&tally.to_string());
     Ok(tally.differences.values().sum())
 }
 
 /// Returns the number of differences.
-fn ask_collections(program: &Path, seed: u64) -> Result<usize, OracleError> {
-    let mut pair = Pair::start(program)?;
+fn ask_collections(mut pair: Pair, seed: u64) -> Result<usize, OracleError> {
     let mut dice = Dice::from_seed(seed);
     let queries = corpus();
     let compliance = testkit::read_shared("conformance/compliance/promql-test-queries.yml").unwrap_or_default();

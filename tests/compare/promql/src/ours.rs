@@ -6,8 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::{Engine, QueryRequest, QueryTimes, Severity};
+use frontend::{Frontend, FrontendConfig};
 use promqltest::{MemoryBackend, MemoryStorage, Script, settings};
 use stdx::{Clock, CpuPool};
+use telemetry::Registry;
 use tokio::runtime::{self, Runtime};
 
 use crate::{Mode, Outcome};
@@ -18,7 +20,11 @@ pub struct Ours {
     runtime: Runtime,
     storage: Arc<MemoryStorage>,
     /// The engines, by delayed name removal and type-and-unit labels.
-    engines: BTreeMap<(bool, bool), Engine>,
+    engines: BTreeMap<(bool, bool), (Engine, Frontend)>,
+    /// The length of slices; zero: queries are evaluated as a whole.
+    slice: Duration,
+    /// The number of queries whose results were merged from slices.
+    sliced: usize,
 }
 
 /// The sample limit of a server, which the oracle has as well.
@@ -31,7 +37,18 @@ impl Ours {
     /// If the runtime can't be created.
     pub fn new() -> std::io::Result<Self> {
         let runtime = runtime::Builder::new_current_thread().enable_time().build()?;
-        Ok(Self { runtime, storage: Arc::default(), engines: BTreeMap::new() })
+        Ok(Self { runtime, storage: Arc::default(), engines: BTreeMap::new(), slice: Duration::ZERO, sliced: 0 })
+    }
+
+    /// Evaluates range queries in slices of this length from here on.
+    pub fn use_slices(&mut self, slice: Duration) {
+        self.slice = slice;
+        self.engines.clear();
+    }
+
+    /// The number of queries whose results were merged from slices.
+    pub fn sliced(&self) -> usize {
+        self.sliced
     }
 
     /// Replaces all series with those of `load` commands.
@@ -51,7 +68,7 @@ impl Ours {
 
     /// Runs a query. A panic is an outcome that the oracle never has.
     pub fn ask(&mut self, query: &str, times: QueryTimes, mode: Mode) -> Outcome {
-        let engine = self.engine(mode);
+        let (engine, frontend) = self.engine(mode);
         let storage = Arc::clone(&self.storage);
         let lookback = Some(Duration::from_millis(mode.lookback_ms));
         let request = match times {
@@ -59,28 +76,33 @@ impl Ours {
             QueryTimes::Range { start, end, step } => QueryRequest::range(query, start, end, step),
         };
         let request = QueryRequest { lookback, ..request };
-        let asked = AssertUnwindSafe(|| self.runtime.block_on(answer(&engine, request, storage)));
-        catch_unwind(asked).unwrap_or_else(|_| Outcome::Failed("PANIC".to_owned()))
+        let trace = request.budget.trace().clone();
+        let asked = AssertUnwindSafe(|| self.runtime.block_on(answer(&engine, &frontend, request, storage)));
+        let outcome = catch_unwind(asked).unwrap_or_else(|_| Outcome::Failed("PANIC".to_owned()));
+        self.sliced += usize::from(trace.work().slices > 0);
+        outcome
     }
 
-    fn engine(&mut self, mode: Mode) -> Engine {
+    fn engine(&mut self, mode: Mode) -> (Engine, Frontend) {
+        let config = FrontendConfig { slice: self.slice, ..FrontendConfig::default() };
         let kind = (mode.delayed_name_removal, mode.type_and_unit_labels);
         let make = || {
             let mut options = settings();
             options.max_samples = MAX_SAMPLES;
             (options.features.delayed_name_removal, options.features.type_and_unit_labels) = kind;
-            Engine::new(options, Clock::system(), CpuPool::inline())
+            let engine = Engine::new(options, Clock::system(), CpuPool::inline());
+            (engine.clone(), Frontend::new(config, engine, Clock::system(), CpuPool::inline(), &Registry::new()))
         };
         self.engines.entry(kind).or_insert_with(make).clone()
     }
 }
 
-async fn answer(engine: &Engine, request: QueryRequest, storage: Arc<MemoryStorage>) -> Outcome {
+async fn answer(engine: &Engine, frontend: &Frontend, request: QueryRequest, storage: Arc<MemoryStorage>) -> Outcome {
     let query = match engine.prepare(request) {
         Ok(query) => query,
         Err(error) => return Outcome::Failed(error.to_string()),
     };
-    match engine.run(query, storage).await {
+    match frontend.run(query, storage).await {
         Err(error) => Outcome::Failed(error.to_string()),
         Ok(result) => {
             let texts = |severity| {

@@ -1,6 +1,7 @@
 //! Both engines with the same series.
 
 use std::path::Path;
+use std::time::Duration;
 
 use engine::QueryTimes;
 
@@ -27,6 +28,11 @@ impl Pair {
     pub fn start(oracle: &Path) -> Result<Self, OracleError> {
         let ours = Ours::new().map_err(|source| OracleError::Talk { program: "our engine".into(), source })?;
         Ok(Self { oracle: Oracle::start(oracle)?, ours, loaded: String::new() })
+    }
+
+    /// Makes our engine evaluate range queries in slices of this length.
+    pub fn use_slices(&mut self, slice: Duration) {
+        self.ours.use_slices(slice);
     }
 
     /// Stores series in both engines.

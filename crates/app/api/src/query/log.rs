@@ -2,7 +2,7 @@
 
 use engine::{QueryTimes, Statistics};
 use model::Timestamp;
-use series::QueryError;
+use series::{QueryError, Work};
 
 use super::statistics::{Shown, write_statistics};
 use crate::caller::Caller;
@@ -19,7 +19,7 @@ pub(super) struct LoggedQuery {
 pub(super) fn log_line(
     logged: &LoggedQuery,
     caller: &Caller,
-    outcome: Result<&Statistics, &QueryError>,
+    outcome: Result<(&Statistics, Work), &QueryError>,
     now: Timestamp,
 ) -> Vec<u8> {
     let (start, end, step_ms) = match logged.times {
@@ -38,7 +38,7 @@ pub(super) fn log_line(
             json.member("step", step_ms / 1000);
         });
         match outcome {
-            Ok(statistics) => write_statistics(json, statistics, Shown::Totals),
+            Ok((statistics, work)) => write_statistics(json, statistics, work, Shown::Totals),
             Err(error) => json.member("error", error.to_string()),
         }
         json.member("tenant", caller.tenant.as_str());

@@ -120,7 +120,7 @@ impl QueryData {
         if matches!(self.result.value, Value::Vector(_) | Value::Matrix(_)) {
             json.close_array();
         }
-        write_statistics(json, &self.result.statistics, self.shown);
+        write_statistics(json, &self.result.statistics, self.trace.work(), self.shown);
         write_reads(json, &self.trace);
         if let Some(comparison) = &self.comparison {
             json.member("cost", comparison);

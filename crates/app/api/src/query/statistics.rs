@@ -2,7 +2,7 @@
 
 use engine::Statistics;
 use model::Timestamp;
-use series::{Source, Trace};
+use series::{Source, Trace, Work};
 
 use crate::json::Json;
 use crate::params::rfc3339;
@@ -16,8 +16,8 @@ pub(crate) enum Shown {
     WithSteps,
 }
 
-/// Writes the member `stats`, if statistics are requested.
-pub(crate) fn write_statistics(json: &mut Json, statistics: &Statistics, shown: Shown) {
+/// Writes the member `stats`, if statistics are requested. Its member `work` is an extension of Prometheus' API.
+pub(crate) fn write_statistics(json: &mut Json, statistics: &Statistics, work: Work, shown: Shown) {
     if shown == Shown::Nothing {
         return;
     }
@@ -38,6 +38,13 @@ pub(crate) fn write_statistics(json: &mut Json, statistics: &Statistics, shown: 
             json.member("samplesRead", statistics.samples_read);
             json.member("seriesTouched", statistics.series_touched);
             json.member("peakSamples", statistics.peak_samples);
+        });
+        json.key("work").object(|json| {
+            json.member("slices", work.slices);
+            json.member("cachedSlices", work.cached_slices);
+            json.member("sharedSlices", work.shared_slices);
+            json.member("bucketRequests", work.bucket_requests);
+            json.member("bucketBytes", work.bucket_bytes);
         });
     });
 }

@@ -155,6 +155,32 @@ fn statistics_are_returned_on_request() {
 }
 
 #[test]
+fn long_queries_are_evaluated_in_slices_unless_the_client_refuses() {
+    let mut config = ApiConfig::default();
+    config.frontend.slice = std::time::Duration::from_secs(180);
+    let mut storage = MemoryStorage::default();
+    for (name, minutes) in [("b", 0..4), ("a", 7..10)] {
+        let float_times: Vec<i64> = minutes.map(|minute| minute * 60_000).collect();
+        let samples = Samples { floats: vec![1.0; float_times.len()], float_times, ..Samples::default() };
+        storage.add(Labels::from_pairs([("__name__", "x"), ("i", name)]), samples);
+    }
+    let server = Server::new(Process { storage: storage.into(), ..Process::default() }, config);
+    let [mut sliced, mut whole] = ["on", "off"].map(|switch| {
+        let request =
+            http::Request::get("/api/v1/query_range?query=rate(x[2m])&start=0&end=600&step=60&limit=1&stats=true");
+        let answer =
+            block_on(server.ask(request.header("x-query-slices", switch).body(axum::body::Body::empty()).unwrap()));
+        serde_json::from_str::<serde_json::Value>(&answer.body).unwrap()
+    });
+    let [sliced_stats, whole_stats] = [&mut sliced, &mut whole].map(|answer| answer["data"]["stats"].take());
+    assert_eq!([&sliced_stats["work"]["slices"], &whole_stats["work"]["slices"]], [4, 0]);
+    assert_eq!(sliced_stats["samples"]["totalQueryableSamples"], whole_stats["samples"]["totalQueryableSamples"]);
+    assert_eq!(sliced, whole);
+    assert_eq!(sliced["data"]["result"][0]["metric"]["i"], "a");
+    assert!(sliced["warnings"][0].is_string() && sliced["infos"][0].is_string(), "{sliced}");
+}
+
+#[test]
 fn headers_select_tenant_and_consistency() {
     let server = Server::with_series(1);
     for (name, value, status) in [

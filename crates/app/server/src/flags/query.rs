@@ -39,6 +39,12 @@ pub(crate) struct QueryFlags {
         action = clap::ArgAction::Set
     )]
     pub(crate) push_down: bool,
+    /// Length of the slices in which longer range queries are evaluated; 0 evaluates every query as a whole.
+    #[arg(long = "query.slice-duration", env = "RINGWOOD_QUERY_SLICE_DURATION", default_value = "1d", value_parser = duration)]
+    pub(crate) slice_duration: Duration,
+    /// Size of the cache for the results of slices; 0 disables it.
+    #[arg(long = "query.results-cache-bytes", env = "RINGWOOD_QUERY_RESULTS_CACHE_BYTES", default_value = "128MiB")]
+    pub(crate) results_cache_bytes: ByteSize,
     /// Maximum memory of a single query.
     #[arg(
         id = "query_memory_limit",

@@ -40,6 +40,8 @@ pub(super) struct Options {
     pub(super) ship: bool,
     /// Whether these are merged into runs first.
     pub(super) compact: bool,
+    /// The length of the slices of range queries.
+    pub(super) slice: Duration,
 }
 
 /// Loads samples into a cluster and queries it.
@@ -257,6 +259,7 @@ fn flags(folder: &TempDir, options: Options, window_ms: i64) -> Result<ServerFla
         ("shards", options.shards.to_string()),
         ("compaction.enabled", options.compact.to_string()),
         ("compaction.wait-for-shards", "0s".to_owned()),
+        ("query.slice-duration", format!("{}ms", options.slice.as_millis())),
         ("replication-factor", "1".to_owned()),
         ("block.duration", format!("{window_ms}ms")),
         ("query.max-samples", assumed.max_samples.to_string()),

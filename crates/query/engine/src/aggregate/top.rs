@@ -19,6 +19,8 @@ pub(super) struct Top {
     counts: Option<Vec<usize>>,
     /// A heap for each group and step.
     heaps: Vec<Vec<Entry>>,
+    /// For each heap, whether a float that equals its worst one was left out.
+    ties: Vec<bool>,
     /// The series that were in a heap at some step.
     series: Vec<Identity>,
     entries: usize,
@@ -37,7 +39,7 @@ impl Top {
     pub(super) fn new(groups: Groups, op: AggregateOp, counts: Option<Vec<usize>>, span: Span) -> Self {
         let is_largest = op == AggregateOp::Topk;
         let (heaps, series) = (Vec::new(), Vec::new());
-        Self { groups, is_largest, counts, heaps, series, entries: 0, label_bytes: 0, span }
+        Self { groups, is_largest, counts, heaps, ties: Vec::new(), series, entries: 0, label_bytes: 0, span }
     }
 
     /// Whether the first entry is evicted before the second one. NaN is evicted first.
@@ -48,6 +50,10 @@ impl Top {
 
 fn is_worse(is_largest: bool, a: Entry, b: Entry) -> bool {
     a.value.is_nan() || if is_largest { a.value < b.value } else { a.value > b.value }
+}
+
+fn is_tie(a: f64, b: f64) -> bool {
+    a == b || a.is_nan() && b.is_nan()
 }
 
 impl Sink for Top {
@@ -61,6 +67,7 @@ impl Sink for Top {
             }
             let group = self.groups.number_of(row);
             self.heaps.resize_with(self.groups.len() * steps, Vec::new);
+            self.ties.resize(self.heaps.len(), false);
             let mut is_known = false;
             for (step, value) in row.present_floats() {
                 let heap = &self.heaps[group * steps + step];
@@ -75,6 +82,9 @@ impl Sink for Top {
                     _ => true,
                 };
                 if !wins {
+                    if worst.is_some_and(|worst| is_tie(worst, value)) {
+                        self.ties[group * steps + step] = true;
+                    }
                     continue;
                 }
                 if !std::mem::replace(&mut is_known, true) {
@@ -85,8 +95,9 @@ impl Sink for Top {
                 let is_largest = self.is_largest;
                 let heap = &mut self.heaps[group * steps + step];
                 if is_full {
-                    heap[0] = entry;
+                    let evicted = std::mem::replace(&mut heap[0], entry);
                     sift_down(heap, |a, b| is_worse(is_largest, a, b));
+                    self.ties[group * steps + step] = is_tie(heap[0].value, evicted.value);
                 } else {
                     heap.push(entry);
                     self.entries += 1;
@@ -99,7 +110,8 @@ impl Sink for Top {
     }
 
     /// For an instant query, sorted within each group, best first; otherwise series by series.
-    fn finish(mut self: Box<Self>, _record: &mut Record) -> Result<Output, QueryError> {
+    fn finish(mut self: Box<Self>, record: &mut Record) -> Result<Output, QueryError> {
+        record.has_ties = self.ties.contains(&true);
         let steps = self.groups.steps();
         let mut table = Table::new();
         if steps == 1 {
@@ -128,7 +140,11 @@ impl Sink for Top {
 
     fn size_bytes(&self) -> usize {
         let heaps = self.heaps.capacity() * size_of::<Vec<Entry>>() + self.entries * size_of::<Entry>();
-        self.groups.size_bytes() + heaps + self.series.capacity() * size_of::<Identity>() + self.label_bytes
+        self.groups.size_bytes()
+            + heaps
+            + self.ties.capacity()
+            + self.series.capacity() * size_of::<Identity>()
+            + self.label_bytes
     }
 }
 

@@ -6,7 +6,7 @@ use stdx::Clock;
 
 use super::outputs::Charged;
 use super::{Executed, RootOutput};
-use crate::annotation::Annotation;
+use crate::annotation::SliceAnnotation;
 use crate::grid::Grid;
 use crate::ledger::Counted;
 use crate::matrix::Matrix;
@@ -20,7 +20,9 @@ use crate::unique::same_labels;
 /// The parts of a result that do not depend on the clock.
 pub(crate) struct QueryOutput {
     pub(crate) value: Value,
-    pub(crate) annotations: Vec<Annotation>,
+    pub(crate) annotations: Vec<SliceAnnotation>,
+    /// Whether the same steps may have another output as a part of a longer range.
+    pub(crate) depends_on_range: bool,
     pub(crate) statistics: Statistics,
     pub(crate) charge: Charge,
 }
@@ -69,8 +71,8 @@ pub(crate) fn into_output(
     let value = into_value(output, request.times, value_grid, plan)?;
     statistics.timings.result_sort = clock.now().saturating_duration_since(before_sorting);
     let charge = request.budget.charge(size_bytes(&value), || "the result".to_owned())?;
-    let annotations = settlement.annotations.render(&request.text);
-    Ok(QueryOutput { value, annotations, statistics, charge })
+    let annotations = settlement.annotations.word(&request.text);
+    Ok(QueryOutput { value, annotations, depends_on_range: settlement.depends_on_range, statistics, charge })
 }
 
 fn into_value(output: RootOutput, times: QueryTimes, grid: Grid, plan: &Plan) -> Result<Value, QueryError> {

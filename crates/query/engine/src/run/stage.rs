@@ -317,6 +317,8 @@ impl Accumulator {
             }
         }
         let output = self.sink.finish(&mut self.sink_record)?;
+        // Series from storage have the same order in every range.
+        self.sink_record.has_ties &= stage.selection().is_none();
         if let (SinkPlan::Buckets(..), Output::Table(table)) = (&stage.sink, &output)
             && checks_changed_labels(&self.plan, stage.sink_grid)
         {

@@ -135,6 +135,7 @@ pub(super) fn from_proto(saved: head::Tenant, granules: &Granules) -> Result<(Te
         let saved = head::StandaloneSeries::decode(saved).map_err(|error| damaged(error.to_string()))?;
         load_standalone(&mut tenant, saved, &loaded)?;
     }
+    tenant.find_oldest();
     Ok((tenant_id(&saved.name)?, tenant))
 }
 

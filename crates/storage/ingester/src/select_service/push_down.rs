@@ -40,7 +40,7 @@ pub(super) async fn aggregate_shard(
     let replica = replicas.require(shard).map_err(|error| shard_error(&error))?;
     let (count, view) = replica.view(scope.consistency).await.map_err(|error| shard_error(&error))?;
     let (held_from_ms, _) = view.held_from();
-    if !send(frames, shard.0, Frame::Header(header(count, &view))).await {
+    if !send(frames, shard.0, Frame::Header(header(count, &view, &scope.tenant))).await {
         return Ok(declined);
     }
     if held_from_ms > scope.range.start().as_ms() {

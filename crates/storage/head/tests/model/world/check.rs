@@ -102,6 +102,9 @@ impl World {
         let found = self.all();
         let mut times: Vec<i64> = found.values().flat_map(|samples| samples.keys().copied()).collect();
         times.sort_unstable();
+        let view = self.head.view();
+        let oldest = view.tenants().filter_map(|tenant| view.oldest_ms(tenant)).min();
+        assert!(oldest.unwrap_or(i64::MAX) <= times.first().copied().unwrap_or(i64::MAX), "{oldest:?} is too late");
         for end in times.iter().rev().step_by(7).take(3) {
             self.check_newest(&found, *end);
             self.check_newest(&found, end + 1);

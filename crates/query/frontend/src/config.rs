@@ -1,0 +1,25 @@
+//! The configuration of a frontend.
+
+use std::time::Duration;
+
+use stdx::ByteSize;
+
+/// The configuration of a frontend.
+#[derive(Clone, Copy, Debug)]
+pub struct FrontendConfig {
+    /// The length of a slice. Shorter queries are evaluated as a whole; all are if it is zero.
+    pub slice: Duration,
+    /// The size of the results cache; 0 disables it.
+    pub cache: ByteSize,
+}
+
+impl Default for FrontendConfig {
+    fn default() -> Self {
+        Self {
+            // The period of a fingerprint.
+            slice: Duration::from_secs(24 * 60 * 60),
+            // Some hundred graphs of 30 series over a month.
+            cache: ByteSize::mib(128),
+        }
+    }
+}

@@ -1,0 +1,19 @@
+//! Evaluates long range queries in slices, and caches their results.
+//!
+//! A *slice* is the steps of a query in one UTC day. Each slice is a query of its own, so that memory does not grow with the range.
+//! A slice that reads only the tenant's [`History`](series::History) asks no shard, and its result is cached for as long as the
+//! fingerprints of its days stay the same.
+//!
+//! The result is always that of [`Engine::run`](engine::Engine::run): where slices can't guarantee that, the [`Frontend`] evaluates
+//! the whole query.
+
+mod cache;
+mod config;
+mod evaluation;
+mod frontend;
+mod metrics;
+mod pace;
+mod split;
+
+pub use config::FrontendConfig;
+pub use frontend::Frontend;

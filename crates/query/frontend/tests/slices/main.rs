@@ -1,0 +1,8 @@
+//! Queries in slices, over storage with the latency of a bucket.
+
+#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
+
+mod answers;
+mod cache;
+mod pace;
+mod setup;

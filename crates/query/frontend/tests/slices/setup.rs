@@ -1,0 +1,150 @@
+//! Storage for tests, and a frontend over it.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use engine::{Engine, EngineOptions, Features, QueryRequest, QueryResult, Value};
+use frontend::{Frontend, FrontendConfig};
+use futures::future::BoxFuture;
+use futures::{StreamExt, TryStreamExt};
+use model::{Labels, TenantId, TimeRange};
+use promqltest::{MemoryBackend, MemoryStorage, Script};
+use series::{Budget, History, HistoryEnd, LabelQuery, QueryError, Queryable, Select, SeriesStream, Texts, Work};
+use stdx::{Clock, CpuPool};
+use telemetry::Registry;
+
+pub(crate) const HOUR: i64 = 3_600_000;
+pub(crate) const DAY: i64 = 24 * HOUR;
+
+/// Series in memory, of which those before some time count as history.
+#[derive(Clone, Default)]
+pub(crate) struct Storage {
+    pub(crate) series: Arc<MemoryStorage>,
+    pub(crate) tenant: TenantId,
+    pub(crate) history_end_ms: Option<i64>,
+    /// The times of changes, each of which alters the fingerprint of its day.
+    pub(crate) changes: Arc<Mutex<Vec<i64>>>,
+    /// A change that happens during the next selection.
+    pub(crate) next_change: Arc<Mutex<Option<i64>>>,
+    /// How long a selection takes.
+    pub(crate) latency: Duration,
+    /// The memory of a selection for each day that it touches, if it begins before a time.
+    pub(crate) day_bytes: (u64, i64),
+    pub(crate) selections: Arc<AtomicUsize>,
+}
+
+impl Storage {
+    /// The series of `load` commands.
+    pub(crate) async fn of(script: &str) -> Self {
+        let mut backend = MemoryBackend::default();
+        assert_eq!(Script::parse(script).unwrap().run(&mut backend).await.failures.len(), 0);
+        Self { series: backend.storage(), ..Self::default() }
+    }
+
+    pub(crate) fn with_history(&self, end_ms: i64) -> Self {
+        Self { history_end_ms: Some(end_ms), ..self.clone() }
+    }
+}
+
+impl Queryable for Storage {
+    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+        let budget = budget.clone();
+        Box::pin(async move {
+            self.selections.fetch_add(1, Ordering::Relaxed);
+            let (start_ms, end_ms) = (select.range.start().as_ms(), select.range.end().as_ms());
+            let days = if start_ms < self.day_bytes.1 { end_ms.abs_diff(start_ms).div_ceil(DAY as u64) } else { 0 };
+            let charge = budget.charge(days * self.day_bytes.0, || "blocks".to_owned())?;
+            Clock::system().sleep(self.latency).await;
+            self.changes.lock().unwrap().extend(self.next_change.lock().unwrap().take());
+            let series = self.series.select(select, &budget).await?;
+            Ok(series.inspect_ok(move |_| _ = charge.bytes()).boxed())
+        })
+    }
+
+    fn history(&self, known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
+        let end_ms = known.map(|end| end.time_ms).or(self.history_end_ms);
+        Box::pin(async move { Ok(end_ms.map(|end_ms| Arc::new(self.with_history(end_ms)) as _)) })
+    }
+
+    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+        self.series.label_names(query)
+    }
+
+    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+        self.series.label_values(name, query)
+    }
+}
+
+impl History for Storage {
+    fn owner(&self) -> (u128, &TenantId) {
+        (1, &self.tenant)
+    }
+
+    fn end(&self) -> HistoryEnd {
+        HistoryEnd { time_ms: self.history_end_ms.unwrap(), catalog_version: 1 }
+    }
+
+    fn storage(&self) -> Arc<dyn Queryable> {
+        Arc::new(self.clone())
+    }
+
+    fn fingerprint(&self, range: TimeRange) -> BoxFuture<'_, Result<u128, QueryError>> {
+        let days = range.start().as_ms().div_euclid(DAY)..=(range.end().as_ms() - 1).div_euclid(DAY);
+        let changes = self.changes.lock().unwrap().iter().filter(|time| days.contains(&time.div_euclid(DAY))).count();
+        Box::pin(async move { Ok(changes as u128) })
+    }
+}
+
+/// A frontend and its engine.
+pub(crate) struct Setup {
+    pub(crate) engine: Engine,
+    pub(crate) frontend: Frontend,
+    pub(crate) registry: Registry,
+}
+
+/// The values, the annotations and the samples of each step.
+type Answer = (Vec<(Labels, String)>, Vec<String>, Vec<(i64, u64)>);
+
+pub(crate) fn options() -> EngineOptions {
+    let features = Features { delayed_name_removal: false, ..promqltest::settings().features };
+    EngineOptions { features, ..EngineOptions::default() }
+}
+
+impl Setup {
+    pub(crate) fn new() -> Self {
+        Self::with(FrontendConfig::default(), options())
+    }
+
+    pub(crate) fn with(config: FrontendConfig, options: EngineOptions) -> Self {
+        let (engine, registry) = (Engine::new(options, Clock::system(), CpuPool::inline()), Registry::new());
+        let frontend = Frontend::new(config, engine.clone(), Clock::system(), CpuPool::inline(), &registry);
+        Self { engine, frontend, registry }
+    }
+
+    pub(crate) async fn run(&self, request: QueryRequest, storage: &Storage) -> Result<QueryResult, QueryError> {
+        self.frontend.run(self.engine.prepare(request).unwrap(), Arc::new(storage.clone())).await
+    }
+
+    /// Checks that the frontend answers as the engine does. Returns its work, or the error of both.
+    pub(crate) async fn compare(&self, request: QueryRequest, storage: &Storage) -> Result<Work, QueryError> {
+        let whole = self.engine.run(self.engine.prepare(request.clone()).unwrap(), storage.series.clone()).await;
+        let budget = Budget::new(request.budget.limit());
+        let sliced = self.run(QueryRequest { budget: budget.clone(), ..request.clone() }, storage).await;
+        assert_eq!(sliced.as_ref().map(answer), whole.as_ref().map(answer), "{}", request.text);
+        sliced.map(|_| budget.trace().work())
+    }
+
+    pub(crate) fn metric(&self, name: &str) -> u64 {
+        let page = self.registry.encode().unwrap();
+        page.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap()
+    }
+}
+
+fn answer(result: &QueryResult) -> Answer {
+    let Value::Matrix(matrix) = &result.value else { panic!("{:?} is no matrix", result.value) };
+    let series = matrix.iter().map(|series| (series.labels, format!("{:?} {:?}", series.floats, series.histograms)));
+    let mut annotations: Vec<String> = result.annotations.iter().map(|annotation| annotation.text.clone()).collect();
+    annotations.sort_unstable();
+    (series.collect(), annotations, result.statistics.queryable_samples_by_step.clone())
+}
