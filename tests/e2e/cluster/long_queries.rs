@@ -1,11 +1,13 @@
-//! Queries over several days: slices, and the results cache.
+//! Queries over several days: slices, the results cache, and queriers that share slices.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use processes::free_ports;
 use serde_json::Value;
 
 use crate::cluster::{TIMEOUT, wait_until};
-use crate::http::{get_with, post_with};
+use crate::http::{get, get_with, post_with};
+use crate::rings::certificate;
 use crate::running::Running;
 
 const HOUR: i64 = 3600;
@@ -56,7 +58,7 @@ impl Days {
         wait_until("all slices are cached", TIMEOUT, || {
             let (found, work) = self.compare(port, query);
             assert_eq!(found, sum, "{work}");
-            (work["slices"] == 5 && work["cachedSlices"] == 5).then_some(work)
+            (work["slices"] != 0 && work["cachedSlices"] == work["slices"]).then_some(work)
         })
     }
 }
@@ -84,4 +86,58 @@ fn cached_results_show_late_samples_at_once() {
     let (sum, work) = days.compare(port, "disk_used");
     assert_eq!((sum, &work["cachedSlices"]), (1120, &3.into()));
     assert_eq!(other.compare(port, "sum(disk_used)").1["cachedSlices"], 5);
+}
+
+#[test]
+fn queriers_share_a_query_and_survive_the_loss_of_one() {
+    let (folder, ports) = (tempfile::tempdir().unwrap(), free_ports(5));
+    let folder = folder.path();
+    std::fs::write(folder.join("prometheus.yml"), "").unwrap();
+    let start = |name: &str, port: u16, certified: &[&str], more: &[&str]| {
+        let mut flags = certificate(folder, name, certified);
+        flags.extend([
+            format!("--cluster.peers=127.0.0.1:{}", ports[0]),
+            format!("--web.listen-address=127.0.0.1:{port}"),
+            format!("--bucket.url=file://{}", folder.join("bucket").display()),
+            format!("--scrape.name={name}"),
+        ]);
+        let common = ["--cluster.tls=required", "--config.file=../prometheus.yml", "--query.slice-duration=6h"];
+        flags.extend(more.iter().chain(&common).map(|flag| (*flag).to_owned()));
+        std::fs::create_dir(folder.join(name)).unwrap();
+        let running = Running::ringwood(&folder.join(name), &flags);
+        wait_until("the process is ready", TIMEOUT, || get(port, "/-/ready").filter(|(status, _)| *status == 200));
+        running
+    };
+    std::fs::create_dir(folder.join("bucket")).unwrap();
+    let grpc = format!("--grpc.listen-address=127.0.0.1:{}", ports[0]);
+    let alone =
+        ["--role=ingester,receiver", "--cluster.bootstrap-expect=1", "--shards=2", "--replication-factor=1", &grpc];
+    let _ingester = start("ingester", ports[1], &["ingester"], &[&FLAGS[..], &alone].concat());
+    let queriers = [("a", ports[2]), ("b", ports[3]), ("c", ports[4])];
+    let [_a, _b, c] = queriers.map(|(name, port)| start(name, port, &["querier"], &["--role=querier"]));
+    let (days, other) = (Days::of("team-a"), Days::of("team-b"));
+    days.write(ports[1], "first", 0..120, 1);
+    other.write(ports[1], "first", 0..120, 2);
+    let count = |port: u16, name: &str| {
+        let (_, page) = get(port, "/metrics").unwrap();
+        let value = page.lines().find_map(|line| line.strip_prefix(&format!("ringwood_frontend_{name}_total ")));
+        value.unwrap().parse::<u64>().unwrap()
+    };
+    days.wait_until_cached(ports[2], "sum(disk_used)", 120);
+    wait_until("all queriers get slices", TIMEOUT, || {
+        other.wait_until_cached(ports[2], "sum(disk_used)", 240);
+        ports[3..].iter().all(|port| count(*port, "slices") > 0).then_some(())
+    });
+
+    // Whichever querier is asked finds the results in the caches of all.
+    let (_, first) = days.compare(ports[2], "disk_used");
+    let (sum, second) = days.compare(ports[3], "disk_used");
+    assert!(first["cachedSlices"] == 0 && first["sharedSlices"].as_u64() >= Some(11), "{first}");
+    assert_eq!((sum, &second["cachedSlices"]), (120, &20.into()));
+    assert_eq!(other.compare(ports[4], "disk_used").0, 240);
+
+    drop(c);
+    let (sum, work) = days.compare(ports[2], "disk_used");
+    assert!(sum == 120 && work["slices"] == 20 && work["cachedSlices"] != 20 && work["sharedSlices"] != 0, "{work}");
+    assert!(count(ports[2], "sharing_failures") > 0);
 }

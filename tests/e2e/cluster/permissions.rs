@@ -119,6 +119,8 @@ fn every_method_needs_a_certificate_for_its_role_ring_and_tenant() {
         }
         assert!(writes("west", "team-a").iter().all(|write| !is_denied("west", write)));
         assert!(writes("east", "team-a").iter().all(|write| is_denied("west", write)));
+        assert!(writes("west", "team-a").iter().all(|write| is_denied("querier", write)));
+        assert!(writes(transport::QUERIERS, "")[1..].iter().all(|lease| is_denied("west", lease)));
         // A record of another tenant is refused by itself, so that the stream goes on.
         let [(method, append), ..] = writes("west", "team-b");
         let answer = wait_until("the shard answers", TIMEOUT, || {

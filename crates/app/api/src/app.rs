@@ -25,6 +25,8 @@ pub(crate) struct App {
     /// For CPU-bound work that would delay other requests.
     pub(crate) pool: CpuPool,
     pub(crate) gate: Gate,
+    /// Limits slices for other queriers separately: queries that fill the gates of two processes would wait for each other.
+    pub(crate) slice_gate: Gate,
     /// Limits remote reads separately, since slow clients must not delay queries.
     pub(crate) read_gate: Gate,
     pub(crate) queries: Queries,

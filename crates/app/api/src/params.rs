@@ -23,7 +23,7 @@ use crate::error::ApiError;
 use crate::serve::query_of;
 
 /// The maximum size of a form. Dashboards send regular expressions of many kilobytes.
-const MAX_FORM_BYTES: usize = 10 << 20;
+pub(crate) const MAX_FORM_BYTES: usize = 10 << 20;
 
 /// The parameters of a request: those of a form in its body, then those in its URL.
 ///

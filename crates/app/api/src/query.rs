@@ -5,6 +5,7 @@ mod gate;
 mod log;
 mod result;
 mod running;
+mod slice;
 mod statistics;
 mod usage;
 
@@ -97,6 +98,10 @@ pub(crate) fn routes() -> Vec<Route> {
         estimate("/api/v1/query_range_cost", "Estimate the cost of a range query, if the server has this enabled.")
             .get_or_post(cost::of_range)
             .parameters([&range_query[..], &options, &[reads, columns], &costs].concat()),
+        Route::of_tenant("/api/v1/query_slice", "Evaluate a slice of a range query for another querier.")
+            .post(slice::evaluate)
+            .note("Only processes of the same version can use it.")
+            .returns(slice::MEDIA_TYPE, "The result, or why there is none."),
         Route::of_tenant("/api/v1/status/queries", "List the queries of this process.")
             .get(list)
             .returns_json("Those that run, and the slowest ones."),

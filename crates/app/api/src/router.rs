@@ -81,6 +81,7 @@ pub fn routers(
 ) -> Result<Routers, InvalidApiConfig> {
     let origins = AllowedOrigins::new(&config.cors_origin)?;
     let gate = Gate::new(config.max_concurrent_queries);
+    let slice_gate = Gate::new(config.max_concurrent_queries);
     let read_gate = Gate::new(config.max_concurrent_remote_reads);
     let prefix = config.route_prefix.trim_matches('/').to_owned();
     if !is_valid_prefix(&prefix) {
@@ -90,7 +91,7 @@ pub fn routers(
     let (queries, usage) = (Queries::default(), Usage::new(Timestamp(clock.wall_ms())));
     let receiving = Budget::new(receive::RECEIVING_BYTES);
     let delta_totals = receiver::DeltaTotals::default();
-    let frontend = Frontend::new(config.frontend, engine.clone(), clock.clone(), pool.clone(), registry);
+    let frontend = Frontend::new(config.frontend.clone(), engine.clone(), clock.clone(), pool.clone(), registry);
     let app = App {
         config,
         backend,
@@ -99,6 +100,7 @@ pub fn routers(
         clock,
         pool,
         gate,
+        slice_gate,
         read_gate,
         receiving,
         delta_totals,

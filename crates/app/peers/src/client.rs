@@ -4,9 +4,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use api::{RuleGroups, TargetMetadata, TargetStates, Targets};
+use bytes::Bytes;
 use cluster_status::ClusterStatus;
 use config::RealFiles;
-use http::{HeaderValue, StatusCode};
+use http::{HeaderValue, Method, StatusCode};
+use http_body_util::{BodyExt, Limited};
 use http_client::{HttpClient, HttpClientConfig, Request};
 use model::TenantId;
 use serde::Deserialize;
@@ -123,18 +125,49 @@ impl Peers {
         ClusterStatus::from_json(response.data).map_err(PeerError::Invalid)
     }
 
+    /// The reply of another querier to the request for a slice. Only the head of the response has a timeout.
+    ///
+    /// # Errors
+    /// If the request fails, or the reply exceeds `max_bytes`.
+    pub async fn query_slice(
+        &self,
+        address: &str,
+        tenant: &TenantId,
+        body: Bytes,
+        max_bytes: u64,
+    ) -> Result<Bytes, PeerError> {
+        let url = format!("{}/api/v1/query_slice", url_of(address));
+        let request = Request { method: Method::POST, body, ..request(&url, Some(tenant))? };
+        let response = self.client.open(request).await.map_err(|error| PeerError::NoAnswer(error.to_string()))?;
+        let status = response.status();
+        let body = Limited::new(response.into_body(), usize::try_from(max_bytes).unwrap_or(usize::MAX)).collect().await;
+        successful(status, body.map_err(|error| PeerError::NoAnswer(error.to_string()))?.to_bytes())
+    }
+
     async fn get<T: DeserializeOwned>(&self, url: &str, tenant: Option<&TenantId>) -> Result<Response<T>, PeerError> {
-        let uri = url.parse().map_err(|error| PeerError::NoAnswer(format!("{url}: {error}")))?;
-        let mut request = Request { max_bytes: ANSWER_BYTES, ..Request::get(uri, LIMIT) };
-        if let Some(tenant) = tenant.and_then(|tenant| HeaderValue::from_str(tenant.as_str()).ok()) {
-            request.headers.insert("x-scope-orgid", tenant);
-        }
+        let request = Request { max_bytes: ANSWER_BYTES, ..request(url, tenant)? };
         let response = self.client.send(request).await.map_err(|error| PeerError::NoAnswer(error.to_string()))?;
         let body = response.decoded(ANSWER_BYTES).map_err(|error| PeerError::NoAnswer(error.to_string()))?;
-        if !response.status.is_success() {
-            return Err(PeerError::Status(response.status, String::from_utf8_lossy(&body).trim().to_owned()));
-        }
-        serde_json::from_slice(&body).map_err(PeerError::Invalid)
+        serde_json::from_slice(&successful(response.status, body)?).map_err(PeerError::Invalid)
+    }
+}
+
+/// A GET request of a tenant, or of an operator.
+fn request(url: &str, tenant: Option<&TenantId>) -> Result<Request, PeerError> {
+    let uri = url.parse().map_err(|error| PeerError::NoAnswer(format!("{url}: {error}")))?;
+    let mut request = Request::get(uri, LIMIT);
+    if let Some(tenant) = tenant.and_then(|tenant| HeaderValue::from_str(tenant.as_str()).ok()) {
+        request.headers.insert("x-scope-orgid", tenant);
+    }
+    Ok(request)
+}
+
+/// The body of a response, if its status reports success.
+fn successful(status: StatusCode, body: Bytes) -> Result<Bytes, PeerError> {
+    if status.is_success() {
+        Ok(body)
+    } else {
+        Err(PeerError::Status(status, String::from_utf8_lossy(&body).trim().to_owned()))
     }
 }
 

@@ -17,7 +17,6 @@ use crate::addresses::{external_url, member_name};
 use crate::backend::ProcessBackend;
 use crate::flags::ServerFlags;
 use crate::process::Process;
-use crate::reload::Settings;
 use crate::roles::Roles;
 
 /// Serves `http`, and the further addresses of the flags. Once `is_stopping` is set, the process reports that it is not ready.
@@ -32,7 +31,7 @@ pub(crate) async fn start(
 ) -> Result<(), String> {
     let flags = &process.flags;
     let backend = backend(process, roles, is_stopping)?;
-    let config = api_config(flags, &roles.settings, backend.external_url.path.clone());
+    let config = api_config(flags, roles, backend.external_url.path.clone());
     let (clock, working) = (process.clock.clone(), process.pools.evaluating.clone());
     let routers =
         api::routers(config, Arc::new(backend), roles.services.engine.clone(), clock, working, &process.registry);
@@ -95,14 +94,19 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
     })
 }
 
-fn api_config(flags: &ServerFlags, settings: &Settings, external_path: String) -> ApiConfig {
+fn api_config(flags: &ServerFlags, roles: &Roles, external_path: String) -> ApiConfig {
+    let ring = roles.querier.as_ref().and_then(|role| role.ring.clone());
     ApiConfig {
         route_prefix: flags.web.route_prefix.clone(),
         external_path,
         cors_origin: flags.web.cors_origin.clone(),
         max_concurrent_queries: flags.query.max_concurrency,
         query_memory: flags.query.memory_limit,
-        frontend: FrontendConfig { slice: flags.query.slice_duration, cache: flags.query.results_cache_bytes },
+        frontend: FrontendConfig {
+            slice: flags.query.slice_duration,
+            cache: flags.query.results_cache_bytes,
+            queriers: ring.map(|ring| ring as _),
+        },
         lifecycle_is_enabled: flags.web.enable_lifecycle,
         per_step_stats: flags.enables("promql-per-step-stats"),
         query_cost_is_enabled: flags.enables("query-cost"),
@@ -120,7 +124,7 @@ fn api_config(flags: &ServerFlags, settings: &Settings, external_path: String) -
         // A ring with a name stores its external labels with the series.
         external_labels: match flags.scrape.ring.is_named() {
             true => Labels::empty(),
-            false => settings.current().config.global.external_labels(),
+            false => roles.settings.current().config.global.external_labels(),
         },
         build: BuildInfo::default(),
     }

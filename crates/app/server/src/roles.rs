@@ -119,7 +119,7 @@ impl Roles {
         }
         let scraper = if has(Role::Scraper) { Some(ScraperRole::start(process, &services)?) } else { None };
         let ruler = has(Role::Ruler).then(|| RulerRole::start(process, &services));
-        let querier = has(Role::Querier).then(|| QuerierRole::start(process, &services));
+        let querier = has(Role::Querier).then(|| QuerierRole::start(process, &services)).transpose()?;
 
         // Scraper, ruler and querier get their work from the configuration, and from objects of Kubernetes.
         let remote = querier.as_ref().map(|role| role.remote.clone());
@@ -140,7 +140,7 @@ impl Roles {
             OptionFuture::from(self.scraper.as_ref().map(|role| role.scraper.drain_unless_away(limit))),
             OptionFuture::from(self.ruler.as_ref().map(|role| role.ruler.drain(limit))),
             OptionFuture::from(self.receiver.as_ref().map(|role| role.drain(limit))),
-            OptionFuture::from(self.querier.as_ref().map(|role| role.remote.sender.drain(limit))),
+            OptionFuture::from(self.querier.as_ref().map(|role| role.drain(limit))),
         );
         if let Some(distributor) = &self.services.distributor {
             distributor.drain(limit).await;

@@ -17,8 +17,8 @@ pub mod wire;
 pub use catalog::Catalog;
 pub use client::{Client, ClientConfig, KnownStatus, status_without_leader};
 pub use feature::{
-    FEATURE_LEVEL, FORGOTTEN_TENANTS, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, RUNS, SHARED_STATE, SMALL_TENANTS,
-    check_level, how_to_raise, is_at_birth, level_of,
+    FEATURE_LEVEL, FORGOTTEN_TENANTS, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, RUNS, SHARED_SLICES, SHARED_STATE,
+    SMALL_TENANTS, check_level, how_to_raise, is_at_birth, level_of,
 };
 pub use mend::CatalogMend;
 pub use outside::{GATEWAY, ThroughGateway};

@@ -7,6 +7,7 @@
 //! | scrapers | named by the operator | targets |
 //! | rulers | [`WorkerRing::Rulers`] | rule groups |
 //! | receivers | [`WorkerRing::Receivers`] | the metrics of batch jobs |
+//! | queriers | [`WorkerRing::Queriers`] | none: the slices of a query are assigned when it runs |
 //! | senders of remote write | [`WorkerRing::Senders`] | partitions of endpoints |
 //!
 //! When an item changes its owner, the former one goes on until its successor has begun. While meta is away, each worker keeps its

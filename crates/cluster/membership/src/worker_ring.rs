@@ -2,12 +2,14 @@
 
 use cluster_state::SHARED_STATE;
 use model::{RingName, TenantId};
-use transport::{RECEIVERS, RULERS, SENDERS, without_tenant};
+use transport::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A ring that scrapers can't join. The names are spelled in `transport`, because certificates have them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WorkerRing {
+    /// The queriers that share slices of queries.
+    Queriers,
     /// The processes that receive pushed samples.
     Receivers,
     /// The rulers. Each tenant has its own ring.
@@ -19,7 +21,9 @@ pub enum WorkerRing {
 impl WorkerRing {
     /// The workers that a ring is reserved for, of whichever tenant; `None` for a ring of scrapers.
     pub fn of(ring: &str) -> Option<Self> {
-        [Self::Receivers, Self::Rulers, Self::Senders].into_iter().find(|it| it.as_str() == without_tenant(ring))
+        [Self::Queriers, Self::Receivers, Self::Rulers, Self::Senders]
+            .into_iter()
+            .find(|it| it.as_str() == without_tenant(ring))
     }
 
     /// The name in the records of all tenants, and of the default tenant's ring.
@@ -30,7 +34,10 @@ impl WorkerRing {
     /// The ring in which the workers of a tenant share their items. Below [`SHARED_STATE`] all tenants have the same one, because
     /// older ingesters refuse other rings with the certificate for it.
     pub fn of_tenant(self, tenant: &TenantId, feature_level: u32) -> RingName {
-        if self == Self::Receivers || feature_level < SHARED_STATE || *tenant == TenantId::default() {
+        if matches!(self, Self::Queriers | Self::Receivers)
+            || feature_level < SHARED_STATE
+            || *tenant == TenantId::default()
+        {
             return self.name();
         }
         let workers = self.as_str();
@@ -41,6 +48,7 @@ impl WorkerRing {
 
     fn as_str(self) -> &'static str {
         match self {
+            Self::Queriers => QUERIERS,
             Self::Receivers => RECEIVERS,
             Self::Rulers => RULERS,
             Self::Senders => SENDERS,

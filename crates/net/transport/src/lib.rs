@@ -25,4 +25,4 @@ pub use request_identity::{RequestIdentity, sender_of};
 pub use role::{Role, UnknownRole};
 pub use server::serve;
 pub use tls::{ClusterTls, TlsFiles, TlsNet};
-pub use worker_rings::{RECEIVERS, RULERS, SENDERS, without_tenant};
+pub use worker_rings::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};

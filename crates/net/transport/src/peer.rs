@@ -8,7 +8,7 @@ use http::Extensions;
 use tonic::Status;
 
 use crate::role::{Role, UnknownRole};
-use crate::worker_rings::{RECEIVERS, RULERS, SENDERS, without_tenant};
+use crate::worker_rings::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};
 
 /// The scheme of the URIs in certificates that say what a process may be, such as `ringwood:scraper?ring=eu-west-1`. A process
 /// refuses a certificate that has such a URI with a role that it does not know.
@@ -118,6 +118,10 @@ impl Certified {
     /// Whether the process may write records of a ring and a tenant. Gateways pass on those of others, and ingesters may write
     /// anything.
     fn may_write(&self, ring: &str, tenant: &str) -> bool {
+        // The members of this ring get queries of all tenants, and their results are trusted.
+        if ring == QUERIERS {
+            return self.is_any(&[Role::Querier, Role::Ingester]);
+        }
         self.is_any(&[Role::Gateway, Role::Ingester]) || self.is_member(ring, tenant)
     }
 
@@ -209,6 +213,10 @@ mod tests {
         assert!(receiver.may_write("_senders.team-a", "a") && !receiver.may_write("_rulers.team-a", "a"));
         let gateway = Certified::from_uris(["ringwood:gateway"].into_iter()).unwrap();
         assert!(gateway.may_write("west", "c") && !gateway.is_member(RECEIVERS, "c"));
+        let querier = Certified::from_uris(["ringwood:querier"].into_iter()).unwrap();
+        assert!(querier.may_write(QUERIERS, "") && !querier.may_write("", "") && !querier.may_write(SENDERS, ""));
+        let pretender = Certified::from_uris(["ringwood:scraper?ring=_queriers"].into_iter()).unwrap();
+        assert!(!gateway.may_write(QUERIERS, "") && !pretender.may_write(QUERIERS, ""));
         for (uri, why) in [
             ("ringwood:king", "\"king\" is not a role"),
             ("ringwood:scraper?rong=a", "\"rong=a\" in the URI"),

@@ -1,5 +1,7 @@
 //! The names of the reserved rings, which certificates have. `membership::WorkerRing` is the interface to these rings.
 
+/// The ring of the queriers that share slices of queries. It takes the certificate of a querier.
+pub const QUERIERS: &str = "_queriers";
 /// The ring of receivers.
 pub const RECEIVERS: &str = "_receivers";
 /// The ring of rulers.

@@ -1,16 +1,21 @@
 //! The configuration of a frontend.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use stdx::ByteSize;
 
+use crate::Queriers;
+
 /// The configuration of a frontend.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct FrontendConfig {
     /// The length of a slice. Shorter queries are evaluated as a whole; all are if it is zero.
     pub slice: Duration,
     /// The size of the results cache; 0 disables it.
     pub cache: ByteSize,
+    /// The queriers that share slices; `None`: this one evaluates all.
+    pub queriers: Option<Arc<dyn Queriers>>,
 }
 
 impl Default for FrontendConfig {
@@ -20,6 +25,7 @@ impl Default for FrontendConfig {
             slice: Duration::from_secs(24 * 60 * 60),
             // Some hundred graphs of 30 series over a month.
             cache: ByteSize::mib(128),
+            queriers: None,
         }
     }
 }

@@ -7,15 +7,19 @@ use engine::{QueryResult, SliceResult, SlicedQuery, Steps};
 use futures::StreamExt;
 use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
-use series::{Budget, Charge, History, QueryError, Queryable, Work};
+use series::{Budget, Charge, History, QueryError, Queryable, Trace, Work};
 
-use crate::Frontend;
 use crate::cache::Key;
+use crate::lanes::{Lane, lanes, ranking};
+use crate::messages::{Reply, SliceRequest};
 use crate::pace::Pace;
 use crate::split::Slice;
+use crate::{Frontend, Member};
 
 /// Results up to this size are merged in the task of the query.
 const SHORT_BYTES: u64 = 256 << 10;
+/// The most slices of a query that one other querier gets at once: fewer than its default queue runs.
+const SHARED_WIDTH: usize = 16;
 /// How often, and how long each time, a query waits for abandoned slices to return their memory.
 const RELEASE_CHECKS: usize = 200;
 const RELEASE_PAUSE: Duration = Duration::from_millis(5);
@@ -29,11 +33,13 @@ pub(crate) struct Evaluation<'a> {
 }
 
 /// The result of a slice.
-struct Obtained {
-    result: Arc<SliceResult>,
-    /// The peak memory of its evaluation; `None` if it came from the cache.
-    peak_bytes: Option<u64>,
-    /// The charge of a result that was evaluated.
+pub(crate) struct Obtained {
+    pub(crate) result: Arc<SliceResult>,
+    /// The peak memory of its evaluation; `None` if it came from a cache.
+    pub(crate) peak_bytes: Option<u64>,
+    /// What is not in the trace of the query yet.
+    pub(crate) work: Work,
+    /// The charge of a result that the cache of this process does not hold.
     _charge: Option<Charge>,
 }
 
@@ -63,19 +69,24 @@ impl Evaluation<'_> {
         widest: &mut usize,
     ) -> Result<Option<QueryResult>, QueryError> {
         let mut merge = self.query.start_merge()?;
-        let mut work = Work { slices: slices.len() as u64, ..Work::default() };
-        let (mut waiting, mut running) = (slices.iter().copied().peekable(), FuturesUnordered::new());
+        let (members, mut lanes) = self.lanes(slices, pace);
+        let (members, counted, mut running) = (members.as_slice(), Trace::default(), FuturesUnordered::new());
         loop {
-            while let Some(slice) = waiting.next_if(|slice| running.len() < pace.width(slice.is_history)) {
-                running.push(async move { (slice.steps, self.obtain(slice).await) });
+            for (at, lane) in lanes.iter_mut().enumerate() {
+                let most = if at == 0 { usize::MAX } else { SHARED_WIDTH };
+                while let Some(slice) =
+                    lane.waiting.pop_front_if(|slice| lane.running < pace.width(slice.is_history).min(most))
+                {
+                    lane.running += 1;
+                    running.push(async move { (at, slice.steps, self.obtain(slice, at, members).await) });
+                }
             }
             *widest = running.len().max(*widest);
-            let Some((steps, obtained)) = running.next().await else { break };
+            let Some((at, steps, obtained)) = running.next().await else { break };
             let Some(obtained) = obtained? else { return Ok(None) };
-            match obtained.peak_bytes {
-                Some(bytes) => pace.measure(bytes),
-                None => work.cached_slices += 1,
-            }
+            lanes[at].running -= 1;
+            obtained.peak_bytes.into_iter().for_each(|bytes| pace.measure(bytes));
+            counted.add_work(Work { slices: 1, ..obtained.work });
             let is_short = obtained.result.size_bytes() as u64 <= SHORT_BYTES;
             let result = obtained.result.clone();
             let added = self.frontend.pool.run_unless(is_short, move || merge.add(steps, &result)).await?;
@@ -83,12 +94,46 @@ impl Evaluation<'_> {
             merge = added;
         }
         let result = self.frontend.pool.run_unless(self.budget().used() <= SHORT_BYTES, move || merge.finish()).await?;
-        self.budget().trace().add_work(work);
+        self.budget().trace().add_work(counted.work());
         Ok(Some(result))
     }
 
-    /// The result of a slice, from the cache if possible.
-    async fn obtain(&self, slice: Slice) -> Result<Option<Obtained>, QueryError> {
+    /// The queriers that get slices, and their lanes. This process is the first one, and the only lane if there are no others.
+    fn lanes(&self, slices: &[Slice], pace: &Pace) -> (Vec<Member>, Vec<Lane>) {
+        match (&self.frontend.sharing, &self.history) {
+            (Some(sharing), Some(history)) if !pace.is_serial() => {
+                let members = sharing.members();
+                let lanes = lanes(slices, history.owner().1, &members);
+                (members, lanes)
+            }
+            _ => (Vec::new(), vec![Lane { waiting: slices.iter().copied().collect(), running: 0 }]),
+        }
+    }
+
+    /// The result of a slice, from the member at `owner`, or else from the next one in its ranking.
+    async fn obtain(&self, slice: Slice, owner: usize, members: &[Member]) -> Result<Option<Obtained>, QueryError> {
+        let (1.., Some(sharing), Some(history)) = (owner, &self.frontend.sharing, &self.history) else {
+            return self.obtain_here(slice).await;
+        };
+        let request = SliceRequest::new(self.frontend.engine.options(), self.query, &**history, &slice);
+        let tenant = history.owner().1;
+        for at in std::iter::once(owner).chain(ranking(&slice, tenant, members)).take_while(|at| *at != 0) {
+            match sharing.ask(&members[at], tenant, &request, self.budget().limit()).await {
+                Some(Reply::Result { result, peak_bytes, work }) => {
+                    self.frontend.metrics.shared.inc();
+                    let charge = self.budget().charge(result.size_bytes() as u64, || "the result".to_owned())?;
+                    return Ok(Some(Obtained { result, peak_bytes, work, _charge: Some(charge) }));
+                }
+                Some(Reply::NeedsWhole) => return Ok(None),
+                Some(Reply::Failed) => break,
+                None => {}
+            }
+        }
+        self.obtain_here(slice).await
+    }
+
+    /// The result of a slice, from the cache of this process if possible.
+    pub(crate) async fn obtain_here(&self, slice: Slice) -> Result<Option<Obtained>, QueryError> {
         let Some(history) = self.history.as_deref().filter(|_| slice.is_history) else {
             return self.evaluate(slice.steps, self.storage.clone()).await;
         };
@@ -98,7 +143,8 @@ impl Evaluation<'_> {
         let fingerprints = || try_join_all(reads.iter().map(|range| history.fingerprint(*range)));
         let before = fingerprints().await?;
         if let Some(result) = cache.get(&key, &before, slice.steps).await {
-            return Ok(Some(Obtained { result, peak_bytes: None, _charge: None }));
+            let work = Work { cached_slices: 1, ..Work::default() };
+            return Ok(Some(Obtained { result, peak_bytes: None, work, _charge: None }));
         }
         let Some(obtained) = self.evaluate(slice.steps, history.storage()).await? else { return Ok(None) };
         // If the catalog has changed meanwhile, it is not known which of its versions was read.
@@ -113,7 +159,12 @@ impl Evaluation<'_> {
         let evaluated = self.query.evaluate(steps, storage, &budget).await?;
         self.frontend.metrics.slices.inc();
         let peak_bytes = Some(budget.peak());
-        Ok(evaluated.map(|(result, charge)| Obtained { result: Arc::new(result), peak_bytes, _charge: Some(charge) }))
+        Ok(evaluated.map(|(result, charge)| Obtained {
+            result: Arc::new(result),
+            peak_bytes,
+            work: Work::default(),
+            _charge: Some(charge),
+        }))
     }
 
     /// Waits until abandoned slices have returned their memory: their work in other threads ends with a delay.

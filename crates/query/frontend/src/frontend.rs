@@ -11,15 +11,17 @@ use crate::FrontendConfig;
 use crate::cache::ResultsCache;
 use crate::evaluation::Evaluation;
 use crate::metrics::Metrics;
+use crate::sharing::Sharing;
 use crate::split::{period_ms, split};
 
 /// Evaluates queries, the long ones in slices. Clones share the cache.
 #[derive(Clone, Debug)]
 pub struct Frontend {
-    engine: Engine,
+    pub(crate) engine: Engine,
     /// The length of a slice; 0: queries are not sliced.
     slice_ms: u64,
     pub(crate) cache: Option<ResultsCache>,
+    pub(crate) sharing: Option<Sharing>,
     pub(crate) clock: Clock,
     pub(crate) pool: CpuPool,
     pub(crate) metrics: Metrics,
@@ -31,7 +33,8 @@ impl Frontend {
         let metrics = Metrics::register(registry);
         let cache = ResultsCache::new(config.cache.bytes(), metrics.clone());
         let slice_ms = u64::try_from(config.slice.as_millis()).unwrap_or(u64::MAX);
-        Self { engine, slice_ms, cache, clock, pool, metrics }
+        let sharing = config.queriers.map(|queriers| Sharing::new(queriers, clock.clone(), metrics.clone()));
+        Self { engine, slice_ms, cache, sharing, clock, pool, metrics }
     }
 
     /// Evaluates a query, with the result of [`Engine::run`]. The trace of its budget gets the number of slices.

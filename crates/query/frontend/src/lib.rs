@@ -4,6 +4,8 @@
 //! A slice that reads only the tenant's [`History`](series::History) asks no shard, and its result is cached for as long as the
 //! fingerprints of its days stay the same.
 //!
+//! Such slices are also shared with other [`Queriers`], each of which gets the same days every time.
+//!
 //! The result is always that of [`Engine::run`](engine::Engine::run): where slices can't guarantee that, the [`Frontend`] evaluates
 //! the whole query.
 
@@ -11,9 +13,15 @@ mod cache;
 mod config;
 mod evaluation;
 mod frontend;
+mod lanes;
+mod messages;
 mod metrics;
 mod pace;
+mod serve;
+mod sharing;
 mod split;
 
 pub use config::FrontendConfig;
 pub use frontend::Frontend;
+pub use messages::SliceRequest;
+pub use sharing::{Member, Queriers};

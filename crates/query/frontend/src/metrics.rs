@@ -7,6 +7,8 @@ use telemetry::{Counter, Gauge, Registry};
 pub(crate) struct Metrics {
     pub(crate) slices: Counter,
     pub(crate) repeated: Counter,
+    pub(crate) shared: Counter,
+    pub(crate) sharing_failures: Counter,
     pub(crate) cache_hits: Counter,
     pub(crate) cache_misses: Counter,
     pub(crate) cache_bytes: Gauge,
@@ -20,6 +22,11 @@ impl Metrics {
             repeated: counter(
                 "frontend_repeated_queries",
                 "Queries that were evaluated again as a whole, because their slices could not decide the result.",
+            ),
+            shared: counter("frontend_shared_slices", "Slices whose results came from other queriers."),
+            sharing_failures: counter(
+                "frontend_sharing_failures",
+                "Slices that were repeated because another querier did not answer, or declined.",
             ),
             cache_hits: counter("frontend_cache_hits", "Slices that were found in the results cache."),
             cache_misses: counter("frontend_cache_misses", "Slices that were not found in the results cache."),

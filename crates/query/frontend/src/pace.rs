@@ -1,9 +1,9 @@
-//! Decides how many slices of a query run at once.
+//! Decides how many slices of a query run at once in each querier.
 //!
 //! Small slices mostly wait for the bucket, so many of them run together. Large ones fill the memory and the processors by themselves.
 
 /// The most slices that run at once: as many as requests to the bucket.
-pub(crate) const MAX_WIDTH: usize = 64;
+const MAX_WIDTH: usize = 64;
 /// The number of slices that run at once until as many have shown their size.
 const FIRST_WIDTH: usize = 4;
 /// The most slices that ask all shards at once.
@@ -35,7 +35,12 @@ impl Pace {
 
     /// Slows down, after this many slices at once have exceeded the limit.
     pub(crate) fn reduce(&mut self, width: usize) {
-        self.max_width = (width / 8).max(1);
+        self.max_width = (width.min(self.max_width) / 8).max(1);
+    }
+
+    /// Whether it has slowed down to one slice at a time, for all queriers together.
+    pub(crate) fn is_serial(&self) -> bool {
+        self.max_width == 1
     }
 
     /// How many slices may run at once, if the next one reads only the history or not.

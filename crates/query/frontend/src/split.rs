@@ -15,8 +15,17 @@ pub(crate) struct Slice {
     pub(crate) steps: Steps,
     /// All steps that a longer query would have in the same period. Queries that start or end within a period share them.
     pub(crate) period: Steps,
+    /// The length of the period.
+    pub(crate) period_ms: u64,
     /// Whether it reads only the history.
     pub(crate) is_history: bool,
+}
+
+impl Slice {
+    /// The start of its period, in ms.
+    pub(crate) fn period_start_ms(&self) -> i64 {
+        self.steps.first_ms - self.steps.first_ms.rem_euclid(self.period_ms as i64)
+    }
 }
 
 /// The length in ms of the periods of a query's slices: `slice_ms`, doubled as often as necessary. `None` if the query reads nothing,
@@ -54,7 +63,7 @@ pub(crate) fn split(
 }
 
 /// Whether some ranges end by the end of the history.
-pub(crate) fn are_history(reads: &[TimeRange], history_end_ms: i64) -> bool {
+fn are_history(reads: &[TimeRange], history_end_ms: i64) -> bool {
     reads.iter().all(|range| range.end().as_ms() <= history_end_ms)
 }
 
@@ -73,17 +82,21 @@ fn count_in_history(query: &SlicedQuery, end_ms: i64) -> Result<usize, QueryErro
 }
 
 fn add_slices(slices: &mut Vec<Slice>, steps: Steps, period_ms: u64, is_history: bool) {
-    let (period_ms, step_ms) = (period_ms as i64, steps.step_ms);
     let mut at = 0;
     while at < steps.count {
-        let time_ms = steps.time_ms(at);
-        let since_start = time_ms.rem_euclid(period_ms);
-        let (earlier, rest) = (since_start / step_ms, (period_ms - 1 - since_start) / step_ms + 1);
-        let period = Steps { first_ms: time_ms - earlier * step_ms, step_ms, count: (earlier + rest) as usize };
-        let end = steps.count.min(at + rest as usize);
-        slices.push(Slice { steps: steps.part(at..end), period, is_history });
-        at = end;
+        let slice = first_slice(steps.part(at..steps.count), period_ms, is_history);
+        at += slice.steps.count;
+        slices.push(slice);
     }
+}
+
+/// The slice with those of some steps that are in the period of the first one.
+pub(crate) fn first_slice(steps: Steps, period_ms: u64, is_history: bool) -> Slice {
+    let (length_ms, step_ms) = (period_ms as i64, steps.step_ms);
+    let since_start = steps.first_ms.rem_euclid(length_ms);
+    let (earlier, rest) = (since_start / step_ms, (length_ms - 1 - since_start) / step_ms + 1);
+    let period = Steps { first_ms: steps.first_ms - earlier * step_ms, step_ms, count: (earlier + rest) as usize };
+    Slice { steps: steps.part(0..steps.count.min(rest as usize)), period, period_ms, is_history }
 }
 
 /// The first of `length`, twice that, and so on, that is at least `least`.

@@ -99,9 +99,10 @@ impl Metrics {
     pub(crate) fn show_rings(&self, scrapers: &Scrapers) {
         // A ring that was removed has no metric.
         self.ring_scrapers.clear();
-        // The ring of senders is empty whenever no `remote_write` is configured, which is no reason for an alert.
+        // The ring of senders is empty whenever no `remote_write` is configured, and that of queriers if they share no slices.
+        // Neither is a reason for an alert.
         let rings = scrapers.rings().map(|(name, ring)| (transport::without_tenant(name.as_str()), ring));
-        for (name, ring) in rings.filter(|(name, _)| *name != transport::SENDERS) {
+        for (name, ring) in rings.filter(|(name, _)| ![transport::SENDERS, transport::QUERIERS].contains(name)) {
             self.ring_scrapers.get_or_create(&[("ring", name.to_owned())]).inc_by(ring.members.len() as i64);
         }
     }

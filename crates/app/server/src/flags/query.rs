@@ -45,6 +45,14 @@ pub(crate) struct QueryFlags {
     /// Size of the cache for the results of slices; 0 disables it.
     #[arg(long = "query.results-cache-bytes", env = "RINGWOOD_QUERY_RESULTS_CACHE_BYTES", default_value = "128MiB")]
     pub(crate) results_cache_bytes: ByteSize,
+    /// Share the slices of long queries with the other queriers, which must reach each other at --web.advertise-address.
+    #[arg(
+        long = "query.share-slices",
+        env = "RINGWOOD_QUERY_SHARE_SLICES",
+        default_value_t = true,
+        action = clap::ArgAction::Set
+    )]
+    pub(crate) share_slices: bool,
     /// Maximum memory of a single query.
     #[arg(
         id = "query_memory_limit",

@@ -1,12 +1,18 @@
 //! The role `querier`: answers queries, and sends its share of `remote_write`.
 //!
-//! Needs the querier service, which the HTTP API reads. Starts remote write and remote read, and opens the file of active queries.
+//! Needs the querier service, which the HTTP API reads. Starts remote write and remote read, opens the file of active queries,
+//! and joins the ring of the queriers that share slices.
 
 mod remote;
+mod sharing;
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::OptionFuture;
 
 pub(crate) use self::remote::Remote;
+use self::sharing::QuerierRing;
 use crate::addresses::{http_address, member_name};
 use crate::process::Process;
 use crate::queries::ActiveQueries;
@@ -17,10 +23,12 @@ pub(crate) struct QuerierRole {
     pub(crate) remote: Arc<Remote>,
     /// `None`: the file can't be opened.
     pub(crate) active_queries: Option<ActiveQueries>,
+    /// `None`: it shares no slices.
+    pub(crate) ring: Option<Arc<QuerierRing>>,
 }
 
 impl QuerierRole {
-    pub(super) fn start(process: &Process, services: &Services) -> Self {
+    pub(super) fn start(process: &Process, services: &Services) -> Result<Self, String> {
         let flags = &process.flags;
         let config = remote_write::Config {
             name: member_name(flags),
@@ -29,7 +37,17 @@ impl QuerierRole {
             late_window: flags.remote.write_late_window,
         };
         let remote = Remote::start(process, &services.client, services.querier(), config);
-        Self { remote: Arc::new(remote), active_queries: active_queries(process) }
+        let shares = flags.query.share_slices && !flags.is_single_process();
+        let ring = shares.then(|| QuerierRing::start(process, &services.client)).transpose()?;
+        Ok(Self { remote: Arc::new(remote), active_queries: active_queries(process), ring })
+    }
+
+    /// Hands its work over to other queriers, within `limit`.
+    pub(super) async fn drain(&self, limit: Duration) {
+        tokio::join!(
+            self.remote.sender.drain(limit),
+            OptionFuture::from(self.ring.as_ref().map(|ring| ring.leave(limit)))
+        );
     }
 }
 

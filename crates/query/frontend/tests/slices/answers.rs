@@ -7,7 +7,7 @@ use series::QueryError;
 use crate::setup::{DAY, HOUR, Setup, Storage, options};
 
 /// Four days. The pods of the job `b` come first only in the second half.
-const SERIES: &str = r#"
+pub(crate) const SERIES: &str = r#"
 load 1h
   x{i="1", job="a"} 0+1x40
   x{i="2", job="b"} _x50 0+2x45

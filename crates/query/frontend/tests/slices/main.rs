@@ -6,3 +6,4 @@ mod answers;
 mod cache;
 mod pace;
 mod setup;
+mod sharing;

@@ -1,0 +1,94 @@
+//! The ring in which queriers share the slices of long queries.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster_state::{Client, SHARED_SLICES};
+use frontend::{Member, Queriers};
+use futures::future::BoxFuture;
+use membership::{Backlogs, Identity, Leaving, RingMember, WorkerRing};
+use model::TenantId;
+use peers::Peers;
+
+use crate::addresses::{http_address, member_name};
+use crate::process::Process;
+
+/// How long a querier that stops waits for the others. If they still send it slices afterwards, they repeat these.
+const LEAVE_LIMIT: Duration = Duration::from_secs(5);
+
+/// This querier as a member of the ring.
+pub(crate) struct QuerierRing {
+    own: Member,
+    client: Client,
+    peers: Peers,
+    /// Set once it has joined.
+    leaving: OnceLock<Leaving>,
+}
+
+impl QuerierRing {
+    /// Joins the ring as soon as the feature level of the cluster allows it.
+    ///
+    /// # Errors
+    /// If `--http.config.file` is invalid.
+    pub(super) fn start(process: &Process, client: &Client) -> Result<Arc<Self>, String> {
+        let (flags, clock, tasks) = (&process.flags, process.clock.clone(), process.tasks.clone());
+        let own = Member { name: member_name(flags), address: http_address(flags) };
+        let Member { name, address } = own.clone();
+        let identity = Identity { ring: WorkerRing::Queriers.name(), name, incarnation: process.rng.u64(), address };
+        let peers = Peers::new(flags.web.http_config_file.as_deref(), clock.clone())?;
+        let ring = Arc::new(Self { own, client: client.clone(), peers, leaving: OnceLock::new() });
+        let joining = ring.clone();
+        process.tasks.spawn_until_stopped("querier-ring", async move {
+            let client = joining.client.clone();
+            if client.watch().wait_for(|state| state.feature_level >= SHARED_SLICES).await.is_err() {
+                return;
+            }
+            let mut member = RingMember::join(identity, Backlogs::Ignore, Arc::new(client), clock, &tasks);
+            joining.leaving.get_or_init(|| member.leaving());
+            // Slices belong to no member between queries. A member that leaves waits until the others have seen that.
+            loop {
+                member.changed().await;
+                let assignment = member.assign(&[]);
+                member.begun(&[], &assignment);
+            }
+        });
+        Ok(ring)
+    }
+
+    /// Leaves the ring, within `limit`.
+    pub(crate) async fn leave(&self, limit: Duration) {
+        if let Some(leaving) = self.leaving.get() {
+            leaving.leave(limit.min(LEAVE_LIMIT)).await;
+        }
+    }
+}
+
+impl Queriers for QuerierRing {
+    fn members(&self) -> Vec<Member> {
+        let state = self.client.state();
+        let members = state.scrapers.ring(&WorkerRing::Queriers.name()).into_iter().flat_map(|ring| &ring.members);
+        let others = members.filter(|(name, member)| **name != self.own.name && !member.is_leaving);
+        let others = others.map(|(name, member)| Member { name: name.clone(), address: member.address.clone() });
+        std::iter::once(self.own.clone()).chain(others).collect()
+    }
+
+    fn send<'a>(
+        &'a self,
+        address: &'a str,
+        tenant: &'a TenantId,
+        request: Bytes,
+        max_bytes: u64,
+    ) -> BoxFuture<'a, Result<Bytes, String>> {
+        Box::pin(async move {
+            self.peers.query_slice(address, tenant, request, max_bytes).await.map_err(|error| error.to_string())
+        })
+    }
+}
+
+impl fmt::Debug for QuerierRing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.members()).finish()
+    }
+}

@@ -1,0 +1,69 @@
+//! Evaluates a slice for another querier.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use engine::{QueryRequest, SlicedQuery};
+use series::Queryable;
+
+use crate::Frontend;
+use crate::evaluation::Evaluation;
+use crate::messages::{Reply, SliceRequest, declined, settings_of};
+use crate::split::{Slice, first_slice};
+
+impl Frontend {
+    /// Evaluates a slice of a tenant whose storage this is, and returns the reply. `own` has the limits of this process.
+    ///
+    /// The slice is never passed on. The reply has nothing that a range query of the tenant could not return.
+    pub async fn serve(&self, asked: &SliceRequest, own: QueryRequest, storage: Arc<dyn Queryable>) -> Bytes {
+        match self.reply(asked, own, storage).await {
+            Ok(reply) => self.pool.run_unless(reply.is_small(), move || reply.to_bytes()).await,
+            Err(why) => declined(why),
+        }
+    }
+
+    async fn reply(
+        &self,
+        asked: &SliceRequest,
+        own: QueryRequest,
+        storage: Arc<dyn Queryable>,
+    ) -> Result<Reply, String> {
+        let settings = settings_of(self.engine.options(), &own);
+        if asked.settings != settings {
+            return Err(format!("its version and settings are {settings}, not {}", asked.settings));
+        }
+        let history = storage.history(Some(asked.history_end())).await.map_err(|error| error.to_string())?;
+        let history = history.filter(|history| asked.is_for(&**history));
+        let history = Some(history.ok_or("the request is for another cluster or tenant")?);
+        let (query, slice) = self.slice_of(asked, own).ok_or("the request has no valid slice")?;
+        let evaluation = Evaluation { frontend: self, query: &query, storage, history };
+        Ok(match evaluation.obtain_here(slice).await {
+            Ok(Some(obtained)) => {
+                let mut work = query.request().budget.trace().work();
+                work.cached_slices = obtained.work.cached_slices;
+                Reply::Result { result: obtained.result, peak_bytes: obtained.peak_bytes, work }
+            }
+            Ok(None) => Reply::NeedsWhole,
+            Err(error) => {
+                tracing::debug!(%error, "a slice for another querier failed");
+                Reply::Failed
+            }
+        })
+    }
+
+    fn slice_of(&self, asked: &SliceRequest, own: QueryRequest) -> Option<(SlicedQuery, Slice)> {
+        let request = QueryRequest {
+            text: asked.text.clone(),
+            times: asked.times(),
+            lookback: Some(Duration::from_millis(asked.lookback_ms)),
+            start_timestamps: Some(asked.use_start_times),
+            ..own
+        };
+        let query = self.engine.slice(&self.engine.prepare(request).ok()?)?;
+        let steps = asked.steps().filter(|steps| query.steps().positions_of(*steps).is_some())?;
+        let span_ms = query.steps().last_ms().abs_diff(query.steps().first_ms);
+        let slice = (1..=span_ms).contains(&asked.period_ms).then(|| first_slice(steps, asked.period_ms, true))?;
+        (slice.steps == steps).then_some((query, slice))
+    }
+}

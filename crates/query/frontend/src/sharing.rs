@@ -1,0 +1,112 @@
+//! Sends slices to other queriers.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::{BoxFuture, Either, select};
+use model::TenantId;
+use parking_lot::Mutex;
+use stdx::{Clock, Instant};
+
+use crate::messages::{Reply, SliceRequest};
+use crate::metrics::Metrics;
+
+/// How long a querier gets no slices after it has failed: longer than the lease of one that has died.
+const PAUSE: Duration = Duration::from_secs(30);
+/// How often a request checks whether its querier is still a member.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The queriers of a cluster that take slices.
+pub trait Queriers: fmt::Debug + Send + Sync {
+    /// This process, and then the others.
+    fn members(&self) -> Vec<Member>;
+
+    /// Sends a request of a tenant, and returns the reply of [`Frontend::serve`](crate::Frontend::serve) there.
+    ///
+    /// # Errors
+    /// If the querier does not accept the request within seconds, or the reply is incomplete or exceeds `max_bytes`.
+    fn send<'a>(
+        &'a self,
+        address: &'a str,
+        tenant: &'a TenantId,
+        request: Bytes,
+        max_bytes: u64,
+    ) -> BoxFuture<'a, Result<Bytes, String>>;
+}
+
+/// A querier.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Member {
+    /// Its name, which decides the days that it gets.
+    pub name: String,
+    /// The address of its HTTP server.
+    pub address: String,
+}
+
+/// The other queriers, and which of them have failed. Clones share that.
+#[derive(Clone, Debug)]
+pub(crate) struct Sharing {
+    queriers: Arc<dyn Queriers>,
+    /// The addresses that get no slices, and until when.
+    paused: Arc<Mutex<BTreeMap<String, Instant>>>,
+    clock: Clock,
+    metrics: Metrics,
+}
+
+impl Sharing {
+    pub(crate) fn new(queriers: Arc<dyn Queriers>, clock: Clock, metrics: Metrics) -> Self {
+        Self { queriers, paused: Arc::default(), clock, metrics }
+    }
+
+    /// This process, and then the others that are not paused.
+    pub(crate) fn members(&self) -> Vec<Member> {
+        let now = self.clock.now();
+        self.paused.lock().retain(|_, until| *until > now);
+        let members = self.queriers.members().into_iter().enumerate();
+        members.filter(|(at, member)| *at == 0 || !self.is_paused(member)).map(|(_, member)| member).collect()
+    }
+
+    /// Asks another querier. `None` if it is paused, fails or declines.
+    pub(crate) async fn ask(
+        &self,
+        member: &Member,
+        tenant: &TenantId,
+        request: &SliceRequest,
+        max_bytes: u64,
+    ) -> Option<Reply> {
+        if self.is_paused(member) {
+            return None;
+        }
+        let sending = self.queriers.send(&member.address, tenant, request.to_bytes(), max_bytes);
+        let reply = match select(sending, pin!(self.until_gone(member))).await {
+            Either::Left((reply, _)) => reply.and_then(|bytes| Reply::from_bytes(&bytes, request)),
+            Either::Right(_) => Err("it has lost its lease".to_owned()),
+        };
+        reply.inspect_err(|error| self.pause(member, error)).ok()
+    }
+
+    fn is_paused(&self, member: &Member) -> bool {
+        self.paused.lock().contains_key(&member.address)
+    }
+
+    fn pause(&self, member: &Member, error: &str) {
+        self.metrics.sharing_failures.inc();
+        if self.paused.lock().insert(member.address.clone(), self.clock.now() + PAUSE).is_none() {
+            tracing::warn!(querier = member.name, error, pause = ?PAUSE, "a querier did not evaluate a slice; others take its slices");
+        }
+    }
+
+    /// A querier that hangs, or whose machine is gone, does not close its connections.
+    async fn until_gone(&self, member: &Member) {
+        loop {
+            self.clock.sleep(CHECK_INTERVAL).await;
+            if !self.queriers.members().contains(member) {
+                return;
+            }
+        }
+    }
+}
