@@ -21,7 +21,7 @@ const INTRODUCTION: &str = "\
 
 Each process exposes the metrics of its roles at `/metrics`, and on Linux also the usual `process_*` metrics.
 A metric with labels appears with its first series.
-Those of the Pushgateway need `--web.enable-pushgateway`, and those of monitors [a flag that selects them](../operate/kubernetes.md#monitors).
+Those of the Pushgateway need `--web.enable-pushgateway`, those of the cache on disk `--query.disk-cache-bytes`, and those of monitors [a flag that selects them](../operate/kubernetes.md#monitors).
 A process that [receives samples](../operate/receiving.md) because of a flag has the metrics of a receiver, too.
 `deploy/monitoring` has alerts and dashboards for these metrics.
 ";
@@ -30,6 +30,7 @@ A process that [receives samples](../operate/receiving.md) because of a flag has
 fn optional_parts(role: &str) -> &'static [&'static str] {
     match role {
         "ingester" => &["--cluster.bootstrap-expect=1", "--shards=1"],
+        "querier" | "ruler" => &["--query.disk-cache-bytes=1MiB"],
         "receiver" => &["--web.enable-pushgateway"],
         "scraper" => &["--kubernetes.kubeconfig=../kubeconfig", "--kubernetes.prometheus=monitoring/k8s"],
         _ => &[],
@@ -85,7 +86,7 @@ fn start(folder: &Path, role: &str, peer: u16) -> (Running, u16) {
         format!("--cluster.peers=127.0.0.1:{peer}"),
         format!("--web.listen-address=127.0.0.1:{}", ports[0]),
         format!("--grpc.listen-address=127.0.0.1:{}", if role == "ingester" { peer } else { ports[1] }),
-        format!("--bucket.url=file://{}", folder.join("bucket").display()),
+        "--bucket.url=memory://".to_owned(),
     ];
     let common = ["--config.file=../prometheus.yml", "--log.format=json", "--log.level=info,telemetry=trace"];
     let further = common.iter().chain(optional_parts(role)).map(|flag| (*flag).to_owned());

@@ -29,11 +29,16 @@ pub struct PageCache {
 impl PageCache {
     /// A cache with this capacity in bytes.
     pub fn new(limit_bytes: u64, registry: &Registry) -> Self {
+        Self { metrics: CacheMetrics::register(registry), ..Self::without_metrics(limit_bytes) }
+    }
+
+    /// The same for work other than queries. With a capacity of 0 it keeps nothing.
+    pub fn without_metrics(limit_bytes: u64) -> Self {
         let weigher = |(key, _, _): &PageKey, bytes: &Bytes| {
             u32::try_from(key.len() + bytes.len() + OVERHEAD_BYTES).unwrap_or(u32::MAX)
         };
         let pages = Cache::builder().max_capacity(limit_bytes).weigher(weigher).build();
-        Self { pages, metrics: CacheMetrics::register(registry) }
+        Self { pages, metrics: CacheMetrics::default() }
     }
 
     /// Whether its capacity is not 0.

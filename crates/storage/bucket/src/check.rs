@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use block::{BlockReader, BlockSummary, ByteRanges, damaged_pages, verify};
 use series::QueryError;
-use telemetry::Registry;
 
 use crate::keys::{BLOCKS, CATALOG_FOLDER, RETENTION_FOLDER, RUNS_FOLDER};
 use crate::{BlockKeys, BlockRanges, Bucket, BucketError, ErrorKind, Listed, PageCache, Uploaded, list_blocks};
@@ -146,7 +145,7 @@ pub async fn check_file(
     let source: Arc<dyn ByteRanges> = if size <= WHOLE_BYTES {
         Arc::new(bucket.read_range(key, place.clone()).await?)
     } else {
-        let cache = PageCache::new(CACHE_BYTES, &Registry::new());
+        let cache = PageCache::without_metrics(CACHE_BYTES);
         Arc::new(BlockRanges::new(bucket.clone(), cache, key, place.end - place.start).at(place.start))
     };
     let corrupt = |error: QueryError| vec![fault(None, FaultKind::Block, error.to_string())];

@@ -228,7 +228,7 @@ mod tests {
         let start = || {
             let cache =
                 DiskCache::open(folder.path(), 2 * BLOCK_BYTES, CpuPool::inline(), &Registry::new(), &tasks).unwrap();
-            BlockRanges::new(bucket.with_disk_cache(cache), PageCache::new(0, &Registry::new()), "a", 4)
+            BlockRanges::new(bucket.with_disk_cache(cache), PageCache::without_metrics(0), "a", 4)
         };
         let read = async |ranges: &BlockRanges, at: u64| {
             ranges.read(vec![at..at + 1; 1]).await.map(|mut bytes| bytes.remove(0))

@@ -51,7 +51,7 @@ impl Metrics {
 }
 
 /// Metrics of a cache of pages.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct CacheMetrics {
     pub(crate) hits: Counter,
     pub(crate) misses: Counter,

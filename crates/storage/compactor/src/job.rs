@@ -11,7 +11,6 @@ use model::{BlockId, TenantId, TimeRange};
 use proto::compaction as wire;
 use runs::{Edit, Run, RunFile};
 use series::QueryError;
-use telemetry::Registry;
 
 /// A block or a run that is merged.
 #[derive(Clone, Debug)]
@@ -99,7 +98,7 @@ impl Job {
         };
         let (mut ranges, mut from, mut before_samples) = (Vec::new(), String::new(), 0);
         let share = largest.sample_count().div_ceil(count);
-        let uncached = PageCache::new(0, &Registry::new());
+        let uncached = PageCache::without_metrics(0);
         for file in largest.files(&MetricRange::default()) {
             let source = BlockRanges::new(bucket.clone(), uncached.clone(), &file.key, file.size_bytes);
             let reader = BlockReader::open(&file.key, Arc::new(source.at(file.offset_bytes))).await?;

@@ -62,7 +62,7 @@ pub struct Merger {
 impl Merger {
     /// Files that are too large for memory are written to `scratch_file` first. Its folder must exist.
     pub fn new(bucket: Bucket, cpu: CpuPool, disk: Arc<dyn Disk>, scratch_file: PathBuf, registry: &Registry) -> Self {
-        let (uncached, metrics) = (PageCache::new(0, &Registry::new()), WorkerMetrics::register(registry));
+        let (uncached, metrics) = (PageCache::without_metrics(0), WorkerMetrics::register(registry));
         Self { bucket, uncached, cpu, disk, scratch_file, metrics }
     }
 
