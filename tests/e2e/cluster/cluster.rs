@@ -244,6 +244,11 @@ impl Cluster {
         }
     }
 
+    /// Adds a flag of every process that is started from now on.
+    pub(crate) fn add_flag(&mut self, flag: &str) {
+        self.options.flags.push(flag.to_owned());
+    }
+
     pub(crate) fn add_scraper(&mut self, name: &str) {
         let port = free_ports(1)[0];
         self.add(name, port, vec!["--role=scraper".to_owned()]);

@@ -15,10 +15,16 @@ fn compaction(cluster: &Cluster) -> Value {
 
 /// The files of blocks or of runs below a folder.
 fn files(folder: &Path) -> Vec<PathBuf> {
+    files_with("rwb", folder)
+}
+
+fn files_with(ending: &str, folder: &Path) -> Vec<PathBuf> {
     // The cluster deletes files meanwhile.
     let paths = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
     paths
-        .flat_map(|path| if path.extension().is_some_and(|it| it == "rwb") { vec![path] } else { files(&path) })
+        .flat_map(
+            |path| if path.extension().is_some_and(|it| it == ending) { vec![path] } else { files_with(ending, &path) },
+        )
         .collect()
 }
 
@@ -52,6 +58,8 @@ fn blocks_become_runs_from_which_a_new_cluster_answers() {
     });
     assert_eq!(compaction(&cluster)["failedJobs"], 0);
 
+    // The new cluster does not merge, so that the files below stay the same.
+    cluster.add_flag("--compaction.enabled=false");
     cluster.lose_all_ingesters();
     cluster.kill("scraper-1");
     cluster.kill("scraper-2");
@@ -61,16 +69,30 @@ fn blocks_become_runs_from_which_a_new_cluster_answers() {
     for _ in 0..2 {
         cluster.order(&["recover", "bucket", "--yes", "--bucket.url", &bucket]);
     }
-    wait_until("the new cluster has all samples", TIMEOUT, || {
+    let has_all = || {
         let after = readable(&cluster);
         before.iter().all(|(key, value)| after.get(key) == Some(value)).then_some(())
-    });
+    };
+    wait_until("the new cluster has all samples", TIMEOUT, has_all);
 
     let lost = files(&cluster.path("bucket/runs")).into_iter().max().unwrap();
+    let bytes = std::fs::read(&lost).unwrap();
     std::fs::remove_file(&lost).unwrap();
     let (code, found) = cluster.ctl(&["verify", &bucket]);
-    assert!(code == 1 && lost.ends_with(found["faults"][0]["file"].as_str().unwrap()), "{found}");
-    let rebuilt = cluster.order(&["catalog", "rebuild", "--bucket.url", &bucket]);
-    assert_eq!(rebuilt["forgottenRunFiles"], json!([found["faults"][0]["file"]]));
+    let key = found["faults"][0]["file"].clone();
+    assert!(code == 1 && lost.ends_with(key.as_str().unwrap()), "{found}");
+    let rebuild = || cluster.order(&["catalog", "rebuild", "--bucket.url", &bucket]);
+    assert_eq!(rebuild()["forgottenRunFiles"], json!([key]));
     cluster.order(&["verify", &bucket]);
+    std::fs::write(&lost, bytes).unwrap();
+    assert_eq!(rebuild()["addedRunFiles"], json!([key]));
+
+    // Without any manifest, the files are listed again.
+    for path in ["manifest", "copy"].into_iter().flat_map(|ending| files_with(ending, &cluster.path("bucket/runs"))) {
+        // The cluster may just have deleted a replaced one.
+        assert!(std::fs::remove_file(&path).is_ok() || !path.try_exists().unwrap());
+    }
+    assert_ne!(rebuild()["addedRunFiles"], json!([]));
+    cluster.order(&["verify", &bucket]);
+    wait_until("all samples are back", TIMEOUT, has_all);
 }

@@ -14,7 +14,7 @@ use telemetry::Registry;
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::flags::{BucketPlace, BucketSettings};
 use crate::output::CommandOutput;
-use crate::saved_runs::{FoundRuns, restore};
+use crate::saved_runs::{FoundRuns, Objects, restore};
 
 /// How many blocks are sent to meta in one request, so that an entry of its log stays below a megabyte.
 const BLOCKS_PER_PART: usize = 1000;
@@ -132,44 +132,63 @@ pub(crate) async fn rebuild(cluster: &Cluster, place: &BucketPlace, dry_run: boo
     // The cluster may have saved a later version since the state was read.
     let known = cluster.state().await?.runs.history.sequence;
     let later = saved.filter(|saved| saved.history.sequence > known);
-    let objects = keys_of(&bucket).await?;
-    let (mut blocks, mut unread) = blocks_of(&bucket).await?;
-    blocks.retain(|block| objects.contains(&block.key));
-    // If meta has lost changes, it may also have lost the runs that replace these blocks.
-    if later.is_none() {
-        drop_replaced(&bucket, &state, &mut blocks).await?;
-    }
+    let objects = objects_of(&bucket).await?;
     let own: Vec<ManifestRef> = state.runs.manifests().map(|manifest| ManifestRef::clone(manifest)).collect();
     let references = later.as_ref().map_or(&own, |saved| &saved.manifests);
-    let runs = FoundRuns::of(&bucket, references.iter(), |key| objects.contains(key)).await?;
+    let mut runs = FoundRuns::of(&bucket, references.iter(), &objects).await?;
+    let (mut blocks, mut unread) = blocks_of(&bucket).await?;
+    blocks.retain(|block| objects.contains_key(&block.key));
+    // After a loss, what was replaced may be the only copy of some samples. Listing them twice is harmless.
+    let mut replaced = BTreeSet::new();
+    if later.is_none() && !runs.has_losses() {
+        drop_replaced(&bucket, &state, &mut blocks).await?;
+        replaced =
+            retention::replaced_keys(&bucket, state.cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
+    }
+    let history = later.as_ref().map_or(&*state.runs.history, |saved| &saved.history);
+    let is_own = |cluster_id: u128| cluster_id == state.cluster_id || history.adopted_clusters.contains(&cluster_id);
+    runs.add_unlisted(&bucket, &objects, |cluster_id, key| is_own(cluster_id) && !replaced.contains(key)).await?;
     let listed = state.blocks.len() as u64 + state.runs.file_count();
-    if blocks.is_empty() && runs.file_count() == 0 && runs.missing.is_empty() && listed > 0 {
+    if blocks.is_empty() && runs.is_empty() && listed > 0 {
         return Err(format!("{} has no blocks, and the catalog has {listed}: is it the right bucket?", place.url));
     }
-    let difference = Difference::of(&state, &blocks, |block| objects.contains(&block.key));
+    let difference = Difference::of(&state, &blocks, |block| objects.contains_key(&block.key));
     if !dry_run {
         if let Some(saved) = &later {
             restore(cluster, &state, saved).await?;
         }
-        runs.forget_missing(cluster, &bucket).await?;
         let added = difference.unknown.iter().chain(&difference.changed).cloned().collect();
         let removed = difference.missing.iter().map(|(id, _)| *id).collect();
         repair_catalog(cluster, CatalogMend { blocks: added, removed, adopted_before_ms: None }).await?;
+        runs.repair(cluster, &bucket).await?;
     }
     unread.extend(runs.unread.iter().cloned());
-    let mut output = output_of(&difference, &unread, dry_run, state.blocks.len() + runs.file_count());
-    let restored =
-        later.iter().map(|saved| format!("~ the runs of version {} in the bucket\n", saved.history.sequence));
-    output.text.insert_str(0, &restored.chain(runs.missing.iter().map(|key| format!("- {key}\n"))).collect::<String>());
-    output.data["restoredRuns"] = later.is_some().into();
-    output.data["forgottenRunFiles"] = runs.missing.into();
+    let mut output = output_of(&difference, &unread, dry_run, state.blocks.len() + runs.keys().len());
+    add_runs(&mut output, &runs, later.is_some());
     Ok(output)
 }
 
-/// The keys of all objects.
-pub(crate) async fn keys_of(bucket: &Bucket) -> Result<BTreeSet<String>, String> {
+/// Adds the changes of runs to the output of a rebuild.
+fn add_runs(output: &mut CommandOutput, runs: &FoundRuns, is_restored: bool) {
+    let (added, manifests) = (runs.unlisted_keys(), runs.lost_manifests.iter().map(|lost| lost.key.clone()));
+    let forgotten: Vec<String> = runs.missing.iter().cloned().chain(manifests).collect();
+    let lines = added.iter().map(|key| format!("+ {key}\n")).chain(forgotten.iter().map(|key| format!("- {key}\n")));
+    output.text.insert_str(0, &lines.collect::<String>());
+    if is_restored {
+        output.text.push_str("the bucket has a later list of runs than meta, which replaces that of meta\n");
+    }
+    if !added.is_empty() || !forgotten.is_empty() {
+        output.text.push_str(&format!("files of runs: {} added, {} forgotten\n", added.len(), forgotten.len()));
+    }
+    output.data["restoredRuns"] = is_restored.into();
+    output.data["addedRunFiles"] = added.into();
+    output.data["forgottenRunFiles"] = forgotten.into();
+}
+
+/// All objects.
+pub(crate) async fn objects_of(bucket: &Bucket) -> Result<Objects, String> {
     let listed = bucket.list("").await.map_err(|error| stdx::error_chain(&error))?;
-    Ok(listed.into_iter().map(|object| object.key).collect())
+    Ok(listed.into_iter().map(|object| (object.key, object.size_bytes)).collect())
 }
 
 /// Leaves out the blocks that the cluster has merged into runs, and is going to delete.

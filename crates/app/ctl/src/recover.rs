@@ -1,6 +1,7 @@
 //! `ringwood ctl recover`: recovery from losses that a cluster can't repair by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::rfc3339;
@@ -12,11 +13,11 @@ use proto::meta::place_request::Order;
 use runs::SavedCatalog;
 use serde_json::{Value, json};
 
-use crate::catalog::{blocks_of, clusters_of, drop_replaced, entry_of, keys_of, open, repair_catalog};
+use crate::catalog::{blocks_of, clusters_of, drop_replaced, entry_of, objects_of, open, repair_catalog};
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::flags::BucketPlace;
 use crate::output::{CommandOutput, Output, confirm, progress};
-use crate::saved_runs::{FoundRuns, saved_catalogs};
+use crate::saved_runs::{FoundRuns, clusters_with_runs, end_adoption, saved_catalogs};
 
 /// The data of one shard of a lost cluster that are in the bucket.
 #[derive(Debug, PartialEq, Eq)]
@@ -45,7 +46,10 @@ pub(crate) async fn bucket(
     // An earlier attempt may have adopted blocks that are merged by now.
     drop_replaced(&store, &state, &mut blocks).await?;
     let clusters = clusters_of(&blocks);
-    if clusters.contains(&state.cluster_id) {
+    let is_adopting =
+        retention::is_adopting(&store, state.cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
+    let is_repeated = is_adopting || state.adopted_before_ms.is_some();
+    if clusters.contains(&state.cluster_id) || !is_repeated && state.runs.history.sequence > 0 {
         return Err("this cluster has blocks of its own in the bucket, so it is not a new one: `ringwood ctl catalog \
                     rebuild` repairs its catalog"
             .to_owned());
@@ -53,15 +57,21 @@ pub(crate) async fn bucket(
     // Blocks are listed first: those that are deleted meanwhile are in the runs that are read afterwards.
     let mut lost = saved_catalogs(&store, Some(&state)).await.map_err(|error| stdx::error_chain(&error))?;
     lost.remove(&state.cluster_id);
-    let (objects, references) = (keys_of(&store).await?, lost.values().flat_map(|catalog| &catalog.manifests));
-    let runs = FoundRuns::of(&store, references, |key| objects.contains(key)).await?;
+    let objects = objects_of(&store).await?;
+    let histories = lost.values().map(|catalog| &catalog.history).chain([&*state.runs.history]);
+    let mut adopted = clusters_with_runs(&objects, histories);
+    adopted.extend(lost.keys());
+    adopted.remove(&state.cluster_id);
+    let own = FoundRuns::of(&store, state.runs.manifests().map(Arc::as_ref), &objects).await?.keys();
+    let mut runs = FoundRuns::of(&store, lost.values().flat_map(|catalog| &catalog.manifests), &objects).await?;
+    runs.add_unlisted(&store, &objects, |cluster_id, key| adopted.contains(&cluster_id) && !own.contains(key)).await?;
     unread.extend(runs.missing.iter().map(|key| format!("{key}: it is missing")).chain(runs.unread.iter().cloned()));
     let ends = blocks.iter().map(|block| end_of(block).max(block.meta.cut_end_ms()));
     let ends = ends.chain(runs.range().map(|range| range.end().as_ms())).chain(state.adopted_before_ms);
     let Some(before_ms) = ends.max() else {
         return Err(format!("{} has no blocks: is it the right bucket?", place.url));
     };
-    let (kept, count) = (kept(&blocks, &lost), blocks.len() + runs.file_count());
+    let (kept, count) = (kept(&blocks, &lost), blocks.len() + runs.keys().union(&own).count());
     for line in lines(&kept, &unread) {
         progress(output, &line);
     }
@@ -72,10 +82,12 @@ pub(crate) async fn bucket(
         output,
         "if blocks are beyond this cluster's retention, none is deleted until `ringwood ctl retention confirm`",
     );
-    runs.adopt(cluster, &store, &lost).await?;
+    runs.adopt(cluster, &store).await?;
     let entries = blocks.iter().map(entry_of).collect();
     repair_catalog(cluster, CatalogMend { blocks: entries, removed: Vec::new(), adopted_before_ms: Some(before_ms) })
         .await?;
+    // This comes last: a shard that saw how far its runs reach, and no adoption yet, would hide its later blocks from queries.
+    end_adoption(cluster, adopted, &lost).await?;
     let data = json!({
         "blocks": count,
         "before": rfc3339(Timestamp(before_ms)),

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use bucket::Bucket;
 use cluster_state::{ClusterState, ManifestChange, ManifestRef, Replacement, RunHistory};
 use model::{TenantId, TimeRange};
-use runs::{Edit, Editor, Manifests, Run, RunsError, SavedCatalog};
+use runs::{Edit, Editor, Manifests, Run, RunKeys, RunsError, SavedCatalog};
+use series::QueryError;
 use stdx::{Rng, error_chain};
 
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
@@ -26,14 +27,20 @@ pub(crate) async fn saved_catalogs(
     Ok(catalogs)
 }
 
+/// A run as it is listed, and what is left of it.
+type Listed = (Arc<Run>, Option<Arc<Run>>);
+
 /// The runs of some manifests, compared with the objects in the bucket.
 #[derive(Default)]
 pub(crate) struct FoundRuns {
-    /// The runs of each tenant as they are listed, each with what is left of it.
-    tenants: BTreeMap<TenantId, Vec<(Arc<Run>, Option<Arc<Run>>)>>,
+    listed: BTreeMap<TenantId, Vec<Listed>>,
+    /// A run for each file that no manifest lists.
+    unlisted: BTreeMap<TenantId, Vec<Arc<Run>>>,
+    /// The manifests of which both copies are damaged or missing.
+    pub(crate) lost_manifests: Vec<ManifestRef>,
     /// The keys of the files that are missing.
     pub(crate) missing: Vec<String>,
-    /// What is wrong with each manifest that can't be read.
+    /// What is wrong with each unlisted file that can't be read.
     pub(crate) unread: Vec<String>,
 }
 
@@ -41,74 +48,146 @@ impl FoundRuns {
     pub(crate) async fn of<'a>(
         bucket: &Bucket,
         references: impl Iterator<Item = &'a ManifestRef>,
-        has_object: impl Fn(&str) -> bool,
+        objects: &Objects,
     ) -> Result<Self, String> {
         let (manifests, mut found) = (Manifests::new(bucket.clone()), Self::default());
         for reference in references {
             let manifest = match manifests.load(reference).await {
-                Err(error @ RunsError::Damaged { .. }) => {
-                    found.unread.push(error.to_string());
+                Err(RunsError::Damaged { .. }) => {
+                    found.lost_manifests.push(reference.clone());
                     continue;
                 }
                 manifest => manifest.map_err(|error| error_chain(&error))?,
             };
             for run in &manifest.runs {
                 let (files, missing): (Vec<_>, Vec<_>) =
-                    run.files.iter().cloned().partition(|file| has_object(&file.key));
+                    run.files.iter().cloned().partition(|file| objects.contains_key(&file.key));
                 // Cached results must not be used for what is left.
                 let content = missing.iter().fold(run.content, |content, file| content.wrapping_sub(file.hash));
                 let left = (!files.is_empty()).then(|| Arc::new(Run { files, content, ..Run::clone(run) }));
                 found.missing.extend(missing.iter().map(|file| file.key.clone()));
-                found.tenants.entry(reference.tenant.clone()).or_default().push((run.clone(), left));
+                found.listed.entry(reference.tenant.clone()).or_default().push((run.clone(), left));
             }
         }
         Ok(found)
     }
 
-    fn left(&self) -> impl Iterator<Item = &Arc<Run>> {
-        self.tenants.values().flatten().filter_map(|(_, left)| left.as_ref())
-    }
-
-    /// The number of files that exist.
-    pub(crate) fn file_count(&self) -> usize {
-        self.left().map(|run| run.files.len()).sum()
-    }
-
-    /// The times of their samples.
-    pub(crate) fn range(&self) -> Option<TimeRange> {
-        self.left().map(|run| run.range()).reduce(TimeRange::union)
-    }
-
-    /// Takes the missing files out of the cluster's own runs.
-    pub(crate) async fn forget_missing(&self, cluster: &Cluster, bucket: &Bucket) -> Result<(), String> {
-        for (tenant, runs) in &self.tenants {
-            for (run, left) in runs.iter().filter(|(run, left)| left.as_ref() != Some(run)) {
-                let (removed, added) = (vec![run.clone()], left.iter().cloned().collect());
-                edit(cluster, bucket, &Edit { tenant: tenant.clone(), removed, added, ..Edit::default() }).await?;
+    /// Reads the files of runs that none of the manifests lists, if `is_wanted` accepts their cluster and key. Older ones come first.
+    pub(crate) async fn add_unlisted(
+        &mut self,
+        bucket: &Bucket,
+        objects: &Objects,
+        is_wanted: impl Fn(u128, &str) -> bool,
+    ) -> Result<(), String> {
+        let listed = self.keys();
+        for (key, size_bytes) in objects.iter().filter(|(key, _)| !listed.contains(*key)) {
+            let Some((_, tenant, hash)) =
+                RunKeys::parse_file(key).filter(|(cluster_id, ..)| is_wanted(*cluster_id, key))
+            else {
+                continue;
+            };
+            match Run::of_file(bucket, key, *size_bytes, hash).await {
+                Ok(run) => self.unlisted.entry(tenant).or_default().push(Arc::new(run)),
+                Err(QueryError::Corrupt(what)) => self.unread.push(what),
+                Err(error) => return Err(format!("{error}. {REPEAT}")),
             }
         }
         Ok(())
     }
 
-    /// Adds the runs, which are those of the `lost` clusters, to the catalog.
-    pub(crate) async fn adopt(
-        &self,
-        cluster: &Cluster,
-        bucket: &Bucket,
-        lost: &BTreeMap<u128, SavedCatalog>,
-    ) -> Result<(), String> {
-        for (tenant, runs) in &self.tenants {
-            let adopted = runs.iter().filter_map(|(_, left)| left.clone()).collect();
-            edit(cluster, bucket, &Edit { tenant: tenant.clone(), adopted, ..Edit::default() }).await?;
+    /// Whether a manifest or a file is lost.
+    pub(crate) fn has_losses(&self) -> bool {
+        !self.lost_manifests.is_empty() || !self.missing.is_empty()
+    }
+
+    /// Whether the bucket has neither a manifest nor a file.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.listed.is_empty() && self.unlisted.is_empty()
+    }
+
+    fn left(&self) -> impl Iterator<Item = &Arc<Run>> {
+        self.listed.values().flatten().filter_map(|(_, left)| left.as_ref()).chain(self.unlisted.values().flatten())
+    }
+
+    /// The keys of the files that exist.
+    pub(crate) fn keys(&self) -> BTreeSet<String> {
+        self.left().flat_map(|run| &run.files).map(|file| file.key.clone()).collect()
+    }
+
+    /// The keys of the files that no manifest lists.
+    pub(crate) fn unlisted_keys(&self) -> Vec<String> {
+        self.unlisted.values().flatten().flat_map(|run| &run.files).map(|file| file.key.clone()).collect()
+    }
+
+    /// The times of the samples.
+    pub(crate) fn range(&self) -> Option<TimeRange> {
+        self.left().map(|run| run.range()).reduce(TimeRange::union)
+    }
+
+    /// Takes what is lost out of the cluster's own runs, and adds the unlisted files.
+    pub(crate) async fn repair(&self, cluster: &Cluster, bucket: &Bucket) -> Result<(), String> {
+        for lost in &self.lost_manifests {
+            let expected_key = Some(lost.key.clone());
+            let change = ManifestChange { tenant: lost.tenant.clone(), period: lost.period(), expected_key, new: None };
+            replace(cluster, &Replacement { manifests: vec![change], ..Replacement::default() }).await?;
         }
-        // A later attempt adopts what was restored meanwhile.
-        for (cluster_id, catalog) in lost.iter().filter(|_| self.missing.is_empty() && self.unread.is_empty()) {
-            let mut history = RunHistory { sequence: 0, ..catalog.history.clone() };
-            history.adopted_clusters.insert(*cluster_id);
-            replace(cluster, &Replacement { adopted: Some(history), ..Replacement::default() }).await?;
+        self.list_unlisted(cluster, bucket).await?;
+        for (tenant, runs) in &self.listed {
+            for (run, left) in runs.iter().filter(|(run, left)| left.as_ref() != Some(run)) {
+                let (removed, added) = (vec![run.clone()], left.iter().cloned().collect());
+                edit(
+                    cluster,
+                    bucket,
+                    &Edit { tenant: tenant.clone(), removed, added, keeps_files: true, ..Edit::default() },
+                )
+                .await?;
+            }
         }
         Ok(())
     }
+
+    /// Adds the runs, which are those of other clusters, to the catalog.
+    pub(crate) async fn adopt(&self, cluster: &Cluster, bucket: &Bucket) -> Result<(), String> {
+        for (tenant, runs) in &self.listed {
+            let adopted = runs.iter().filter_map(|(_, left)| left.clone()).collect();
+            edit(cluster, bucket, &Edit { tenant: tenant.clone(), adopted, ..Edit::default() }).await?;
+        }
+        self.list_unlisted(cluster, bucket).await
+    }
+
+    async fn list_unlisted(&self, cluster: &Cluster, bucket: &Bucket) -> Result<(), String> {
+        for (tenant, added) in &self.unlisted {
+            edit(cluster, bucket, &Edit { tenant: tenant.clone(), added: added.clone(), ..Edit::default() }).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The size of each object, by its key.
+pub(crate) type Objects = BTreeMap<String, u64>;
+
+/// The clusters that have written files of runs, and that none of these histories has adopted.
+pub(crate) fn clusters_with_runs<'a>(
+    objects: &Objects,
+    histories: impl Iterator<Item = &'a RunHistory>,
+) -> BTreeSet<u128> {
+    let adopted: BTreeSet<u128> = histories.flat_map(|history| &history.adopted_clusters).copied().collect();
+    let clusters = objects.keys().filter_map(|key| RunKeys::parse_file(key)).map(|(cluster_id, ..)| cluster_id);
+    clusters.filter(|cluster_id| !adopted.contains(cluster_id)).collect()
+}
+
+/// Records that the runs of some clusters are adopted, with the histories of those that have saved a catalog.
+pub(crate) async fn end_adoption(
+    cluster: &Cluster,
+    adopted_clusters: BTreeSet<u128>,
+    catalogs: &BTreeMap<u128, SavedCatalog>,
+) -> Result<(), String> {
+    let own = (!adopted_clusters.is_empty()).then(|| RunHistory { adopted_clusters, ..RunHistory::default() });
+    let theirs = catalogs.values().map(|catalog| RunHistory { sequence: 0, ..catalog.history.clone() });
+    for history in theirs.chain(own) {
+        replace(cluster, &Replacement { adopted: Some(history), ..Replacement::default() }).await?;
+    }
+    Ok(())
 }
 
 /// Replaces the references in meta by those of a later version that the cluster has saved.

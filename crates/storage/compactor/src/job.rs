@@ -90,6 +90,11 @@ pub(crate) struct Job {
 }
 
 impl Job {
+    /// The times of its samples.
+    pub(crate) fn range(&self) -> TimeRange {
+        self.inputs.iter().map(Input::range).reduce(TimeRange::union).unwrap_or(TimeRange::ALL)
+    }
+
     /// Divides the metrics into ranges with about `task_bytes` of input each, judging by the footers of the largest input.
     pub(crate) async fn split(&self, bucket: &Bucket, task_bytes: u64) -> Result<Vec<MetricRange>, QueryError> {
         let count = self.inputs.iter().map(Input::size_bytes).sum::<u64>().div_ceil(task_bytes.max(1));

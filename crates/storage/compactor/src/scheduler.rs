@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use block::MetricRange;
-use cluster_state::{ClusterState, RUNS, how_to_raise};
+use cluster_state::{ClusterState, RUNS, how_to_raise, period_of};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use model::BlockId;
+use model::{BlockId, TimeRange};
 use parking_lot::Mutex;
 use proto::compaction as wire;
-use runs::{Catalog, Editor, RunsError};
+use runs::{Catalog, Edit, Editor, RunsError};
 use stdx::{Clock, CpuPool, Instant, Rng};
 use telemetry::Registry;
 use tokio::sync::Notify;
@@ -151,17 +151,49 @@ impl Scheduler {
                 break;
             }
         }
-        let has_planned = !jobs.is_empty();
+        let mut has_planned = false;
         for job in jobs {
+            // The job could not be committed, and each attempt would leave its files behind.
+            if let Err(error @ RunsError::Damaged { .. }) = self.load_manifests(state, &job).await {
+                self.with_board(|board| board.fail(&job, &error.to_string(), self.env.clock.now()));
+                continue;
+            }
             // If the largest input can't be read, a single task finds out why.
             let ranges = job.split(self.env.editor.manifests().bucket(), self.settings.task_bytes).await;
             self.with_board(|board| board.add(job, ranges.unwrap_or_else(|_| vec![MetricRange::default()])));
+            has_planned = true;
         }
         has_planned
     }
 
+    /// Loads the manifests that a job may change.
+    async fn load_manifests(&self, state: &ClusterState, job: &Job) -> Result<(), RunsError> {
+        let periods = period_of(job.range().start())..=period_of(job.range().end());
+        let all = state.runs.overlapping(&job.tenant, TimeRange::ALL);
+        let references: Vec<_> = all.filter(|reference| periods.contains(&reference.period())).cloned().collect();
+        for reference in references {
+            self.env.editor.manifests().load(&reference).await?;
+        }
+        Ok(())
+    }
+
+    /// The edit for the results of a job, if this node's bucket has their files: a worker may use another bucket by mistake.
+    async fn checked_edit(&self, job: &Job, results: Vec<wire::Done>) -> Result<Edit, String> {
+        let edit = job.edit(results, || self.new_id())?;
+        let files: Vec<_> = edit.added.iter().flat_map(|run| run.files.clone()).collect();
+        for file in files {
+            let size_bytes = self.env.editor.manifests().bucket().size(&file.key).await;
+            let size_bytes =
+                size_bytes.map_err(|error| format!("look for a new file in the bucket of the ingesters: {error}"))?;
+            if size_bytes != file.size_bytes {
+                return Err(format!("{} has {size_bytes} bytes instead of {}", file.key, file.size_bytes));
+            }
+        }
+        Ok(edit)
+    }
+
     async fn commit(&self, job: &Job, results: Vec<wire::Done>) {
-        let result = match job.edit(results, || self.new_id()) {
+        let result = match self.checked_edit(job, results).await {
             Ok(edit) => match self.env.editor.commit(&*self.env.catalog, &edit).await {
                 // Retention has removed an input. The others are planned again.
                 Err(RunsError::Gone(_)) => return,

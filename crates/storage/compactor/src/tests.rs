@@ -228,3 +228,36 @@ async fn runs_stay_small_beside_a_short_retention_which_removes_them() {
     cluster.clock.sleep(2 * DELAY).await;
     assert_eq!(cluster.keys("runs").await, [""; 0]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn blocks_that_late_samples_connect_do_not_become_one_large_run() {
+    let mut cluster = Cluster::start(1, Settings::default());
+    let first_ms = cluster.days_ago(2);
+    for end_ms in (1..=12).map(|window| first_ms + window * 2 * HOUR_MS) {
+        let mut contents = regular_contents(1, 5, end_ms);
+        contents.values_mut().next().unwrap().insert(end_ms - 3 * HOUR_MS - 1, (Value::Float(1.0), 0));
+        cluster.ship(ShardId(1), end_ms, vec![("a", contents)]).await;
+    }
+    let limit_bytes = 2 * cluster.meta.state().blocks.size_bytes();
+    cluster.limits.send_replace(Limits { time: None, size: Some(stdx::ByteSize(limit_bytes)) });
+    let _worker = cluster.start_worker(cluster.bucket.clone(), false);
+    cluster.wait_until(|state| state.blocks.is_empty()).await;
+    let state = cluster.meta.state();
+    let runs = Manifests::new(cluster.bucket.clone()).runs(&state, &tenant(), TimeRange::ALL).await.unwrap();
+    assert!(runs.len() >= 5 && runs.iter().all(|run| run.size_bytes() <= limit_bytes / 10), "{runs:?}");
+    cluster.assert_answers(&state).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn files_that_a_worker_wrote_into_another_bucket_replace_nothing() {
+    let (mut cluster, other) = (Cluster::start(1, Settings::default()), Cluster::start(2, Settings::default()));
+    let end_ms = cluster.days_ago(0);
+    ship_window(&mut cluster, 5, end_ms).await;
+    for key in cluster.keys("blocks").await {
+        other.bucket.create(&key, cluster.bucket.read(&key, u64::MAX).await.unwrap()).await.unwrap();
+    }
+    let _worker = cluster.start_worker(other.bucket.clone(), false);
+    cluster.clock.sleep(MINUTE).await;
+    assert!(cluster.status().last_error.contains("the bucket of the ingesters"), "{:?}", cluster.status());
+    assert_eq!(cluster.meta.state().blocks.len(), 3);
+}

@@ -12,6 +12,6 @@ mod retention;
 mod sweep;
 
 pub use limits::Limits;
-pub use records::{confirm, removed_blocks, withdraw_confirmation};
-pub use replaced::replaced_blocks;
+pub use records::{confirm, is_adopting, removed_blocks, withdraw_confirmation};
+pub use replaced::{replaced_blocks, replaced_keys};
 pub use retention::{Retention, RetentionError};

@@ -100,6 +100,14 @@ pub async fn withdraw_confirmation(bucket: &Bucket, cluster_id: u128) -> Result<
     bucket.delete(&format!("{}/{CONFIRMED}", folder(cluster_id))).await
 }
 
+/// Whether a cluster has begun to adopt blocks, and has not been allowed to delete them since.
+///
+/// # Errors
+/// If the store can't be asked.
+pub async fn is_adopting(bucket: &Bucket, cluster_id: u128) -> Result<bool, BucketError> {
+    Ok(Records::read(bucket, cluster_id).await?.is_adopting)
+}
+
 /// The blocks that some cluster has removed from its catalog, and whose files will be deleted.
 ///
 /// # Errors

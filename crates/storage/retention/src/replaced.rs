@@ -157,6 +157,16 @@ pub async fn replaced_blocks(bucket: &Bucket, cluster_id: u128) -> Result<BTreeS
     Ok(removals.blocks().collect())
 }
 
+/// The same for the keys of manifests and of files of runs.
+///
+/// # Errors
+/// If the store can't be asked.
+pub async fn replaced_keys(bucket: &Bucket, cluster_id: u128) -> Result<BTreeSet<String>, RunsError> {
+    let mut removals = Removals::default();
+    removals.update(bucket, cluster_id).await?;
+    Ok(removals.0.into_values().flat_map(|(_, removal)| removal.keys).collect())
+}
+
 /// The time up to which removals are due.
 pub(crate) fn due_ms(now_ms: i64, delay: Duration) -> i64 {
     now_ms.saturating_sub(i64::try_from(delay.as_millis()).unwrap_or(i64::MAX))

@@ -22,6 +22,8 @@ pub struct Edit {
     pub merged_blocks: Vec<BlockId>,
     /// The runs that are removed.
     pub removed: Vec<Arc<Run>>,
+    /// Whether their files are left out of the removal, because they are missing and may be restored.
+    pub keeps_files: bool,
     /// The new runs. In each manifest they take the place of the first removed run, or else come last.
     pub added: Vec<Arc<Run>>,
     /// Runs of another cluster. They come first, because they are older. Those that are listed already are skipped.
@@ -102,7 +104,9 @@ impl Editor {
             let block = state.blocks.get(id).ok_or_else(|| RunsError::Gone(format!("block {id}")))?;
             removal.blocks.push((*id, block.key.clone()));
         }
-        removal.keys.extend(edit.removed.iter().flat_map(|run| &run.files).map(|file| file.key.clone()));
+        removal.keys.extend(
+            edit.removed.iter().filter(|_| !edit.keeps_files).flat_map(|run| &run.files).map(|file| file.key.clone()),
+        );
         SavedCatalog::check_current(bucket, state).await?;
 
         let runs = edit.removed.iter().chain(&edit.added).chain(&edit.adopted);

@@ -32,6 +32,13 @@ impl RunKeys {
         format!("{task}/{hash:032x}.rwb")
     }
 
+    /// The cluster, the tenant and the hash of a file of a run; `None` for other keys.
+    pub fn parse_file(key: &str) -> Option<(u128, TenantId, u128)> {
+        let parts: Vec<&str> = key.strip_suffix(".rwb")?.split('/').collect();
+        let [RUNS_FOLDER, cluster, tenant, _, hash] = parts[..] else { return None };
+        Some((u128::from_str_radix(cluster, 16).ok()?, TenantId::new(tenant)?, u128::from_str_radix(hash, 16).ok()?))
+    }
+
     pub(crate) fn manifest(self, tenant: &TenantId, id: BlockId) -> String {
         format!("{}/{tenant}/{id}.manifest", self.folder())
     }

@@ -17,6 +17,7 @@ mod removal;
 mod saved;
 #[cfg(test)]
 mod tests;
+mod unlisted;
 
 pub use catalog::Catalog;
 pub use check::{ManifestCheck, check_manifest};

@@ -4,17 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bucket::{Bucket, BucketFault, FaultKind};
 use cluster_state::ManifestRef;
-use runs::{Manifests, RunFile, RunsError, check_manifest, copies_of};
+use runs::{Manifests, RunFile, RunKeys, RunsError, check_manifest, copies_of};
 use stdx::error_chain;
 use verify::Fault;
 
 use super::Report;
 use super::bucket::{RESTORE, of_object, times};
+use crate::catalog::objects_of;
 use crate::cluster::Cluster;
-use crate::saved_runs::saved_catalogs;
+use crate::saved_runs::{clusters_with_runs, saved_catalogs};
 
 /// Checks the runs that a cluster has, or else those of the catalogs that are saved in the bucket.
 pub(super) async fn check(bucket: &Bucket, cluster: Option<&Cluster>, report: &mut Report) -> Result<(), String> {
+    if cluster.is_none() {
+        report.faults.extend(missing_catalogs(bucket).await?);
+    }
     let (mut faults, mut files, mut runs) = (Vec::new(), Vec::new(), 0);
     for reference in references(bucket, cluster, &mut report.faults).await? {
         let begins = |file: &RunFile| eprintln!("run {} ({} bytes)", file.key, file.size_bytes);
@@ -42,6 +46,26 @@ pub(super) async fn check(bucket: &Bucket, cluster: Option<&Cluster>, report: &m
     }
     report.counts.push(("runs", runs));
     Ok(())
+}
+
+/// A fault for each cluster whose runs no saved catalog lists.
+async fn missing_catalogs(bucket: &Bucket) -> Result<Vec<Fault>, String> {
+    let objects = objects_of(bucket).await?;
+    let saved = match saved_catalogs(bucket, None).await {
+        // This is reported as a fault of its own.
+        Err(RunsError::Damaged { .. }) => return Ok(Vec::new()),
+        saved => saved.map_err(|error| error_chain(&error))?,
+    };
+    let clusters = clusters_with_runs(&objects, saved.values().map(|catalog| &catalog.history));
+    let fault = |cluster_id: u128| Fault {
+        file: RunKeys(cluster_id).folder(),
+        offset: None,
+        what: "no saved catalog lists these runs".to_owned(),
+        means: "they are not checked, and a new cluster has to find them by their files".to_owned(),
+        mend: "copy the folder catalog/ too; a running cluster saves its catalog within ten seconds after a job"
+            .to_owned(),
+    };
+    Ok(clusters.into_iter().filter(|cluster_id| !saved.contains_key(cluster_id)).map(fault).collect())
 }
 
 /// The current manifests. A saved catalog that is damaged is added to `faults`.
@@ -84,7 +108,9 @@ fn fault_of(fault: &BucketFault, samples: &str) -> Fault {
     match fault.kind {
         FaultKind::Meta => Fault {
             means: format!("if both copies of this manifest are damaged, the runs {samples} can't be found"),
-            mend: format!("copy its other copy, whose key differs by the ending .copy, or {RESTORE}"),
+            mend: format!(
+                "copy its other copy, whose key differs by the ending .copy, or {RESTORE}; else `ringwood ctl catalog rebuild`"
+            ),
             ..of_object(fault, samples)
         },
         FaultKind::Missing | FaultKind::Block => of_object(fault, samples),

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use cluster_state::{Block, NO_SHARD, day_of};
 use model::{BlockId, TenantId, Timestamp};
 
-use super::{INPUT_MEMORY_BYTES, PLANNED_JOBS, Planner, Totals, memory_bytes};
+use super::{PLANNED_JOBS, Planner, Totals};
+use crate::RunLimits;
 use crate::job::{Input, Job};
 
 type Entry = (BlockId, Arc<Block>);
@@ -74,9 +75,9 @@ impl Planner {
     /// The inputs of the job for a batch, by rank. None if it has to wait for another job.
     ///
     /// Samples of runs are preferred to those of blocks. So a block is merged only together with, or after, all blocks of a lower rank
-    /// that overlap it. If these need too much memory, the job takes the lowest, and the rest follows later.
+    /// that overlap it. If these need too much memory or are too large for a run, the job takes the lowest, and the rest follows later.
     fn with_lower_ranks(&self, mut stack: Vec<Entry>) -> Vec<Input> {
-        let (mut taken, mut memory) = (BTreeMap::new(), 0);
+        let (mut taken, mut totals) = (BTreeMap::new(), Totals::default());
         let lowest_last = |(id, block): &Entry| std::cmp::Reverse(block.rank(*id));
         stack.sort_by_key(lowest_last);
         while let Some((id, block)) = stack.pop() {
@@ -94,8 +95,10 @@ impl Planner {
                 stack.push((id, block));
                 stack.extend(lower);
             } else if let btree_map::Entry::Vacant(place) = taken.entry(rank) {
-                memory += memory_bytes(block.size_bytes);
-                if memory > INPUT_MEMORY_BYTES {
+                let is_first = totals.range.is_none();
+                totals = totals.with(block.range, block.size_bytes);
+                // A late sample may stretch a block over any time.
+                if !is_first && !totals.is_within(RunLimits { span_ms: u64::MAX, ..self.limits }) {
                     break;
                 }
                 place.insert(Input::Block(id, block));

@@ -108,7 +108,10 @@ impl Cluster {
         let env = SchedulerEnv {
             catalog: meta.clone(),
             editor,
-            limits: Box::new(move || RunLimits::for_retention(current.borrow().time, None)),
+            limits: Box::new(move || {
+                let limits = *current.borrow();
+                RunLimits::for_retention(limits.time, limits.size.map(stdx::ByteSize::bytes))
+            }),
             cpu: CpuPool::inline(),
             clock: clock.clone(),
             rng: rng.fork(),
