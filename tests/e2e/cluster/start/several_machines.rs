@@ -183,7 +183,9 @@ fn wait_until_up(port: u16, count: usize) {
 fn wait_for_healthy_status(shell: &Shell, command: &str) {
     wait_until("three nodes are up, and the bucket works", TIMEOUT, || {
         let status = shell.run(command);
-        let up = status.lines().filter(|line| line.split_whitespace().take(4).any(|word| word == "up")).count();
+        // The table of scrapers has such a column, too.
+        let nodes = status.lines().skip_while(|line| !line.starts_with("NODE")).take_while(|line| !line.is_empty());
+        let up = nodes.filter(|line| line.split_whitespace().take(4).any(|word| word == "up")).count();
         (up == 3 && status.contains("blocks can be written, read and deleted")).then_some(())
     });
 }
