@@ -22,7 +22,7 @@ const ENDING: &str = ".page";
 /// The least recently used pages are removed first. Clones share the cache.
 ///
 /// Each page is a file, named by a hash of its key and range. Keys have the hash of their object, so entries never become stale. Files
-/// are not synced: readers check each page, and [forget](Self::forget) a damaged one.
+/// are not synced: readers check each page, and discard a damaged one.
 #[derive(Clone)]
 pub struct DiskCache {
     shared: Arc<Shared>,
