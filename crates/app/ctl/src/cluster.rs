@@ -39,7 +39,7 @@ impl Cluster {
         Self::follow(place, false).await
     }
 
-    /// Like [`Self::connect`], with the catalog in the state.
+    /// Connects, and reads the state with its catalog.
     pub async fn with_catalog(place: &Place) -> Result<Self, String> {
         Self::follow(place, true).await
     }
