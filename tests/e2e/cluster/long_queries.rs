@@ -1,6 +1,7 @@
-//! Queries over several days: slices, the results cache, and queriers that share slices.
+//! Queries over several days: slices, the results cache, queriers that share slices and key ranges, and past cardinality.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
 
 use processes::free_ports;
 use serde_json::Value;
@@ -38,10 +39,27 @@ impl Days {
     fn ask(&self, port: u16, query: &str, slices: &str) -> Value {
         let (start, end) = (self.start, self.start + 5 * DAY - HOUR);
         let path = format!("/api/v1/query_range?query={query}&start={start}&end={end}&step={HOUR}&stats=true");
-        let headers = [("X-Scope-OrgID", self.tenant), ("X-Read-Consistency", "strong"), ("X-Query-Slices", slices)];
-        let (status, body) = get_with(SocketAddr::from((Ipv4Addr::LOCALHOST, port)), &path, &headers).unwrap();
+        self.get(port, &path, ("X-Query-Slices", slices))
+    }
+
+    /// The data in the response to a request with one more header.
+    fn get(&self, port: u16, path: &str, header: (&str, &str)) -> Value {
+        let headers = [("X-Scope-OrgID", self.tenant), ("X-Read-Consistency", "strong"), header];
+        let (status, body) = get_with(SocketAddr::from((Ipv4Addr::LOCALHOST, port)), path, &headers).unwrap();
         assert_eq!(status, 200, "{body}");
         serde_json::from_str::<Value>(&body).unwrap()["data"].take()
+    }
+
+    /// Checks that an instant query for the sum of all samples of some series has this result, with key ranges and without. Returns
+    /// its work.
+    fn check_sum(&self, port: u16, matchers: &str, sum: u64) -> Value {
+        let time = self.start + 5 * DAY;
+        let path = format!("/api/v1/query?query=sum(sum_over_time(disk_used{matchers}[6d]))&time={time}&stats=true");
+        let [mut divided, whole] = ["on", "off"].map(|value| self.get(port, &path, ("X-Query-Push-Down", value)));
+        assert_eq!(divided["result"][0]["value"][1], sum.to_string());
+        assert_eq!((&divided["result"], &divided["stats"]["samples"]), (&whole["result"], &whole["stats"]["samples"]));
+        assert_eq!(whole["stats"]["work"]["keyRanges"], 0);
+        divided["stats"]["work"].take()
     }
 
     /// Checks that a query has the same result in slices as without. Returns the sum of its values, and its work.
@@ -88,10 +106,8 @@ fn cached_results_show_late_samples_at_once() {
     assert_eq!(other.compare(port, "sum(disk_used)").1["cachedSlices"], 5);
 }
 
-#[test]
-fn queriers_share_a_query_and_survive_the_loss_of_one() {
-    let (folder, ports) = (tempfile::tempdir().unwrap(), free_ports(5));
-    let folder = folder.path();
+/// An ingester with the first two of five ports, and three queriers with the others.
+fn start_cluster(folder: &Path, ports: &[u16], of_queriers: &[&str]) -> (Running, [Running; 3]) {
     std::fs::write(folder.join("prometheus.yml"), "").unwrap();
     let start = |name: &str, port: u16, certified: &[&str], more: &[&str]| {
         let mut flags = certificate(folder, name, certified);
@@ -112,17 +128,26 @@ fn queriers_share_a_query_and_survive_the_loss_of_one() {
     let grpc = format!("--grpc.listen-address=127.0.0.1:{}", ports[0]);
     let alone =
         ["--role=ingester,receiver", "--cluster.bootstrap-expect=1", "--shards=2", "--replication-factor=1", &grpc];
-    let _ingester = start("ingester", ports[1], &["ingester"], &[&FLAGS[..], &alone].concat());
+    let ingester = start("ingester", ports[1], &["ingester"], &[&FLAGS[..], &alone].concat());
     let queriers = [("a", ports[2]), ("b", ports[3]), ("c", ports[4])];
-    let [_a, _b, c] = queriers.map(|(name, port)| start(name, port, &["querier"], &["--role=querier"]));
+    let flags = [&["--role=querier"], of_queriers].concat();
+    (ingester, queriers.map(|(name, port)| start(name, port, &["querier"], &flags)))
+}
+
+/// A counter of the frontend.
+fn count(port: u16, name: &str) -> u64 {
+    let (_, page) = get(port, "/metrics").unwrap();
+    let value = page.lines().find_map(|line| line.strip_prefix(&format!("ringwood_frontend_{name}_total ")));
+    value.unwrap().parse().unwrap()
+}
+
+#[test]
+fn queriers_share_a_query_and_survive_the_loss_of_one() {
+    let (folder, ports) = (tempfile::tempdir().unwrap(), free_ports(5));
+    let (_ingester, [_a, _b, c]) = start_cluster(folder.path(), &ports, &[]);
     let (days, other) = (Days::of("team-a"), Days::of("team-b"));
     days.write(ports[1], "first", 0..120, 1);
     other.write(ports[1], "first", 0..120, 2);
-    let count = |port: u16, name: &str| {
-        let (_, page) = get(port, "/metrics").unwrap();
-        let value = page.lines().find_map(|line| line.strip_prefix(&format!("ringwood_frontend_{name}_total ")));
-        value.unwrap().parse::<u64>().unwrap()
-    };
     days.wait_until_cached(ports[2], "sum(disk_used)", 120);
     wait_until("all queriers get slices", TIMEOUT, || {
         other.wait_until_cached(ports[2], "sum(disk_used)", 240);
@@ -140,4 +165,63 @@ fn queriers_share_a_query_and_survive_the_loss_of_one() {
     let (sum, work) = days.compare(ports[2], "disk_used");
     assert!(sum == 120 && work["slices"] == 20 && work["cachedSlices"] != 20 && work["sharedSlices"] != 0, "{work}");
     assert!(count(ports[2], "sharing_failures") > 0);
+}
+
+#[test]
+fn queriers_divide_an_aggregation_and_survive_the_loss_of_one() {
+    let (folder, ports) = (tempfile::tempdir().unwrap(), free_ports(5));
+    let (_ingester, [_a, _b, c]) = start_cluster(folder.path(), &ports, &["--query.key-range-samples=200"]);
+    let (days, other) = (Days::of("team-a"), Days::of("team-b"));
+    for number in 0..12 {
+        days.write(ports[1], &format!("disk{number:02}"), number..118, 1);
+        other.write(ports[1], &format!("disk{number:02}"), 0..118, 2);
+    }
+    let sum = (107..=118).sum();
+    days.wait_until_cached(ports[2], "sum(disk_used)", sum);
+    let work = wait_until("all queriers get a key range", TIMEOUT, || {
+        Some(days.check_sum(ports[2], "", sum)).filter(|work| work["keyRanges"] == 3)
+    });
+    assert_eq!(work["sharedKeyRanges"], 2);
+    assert!(ports[2..].iter().all(|port| count(*port, "key_ranges") > 0));
+    assert_eq!(days.check_sum(ports[2], "%7Bname=%22disk00%22%7D", 118)["keyRanges"], 0);
+    other.check_sum(ports[3], "", 2 * 12 * 118);
+
+    // These samples are in shards at first: those of series in the bucket, and of new ones beyond both ends.
+    ["a", "disk00", "disk06", "disk11", "z"].into_iter().for_each(|name| days.write(ports[1], name, 119..120, 1000));
+    assert_eq!(days.check_sum(ports[2], "", sum + 5000)["keyRanges"], 3);
+
+    drop(c);
+    assert_eq!(days.check_sum(ports[2], "", sum + 5000)["keyRanges"], 3);
+    assert_eq!(count(ports[2], "sharing_failures"), 1);
+    assert_eq!(days.check_sum(ports[2], "", sum + 5000)["keyRanges"], 2);
+}
+
+#[test]
+fn series_of_a_past_day_count_once() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("prometheus.yml"), "").unwrap();
+    let more = ["--config.file=prometheus.yml", "--compaction.wait-for-shards=0s"];
+    let (_server, port) = Running::single(folder.path(), &[&FLAGS[..], &more].concat());
+    let (days, other) = (Days::of("team-a"), Days::of("team-b"));
+    let status = |days: &Days, day: i64| {
+        let date = go_compat::format_rfc3339((days.start + day * DAY) * 1000, go_compat::Decimals::Shortest);
+        days.get(port, &format!("/api/v1/status/tsdb?date={}", &date[..10]), ("Accept", "application/json"))
+    };
+    let counts = |days| [0, 1, 2, 3, 4].map(|day| status(days, day)["headStats"]["numSeries"].as_u64().unwrap());
+    days.write(port, "first", 0..72, 1);
+    days.write(port, "second", 24..25, 1);
+    other.write(port, "other", 0..120, 1);
+    assert_eq!(counts(&days), [1, 2, 1, 0, 0]);
+    days.wait_until_cached(port, "sum(disk_used)", 73);
+    assert_eq!(counts(&days), [1, 2, 1, 0, 0]);
+
+    // The series is in a shard and in the bucket, and then in several files.
+    days.write(port, "second", 47..49, 1);
+    assert_eq!(counts(&days), [1, 2, 2, 0, 0]);
+    days.wait_until_cached(port, "sum(disk_used)", 75);
+    assert_eq!((counts(&days), counts(&other)), ([1, 2, 2, 0, 0], [1; 5]));
+    let day = status(&days, 1);
+    assert_eq!(day["seriesCountByMetricName"], serde_json::json!([{"name": "disk_used", "value": 2}]));
+    assert_eq!(day["labelValueCountByLabelName"][0], serde_json::json!({"name": "name", "value": 2}));
+    assert_eq!(day["seriesCountByLabelValuePair"][1], serde_json::json!({"name": "name=first", "value": 1}));
 }

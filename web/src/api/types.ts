@@ -52,7 +52,7 @@ export interface Statistics {
   };
   samples: { totalQueryableSamples: number; samplesRead?: number; seriesTouched?: number; peakSamples: number };
   /** Absent in the responses of Prometheus and of earlier releases. */
-  work?: { slices: number; cachedSlices: number; sharedSlices: number; bucketRequests: number; bucketBytes: number };
+  work?: { slices: number; cachedSlices: number; sharedSlices: number; keyRanges: number; sharedKeyRanges: number; bucketRequests: number; bucketBytes: number };
 }
 
 export interface Read {

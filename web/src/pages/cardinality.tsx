@@ -1,7 +1,8 @@
-/** Which metrics and labels have the most series, how they grow, and when each metric was last queried. */
+/** Which metrics and labels have the most series, now or on a past day, how they grow, and when each metric was last queried. */
 
 import { useState } from "preact/hooks";
 
+import type { Parameters } from "../api/client.ts";
 import type { Count, TsdbStatus } from "../api/types.ts";
 import { Code, Failure, Filter, PageLink, queryParameters, Remarks, Wrapped } from "../parts/basics.tsx";
 import { TenantRemark } from "../parts/filters.tsx";
@@ -10,7 +11,7 @@ import { useAnswer } from "../state/answer.ts";
 import { useParameter } from "../state/location.ts";
 import { bytes, count, whole } from "../text/number.ts";
 import { quote, selector } from "../text/series.ts";
-import { formatTime } from "../text/time.ts";
+import { formatTime, startOfUtcDay, utcDay } from "../text/time.ts";
 
 interface Usage {
   since: number;
@@ -22,14 +23,20 @@ const DAY = 86400;
 export default function CardinalityPage() {
   const [match, setMatch] = useParameter("match");
   const [limit, setLimit] = useParameter("limit", "20");
+  const [date, setDate] = useParameter("date");
   const [now] = useState(() => Math.floor(Date.now() / 1000));
   const parameters = { limit, "match[]": match ? [match] : [] };
-  const today = useAnswer<TsdbStatus>("status/tsdb", parameters);
+  const today = useAnswer<TsdbStatus>("status/tsdb", date ? { ...parameters, date } : parameters);
+  // The server explains what is wrong with an invalid date.
+  const start = date ? startOfUtcDay(date) : now;
+  const earlier: Parameters | null = start === null ? null : date ? { date: utcDay(start - DAY) } : { time: now - DAY };
   // What was beyond the limit yesterday may be within it today.
-  const yesterday = useAnswer<TsdbStatus>("status/tsdb", { ...parameters, limit: Math.min(10_000, Number(limit) * 20), time: now - DAY });
+  const yesterday = useAnswer<TsdbStatus>(earlier && "status/tsdb", { ...parameters, limit: Math.min(10_000, Number(limit) * 20), ...earlier });
   const usage = useAnswer<Usage>("status/metric_usage");
-  const data = today.answer?.data;
-  const before = yesterday.answer?.data;
+  // Counting a day takes a while, and the last answer is that of another one.
+  const data = date && today.isLoading ? undefined : today.answer?.data;
+  const before = yesterday.isLoading ? undefined : yesterday.answer?.data;
+  const dayBefore = date ? "the day before" : "yesterday";
   const queried = new Map(usage.answer?.data.metrics.map((metric) => [metric.name, metric]));
   const since = usage.answer?.data.since;
   const narrow = (matcher: string) => setMatch(match ? `${match.replace(/}\s*$/, "")}${match.includes("{") ? (/{\s*}\s*$/.test(match) ? "" : ", ") : "{"}${matcher}}` : `{${matcher}}`);
@@ -44,7 +51,7 @@ export default function CardinalityPage() {
         label={title}
         rows={rows}
         name={(row) => row.name}
-        reset={match + limit}
+        reset={match + limit + date}
         columns={[
           {
             title: what,
@@ -60,7 +67,7 @@ export default function CardinalityPage() {
               ),
           },
           { title: title.startsWith("Memory") ? "Bytes" : "Number", isNumber: true, order: (row) => row.value, cell: (row) => (title.startsWith("Memory") ? bytes(row.value) : whole(row.value)) },
-          { title: "Since yesterday", isNumber: true, order: (row) => delta(old, row) || 0, cell: (row) => <Growth value={delta(old, row)} /> },
+          { title: `Since ${dayBefore}`, isNumber: true, order: (row) => delta(old, row) || 0, cell: (row) => <Growth value={delta(old, row)} /> },
           ...(more ? [more] : []),
         ]}
       />
@@ -72,6 +79,14 @@ export default function CardinalityPage() {
         <h1>Cardinality</h1>
         <Filter value={match} change={setMatch} placeholder='Only series like {job="api"}' label="Selector" />
         <label>
+          Day (UTC) <input type="date" value={date} max={utcDay(now)} onChange={(event) => setDate(event.currentTarget.value)} />
+        </label>
+        {date && (
+          <button type="button" onClick={() => setDate("")}>
+            Now
+          </button>
+        )}
+        <label>
           Rows{" "}
           <select value={limit} onChange={(event) => setLimit(event.currentTarget.value)}>
             {["10", "20", "100", "1000"].map((each) => (
@@ -79,7 +94,7 @@ export default function CardinalityPage() {
             ))}
           </select>
         </label>
-        {match && <PageLink page="query" parameters={queryParameters(`count by (__name__) (${match})`, "table")}>Query these series</PageLink>}
+        {match && !date && <PageLink page="query" parameters={queryParameters(`count by (__name__) (${match})`, "table")}>Query these series</PageLink>}
       </div>
       <Failure error={today.error} again={today.again} />
       <Remarks warnings={today.answer?.warnings} infos={today.answer?.infos} />
@@ -87,14 +102,14 @@ export default function CardinalityPage() {
       {data && (
         <>
           <p>
-            <b>{count(data.headStats.numSeries, "series", "series")}</b> in the last three hours, {count(data.headStats.numLabelPairs, "label pair")}.{" "}
+            <b>{count(data.headStats.numSeries, "series", "series")}</b> {date ? `on ${date}` : "in the last three hours"}, {count(data.headStats.numLabelPairs, "label pair")}.{" "}
             {before && (
               <>
-                <Growth value={data.headStats.numSeries - before.headStats.numSeries} /> since yesterday.
+                <Growth value={data.headStats.numSeries - before.headStats.numSeries} /> since {dayBefore}.
               </>
             )}
           </p>
-          {data.headStats.numSeries === 0 && !match && <TenantRemark>has no series.</TenantRemark>}
+          {data.headStats.numSeries === 0 && !match && !date && <TenantRemark>has no series.</TenantRemark>}
           <div class="columns">
             {table("Series of each metric", data.seriesCountByMetricName, before?.seriesCountByMetricName, "Metric", (name) => `__name__=${quote(name)}`, {
               title: "Last query",

@@ -44,6 +44,14 @@ export function Cost({ took, data, notes = [] }: { took: number; data: QueryResu
               </dd>
             </>
           )}
+          {work && work.keyRanges > 0 && (
+            <>
+              <dt>key ranges</dt>
+              <dd>
+                {whole(work.keyRanges)}, {whole(work.sharedKeyRanges)} from other queriers
+              </dd>
+            </>
+          )}
           {work && (
             <>
               <dt>read from the bucket</dt>

@@ -59,3 +59,14 @@ export function readTime(text: string): number | null {
   const time = Date.parse(text);
   return Number.isNaN(time) || time < 0 ? null : time / 1000;
 }
+
+/** The date of a time in UTC, as `2026-11-30`. */
+export function utcDay(seconds: number): string {
+  return new Date(seconds * 1000).toISOString().slice(0, 10);
+}
+
+/** The start of the UTC day with such a date, in seconds; `null` if there is no such day. */
+export function startOfUtcDay(date: string): number | null {
+  const seconds = Date.parse(`${date}T00:00:00Z`) / 1000;
+  return Number.isFinite(seconds) && utcDay(seconds) === date ? seconds : null;
+}

@@ -55,6 +55,16 @@ test("cardinality is narrowed by clicks", () =>
     await sees(page, "unexpected end of input");
   }));
 
+test("cardinality is shown for a past day", () =>
+  open("cardinality", async (page) => {
+    await sees(page, "in the last three hours");
+    await page.getByLabel("Day (UTC)").fill("2020-02-29");
+    await sees(page, "0 series on 2020-02-29");
+    await sees(page, "since the day before");
+    await page.getByRole("button", { name: "Now", exact: true }).click();
+    await sees(page, "in the last three hours");
+  }));
+
 test("compaction has its backlog, failures and workers", () =>
   open("cluster", async (page) => {
     await sees(page, "Not merged yet");

@@ -4,8 +4,13 @@ import { test } from "node:test";
 import { formatDuration, parseDuration, roughDuration } from "../../src/text/duration.ts";
 import { bytes, short } from "../../src/text/number.ts";
 import { selector } from "../../src/text/series.ts";
-import { formatTime, parseTime } from "../../src/text/time.ts";
+import { formatTime, parseTime, startOfUtcDay, utcDay } from "../../src/text/time.ts";
 import { pieces } from "../../src/text/wrapping.ts";
+
+test("days are those of UTC, and must exist", () => {
+  assert.deepEqual([utcDay(86399), utcDay(86400), utcDay(-1)], ["1970-01-01", "1970-01-02", "1969-12-31"]);
+  assert.deepEqual(["1970-01-02", "2026-02-30", "2026-1-1", "today"].map(startOfUtcDay), [86400, null, null, null]);
+});
 
 test("durations are those of Prometheus", () => {
   for (const [text, seconds] of [["1h30m", 5400], ["10d", 864000], ["2w", 1209600], ["500ms", 0.5], ["0s", 0]] as const) {

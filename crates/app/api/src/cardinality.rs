@@ -7,6 +7,7 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::response::Response;
 use futures::TryStreamExt;
+use go_compat::{DAY_SECONDS, parse_rfc3339, quote};
 use model::{Labels, METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp};
 use series::{Budget, Charge, Hints, QueryError, Queryable, Select};
 
@@ -37,6 +38,7 @@ pub(crate) fn routes() -> Vec<Route> {
                 Parameter::integer("limit", "The number of entries per list, from 1 to 10000."),
                 Parameter::text("match[]", "A selector of the series that are counted.").extension(),
                 Parameter::time("time", "Count series with samples in the three hours before this time.").extension(),
+                Parameter::text("date", "Count series with samples on this UTC day, such as 2026-11-30.").extension(),
             ])
             .returns_json("Counts, largest first."),
     ]
@@ -56,24 +58,43 @@ async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     if limit > MAX_LIMIT {
         return Err(ApiError::bad_data(format!("limit must not exceed {MAX_LIMIT}")));
     }
-    // Both are extensions of Prometheus' API.
+    // The other parameters are extensions of Prometheus' API.
     let selectors = params.selectors(app.syntax()).map_err(|fault| ApiError::parameter("match[]", fault))?;
-    let time = params.optional_time("time")?;
+    let past = past_range(&params, app.now())?;
     if selectors.len() > 1 {
         return Err(ApiError::bad_data("only one match[] is supported"));
     }
     let matchers = selectors.into_iter().next();
     let storage = caller.storage(&app);
-    let range = TimeRange::inclusive(time.unwrap_or(app.now()).saturating_sub(SPAN), time.unwrap_or(Timestamp::MAX));
+    let range = past.unwrap_or(TimeRange::inclusive(app.now().saturating_sub(SPAN), Timestamp::MAX));
     let budget = Budget::new(app.config.query_memory.bytes());
     // The heads have the series of all tenants.
-    let is_head = caller.is_operator && matchers.is_none() && time.is_none();
+    let is_head = caller.is_operator && matchers.is_none() && past.is_none();
     let counts = app.in_time(count(&*storage, matchers, range, &budget)).await?;
     let own = HeadStats { series: counts.series, label_pairs: counts.pairs(), ..HeadStats::default() };
     let head = if is_head { app.in_time(app.backend.head_stats()).await? } else { None };
     // Head statistics may lack the number of label pairs.
     let head = head.map_or(own, |head| HeadStats { label_pairs: head.label_pairs.max(own.label_pairs), ..head });
     Ok(success(Shown { head, counts, limit }))
+}
+
+/// The range that the parameter `time` or `date` asks for.
+fn past_range(params: &Params, now: Timestamp) -> Result<Option<TimeRange>, ApiError> {
+    match (params.optional_time("time")?, params.first("date")) {
+        (time, "") => Ok(time.map(|time| TimeRange::inclusive(time.saturating_sub(SPAN), time))),
+        (None, date) => day(date, now).map(Some).map_err(|fault| ApiError::parameter("date", fault)),
+        (Some(_), _) => Err(ApiError::bad_data("only one of time and date is supported")),
+    }
+}
+
+/// The UTC day with a date.
+fn day(date: &str, now: Timestamp) -> Result<TimeRange, String> {
+    let start_ms = parse_rfc3339(&format!("{date}T00:00:00Z"));
+    let start_ms = start_ms.ok_or_else(|| format!("{} is not a valid date of the form YYYY-MM-DD", quote(date)))?;
+    if start_ms > now.as_ms() {
+        return Err(format!("the day {date} has not begun in UTC"));
+    }
+    Ok(TimeRange::new(Timestamp(start_ms), Timestamp(start_ms + DAY_SECONDS * 1000)))
 }
 
 /// The number of series by label.
@@ -85,6 +106,7 @@ struct Counts {
     charge: Charge,
 }
 
+/// Counts each series once, however many shards, runs and blocks have it. Of files, only the indexes are read.
 async fn count(
     storage: &dyn Queryable,
     matchers: Option<Vec<Matcher>>,

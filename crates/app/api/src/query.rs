@@ -98,7 +98,7 @@ pub(crate) fn routes() -> Vec<Route> {
         estimate("/api/v1/query_range_cost", "Estimate the cost of a range query, if the server has this enabled.")
             .get_or_post(cost::of_range)
             .parameters([&range_query[..], &options, &[reads, columns], &costs].concat()),
-        Route::of_tenant("/api/v1/query_slice", "Evaluate a slice of a range query for another querier.")
+        Route::of_tenant("/api/v1/query_slice", "Evaluate a slice or a key range of a query for another querier.")
             .post(slice::evaluate)
             .note("Only processes of the same version can use it.")
             .returns(slice::MEDIA_TYPE, "The result, or why there is none."),

@@ -106,6 +106,7 @@ fn api_config(flags: &ServerFlags, roles: &Roles, external_path: String) -> ApiC
             slice: flags.query.slice_duration,
             cache: flags.query.results_cache_bytes,
             queriers: ring.map(|ring| ring as _),
+            key_range_samples: flags.query.key_range_samples,
         },
         lifecycle_is_enabled: flags.web.enable_lifecycle,
         per_step_stats: flags.enables("promql-per-step-stats"),

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use series::{Budget, PartialAggregate, PushDownQuery, PushDownRequest, QueryError, Queryable};
+use series::{Budget, PartialAggregate, PushDownQuery, PushDownRequest, QueryError, Queryable, Select};
 use stdx::{Clock, CpuPool};
 
 use crate::plan::Plan;
-use crate::{Engine, EngineOptions, Features, PushDown, QueryRequest, QueryTimes};
+use crate::{Engine, EngineOptions, Features, PushDown, Query, QueryRequest, QueryTimes};
 
 /// Evaluates part of another engine's query over the series of `storage`, which are a subset of the query's series.
 ///
@@ -33,6 +33,36 @@ pub async fn evaluate_push_down(
         return Ok(None);
     }
     watch.until_deadline(run.aggregate_here(stage)).await
+}
+
+impl Engine {
+    /// The selections of a query, if storage may aggregate every one of them; otherwise none.
+    ///
+    /// # Errors
+    /// If a function has an invalid argument.
+    pub fn aggregated_selections(&self, query: &Query) -> Result<Vec<Select>, QueryError> {
+        let plan = self.plan(query)?;
+        let is_allowed = self.options().push_down && query.request.push_down != PushDown::Never;
+        let are_all = is_allowed && (0..plan.selections.len()).all(|at| plan.pushable_stage(at).is_some());
+        Ok(plan.selections.iter().filter(|_| are_all).map(|selection| selection.question()).collect())
+    }
+
+    /// Like [`evaluate_push_down`], with the options of this engine, for a stage that an engine of the same version has pushed down.
+    ///
+    /// # Errors
+    /// As [`evaluate_push_down`].
+    pub async fn aggregate_part(
+        &self,
+        query: &Query,
+        stage: u32,
+        storage: Arc<dyn Queryable>,
+    ) -> Result<Option<PartialAggregate>, QueryError> {
+        let (run, watch) = self.start(&query.request, self.plan(query)?, storage, None);
+        if run.plan.pushed_selection(stage as usize).is_none() {
+            return Ok(None);
+        }
+        watch.until_deadline(run.aggregate_here(stage as usize)).await
+    }
 }
 
 /// The request with which another engine evaluates part of a query with these options.

@@ -58,7 +58,7 @@ impl Queryable for Parts {
                 }
             }
             self.pushed.fetch_add(1, Ordering::Relaxed);
-            Ok(Some(PartialAggregates { parts, charge }))
+            Ok(Some(PartialAggregates { parts, are_in_order: false, charge }))
         })
     }
 

@@ -16,6 +16,8 @@ pub struct FrontendConfig {
     pub cache: ByteSize,
     /// The queriers that share slices; `None`: this one evaluates all.
     pub queriers: Option<Arc<dyn Queriers>>,
+    /// The fewest samples for each key range of an aggregation; 0: none is divided.
+    pub key_range_samples: u64,
 }
 
 impl Default for FrontendConfig {
@@ -26,6 +28,8 @@ impl Default for FrontendConfig {
             // Some hundred graphs of 30 series over a month.
             cache: ByteSize::mib(128),
             queriers: None,
+            // They take several times as long as the requests of a range to all shards.
+            key_range_samples: 5_000_000,
         }
     }
 }

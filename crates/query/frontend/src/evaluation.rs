@@ -1,7 +1,6 @@
 //! Obtains the results of a query's slices, and merges them.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use engine::{QueryResult, SliceResult, SlicedQuery, Steps};
 use futures::StreamExt;
@@ -20,9 +19,6 @@ use crate::{Frontend, Member};
 const SHORT_BYTES: u64 = 256 << 10;
 /// The most slices of a query that one other querier gets at once: fewer than its default queue runs.
 const SHARED_WIDTH: usize = 16;
-/// How often, and how long each time, a query waits for abandoned slices to return their memory.
-const RELEASE_CHECKS: usize = 200;
-const RELEASE_PAUSE: Duration = Duration::from_millis(5);
 
 /// A query that is evaluated in slices.
 pub(crate) struct Evaluation<'a> {
@@ -51,7 +47,7 @@ impl Evaluation<'_> {
             let mut widest = 0;
             let outcome = self.attempt(slices, &mut pace, &mut widest).await;
             if outcome.is_err() || matches!(outcome, Ok(None)) {
-                self.released().await;
+                self.frontend.released(self.budget()).await;
             }
             match outcome {
                 // Only a slice that exceeds the budget by itself fails the query.
@@ -125,7 +121,7 @@ impl Evaluation<'_> {
                     return Ok(Some(Obtained { result, peak_bytes, work, _charge: Some(charge) }));
                 }
                 Some(Reply::NeedsWhole) => return Ok(None),
-                Some(Reply::Failed) => break,
+                Some(Reply::Failed | Reply::Partial { .. }) => break,
                 None => {}
             }
         }
@@ -165,16 +161,6 @@ impl Evaluation<'_> {
             work: Work::default(),
             _charge: Some(charge),
         }))
-    }
-
-    /// Waits until abandoned slices have returned their memory: their work in other threads ends with a delay.
-    async fn released(&self) {
-        for _ in 0..RELEASE_CHECKS {
-            if self.budget().used() == 0 {
-                return;
-            }
-            self.frontend.clock.sleep(RELEASE_PAUSE).await;
-        }
     }
 
     fn budget(&self) -> &Budget {

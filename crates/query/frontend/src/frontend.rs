@@ -1,18 +1,26 @@
 //! Decides how a query is evaluated.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use engine::{Engine, Query, QueryResult, SlicedQuery, Timings};
-use series::{QueryError, Queryable};
+use series::{Budget, QueryError, Queryable};
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
 
 use crate::FrontendConfig;
 use crate::cache::ResultsCache;
+use crate::dividing::Dividing;
 use crate::evaluation::Evaluation;
 use crate::metrics::Metrics;
 use crate::sharing::Sharing;
-use crate::split::{period_ms, split};
+use crate::split::{period_ms, split, window_ms};
+
+/// How often, and how long each time, a query waits for abandoned work to return its memory.
+const RELEASE_CHECKS: usize = 200;
+const RELEASE_PAUSE: Duration = Duration::from_millis(5);
+/// A range of at most this many windows has too few slices to be spread evenly, and these read most samples twice.
+const FEW_WINDOWS: u64 = 2;
 
 /// Evaluates queries, the long ones in slices. Clones share the cache.
 #[derive(Clone, Debug)]
@@ -20,6 +28,8 @@ pub struct Frontend {
     pub(crate) engine: Engine,
     /// The length of a slice; 0: queries are not sliced.
     slice_ms: u64,
+    /// The fewest samples for each key range; 0: aggregations are not divided.
+    pub(crate) key_range_samples: u64,
     pub(crate) cache: Option<ResultsCache>,
     pub(crate) sharing: Option<Sharing>,
     pub(crate) clock: Clock,
@@ -34,10 +44,11 @@ impl Frontend {
         let cache = ResultsCache::new(config.cache.bytes(), metrics.clone());
         let slice_ms = u64::try_from(config.slice.as_millis()).unwrap_or(u64::MAX);
         let sharing = config.queriers.map(|queriers| Sharing::new(queriers, clock.clone(), metrics.clone()));
-        Self { engine, slice_ms, cache, sharing, clock, pool, metrics }
+        let key_range_samples = if slice_ms == 0 { 0 } else { config.key_range_samples };
+        Self { engine, slice_ms, key_range_samples, cache, sharing, clock, pool, metrics }
     }
 
-    /// Evaluates a query, with the result of [`Engine::run`]. The trace of its budget gets the number of slices.
+    /// Evaluates a query, with the result of [`Engine::run`]. The trace of its budget gets the numbers of slices and key ranges.
     ///
     /// The query's timeout applies to each slice. To limit their total, the caller drops the future.
     ///
@@ -45,8 +56,19 @@ impl Frontend {
     /// As [`Engine::run`].
     pub async fn run(&self, query: Query, storage: Arc<dyn Queryable>) -> Result<QueryResult, QueryError> {
         let started = self.clock.now();
+        let dividing = Dividing::new(self, query.request(), &storage).map(Arc::new);
+        let storage = dividing.clone().map_or(storage, |dividing| dividing);
         let Some((sliced, period_ms)) = self.slice(&query)? else { return self.engine.run(query, storage).await };
         let history = storage.history(None).await?;
+        if let Some(dividing) = dividing
+            && self.prefers_key_ranges(&query, &sliced, &dividing).await?
+        {
+            match self.engine.run(query.clone(), storage.clone()).await {
+                // Slices need less memory.
+                Err(QueryError::OverBudget { .. }) => self.released(&query.request().budget).await,
+                outcome => return outcome,
+            }
+        }
         let slices = split(&sliced, period_ms, history.as_ref().map(|history| history.end().time_ms))?;
         let prepared = self.clock.now();
         let evaluation = Evaluation { frontend: self, query: &sliced, storage: storage.clone(), history };
@@ -75,6 +97,35 @@ impl Frontend {
         let is_long = self.slice_ms > 0 && end_ms.abs_diff(start_ms) >= self.slice_ms;
         let Some(sliced) = is_long.then(|| self.engine.slice(query)).flatten() else { return Ok(None) };
         Ok(period_ms(&sliced, self.slice_ms)?.map(|period_ms| (sliced, period_ms)))
+    }
+
+    /// Whether a query has so few slices that it is spread better as a whole, by key range.
+    async fn prefers_key_ranges(
+        &self,
+        query: &Query,
+        sliced: &SlicedQuery,
+        dividing: &Dividing,
+    ) -> Result<bool, QueryError> {
+        let span_ms = sliced.steps().last_ms().abs_diff(sliced.steps().first_ms);
+        if window_ms(sliced)?.is_none_or(|window_ms| span_ms > window_ms.saturating_mul(FEW_WINDOWS)) {
+            return Ok(false);
+        }
+        for select in self.engine.aggregated_selections(query)? {
+            if dividing.divides(select, &query.request().budget).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Waits until abandoned work has returned its memory to a budget: in other threads it ends with a delay.
+    pub(crate) async fn released(&self, budget: &Budget) {
+        for _ in 0..RELEASE_CHECKS {
+            if budget.used() == 0 {
+                return;
+            }
+            self.clock.sleep(RELEASE_PAUSE).await;
+        }
     }
 
     async fn repeat(&self, query: Query, storage: Arc<dyn Queryable>) -> Result<QueryResult, QueryError> {

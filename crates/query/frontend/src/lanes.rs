@@ -33,7 +33,12 @@ pub(crate) fn lanes(slices: &[Slice], tenant: &TenantId, members: &[Member]) -> 
 
 /// The positions of the members, in the order in which they should get a slice.
 pub(crate) fn ranking(slice: &Slice, tenant: &TenantId, members: &[Member]) -> Vec<usize> {
-    let seed = xxh3_64_with_seed(tenant.as_str().as_bytes(), slice.period_start_ms() as u64);
+    ranking_by(slice.period_start_ms() as u64, tenant, members)
+}
+
+/// The positions of the members, in an order that depends only on their names, the tenant and a number.
+pub(crate) fn ranking_by(number: u64, tenant: &TenantId, members: &[Member]) -> Vec<usize> {
+    let seed = xxh3_64_with_seed(tenant.as_str().as_bytes(), number);
     let mut positions: Vec<usize> = (0..members.len()).collect();
     positions.sort_by_cached_key(|at| Reverse(xxh3_64_with_seed(members[*at].name.as_bytes(), seed)));
     positions

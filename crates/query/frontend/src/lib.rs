@@ -1,4 +1,4 @@
-//! Evaluates long range queries in slices, and caches their results.
+//! Evaluates long range queries in slices, caches their results, and shares large queries with other queriers.
 //!
 //! A *slice* is the steps of a query in one UTC day. Each slice is a query of its own, so that memory does not grow with the range.
 //! A slice that reads only the tenant's [`History`](series::History) asks no shard, and its result is cached for as long as the
@@ -6,13 +6,18 @@
 //!
 //! Such slices are also shared with other [`Queriers`], each of which gets the same days every time.
 //!
+//! A large aggregation that reads the bucket, and that slices do not spread, is divided into *key ranges* of its series. Each querier
+//! returns the partial aggregate of one range.
+//!
 //! The result is always that of [`Engine::run`](engine::Engine::run): where slices can't guarantee that, the [`Frontend`] evaluates
 //! the whole query.
 
 mod cache;
 mod config;
+mod dividing;
 mod evaluation;
 mod frontend;
+mod key_range;
 mod lanes;
 mod messages;
 mod metrics;

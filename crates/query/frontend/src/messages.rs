@@ -1,24 +1,30 @@
-//! The messages between two queriers about a slice, in protobuf.
+//! The messages between two queriers about a slice or a key range, in protobuf.
 //!
 //! A querier declines the requests of other versions, whose engines may compute other results. So only the field `settings` of a
 //! request and the field `declined` of a reply must stay the same.
 
+mod key_range;
 mod result;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use engine::{EngineOptions, QueryRequest, QueryTimes, SliceResult, SlicedQuery, Steps};
+use model::TenantId;
 use prost::Message;
-use series::{History, HistoryEnd, Work};
+use series::{Consistency, Division, History, HistoryEnd, KeyRange, Work};
 
+use self::key_range::{AggregateMessage, KeysMessage};
 use self::result::ResultMessage;
+use crate::key_range::RangeAggregate;
 use crate::split::Slice;
 
 /// Replies up to this size are encoded in the task of the request.
 const SHORT_BYTES: usize = 256 << 10;
+/// The longest step that the HTTP API accepts, whose durations are nanoseconds.
+const MAX_STEP_MS: i64 = i64::MAX / 1_000_000;
 
-/// A request for a slice that reads only the history.
+/// A request for a slice that reads only the history, or for a key range of an aggregation.
 #[derive(Clone, PartialEq, Message)]
 pub struct SliceRequest {
     /// See [`settings_of`].
@@ -32,7 +38,7 @@ pub struct SliceRequest {
     tenant: String,
     #[prost(string, tag = "4")]
     pub(crate) text: String,
-    /// The times of the whole query.
+    /// The times of the whole query. The step of an instant query is 0.
     #[prost(int64, tag = "5")]
     start_ms: i64,
     #[prost(int64, tag = "6")]
@@ -55,12 +61,17 @@ pub struct SliceRequest {
     history_end_ms: i64,
     #[prost(uint64, tag = "14")]
     catalog_version: u64,
+    /// A key range, instead of the steps and the history of a slice.
+    #[prost(message, optional, tag = "15")]
+    keys: Option<KeysMessage>,
 }
 
-/// What a querier says about a slice, unless it declines.
+/// What a querier says about a slice or a key range, unless it declines.
 pub(crate) enum Reply {
     /// `peak_bytes` is `None` if the result came from the cache.
     Result { result: Arc<SliceResult>, peak_bytes: Option<u64>, work: Work },
+    /// The answer for a key range.
+    Partial { aggregate: Box<RangeAggregate>, work: Work },
     /// The query must be evaluated as a whole.
     NeedsWhole,
     /// The evaluation failed. The sender repeats it, with its own limits.
@@ -86,6 +97,8 @@ struct ReplyMessage {
     bucket_requests: u64,
     #[prost(uint64, tag = "8")]
     bucket_bytes: u64,
+    #[prost(message, optional, tag = "9")]
+    aggregate: Option<AggregateMessage>,
 }
 
 /// The version and the settings of a process that results depend on, and that requests can't set.
@@ -106,7 +119,29 @@ pub(crate) fn declined(why: String) -> Bytes {
 
 impl SliceRequest {
     pub(crate) fn new(options: &EngineOptions, query: &SlicedQuery, history: &dyn History, slice: &Slice) -> Self {
-        let (request, (cluster_id, tenant), end) = (query.request(), history.owner(), history.end());
+        let end = history.end();
+        Self {
+            first_ms: slice.steps.first_ms,
+            count: u32::try_from(slice.steps.count).unwrap_or(u32::MAX),
+            period_ms: slice.period_ms,
+            history_end_ms: end.time_ms,
+            catalog_version: end.catalog_version,
+            ..Self::about(options, query.request(), history.owner())
+        }
+    }
+
+    /// The request for a key range of a stage.
+    pub(crate) fn for_keys(
+        options: &EngineOptions,
+        request: &QueryRequest,
+        part: (u32, &KeyRange),
+        division: &Division,
+    ) -> Self {
+        let keys = Some(KeysMessage::new(part, division.consistency));
+        Self { keys, ..Self::about(options, request, (division.cluster_id, &division.tenant)) }
+    }
+
+    fn about(options: &EngineOptions, request: &QueryRequest, (cluster_id, tenant): (u128, &TenantId)) -> Self {
         let (start_ms, end_ms) = request.times.bounds();
         Self {
             settings: settings_of(options, request),
@@ -115,25 +150,36 @@ impl SliceRequest {
             text: request.text.clone(),
             start_ms,
             end_ms,
-            step_ms: slice.steps.step_ms,
+            step_ms: request.times.step_ms(),
             lookback_ms: u64::try_from(request.lookback.unwrap_or(options.lookback).as_millis()).unwrap_or(u64::MAX),
             use_start_times: request.start_timestamps.unwrap_or(options.features.start_timestamps),
-            first_ms: slice.steps.first_ms,
-            count: u32::try_from(slice.steps.count).unwrap_or(u32::MAX),
-            period_ms: slice.period_ms,
-            history_end_ms: end.time_ms,
-            catalog_version: end.catalog_version,
+            ..Self::default()
         }
     }
 
     /// Decodes a request. `None` if it is malformed.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        Self::decode(bytes).ok().filter(|request| request.step_ms > 0)
+        let least_step_ms = |request: &Self| i64::from(request.keys.is_none());
+        let is_valid = |it: &Self| it.start_ms <= it.end_ms && (least_step_ms(it)..=MAX_STEP_MS).contains(&it.step_ms);
+        Self::decode(bytes).ok().filter(is_valid)
     }
 
     /// The times of the whole query.
     pub fn times(&self) -> QueryTimes {
-        QueryTimes::Range { start: self.start_ms, end: self.end_ms, step: self.step_ms }
+        match self.step_ms {
+            0 => QueryTimes::Instant(self.start_ms),
+            step => QueryTimes::Range { start: self.start_ms, end: self.end_ms, step },
+        }
+    }
+
+    /// The consistency with which shards must be read. `None` for a slice, which asks no shard.
+    pub fn consistency(&self) -> Option<Consistency> {
+        self.keys.as_ref()?.consistency()
+    }
+
+    /// The stage and the key range, if it asks for a valid one.
+    pub(crate) fn keys(&self) -> Option<(u32, KeyRange)> {
+        self.keys.as_ref().filter(|keys| keys.consistency().is_some())?.part()
     }
 
     pub(crate) fn to_bytes(&self) -> Bytes {
@@ -157,15 +203,25 @@ impl SliceRequest {
 
 impl Reply {
     pub(crate) fn is_small(&self) -> bool {
-        !matches!(self, Self::Result { result, .. } if result.size_bytes() > SHORT_BYTES)
+        match self {
+            Self::Result { result, .. } => result.size_bytes() <= SHORT_BYTES,
+            Self::Partial { aggregate, .. } => aggregate.partial.size_bytes() <= SHORT_BYTES,
+            Self::NeedsWhole | Self::Failed => true,
+        }
     }
 
-    pub(crate) fn to_bytes(&self) -> Bytes {
+    pub(crate) fn into_bytes(self) -> Bytes {
         let message = match self {
             Self::Result { result, peak_bytes, work } => ReplyMessage {
-                result: Some(ResultMessage::of(result)),
-                peak_bytes: *peak_bytes,
+                result: Some(ResultMessage::of(&result)),
+                peak_bytes,
                 was_cached: work.cached_slices > 0,
+                bucket_requests: work.bucket_requests,
+                bucket_bytes: work.bucket_bytes,
+                ..ReplyMessage::default()
+            },
+            Self::Partial { aggregate, work } => ReplyMessage {
+                aggregate: Some(AggregateMessage::of(*aggregate)),
                 bucket_requests: work.bucket_requests,
                 bucket_bytes: work.bucket_bytes,
                 ..ReplyMessage::default()
@@ -186,15 +242,15 @@ impl Reply {
         if message.needs_whole || message.has_failed {
             return Ok(if message.needs_whole { Self::NeedsWhole } else { Self::Failed });
         }
+        let reads =
+            Work { bucket_requests: message.bucket_requests, bucket_bytes: message.bucket_bytes, ..Work::default() };
+        if request.keys.is_some() {
+            let aggregate = message.aggregate.and_then(AggregateMessage::into_aggregate);
+            return Ok(Self::Partial { aggregate: Box::new(aggregate.ok_or("the reply is malformed")?), work: reads });
+        }
         let result = message.result.and_then(|result| result.into_result(request.step_ms));
         let result = result.filter(|result| request.steps().is_some_and(|steps| result.answers(steps)));
-        let work = Work {
-            cached_slices: message.was_cached.into(),
-            shared_slices: 1,
-            bucket_requests: message.bucket_requests,
-            bucket_bytes: message.bucket_bytes,
-            ..Work::default()
-        };
+        let work = Work { cached_slices: message.was_cached.into(), shared_slices: 1, ..reads };
         Ok(Self::Result {
             result: Arc::new(result.ok_or("the reply is malformed")?),
             peak_bytes: message.peak_bytes,

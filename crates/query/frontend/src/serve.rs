@@ -1,11 +1,11 @@
-//! Evaluates a slice for another querier.
+//! Evaluates a slice or a key range for another querier.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::{QueryRequest, SlicedQuery};
-use series::Queryable;
+use engine::{Query, QueryRequest, SlicedQuery};
+use series::{KeyRange, Queryable};
 
 use crate::Frontend;
 use crate::evaluation::Evaluation;
@@ -13,12 +13,12 @@ use crate::messages::{Reply, SliceRequest, declined, settings_of};
 use crate::split::{Slice, first_slice};
 
 impl Frontend {
-    /// Evaluates a slice of a tenant whose storage this is, and returns the reply. `own` has the limits of this process.
+    /// Evaluates a slice or a key range of a tenant whose storage this is, and returns the reply. `own` has the limits of this process.
     ///
-    /// The slice is never passed on. The reply has nothing that a range query of the tenant could not return.
+    /// The work is never passed on. The reply has nothing that a query of the tenant could not return.
     pub async fn serve(&self, asked: &SliceRequest, own: QueryRequest, storage: Arc<dyn Queryable>) -> Bytes {
         match self.reply(asked, own, storage).await {
-            Ok(reply) => self.pool.run_unless(reply.is_small(), move || reply.to_bytes()).await,
+            Ok(reply) => self.pool.run_unless(reply.is_small(), move || reply.into_bytes()).await,
             Err(why) => declined(why),
         }
     }
@@ -36,7 +36,11 @@ impl Frontend {
         let history = storage.history(Some(asked.history_end())).await.map_err(|error| error.to_string())?;
         let history = history.filter(|history| asked.is_for(&**history));
         let history = Some(history.ok_or("the request is for another cluster or tenant")?);
-        let (query, slice) = self.slice_of(asked, own).ok_or("the request has no valid slice")?;
+        let query = self.query_of(asked, own).ok_or("the request has no valid query")?;
+        if let Some(part) = asked.keys() {
+            return Ok(self.reply_for_keys(&query, part, storage).await);
+        }
+        let (query, slice) = self.slice_of(asked, &query).ok_or("the request has no valid slice")?;
         let evaluation = Evaluation { frontend: self, query: &query, storage, history };
         Ok(match evaluation.obtain_here(slice).await {
             Ok(Some(obtained)) => {
@@ -52,7 +56,20 @@ impl Frontend {
         })
     }
 
-    fn slice_of(&self, asked: &SliceRequest, own: QueryRequest) -> Option<(SlicedQuery, Slice)> {
+    async fn reply_for_keys(&self, query: &Query, part: (u32, KeyRange), storage: Arc<dyn Queryable>) -> Reply {
+        match self.aggregate_range(query, part, storage).await {
+            Ok(Some(aggregate)) => {
+                Reply::Partial { aggregate: Box::new(aggregate), work: query.request().budget.trace().work() }
+            }
+            Ok(None) => Reply::NeedsWhole,
+            Err(error) => {
+                tracing::debug!(%error, "a key range for another querier failed");
+                Reply::Failed
+            }
+        }
+    }
+
+    fn query_of(&self, asked: &SliceRequest, own: QueryRequest) -> Option<Query> {
         let request = QueryRequest {
             text: asked.text.clone(),
             times: asked.times(),
@@ -60,7 +77,11 @@ impl Frontend {
             start_timestamps: Some(asked.use_start_times),
             ..own
         };
-        let query = self.engine.slice(&self.engine.prepare(request).ok()?)?;
+        self.engine.prepare(request).ok()
+    }
+
+    fn slice_of(&self, asked: &SliceRequest, query: &Query) -> Option<(SlicedQuery, Slice)> {
+        let query = self.engine.slice(query)?;
         let steps = asked.steps().filter(|steps| query.steps().positions_of(*steps).is_some())?;
         let span_ms = query.steps().last_ms().abs_diff(query.steps().first_ms);
         let slice = (1..=span_ms).contains(&asked.period_ms).then(|| first_slice(steps, asked.period_ms, true))?;

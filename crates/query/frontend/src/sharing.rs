@@ -1,4 +1,4 @@
-//! Sends slices to other queriers.
+//! Sends slices and key ranges to other queriers.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -96,7 +96,7 @@ impl Sharing {
     fn pause(&self, member: &Member, error: &str) {
         self.metrics.sharing_failures.inc();
         if self.paused.lock().insert(member.address.clone(), self.clock.now() + PAUSE).is_none() {
-            tracing::warn!(querier = member.name, error, pause = ?PAUSE, "a querier did not evaluate a slice; others take its slices");
+            tracing::warn!(querier = member.name, error, pause = ?PAUSE, "a querier did not evaluate its part of a query; others take its parts");
         }
     }
 

@@ -32,13 +32,17 @@ impl Slice {
 /// or is shorter than a period.
 pub(crate) fn period_ms(query: &SlicedQuery, slice_ms: u64) -> Result<Option<u64>, QueryError> {
     let steps = query.steps();
-    let lengths =
-        query.reads(steps.part(0..1))?.into_iter().map(|range| range.end().as_ms().abs_diff(range.start().as_ms()));
-    let Some(window_ms) = lengths.max() else { return Ok(None) };
+    let Some(window_ms) = window_ms(query)? else { return Ok(None) };
     // With periods as long as the longest window, no sample is read more than twice.
     let span_ms = steps.last_ms().abs_diff(steps.first_ms);
     let period_ms = doubled(slice_ms, window_ms.max(span_ms / MAX_SLICES));
     Ok((period_ms <= span_ms).then_some(period_ms))
+}
+
+/// The length in ms of the longest range that one step of a query reads. `None` if it reads nothing.
+pub(crate) fn window_ms(query: &SlicedQuery) -> Result<Option<u64>, QueryError> {
+    let reads = query.reads(query.steps().part(0..1))?;
+    Ok(reads.into_iter().map(|range| range.end().as_ms().abs_diff(range.start().as_ms())).max())
 }
 
 /// The slices of a query, the newest one first. `history_end_ms` is the end of the tenant's history.

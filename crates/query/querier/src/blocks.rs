@@ -1,6 +1,7 @@
 //! Reads many blocks of the catalog for one query.
 
 mod cache;
+mod survey;
 #[cfg(test)]
 mod tests;
 

@@ -8,6 +8,7 @@
 mod batches;
 mod blocks;
 mod content;
+mod divide;
 mod exemplars;
 mod frames;
 mod history;

@@ -1,14 +1,14 @@
 //! Aggregations that shards run.
 
 use futures::future::try_join_all;
-use model::Labels;
 use proto::select as wire;
 use proto::select::select_frame::Frame;
+use select_wire::{group_of_wire, partial_of_wire};
 use series::{
-    Charge, NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
-    PushDownRequest, QueryError, Source,
+    Charge, PartialAggregate, PartialAggregates, PartialGroup, PushDownQuery, PushDownRequest, QueryError, Source,
 };
 
+use crate::divide::Dropped;
 use crate::frames::{Begun, Frames, prefetch};
 use crate::shard_stream::ShardSelection;
 use crate::shards::{ReplicaError, Shards};
@@ -19,11 +19,13 @@ const ATTEMPTS: usize = 3;
 
 /// The partial aggregates of all shards. `None` if a shard declines.
 ///
-/// The requests run concurrently, and are canceled as soon as one shard declines.
+/// The requests run concurrently, and are canceled as soon as one shard declines. One that has dropped samples of the range notes that
+/// in `dropped`.
 pub(crate) async fn push_down(
     shards: &Shards,
     selections: Vec<ShardSelection>,
     request: &PushDownRequest,
+    dropped: &Dropped,
 ) -> Result<Option<PartialAggregates>, QueryError> {
     let Some(budget) = selections.first().map(|selection| selection.budget.clone()) else { return Ok(None) };
     let query = &query_to_wire(&request.query);
@@ -31,7 +33,7 @@ pub(crate) async fn push_down(
     let responses = selections.into_iter().map(|selection| {
         let timer = Timer::new(&shards.clock, &budget, Source::PushDown(selection.shard));
         let prefetched = prefetched.remove(&selection.shard);
-        async move { timer.wait(one(shards, selection, query, prefetched)).await }
+        async move { timer.wait(one(shards, selection, query, prefetched, dropped)).await }
     });
     let (mut parts, mut charge) = (Vec::new(), budget.charge(0, String::new)?);
     match try_join_all(responses).await {
@@ -44,7 +46,7 @@ pub(crate) async fn push_down(
                 parts.push(partial);
             }
             shards.metrics.pushdowns.inc();
-            Ok(Some(PartialAggregates { parts, charge }))
+            Ok(Some(PartialAggregates { parts, are_in_order: false, charge }))
         }
         Err(NoPartial::Declined) => {
             shards.metrics.pushdowns_declined.inc();
@@ -81,6 +83,7 @@ async fn one(
     selection: ShardSelection,
     query: &wire::PushDownQuery,
     mut prefetched: Option<Begun>,
+    dropped: &Dropped,
 ) -> Result<(PartialAggregate, Charge), NoPartial> {
     let mut failure = String::new();
     for _ in 0..ATTEMPTS {
@@ -91,6 +94,7 @@ async fn one(
             }
         };
         if header.held_from_ms > selection.range.start().as_ms() {
+            dropped.note(header.held_from_ms);
             return Err(NoPartial::Declined);
         }
         let why = match read(shards, &selection, frames).await {
@@ -161,44 +165,4 @@ fn query_to_wire(query: &PushDownQuery) -> wire::PushDownQuery {
         features: query.features.clone(),
         stage: query.stage,
     }
-}
-
-fn group_of_wire(group: wire::Group) -> Option<PartialGroup> {
-    let mut columns = Vec::with_capacity(group.columns.len());
-    for bytes in &group.columns {
-        columns.push(words(bytes)?.map(f64::from_bits).collect());
-    }
-    let name = match group.name() {
-        wire::group::Name::Kept => PartialName::Kept,
-        wire::group::Name::ToDrop => PartialName::ToDrop,
-        wire::group::Name::Gone => PartialName::Gone,
-    };
-    let labels = Labels::from_canonical_bytes(&group.labels)?;
-    Some(PartialGroup { labels, name, first_step: group.first_step, columns })
-}
-
-fn partial_of_wire(partial: wire::PartialAggregate, groups: Vec<PartialGroup>) -> Option<PartialAggregate> {
-    let metadata = match partial.metadata.as_slice() {
-        [] => None,
-        [name, metric_type, unit] => Some([name.clone(), metric_type.clone(), unit.clone()]),
-        _ => return None,
-    };
-    let counts = partial.counts.into_iter().map(|counts| {
-        let wire::Counts { changes, size, peak, rest, alike, queryable, new } = counts;
-        PartialCounts { changes, size, peak, rest, alike, queryable, new }
-    });
-    let remark = partial.remark.map(|wire::NoCounter { metric, metric_type }| NoCounter { metric, metric_type });
-    Some(PartialAggregate {
-        groups,
-        series: words(&partial.series)?.collect(),
-        metadata,
-        counts: counts.collect(),
-        remark,
-    })
-}
-
-/// Decodes little-endian 64-bit numbers; `None` if the length does not fit.
-fn words(bytes: &[u8]) -> Option<impl Iterator<Item = u64>> {
-    let (words, rest) = bytes.as_chunks::<8>();
-    rest.is_empty().then(|| words.iter().map(|word| u64::from_le_bytes(*word)))
 }

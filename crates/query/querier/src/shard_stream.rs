@@ -6,7 +6,8 @@ use futures::{StreamExt, TryStreamExt};
 use model::{Labels, Matcher, ShardId, TenantId, TimeRange};
 use proto::select as wire;
 use proto::select::select_frame::Frame;
-use series::{Budget, Consistency, QueryError, Series, SeriesStream, Source};
+use select_wire::keys_to_wire;
+use series::{Budget, Consistency, KeyRange, QueryError, Series, SeriesStream, Source};
 
 use crate::batches::{self, Batches};
 use crate::frames::{Begun, Frames};
@@ -20,6 +21,7 @@ pub(crate) struct ShardSelection {
     pub(crate) tenant: TenantId,
     pub(crate) matchers: Arc<[Matcher]>,
     pub(crate) range: TimeRange,
+    pub(crate) keys: KeyRange,
     pub(crate) labels_only: bool,
     pub(crate) newest_only: bool,
     pub(crate) consistency: Consistency,
@@ -193,6 +195,7 @@ impl ShardSelection {
             push_down: push_down.cloned(),
             newest_only: self.newest_only,
             takes_joined: true,
+            keys: (!self.keys.is_all()).then(|| keys_to_wire(&self.keys)),
         }
     }
 }

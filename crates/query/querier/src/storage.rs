@@ -12,15 +12,16 @@ use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use runs::Manifests;
 use series::{
-    Budget, Consistency, CountParts, CountRequest, ExemplarQuery, History, HistoryEnd, LabelQuery, LocalSelection,
-    LocalShard, LocalShards, PartialAggregates, PushDownRequest, QueryError, Queryable, Select, SeriesExemplars,
-    SeriesStream, Texts, merge,
+    Budget, Consistency, CountParts, CountRequest, DivideRequest, Division, ExemplarQuery, History, HistoryEnd,
+    LabelQuery, LocalSelection, LocalShard, LocalShards, PartialAggregates, PushDownRequest, QueryError, Queryable,
+    Select, SeriesExemplars, SeriesStream, Texts, merge,
 };
 use stdx::{Clock, Rng};
 use telemetry::Registry;
 use transport::Nodes;
 
 use crate::blocks::{Blocks, CacheLimits, DEADLINE};
+use crate::divide::Dropped;
 use crate::exemplars::exemplars;
 use crate::frames::prefetch;
 use crate::history::history;
@@ -97,7 +98,8 @@ impl Querier {
 
     fn plain_storage(&self, tenant: &TenantId, consistency: Consistency) -> Storage {
         let locations = MetricLocations::new(BTreeSet::new());
-        Storage { querier: self.clone(), tenant: tenant.clone(), consistency, is_batch: false, locations, local: None }
+        let (querier, tenant, dropped) = (self.clone(), tenant.clone(), Dropped::default());
+        Storage { querier, tenant, consistency, is_batch: false, locations, local: None, dropped }
     }
 
     /// The metadata of metric families from the scrapes of a tenant's targets; of one family, if `metric` names it.
@@ -176,6 +178,7 @@ struct Storage {
     is_batch: bool,
     locations: MetricLocations,
     local: Option<LocalReplicas>,
+    dropped: Dropped,
 }
 
 impl Storage {
@@ -201,6 +204,7 @@ impl Storage {
             tenant: self.tenant.clone(),
             matchers: select.matchers.clone(),
             range: select.range,
+            keys: select.hints.keys.clone(),
             labels_only: select.hints.labels_only,
             newest_only: select.hints.newest_only,
             consistency: self.consistency,
@@ -261,7 +265,10 @@ impl Queryable for Storage {
     }
 
     fn history(&self, known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
-        Box::pin(history(&self.querier, self.label_source(Some(METRIC_NAME)), known))
+        Box::pin(async move {
+            let history = history(&self.querier, self.label_source(Some(METRIC_NAME)), known).await?;
+            Ok(history.inspect(|history| self.dropped.note(history.end().time_ms)))
+        })
     }
 
     fn push_down(
@@ -278,10 +285,16 @@ impl Queryable for Storage {
             let (selections, skipped) = self.selections(&request.select, &budget).await?;
             let needs_blocks = skipped.iter().any(|(_, held)| held.from_ms > request.select.range.start().as_ms());
             if needs_blocks || self.querier.has_backfilled_samples(&self.tenant, request.select.range)? {
+                self.dropped.note(request.select.range.end().as_ms());
                 return Ok(None);
             }
-            crate::push_down::push_down(&self.querier.shards, selections, &request).boxed().await
+            crate::push_down::push_down(&self.querier.shards, selections, &request, &self.dropped).boxed().await
         })
+    }
+
+    fn divide(&self, request: DivideRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<Division>, QueryError>> {
+        let dividing = self.querier.divide((&self.tenant, self.consistency), request, &self.dropped, budget.clone());
+        Box::pin(bucket::with_trace(budget.trace().clone(), dividing))
     }
 
     fn count(&self, request: CountRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {

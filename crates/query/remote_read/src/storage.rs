@@ -6,8 +6,8 @@ use config::remote_read::RemoteRead;
 use futures::future::{BoxFuture, try_join_all};
 use model::{Labels, Timestamp};
 use series::{
-    Budget, ExemplarQuery, LabelQuery, PartialAggregates, PushDownRequest, QueryError, Queryable, Select,
-    SeriesExemplars, SeriesStream, Texts, merge,
+    Budget, DivideRequest, Division, ExemplarQuery, LabelQuery, PartialAggregates, PushDownRequest, QueryError,
+    Queryable, Select, SeriesExemplars, SeriesStream, Texts, merge,
 };
 use stdx::{Clock, CpuPool};
 use telemetry::{Counter, Family, Registry};
@@ -106,6 +106,14 @@ impl Queryable for Combined {
     ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
         if self.parts(&request.select).is_empty() {
             self.local.push_down(request, budget)
+        } else {
+            Box::pin(async { Ok(None) })
+        }
+    }
+
+    fn divide(&self, request: DivideRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<Division>, QueryError>> {
+        if self.parts(&request.select).is_empty() {
+            self.local.divide(request, budget)
         } else {
             Box::pin(async { Ok(None) })
         }

@@ -22,4 +22,13 @@ impl Consistency {
             _ => return None,
         })
     }
+
+    /// Its value of the header.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Bounded => "bounded",
+            Self::Strong => "strong",
+            Self::StaleOk => "stale_ok",
+        }
+    }
 }

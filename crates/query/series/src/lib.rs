@@ -9,6 +9,7 @@ mod consistency;
 mod count;
 mod error;
 mod history;
+mod keys;
 mod local;
 mod merge;
 mod order;
@@ -25,6 +26,7 @@ pub use consistency::Consistency;
 pub use count::{CountPart, CountParts, CountRequest, CountedSeries, count_series};
 pub use error::QueryError;
 pub use history::{History, HistoryEnd};
+pub use keys::{DivideRequest, Division, KeyRange, KeySample};
 pub use local::{LocalSelection, LocalShard, LocalShards};
 pub use merge::merge;
 pub use push_down::{

@@ -45,6 +45,8 @@ pub struct PushDownQuery {
 pub struct PartialAggregates {
     /// One aggregate for each part of storage.
     pub parts: Vec<PartialAggregate>,
+    /// Whether all series of each part sort before those of the next part, by their labels.
+    pub are_in_order: bool,
     /// Their budget charge.
     pub charge: Charge,
 }

@@ -8,8 +8,8 @@ use futures::stream::BoxStream;
 use model::{Exemplar, Labels, Matcher, TimeRange, Timestamp};
 
 use crate::{
-    Budget, Charge, CountParts, CountRequest, History, HistoryEnd, PartialAggregates, PushDownRequest, QueryError,
-    Series, Texts,
+    Budget, Charge, CountParts, CountRequest, DivideRequest, Division, History, HistoryEnd, KeyRange,
+    PartialAggregates, PushDownRequest, QueryError, Series, Texts,
 };
 
 /// A request for series.
@@ -39,6 +39,8 @@ pub struct Hints {
     pub newest_only: bool,
     /// The maximum number of series; 0 means no limit.
     pub limit: usize,
+    /// The series that are needed. Storage may return others as well.
+    pub keys: KeyRange,
 }
 
 /// A request for label names or values.
@@ -131,6 +133,15 @@ pub trait Queryable: Send + Sync {
         _request: PushDownRequest,
         _budget: &Budget,
     ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Divides a selection that [`Queryable::push_down`] has declined into key ranges, which other processes can read. `None` if that
+    /// is not supported, or the selection is too small.
+    ///
+    /// # Errors
+    /// As [`Queryable::select`].
+    fn divide(&self, _request: DivideRequest, _budget: &Budget) -> BoxFuture<'_, Result<Option<Division>, QueryError>> {
         Box::pin(async { Ok(None) })
     }
 

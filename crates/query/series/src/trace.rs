@@ -29,6 +29,10 @@ pub struct Work {
     pub cached_slices: u64,
     /// Those of them that came from other queriers.
     pub shared_slices: u64,
+    /// The key ranges into which aggregations were divided.
+    pub key_ranges: u64,
+    /// Those of them that other queriers evaluated.
+    pub shared_key_ranges: u64,
     /// The successful requests to the bucket.
     pub bucket_requests: u64,
     /// The bytes that these returned.
@@ -101,6 +105,8 @@ impl Trace {
         work.slices += more.slices;
         work.cached_slices += more.cached_slices;
         work.shared_slices += more.shared_slices;
+        work.key_ranges += more.key_ranges;
+        work.shared_key_ranges += more.shared_key_ranges;
         work.bucket_requests += more.bucket_requests;
         work.bucket_bytes += more.bucket_bytes;
     }

@@ -43,6 +43,8 @@ mod footer;
 #[cfg(test)]
 mod hostile;
 mod index;
+mod keys;
+mod label_scan;
 mod labels;
 mod meta;
 mod metric_range;
@@ -62,6 +64,7 @@ mod yield_now;
 
 pub use cursor::Cursor;
 pub use error::WriteError;
+pub use keys::Survey;
 pub use meta::{BlockMeta, BlockOrigin, MetaError};
 pub use metric_range::{MetricRange, metrics_may_match};
 pub use parts::Parts;

@@ -14,9 +14,10 @@ use series::{Budget, Charge, Chunk, QueryError, Select, Series, SeriesStream, Ti
 use crate::error::Damage;
 use crate::index::Index;
 use crate::page::Page;
-use crate::stripe::ChunkEntry;
+use crate::stripe::{ChunkEntry, Stripe};
 use crate::times::Directory;
 use crate::yield_now::yield_now;
+use crate::{keys, label_scan};
 
 /// The maximum number of series per batch; [`Reads`] limits its bytes.
 const BATCH_SERIES: usize = 1024;
@@ -70,9 +71,12 @@ pub(crate) async fn select(
     budget: Budget,
     reads: Reads,
 ) -> Result<SeriesStream, QueryError> {
-    let stripes = index.candidates(&select.matchers, select.range);
+    let stripes = keys::stripes_of(&index, &select);
     if stripes.is_empty() {
         return Ok(stream::empty().boxed());
+    }
+    if label_scan::pays(&index, &stripes, &select, reads.batch_bytes) {
+        return label_scan::scan(index, stripes, select, &budget, reads.batch_bytes).await;
     }
     index.load_all_of(&stripes).await?;
     let mut plan = Plan::default();
@@ -144,7 +148,7 @@ impl Plan {
     /// Adds the matching series of a stripe.
     fn add_stripe(&mut self, index: &Index, at: usize, select: &Select) -> Result<(), QueryError> {
         let stripe = index.stripe(at);
-        let found = stripe.select(&select.matchers);
+        let found = keys::series_of(stripe, select);
         if found.is_empty() {
             return Ok(());
         }
@@ -226,6 +230,21 @@ pub(crate) fn located(directory: &Directory, chunk: &ChunkEntry) -> Result<(u32,
     let (first, last) = directory.bounds(column as usize);
     let [first, last] = [first.wrapping_add_unsigned(chunk.late), last.wrapping_sub_unsigned(chunk.early)];
     Ok((column, TimeRange::inclusive(Timestamp(first), Timestamp(last))))
+}
+
+/// How many chunks of a series of the stripe at `at` overlap a range. The directory must be loaded.
+pub(crate) fn chunks_in_range(
+    index: &Index,
+    (at, stripe): (usize, &Stripe),
+    series: usize,
+    range: TimeRange,
+) -> Result<usize, QueryError> {
+    let mut count = 0;
+    for chunk in stripe.chunks(series) {
+        let (_, held) = located(index.directory(), &chunk).map_err(|damage| index.corrupt_index(at, &damage))?;
+        count += usize::from(held.overlaps(range));
+    }
+    Ok(count)
 }
 
 fn labels_only(index: Arc<Index>, plan: Plan, charge: Charge) -> SeriesStream {

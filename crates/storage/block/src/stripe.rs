@@ -158,7 +158,11 @@ impl Stripe {
 
     /// The series that pass all matchers, ascending.
     pub(crate) fn select(&self, matchers: &[Matcher]) -> Vec<usize> {
-        let mut found: Vec<usize> = (0..self.len()).collect();
+        self.select_among((0..self.len()).collect(), matchers)
+    }
+
+    /// Those of some series that pass all matchers.
+    pub(crate) fn select_among(&self, mut found: Vec<usize>, matchers: &[Matcher]) -> Vec<usize> {
         // The metric name is the most selective label, so its matchers run first.
         let (first, rest): (Vec<_>, Vec<_>) = matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
         for matcher in first.into_iter().chain(rest) {

@@ -53,7 +53,7 @@ pub use error::{BucketError, ErrorKind, Operation};
 pub use faults::{Fault, Faults, RandomFaults};
 pub use keys::{BlockKeys, CATALOG_FOLDER, RETENTION_FOLDER, RUNS_FOLDER};
 pub use probe::{BucketProbe, Usability};
-pub use query_trace::traced;
+pub use query_trace::{traced, with_trace};
 pub use ranges::BlockRanges;
 pub use scratch::Scratch;
 pub use upload::{PACK_BLOCKS, Uploaded, delete_block, list_blocks, upload_block, upload_file, upload_pack};

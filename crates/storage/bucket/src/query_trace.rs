@@ -21,6 +21,11 @@ pub async fn traced(
     Ok(stream::poll_fn(move |context| TRACE.sync_scope(trace.clone(), || series.poll_next_unpin(context))).boxed())
 }
 
+/// Adds the reads of other work of a query to its trace.
+pub async fn with_trace<F: Future>(trace: Trace, work: F) -> F::Output {
+    TRACE.scope(trace, work).await
+}
+
 /// Passes the trace of the calling task on to work that runs in another task.
 pub(crate) fn inherit<F: Future>(work: F) -> impl Future<Output = F::Output> {
     TRACE.scope(TRACE.try_with(Trace::clone).unwrap_or_default(), work)

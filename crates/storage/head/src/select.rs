@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use index::{PairId, Postings, RoaringBitmap};
 use model::{Labels, MatchOp, Matcher, TenantId, TimeRange};
-use series::{Series, Texts};
+use series::{KeyRange, Series, Texts};
 
 use self::ranked::Ranked;
 use self::reading::{ChunkForm, Reading};
@@ -50,6 +50,7 @@ pub struct Selection {
     series: Ranked,
     /// `None`: the tenant has no data.
     reading: Option<Reading>,
+    keys: KeyRange,
 }
 
 impl Selection {
@@ -57,6 +58,11 @@ impl Selection {
     pub fn newest_only(mut self) -> Self {
         self.reading = self.reading.map(Reading::newest_only);
         self
+    }
+
+    /// Skips the series outside of a key range, without reading their samples.
+    pub fn within(self, keys: KeyRange) -> Self {
+        Self { keys, ..self }
     }
 
     /// Up to `count` more series, for use in this process: samples that are not encoded yet are returned as they are. Otherwise like
@@ -84,6 +90,9 @@ impl Selection {
         let reading = self.reading.as_mut()?;
         let mut chunks = Vec::new();
         while let Some((series, labels)) = self.series.next() {
+            if !self.keys.is_all() && !self.keys.contains(&self.series.labels(&labels)) {
+                continue;
+            }
             if let Err(error) = reading.read(series, &mut chunks) {
                 return Some(Err(error));
             }
@@ -129,10 +138,10 @@ impl HeadView {
         is_wanted: IsWanted<'_>,
     ) -> Option<Selection> {
         let Some(head) = self.0.tenants.get(tenant) else {
-            return Some(Selection { series: Ranked::none(), reading: None });
+            return Some(Selection { series: Ranked::none(), reading: None, keys: KeyRange::default() });
         };
         let series = head.ranked(&head.matching(matchers), is_wanted)?;
-        Some(Selection { series, reading: Some(Reading::new(head.clone(), range)) })
+        Some(Selection { series, reading: Some(Reading::new(head.clone(), range)), keys: KeyRange::default() })
     }
 
     /// The label sets of a tenant that pass all matchers and have samples in the range, sorted. `None` if `is_wanted`, which is

@@ -18,7 +18,8 @@ use proto::select;
 use proto::select::select_frame::Frame;
 use proto::select::select_server::Select;
 use proto::select::shard_error::Kind;
-use series::Texts;
+use select_wire::keys_of_wire;
+use series::{KeyRange, Texts};
 use shard::ShardView;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -44,6 +45,8 @@ struct ReadScope {
     tenant: TenantId,
     matchers: Vec<Matcher>,
     range: TimeRange,
+    /// The series whose samples are needed.
+    keys: KeyRange,
     consistency: Consistency,
 }
 
@@ -54,7 +57,11 @@ impl Select for SelectService {
     async fn select(&self, request: Request<select::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
         let request = request.into_inner();
         let consistency = consistency_of(request.consistency());
-        let scope = scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency)?;
+        let mut scope = scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency)?;
+        if let Some(keys) = &request.keys {
+            let refused = || RpcError::new(ErrorKind::Rejected, "the key range has invalid labels".to_owned());
+            scope.keys = keys_of_wire(keys).ok_or_else(refused)?;
+        }
         let (sender, frames) = mpsc::channel(FRAMES);
         let selecting = select(self.0.clone(), request, Arc::new(scope), sender);
         self.0.tasks().spawn_until_stopped("select", selecting);
@@ -179,6 +186,7 @@ fn scope(
         tenant: tenant(tenant_name)?,
         matchers: matchers_of(matchers)?,
         range: TimeRange::new(Timestamp(start_ms), Timestamp(end_ms.max(start_ms))),
+        keys: KeyRange::default(),
         consistency,
     })
 }

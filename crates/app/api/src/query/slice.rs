@@ -1,4 +1,4 @@
-//! Slices of range queries that other queriers have received.
+//! Slices and key ranges of queries that other queriers have received.
 
 use std::sync::Arc;
 
@@ -22,11 +22,16 @@ pub(super) const MEDIA_TYPE: &str = "application/x-protobuf";
 /// `/query_slice`, with the tenant and the limits of a range query.
 ///
 /// The head of the response is sent at once, by which the sender tells a long evaluation from a querier that it can't reach.
-pub(super) async fn evaluate(State(app): State<Arc<App>>, caller: Caller, body: Body) -> Result<Response, ApiError> {
+pub(super) async fn evaluate(
+    State(app): State<Arc<App>>,
+    mut caller: Caller,
+    body: Body,
+) -> Result<Response, ApiError> {
     let body = axum::body::to_bytes(body, MAX_FORM_BYTES).await;
     let body = body.map_err(|error| ApiError::bad_data(format!("read the request: {error}")))?;
     let asked = SliceRequest::from_bytes(&body).filter(has_few_steps);
-    let asked = asked.ok_or_else(|| ApiError::bad_data("the request is not for a slice of a valid range query"))?;
+    let asked = asked.ok_or_else(|| ApiError::bad_data("the request is not for a part of a valid query"))?;
+    caller.consistency = asked.consistency().unwrap_or(caller.consistency);
     let mut own = QueryRequest::instant("", 0);
     set_options(&app, &caller, &Params::default(), &mut own)?;
     let reply = futures::stream::once(async move { reply(&app, &caller, &asked, own).await });
@@ -41,5 +46,5 @@ async fn reply(app: &App, caller: &Caller, asked: &SliceRequest, own: QueryReque
 
 fn has_few_steps(asked: &SliceRequest) -> bool {
     let (start, end) = asked.times().bounds();
-    (i128::from(end) - i128::from(start)) / i128::from(asked.times().step_ms()) <= MAX_STEPS
+    (i128::from(end) - i128::from(start)) / i128::from(asked.times().step_ms().max(1)) <= MAX_STEPS
 }

@@ -43,6 +43,8 @@ pub(crate) fn write_statistics(json: &mut Json, statistics: &Statistics, work: W
             json.member("slices", work.slices);
             json.member("cachedSlices", work.cached_slices);
             json.member("sharedSlices", work.shared_slices);
+            json.member("keyRanges", work.key_ranges);
+            json.member("sharedKeyRanges", work.shared_key_ranges);
             json.member("bucketRequests", work.bucket_requests);
             json.member("bucketBytes", work.bucket_bytes);
         });

@@ -60,6 +60,9 @@ fn selected_series_of_a_past_time_are_counted() {
         (r#"match[]=%7Bi=~%220%7C2%22%7D"#, 2),
         ("time=600", 3),
         ("time=100000", 0),
+        ("date=1970-01-01", 3),
+        ("date=1969-12-31", 0),
+        (r#"match[]=x%7Bi=%221%22%7D&date=1970-01-01"#, 1),
         (r#"match[]=x%7Bi=%221%22%7D&time=600"#, 1),
     ] {
         let answer = block_on(server.get(&format!("/api/v1/status/tsdb?{parameters}")));
@@ -93,6 +96,17 @@ fn invalid_parameters_have_the_errors_of_prometheus() {
         ("status/tsdb?limit=0", "limit must be a positive number"),
         ("status/tsdb?limit=10001", "limit must not exceed 10000"),
         ("status/tsdb?match[]=x&match[]=y", "only one match[] is supported"),
+        ("status/tsdb?date=1970-01-01&time=0", "only one of time and date is supported"),
+        ("status/tsdb?date=1970-01-02", r#"invalid parameter "date": the day 1970-01-02 has not begun in UTC"#),
+        (
+            "status/tsdb?date=1969-02-29",
+            r#"invalid parameter "date": "1969-02-29" is not a valid date of the form YYYY-MM-DD"#,
+        ),
+        (
+            "status/tsdb?date=1969-1-1",
+            r#"invalid parameter "date": "1969-1-1" is not a valid date of the form YYYY-MM-DD"#,
+        ),
+        ("status/tsdb?date=600", r#"invalid parameter "date": "600" is not a valid date of the form YYYY-MM-DD"#),
         ("metadata?limit=x", "limit must be a number"),
         ("metadata?limit_per_metric=x", "limit_per_metric must be a number"),
         (

@@ -45,7 +45,7 @@ pub(crate) struct QueryFlags {
     /// Size of the cache for the results of slices; 0 disables it.
     #[arg(long = "query.results-cache-bytes", env = "RINGWOOD_QUERY_RESULTS_CACHE_BYTES", default_value = "128MiB")]
     pub(crate) results_cache_bytes: ByteSize,
-    /// Share the slices of long queries with the other queriers, which must reach each other at --web.advertise-address.
+    /// Share the slices and key ranges of large queries with the other queriers, which must reach each other at --web.advertise-address.
     #[arg(
         long = "query.share-slices",
         env = "RINGWOOD_QUERY_SHARE_SLICES",
@@ -53,6 +53,9 @@ pub(crate) struct QueryFlags {
         action = clap::ArgAction::Set
     )]
     pub(crate) share_slices: bool,
+    /// Fewest samples for each querier when a large aggregation is divided by key range; 0 divides none.
+    #[arg(long = "query.key-range-samples", env = "RINGWOOD_QUERY_KEY_RANGE_SAMPLES", default_value_t = 5_000_000)]
+    pub(crate) key_range_samples: u64,
     /// Maximum memory of a single query.
     #[arg(
         id = "query_memory_limit",

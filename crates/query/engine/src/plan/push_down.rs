@@ -39,10 +39,15 @@ impl Plan {
 
     /// Whether this is the stage that the other engine pushed down.
     pub(crate) fn is_push_down(&self, id: StageId, request: &PushDownRequest) -> bool {
-        let Some(selection) = self.stages.get(id).and_then(Stage::selection) else { return false };
-        let Selection { matchers, range, .. } = &self.selections[selection];
-        let is_same = *matchers == request.select.matchers && *range == request.select.range;
-        is_same && self.pushable_stage(selection) == Some(id)
+        self.pushed_selection(id).is_some_and(|Selection { matchers, range, .. }| {
+            *matchers == request.select.matchers && *range == request.select.range
+        })
+    }
+
+    /// The selection of a stage, if there is such a stage and storage can run it.
+    pub(crate) fn pushed_selection(&self, id: StageId) -> Option<&Selection> {
+        let selection = self.stages.get(id)?.selection()?;
+        (self.pushable_stage(selection) == Some(id)).then(|| &self.selections[selection])
     }
 }
 

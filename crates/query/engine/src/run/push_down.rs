@@ -38,7 +38,7 @@ impl Run {
             self.workload.add_inputs(parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
             let counted = self.workload.run(move || partial_of_counts(count_series(parts))).await;
             self.pushed.store(true, Ordering::Relaxed);
-            return Ok(Some(PartialAggregates { parts: vec![counted], charge }));
+            return Ok(Some(PartialAggregates { parts: vec![counted], are_in_order: false, charge }));
         }
         let query = PushDownQuery { stage: stage as u32, ..query.clone() };
         let select = self.plan.selections[selection].question();
@@ -48,8 +48,7 @@ impl Run {
         // The hashes of series are only sorted.
         self.workload.add_inputs(partials.parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
         let (plan, allowed) = (self.plan.clone(), *allowed);
-        let (fits, partials) =
-            self.workload.run(move || (fits(&plan, stage, &partials.parts, allowed), partials)).await;
+        let (fits, partials) = self.workload.run(move || (fits(&plan, stage, &partials, allowed), partials)).await;
         if fits {
             self.pushed.store(true, Ordering::Relaxed);
         }
@@ -65,8 +64,8 @@ impl Run {
         let mut accumulator = stage.start_accumulator(Purpose::Result, &self.budget, &self.watch, self.max_samples)?;
         let (kind, meter) = (stage.source_kind(), self.meter.clone());
         let done = self.workload.run(move || {
-            let PartialAggregates { parts, charge } = partials;
-            accumulator.merge_parts(parts)?;
+            let PartialAggregates { parts, are_in_order, charge } = partials;
+            accumulator.merge_parts(parts, are_in_order)?;
             if let Some(meter) = meter {
                 meter.read_by(kind, accumulator.source_record())?;
             }
@@ -109,14 +108,14 @@ fn partial_of_counts(counts: Vec<(Labels, u64)>) -> PartialAggregate {
 }
 
 /// Whether the parts can be merged, with the same result as over all series together.
-fn fits(plan: &Arc<Plan>, id: StageId, parts: &[PartialAggregate], allowed: PushDown) -> bool {
-    let stage = &plan.stages[id];
+fn fits(plan: &Arc<Plan>, id: StageId, partials: &PartialAggregates, allowed: PushDown) -> bool {
+    let (stage, parts) = (&plan.stages[id], &partials.parts);
     let (steps, operations) = (stage.grid.len().max(stage.sink_grid.len()), stage.operations.len());
     parts.iter().all(|part| is_sound(part, stage.sink_grid.len(), steps) && part.counts.len() == operations + 1)
         && are_alike(parts.iter().filter_map(|part| part.metadata.as_ref()))
         && are_alike(parts.iter().filter_map(|part| part.remark.as_ref()))
         && are_different(parts)
-        && (allowed == PushDown::Uncounted || have_exact_peaks(parts, operations + 1))
+        && (allowed == PushDown::Uncounted || partials.are_in_order || have_exact_peaks(parts, operations + 1))
 }
 
 /// More samples than any query has: larger counts are invalid, and their sums might overflow.

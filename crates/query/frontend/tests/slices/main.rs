@@ -4,6 +4,7 @@
 
 mod answers;
 mod cache;
+mod key_ranges;
 mod pace;
 mod setup;
 mod sharing;

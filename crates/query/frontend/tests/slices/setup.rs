@@ -4,13 +4,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use engine::{Engine, EngineOptions, Features, QueryRequest, QueryResult, Value};
+use engine::{Engine, EngineOptions, Features, QueryRequest, QueryResult, Statistics, Value};
 use frontend::{Frontend, FrontendConfig};
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt};
 use model::{Labels, TenantId, TimeRange};
 use promqltest::{MemoryBackend, MemoryStorage, Script};
-use series::{Budget, History, HistoryEnd, LabelQuery, QueryError, Queryable, Select, SeriesStream, Texts, Work};
+use series::{
+    Budget, Consistency, DivideRequest, Division, History, HistoryEnd, KeyRange, KeySample, LabelQuery, QueryError,
+    Queryable, Samples, Select, SeriesStream, Texts, Work,
+};
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
 
@@ -59,6 +62,21 @@ impl Queryable for Storage {
             self.changes.lock().unwrap().extend(self.next_change.lock().unwrap().take());
             let series = self.series.select(select, &budget).await?;
             Ok(series.inspect_ok(move |_| _ = charge.bytes()).boxed())
+        })
+    }
+
+    /// Divides by the exact numbers of samples. Selections ignore the key range, as shards of 0.2.0 do.
+    fn divide(&self, request: DivideRequest, _: &Budget) -> BoxFuture<'_, Result<Option<Division>, QueryError>> {
+        Box::pin(async move {
+            let (range, mut keys, mut samples) = (request.select.range, Vec::new(), Samples::new());
+            for series in self.series.select(request.select, &Budget::unlimited()).await?.try_concat().await? {
+                series.read(range, &mut samples)?;
+                keys.push(KeySample { labels: series.labels, sample_count: samples.iter().count() as u64 });
+            }
+            let count = keys.iter().map(|key| key.sample_count).sum::<u64>() / request.least_samples;
+            let ranges = KeyRange::divide(keys, request.most_ranges.min(count as usize));
+            let (tenant, consistency) = (self.tenant.clone(), Consistency::Strong);
+            Ok((ranges.len() > 1).then_some(Division { ranges, cluster_id: 1, tenant, consistency }))
         })
     }
 
@@ -132,6 +150,10 @@ impl Setup {
         let budget = Budget::new(request.budget.limit());
         let sliced = self.run(QueryRequest { budget: budget.clone(), ..request.clone() }, storage).await;
         assert_eq!(sliced.as_ref().map(answer), whole.as_ref().map(answer), "{}", request.text);
+        if let (Ok(shared), Ok(whole), 0) = (&sliced, &whole, budget.trace().work().slices) {
+            let counts = |it: &Statistics| (it.peak_samples, it.samples_read, it.series_touched);
+            assert_eq!(counts(&shared.statistics), counts(&whole.statistics), "{}", request.text);
+        }
         sliced.map(|_| budget.trace().work())
     }
 
@@ -142,9 +164,14 @@ impl Setup {
 }
 
 fn answer(result: &QueryResult) -> Answer {
-    let Value::Matrix(matrix) = &result.value else { panic!("{:?} is no matrix", result.value) };
-    let series = matrix.iter().map(|series| (series.labels, format!("{:?} {:?}", series.floats, series.histograms)));
+    let series = match &result.value {
+        Value::Matrix(all) => {
+            all.iter().map(|it| (it.labels, format!("{:?} {:?}", it.floats, it.histograms))).collect()
+        }
+        Value::Vector(all) => all.iter().map(|it| (it.labels.clone(), format!("{:?}", it.value))).collect(),
+        other => panic!("{other:?} has no series"),
+    };
     let mut annotations: Vec<String> = result.annotations.iter().map(|annotation| annotation.text.clone()).collect();
     annotations.sort_unstable();
-    (series.collect(), annotations, result.statistics.queryable_samples_by_step.clone())
+    (series, annotations, result.statistics.queryable_samples_by_step.clone())
 }

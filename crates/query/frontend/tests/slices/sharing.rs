@@ -17,7 +17,7 @@ use crate::setup::{DAY, HOUR, Setup, Storage, options};
 
 /// What goes wrong with the requests to a querier.
 #[derive(Clone, Copy, PartialEq)]
-enum Fault {
+pub(crate) enum Fault {
     Refuses,
     /// It never answers, and loses its lease.
     Hangs,
@@ -28,11 +28,11 @@ enum Fault {
 }
 
 /// Three queriers beside the one that is asked.
-struct Others {
-    all: BTreeMap<&'static str, Setup>,
-    storage: Storage,
+pub(crate) struct Others {
+    pub(crate) all: BTreeMap<&'static str, Setup>,
+    pub(crate) storage: Storage,
     /// The fault of the querier `b`, and whether it has got a request since.
-    fault: Mutex<Option<(Fault, bool)>>,
+    pub(crate) fault: Mutex<Option<(Fault, bool)>>,
 }
 
 impl fmt::Debug for Others {
@@ -80,9 +80,12 @@ impl Queriers for Others {
 /// The querier that is asked, and the others, of which `b` has these options. Slices are six hours long.
 async fn cluster(of_b: EngineOptions) -> (Setup, Arc<Others>) {
     let config = FrontendConfig { slice: Duration::from_secs(6 * 3600), ..FrontendConfig::default() };
+    cluster_with(config, of_b, Storage::of(SERIES).await.with_history(4 * DAY - 6 * HOUR))
+}
+
+pub(crate) fn cluster_with(config: FrontendConfig, of_b: EngineOptions, storage: Storage) -> (Setup, Arc<Others>) {
     let all = [("a", options()), ("b", of_b), ("c", options())];
     let all = all.map(|(name, options)| (name, Setup::with(config.clone(), options))).into();
-    let storage = Storage::of(SERIES).await.with_history(4 * DAY - 6 * HOUR);
     let others = Arc::new(Others { all, storage, fault: Mutex::default() });
     (Setup::with(FrontendConfig { queriers: Some(others.clone()), ..config }, options()), others)
 }

@@ -90,3 +90,35 @@ async fn label_values_count_once_however_many_blocks_have_them() {
     let texts = blocks.texts(&listed[..300], (Some("id"), &query), Vec::new(), &query.budget()).await.unwrap();
     assert_eq!(texts.len(), 2000);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_selection_that_is_not_divided_takes_no_more_requests_and_no_more_time() {
+    let (cold, listed) = blocks().await;
+    let (listed, one) = (&listed[..4], select(Matcher::equal("id", "0007")));
+    let request = series::DivideRequest { select: one.clone(), most_ranges: 4, least_samples: 10_000 };
+    let mut costs = Vec::new();
+    for is_surveyed in [false, true] {
+        let blocks = Blocks { open: Arc::new(Mutex::new(Cache::new(64 << 20))), ..cold.clone() };
+        let (budget, started) = (Budget::unlimited(), blocks.clock.now());
+        let work = async {
+            assert!(!is_surveyed || blocks.divide(listed, &request, &budget).await.unwrap().is_none());
+            merge(blocks.select(listed, &one, &budget).await.unwrap()).try_concat().await.unwrap();
+        };
+        bucket::with_trace(budget.trace().clone(), work).await;
+        costs.push((budget.trace().work(), blocks.clock.now() - started));
+    }
+    assert!(costs[0].0.bucket_requests > 0);
+    assert_eq!(costs[0], costs[1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_samples_of_all_blocks_decide_the_number_of_key_ranges() {
+    let ((blocks, listed), budget) = (blocks().await, Budget::unlimited());
+    // There are 16 million samples.
+    for (least_samples, expected) in [(1, Some(4)), (5_000_000, Some(3)), (9_000_000, None)] {
+        let select = select(Matcher::equal("__name__", "m"));
+        let request = series::DivideRequest { select, most_ranges: 4, least_samples };
+        assert_eq!(blocks.divide(&listed, &request, &budget).await.unwrap().map(|ranges| ranges.len()), expected);
+    }
+    assert_eq!(budget.used(), 0);
+}

@@ -5,6 +5,7 @@
 mod cut;
 mod damage;
 mod golden;
+mod keys;
 mod model;
 mod source;
 mod trips;

@@ -46,7 +46,7 @@ enum What {
 
 enum Found {
     Labels(std::vec::IntoIter<Labels>),
-    Series(Selection),
+    Series(Box<Selection>),
 }
 
 /// Why a reply ends early.
@@ -85,11 +85,12 @@ impl Batches {
         form: ReplyFormat,
         is_wanted: IsWanted<'_>,
     ) -> Option<Self> {
-        let ReadScope { tenant, matchers, range, .. } = scope;
+        let ReadScope { tenant, matchers, range, keys, .. } = scope;
+        let series = || Some(view.select_while(tenant, matchers, *range, is_wanted)?.within(keys.clone()));
         let found = match form.what {
             What::Labels => Found::Labels(view.select_labels(tenant, matchers, *range, is_wanted)?.into_iter()),
-            What::Newest => Found::Series(view.select_while(tenant, matchers, *range, is_wanted)?.newest_only()),
-            What::Samples => Found::Series(view.select_while(tenant, matchers, *range, is_wanted)?),
+            What::Newest => Found::Series(Box::new(series()?.newest_only())),
+            What::Samples => Found::Series(Box::new(series()?)),
         };
         let ReplyFormat { joins_labels, limit_bytes, .. } = form;
         Some(Self { found, times: BTreeMap::new(), left_bytes: limit_bytes, joins_labels })

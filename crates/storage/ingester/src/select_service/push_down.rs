@@ -11,9 +11,10 @@ use model::{ShardId, TenantId};
 use proto::select as wire;
 use proto::select::select_frame::Frame;
 use proto::select::shard_error::Kind;
+use select_wire::{group_to_wire, partial_to_wire};
 use series::{
-    Budget, LabelQuery, NoCounter, PartialAggregate, PartialCounts, PartialGroup, PartialName, PushDownQuery,
-    PushDownRequest, QueryError, Queryable, Select, Series, SeriesStream, Texts,
+    Budget, LabelQuery, PartialAggregate, PushDownQuery, PushDownRequest, QueryError, Queryable, Select, Series,
+    SeriesStream, Texts,
 };
 use shard::ShardView;
 use stdx::{Clock, CpuPool};
@@ -72,10 +73,13 @@ async fn with_keep_alives<T>(clock: &Clock, shard: ShardId, frames: &Frames, wor
     }
 }
 
-async fn send_partial(shard: ShardId, partial: PartialAggregate, frames: &Frames) -> Result<Frame, wire::ShardError> {
-    let PartialAggregate { groups, series, metadata, counts, remark } = partial;
+async fn send_partial(
+    shard: ShardId,
+    mut partial: PartialAggregate,
+    frames: &Frames,
+) -> Result<Frame, wire::ShardError> {
     let (mut batch, mut bytes) = (Vec::new(), 0);
-    for group in groups {
+    for group in std::mem::take(&mut partial.groups) {
         let group = group_to_wire(&group);
         bytes += group.labels.len() + group.columns.iter().map(Bytes::len).sum::<usize>();
         batch.push(group);
@@ -90,40 +94,7 @@ async fn send_partial(shard: ShardId, partial: PartialAggregate, frames: &Frames
     if !batch.is_empty() {
         send(frames, shard.0, Frame::Groups(wire::GroupBatch { groups: batch })).await;
     }
-    let counts = counts.into_iter().map(|counts| {
-        let PartialCounts { changes, size, peak, rest, alike, queryable, new } = counts;
-        wire::Counts { changes, size, peak, rest, alike, queryable, new }
-    });
-    Ok(Frame::Partial(wire::PartialAggregate {
-        series: series.iter().flat_map(|hash| hash.to_le_bytes()).collect::<Vec<u8>>().into(),
-        metadata: metadata.map_or_else(Vec::new, Vec::from),
-        counts: counts.collect(),
-        remark: remark.map(|NoCounter { metric, metric_type }| wire::NoCounter { metric, metric_type }),
-    }))
-}
-
-fn group_to_wire(group: &PartialGroup) -> wire::Group {
-    let encode = |(at, column): (usize, &Vec<f64>)| -> Bytes {
-        // The compensation terms of whole numbers are all zero: such a column is sent empty.
-        if at > 0 && column.iter().all(|value| value.to_bits() == 0) {
-            return Bytes::new();
-        }
-        let mut bytes = vec![0; size_of_val(column.as_slice())];
-        let (words, _) = bytes.as_chunks_mut::<8>();
-        words.iter_mut().zip(column).for_each(|(word, value)| *word = value.to_le_bytes());
-        bytes.into()
-    };
-    let name = match group.name {
-        PartialName::Kept => wire::group::Name::Kept,
-        PartialName::ToDrop => wire::group::Name::ToDrop,
-        PartialName::Gone => wire::group::Name::Gone,
-    };
-    wire::Group {
-        labels: Bytes::copy_from_slice(group.labels.canonical_bytes()),
-        name: name.into(),
-        first_step: group.first_step,
-        columns: group.columns.iter().enumerate().map(encode).collect(),
-    }
+    Ok(Frame::Partial(partial_to_wire(partial)))
 }
 
 fn query_of_wire(query: &wire::PushDownQuery) -> PushDownQuery {

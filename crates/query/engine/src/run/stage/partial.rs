@@ -50,16 +50,20 @@ impl Accumulator {
         Ok(Some(PartialAggregate { groups, series, metadata, counts, remark }))
     }
 
-    /// Adds the partial aggregates of all parts.
+    /// Adds the partial aggregates of all parts. If these `are_in_order` of their series, the peak of samples in memory is exact.
     ///
     /// # Errors
     /// As [`Self::fold`], or if a part has an unexpected number of columns.
-    pub(in crate::run) fn merge_parts(&mut self, parts: Vec<PartialAggregate>) -> Result<(), QueryError> {
+    pub(in crate::run) fn merge_parts(
+        &mut self,
+        parts: Vec<PartialAggregate>,
+        are_in_order: bool,
+    ) -> Result<(), QueryError> {
         let mut groups: Vec<PartialGroup> = Vec::new();
         for part in parts {
             self.records[0].series += part.series.len() as u64;
             for (at, counts) in part.counts.iter().enumerate() {
-                absorb(&mut self.records[at], counts);
+                absorb(&mut self.records[at], counts, are_in_order);
             }
             if let (Some(remark), Source::Select { reader: crate::read::Reader::Range(call), .. }) =
                 (part.remark, &self.plan.stages[self.stage].source)
@@ -102,13 +106,13 @@ fn counts(record: Record) -> Option<PartialCounts> {
     Some(PartialCounts { changes, size, peak: memory_use.peak, rest: memory_use.rest, alike, queryable, new })
 }
 
-/// Adds the counts of an operation in another part. If series differ in memory use, the peak is that of the worst order
-/// of parts.
-fn absorb(record: &mut Record, counts: &PartialCounts) {
+/// Adds the counts of an operation in another part. Unless its series follow those so far, the peak is that of the
+/// worst order of parts.
+fn absorb(record: &mut Record, counts: &PartialCounts, follows: bool) {
     record.tally.absorb_changes(&counts.changes, counts.size);
     record.reads.absorb(&Reads { queryable: counts.queryable.clone(), new: counts.new.clone() });
     record.alike.absorb(Uniformity::of(counts));
     let own = record.memory_use;
-    let peak = (own.rest + counts.peak).max(counts.rest + own.peak);
+    let peak = (own.rest + counts.peak).max(own.peak + if follows { 0 } else { counts.rest });
     record.memory_use = MemoryUse { peak, rest: own.rest + counts.rest };
 }

@@ -1,0 +1,9 @@
+//! Converts partial aggregates and key ranges to and from the messages of `proto/ringwood/select.proto`.
+//!
+//! Shards send these messages to queriers, and queriers to each other.
+
+mod keys;
+mod partial;
+
+pub use keys::{keys_of_wire, keys_to_wire};
+pub use partial::{group_of_wire, group_to_wire, partial_of_wire, partial_to_wire};
