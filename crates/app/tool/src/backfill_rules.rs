@@ -177,7 +177,7 @@ impl Destination {
     }
 
     async fn add_block(&self, contents: &head::CutContents, written: &mut Written) -> Result<(), String> {
-        let built = ingester::build_block(contents);
+        let built = ingester::build_block(contents.series().map_err(|error| error.to_string())?);
         let (parts, summary) = built.map_err(|error| format!("build a block: {error}"))?;
         let cluster_id = self.cluster.state().await?.cluster_id;
         // A number of its own for each block. The id of a block derives from it.

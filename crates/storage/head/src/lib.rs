@@ -36,6 +36,6 @@ pub use granule::Granule;
 pub use head::{Head, HeadLimits, HeadStats};
 pub use memory::MemoryUse;
 pub use segment::{Segment, SegmentError, SegmentFile};
-pub use select::{IsWanted, Selected, SelectedChunk, Selection};
+pub use select::{CutContents, IsWanted, Selected, SelectedChunk, Selection};
 pub use slots::{SlotExport, SlotPiece};
-pub use view::{CutContents, HeadView};
+pub use view::HeadView;

@@ -1,24 +1,24 @@
 //! Selects series from a view.
 
 mod count;
+mod cut_contents;
 mod ranked;
 mod reading;
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use index::{PairId, Postings, RoaringBitmap};
 use model::{Labels, MatchOp, Matcher, TenantId, TimeRange};
 use series::{KeyRange, Series, Texts};
 
+pub use self::cut_contents::CutContents;
 use self::ranked::Ranked;
 use self::reading::{ChunkForm, Reading};
-use crate::piece::Piece;
 use crate::segment::SegmentError;
 use crate::standalone::StandaloneSeries;
 use crate::target::Target;
-use crate::tenant::{Owned, Place, TenantHead, labels_of};
+use crate::tenant::{Place, TenantHead};
 use crate::view::HeadView;
 
 /// A series with chunks that have all its samples in the requested range, and possibly others.
@@ -314,13 +314,6 @@ impl TenantHead {
         }
     }
 
-    /// The labels of a series.
-    pub(crate) fn labels(&self, series: u32) -> Labels {
-        let mut pairs = Vec::new();
-        self.add_pairs(series, &mut pairs);
-        labels_of(&self.index, pairs.into_iter())
-    }
-
     fn label_value(&self, series: u32, name: &str) -> Option<&str> {
         let find = |pairs: &mut dyn Iterator<Item = index::PairId>| {
             pairs.map(|id| self.index.pair(id)).find(|pair| *pair.name == *name).map(|pair| &*pair.value)
@@ -436,39 +429,6 @@ impl StandaloneSeries<'_> {
             || self.open_bounds().is_some_and(|(first, last)| crate::granule::range_of(first, last).overlaps(range))
             || self.late().iter().any(|sample| range.contains(model::Timestamp(sample.time)))
     }
-}
-
-/// The series of some granules, sorted by metric name and then by labels, with all their chunks in these granules.
-pub(crate) fn series_of_granules<'a>(
-    head: &TenantHead,
-    granules: impl Iterator<Item = &'a Owned>,
-) -> Result<Vec<Selected>, SegmentError> {
-    let mut found: BTreeMap<u32, Vec<SelectedChunk>> = BTreeMap::new();
-    for (times_id, Owned { granule, .. }) in (0..).zip(granules) {
-        let bytes = granule.bytes()?;
-        let piece = parse(&bytes)?;
-        let times = bytes.slice_ref(piece.times);
-        for (series, chunk) in piece.floats.iter().chain(piece.histograms.iter()) {
-            let chunk = SelectedChunk { times_id, times: times.clone(), chunk: bytes.slice_ref(chunk) };
-            found.entry(series).or_default().push(chunk);
-        }
-    }
-    let mut series: Vec<_> =
-        found.into_iter().map(|(series, chunks)| Selected { labels: head.labels(series), chunks }).collect();
-    series.sort_by(|a, b| (a.labels.metric(), &a.labels).cmp(&(b.labels.metric(), &b.labels)));
-    // Two targets may have series with the same labels: the block has them once, with the chunks of both.
-    series.dedup_by(|later, earlier| {
-        let same = later.labels == earlier.labels;
-        if same {
-            earlier.chunks.append(&mut later.chunks);
-        }
-        same
-    });
-    Ok(series)
-}
-
-fn parse(bytes: &Bytes) -> Result<Piece<'_>, SegmentError> {
-    Piece::parse(bytes).map_err(|error| SegmentError::Damaged(error.to_string()))
 }
 
 #[cfg(test)]

@@ -8,24 +8,12 @@ use model::{Exemplar, Labels, Matcher, Metadata, TenantId, TimeRange};
 
 use crate::head::{Head, HeadLimits, HeadStats};
 use crate::memory::MemoryUse;
-use crate::segment::{Segment, SegmentError};
-use crate::select::Selected;
+use crate::segment::Segment;
 use crate::target::Target;
 
 /// An immutable view of a head at one moment. Later appends do not change it.
 #[derive(Clone, Debug)]
 pub struct HeadView(pub(crate) Head);
-
-/// The data of one tenant in a cut.
-#[derive(Clone, Debug)]
-pub struct CutContents {
-    /// The tenant.
-    pub tenant: TenantId,
-    /// The end of the cut, in ms.
-    pub end_ms: i64,
-    /// Its series, sorted by metric name and then by labels.
-    pub series: Vec<Selected>,
-}
 
 impl HeadView {
     /// The limits of the head.
@@ -115,22 +103,6 @@ impl HeadView {
     /// The segments, ascending.
     pub fn segments(&self) -> impl Iterator<Item = &Arc<Segment>> {
         self.0.segments.iter()
-    }
-
-    /// The contents of a cut by tenant; empty if there is no such cut, or if it was shipped.
-    ///
-    /// # Errors
-    /// If a granule is damaged.
-    pub fn cut_contents(&self, cut: u64) -> Result<Vec<CutContents>, SegmentError> {
-        let Some(granules) = self.0.cuts.get(&cut) else { return Ok(Vec::new()) };
-        let contents = granules.tenants.iter().map(|(tenant, owned)| {
-            let Some(head) = self.0.tenants.get(tenant) else {
-                return Err(SegmentError::Damaged(format!("cut {cut} has granules of tenant {tenant}, which is gone")));
-            };
-            let series = crate::select::series_of_granules(head, owned.iter())?;
-            Ok(CutContents { tenant: tenant.clone(), end_ms: granules.end_ms, series })
-        });
-        contents.collect()
     }
 
     /// The distinct metadata of each metric family in the newest scrapes of a tenant's targets, and of its pushed series.

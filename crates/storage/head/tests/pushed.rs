@@ -121,7 +121,7 @@ fn samples_of_shipped_windows_are_kept_until_their_own_cut_is_shipped() {
     ship(&mut head, 1, 240);
     assert_eq!(read(&head, "late"), [(MINUTE, 2.0)]);
     assert!(head.cut(2, 480 * MINUTE));
-    assert_eq!(head.view().cut_contents(2).unwrap()[0].series[0].labels.metric(), "late");
+    assert_eq!(head.view().cut_contents(2).unwrap()[0].series().unwrap().next().unwrap().labels.metric(), "late");
     ship(&mut head, 2, 360);
     assert_eq!(read(&head, "late"), []);
 }

@@ -17,7 +17,7 @@ use block::{BlockMeta, BlockOrigin, BlockSummary, BlockWriter, ChunkRef, Parts, 
 use bucket::{Bucket, BucketConfig, BucketError, Scratch, Uploaded};
 use bytes::Bytes;
 use cluster_state::{Client, SMALL_TENANTS};
-use head::CutContents;
+use head::{CutContents, Selected};
 use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::{entry, meta as wire};
@@ -147,10 +147,8 @@ impl Shipper {
 
     async fn ship(&self, replica: &Replica, view: &ShardView, cut: u64, end_ms: i64) -> Result<(), ShipError> {
         let turn = self.turns.acquire().await.expect("the semaphore is never closed");
-        let reading = view.clone();
-        let contents = self.building.run(move || reading.cut_contents(cut)).await?;
         let mut uploads = Uploads::new(&self.bucket, self.client.state().feature_level >= SMALL_TENANTS);
-        for contents in contents {
+        for contents in view.cut_contents(cut)? {
             let origin =
                 BlockOrigin { cluster_id: self.cluster_id, tenant: contents.tenant.clone(), shard: replica.shard, cut };
             let id = origin.block_id(contents.end_ms);
@@ -213,26 +211,25 @@ impl Shipper {
     }
 }
 
-/// Builds the block of one tenant of a cut.
+/// Builds a block in memory from the [series](CutContents::series) of one tenant of a cut.
 ///
 /// # Errors
-/// If the contents exceed a limit of the format.
-pub fn build_block(contents: &CutContents) -> Result<(Vec<Bytes>, BlockSummary), WriteError> {
-    write_block(contents, Parts::new(PART_BYTES)).map(|(parts, summary)| (parts.finish(), summary))
+/// If they exceed a limit of the format.
+pub fn build_block(series: impl Iterator<Item = Selected>) -> Result<(Vec<Bytes>, BlockSummary), WriteError> {
+    write_block(series, Parts::new(PART_BYTES)).map(|(parts, summary)| (parts.finish(), summary))
 }
 
-/// Like [`build_block`], in bounded memory.
-fn build_in_scratch(contents: &CutContents, scratch: Scratch) -> Result<(Vec<Bytes>, BlockSummary), WriteError> {
-    let (scratch, summary) = write_block(contents, scratch)?;
-    Ok((scratch.finish()?, summary))
+/// Like [`build_block`], but a large block is in a file.
+fn build_in_scratch(contents: &CutContents, scratch: Scratch) -> Result<(Vec<Bytes>, BlockSummary), ShipError> {
+    let (scratch, summary) = write_block(contents.series()?, scratch)?;
+    Ok((scratch.finish().map_err(WriteError::from)?, summary))
 }
 
-fn write_block<W: Write>(contents: &CutContents, out: W) -> Result<(W, BlockSummary), WriteError> {
+fn write_block<W: Write>(series: impl Iterator<Item = Selected>, out: W) -> Result<(W, BlockSummary), WriteError> {
     let mut writer = BlockWriter::new(out)?;
     let mut columns: HashMap<u64, TimesRef> = HashMap::new();
-    let mut chunks = Vec::new();
-    for series in &contents.series {
-        chunks.clear();
+    for series in series {
+        let mut chunks = Vec::with_capacity(series.chunks.len());
         for chunk in &series.chunks {
             let times = match columns.get(&chunk.times_id) {
                 Some(times) => *times,

@@ -236,7 +236,8 @@ impl Node {
         let view = consensus::StateMachine::view(machine);
         for (cut, _) in view.unshipped_cuts() {
             self.count("unshipped cuts", 1);
-            if let Err(error) = view.cut_contents(cut) {
+            let contents = view.cut_contents(cut);
+            if let Err(error) = contents.and_then(|all| all.iter().try_for_each(|tenant| tenant.series().map(drop))) {
                 let of = self.of_replica(group);
                 self.fault(path, format!("cut {cut}: {error}"), of);
             }

@@ -16,7 +16,7 @@ use crate::world::{Cell, read, select};
 fn write_cut(contents: &CutContents) -> Result<(Vec<Bytes>, BlockSummary), WriteError> {
     let mut writer = BlockWriter::new(Parts::new(1 << 20))?;
     let mut known = HashMap::new();
-    for series in &contents.series {
+    for series in contents.series().unwrap() {
         let mut chunks = Vec::with_capacity(series.chunks.len());
         for chunk in &series.chunks {
             let times = match known.get(&chunk.times_id) {

@@ -524,8 +524,8 @@ impl World {
     pub(crate) fn cut_samples(&self, cut: u64) -> BTreeMap<(Labels, i64), u64> {
         let contents: Vec<CutContents> = self.head.view().cut_contents(cut).unwrap();
         let mut samples = BTreeMap::new();
-        for series in contents.iter().flat_map(|contents| &contents.series) {
-            for (time, (_, bits, _)) in read_chunks(series) {
+        for series in contents.iter().flat_map(|contents| contents.series().unwrap()) {
+            for (time, (_, bits, _)) in read_chunks(&series) {
                 samples.insert((series.labels.clone(), time), bits);
             }
         }

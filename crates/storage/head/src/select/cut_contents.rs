@@ -1,0 +1,149 @@
+//! Reads the series of a cut in the order of a block.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use model::{METRIC_NAME, TenantId};
+
+use super::ranked::Ranked;
+use super::{Selected, SelectedChunk};
+use crate::granule::Granule;
+use crate::piece::Piece;
+use crate::segment::SegmentError;
+use crate::tenant::{Owned, TenantHead};
+use crate::view::HeadView;
+
+/// The data of one tenant in a cut. It shares them with the head.
+#[derive(Clone, Debug)]
+pub struct CutContents {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The end of the cut, in ms.
+    pub end_ms: i64,
+    head: Arc<TenantHead>,
+    granules: imbl::Vector<Owned>,
+}
+
+impl HeadView {
+    /// The contents of a cut by tenant; empty if there is no such cut, or if it was shipped.
+    ///
+    /// # Errors
+    /// If the head is inconsistent.
+    pub fn cut_contents(&self, cut: u64) -> Result<Vec<CutContents>, SegmentError> {
+        let Some(granules) = self.0.cuts.get(&cut) else { return Ok(Vec::new()) };
+        let contents = granules.tenants.iter().map(|(tenant, owned)| {
+            let Some(head) = self.0.tenants.get(tenant) else {
+                return Err(SegmentError::Damaged(format!("cut {cut} has granules of tenant {tenant}, which is gone")));
+            };
+            Ok(CutContents {
+                tenant: tenant.clone(),
+                end_ms: granules.end_ms,
+                head: head.clone(),
+                granules: owned.clone(),
+            })
+        });
+        contents.collect()
+    }
+}
+
+impl CutContents {
+    /// Its series, sorted by metric name and then by labels, with all their chunks in the cut.
+    ///
+    /// Labels and chunks are assembled for one series at a time. Until the end, the iterator holds 16 bytes for each chunk, 4 for
+    /// each series, and the order of the series of one metric.
+    ///
+    /// # Errors
+    /// If a granule is damaged.
+    pub fn series(&self) -> Result<impl Iterator<Item = Selected>, SegmentError> {
+        let (mut granules, mut chunks) = (Vec::with_capacity(self.granules.len()), Vec::new());
+        for (number, Owned { granule, .. }) in (0..).zip(&self.granules) {
+            let bytes = granule.bytes()?;
+            let piece = Piece::parse(&bytes).map_err(|error| SegmentError::Damaged(error.to_string()))?;
+            let own = piece.floats.iter().chain(piece.histograms.iter());
+            chunks.extend(own.map(|(series, chunk)| ChunkPlace {
+                series,
+                granule: number,
+                bytes: range_in(&bytes, chunk),
+            }));
+            granules.push((&**granule, range_in(&bytes, piece.times)));
+        }
+        chunks.sort_unstable_by_key(|chunk| (chunk.series, chunk.granule, chunk.bytes.start));
+        let mut waiting: Vec<u32> = chunks.chunk_by(|a, b| a.series == b.series).map(|own| own[0].series).collect();
+        waiting.sort_by_cached_key(|series| std::cmp::Reverse(self.head.metric_of(*series)));
+        Ok(CutSeries { head: &self.head, granules, chunks, waiting, metric: Ranked::none() })
+    }
+}
+
+impl TenantHead {
+    fn metric_of(&self, series: u32) -> &str {
+        self.label_value(series, METRIC_NAME).unwrap_or_default()
+    }
+}
+
+/// The position of a chunk.
+struct ChunkPlace {
+    series: u32,
+    granule: u32,
+    bytes: Range<u32>,
+}
+
+/// The range of a part of some bytes.
+fn range_in(whole: &[u8], part: &[u8]) -> Range<u32> {
+    let start = part.as_ptr().addr() - whole.as_ptr().addr();
+    let [start, end] = [start, start + part.len()].map(|at| u32::try_from(at).expect("a granule has less than 4 GiB"));
+    start..end
+}
+
+struct CutSeries<'a> {
+    head: &'a TenantHead,
+    /// They are verified. Each has the range of its timestamps.
+    granules: Vec<(&'a Granule, Range<u32>)>,
+    /// Sorted by series, and then by precedence.
+    chunks: Vec<ChunkPlace>,
+    /// The series of later metrics. Those of the next one are at the end.
+    waiting: Vec<u32>,
+    /// The remaining series of the present metric.
+    metric: Ranked,
+}
+
+impl CutSeries<'_> {
+    fn begin_next_metric(&mut self) -> Option<()> {
+        let head = self.head;
+        let metric = head.metric_of(*self.waiting.last()?);
+        let start = self.waiting.partition_point(|series| head.metric_of(*series) > metric);
+        self.metric = Ranked::new(
+            self.waiting.drain(start..),
+            |series, pairs| head.add_pairs(series, pairs),
+            &head.index,
+            &|| true,
+        )?;
+        Some(())
+    }
+
+    fn chunks_of(&self, series: u32) -> impl Iterator<Item = SelectedChunk> {
+        let from_first = &self.chunks[self.chunks.partition_point(|chunk| chunk.series < series)..];
+        from_first.iter().take_while(move |chunk| chunk.series == series).map(|chunk| {
+            let (granule, times) = &self.granules[chunk.granule as usize];
+            let bytes = granule.raw_bytes();
+            let part = |range: &Range<u32>| bytes.slice(range.start as usize..range.end as usize);
+            SelectedChunk { times_id: chunk.granule.into(), times: part(times), chunk: part(&chunk.bytes) }
+        })
+    }
+}
+
+impl Iterator for CutSeries<'_> {
+    type Item = Selected;
+
+    fn next(&mut self) -> Option<Selected> {
+        if self.metric.len() == 0 {
+            self.begin_next_metric()?;
+        }
+        let (series, place) = self.metric.next()?;
+        let mut chunks: Vec<_> = self.chunks_of(series).collect();
+        // Two targets may have series with the same labels: the block has them once, with the chunks of both.
+        while let Some(other) = self.metric.next_if_same(&place) {
+            chunks.extend(self.chunks_of(other));
+        }
+        Some(Selected { labels: self.metric.labels(&place), chunks })
+    }
+}
