@@ -14,6 +14,9 @@ use crate::shard_stream::{Held, held_of, matcher_to_wire};
 use crate::shards::{GROUPED_TIMEOUT, ReplicaError, Shards, to_wire};
 use crate::storage::{Querier, data_shards};
 
+/// The largest answer of a shard that is sent together with those of others.
+const GROUPED_BYTES: u64 = 256 << 10;
+
 /// The texts of a shard.
 pub(crate) type Answer = (Texts, (ShardId, Held));
 
@@ -22,15 +25,11 @@ pub(crate) async fn texts(querier: &Querier, source: LabelSource<'_>, query: Lab
     // Each response may use the whole limit, but their sum is limited as well.
     let budget = query.budget();
     let shards = data_shards(&*querier.state()?);
-    let answers = try_join_all(shards.into_iter().map(async |shard| {
-        let (texts, held) = source.one(shard, &query).await?;
-        let charge = query.charge(&budget, &texts)?;
-        Ok::<_, QueryError>((texts, held, charge))
-    }));
-    let answers = answers.await?;
-    let held: Vec<(ShardId, Held)> = answers.iter().map(|(_, held, _)| *held).collect();
+    let answers =
+        source.each(&shards, &query, |(texts, held)| Ok((query.charge(&budget, &texts)?, texts, held))).await?;
+    let held: Vec<(ShardId, Held)> = answers.iter().map(|(.., held)| *held).collect();
     let blocks = querier.needed_blocks(source.tenant, &query.matchers, query.range, &held).await?;
-    let (texts, _charges): (Vec<Texts>, Vec<_>) = answers.into_iter().map(|(texts, _, charge)| (texts, charge)).unzip();
+    let (texts, _charges): (Vec<Texts>, Vec<_>) = answers.into_iter().map(|(charge, texts, _)| (texts, charge)).unzip();
     querier.blocks.texts(&blocks, (source.name, &query), texts, &budget).await
 }
 
@@ -44,29 +43,51 @@ pub(crate) struct LabelSource<'a> {
 }
 
 impl LabelSource<'_> {
-    pub(crate) async fn one(&self, shard: ShardId, query: &LabelQuery) -> Result<Answer, QueryError> {
+    async fn one(&self, shard: ShardId, query: &LabelQuery) -> Result<Answer, QueryError> {
         let ask = |_, connection| async move {
             read(self.send(connection, &[shard], query).await?.pop().ok_or_else(malformed)?, query)
         };
         self.shards.ask(shard, self.consistency, ask).await
     }
 
-    /// Like [`Self::one`] for each shard, with one request per node. The answers must be small.
+    /// The answer of each shard.
     pub(crate) async fn several(&self, shards: &[ShardId], query: &LabelQuery) -> Result<Vec<Answer>, QueryError> {
+        self.each(shards, query, Ok).await
+    }
+
+    /// What `take` makes of the answer of each shard. Small answers come with one request per node.
+    async fn each<T>(
+        &self,
+        shards: &[ShardId],
+        query: &LabelQuery,
+        take: impl Fn(Answer) -> Result<T, QueryError>,
+    ) -> Result<Vec<T>, QueryError> {
+        let limit_bytes = if query.limit_bytes == 0 { GROUPED_BYTES } else { query.limit_bytes.min(GROUPED_BYTES) };
+        let small = &LabelQuery { limit_bytes, ..query.clone() };
         let grouped = self.shards.by_node(shards, self.consistency).into_iter().map(|(node, shards)| async move {
             let connection = self.shards.nodes.short_client(node)?;
-            self.shards.clock.timeout(GROUPED_TIMEOUT, self.send(connection, &shards, query)).await?.ok()
+            self.shards.clock.timeout(GROUPED_TIMEOUT, self.send(connection, &shards, small)).await?.ok()
         });
         let replies = join_all(grouped).await.into_iter().flatten().flatten();
-        let mut answers: BTreeMap<ShardId, Answer> =
-            replies.filter_map(|reply| Some((ShardId(reply.shard), read(reply, query).ok()?))).collect();
-        // Shards without an answer are asked again, which tries other replicas and reports errors.
-        let rest: Vec<_> =
-            shards.iter().filter(|shard| !answers.contains_key(shard)).map(|shard| self.one(*shard, query)).collect();
-        for answer @ (_, (shard, _)) in try_join_all(rest).await? {
-            answers.insert(shard, answer);
+        let mut known: BTreeMap<ShardId, Answer> =
+            replies.filter_map(|reply| Some((ShardId(reply.shard), read(reply, small).ok()?))).collect();
+        // Shards without an answer are asked by themselves, which tries other replicas and reports errors.
+        let answers: Vec<_> =
+            shards.iter().map(|shard| self.complete(*shard, known.remove(shard), query, &take)).collect();
+        try_join_all(answers).await
+    }
+
+    async fn complete<T>(
+        &self,
+        shard: ShardId,
+        known: Option<Answer>,
+        query: &LabelQuery,
+        take: &impl Fn(Answer) -> Result<T, QueryError>,
+    ) -> Result<T, QueryError> {
+        match known {
+            Some(answer) => take(answer),
+            None => take(Box::pin(self.one(shard, query)).await?),
         }
-        Ok(answers.into_values().collect())
     }
 
     async fn send(
