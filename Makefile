@@ -13,7 +13,7 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -l
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint test-binaries kubernetes-short unit cluster-tests other-tests \
 	screenshots release s3-server alertmanager real-parts tools \
-	bench bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
+	bench bench-history bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -183,6 +183,10 @@ bench-push: release tools ## Compare the cost of receiving remote write with Pro
 bench-query: release tools ## Compare the CPU time of dashboard queries with Prometheus: make bench-query WITH='--recent-series=100000 --old-series=10000'.
 	cargo build --release --package ringwood-bench-query
 	$${CARGO_TARGET_DIR:-target}/release/bench-query --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
+
+bench-history: release tools ## Compare queries over a month and over 13 months in a slow bucket with Prometheus: make bench-history WITH=--victoria=PATH.
+	cargo build --release --package ringwood-bench-history
+	$${CARGO_TARGET_DIR:-target}/release/bench-history --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
 
 bench-rules: release tools ## Compare the CPU time of public rules with Prometheus: make bench-rules WITH='--seconds=300' RINGWOOD_SHARED=DIR (has corpus).
 	cargo build --release --package ringwood-bench-query --package ringwood-fleet

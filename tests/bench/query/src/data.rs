@@ -1,5 +1,8 @@
 //! The test data: targets with series, and a value for each series at any time.
 
+use std::ops::Range;
+use std::sync::Arc;
+
 use model::Labels;
 
 /// A target with some hundred series, like those of a node with containers and a web server.
@@ -43,6 +46,18 @@ pub struct Fleet {
     pub targets: Vec<Target>,
     /// The scrape times.
     pub times: Times,
+}
+
+/// Consecutive scrapes of a target.
+pub struct Scrapes {
+    /// The labels common to all series.
+    pub common: Labels,
+    /// The other labels of each series.
+    pub series: Arc<[Labels]>,
+    /// The scrape interval.
+    pub interval_ms: i64,
+    /// The time of each scrape, with a value for each series.
+    pub rows: Vec<(i64, Vec<f64>)>,
 }
 
 /// The bounds of the histogram's buckets.
@@ -111,10 +126,14 @@ impl Target {
         self.kinds.push(kind);
     }
 
-    /// The values of all series at a tick, by position. They are deterministic, so that all systems get the same data.
-    pub fn values(&self, tick: u64, values: &mut Vec<f64>) {
-        values.clear();
-        values.extend(self.kinds.iter().zip(0..).map(|(kind, at)| {
+    /// Its scrapes at some ticks. They are deterministic, so that all systems get the same data.
+    pub fn scrapes(&self, times: Times, ticks: Range<u64>) -> Scrapes {
+        let rows = ticks.map(|tick| (times.of(tick), self.values(tick))).collect();
+        Scrapes { common: self.common.clone(), series: self.series[..].into(), interval_ms: times.interval_ms, rows }
+    }
+
+    fn values(&self, tick: u64) -> Vec<f64> {
+        let values = self.kinds.iter().zip(0..).map(|(kind, at)| {
             let own = scramble(self.seed * 1000 + at);
             let step = |most: u64| (own % most) * tick + scramble(own ^ tick) % most;
             match kind {
@@ -125,7 +144,8 @@ impl Target {
                 Kind::Bytes => (own % 1_000_000 + scramble(own ^ tick) % 1000) as f64 * 4096.0,
                 Kind::Constant => (own % (1 << 24)) as f64 * 4096.0,
             }
-        }));
+        });
+        values.collect()
     }
 }
 
@@ -145,6 +165,13 @@ impl Fleet {
     /// The number of series.
     pub fn series(&self) -> usize {
         self.targets.iter().map(|target| target.series.len()).sum()
+    }
+}
+
+impl Scrapes {
+    /// The number of samples.
+    pub fn samples(&self) -> u64 {
+        (self.series.len() * self.rows.len()) as u64
     }
 }
 

@@ -7,7 +7,7 @@ use anyhow::{Context, bail};
 use bytes::Bytes;
 use distributor::{Distributor, Outgoing};
 use http_client::{HttpClient, Request};
-use model::{ShardId, TargetId, TenantId};
+use model::{Labels, ShardId, Slot, TargetId, TenantId};
 use prost::Message;
 use proto::entry;
 use record::LayoutDefinition;
@@ -15,7 +15,7 @@ use stdx::{Clock, Rng, Tasks};
 use telemetry::Registry;
 use transport::{Nodes, RequestIdentity, TcpNet};
 
-use crate::data::{Fleet, Target, Times};
+use crate::data::{Fleet, Scrapes, Target, Times};
 
 /// The number of ticks of all targets that are sent concurrently: no system accepts samples that are an hour late.
 const TICKS_AT_ONCE: u64 = 20;
@@ -29,19 +29,19 @@ pub async fn remote_write(client: &HttpClient, url: &str, fleet: &Fleet) -> anyh
     for from in (0..fleet.times.count()).step_by(TICKS_AT_ONCE as usize) {
         let ticks = from..(from + TICKS_AT_ONCE).min(fleet.times.count());
         for target in &fleet.targets {
-            post(client, url, encode(std::slice::from_ref(target), fleet, ticks.clone())?).await?;
+            post(client, url, encode([&target.scrapes(fleet.times, ticks.clone())])?).await?;
         }
     }
     Ok(())
 }
 
-/// A request of remote write 1.0 with some ticks of some of a fleet's targets.
+/// A request of remote write 1.0 with these scrapes.
 ///
 /// # Errors
 /// If it is too large.
-pub fn encode(targets: &[Target], fleet: &Fleet, ticks: std::ops::Range<u64>) -> anyhow::Result<Bytes> {
+pub fn encode<'a>(scrapes: impl IntoIterator<Item = &'a Scrapes>) -> anyhow::Result<Bytes> {
     let mut request = Vec::new();
-    targets.iter().for_each(|target| put_series(target, fleet, ticks.clone(), &mut request));
+    scrapes.into_iter().for_each(|scrapes| put_series(scrapes, &mut request));
     Ok(snap::raw::Encoder::new().compress_vec(&request)?.into())
 }
 
@@ -78,13 +78,7 @@ struct WrittenSample {
 
 /// Appends the series of a target to a `prometheus.WriteRequest`. Generated messages would allocate each name and value, which
 /// takes minutes for a benchmark.
-fn put_series(target: &Target, fleet: &Fleet, ticks: std::ops::Range<u64>, request: &mut Vec<u8>) {
-    let row = |tick| {
-        let mut values = Vec::new();
-        target.values(tick, &mut values);
-        (fleet.times.of(tick), values)
-    };
-    let rows: Vec<(i64, Vec<f64>)> = ticks.map(row).collect();
+fn put_series(target: &Scrapes, request: &mut Vec<u8>) {
     let (mut series, mut field, mut pairs) = (Vec::new(), Vec::new(), Vec::new());
     for (at, own) in target.series.iter().enumerate() {
         series.clear();
@@ -96,7 +90,7 @@ fn put_series(target: &Target, fleet: &Fleet, ticks: std::ops::Range<u64>, reque
             put_field(2, value.as_bytes(), &mut field);
             put_field(1, &field, &mut series);
         }
-        for (timestamp_ms, values) in &rows {
+        for (timestamp_ms, values) in &target.rows {
             field.clear();
             WrittenSample { value: values[at], timestamp_ms: *timestamp_ms }
                 .encode(&mut field)
@@ -145,22 +139,21 @@ impl Ringwood {
 
     /// The shard of a target.
     pub fn shard_of(&self, target: &Target) -> Option<ShardId> {
-        let slot = ring::slot_of_target(TargetId(definition(target).hash().0), 0);
+        let slot = slot_of(&target.common, &target.series);
         self.client.state().shard_map.as_ref().map(|map| map.shard_of(slot))
     }
 
-    /// Sends one scrape of a target, including the definition of its series. Returns when it is stored.
+    /// The client of meta.
+    pub fn meta(&self) -> &cluster_state::Client {
+        &self.client
+    }
+
+    /// Sends one scrape of a target. Returns when it is stored.
     ///
     /// # Errors
     /// If it is not stored.
     pub async fn append_tick(&self, target: &Target, times: Times, tick: u64) -> anyhow::Result<()> {
-        let (layout, mut values) = (definition(target), Vec::new());
-        target.values(tick, &mut values);
-        let mut record = scrape(&layout, times, tick, &values);
-        if let Some(entry::record::Record::Scrape(scrape)) = &mut record.record.record {
-            scrape.definition = Some(record::encode_definition(&layout));
-        }
-        self.append_all(vec![record]).await
+        self.append_scrapes(&[target.scrapes(times, tick..tick + 1)]).await
     }
 
     /// Sends a fleet's samples as scrapes of its targets, oldest first.
@@ -168,19 +161,20 @@ impl Ringwood {
     /// # Errors
     /// If a scrape is not stored.
     pub async fn append(&self, fleet: &Fleet) -> anyhow::Result<()> {
-        let layouts: Vec<LayoutDefinition> = fleet.targets.iter().map(definition).collect();
-        let mut values = Vec::new();
         for from in (0..fleet.times.count()).step_by(TICKS_AT_ONCE as usize) {
-            let mut records = Vec::new();
-            for tick in from..(from + TICKS_AT_ONCE).min(fleet.times.count()) {
-                for (target, layout) in fleet.targets.iter().zip(&layouts) {
-                    target.values(tick, &mut values);
-                    records.push(scrape(layout, fleet.times, tick, &values));
-                }
-            }
-            self.append_all(records).await?;
+            let ticks = from..(from + TICKS_AT_ONCE).min(fleet.times.count());
+            let scrapes = fleet.targets.iter().map(|target| target.scrapes(fleet.times, ticks.clone()));
+            self.append_scrapes(&scrapes.collect::<Vec<_>>()).await?;
         }
         Ok(())
+    }
+
+    /// Sends scrapes at once. The first one of each target has the definition of its series.
+    ///
+    /// # Errors
+    /// If a scrape is not stored.
+    pub async fn append_scrapes(&self, scrapes: &[Scrapes]) -> anyhow::Result<()> {
+        self.append_all(scrapes.iter().flat_map(records).collect()).await
     }
 
     async fn append_all(&self, records: Vec<Outgoing>) -> anyhow::Result<()> {
@@ -201,36 +195,42 @@ impl Ringwood {
     }
 }
 
-fn definition(target: &Target) -> LayoutDefinition {
-    LayoutDefinition { common: target.common.clone(), series: target.series.clone(), families: Vec::new() }
+/// The slot of a target with these labels.
+pub fn slot_of(common: &Labels, series: &[Labels]) -> Slot {
+    ring::slot_of_target(TargetId(definition(common, series).hash().0), 0)
 }
 
-fn scrape(layout: &LayoutDefinition, times: Times, tick: u64, values: &[f64]) -> Outgoing {
+fn definition(common: &Labels, series: &[Labels]) -> LayoutDefinition {
+    LayoutDefinition { common: common.clone(), series: series.to_vec(), families: Vec::new() }
+}
+
+fn records(scrapes: &Scrapes) -> impl Iterator<Item = Outgoing> {
+    let layout = definition(&scrapes.common, &scrapes.series);
     // A target has a single layout, so the layout's hash identifies the target as well.
     let hash = layout.hash().0;
-    let mut row = Vec::new();
-    chunk::row::encode(values, None, None, &mut row);
-    let time_ms = times.of(tick);
-    let scrape = entry::Scrape {
-        target_id: Bytes::copy_from_slice(&hash.to_be_bytes()),
-        parts: 1,
-        owner_epoch: 1,
-        tick_ms: time_ms,
-        timestamp_ms: time_ms,
-        interval_ms: times.interval_ms,
-        layout: Bytes::copy_from_slice(&hash.to_be_bytes()),
-        definition: (tick == 0).then(|| record::encode_definition(layout)),
-        row: row.into(),
-        ..Default::default()
-    };
-    let record = Some(entry::record::Record::Scrape(scrape));
-    let record = entry::Record {
-        tenant: TenantId::DEFAULT.to_owned(),
-        record,
-        ring: String::new(),
-        slots: None,
-        verdict: None,
-        feature_level: 0,
-    };
-    Outgoing { slot: ring::slot_of_target(TargetId(hash), 0), record, samples: values.len() as u32 }
+    scrapes.rows.iter().enumerate().map(move |(at, (time_ms, values))| {
+        let mut row = Vec::new();
+        chunk::row::encode(values, None, None, &mut row);
+        let scrape = entry::Scrape {
+            target_id: Bytes::copy_from_slice(&hash.to_be_bytes()),
+            parts: 1,
+            owner_epoch: 1,
+            tick_ms: *time_ms,
+            timestamp_ms: *time_ms,
+            interval_ms: scrapes.interval_ms,
+            layout: Bytes::copy_from_slice(&hash.to_be_bytes()),
+            definition: (at == 0).then(|| record::encode_definition(&layout)),
+            row: row.into(),
+            ..Default::default()
+        };
+        let record = entry::Record {
+            tenant: TenantId::DEFAULT.to_owned(),
+            record: Some(entry::record::Record::Scrape(scrape)),
+            ring: String::new(),
+            slots: None,
+            verdict: None,
+            feature_level: 0,
+        };
+        Outgoing { slot: ring::slot_of_target(TargetId(hash), 0), record, samples: values.len() as u32 }
+    })
 }

@@ -70,10 +70,6 @@ const LIMIT: Duration = Duration::from_secs(120);
 const ENOUGH_CPU_MS: f64 = 400.0;
 /// ... unless it was sent this many times.
 const MOST_REPEATS: u32 = 200;
-/// A system is idle if it uses less than a twentieth of a core for this long, ...
-const LOOK: Duration = Duration::from_millis(500);
-/// ... which is awaited for this many periods.
-const MOST_LOOKS: u32 = 240;
 
 /// The cost of a query.
 struct Cost {
@@ -231,7 +227,7 @@ async fn ask_all(
 ) -> anyhow::Result<Vec<Cost>> {
     let mut costs = Vec::with_capacity(questions.len());
     for question in questions {
-        come_to_rest(system).await?;
+        system.wait_until_idle().await?;
         // The first request is not measured, since its caches are cold.
         let before = system.reset_peak()?;
         let body = ask(client, system, question).await?;
@@ -248,18 +244,6 @@ async fn ask_all(
         costs.push(Cost { cpu_ms, growth_kib, answer });
     }
     Ok(costs)
-}
-
-/// Waits until a system is idle, so that background work of one query is not attributed to the next one.
-async fn come_to_rest(system: &System) -> anyhow::Result<()> {
-    for _ in 0..MOST_LOOKS {
-        let before = system.cpu_ms()?;
-        Clock::system().sleep(LOOK).await;
-        if system.cpu_ms()? - before < LOOK.as_millis() as f64 / 20.0 {
-            return Ok(());
-        }
-    }
-    bail!("{} is still busy without any requests", system.url)
 }
 
 async fn ask(client: &HttpClient, system: &System, question: &Question) -> anyhow::Result<bytes::Bytes> {

@@ -1,6 +1,7 @@
 //! The benchmark queries.
 
 use bench_query::data::Times;
+use bench_query::system::escaped;
 
 /// A request of a dashboard.
 pub(crate) struct Question {
@@ -45,11 +46,4 @@ pub(crate) fn questions(recent: Times, old: Times) -> Vec<Question> {
         question("series", format!("/api/v1/series?match[]={}&{between}", escaped("node_network_receive_bytes_total"))),
         range("week at hours", week, "sum by (instance, code) (rate(week_requests_total[1h]))"),
     ]
-}
-
-/// Escapes a URL parameter.
-fn escaped(text: &str) -> String {
-    text.bytes()
-        .map(|byte| if byte.is_ascii_alphanumeric() { char::from(byte).to_string() } else { format!("%{byte:02X}") })
-        .collect()
 }

@@ -9,6 +9,11 @@ use anyhow::{Context, bail};
 use http_client::{HttpClient, Request};
 use stdx::Clock;
 
+/// A system is idle if it uses less than a twentieth of a core for this long, ...
+const IDLE_PERIOD: Duration = Duration::from_millis(500);
+/// ... which is awaited for this many periods.
+const IDLE_PERIODS: u32 = 3600;
+
 /// A running system. Its process is killed on drop.
 pub struct System {
     child: Child,
@@ -78,6 +83,21 @@ impl System {
         Ok(ticks.context("read the CPU time")? * 1000.0 / TICKS_PER_SECOND)
     }
 
+    /// Waits until it is idle, so that earlier background work is not attributed to what is measured next.
+    ///
+    /// # Errors
+    /// If it stays busy.
+    pub async fn wait_until_idle(&self) -> anyhow::Result<()> {
+        for _ in 0..IDLE_PERIODS {
+            let before = self.cpu_ms()?;
+            Clock::system().sleep(IDLE_PERIOD).await;
+            if self.cpu_ms()? - before < IDLE_PERIOD.as_millis() as f64 / 20.0 {
+                return Ok(());
+            }
+        }
+        bail!("{} is still busy without any requests", self.url)
+    }
+
     /// Resets the peak of its memory. Returns the current size in KiB.
     ///
     /// # Errors
@@ -108,4 +128,11 @@ impl Drop for System {
         drop(self.child.kill());
         drop(self.child.wait());
     }
+}
+
+/// Escapes a URL parameter.
+pub fn escaped(text: &str) -> String {
+    text.bytes()
+        .map(|byte| if byte.is_ascii_alphanumeric() { char::from(byte).to_string() } else { format!("%{byte:02X}") })
+        .collect()
 }

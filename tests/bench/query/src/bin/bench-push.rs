@@ -59,7 +59,8 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
     let times = Times { start_ms: end_ms - (flags.samples - 1) * INTERVAL_MS, end_ms, interval_ms: INTERVAL_MS };
     let fleet = Fleet { targets: (0..flags.series.div_ceil(SERIES_PER_TARGET)).map(Target::node).collect(), times };
     let requests = |tick| {
-        fleet.targets.chunks(TARGETS_PER_REQUEST).map(|some| load::encode(some, &fleet, tick..tick + 1)).collect()
+        let scrapes: Vec<_> = fleet.targets.iter().map(|target| target.scrapes(fleet.times, tick..tick + 1)).collect();
+        scrapes.chunks(TARGETS_PER_REQUEST).map(load::encode).collect()
     };
     let ticks: Vec<Vec<Bytes>> = (0..times.count()).map(requests).collect::<Result<_, _>>()?;
     println!(
