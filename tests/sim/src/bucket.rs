@@ -1,12 +1,16 @@
 //! A bucket that can be unreachable or unreliable.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bucket::{Bucket, BucketConfig, Fault, Faults, Operation, RandomFaults};
-use stdx::{Clock, Rng};
+use parking_lot::Mutex;
+use stdx::{Clock, Instant, Rng};
 use telemetry::Registry;
+
+use crate::{Coverage, Event};
 
 /// Makes a bucket fail. Clones share it.
 #[derive(Clone)]
@@ -48,9 +52,58 @@ impl Faults for Outage {
     }
 }
 
-/// An empty bucket in memory.
-pub(crate) fn memory_bucket(clock: &Clock, rng: &Rng, outage: &Outage) -> Bucket {
-    let config = BucketConfig::new("memory://");
+/// The ages of the blocks and the files of runs in a bucket. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct Files(Arc<Mutex<Ages>>);
+
+#[derive(Default)]
+struct Ages {
+    /// When the first upload of each file began.
+    uploaded: BTreeMap<String, Instant>,
+    youngest_deleted: Option<(Duration, String)>,
+}
+
+impl Files {
+    /// The least age at which a file was deleted, and its key.
+    pub(crate) fn youngest_deleted(&self) -> Option<(Duration, String)> {
+        self.0.lock().youngest_deleted.clone()
+    }
+}
+
+/// Applies the faults of an outage, and records the requests that reach the bucket.
+struct Observer {
+    outage: Outage,
+    files: Files,
+    coverage: Coverage,
+    clock: Clock,
+}
+
+impl Faults for Observer {
+    fn next(&self, operation: Operation, key: &str) -> Fault {
+        let fault = self.outage.next(operation, key);
+        self.coverage.add(Event::BucketReplyLost, u64::from(fault == Fault::LostReply));
+        if fault == Fault::Refused || !key.ends_with(".rwb") {
+            return fault;
+        }
+        let (mut ages, now) = (self.files.0.lock(), self.clock.now());
+        if matches!(operation, Operation::Create | Operation::Upload) {
+            ages.uploaded.entry(key.to_owned()).or_insert(now);
+        } else if operation == Operation::Delete
+            && let Some(uploaded) = ages.uploaded.remove(key)
+        {
+            self.coverage.note(Event::FileDeleted);
+            let deleted = (now.duration_since(uploaded), key.to_owned());
+            ages.youngest_deleted = ages.youngest_deleted.take().into_iter().chain([deleted]).min();
+        }
+        fault
+    }
+}
+
+/// An empty bucket in memory, and the ages of its files.
+pub(crate) fn memory_bucket(clock: &Clock, rng: &Rng, outage: &Outage, coverage: &Coverage) -> (Bucket, Files) {
+    let (config, files) = (BucketConfig::new("memory://"), Files::default());
     let bucket = Bucket::open(config, clock.clone(), rng, &Registry::new()).unwrap();
-    bucket.with_faults(Arc::new(outage.clone()))
+    let observer =
+        Observer { outage: outage.clone(), files: files.clone(), coverage: coverage.clone(), clock: clock.clone() };
+    (bucket.with_faults(Arc::new(observer)), files)
 }

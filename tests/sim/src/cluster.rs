@@ -62,7 +62,7 @@ impl Cluster {
     /// The names of all other machines, including clients.
     pub(crate) fn others(&self, machines: &[usize]) -> Vec<String> {
         let mut others = self.other_machines(machines);
-        others.push("outsider".to_owned());
+        others.push(crate::outsider::MACHINE.to_owned());
         others
     }
 

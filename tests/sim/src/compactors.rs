@@ -16,12 +16,14 @@ use crate::Event;
 use crate::simulation::Shared;
 
 const LEASE: Duration = Duration::from_secs(3);
+/// How long objects stay in the bucket after they have left the catalog.
+pub(crate) const DELETION_DELAY: Duration = Duration::from_secs(10);
 
 /// Short times, so that blocks are merged, runs merged again, and both deleted during the faults.
 pub(crate) fn config(is_enabled: bool) -> CompactionConfig {
     let settings =
         Settings { is_enabled, wait_for_shards: LEASE, lease: LEASE, open_day_runs: 1, ..Settings::default() };
-    CompactionConfig { settings, deletion_delay: Duration::from_secs(15), is_compactor: false }
+    CompactionConfig { settings, deletion_delay: DELETION_DELAY, is_compactor: false }
 }
 
 /// Starts two compactors. While both are paused, ingesters do their tasks a second time.

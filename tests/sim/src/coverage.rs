@@ -86,6 +86,20 @@ pub enum Event {
     RunsReplaced,
     /// A compactor paused for longer than its lease.
     CompactorPaused,
+    /// A block or a file of a run was deleted.
+    FileDeleted,
+    /// The bucket applied a request, and its reply was lost.
+    BucketReplyLost,
+    /// A second value was stored for a sample that is in the bucket.
+    ConflictStored,
+    /// A slice of a range query was compared with the model.
+    SliceCompared,
+    /// Such a slice came from the results cache.
+    CachedSliceCompared,
+    /// A query was paused for longer than the deletion delay, and then answered and checked.
+    PausedQueryCompared,
+    /// Such a query failed, although it only had to read what its old catalog names.
+    OldCatalogFailed,
     /// A scenario has reached all its states.
     ScenarioCompleted,
 }

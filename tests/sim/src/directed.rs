@@ -74,6 +74,9 @@ impl Bug {
             "resize without a fence" => {
                 Plan { has_remote_ring: true, local_retention: Duration::from_secs(3600), ..plan(seed, 20, []) }
             }
+            "delete inputs at once" | "ignore fingerprints" | "merge runs in reverse order" => {
+                Plan { has_compaction: true, ..plan(seed, 30, []) }
+            }
             "forget who was to join" | "found again" => plan(seed, 30, reversed_drains()),
             "acknowledge before the commit" | "forget truncations" => plan(seed, 30, isolations(|_| None)),
             "take unknown for stored" => plan(seed, 30, isolations(|machine| Some(Fault::SyncError { machine }))),

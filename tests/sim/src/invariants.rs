@@ -3,12 +3,14 @@
 mod answers;
 mod blocks;
 mod catalogs;
+mod deletions;
 mod disks;
 mod leaders;
 mod maps;
 mod replicas;
 mod slots;
 mod snapshots;
+mod sums;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +19,7 @@ use model::TimeRange;
 use series::Consistency;
 
 pub(crate) use answers::check_answer;
+pub(crate) use sums::Sums;
 
 use crate::cluster::Cluster;
 use crate::simulation::{Shared, read_and_check};
@@ -38,6 +41,7 @@ impl Watcher {
         loop {
             leaders.look(&self.shared, &self.cluster);
             maps.look(&self.shared);
+            deletions::look(&self.shared);
             disks::look(&self.shared, &self.cluster);
             snapshots::look(&self.shared, &self.cluster);
             catalogs.look(&self.shared, &self.cluster).await;

@@ -75,6 +75,16 @@ impl Oracle {
         self.0.lock().acknowledged.len()
     }
 
+    /// The targets and ticks of the scrapes that were acknowledged at a moment.
+    pub(crate) fn acknowledged_at(&self, moment: Moment) -> BTreeSet<(u32, i64)> {
+        self.0.lock().acknowledged[..moment.0].iter().copied().collect()
+    }
+
+    /// The targets and ticks of all scrapes that were sent.
+    pub(crate) fn sent(&self) -> BTreeSet<(u32, i64)> {
+        self.0.lock().fates.keys().copied().collect()
+    }
+
     /// The last acknowledged tick of a target.
     pub fn last_acknowledged(&self, target: u32) -> Option<i64> {
         self.0.lock().acknowledged.iter().filter(|(of, _)| *of == target).map(|(_, tick)| *tick).max()

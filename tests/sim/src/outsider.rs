@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bucket::Bucket;
 use cluster_state::Client;
 use futures::TryStreamExt;
 use model::{Labels, Matcher, NodeId, ShardId, TenantId, TimeRange};
@@ -28,6 +29,8 @@ pub struct Outsider {
     pub(crate) tasks: Tasks,
 }
 
+/// The machine of most clients.
+pub(crate) const MACHINE: &str = "outsider";
 /// The timeout of one attempt of a write.
 const TRY_LIMIT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(50);
@@ -35,17 +38,28 @@ const PAUSE: Duration = Duration::from_millis(50);
 impl World {
     /// Starts a client on a machine of its own.
     pub fn outsider(&self) -> Outsider {
-        self.client(None)
+        self.outsider_at(MACHINE, self.bucket.clone(), CacheLimits::default())
     }
 
     /// The same for a client that can read the replicas of a node directly, like a ruler in the node's process.
     pub fn outsider_with(&self, node: &Node) -> Outsider {
-        self.client(Some(node.ingester.local_shards()))
+        self.client(MACHINE, Some(node.ingester.local_shards()), self.bucket.clone(), CacheLimits::default())
     }
 
-    fn client(&self, local: Option<Arc<dyn LocalShards>>) -> Outsider {
+    /// Starts a client on another machine, with its own access to the bucket.
+    pub(crate) fn outsider_at(&self, machine: &str, bucket: Bucket, cache: CacheLimits) -> Outsider {
+        self.client(machine, None, bucket, cache)
+    }
+
+    fn client(
+        &self,
+        machine: &str,
+        local: Option<Arc<dyn LocalShards>>,
+        bucket: Bucket,
+        cache: CacheLimits,
+    ) -> Outsider {
         let tasks = Tasks::new();
-        let nodes = Nodes::new(self.wires.at("outsider"), RequestIdentity::new());
+        let nodes = Nodes::new(self.wires.at(machine), RequestIdentity::new());
         let config = cluster_state::ClientConfig {
             seeds: self.names.clone(),
             gateway: None,
@@ -59,8 +73,8 @@ impl World {
             client: client.clone(),
             nodes: nodes.clone(),
             local,
-            bucket: self.bucket.clone(),
-            cache: CacheLimits::default(),
+            bucket,
+            cache,
             clock: self.clock.clone(),
             rng: self.rng.fork(),
             registry: Registry::new(),

@@ -99,7 +99,7 @@ pub struct Plan {
     /// Whether batch jobs push metrics.
     #[serde(default)]
     pub has_batch_jobs: bool,
-    /// Whether blocks are merged into runs.
+    /// Whether blocks are merged into runs, and a tenant with late samples has long queries.
     #[serde(default)]
     pub has_compaction: bool,
     /// The faults.
@@ -183,6 +183,13 @@ impl Plan {
         let has_rulers = rng.below(6) == 0;
         let has_direct_ring = rng.below(4) == 0;
         let local_retention = if has_rulers { Duration::from_secs(3600) } else { local_retention };
+        let has_compaction = seed % 5 < 3;
+        if has_compaction && rng.below(2) == 0 {
+            let at = whole_ms(rng.duration(Duration::from_secs(2), lasts - MIN_GAP));
+            let fault = Fault::BucketFaults { percent: 10 + rng.below(40) };
+            faults.push(Planned { at, lasts: (lasts - at).min(5 * MIN_GAP), fault });
+            faults.sort_by_key(|planned| planned.at);
+        }
         Self {
             seed,
             machines,
@@ -195,7 +202,7 @@ impl Plan {
             has_direct_ring,
             has_rulers,
             has_batch_jobs: seed.is_multiple_of(7),
-            has_compaction: seed % 5 < 3,
+            has_compaction,
             faults,
         }
     }

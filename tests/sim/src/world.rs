@@ -16,7 +16,7 @@ use telemetry::Registry;
 use tokio::sync::watch;
 use transport::{Nodes, RequestIdentity};
 
-use crate::bucket::memory_bucket;
+use crate::bucket::{Files, memory_bucket};
 use crate::workers::Threads;
 use crate::{Bug, Coverage, Machine, Outage, Wires};
 
@@ -55,6 +55,7 @@ pub struct World {
     pub(crate) rng: Rng,
     /// The bucket.
     pub bucket: Bucket,
+    pub(crate) files: Files,
     /// Makes the bucket fail.
     pub outage: Outage,
     /// The configured number of exemplars that all shards keep together.
@@ -81,14 +82,16 @@ impl World {
 
     /// An environment with random numbers from `rng`, and an injected bug.
     pub fn with_bug(names: &[&str], params: ClusterParams, clock: Clock, rng: Rng, bug: Bug) -> Self {
-        let outage = Outage::new(rng.fork());
+        let (outage, coverage) = (Outage::new(rng.fork()), Coverage::default());
+        let (bucket, files) = memory_bucket(&clock, &rng, &outage, &coverage);
         let world = Self {
-            bucket: memory_bucket(&clock, &rng, &outage),
+            bucket,
+            files,
             outage,
             max_exemplars: watch::Sender::new(Some(1000)),
             retention: watch::Sender::default(),
             wires: Wires::new(clock.clone(), rng.fork()),
-            coverage: Coverage::default(),
+            coverage,
             names: names.iter().map(|name| (*name).to_owned()).collect(),
             machines: Mutex::default(),
             bug,

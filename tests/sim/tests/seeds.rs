@@ -70,7 +70,19 @@ fn scenarios_reach_their_states_and_pass() {
 
 #[test]
 fn the_first_seeds_pass() {
-    assert_passed(&run(1, FIRST, 2, Bug::NONE, false, print_failure));
+    let tally = run(1, FIRST, 2, Bug::NONE, false, print_failure);
+    assert_passed(&tally);
+    let of_compaction = [
+        Event::RunsReplaced,
+        Event::CompactorPaused,
+        Event::FileDeleted,
+        Event::BucketReplyLost,
+        Event::ConflictStored,
+        Event::CachedSliceCompared,
+        Event::PausedQueryCompared,
+        Event::OldCatalogFailed,
+    ];
+    assert!(of_compaction.iter().all(|event| tally.events.contains_key(event)), "{:?}", tally.events);
 }
 
 /// Lost votes also make openraft panic, after which no task may spin.

@@ -59,7 +59,9 @@ impl ResultsCache {
     /// A result that answers these steps, and was computed from data with these fingerprints.
     pub(crate) async fn get(&self, key: &Key, fingerprints: &[u128], steps: Steps) -> Option<Arc<SliceResult>> {
         let entry = self.entries.get(key).await;
-        let found = entry.filter(|entry| *entry.fingerprints == *fingerprints && entry.result.answers(steps));
+        let is_current =
+            |entry: &Entry| *entry.fingerprints == *fingerprints || stdx::bug_injected("ignore fingerprints");
+        let found = entry.filter(|entry| is_current(entry) && entry.result.answers(steps));
         if found.is_some() { &self.metrics.cache_hits } else { &self.metrics.cache_misses }.inc();
         found.map(|entry| entry.result)
     }

@@ -169,5 +169,6 @@ pub async fn replaced_keys(bucket: &Bucket, cluster_id: u128) -> Result<BTreeSet
 
 /// The time up to which removals are due.
 pub(crate) fn due_ms(now_ms: i64, delay: Duration) -> i64 {
+    let delay = if stdx::bug_injected("delete inputs at once") { Duration::ZERO } else { delay };
     now_ms.saturating_sub(i64::try_from(delay.as_millis()).unwrap_or(i64::MAX))
 }

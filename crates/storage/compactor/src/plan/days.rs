@@ -38,7 +38,10 @@ impl Planner {
                     false if has_too_many => small_ones(adjacent),
                     _ => continue,
                 };
-                let inputs: Vec<Input> = merged.iter().cloned().map(Input::Run).collect();
+                let mut inputs: Vec<Input> = merged.iter().cloned().map(Input::Run).collect();
+                if stdx::bug_injected("merge runs in reverse order") {
+                    inputs.reverse();
+                }
                 jobs.extend((inputs.len() > 1).then(|| Job { tenant: tenant.clone(), inputs }));
             }
         }
