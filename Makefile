@@ -154,18 +154,21 @@ compare-api: release tools ## Compare the HTTP API with that of Prometheus, with
 	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
 		api --random=$${RANDOM_REQUESTS:-20000} --seed=$${SEED:-1}
 
-corpus: release tools ## Compare the results of public dashboard and rule queries with Prometheus, over recorded scrapes with changing values.
+corpus: release tools ## Compare the results of public dashboard and rule queries with Prometheus, over recorded scrapes with changing values, before and after compaction.
 	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus
+	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus --compacted
 
-fuzz-promql: tools ## Compare the PromQL engine with that of Prometheus on random queries: make fuzz-promql SECONDS=60 SEED=1 SLICE_SECONDS=0.
+fuzz-promql: release tools ## Compare the PromQL engine, and then whole clusters, with Prometheus on random queries: make fuzz-promql SECONDS=60 SEED=1 SLICE_SECONDS=0 CLUSTERS=16.
 	cargo run --release --package ringwood-compare-promql --bin fuzz-promql -- \
 		--seconds=$${SECONDS:-60} --seed=$${SEED:-1} --slice-seconds=$${SLICE_SECONDS:-0}
+	cargo run --release --package ringwood-compare-promql --bin fuzz-promql -- \
+		--ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood --clusters=$${CLUSTERS:-16} --seed=$${SEED:-1}
 
 fuzz-monitors: tools ## Compare the translation of random monitoring objects with prometheus-operator: make fuzz-monitors CLUSTERS=5000 SEED=1.
 	CLUSTERS=$${CLUSTERS:-5000} cargo test --package ringwood-monitors --test operator -- --nocapture --ignored random
 
 promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: make promqltest-cluster RINGWOOD_SHARED=DIR (has conformance/promqltest).
-	for options in --shards=1 "--shards=1 --ship" --shards=4 "--shards=4 --ship" "--shards=4 --ship --compact" "--shards=4 --ship --compact --slice=1m"; do \
+	for options in --shards=1 "--shards=1 --ship" --shards=4 "--shards=4 --ship" "--shards=4 --ship --compact" "--shards=4 --ship --compact --slice=1m --queriers=3"; do \
 		echo "$$options" && $${CARGO_TARGET_DIR:-target}/release/ringwood tool promqltest --cluster $$options \
 			$${RINGWOOD_SHARED:-../shared}/conformance/promqltest/*.test || exit 1; \
 	done

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use compare_api::{Programs, ask_corpus, cases, compare_all, start_corpus, start_pair, wander};
+use compare_api::{Programs, Storage, ask_corpus, cases, compare_all, start_corpus, start_pair, wander};
 
 /// The number of random requests, and their seed.
 const RANDOM: usize = 500;
@@ -47,7 +47,7 @@ fn dashboard_queries_have_the_same_results_as_in_prometheus() {
     let Some(programs) = programs() else { return };
     let Some(queries) = testkit::read_shared("corpus/queries_resolved.txt") else { return };
     let queries: Vec<String> = queries.lines().step_by(EVERY).map(str::to_owned).collect();
-    let (pair, end) = start_corpus(&programs, now()).expect("both servers start");
+    let (pair, end) = start_corpus(&programs, now(), Storage::Recent).expect("both servers start");
     let tally = ask_corpus(&pair, &queries, end);
     eprintln!("{tally}");
     assert_eq!(tally.parsed, queries.len());

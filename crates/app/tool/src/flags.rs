@@ -155,6 +155,9 @@ pub(crate) struct Promqltest {
     /// Length of the slices in which the cluster evaluates longer range queries.
     #[arg(long, default_value = "1d", value_parser = duration, requires = "cluster")]
     pub(crate) slice: Duration,
+    /// Number of queriers that share these slices.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..), requires = "ship")]
+    pub(crate) queriers: u8,
 }
 
 /// The server, and the output format.

@@ -1,6 +1,8 @@
 //! Reads many blocks of the catalog for one query.
 
 mod cache;
+#[cfg(test)]
+mod flips;
 mod survey;
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,7 @@
 //! Compaction and retention together, in virtual time.
 
 mod cluster;
+mod flips;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -31,17 +31,19 @@ pub struct CorpusTally {
     pub empty: usize,
     /// The number of queries that failed in both servers with the same error.
     pub failed_alike: usize,
+    /// The number of slices that other queriers have evaluated.
+    pub shared_slices: u64,
     /// Queries with different responses, and these.
     pub differences: Vec<String>,
 }
 
 impl fmt::Display for CorpusTally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { queries, parsed, asked, alike, empty, failed_alike, differences } = self;
+        let Self { queries, parsed, asked, alike, empty, failed_alike, shared_slices, differences } = self;
         write!(
             f,
             "{queries} queries, {parsed} parsed; asked {asked} times: {} equal ({empty} of them empty), \
-             {failed_alike} failed alike, {} different",
+             {failed_alike} failed alike, {} different; {shared_slices} slices from other queriers",
             alike + empty,
             differences.len()
         )
@@ -51,18 +53,25 @@ impl fmt::Display for CorpusTally {
 /// Runs all queries in both servers, at a time and over the range before it. `end` is in seconds.
 pub fn ask_corpus(pair: &Pair, queries: &[String], end: i64) -> CorpusTally {
     let mut tally = CorpusTally { queries: queries.len(), ..CorpusTally::default() };
-    let (start, end, step) = ((end - RANGE).to_string(), end.to_string(), STEP.to_string());
+    let shared_before = pair.shared_slices();
     for query in queries {
         tally.parsed += usize::from(promql::parse(query, &ParseOptions::ALL).is_ok());
-        let instant = [("query", query.as_str()), ("time", &end)];
-        let range = [("query", query.as_str()), ("start", &start), ("end", &end), ("step", &step)];
-        for (path, params) in [("query", &instant[..]), ("query_range", &range)] {
-            let request = Request::new("POST", &format!("/api/v1/{path}")).with_body(&form(params.iter().copied()));
+        let instant = Request::new("POST", "/api/v1/query")
+            .with_body(&form([("query", query.as_str()), ("time", &end.to_string())]));
+        for (path, request) in [("query", instant), ("query_range", range_request(query, end, &[]))] {
             let (expected, got) = pair.ask(&request);
             tally.note(query, path, &expected, &got);
         }
     }
+    tally.shared_slices = pair.shared_slices().saturating_sub(shared_before);
     tally
+}
+
+/// The request for a query over the range before `end`, with further parameters.
+pub(crate) fn range_request(query: &str, end: i64, more: &[(&str, &str)]) -> Request {
+    let [start, end, step] = [end - RANGE, end, STEP].map(|seconds| seconds.to_string());
+    let params = [("query", query), ("start", &start), ("end", &end), ("step", &step)];
+    Request::new("POST", "/api/v1/query_range").with_body(&form(params.iter().chain(more).copied()))
 }
 
 impl CorpusTally {

@@ -6,6 +6,7 @@
 //! differences are listed in `known.rs`, each with its reason.
 
 pub mod cases;
+mod compacted;
 mod compare;
 mod corpus;
 mod exposer;
@@ -22,6 +23,6 @@ mod values;
 pub use corpus::{CorpusTally, ask_corpus};
 pub use http::Answer;
 pub use listed::{Tally, compare_all};
-pub use pair::{Pair, PairError, Programs, start_corpus, start_pair};
+pub use pair::{Pair, PairError, Programs, Storage, start_corpus, start_pair};
 pub use random::wander;
 pub use request::Request;

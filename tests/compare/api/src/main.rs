@@ -5,7 +5,9 @@ use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::{Parser, Subcommand};
-use compare_api::{Pair, PairError, Programs, ask_corpus, cases, compare_all, start_corpus, start_pair, wander};
+use compare_api::{
+    Pair, PairError, Programs, Storage, ask_corpus, cases, compare_all, start_corpus, start_pair, wander,
+};
 
 #[derive(Parser)]
 struct Args {
@@ -38,6 +40,9 @@ enum Command {
         /// Runs only every n-th query.
         #[arg(long, default_value_t = 1)]
         every: usize,
+        /// Queries our server once all samples are compacted, in slices, and over three queriers.
+        #[arg(long)]
+        compacted: bool,
     },
 }
 
@@ -46,7 +51,9 @@ fn main() -> ExitCode {
     let programs = Programs { prometheus: args.prometheus, ringwood: args.ringwood };
     let outcome = match args.command {
         Command::Api { random, seed, enable_feature } => ask_api(&programs, &enable_feature, random, seed),
-        Command::Corpus { every } => ask_queries(&programs, every),
+        Command::Corpus { every, compacted } => {
+            ask_queries(&programs, every, if compacted { Storage::Compacted } else { Storage::Recent })
+        }
     };
     match outcome {
         Ok(0) => ExitCode::SUCCESS,
@@ -91,8 +98,8 @@ fn ask_api(programs: &Programs, features: &str, random: usize, seed: u64) -> Res
 }
 
 /// Returns the number of different responses.
-fn ask_queries(programs: &Programs, every: usize) -> Result<usize, PairError> {
-    let (pair, end) = start_corpus(programs, now())?;
+fn ask_queries(programs: &Programs, every: usize, storage: Storage) -> Result<usize, PairError> {
+    let (pair, end) = start_corpus(programs, now(), storage)?;
     let queries = testkit::read_shared("corpus/queries_resolved.txt").unwrap_or_default();
     let queries: Vec<String> = queries.lines().step_by(every.max(1)).map(str::to_owned).collect();
     let tally = ask_corpus(&pair, &queries, end);
@@ -100,5 +107,8 @@ fn ask_queries(programs: &Programs, every: usize) -> Result<usize, PairError> {
         tell(difference);
     }
     tell(&tally.to_string());
+    if storage == Storage::Compacted && tally.shared_slices == 0 {
+        return Err(PairError::NotCompacted("no slice of the queries was shared".to_owned()));
+    }
     Ok(tally.differences.len())
 }

@@ -10,12 +10,23 @@ use tempfile::TempDir;
 
 use crate::exposer::Exposer;
 use crate::http::{Answer, ask};
-use crate::{Request, pages, recorded};
+use crate::{Request, compacted, pages, recorded};
 
 /// The timeout for the servers to be ready, and for all versions of the pages to be scraped.
 const PATIENCE: Duration = Duration::from_secs(600);
 /// The timeout for the last scrape to be stored.
 const SETTLING: Duration = Duration::from_secs(3);
+/// How often, once a second, it is checked whether all samples are compacted.
+const COMPACTION_CHECKS: usize = 300;
+
+/// Where our server has the samples when it is queried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Storage {
+    /// In the shards of a single process.
+    Recent,
+    /// Only in runs, which several queriers read in slices.
+    Compacted,
+}
 
 /// The paths of the programs.
 #[derive(Clone, Debug)]
@@ -37,10 +48,11 @@ impl Programs {
 pub struct Pair {
     prometheus: Process,
     ringwood: Process,
+    other_queriers: Vec<Process>,
     /// Runs until the process exits.
     exposer: Exposer,
     /// Removed last, after both servers have exited.
-    _folder: TempDir,
+    folder: TempDir,
 }
 
 struct Process {
@@ -71,6 +83,9 @@ pub enum PairError {
     /// A scrape was late, so that the servers have stored different samples.
     #[error("samples stored by Prometheus: {0}\nsamples stored here: {1}")]
     Stored(String, String),
+    /// Our server does not answer as [`Storage::Compacted`] says.
+    #[error("the queries do not run over compacted data and several queriers: {0}")]
+    NotCompacted(String),
 }
 
 /// The time of the newest version of the pages, and the interval between versions, in seconds.
@@ -81,12 +96,13 @@ struct Versions {
     step: i64,
 }
 
+/// The configuration of both servers, in their folder.
+const CONFIG_FILE: &str = "prometheus.yml";
 /// The feature flags of both servers.
 const FEATURES: &str = "search-api,exemplar-storage,promql-experimental-functions,promql-per-step-stats";
 
 /// Starts both servers with additional feature flags, and pages with metrics of all types. Also returns the time of the
 /// newest samples in seconds.
-/// seconds.
 ///
 /// # Errors
 /// If a server does not start, or does not store the samples.
@@ -98,14 +114,15 @@ pub fn start_pair(programs: &Programs, now: i64, more_features: &str) -> Result<
     let config = pages::config(exposer.port);
     let versions = Versions { end, count: pages::VERSIONS, step: pages::STEP_SECONDS };
     let comma = if more_features.is_empty() { "" } else { "," };
-    Ok((Pair::start(programs, exposer, versions, &config, &format!("{FEATURES}{comma}{more_features}"))?, end))
+    let features = format!("{FEATURES}{comma}{more_features}");
+    Ok((Pair::start(programs, exposer, versions, &config, &features, Storage::Recent)?, end))
 }
 
 /// Starts both servers with recorded pages whose values change. Also returns the time of the newest samples in seconds.
 ///
 /// # Errors
 /// If a server does not start, or does not store the samples.
-pub fn start_corpus(programs: &Programs, now: i64) -> Result<(Pair, i64), PairError> {
+pub fn start_corpus(programs: &Programs, now: i64, storage: Storage) -> Result<(Pair, i64), PairError> {
     let recorded = recorded::recorded_pages(now);
     let scraped: Vec<_> = recorded.iter().map(|(job, page)| (job.clone(), page.path().to_owned())).collect();
     let pages = recorded.into_iter().map(|(_, page)| page).collect();
@@ -114,7 +131,7 @@ pub fn start_corpus(programs: &Programs, now: i64) -> Result<(Pair, i64), PairEr
     let config = recorded::config(exposer.port, &scraped);
     let end = recorded::end_of(now);
     let versions = Versions { end, count: recorded::VERSIONS, step: recorded::STEP_SECONDS };
-    Ok((Pair::start(programs, exposer, versions, &config, FEATURES)?, end))
+    Ok((Pair::start(programs, exposer, versions, &config, FEATURES, storage)?, end))
 }
 
 impl Pair {
@@ -128,28 +145,72 @@ impl Pair {
         versions: Versions,
         config: &str,
         features: &str,
+        storage: Storage,
     ) -> Result<Self, PairError> {
         let folder = tempfile::tempdir().map_err(|error| PairError::Start(std::env::temp_dir(), error))?;
-        let file = folder.path().join("prometheus.yml");
+        let file = folder.path().join(CONFIG_FILE);
         fs::write(&file, config).map_err(|error| PairError::Start(file.clone(), error))?;
         let features = format!("--enable-feature={features}");
         let file = format!("--config.file={}", file.display());
         let data = |flag: &str, name: &str| format!("--{flag}={}", folder.path().join(name).display());
         let common = [&file, &features, "--web.enable-lifecycle"].map(|flag| flag.to_owned());
         let prometheus = [&common[..], &[data("storage.tsdb.path", "prometheus")]].concat();
-        let ringwood = [&common[..], &[data("storage.path", "ringwood"), "--role=all".to_owned()]].concat();
+        let (cluster, queriers) = match storage {
+            Storage::Recent => (Vec::new(), 0),
+            Storage::Compacted => {
+                let bucket = folder.path().join("bucket");
+                let port = fs::create_dir(&bucket).and_then(|()| free_port());
+                let port = port.map_err(|error| PairError::Start(programs.ringwood.clone(), error))?;
+                (compacted::flags(port, &bucket), compacted::OTHER_QUERIERS)
+            }
+        };
+        let ringwood = |name: &str, role: &str| {
+            let flags = [&common[..], &cluster, &[data("storage.path", name), format!("--role={role}")]].concat();
+            Process::start(&programs.ringwood, &flags, &folder.path().join(format!("{name}.log")))
+        };
         let pair = Self {
             prometheus: Process::start(&programs.prometheus, &prometheus, &folder.path().join("prometheus.log"))?,
-            ringwood: Process::start(&programs.ringwood, &ringwood, &folder.path().join("ringwood.log"))?,
+            ringwood: ringwood("ringwood", "all")?,
+            other_queriers: (0..queriers)
+                .map(|at| ringwood(&format!("querier-{at}"), "querier"))
+                .collect::<Result<_, _>>()?,
             exposer,
-            _folder: folder,
+            folder,
         };
         if !pair.exposer.wait(PATIENCE) {
             return Err(PairError::Scrapes(PATIENCE));
         }
         pause(SETTLING);
+        if storage == Storage::Compacted {
+            pair.stop_scraping()?;
+            pair.wait_for_compaction(versions.end)?;
+        }
         pair.check(versions)?;
         Ok(pair)
+    }
+
+    /// Removes all targets, because each further scrape would store the newest samples in a shard again.
+    fn stop_scraping(&self) -> Result<(), PairError> {
+        let file = self.folder.path().join(CONFIG_FILE);
+        fs::write(&file, "").map_err(|error| PairError::Start(file, error))?;
+        let (there, here) = self.ask(&Request::new("POST", "/-/reload").with_body(""));
+        let failed = [there, here].into_iter().find(|answer| answer.status != 200);
+        failed.map_or(Ok(()), |answer| Err(PairError::NotCompacted(format!("reload: {}", answer.text()))))
+    }
+
+    fn wait_for_compaction(&self, end: i64) -> Result<(), PairError> {
+        for _ in 1..COMPACTION_CHECKS {
+            if compacted::readiness(self.ringwood.port, end).is_ok() {
+                return Ok(());
+            }
+            pause(Duration::from_secs(1));
+        }
+        compacted::readiness(self.ringwood.port, end).map_err(PairError::NotCompacted)
+    }
+
+    /// The number of slices that our server has received from other queriers.
+    pub(crate) fn shared_slices(&self) -> u64 {
+        if self.other_queriers.is_empty() { 0 } else { compacted::shared_slices(self.ringwood.port) }
     }
 
     /// Checks that both servers have stored the same number of samples per job for every version of the pages.
@@ -180,10 +241,14 @@ fn pause(time: Duration) {
     std::thread::sleep(time);
 }
 
+fn free_port() -> std::io::Result<u16> {
+    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
+}
+
 impl Process {
     fn start(program: &Path, flags: &[String], log: &Path) -> Result<Self, PairError> {
         let failed = |error| PairError::Start(program.to_owned(), error);
-        let port = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).map_err(failed)?.port();
+        let port = free_port().map_err(failed)?;
         let errors = fs::File::create(log).map_err(failed)?;
         let child = Command::new(program)
             .args(flags)

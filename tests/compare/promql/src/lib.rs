@@ -2,6 +2,7 @@
 //!
 //! A [`Case`] consists of series, a query and evaluation times. [`Campaign`] generates random cases from a seed,
 //! [`Pair`] runs them in both engines, and [`shrink`] reduces a case with a difference to a minimal one.
+//! [`random_script`] writes cases with the results of Prometheus as a script, which a whole cluster can run.
 
 mod answer;
 mod campaign;
@@ -17,6 +18,7 @@ mod ours;
 mod pair;
 mod query;
 mod report;
+mod scripts;
 mod shrink;
 mod survey;
 
@@ -32,5 +34,6 @@ pub use ours::Ours;
 pub use pair::Pair;
 pub use query::random_query;
 pub use report::report;
+pub use scripts::random_script;
 pub use shrink::shrink;
 pub use survey::{demo, expand, exposed, survey, survey_satisfied, survey_scripts};

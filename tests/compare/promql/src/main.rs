@@ -1,14 +1,14 @@
 //! Runs the same queries in our engine and in that of Prometheus, and shows the differences: random queries for a
-//! while, collections of real queries, or those of a script.
+//! while, collections of real queries, or those of a script. Random queries can also run in whole clusters.
 
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use clap::Parser;
 use compare_promql::{
-    Campaign, Dice, Mode, Oracle, OracleError, Pair, Tally, demo, expand, exposed, survey, survey_satisfied,
-    survey_scripts,
+    Campaign, Dice, Mode, Oracle, OracleError, Pair, Tally, demo, expand, exposed, random_script, survey,
+    survey_satisfied, survey_scripts,
 };
 use stdx::Clock;
 
@@ -29,7 +29,17 @@ struct Args {
     /// Our engine evaluates range queries in slices of this many seconds; 0: as a whole.
     #[arg(long, default_value_t = 0)]
     slice_seconds: u64,
+    /// Runs random queries in clusters of this binary instead: over compacted data, in slices, and over three queriers.
+    #[arg(long)]
+    ringwood: Option<PathBuf>,
+    /// With --ringwood: the number of clusters, each with its own series.
+    #[arg(long, default_value_t = 16, requires = "ringwood")]
+    clusters: u64,
 }
+
+/// The command of the binary that runs scripts in such clusters. It fails if they merge no block or share no slice.
+const IN_CLUSTERS: [&str; 7] =
+    ["tool", "promqltest", "--cluster", "--ship", "--compact", "--slice=80s", "--queriers=3"];
 
 fn main() -> ExitCode {
     let args = Args::parse();
@@ -39,10 +49,11 @@ fn main() -> ExitCode {
     };
     let differences = Pair::start(&program).and_then(|mut pair| {
         pair.use_slices(Duration::from_secs(args.slice_seconds));
-        match &args.script {
-            Some(script) => ask_script(pair, script),
-            None if args.corpus => ask_collections(pair, args.seed),
-            None => ask_at_random(pair, &args),
+        match (&args.script, &args.ringwood) {
+            (Some(script), _) => ask_script(pair, script),
+            (None, Some(ringwood)) => ask_clusters(pair, ringwood, &args),
+            (None, None) if args.corpus => ask_collections(pair, args.seed),
+            (None, None) => ask_at_random(pair, &args),
         }
     });
     match differences {
@@ -79,6 +90,24 @@ fn ask_at_random(mut pair: Pair, args: &Args) -> Result<usize, OracleError> {
     }
     tell(&campaign.tally().to_string());
     Ok(campaign.tally().differences.values().sum())
+}
+
+/// Returns 1 if a script fails, else 0. The binary prints the failures.
+fn ask_clusters(mut pair: Pair, ringwood: &Path, args: &Args) -> Result<usize, OracleError> {
+    let failed = |source| OracleError::Talk { program: ringwood.to_owned(), source };
+    let (folder, mut dice) = (tempfile::tempdir().map_err(failed)?, Dice::from_seed(args.seed));
+    let mut command = Command::new(ringwood);
+    command.args(IN_CLUSTERS);
+    for number in 0..args.clusters {
+        let file = folder.path().join(format!("{number}.test"));
+        std::fs::write(&file, random_script(&mut pair, &mut dice)?).map_err(failed)?;
+        command.arg(file);
+    }
+    if command.status().map_err(failed)?.success() {
+        return Ok(0);
+    }
+    tell(&format!("the scripts are in {}", folder.keep().display()));
+    Ok(1)
 }
 
 /// Returns the number of differences.

@@ -18,7 +18,7 @@ use crate::{Mode, Outcome};
 #[derive(Debug)]
 pub struct Ours {
     runtime: Runtime,
-    storage: Arc<MemoryStorage>,
+    backend: MemoryBackend,
     /// The engines, by delayed name removal and type-and-unit labels.
     engines: BTreeMap<(bool, bool), (Engine, Frontend)>,
     /// The length of slices; zero: queries are evaluated as a whole.
@@ -37,7 +37,13 @@ impl Ours {
     /// If the runtime can't be created.
     pub fn new() -> std::io::Result<Self> {
         let runtime = runtime::Builder::new_current_thread().enable_time().build()?;
-        Ok(Self { runtime, storage: Arc::default(), engines: BTreeMap::new(), slice: Duration::ZERO, sliced: 0 })
+        Ok(Self {
+            runtime,
+            backend: MemoryBackend::default(),
+            engines: BTreeMap::new(),
+            slice: Duration::ZERO,
+            sliced: 0,
+        })
     }
 
     /// Evaluates range queries in slices of this length from here on.
@@ -62,14 +68,20 @@ impl Ours {
         if let Some(failure) = report.failures.first() {
             return Err(failure.to_string());
         }
-        self.storage = backend.storage();
+        self.backend = backend;
         Ok(())
+    }
+
+    /// Whether the `eval` commands of a script are valid, and pass over the stored series.
+    pub(crate) fn passes(&mut self, script: &str) -> bool {
+        Script::parse(script)
+            .is_ok_and(|script| self.runtime.block_on(script.run(&mut self.backend)).failures.is_empty())
     }
 
     /// Runs a query. A panic is an outcome that the oracle never has.
     pub fn ask(&mut self, query: &str, times: QueryTimes, mode: Mode) -> Outcome {
         let (engine, frontend) = self.engine(mode);
-        let storage = Arc::clone(&self.storage);
+        let storage = self.backend.storage();
         let lookback = Some(Duration::from_millis(mode.lookback_ms));
         let request = match times {
             QueryTimes::Instant(at) => QueryRequest::instant(query, at),

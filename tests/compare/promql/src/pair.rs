@@ -75,6 +75,11 @@ impl Pair {
         Ok((expected, self.ours.ask(query, times, mode)))
     }
 
+    /// Whether our engine passes the `eval` commands of a script, over the series that were stored last.
+    pub(crate) fn passes(&mut self, script: &str) -> bool {
+        self.ours.passes(script)
+    }
+
     /// The difference between the results, unless it is undecided.
     ///
     /// # Errors

@@ -9,17 +9,22 @@ use crate::{Case, Mode, Outcome};
 
 /// A case with its expected result.
 pub fn report(case: &Case, expected: &Outcome) -> String {
-    let mut text = format!("{}{}", mode_text(case.mode), case.data);
-    match case.times {
+    format!("{}{}{}", mode_text(case.mode), case.data, eval_command(&case.query, case.times, expected))
+}
+
+/// The command that runs a query, and checks its result.
+pub(crate) fn eval_command(query: &str, times: QueryTimes, expected: &Outcome) -> String {
+    let mut text = String::new();
+    match times {
         QueryTimes::Instant(at) => {
-            text.push_str(&format!("eval instant at {} {}\n", time_text(at), case.query));
+            text.push_str(&format!("eval instant at {} {query}\n", time_text(at)));
         }
         QueryTimes::Range { start, end, step } => {
             let [start, end, step] = [start, end, step].map(time_text);
-            text.push_str(&format!("eval range from {start} to {end} step {step} {}\n", case.query));
+            text.push_str(&format!("eval range from {start} to {end} step {step} {query}\n"));
         }
     }
-    for line in expectation(case.times, expected) {
+    for line in expectation(times, expected) {
         text.push_str(&format!("  {line}\n"));
     }
     text

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use clap::Parser;
@@ -11,6 +11,7 @@ use distributor::PushedSeries;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use ingester::Ingester;
+use membership::WorkerRing;
 use model::{Labels, RingName, ShardId, TenantId};
 use promqltest::{HttpServer, LoadedSeries};
 use proto::entry::{Outcome, RecordAnswer};
@@ -20,7 +21,7 @@ use server::{Running, ServerFlags};
 use stdx::{Clock, TimeSource};
 use tempfile::TempDir;
 use tokio::sync::Mutex;
-use transport::{Net, TcpNet};
+use transport::{Listener, Net, TcpNet};
 
 use crate::client::Client;
 
@@ -42,24 +43,39 @@ pub(super) struct Options {
     pub(super) compact: bool,
     /// The length of the slices of range queries.
     pub(super) slice: Duration,
+    /// How many queriers share these slices.
+    pub(super) queriers: u8,
+}
+
+/// What the clusters of all scripts have done.
+#[derive(Debug, Default)]
+pub(super) struct Counts {
+    /// The runs that compaction has written.
+    pub(super) runs: AtomicU64,
+    /// The slices of range queries.
+    pub(super) slices: AtomicU64,
+    /// Those of them that came from other queriers.
+    pub(super) shared_slices: AtomicU64,
 }
 
 /// Loads samples into a cluster and queries it.
-pub(super) struct ScriptCluster {
+pub(super) struct ScriptCluster<'a> {
     options: Options,
+    counts: &'a Counts,
     /// Started by the first load or query.
     cluster: Mutex<Option<Cluster>>,
     /// Everything since the last `clear`, by series.
     loaded: BTreeMap<Labels, Samples>,
 }
 
-impl ScriptCluster {
-    pub(super) fn new(options: Options) -> Self {
-        Self { options, cluster: Mutex::default(), loaded: BTreeMap::new() }
+impl<'a> ScriptCluster<'a> {
+    pub(super) fn new(options: Options, counts: &'a Counts) -> Self {
+        Self { options, counts, cluster: Mutex::default(), loaded: BTreeMap::new() }
     }
 
     async fn end(&mut self) {
         if let Some(cluster) = self.cluster.get_mut().take() {
+            join_all(cluster.other_queriers.into_iter().map(Running::end)).await;
             cluster.running.end().await;
         }
     }
@@ -88,9 +104,14 @@ impl ScriptCluster {
             all.map(|(labels, samples)| PushedSeries { labels, samples, exemplars: Vec::new() }).collect();
         cluster.push(&all).await?;
         cluster.ship(&all).await?;
-        let is_merged =
-            || std::future::ready(!self.options.compact || cluster.ingester().client().state().blocks.is_empty());
+        let state = || cluster.ingester().client().state();
+        let is_merged = || std::future::ready(!self.options.compact || state().blocks.is_empty());
         cluster.until("the blocks were not merged", is_merged).await?;
+        self.counts.runs.fetch_add(state().runs.manifests().map(|it| it.run_count).sum(), Ordering::Relaxed);
+        let members = || state().scrapers.ring(&WorkerRing::Queriers.name()).map_or(0, |ring| ring.members.len());
+        let have_met =
+            || std::future::ready(self.options.queriers == 1 || members() == usize::from(self.options.queriers));
+        cluster.until("the queriers did not find each other", have_met).await?;
         *self.cluster.get_mut() = Some(cluster);
         Ok(())
     }
@@ -105,7 +126,7 @@ async fn started(cluster: &mut Option<Cluster>, options: Options) -> Result<&Clu
     Ok(cluster.insert(running))
 }
 
-impl HttpServer for ScriptCluster {
+impl HttpServer for ScriptCluster<'_> {
     fn clear(&mut self) -> BoxFuture<'_, Result<(), String>> {
         async {
             self.loaded.clear();
@@ -129,15 +150,21 @@ impl HttpServer for ScriptCluster {
     fn get<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Json, String>> {
         async move {
             let mut cluster = self.cluster.lock().await;
-            started(&mut cluster, self.options).await?.client.get(path).await
+            let json = started(&mut cluster, self.options).await?.client.get(&format!("{path}&stats=true")).await?;
+            let work = &json["data"]["stats"]["work"];
+            for (count, name) in [(&self.counts.slices, "slices"), (&self.counts.shared_slices, "sharedSlices")] {
+                count.fetch_add(work[name].as_u64().unwrap_or(0), Ordering::Relaxed);
+            }
+            Ok(json)
         }
         .boxed()
     }
 }
 
-/// A process of all roles that scrapes nothing, with its clock in 1970.
+/// A process of all roles that scrapes nothing, and further queriers, with their clock in 1970.
 struct Cluster {
     running: Running,
+    other_queriers: Vec<Running>,
     client: Client,
     clock: Clock,
     params: ClusterParams,
@@ -158,15 +185,23 @@ impl TimeSource for ManualTime {
 impl Cluster {
     async fn start(options: Options, window_ms: i64) -> Result<Self, String> {
         let folder = tempfile::tempdir().map_err(|error| format!("make a folder: {error}"))?;
-        let flags = flags(&folder, options, window_ms)?;
-        let http = TcpNet.listen("127.0.0.1:0").await.map_err(|error| format!("listen: {error}"))?;
-        let url = format!("http://{}", http.address().map_err(|error| format!("listen: {error}"))?);
         let wall_ms = Arc::new(AtomicI64::new(0));
         let params = ClusterParams { shards: options.shards, replication: 1, block_window_ms: window_ms };
         let clock = Clock::new(ManualTime(wall_ms.clone()));
-        let running = Running::start(flags, clock.clone(), http).await?;
-        let client = Client::new(&url, &[("X-Read-Consistency".to_owned(), "strong".to_owned())], None)?;
-        let cluster = Self { running, client, clock, params, wall_ms, _folder: folder };
+        // The ingester listens on this port itself.
+        let peer = if options.queriers > 1 { Some(listen().await?.1) } else { None };
+        let start = async |role: &str| {
+            let (http, address) = listen().await?;
+            let flags = flags(&folder, options, window_ms, role, &address, peer.as_deref())?;
+            Ok::<_, String>((Running::start(flags, clock.clone(), http).await?, address))
+        };
+        let ((running, address), mut other_queriers) = (start("all").await?, Vec::new());
+        for _ in 1..options.queriers {
+            other_queriers.push(start("querier").await?.0);
+        }
+        let headers = [("X-Read-Consistency".to_owned(), "strong".to_owned())];
+        let client = Client::new(&format!("http://{address}"), &headers, None)?;
+        let cluster = Self { running, other_queriers, client, clock, params, wall_ms, _folder: folder };
         let ingester = cluster.ingester();
         let has_formed = || std::future::ready(ingester.readiness().is_ok());
         cluster.until("the cluster did not form", has_formed).await?;
@@ -237,8 +272,22 @@ impl Cluster {
     }
 }
 
-/// A process of all roles, with what the scripts assume.
-fn flags(folder: &TempDir, options: Options, window_ms: i64) -> Result<ServerFlags, String> {
+/// Listens on a free port, and returns its address.
+async fn listen() -> Result<(Box<dyn Listener>, String), String> {
+    let listener = TcpNet.listen("127.0.0.1:0").await.map_err(|error| format!("listen: {error}"))?;
+    let address = listener.address().map_err(|error| format!("listen: {error}"))?;
+    Ok((listener, address))
+}
+
+/// A process with what the scripts assume. `peer` is the gRPC address of the ingester, if there are several processes.
+fn flags(
+    folder: &TempDir,
+    options: Options,
+    window_ms: i64,
+    role: &str,
+    http_address: &str,
+    peer: Option<&str>,
+) -> Result<ServerFlags, String> {
     let config = folder.path().join("prometheus.yml");
     std::fs::write(&config, "").map_err(|error| format!("write {}: {error}", config.display()))?;
     let path = |path: &std::path::Path| path.display().to_string();
@@ -249,13 +298,12 @@ fn flags(folder: &TempDir, options: Options, window_ms: i64) -> Result<ServerFla
         "promql-delayed-name-removal",
         "use-start-timestamps",
     ];
-    let arguments = [
+    let mut arguments = vec![
         ("config.file", path(&config)),
         ("storage.path", path(folder.path())),
         ("storage.local-retention", "0s".to_owned()),
         ("durability", "memory".to_owned()),
-        ("bucket.url", "memory://".to_owned()),
-        ("role", "all".to_owned()),
+        ("role", role.to_owned()),
         ("shards", options.shards.to_string()),
         ("compaction.enabled", options.compact.to_string()),
         ("compaction.wait-for-shards", "0s".to_owned()),
@@ -267,11 +315,23 @@ fn flags(folder: &TempDir, options: Options, window_ms: i64) -> Result<ServerFla
         ("query.timeout", format!("{}ms", assumed.timeout.as_millis())),
         ("enable-feature", features.join(",")),
     ];
-    let arguments = arguments.map(|(name, value)| format!("--{name}={value}"));
+    match peer {
+        None => arguments.push(("bucket.url", "memory://".to_owned())),
+        Some(peer) => {
+            let bucket = folder.path().join("bucket");
+            std::fs::create_dir_all(&bucket).map_err(|error| format!("make {}: {error}", bucket.display()))?;
+            arguments.push(("bucket.url", format!("file://{}", bucket.display())));
+            arguments.push(("cluster.bootstrap-expect", "1".to_owned()));
+            let names = ["cluster.peers", "cluster.advertise-address", "grpc.listen-address"];
+            arguments.extend(names.map(|name| (name, peer.to_owned())));
+            arguments.extend(["web.advertise-address", "scrape.name"].map(|name| (name, http_address.to_owned())));
+        }
+    }
+    let arguments = arguments.into_iter().map(|(name, value)| format!("--{name}={value}"));
     let flags = ServerFlags::try_parse_from(std::iter::once("ringwood".to_owned()).chain(arguments));
     let flags = flags.map_err(|error| error.to_string())?;
     // Environment variables for another cluster must not apply here.
-    Ok(flags.without_peers())
+    Ok(if peer.is_some() { flags } else { flags.without_peers() })
 }
 
 /// Whether a record was stored with every sample.
