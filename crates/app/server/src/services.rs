@@ -132,7 +132,8 @@ fn discovery(process: &Process) -> Context {
         service_account: ServiceAccount::from_environment(),
     };
     let kubernetes = Kubernetes::with_kubeconfig(environment, process.flags.kubernetes.kubeconfig.clone(), registry);
-    Context { clock: clock.clone(), tasks: tasks.clone(), metrics, transport: None, kubernetes }
+    let variables = discovery::Variables::of_process();
+    Context { clock: clock.clone(), tasks: tasks.clone(), metrics, transport: None, kubernetes, variables }
 }
 
 fn engine(process: &Process) -> Result<Engine, String> {

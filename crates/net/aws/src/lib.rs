@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use http::HeaderValue;
 use http::header::CONTENT_TYPE;
+use http::{HeaderName, HeaderValue};
 use http_client::Request;
 use object_store::aws::{AmazonS3Builder, AwsAuthorizer, AwsCredentialProvider};
 use tokio::sync::OnceCell;
@@ -68,7 +68,7 @@ fn of_profile(file: &str, profile: &str) -> Option<AwsCredential> {
     Some(AwsCredential { key_id, secret_key, token: value("aws_session_token") })
 }
 
-/// Signs the URL, the body and its type. Other headers stay unsigned, because proxies may change them.
+/// Signs the URL, the body, its type and the action in `X-Amz-Target`. Other headers stay unsigned, because proxies may change them.
 ///
 /// # Errors
 /// If the URL or a credential is invalid in a request.
@@ -81,7 +81,9 @@ pub fn sign(request: &mut Request, credential: &AwsCredential, service: &str, re
     }
     let mut signed = http::Request::new(request.body.clone().into());
     (*signed.method_mut(), *signed.uri_mut()) = (request.method.clone(), request.uri.clone());
-    signed.headers_mut().extend(request.headers.get(CONTENT_TYPE).map(|value| (CONTENT_TYPE, value.clone())));
+    for name in [CONTENT_TYPE, HeaderName::from_static("x-amz-target")] {
+        signed.headers_mut().extend(request.headers.get(&name).map(|value| (name, value.clone())));
+    }
     AwsAuthorizer::new(credential, service, region)
         .try_authorize(&mut signed, None)
         .map_err(|error| error.to_string())?;

@@ -15,6 +15,7 @@ use crate::config::MechanismConfig;
 use crate::group::TargetGroup;
 use crate::metrics::{Metrics, pool_labels};
 use crate::updates::{Board, MechanismId, Updates};
+use crate::variables::Variables;
 
 /// How long to wait for further changes after the first: at the start, and after a reload, many come together.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
@@ -59,6 +60,8 @@ pub struct Context {
     pub transport: Option<Arc<dyn Transport>>,
     /// The watches of Kubernetes objects.
     pub kubernetes: Kubernetes,
+    /// The environment variables.
+    pub variables: Variables,
 }
 
 impl Context {

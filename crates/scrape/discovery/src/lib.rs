@@ -5,6 +5,7 @@
 //!
 //! `providers.rs` says how to add a mechanism.
 
+mod cloud_client;
 mod config;
 mod discoverer;
 mod fetch;
@@ -12,13 +13,18 @@ mod file;
 mod glob;
 mod group;
 mod http;
+mod json;
 mod kubernetes;
 mod metrics;
+mod pages;
 mod poller;
 mod providers;
 mod settings;
+mod target;
 mod text;
+mod token;
 mod updates;
+mod variables;
 
 pub use config::{FileConfig, HttpConfig, MechanismConfig, is_supported};
 pub use discoverer::{Context, Discovered, Discoverer, Groups, Mechanism};
@@ -30,3 +36,4 @@ pub use metrics::Metrics;
 pub use providers::ProviderConfig;
 pub use settings::Settings;
 pub use updates::Updates;
+pub use variables::Variables;

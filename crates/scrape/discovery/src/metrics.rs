@@ -17,6 +17,8 @@ pub struct Metrics {
     refresh_failures: Family<ByMechanism, Counter>,
     refresh_duration: Family<ByMechanism, Histogram, fn() -> Histogram>,
     kubernetes_events: Family<ByRoleAndEvent, Counter>,
+    pub(crate) azure_failures: Counter,
+    pub(crate) azure_cache_hits: Counter,
     pub(crate) consul_failures: Counter,
     pub(crate) dns_lookups: Counter,
     pub(crate) dns_lookup_failures: Counter,
@@ -66,6 +68,16 @@ impl Metrics {
                 "The number of Kubernetes events handled.",
                 ["role", "event"],
                 Family::default(),
+            ),
+            azure_failures: registry.register(
+                "sd_azure_failures",
+                "The number of failed refreshes of Azure discovery.",
+                Counter::default(),
+            ),
+            azure_cache_hits: registry.register(
+                "sd_azure_cache_hit",
+                "The number of network interfaces that Azure discovery found in its cache.",
+                Counter::default(),
             ),
             consul_failures: registry.register(
                 "sd_consul_rpc_failures",

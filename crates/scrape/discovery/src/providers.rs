@@ -3,12 +3,22 @@
 //! To add one, implement [`Provider`] in a file in `providers/`, and add its module and its line of [`PROVIDERS`] here. The crate
 //! `config` already validates the settings of every mechanism of Prometheus. Its notices, `/api/v1/features` and the check of
 //! referenced files follow from this list.
+//!
+//! For the JSON API of a cloud, `hetzner.rs` is a short example.
 
+mod amazon;
+mod azure;
 mod consul;
+mod digitalocean;
 mod dns;
 mod docker;
+mod dockerswarm;
 mod ec2;
+mod ecs;
+mod gce;
+mod hetzner;
 mod nomad;
+mod openstack;
 mod puppetdb;
 
 use std::any::Any;
@@ -21,11 +31,18 @@ use crate::discoverer::{Context, Mechanism};
 use crate::settings::Settings;
 
 const PROVIDERS: &[Registration] = &[
+    register::<azure::AzureConfig>(),
     register::<consul::ConsulConfig>(),
+    register::<digitalocean::DigitalOceanConfig>(),
     register::<dns::DnsConfig>(),
     register::<docker::DockerConfig>(),
+    register::<dockerswarm::SwarmConfig>(),
     register::<ec2::Ec2Config>(),
+    register::<ecs::EcsConfig>(),
+    register::<gce::GceConfig>(),
+    register::<hetzner::HetznerConfig>(),
     register::<nomad::NomadConfig>(),
+    register::<openstack::OpenStackConfig>(),
     register::<puppetdb::PuppetDbConfig>(),
 ];
 

@@ -1,6 +1,7 @@
 //! The settings of a mechanism by their keys.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -47,5 +48,15 @@ pub trait Settings {
     /// The setting `port`; 0 if it is out of range.
     fn port(&self) -> u16 {
         u16::try_from(self.number("port")).unwrap_or_default()
+    }
+}
+
+/// The text of a secret setting, which `Debug` hides.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) struct Secret(pub(crate) String);
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("<secret>")
     }
 }

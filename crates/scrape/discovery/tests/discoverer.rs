@@ -60,6 +60,7 @@ fn node(answers: impl IntoIterator<Item = http::Response<String>>) -> (Node, Arc
         metrics: Metrics::register(&registry),
         transport: Some(script.clone()),
         kubernetes: Kubernetes::new(environment, &registry),
+        variables: Default::default(),
     };
     (Node { registry, context }, script)
 }

@@ -29,7 +29,14 @@ impl Node {
         let environment =
             Environment { clock: clock.clone(), rng: Rng::from_seed(1), tasks: tasks.clone(), service_account };
         let kubernetes = Kubernetes::new(environment, &registry);
-        let context = Context { clock, tasks, metrics: Metrics::register(&registry), transport: None, kubernetes };
+        let context = Context {
+            clock,
+            tasks,
+            metrics: Metrics::register(&registry),
+            transport: None,
+            kubernetes,
+            variables: Default::default(),
+        };
         Self { registry, context }
     }
 

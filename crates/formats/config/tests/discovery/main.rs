@@ -3,20 +3,31 @@
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
 mod answers;
+mod azure;
+mod cloud;
 mod consul;
+mod digitalocean;
 mod docker;
+mod dockerswarm;
+mod ecs;
+mod gce;
+mod hetzner;
 mod kubernetes;
 mod lists;
+mod log;
 mod objects;
+mod openstack;
 mod prometheus;
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ::kubernetes::{Environment, Kubernetes};
 use config::{Mode, RealFiles};
-use discovery::{Context, Discovered, Discoverer, Metrics};
+use discovery::{Context, Discovered, Discoverer, Metrics, Variables};
+use http_client::Transport;
 use prometheus::Prometheus;
 use stdx::{Clock, Rng, Tasks};
 use telemetry::Registry;
@@ -47,18 +58,24 @@ struct Pool {
 }
 
 fn start(text: &str) -> Vec<Pool> {
+    start_with(text, &[], None).0
+}
+
+/// Starts the pools of a configuration with these environment variables, and returns them with their metrics.
+fn start_with(text: &str, variables: &[(&str, &str)], transport: Option<Arc<dyn Transport>>) -> (Vec<Pool>, Registry) {
     let loaded = config::parse(text, Path::new("/etc/prometheus.yml"), Mode::Server, &RealFiles).unwrap();
     assert_eq!(loaded.notices, []);
     let (clock, tasks, registry) = (Clock::system(), Tasks::new(), Registry::new());
     let environment =
         Environment { clock: clock.clone(), rng: Rng::from_seed(1), tasks: tasks.clone(), service_account: None };
     let kubernetes = Kubernetes::new(environment, &registry);
-    let context = Context { clock, tasks, metrics: Metrics::register(&registry), transport: None, kubernetes };
+    let variables = Variables::new(variables.iter().map(|&(name, value)| (name.into(), value.into())).collect());
+    let context = Context { clock, tasks, metrics: Metrics::register(&registry), transport, kubernetes, variables };
     let pools = loaded.scrape_configs.iter().map(|config| {
         let discoverer = Discoverer::start(&config.job_name, config.discovery.mechanisms(), context.clone());
         Pool { name: config.job_name.clone(), discovered: discoverer.discovered(), _discoverer: discoverer }
     });
-    pools.collect()
+    (pools.collect(), registry)
 }
 
 /// The targets of all pools, after each has found all of its objects.
@@ -68,7 +85,7 @@ async fn complete(pools: &[Pool]) -> BTreeMap<String, Targets> {
         let mut discovered = pool.discovered.clone();
         let waiting = discovered.wait_for(|discovered| discovered.is_complete);
         let is_complete = Clock::system().timeout(PATIENCE, waiting).await.is_some();
-        assert!(is_complete, "{}", pool.name);
+        assert!(is_complete, "{}\n{}", pool.name, log::take());
         found.insert(pool.name.clone(), pool.targets());
     }
     found
@@ -89,7 +106,7 @@ async fn compare(expected: &BTreeMap<String, Targets>, pools: &[Pool], prometheu
         }
         assert!(
             clock.now() < end,
-            "{}",
+            "{}{}",
             expected
                 .keys()
                 .map(|pool| {
@@ -97,7 +114,8 @@ async fn compare(expected: &BTreeMap<String, Targets>, pools: &[Pool], prometheu
                     difference(pool, "the running pool", expected, &ours[pool])
                         + &difference(pool, "Prometheus", expected, &theirs[pool])
                 })
-                .collect::<String>()
+                .collect::<String>(),
+            prometheus.log()
         );
         again();
         clock.sleep(Duration::from_secs(1)).await;

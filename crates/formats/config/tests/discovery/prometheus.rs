@@ -31,6 +31,11 @@ impl Drop for Prometheus {
 impl Prometheus {
     /// Starts Prometheus with a configuration; `None` if `make tools` has not built it.
     pub(crate) async fn start(folder: &Path, text: &str) -> Option<Self> {
+        Self::start_with(folder, text, &[]).await
+    }
+
+    /// Like [`Self::start`], with these environment variables.
+    pub(crate) async fn start_with(folder: &Path, text: &str, variables: &[(&str, &str)]) -> Option<Self> {
         let Some(program) = testkit::tool("prometheus") else {
             testkit::skip("the comparison of targets", "target/tools/prometheus is missing: run make tools");
             return None;
@@ -43,6 +48,7 @@ impl Prometheus {
             // With AWS_CA_BUNDLE in its environment, Prometheus finds nothing in EC2.
             .env_clear()
             .env("AWS_EC2_METADATA_DISABLED", "true")
+            .envs(variables.iter().copied())
             .arg(format!("--config.file={}", file.display()))
             .arg(format!("--storage.tsdb.path={}", folder.join("data").display()))
             .arg(format!("--web.listen-address=127.0.0.1:{port}"))
@@ -61,7 +67,7 @@ impl Prometheus {
         Some(prometheus)
     }
 
-    fn log(&self) -> String {
+    pub(crate) fn log(&self) -> String {
         fs::read_to_string(&self.log).unwrap()
     }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::Labels;
 use serde::Deserialize;
 
-use super::api::List;
+use crate::providers::amazon::List;
 use crate::text::{host_and_port, sanitized, surrounded, target};
 
 /// Declares elements of the answer, all of whose fields are optional.
@@ -13,7 +13,7 @@ macro_rules! elements {
     ($($name:ident { $($field:ident: $kind:ty),* $(,)? })*) => {
         $(#[derive(Default, Deserialize)]
         #[serde(default, rename_all = "camelCase")]
-        pub(super) struct $name { $($field: $kind),* })*
+        pub(crate) struct $name { $(pub(crate) $field: $kind),* })*
     };
 }
 

@@ -8,15 +8,15 @@ use serde::Deserialize;
 use stdx::Clock;
 use tokio::time::Instant;
 
+use super::AwsConfig;
 use super::api::{Api, field};
-use super::{Ec2Config, setting_or};
 
 /// When a session of a role is replaced. It is valid for an hour.
 const RENEWAL: Duration = Duration::from_secs(45 * 60);
 
 /// Finds credentials, and renews them.
-pub(super) struct Credentials {
-    config: Ec2Config,
+pub(crate) struct Credentials {
+    config: AwsConfig,
     sts: Api,
     clock: Clock,
     finder: Finder,
@@ -45,11 +45,11 @@ struct Session {
 }
 
 impl Credentials {
-    pub(super) fn new(config: Ec2Config, sts: Api, clock: Clock) -> Self {
+    pub(super) fn new(config: AwsConfig, sts: Api, clock: Clock) -> Self {
         Self { config, sts, clock, finder: Finder::default(), session: None }
     }
 
-    pub(super) async fn current(&mut self) -> Result<Arc<AwsCredential>, String> {
+    pub(crate) async fn current(&mut self) -> Result<Arc<AwsCredential>, String> {
         let now = self.clock.now();
         if let Some((session, _)) = self.session.as_ref().filter(|(_, begun)| now.duration_since(*begun) < RENEWAL) {
             return Ok(session.clone());
@@ -71,14 +71,14 @@ impl Credentials {
 
     /// The keys of the settings or of a profile, or else those that the client of a bucket would find.
     async fn own(&self) -> Result<Arc<AwsCredential>, String> {
-        if let Some(keys) = &self.config.keys {
-            return Ok(Arc::new(AwsCredential {
-                key_id: keys.id.clone(),
-                secret_key: keys.secret.clone(),
-                token: None,
-            }));
+        let AwsConfig { access_key, secret_key, profile, .. } = &self.config;
+        if !access_key.is_empty() && !secret_key.0.is_empty() {
+            let (key_id, secret_key) = (access_key.clone(), secret_key.0.clone());
+            return Ok(Arc::new(AwsCredential { key_id, secret_key, token: None }));
         }
-        self.finder.find(&self.config.profile, &self.sts.region, |name| setting_or("", &[name])).await
+        self.finder
+            .find(profile, &self.sts.region, |name| std::env::var(name).ok().filter(|value| !value.is_empty()))
+            .await
     }
 }
 
@@ -89,15 +89,22 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::providers::ec2::AccessKey;
+    use crate::cloud_client::CloudClient;
+    use crate::settings::Secret;
 
     #[tokio::test]
     async fn a_role_is_assumed_once_for_a_session() {
         let (listener, clock) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Clock::system());
         let client = HttpClient::new(HttpClientConfig::default(), clock.clone()).unwrap();
-        let sts = Api::new(client, "sts", "north", &format!("http://{}", listener.local_addr().unwrap())).unwrap();
-        let keys = Some(AccessKey { id: "OWN".into(), secret: "secret".into() });
-        let config = Ec2Config { keys, role_arn: "role/a".into(), external_id: "x".into(), ..Ec2Config::default() };
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let sts = Api::new(CloudClient::new(client, clock.clone()), "sts", "north", url).unwrap();
+        let config = AwsConfig {
+            access_key: "OWN".into(),
+            secret_key: Secret("secret".into()),
+            role_arn: "role/a".into(),
+            external_id: "x".into(),
+            ..AwsConfig::default()
+        };
         let mut credentials = Credentials::new(config, sts, clock);
         let serve_once = async move {
             let (mut stream, mut request) = (listener.accept().await.unwrap().0, Vec::new());

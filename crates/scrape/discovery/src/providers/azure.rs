@@ -1,0 +1,174 @@
+//! Targets in Azure: virtual machines, also those of scale sets.
+
+mod api;
+mod credentials;
+mod interfaces;
+mod machine;
+
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use http::HeaderMap;
+use http_client::HttpClientConfig;
+use model::Labels;
+use serde_json::Value;
+
+use self::api::{Api, Cloud};
+use self::credentials::Identity;
+use self::interfaces::{Interface, Interfaces};
+use self::machine::{Machine, resource_group};
+use super::{Provider, Settings};
+use crate::cloud_client::CloudClient;
+use crate::discoverer::{Context, Mechanism};
+use crate::fetch::encoded;
+use crate::group::TargetGroup;
+use crate::json::Json;
+use crate::metrics::Metrics;
+use crate::poller::{Poller, Source};
+use crate::settings::Secret;
+use crate::token::{TokenCache, TokenServices};
+
+/// Settings of Azure discovery. An empty text is not set.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct AzureConfig {
+    /// The name of the cloud.
+    environment: String,
+    /// The subscription.
+    subscription_id: String,
+    /// The only resource group to list.
+    resource_group: String,
+    /// `OAuth`, `ManagedIdentity`, `WorkloadIdentity` or `SDK`.
+    authentication_method: String,
+    /// The tenant of the application.
+    tenant_id: String,
+    /// The application, or a managed identity that a user has assigned.
+    client_id: String,
+    /// The secret of the application.
+    client_secret: Secret,
+    /// The port of targets.
+    port: u16,
+    /// The refresh interval.
+    refresh_interval: Duration,
+    /// The HTTP client settings for Resource Manager. As in Prometheus, requests for tokens do not use them.
+    client: HttpClientConfig,
+}
+
+impl Provider for AzureConfig {
+    const NAME: &'static str = "azure";
+
+    fn read(settings: &dyn Settings) -> Self {
+        let text = |key| settings.text(key).to_owned();
+        Self {
+            environment: text("environment"),
+            subscription_id: text("subscription_id"),
+            resource_group: text("resource_group"),
+            authentication_method: text("authentication_method"),
+            tenant_id: text("tenant_id"),
+            client_id: text("client_id"),
+            client_secret: Secret(settings.secret("client_secret").to_owned()),
+            port: settings.port(),
+            refresh_interval: settings.duration("refresh_interval"),
+            client: settings.client(),
+        }
+    }
+
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+        let cloud = Cloud::named(&self.environment)?;
+        let machines = Machines {
+            config: self.clone(),
+            cloud,
+            identity: Identity::find(self, &context.variables)?,
+            services: TokenServices::new(context)?,
+            token: TokenCache::default(),
+            api: Api::new(CloudClient::with_settings(&self.client, context)?, cloud, &self.subscription_id),
+            interfaces: Interfaces::new(self.refresh_interval, context),
+            metrics: context.metrics.clone(),
+        };
+        Ok(Box::new(Poller::new(machines, self.refresh_interval, context)))
+    }
+}
+
+/// Lists the machines of a subscription.
+struct Machines {
+    config: AzureConfig,
+    cloud: &'static Cloud,
+    identity: Identity,
+    services: TokenServices,
+    token: TokenCache,
+    api: Api,
+    interfaces: Interfaces,
+    metrics: Metrics,
+}
+
+impl Machines {
+    async fn targets(&mut self) -> Result<Vec<Labels>, String> {
+        let headers = self.token.headers(&self.services.clock, self.identity.token(self.cloud, &self.services)).await?;
+        let machines = self.machines(&headers).await?;
+        self.interfaces.remove_expired();
+        let targets = machines.iter().map(|machine| self.target(machine, &headers));
+        Ok(try_join_all(targets).await?.into_iter().flatten().collect())
+    }
+
+    async fn machines(&self, headers: &HeaderMap) -> Result<Vec<Machine>, String> {
+        let (config, mut machines, mut scale_sets) = (&self.config, Vec::new(), Vec::new());
+        let group = &config.resource_group;
+        let mut add = |machine: &_| Machine::read(machine, "", config).map(|machine| machines.push(machine));
+        self.api.list(group, "virtualMachines", headers, &mut add).await?;
+        let mut add = |set: &Value| {
+            scale_sets.push((resource_group(set.text("id"))?.to_owned(), set.text("name").to_owned()));
+            Ok(())
+        };
+        self.api.list(group, "virtualMachineScaleSets", headers, &mut add).await?;
+        let members = scale_sets.iter().map(|(group, name)| self.members(group, name, headers));
+        machines.extend(try_join_all(members).await?.into_iter().flatten());
+        Ok(machines)
+    }
+
+    async fn members(&self, group: &str, scale_set: &str, headers: &HeaderMap) -> Result<Vec<Machine>, String> {
+        let (path, mut machines) =
+            (format!("virtualMachineScaleSets/{}/virtualMachines", encoded(scale_set)), Vec::new());
+        let mut add =
+            |machine: &_| Machine::read(machine, scale_set, &self.config).map(|machine| machines.push(machine));
+        self.api.list(group, &path, headers, &mut add).await?;
+        Ok(machines)
+    }
+
+    /// The target at the primary interface of a machine; `None` if the machine is deallocated or lacks an interface.
+    async fn target(&self, machine: &Machine, headers: &HeaderMap) -> Result<Option<Labels>, String> {
+        for path in &machine.interfaces {
+            let Some(interface) = self.interfaces.get(&self.api, path, headers).await? else {
+                tracing::warn!(machine = machine.name, interface = path, "a network interface in Azure does not exist");
+                return Ok(None);
+            };
+            match interface {
+                Interface::Other => {}
+                Interface::Deallocated => return Ok(None),
+                Interface::Primary { private_ip, public_ip } => {
+                    if private_ip.is_empty() {
+                        return Err(format!("the machine {} has no private IP address", machine.name));
+                    }
+                    let mut target = machine.target.clone();
+                    target.set("machine_private_ip", &private_ip).set("machine_public_ip", &public_ip);
+                    return Ok(Some(target.build(&private_ip, self.config.port)));
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl Source for Machines {
+    const NAME: &'static str = AzureConfig::NAME;
+
+    fn name(&self) -> &str {
+        &self.config.subscription_id
+    }
+
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
+        let targets = self.targets().await.inspect_err(|_| {
+            self.token.clear();
+            self.metrics.azure_failures.inc();
+        })?;
+        Ok(vec![TargetGroup { source: "Azure".to_owned(), targets, labels: Labels::empty() }])
+    }
+}

@@ -1,0 +1,96 @@
+//! The API of Azure Resource Manager.
+
+use http::HeaderMap;
+use http_client::{Request, StatusCode};
+use serde_json::Value;
+use tokio::sync::Semaphore;
+
+use crate::cloud_client::{CloudClient, decode};
+use crate::fetch::{encoded, get};
+use crate::json::Json;
+use crate::pages::Pages;
+
+/// The version of the compute API that Prometheus 3.16 requests.
+const COMPUTE_VERSION: &str = "2026-04-01";
+/// The maximum number of concurrent requests. Each machine needs one, and Azure throttles a client that sends all at once.
+const CONCURRENCY: usize = 16;
+
+/// The endpoints of a cloud.
+pub(super) struct Cloud {
+    /// The URL of Microsoft Entra ID.
+    pub(super) authority: &'static str,
+    /// The resource for which tokens are requested.
+    pub(super) audience: &'static str,
+    resource_manager: &'static str,
+}
+
+impl Cloud {
+    /// The cloud for a value of the setting `environment`.
+    pub(super) fn named(name: &str) -> Result<&'static Self, String> {
+        match name.to_ascii_lowercase().as_str() {
+            "azurecloud" | "azurepubliccloud" | "azuregermancloud" => Ok(&Self {
+                authority: "https://login.microsoftonline.com",
+                audience: "https://management.core.windows.net/",
+                resource_manager: "https://management.azure.com",
+            }),
+            "azurechinacloud" => Ok(&Self {
+                authority: "https://login.chinacloudapi.cn",
+                audience: "https://management.core.chinacloudapi.cn/",
+                resource_manager: "https://management.chinacloudapi.cn",
+            }),
+            "azureusgovernment" | "azureusgovernmentcloud" => Ok(&Self {
+                authority: "https://login.microsoftonline.us",
+                audience: "https://management.core.usgovcloudapi.net/",
+                resource_manager: "https://management.usgovcloudapi.net",
+            }),
+            _ => {
+                Err(format!("environment {name:?} is none of AzurePublicCloud, AzureChinaCloud and AzureUSGovernment"))
+            }
+        }
+    }
+}
+
+/// A client for one subscription.
+pub(super) struct Api {
+    client: CloudClient,
+    url: String,
+    permits: Semaphore,
+}
+
+impl Api {
+    pub(super) fn new(client: CloudClient, cloud: &Cloud, subscription: &str) -> Self {
+        let url = format!("{}/subscriptions/{}", cloud.resource_manager, encoded(subscription));
+        Self { client, url, permits: Semaphore::new(CONCURRENCY) }
+    }
+
+    /// Visits the compute resources at `path` in a resource group, or in all if `group` is empty.
+    pub(super) async fn list(
+        &self,
+        group: &str,
+        path: &str,
+        headers: &HeaderMap,
+        visit: &mut (dyn FnMut(&Value) -> Result<(), String> + Send),
+    ) -> Result<(), String> {
+        let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
+        let scope = if group.is_empty() { String::new() } else { format!("/resourceGroups/{}", encoded(group)) };
+        let first = format!("{}{scope}/providers/Microsoft.Compute/{path}?api-version={COMPUTE_VERSION}", self.url);
+        let mut pages = Pages::new(&first);
+        while let Some(url) = pages.next() {
+            let page = self.client.get(&url, headers).await?;
+            page.list("value")?.iter().try_for_each(&mut *visit)?;
+            pages.follow(page.text("nextLink"))?;
+        }
+        Ok(())
+    }
+
+    /// The resource at a path and query below the subscription; `None` if it does not exist.
+    pub(super) async fn find(&self, path: &str, headers: &HeaderMap) -> Result<Option<Value>, String> {
+        let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
+        let request = Request { headers: headers.clone(), ..get(&format!("{}{path}", self.url))? };
+        let found = self.client.send(request).await.and_then(|response| match response.status {
+            StatusCode::NOT_FOUND => Ok(None),
+            _ => decode(&response).map(Some),
+        });
+        found.map_err(|why| format!("GET {path}: {why}"))
+    }
+}

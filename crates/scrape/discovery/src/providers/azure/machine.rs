@@ -1,0 +1,66 @@
+//! The labels of virtual machines.
+
+use serde_json::Value;
+
+use super::AzureConfig;
+use crate::fetch::encoded;
+use crate::json::Json;
+use crate::providers::Provider;
+use crate::target::Target;
+
+/// The versions of the network API that Prometheus 3.16 requests. Interfaces in scale sets have no later one.
+const NETWORK_VERSION: &str = "2025-03-01";
+const SCALE_SET_NETWORK_VERSION: &str = "2018-10-01";
+
+const FIELDS: &[(&str, &str)] = &[
+    ("machine_id", "id"),
+    ("machine_name", "name"),
+    ("machine_location", "location"),
+    ("machine_computer_name", "properties.osProfile.computerName"),
+    ("machine_os_type", "properties.storageProfile.osDisk.osType"),
+    ("machine_size", "properties.hardwareProfile.vmSize"),
+];
+
+/// A virtual machine whose addresses are not known yet.
+pub(super) struct Machine {
+    pub(super) name: String,
+    pub(super) target: Target,
+    /// The path and query of each network interface, below the subscription.
+    pub(super) interfaces: Vec<String>,
+}
+
+impl Machine {
+    /// `scale_set` is empty for a machine outside of scale sets.
+    pub(super) fn read(machine: &Value, scale_set: &str, config: &AzureConfig) -> Result<Self, String> {
+        let mut target = Target::new(AzureConfig::NAME);
+        target.set("subscription_id", &config.subscription_id).set("tenant_id", &config.tenant_id);
+        target.set("machine_resource_group", resource_group(machine.text("id"))?).set("machine_scale_set", scale_set);
+        target.copy(machine, FIELDS).copy_map("machine_tag", machine.at("tags"));
+        let (parent, version) = if scale_set.is_empty() {
+            ("Microsoft.Network".to_owned(), NETWORK_VERSION)
+        } else {
+            let (set, instance) = (encoded(scale_set), encoded(machine.text("instanceId")));
+            let parent = format!("Microsoft.Compute/virtualMachineScaleSets/{set}/virtualMachines/{instance}");
+            (parent, SCALE_SET_NETWORK_VERSION)
+        };
+        let mut interfaces = Vec::new();
+        for interface in machine.items("properties.networkProfile.networkInterfaces") {
+            let id = interface.text("id");
+            let (group, name) = (encoded(resource_group(id)?), encoded(id.rsplit('/').next().unwrap_or(id)));
+            interfaces.push(format!(
+                "/resourceGroups/{group}/providers/{parent}/networkInterfaces/{name}\
+                 ?api-version={version}&$expand=IPConfigurations/PublicIPAddress"
+            ));
+        }
+        Ok(Self { name: machine.text("name").to_owned(), target, interfaces })
+    }
+}
+
+/// The resource group in an ID of the form `/subscriptions/<id>/resourceGroups/<name>/…`.
+pub(super) fn resource_group(id: &str) -> Result<&str, String> {
+    let mut parts = id.split('/').skip(3);
+    match (parts.next(), parts.next()) {
+        (Some(key), Some(name)) if key.eq_ignore_ascii_case("resourceGroups") => Ok(name),
+        _ => Err(format!("the ID {id:?} has no resource group")),
+    }
+}
