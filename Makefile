@@ -83,6 +83,12 @@ define go-part
 		echo "$(1) could not be built: tests that need it are skipped"
 endef
 
+# $(call debian-part,NAME,PACKAGE,PROGRAM) takes a real part from a Debian package, without installing it.
+define debian-part
+	@[ -x target/tools/$(1) ] || tests/support/tools/unpack-debian $(2) $(3) $(CURDIR)/target/tools/$(1) || \
+		echo "$(1) could not be unpacked: tests that need it are skipped"
+endef
+
 # Without it buckets are folders.
 s3-server:
 	$(call go-part,versitygw,github.com/versity/versitygw/cmd/versitygw)
@@ -98,6 +104,7 @@ real-parts: s3-server alertmanager
 	$(call go-part,promtool,github.com/prometheus/prometheus/cmd/promtool)
 	$(call go-part,oracle,./oracle)
 	$(call go-part,read-chunks,./read-chunks)
+	$(call debian-part,prometheus-2,prometheus,prometheus)
 	@[ -x target/tools/helm ] || ! command -v go >/dev/null || $(HELM) || echo "helm could not be built: its tests are skipped"
 
 tools: ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Alertmanager and an S3 server for tests into target/tools (needs Go).

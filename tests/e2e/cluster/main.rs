@@ -38,6 +38,7 @@ mod otlp_grpc;
 mod pages;
 mod pairs;
 mod permissions;
+mod prometheus_metrics;
 mod pushgateway;
 mod queries;
 mod receiver;

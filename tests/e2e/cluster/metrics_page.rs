@@ -24,6 +24,7 @@ A metric with labels appears with its first series.
 Those of the Pushgateway need `--web.enable-pushgateway`, those of the cache on disk `--query.disk-cache-bytes`, and those of monitors [a flag that selects them](../operate/kubernetes.md#monitors).
 A process that [receives samples](../operate/receiving.md) because of a flag has the metrics of a receiver, too.
 `deploy/monitoring` has alerts and dashboards for these metrics.
+Those named `prometheus_*` are [for the dashboards of Prometheus](../operate/prometheus-metrics.md).
 ";
 
 /// Turns on every part that has metrics of its own.
@@ -101,7 +102,7 @@ fn registered(log: &str) -> BTreeMap<String, Metric> {
         let event: Value = serde_json::from_str(line).unwrap();
         let [name, kind, labels, help] =
             ["name", "kind", "labels", "help"].map(|field| event["fields"][field].as_str().unwrap().to_owned());
-        let name = format!("ringwood_{name}{}", if kind == "counter" { "_total" } else { "" });
+        let name = format!("{name}{}", if kind == "counter" { "_total" } else { "" });
         let labels = labels.split_terminator(',').map(str::to_owned).collect();
         assert!(metrics.insert(name.clone(), Metric { kind, labels, help }).is_none(), "{name} is registered twice");
     }
@@ -111,13 +112,13 @@ fn registered(log: &str) -> BTreeMap<String, Metric> {
 /// Checks that the exposed series are those of the registered metrics, with the labels that these have declared.
 fn check_labels(registered: &BTreeMap<String, Metric>, exposed: &str) {
     let mut without_series: BTreeSet<&String> = registered.keys().collect();
-    for line in exposed.lines().filter(|line| line.starts_with("ringwood_")) {
+    for line in exposed.lines().filter(|line| line.starts_with("ringwood_") || line.starts_with("prometheus_")) {
         let (name, rest) = line.split_at(line.find(['{', ' ']).unwrap());
         let of_histogram = || ["_bucket", "_sum", "_count"].iter().find_map(|suffix| name.strip_suffix(suffix));
         let found = registered.get_key_value(name).or_else(|| registered.get_key_value(of_histogram()?));
         let (name, metric) = found.unwrap_or_else(|| panic!("{name} is exposed, but was not registered"));
         let labels = rest.split('"').step_by(2).filter_map(|text| text.strip_suffix('=')).map(|label| &label[1..]);
-        let labels: Vec<&str> = labels.filter(|label| *label != "le").collect();
+        let labels: Vec<&str> = labels.filter(|label| !["le", "quantile"].contains(label)).collect();
         assert_eq!(labels, metric.labels, "{line} has other labels than it was registered with");
         without_series.remove(name);
     }
@@ -128,10 +129,14 @@ fn check_labels(registered: &BTreeMap<String, Metric>, exposed: &str) {
 
 fn page(metrics: &BTreeMap<String, (Metric, Vec<&str>)>, role_count: usize) -> String {
     let (mut page, mut section) = (INTRODUCTION.to_owned(), "");
-    for (name, (Metric { kind, labels, help }, roles)) in metrics {
-        let subject = name.split('_').nth(1).unwrap();
+    let (own, of_prometheus): (Vec<_>, Vec<_>) = metrics.iter().partition(|(name, _)| name.starts_with("ringwood_"));
+    for (name, (Metric { kind, labels, help }, roles)) in own.into_iter().chain(of_prometheus) {
+        let subject = match name.strip_prefix("ringwood_") {
+            Some(rest) => &name[..name.len() - rest.len() + rest.find('_').unwrap()],
+            None => "prometheus",
+        };
         if std::mem::replace(&mut section, subject) != subject {
-            page += &format!("\n## `ringwood_{subject}_*`\n\n");
+            page += &format!("\n## `{subject}_*`\n\n");
             page += "| metric | type | labels | roles | meaning |\n| --- | --- | --- | --- | --- |\n";
         }
         let labels = labels.iter().map(|label| format!("`{label}`")).collect::<Vec<_>>().join(", ");

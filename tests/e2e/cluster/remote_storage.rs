@@ -83,7 +83,9 @@ fn queriers_share_the_sending_and_outages_lose_nothing() {
         let flags = vec!["--role=querier".into(), format!("--scrape.name={name}")];
         cluster.add(name, port, flags);
     }
-    let partitions = |port| Some(get(port, "/metrics")?.1.matches("highest_sent_timestamp_seconds{").count());
+    let partitions = |port| {
+        Some(get(port, "/metrics")?.1.matches("ringwood_remote_storage_queue_highest_sent_timestamp_seconds{").count())
+    };
     wait_until("each partition has one owner", TIMEOUT, || {
         let (first, second) = (partitions(first)?, partitions(second)?);
         (first > 0 && second > 0 && first + second == 24).then_some(())

@@ -46,7 +46,7 @@ test("a missing target is found with the rule that drops it", () =>
   }));
 
 test("cardinality is narrowed by clicks", () =>
-  open("cardinality", async (page) => {
+  open("cardinality?limit=100", async (page) => {
     await page.getByRole("button", { name: "node_cpu_seconds_total", exact: true }).first().click();
     await page.waitForURL((url) => url.searchParams.get("match") === '{__name__="node_cpu_seconds_total"}');
     await page.getByRole("button", { name: "mode=idle" }).click();

@@ -11,7 +11,7 @@ use stdx::{Clock, CpuPool};
 
 use crate::backend::Backend;
 use crate::config::ApiConfig;
-use crate::metrics::Metrics;
+use crate::metrics::{EngineMetrics, Metrics};
 use crate::query::{Gate, Queries, Usage};
 
 /// State shared by all requests.
@@ -35,6 +35,7 @@ pub(crate) struct App {
     pub(crate) receiving: Budget,
     pub(crate) delta_totals: receiver::DeltaTotals,
     pub(crate) metrics: Metrics,
+    pub(crate) engine_metrics: EngineMetrics,
 }
 
 impl App {

@@ -68,13 +68,11 @@ async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let storage = caller.storage(&app);
     let range = past.unwrap_or(TimeRange::inclusive(app.now().saturating_sub(SPAN), Timestamp::MAX));
     let budget = Budget::new(app.config.query_memory.bytes());
-    // The heads have the series of all tenants.
-    let is_head = caller.is_operator && matchers.is_none() && past.is_none();
+    let is_whole = matchers.is_none() && past.is_none();
     let counts = app.in_time(count(&*storage, matchers, range, &budget)).await?;
-    let own = HeadStats { series: counts.series, label_pairs: counts.pairs(), ..HeadStats::default() };
-    let head = if is_head { app.in_time(app.backend.head_stats()).await? } else { None };
-    // Head statistics may lack the number of label pairs.
-    let head = head.map_or(own, |head| HeadStats { label_pairs: head.label_pairs.max(own.label_pairs), ..head });
+    let counted = past.unwrap_or(TimeRange::inclusive(range.start(), app.now()));
+    let heads = if is_whole { heads(&app, &caller).await? } else { None };
+    let head = head_stats(&caller, heads, counts.series, counted);
     Ok(success(Shown { head, counts, limit }))
 }
 
@@ -95,6 +93,26 @@ fn day(date: &str, now: Timestamp) -> Result<TimeRange, String> {
         return Err(format!("the day {date} has not begun in UTC"));
     }
     Ok(TimeRange::new(Timestamp(start_ms), Timestamp(start_ms + DAY_SECONDS * 1000)))
+}
+
+/// The size of the heads: for all tenants if the caller is an operator.
+async fn heads(app: &App, caller: &Caller) -> Result<Option<HeadStats>, QueryError> {
+    let tenants = [std::slice::from_ref(&caller.tenant), &caller.others].concat();
+    app.in_time(app.backend.head_stats((!caller.is_operator).then_some(&tenants))).await
+}
+
+/// The member `headStats`. The series that were counted in a range stand in for what the heads do not report.
+fn head_stats(caller: &Caller, heads: Option<HeadStats>, series: u64, range: TimeRange) -> HeadStats {
+    let series = heads.filter(|_| caller.is_operator).map_or(series, |heads| heads.series);
+    match heads.filter(|heads| heads.min_time.is_some() || series == 0) {
+        Some(heads) => HeadStats { series, ..heads },
+        None => HeadStats {
+            series,
+            chunks: series,
+            min_time: (series > 0).then(|| range.start()),
+            max_time: (series > 0).then(|| Timestamp(range.end().as_ms() - 1)),
+        },
+    }
 }
 
 /// The number of series by label.
@@ -213,7 +231,7 @@ impl ToJson for Shown {
         json.object(|json| {
             json.key("headStats").object(|json| {
                 json.member("numSeries", head.series);
-                json.member("numLabelPairs", head.label_pairs);
+                json.member("numLabelPairs", counts.pairs());
                 json.member("chunkCount", head.chunks);
                 // For an empty head, Prometheus reports the maximum time as its start and the minimum time as its end.
                 json.member("minTime", head.min_time.unwrap_or(Timestamp::MAX).as_ms());

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use engine::Timings;
 use series::QueryError;
-use telemetry::{Counter, Family, Gauge, Histogram, Registry, latency_histogram};
+use stdx::Clock;
+use telemetry::{Counter, Family, Gauge, Histogram, Registry, Summary, latency_histogram};
 
 /// The metrics of the API. Clones share them.
 #[derive(Clone, Debug)]
@@ -79,6 +81,35 @@ impl Metrics {
             _ => return,
         };
         self.over_limits.get_or_create(&[("limit", limit)]).inc();
+    }
+}
+
+/// The metrics of Prometheus' engine, for the instant and range queries of the API.
+pub(crate) struct EngineMetrics {
+    /// Queries that run or wait.
+    pub(crate) queries: Gauge,
+    durations: Summary,
+}
+
+impl EngineMetrics {
+    pub(crate) fn register(registry: &Registry, max_concurrent_queries: usize, clock: &Clock) -> Self {
+        let registry = registry.of_prometheus();
+        let gauge = |name, help| -> Gauge { registry.register(name, help, Gauge::default()) };
+        gauge("engine_queries_concurrent_max", "Maximum number of queries that run at once.")
+            .set(max_concurrent_queries as i64);
+        let help = "Durations of the phases of successful queries.";
+        Self {
+            queries: gauge("engine_queries", "Queries of the API that run or wait."),
+            durations: registry.register_summary("engine_query_duration_seconds", help, Some("slice"), clock),
+        }
+    }
+
+    /// Records the durations of a query.
+    pub(crate) fn observe(&self, timings: &Timings) {
+        self.durations.observe("queue_time", timings.exec_queue);
+        self.durations.observe("prepare_time", timings.query_preparation);
+        self.durations.observe("inner_eval", timings.inner_eval);
+        self.durations.observe("result_sort", timings.result_sort);
     }
 }
 

@@ -31,6 +31,7 @@ use crate::app::App;
 use crate::caller::Caller;
 use crate::endpoint::{Origin, Parameter};
 use crate::error::{ApiError, ErrorKind};
+use crate::metrics::GaugeGuard;
 use crate::params::{FormParams, Params, parse_bool, parse_duration};
 use crate::route::Route;
 use cost::Comparison;
@@ -280,6 +281,7 @@ async fn evaluate(
     if limit.is_zero() {
         return Err(QueryError::Timeout { during: EXECUTION, limit }.into());
     }
+    let _counted = GaugeGuard::of(&app.engine_metrics.queries);
     let (turn, waited) = app.gate.enter(&caller.tenant, &app.clock, limit, &app.metrics).await?;
     let running = app.backend.query_began(&logged.text, &caller.tenant);
     let mut listed = app.queries.add(&logged.text, caller.owner(), &app.clock);
@@ -298,6 +300,7 @@ async fn evaluate(
         Ok(result) => {
             result.statistics.timings.exec_queue = waited;
             result.statistics.timings.exec_total += waited;
+            app.engine_metrics.observe(&result.statistics.timings);
         }
         Err(error) => app.metrics.failed(error),
     }

@@ -23,7 +23,7 @@ use crate::config::{ApiConfig, is_valid_prefix};
 use crate::cors::{AllowedOrigins, cors};
 use crate::lifecycle::{method_not_allowed, not_found};
 use crate::methods::methods;
-use crate::metrics::Metrics;
+use crate::metrics::{EngineMetrics, Metrics};
 use crate::query::{Gate, Queries, Usage};
 use crate::route::{API, router_of};
 use crate::{otlp, page, receive, routes};
@@ -88,6 +88,7 @@ pub fn routers(
         return Err(InvalidApiConfig::RoutePrefix(config.route_prefix));
     }
     let metrics = Metrics::register(registry);
+    let engine_metrics = EngineMetrics::register(registry, config.max_concurrent_queries, &clock);
     let (queries, usage) = (Queries::default(), Usage::new(Timestamp(clock.wall_ms())));
     let receiving = Budget::new(receive::RECEIVING_BYTES);
     let delta_totals = receiver::DeltaTotals::default();
@@ -107,6 +108,7 @@ pub fn routers(
         queries,
         usage,
         metrics,
+        engine_metrics,
     };
     let app = Arc::new(app);
     let otlp_grpc = otlp::grpc::routes().layer(from_fn_with_state(app.clone(), count)).with_state(app.clone());

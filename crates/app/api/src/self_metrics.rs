@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use exposition::{Format, Item, Options, ParseError, Parser, Sample};
-use model::{BUCKET_LABEL, Labels, METRIC_NAME, MetricType, Value};
+use model::{BUCKET_LABEL, Labels, METRIC_NAME, MetricType, QUANTILE_LABEL, Value};
 use re2::Regex;
 
 use crate::answer::success;
@@ -55,11 +55,13 @@ struct Family {
 /// The samples of a family with the same labels.
 #[derive(Default)]
 struct Metric {
-    /// The sum, for histograms.
+    /// The sum, for histograms and summaries.
     value: f64,
     count: f64,
     /// Upper bounds and cumulative counts, except for `+Inf`, whose count is the total.
     buckets: Vec<(f64, f64)>,
+    /// Quantiles and their values.
+    quantiles: Vec<(f64, f64)>,
 }
 
 /// The metric families by name: counters are named like their samples.
@@ -120,9 +122,11 @@ impl Family {
         // The registry of this process has no native histograms.
         let Value::Float(value) = sample.value else { return };
         let labels = sample.series.labels();
-        let metric = self.metrics.entry(labels.without(&[METRIC_NAME, BUCKET_LABEL])).or_default();
-        if self.metric_type != MetricType::Histogram {
+        let metric = self.metrics.entry(labels.without(&[METRIC_NAME, BUCKET_LABEL, QUANTILE_LABEL])).or_default();
+        if !matches!(self.metric_type, MetricType::Histogram | MetricType::Summary) {
             metric.value = value;
+        } else if let Some(quantile) = labels.get(QUANTILE_LABEL).and_then(|quantile| quantile.parse().ok()) {
+            metric.quantiles.push((quantile, value));
         } else if let Some(bound) = labels.get(BUCKET_LABEL).and_then(|bound| bound.parse::<f64>().ok()) {
             metric.buckets.extend(bound.is_finite().then_some((bound, value)));
         } else if labels.metric().ends_with("_count") {
@@ -139,6 +143,7 @@ impl ToJson for Family {
             MetricType::Counter => ("COUNTER", "counter"),
             MetricType::Gauge | MetricType::Info | MetricType::StateSet => ("GAUGE", "gauge"),
             MetricType::Histogram => ("HISTOGRAM", "histogram"),
+            MetricType::Summary => ("SUMMARY", "summary"),
             _ => ("UNTYPED", "untyped"),
         };
         json.object(|json| {
@@ -164,11 +169,17 @@ impl ToJson for Family {
 
 impl Metric {
     fn write(&self, json: &mut Json, metric_type: MetricType) {
-        if metric_type != MetricType::Histogram {
+        if !matches!(metric_type, MetricType::Histogram | MetricType::Summary) {
             return json.member("value", Double(self.value));
         }
         json.member("sampleCount", whole(self.count));
         json.member("sampleSum", Double(self.value));
+        if metric_type == MetricType::Summary {
+            return json.member(
+                "quantile",
+                self.quantiles.iter().map(|(quantile, value)| Quantile(*quantile, *value)).collect::<Vec<_>>(),
+            );
+        }
         let buckets = self.buckets.iter().map(|(bound, count)| Bucket { bound: *bound, count: *count });
         json.key("bucket").list(buckets);
     }
@@ -202,6 +213,18 @@ impl ToJson for Bucket {
     }
 }
 
+/// A quantile and its value.
+struct Quantile(f64, f64);
+
+impl ToJson for Quantile {
+    fn write(&self, json: &mut Json) {
+        json.object(|json| {
+            json.member("quantile", Double(self.0));
+            json.member("value", Double(self.1));
+        });
+    }
+}
+
 /// A 64-bit number in protobuf's JSON format: a string.
 fn whole(count: f64) -> String {
     format!("{count:.0}")
@@ -225,6 +248,14 @@ impl ToJson for Double {
 mod tests {
     use super::*;
     use crate::json::to_bytes;
+
+    #[test]
+    fn summaries_have_their_quantiles() {
+        let page = "# TYPE s summary\ns{quantile=\"0.5\"} 2\ns_sum 3\ns_count 1\n# EOF\n";
+        let shown = String::from_utf8(to_bytes(families(page).unwrap().into_values().collect::<Vec<_>>())).unwrap();
+        let expected = r#""SUMMARY","metric":[{"summary":{"sampleCount":"1","sampleSum":3,"quantile":[{"quantile":0.5,"value":2}]}}]"#;
+        assert!(shown.contains(expected), "{shown}");
+    }
 
     #[test]
     fn families_are_those_of_the_client_library() {

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod compaction;
+mod effective;
 mod kubernetes;
 mod listen;
 mod prometheus;
@@ -25,6 +26,7 @@ use transport::Role;
 
 use self::cluster::ClusterFlags;
 use self::compaction::CompactionFlags;
+pub(crate) use self::effective::ShownRetention;
 use self::kubernetes::KubernetesFlags;
 use self::query::QueryFlags;
 use self::receiver::ReceiverFlags;
@@ -90,7 +92,7 @@ pub struct ServerFlags {
     pub(crate) tls: ClusterTlsFlags,
     #[command(flatten, next_help_heading = "Shards and placement")]
     pub(crate) shards: ShardFlags,
-    /// All flags by name, as `/api/v1/status/flags` shows them.
+    /// All flags by name, as they were given. [`Self::effective`] has what `/api/v1/status/flags` shows.
     #[arg(skip)]
     pub(crate) shown: BTreeMap<String, String>,
     /// What is logged about flags of Prometheus that have no effect.

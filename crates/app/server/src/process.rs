@@ -12,8 +12,8 @@ use telemetry::{Gauge, Registry};
 use tokio::sync::watch;
 use transport::{MemoryNet, Net, Nodes, RequestIdentity};
 
-use crate::certificates;
 use crate::flags::ServerFlags;
+use crate::{certificates, prometheus_metrics};
 
 /// The resources that all roles of a process share.
 pub(crate) struct Process {
@@ -36,7 +36,7 @@ impl Process {
     /// # Errors
     /// If the certificate of the process or its bucket can't be used.
     pub(crate) async fn new(flags: ServerFlags, clock: Clock) -> Result<Self, String> {
-        let (rng, registry, tasks) = (Rng::from_entropy(), Registry::new(), Tasks::new());
+        let (rng, registry, tasks) = (Rng::from_entropy(), prometheus_metrics::registry(), Tasks::new());
         registry.register_process();
         let started = Timestamp(clock.wall_ms());
         let net: Arc<dyn Net> = match (flags.is_single_process(), flags.tls.is_on()) {
@@ -102,9 +102,9 @@ impl Pools {
             ("evaluating", self.evaluating.clone()),
             ("scraping", self.scraping.clone()),
         ];
-        let depths = move || pools.iter().map(|(name, pool)| (*name, pool.under_way() as f64)).collect();
+        let depths = move || pools.iter().map(|(name, pool)| ([(*name).to_owned()], pool.under_way() as f64)).collect();
         registry.register_measured(
-            ("pool_depth", "Number of tasks that run in the pool or wait for a thread.", "pool"),
+            ("pool_depth", "Number of tasks that run in the pool or wait for a thread.", ["pool"]),
             depths,
         );
     }

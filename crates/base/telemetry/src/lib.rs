@@ -7,6 +7,7 @@ mod logging;
 #[cfg(target_os = "linux")]
 mod process;
 mod registry;
+mod summary;
 mod text;
 
 pub use logging::{LogFormat, LogLevelError, init_logging};
@@ -16,4 +17,5 @@ pub use prometheus_client::metrics::gauge::Gauge;
 pub use prometheus_client::metrics::histogram::Histogram;
 pub use prometheus_client::{collector, encoding, metrics};
 pub use registry::{FloatGauge, Registry, latency_histogram};
+pub use summary::Summary;
 pub use text::to_text_format;

@@ -13,26 +13,49 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Metric;
+use stdx::Clock;
+
+use crate::Summary;
 
 /// A gauge of fractions, such as seconds.
 pub type FloatGauge = Gauge<f64, AtomicU64>;
 
+/// Pairs of a metric's own name and of its name in Prometheus, both without their prefixes.
+type Aliases = &'static [(&'static str, &'static str)];
+
+const OWN_PREFIX: &str = "ringwood";
+const PROMETHEUS_PREFIX: &str = "prometheus";
+
 /// A cheap handle on a set of metrics.
 #[derive(Clone)]
-pub struct Registry(Arc<Mutex<Sets>>);
+pub struct Registry {
+    set: Arc<Mutex<Set>>,
+    /// How the names of the metrics begin that are added through this handle.
+    prefix: &'static str,
+    aliases: Aliases,
+}
 
-struct Sets {
-    /// Metrics whose names begin with `ringwood_`.
-    own: prometheus_client::registry::Registry,
-    /// Metrics with standard names.
-    common: prometheus_client::registry::Registry,
+#[derive(Default)]
+struct Set {
+    metrics: prometheus_client::registry::Registry,
+    summaries: Vec<Summary>,
 }
 
 impl Registry {
     /// An empty set, whose metrics' names will begin with `ringwood_`.
     pub fn new() -> Self {
-        let own = prometheus_client::registry::Registry::with_prefix("ringwood");
-        Self(Arc::new(Mutex::new(Sets { own, common: prometheus_client::registry::Registry::default() })))
+        Self::with_aliases(&[])
+    }
+
+    /// As [`Self::new`]. A metric with the first name of a pair is also exposed with `prometheus_` and the second one.
+    pub fn with_aliases(aliases: Aliases) -> Self {
+        Self { set: Arc::default(), prefix: OWN_PREFIX, aliases }
+    }
+
+    /// A handle on the same set, for metrics that exist only for the dashboards of Prometheus: their names begin with `prometheus_`.
+    #[must_use]
+    pub fn of_prometheus(&self) -> Self {
+        Self { set: self.set.clone(), prefix: PROMETHEUS_PREFIX, aliases: &[] }
     }
 
     /// Adds a metric and returns it. Counters are named without `_total`, which is added when they are written.
@@ -57,9 +80,26 @@ impl Registry {
     }
 
     fn add<M: Metric + Clone>(&self, name: &str, help: &str, labels: &[&str], metric: M) -> M {
-        describe(name, help, labels, metric.metric_type());
-        self.0.lock().own.register(name, help.trim_end_matches('.'), metric.clone());
+        let (full_name, help) = self.describe(name, help, labels, metric.metric_type().as_str());
+        self.set.lock().metrics.register(&full_name, help, metric.clone());
+        if let Some((_, alias)) = self.aliases.iter().find(|(own, _)| *own == name) {
+            self.of_prometheus().add(alias, help, labels, metric.clone());
+        }
         metric
+    }
+
+    /// Adds a summary of durations with at most one label, and returns it.
+    pub fn register_summary(
+        &self,
+        name: &str,
+        help: &'static str,
+        label: Option<&'static str>,
+        clock: &Clock,
+    ) -> Summary {
+        let (name, help) = self.describe(name, help, label.as_slice(), "summary");
+        let summary = Summary::new(name, help, label, clock.clone());
+        self.set.lock().summaries.push(summary.clone());
+        summary
     }
 
     /// As [`Self::register`]; the metric is exposed under its former name as well, so that older dashboards and alerts work.
@@ -68,15 +108,19 @@ impl Registry {
         self.register(name, help, metric)
     }
 
-    /// Adds a gauge family `name{label="…"}` whose values are measured on each scrape.
-    pub fn register_measured(
+    /// Adds a gauge family that is measured on each scrape. `measure` returns the label values and the value of each series.
+    pub fn register_measured<const N: usize>(
         &self,
-        (name, help, label): (&'static str, &'static str, &'static str),
-        measure: impl Fn() -> Vec<(&'static str, f64)> + Send + Sync + 'static,
+        (name, help, labels): (&str, &'static str, [&'static str; N]),
+        measure: impl Fn() -> Measurements<N> + Send + Sync + 'static,
     ) {
-        describe(name, help, &[label], MetricType::Gauge);
-        let measured = Measured { name, help: help.trim_end_matches('.'), label, measure: Box::new(measure) };
-        self.0.lock().own.register_collector(Box::new(measured));
+        let (name, help) = self.describe(name, help, &labels, MetricType::Gauge.as_str());
+        self.set.lock().metrics.register_collector(Box::new(Measured {
+            name,
+            help,
+            labels,
+            measure: Box::new(measure),
+        }));
     }
 
     /// Adds the `process_*` metrics: CPU time, memory, file descriptors, start time. Only on Linux; elsewhere nothing is added.
@@ -84,7 +128,7 @@ impl Registry {
     /// They cover the whole process: if it runs several nodes, only one of them should register them.
     pub fn register_process(&self) {
         #[cfg(target_os = "linux")]
-        self.0.lock().common.register_collector(Box::new(crate::process::ProcessCollector));
+        self.set.lock().metrics.register_collector(Box::new(crate::process::ProcessCollector));
     }
 
     /// Every metric in the OpenMetrics text format, with its `# EOF`.
@@ -93,39 +137,45 @@ impl Registry {
     /// If encoding a metric fails, which would be a bug in that metric.
     pub fn encode(&self) -> Result<String, fmt::Error> {
         let mut page = String::new();
-        let sets = self.0.lock();
-        encode_registry(&mut page, &sets.common)?;
-        encode_registry(&mut page, &sets.own)?;
+        let set = self.set.lock();
+        encode_registry(&mut page, &set.metrics)?;
+        set.summaries.iter().try_for_each(|summary| summary.encode(&mut page))?;
         encode_eof(&mut page)?;
         Ok(page)
     }
+
+    /// Logs a new metric, and returns its full name and its help without the full stop. The reference of metrics is generated from
+    /// these lines, because a family is not exposed before it has a series.
+    fn describe<'a>(&self, name: &str, help: &'a str, labels: &[&str], kind: &str) -> (String, &'a str) {
+        let name = format!("{}_{name}", self.prefix);
+        tracing::trace!(name, kind, labels = labels.join(","), help, "registered a metric");
+        (name, help.trim_end_matches('.'))
+    }
 }
 
-/// Logs a new metric. The reference of metrics is generated from these lines, because a family is not exposed before it has
-/// a series.
-fn describe(name: &str, help: &str, labels: &[&str], kind: MetricType) {
-    tracing::trace!(name, kind = kind.as_str(), labels = labels.join(","), help, "registered a metric");
-}
+/// The label values and the value of each series of a family.
+type Measurements<const N: usize> = Vec<([String; N], f64)>;
 
 /// Gauges that are measured on each scrape.
-struct Measured {
-    name: &'static str,
+struct Measured<const N: usize> {
+    name: String,
     help: &'static str,
-    label: &'static str,
-    measure: Box<dyn Fn() -> Vec<(&'static str, f64)> + Send + Sync>,
+    labels: [&'static str; N],
+    measure: Box<dyn Fn() -> Measurements<N> + Send + Sync>,
 }
 
-impl Collector for Measured {
+impl<const N: usize> Collector for Measured<N> {
     fn encode(&self, mut page: DescriptorEncoder<'_>) -> fmt::Result {
-        let mut family = page.encode_descriptor(self.name, &format!("{}.", self.help), None, MetricType::Gauge)?;
-        for (thing, value) in (self.measure)() {
-            ConstGauge::new(value).encode(family.encode_family(&[(self.label, thing)])?)?;
+        let mut family = page.encode_descriptor(&self.name, &format!("{}.", self.help), None, MetricType::Gauge)?;
+        for (values, value) in (self.measure)() {
+            let labels: Vec<(&str, String)> = self.labels.into_iter().zip(values).collect();
+            ConstGauge::new(value).encode(family.encode_family(&labels)?)?;
         }
         Ok(())
     }
 }
 
-impl fmt::Debug for Measured {
+impl<const N: usize> fmt::Debug for Measured<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Measured({})", self.name)
     }
@@ -158,7 +208,8 @@ mod tests {
         let depth = Arc::new(AtomicU64::new(3));
         let measured = depth.clone();
         let now = move || measured.load(std::sync::atomic::Ordering::Relaxed) as f64;
-        registry.register_measured(("queue_depth", "What waits.", "queue"), move || vec![("a", now()), ("b", 1.0)]);
+        let measure = move || vec![(["a".to_owned()], now()), (["b".to_owned()], 1.0)];
+        registry.register_measured(("queue_depth", "What waits.", ["queue"]), measure);
         let page = registry.encode().unwrap();
         assert!(
             page.contains("# HELP ringwood_queue_depth What waits.\n# TYPE ringwood_queue_depth gauge\n"),
@@ -170,6 +221,20 @@ mod tests {
         );
         depth.store(4, std::sync::atomic::Ordering::Relaxed);
         assert!(registry.encode().unwrap().contains("ringwood_queue_depth{queue=\"a\"} 4.0\n"));
+    }
+
+    #[test]
+    fn metrics_can_have_the_names_of_prometheus() {
+        let registry = Registry::with_aliases(&[("stored", "appended")]);
+        registry.register("stored", "Samples.", crate::Counter::<u64>::default()).inc();
+        registry.register("own", "Own.", Gauge::<i64>::default());
+        registry.of_prometheus().register("theirs", "Theirs.", Gauge::<i64>::default());
+        let page = registry.encode().unwrap();
+        let samples: Vec<&str> = page.lines().filter(|line| !line.starts_with('#')).collect();
+        assert_eq!(
+            samples,
+            ["ringwood_stored_total 1", "prometheus_appended_total 1", "ringwood_own 0", "prometheus_theirs 0"]
+        );
     }
 
     #[test]

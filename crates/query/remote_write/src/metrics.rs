@@ -1,6 +1,11 @@
 //! Metrics, named like those of Prometheus.
 
-use telemetry::{Counter, Family, FloatGauge, Histogram, Registry, latency_histogram};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use stdx::Clock;
+use telemetry::{Counter, Family, Histogram, Registry, latency_histogram};
 
 use crate::batch::Counts;
 
@@ -8,6 +13,9 @@ use crate::batch::Counts;
 pub(crate) type EndpointLabels = [(&'static str, String); 2];
 /// The same with one more label.
 type DetailLabels = [(&'static str, String); 3];
+
+/// The position of each partition that this process sends, in ms, by endpoint. No endpoint is without one.
+type Positions = Arc<Mutex<BTreeMap<EndpointLabels, BTreeMap<u32, i64>>>>;
 
 /// The kinds of data, in the order of [`Counts`].
 const KINDS: [&str; 4] = ["samples", "histograms", "exemplars", "metadata"];
@@ -23,7 +31,7 @@ pub(crate) struct Metrics {
     rejected_repeats: Family<EndpointLabels, Counter>,
     bytes: Family<EndpointLabels, Counter>,
     duration: Family<EndpointLabels, Histogram, fn() -> Histogram>,
-    position: Family<DetailLabels, FloatGauge>,
+    positions: Positions,
 }
 
 /// The metrics of one endpoint.
@@ -52,7 +60,7 @@ impl Counters {
 }
 
 impl Metrics {
-    pub(crate) fn register(registry: &Registry) -> Self {
+    pub(crate) fn register(registry: &Registry, clock: &Clock) -> Self {
         let counters = |name: &str, help: &str| {
             registry.register_family(&format!("remote_storage_{name}"), help, ["remote_name", "url"], Family::default())
         };
@@ -79,12 +87,7 @@ impl Metrics {
                 ["remote_name", "url"],
                 Family::new_with_constructor(latency_histogram as fn() -> Histogram),
             ),
-            position: registry.register_family(
-                "remote_storage_queue_highest_sent_timestamp_seconds",
-                "Time up to which the samples of a partition are sent",
-                ["remote_name", "url", "partition"],
-                Family::default(),
-            ),
+            positions: register_positions(registry, clock),
         }
     }
 
@@ -111,11 +114,14 @@ impl Metrics {
 
     /// Sets the position of a partition; `None` if this process does not send it.
     pub(crate) fn set_position(&self, labels: &EndpointLabels, partition: u32, position_ms: Option<i64>) {
-        let labels = with(labels, "partition", partition);
-        if let Some(ms) = position_ms {
-            self.position.get_or_create(&labels).set(ms as f64 / 1000.0);
-        } else {
-            self.position.remove(&labels);
+        let mut positions = self.positions.lock();
+        let partitions = positions.entry(labels.clone()).or_default();
+        match position_ms {
+            Some(ms) => partitions.insert(partition, ms),
+            None => partitions.remove(&partition),
+        };
+        if partitions.is_empty() {
+            positions.remove(labels);
         }
     }
 
@@ -132,6 +138,40 @@ impl Metrics {
         }
         self.duration.remove(labels);
     }
+}
+
+/// Registers the gauges about positions. Prometheus has one queue for an endpoint, which is here all partitions of a process.
+fn register_positions(registry: &Registry, clock: &Clock) -> Positions {
+    const SENT: &str = "remote_storage_queue_highest_sent_timestamp_seconds";
+    let positions = Positions::default();
+    let (all, help) = (positions.clone(), "Time up to which the samples of a partition are sent");
+    registry.register_measured((SENT, help, ["remote_name", "url", "partition"]), move || {
+        let mut series = Vec::new();
+        for ([(_, name), (_, url)], partitions) in all.lock().iter() {
+            let labels = |partition: &u32| [name.clone(), url.clone(), partition.to_string()];
+            series.extend(partitions.iter().map(|(partition, ms)| (labels(partition), *ms as f64 / 1000.0)));
+        }
+        series
+    });
+    let by_endpoint = |name, help, measure: fn(&BTreeMap<u32, i64>, i64) -> f64| {
+        let (all, clock) = (positions.clone(), clock.clone());
+        registry.of_prometheus().register_measured((name, help, ["remote_name", "url"]), move || {
+            let values = |labels: &EndpointLabels| labels.clone().map(|(_, value)| value);
+            all.lock()
+                .iter()
+                .map(|(labels, partitions)| (values(labels), measure(partitions, clock.wall_ms())))
+                .collect()
+        });
+    };
+    by_endpoint(SENT, "Time up to which the samples of all partitions of this process are sent", |partitions, _| {
+        partitions.values().min().map_or(f64::NAN, |ms| *ms as f64 / 1000.0)
+    });
+    let help = "Time up to which there are samples to send, which is the present";
+    by_endpoint("remote_storage_queue_highest_timestamp_seconds", help, |_, now_ms| now_ms as f64 / 1000.0);
+    by_endpoint("remote_storage_shards", "Number of partitions that this process sends", |partitions, _| {
+        partitions.len() as f64
+    });
+    positions
 }
 
 fn with(labels: &EndpointLabels, name: &'static str, value: impl ToString) -> DetailLabels {

@@ -87,7 +87,7 @@ impl Sender {
         registry: &Registry,
         tasks: &Tasks,
     ) -> Self {
-        let shared = Arc::new(Shared { config, env, metrics: Metrics::register(registry) });
+        let shared = Arc::new(Shared { metrics: Metrics::register(registry, &env.clock), config, env });
         let (endpoints, configured) = watch::channel(Endpoints::default());
         let stop = tasks.child();
         let assigning = Assigning { shared: shared.clone(), configured, running: BTreeMap::new(), stop: stop.clone() };

@@ -80,7 +80,7 @@ impl World {
         let late_window = Duration::from_secs(3 * 3600);
         let config = Config { name: "a".into(), address: String::new(), tenant: TenantId::default(), late_window };
         Self {
-            shared: Arc::new(Shared { config, env, metrics: Metrics::register(&registry) }),
+            shared: Arc::new(Shared { metrics: Metrics::register(&registry, &env.clock), config, env }),
             meta,
             bucket,
             stored,

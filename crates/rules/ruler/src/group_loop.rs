@@ -184,6 +184,7 @@ impl GroupLoop {
                 }
             }
             if is_over {
+                self.shared.metrics.stopped(&of_group(&order.group.file, &order.group.name));
                 return;
             }
             last_tick = tick_ms;
@@ -249,8 +250,9 @@ impl GroupLoop {
     /// Handles ticks that have passed since the last one.
     fn note_missed(&self, group: &Group, state: &mut State, missed: u64) {
         let labels = of_group(&group.file, &group.name);
-        let counter = self.shared.metrics.missed.get_or_create(&labels);
         if missed == 0 {
+            // The counter must exist before its first increase.
+            self.shared.metrics.count_missed(&labels, 0);
             return;
         }
         if state.slow_in_a_row == 0 && !self.shared.max_catch_up.is_zero() {
@@ -266,7 +268,7 @@ impl GroupLoop {
         } else {
             state.progress.skip(missed);
         }
-        counter.inc_by(missed);
+        self.shared.metrics.count_missed(&labels, missed);
         tracing::warn!(file = group.file, group = group.name, missed, "evaluations of a rule group were missed");
     }
 
@@ -305,7 +307,7 @@ impl GroupLoop {
         shared.metrics.evaluations.get_or_create(&labels).inc_by(current.len() as u64);
         shared.metrics.failures.get_or_create(&labels).inc_by(failures as u64);
         let took = shared.clock.now().duration_since(started);
-        shared.metrics.last_duration.get_or_create(&labels).set(took.as_secs_f64());
+        shared.metrics.evaluated(group, started_ms, took);
         let mut status = self.status.lock();
         *status = GroupStatus {
             findings: status.findings.clone(),

@@ -1,6 +1,10 @@
 //! The metrics of a ruler.
 
-use telemetry::{Counter, Family, FloatGauge, Gauge, Histogram, Registry, latency_histogram};
+use std::time::Duration;
+
+use rules::Group;
+use stdx::Clock;
+use telemetry::{Counter, Family, FloatGauge, Gauge, Histogram, Registry, Summary, latency_histogram};
 
 type OfGroup = [(&'static str, String); 1];
 
@@ -8,17 +12,42 @@ type OfGroup = [(&'static str, String); 1];
 pub(crate) struct Metrics {
     pub(crate) evaluations: Family<OfGroup, Counter>,
     pub(crate) failures: Family<OfGroup, Counter>,
-    pub(crate) missed: Family<OfGroup, Counter>,
+    missed: Family<OfGroup, Counter>,
     pub(crate) caught_up: Family<OfGroup, Counter>,
-    pub(crate) last_duration: Family<OfGroup, FloatGauge>,
+    iterations: Family<OfGroup, Counter>,
+    last_duration: Family<OfGroup, FloatGauge>,
+    last_evaluation: Family<OfGroup, FloatGauge>,
+    interval: Family<OfGroup, FloatGauge>,
+    rules: Family<OfGroup, FloatGauge>,
+    group_duration: Summary,
     pub(crate) evaluation_seconds: Histogram,
     pub(crate) groups: Gauge,
 }
 
 impl Metrics {
-    pub(crate) fn register(registry: &Registry) -> Self {
+    pub(crate) fn register(registry: &Registry, clock: &Clock) -> Self {
         let counters = |name, help| registry.register_family(name, help, ["rule_group"], Family::default());
+        let prometheus = registry.of_prometheus();
+        let gauges = |name, help| prometheus.register_family(name, help, ["rule_group"], Family::default());
         Self {
+            iterations: prometheus.register_family(
+                "rule_group_iterations",
+                "The total number of scheduled rule group evaluations, whether executed or missed",
+                ["rule_group"],
+                Family::default(),
+            ),
+            last_evaluation: gauges(
+                "rule_group_last_evaluation_timestamp_seconds",
+                "The time of the last rule group evaluation",
+            ),
+            interval: gauges("rule_group_interval_seconds", "The interval of a rule group that this ruler evaluates"),
+            rules: gauges("rule_group_rules", "The number of rules of a group that this ruler evaluates"),
+            group_duration: prometheus.register_summary(
+                "rule_group_duration_seconds",
+                "The duration of rule group evaluations",
+                None,
+                clock,
+            ),
             evaluations: counters("rule_evaluations", "The total number of rule evaluations"),
             failures: counters("rule_evaluation_failures", "The total number of rule evaluation failures"),
             missed: counters(
@@ -44,12 +73,36 @@ impl Metrics {
         }
     }
 
+    /// Records an evaluation of a group.
+    pub(crate) fn evaluated(&self, group: &Group, started_ms: i64, took: Duration) {
+        let labels = of_group(&group.file, &group.name);
+        self.iterations.get_or_create(&labels).inc();
+        self.last_duration.get_or_create(&labels).set(took.as_secs_f64());
+        self.last_evaluation.get_or_create(&labels).set(started_ms as f64 / 1000.0);
+        self.interval.get_or_create(&labels).set(group.interval.as_secs_f64());
+        self.rules.get_or_create(&labels).set(group.rules.len() as f64);
+        self.group_duration.observe("", took);
+    }
+
+    /// Counts evaluations of a group that were missed.
+    pub(crate) fn count_missed(&self, labels: &OfGroup, missed: u64) {
+        self.missed.get_or_create(labels).inc_by(missed);
+        self.iterations.get_or_create(labels).inc_by(missed);
+    }
+
+    /// Removes the gauges of a group that this ruler has stopped evaluating, so that only its owner has them.
+    pub(crate) fn stopped(&self, labels: &OfGroup) {
+        for gauges in [&self.last_duration, &self.last_evaluation, &self.interval, &self.rules] {
+            gauges.remove(labels);
+        }
+    }
+
     /// Removes the metrics of a group.
     pub(crate) fn remove(&self, labels: &OfGroup) {
-        for counters in [&self.evaluations, &self.failures, &self.missed, &self.caught_up] {
+        for counters in [&self.evaluations, &self.failures, &self.missed, &self.caught_up, &self.iterations] {
             counters.remove(labels);
         }
-        self.last_duration.remove(labels);
+        self.stopped(labels);
     }
 }
 

@@ -181,7 +181,7 @@ impl Ruler {
             }),
             outage,
             notifier,
-            metrics: Metrics::register(&registry),
+            metrics: Metrics::register(&registry, &clock),
             permits: Semaphore::new(config.max_concurrency.max(1)),
             max_concurrency: config.max_concurrency.max(1),
             // At most half as many as for the present, which must not be late.

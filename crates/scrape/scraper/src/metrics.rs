@@ -5,8 +5,9 @@ use std::time::Duration;
 use membership::LeaseEvent;
 use model::format_duration;
 use row_writer::DeliveryMetrics;
+use stdx::Clock;
 use telemetry::metrics::histogram::exponential_buckets;
-use telemetry::{Counter, Family, FloatGauge, Gauge, Histogram, Registry, latency_histogram};
+use telemetry::{Counter, Family, FloatGauge, Gauge, Histogram, Registry, Summary, latency_histogram};
 
 /// One label with a value from the configuration.
 type Label = [(&'static str, String); 1];
@@ -22,6 +23,8 @@ pub(crate) struct Metrics {
     pool_syncs: Family<Label, Counter>,
     sync_failed: Family<Label, Counter>,
     interval_length: Family<Label, Histogram>,
+    interval_quantiles: Summary,
+    sync_length: Summary,
     pub(crate) exceeded_target_limit: Counter,
     pub(crate) exceeded_label_limits: Counter,
     pub(crate) exceeded_body_size_limit: Counter,
@@ -48,14 +51,25 @@ fn interval_histogram() -> Histogram {
 }
 
 impl Metrics {
-    pub(crate) fn register(registry: &Registry) -> Self {
+    pub(crate) fn register(registry: &Registry, clock: &Clock) -> Self {
         let counter = |name, help| registry.register(name, help, Counter::default());
         let gauge = |name, help| registry.register(name, help, Gauge::default());
         let of_jobs = |name, help| registry.register_family(name, help, ["scrape_job"], Family::default());
         let by_jobs = |name, help| registry.register_family(name, help, ["scrape_job"], Family::default());
         let by_kind = |name, help, label| registry.register_family(name, help, [label], Family::default());
         let by_interval = Family::new_with_constructor(interval_histogram as fn() -> Histogram);
+        let summary = |name, help, label| registry.of_prometheus().register_summary(name, help, Some(label), clock);
         Self {
+            interval_quantiles: summary(
+                "target_interval_length_seconds",
+                "Actual intervals between scrapes",
+                "interval",
+            ),
+            sync_length: summary(
+                "target_sync_length_seconds",
+                "Time to apply the discovered targets of a scrape pool",
+                "scrape_job",
+            ),
             pools: gauge("target_scrape_pools", "Current number of scrape pools"),
             pool_targets: of_jobs(
                 "target_scrape_pool_targets",
@@ -141,6 +155,10 @@ impl Metrics {
         self.sync_failed.get_or_create(&label).inc_by(failed as u64);
     }
 
+    pub(crate) fn observe_sync(&self, job: &str, length: Duration) {
+        self.sync_length.observe(job, length);
+    }
+
     pub(crate) fn set_owned(&self, job: &str, targets: usize) {
         self.pool_owned_targets.get_or_create(&[("scrape_job", job.to_owned())]).set(targets as i64);
     }
@@ -151,11 +169,13 @@ impl Metrics {
         self.pool_owned_targets.remove(&label);
         self.pool_syncs.remove(&label);
         self.sync_failed.remove(&label);
+        self.sync_length.remove(job);
     }
 
     pub(crate) fn observe_interval(&self, interval_ms: i64, length: Duration) {
-        let label = [("interval", format_duration(interval_ms))];
-        self.interval_length.get_or_create(&label).observe(length.as_secs_f64());
+        let interval = format_duration(interval_ms);
+        self.interval_quantiles.observe(&interval, length);
+        self.interval_length.get_or_create(&[("interval", interval)]).observe(length.as_secs_f64());
     }
 
     pub(crate) fn count_page(&self, how: &'static str) {

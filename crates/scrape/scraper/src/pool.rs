@@ -166,7 +166,7 @@ impl Pool {
         let mut relabelled = Relabelled::new(self.context.shared.tenant.clone());
         loop {
             if let Some((job, client, Discovered { groups, is_complete })) = self.take_changes() {
-                let own = job.clone();
+                let (own, started) = (job.clone(), self.context.shared.clock.now());
                 let found;
                 // Thousands of targets take long enough to delay scrapes and the renewal of the lease.
                 let cpu = self.context.shared.cpu.sibling("relabelling");
@@ -174,6 +174,9 @@ impl Pool {
                 let mut state = self.state.lock();
                 state.is_complete = is_complete;
                 self.sync(&mut state, &job, &client, found);
+                if !state.is_removed {
+                    self.context.shared.metrics.observe_sync(&job.name, self.context.shared.clock.now() - started);
+                }
             }
             let (mut discovered, has_removed) = {
                 let mut state = self.state.lock();

@@ -94,7 +94,7 @@ impl Scraper {
     /// If the journal or the disk buffer cannot be opened.
     pub fn new(config: Config, environment: Environment) -> io::Result<Self> {
         let Environment { cluster, sink, make_client, clock, rng, cpu, registry, tasks } = environment;
-        let metrics = Metrics::register(&registry);
+        let metrics = Metrics::register(&registry, &clock);
         let Config { ring, name, incarnation, address, tenant, is_behind_gateway, version, journal, disk_buffer } =
             config;
         let last_membership = disk_buffer.as_ref().map(|config| LastMembership {

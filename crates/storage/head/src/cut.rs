@@ -111,7 +111,9 @@ impl Head {
     fn drop_data(&mut self, dropping: &Dropping) {
         for tenant in self.tenants.keys().cloned().collect::<Vec<_>>() {
             let head = Arc::make_mut(self.tenants.get_mut(&tenant).expect("it is one of the keys"));
+            let series = head.index.len();
             head.drop_data(dropping);
+            self.removed_series += series - head.index.len();
             head.find_oldest();
             if head.is_empty() {
                 self.tenants.remove(&tenant);

@@ -118,6 +118,8 @@ pub struct Head {
     pub(crate) resizes: OrdMap<TenantId, Resize>,
     /// All resizes up to this number are over, and may be missing from `resizes`.
     pub(crate) resizes_over: u64,
+    /// How many series were dropped since this head was created or loaded. It is not saved, so only metrics may depend on it.
+    pub(crate) removed_series: u64,
 }
 
 /// The contents of a cut: the granules of each tenant, and the end of the cut.

@@ -183,6 +183,7 @@ fn from_proto(saved: head::Head, segments: imbl::Vector<Arc<Segment>>) -> Result
         slots: saved.slots.iter().map(slots::from_proto).collect::<Result<_, _>>()?,
         resizes: saved.resizes.iter().map(resizes::from_proto).collect::<Result<_, _>>()?,
         resizes_over: saved.resizes_over,
+        removed_series: 0,
     })
 }
 

@@ -228,6 +228,18 @@ impl TenantHead {
         self.oldest = targets.chain(standalone).min();
     }
 
+    /// The number of chunks: one for each series of a granule, and one for each series with open samples.
+    pub(crate) fn chunk_count(&self) -> u64 {
+        let closed = |granules: &[Arc<Granule>]| granules.iter().map(|granule| u64::from(granule.series)).sum::<u64>();
+        let targets = self.targets.iter().flatten().map(|target| {
+            let open = target.open_start().map_or(0, |_| target.columns.len() + target.alive_histograms.len());
+            closed(&target.granules) + open as u64
+        });
+        let standalone =
+            self.standalone.iter().map(|series| closed(series.granules()) + u64::from(series.oldest_open().is_some()));
+        targets.chain(standalone).sum()
+    }
+
     pub(crate) fn new_series(&mut self, place: Place) -> u32 {
         match self.free_series.pop_front() {
             Some(series) => {

@@ -41,6 +41,16 @@ impl HeadView {
         self.0.tenants.iter().map(|(name, tenant)| (name, tenant.index.len()))
     }
 
+    /// The number of chunks of each tenant, including open ones. Walks over the whole head.
+    pub fn chunks_by_tenant(&self) -> impl Iterator<Item = (&TenantId, u64)> {
+        self.0.tenants.iter().map(|(name, tenant)| (name, tenant.chunk_count()))
+    }
+
+    /// How many series were dropped since the head was created or loaded.
+    pub fn removed_series(&self) -> u64 {
+        self.0.removed_series
+    }
+
     /// The tenants that have data.
     pub fn tenants(&self) -> impl Iterator<Item = &TenantId> {
         self.0.tenants.keys()
@@ -55,6 +65,11 @@ impl HeadView {
     /// The time in ms before which the head has no sample of a tenant; `None` if it has none at all. Cheap.
     pub fn oldest_ms(&self, tenant: &TenantId) -> Option<i64> {
         self.0.tenants.get(tenant)?.oldest
+    }
+
+    /// The time in ms of the newest sample of a tenant; `None` if it has none. Cheap.
+    pub fn newest_ms(&self, tenant: &TenantId) -> Option<i64> {
+        self.0.tenants.get(tenant)?.newest
     }
 
     /// The cuts that are not shipped yet, ascending, each with its end in ms.

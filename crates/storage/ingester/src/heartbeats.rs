@@ -94,12 +94,20 @@ impl Heartbeats {
         let (mut admitted, mut views) = (Vec::new(), Vec::new());
         for (replica, applied_count, view) in measured.await {
             admitted.push((replica.batcher.admitted.clone(), applied_count));
-            views.push(view);
+            views.push((replica, view));
         }
-        let series = views.iter().map(|view| view.series_count()).sum();
-        let measured =
-            replicas.reading().run(move || views.iter().map(|view| view.memory().total() as u64).sum::<u64>());
-        let used = measured.await;
+        let series = views.iter().map(|(_, view)| view.series_count()).sum();
+        let measured = replicas.reading().run(move || {
+            let (mut used, mut removed_series) = (0, 0);
+            for (replica, view) in views {
+                used += view.memory().total() as u64;
+                let removed = replica.count(&view);
+                removed_series += if replica.leads() { removed } else { 0 };
+            }
+            (used, removed_series)
+        });
+        let (used, removed_series) = measured.await;
+        replicas.metrics().tsdb.removed_series.inc_by(removed_series);
         let found = admitted.iter().flat_map(|(admitted, applied_count)| admitted.found(*applied_count)).collect();
         self.budget.set_measured(used, series, found);
         used
@@ -124,7 +132,10 @@ impl Heartbeats {
         metrics.memory_limit_bytes.set(i64::try_from(self.budget.limit_bytes()).unwrap_or(i64::MAX));
         metrics.damaged_shards.set(replicas.damage().all().len() as i64);
         metrics.clock_offset_seconds.set(self.time.own_ahead_seconds());
-        metrics.show_rings(&self.client.state().scrapers);
+        let state = self.client.state();
+        metrics.show_rings(&state.scrapers);
+        metrics.tsdb.show_heads(reports);
+        metrics.tsdb.show_blocks(Some(&*state).filter(|_| self.meta_group.role() == RaftRole::Leader));
     }
 }
 

@@ -189,6 +189,7 @@ fn refusal(reason: String) -> RecordAnswer {
 fn count(replicas: &Replicas, records: &[RecordAnswer]) {
     for record in records {
         replicas.metrics().stored_samples.inc_by(record.stored.into());
+        replicas.metrics().tsdb.created_series.inc_by(record.new_series.into());
         let refused = record.out_of_order + record.duplicate_timestamp + record.too_old + record.refused_series;
         replicas.metrics().refused_samples.inc_by(refused.into());
     }

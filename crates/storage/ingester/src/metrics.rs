@@ -1,6 +1,7 @@
 //! The metrics of an ingester.
 
-use cluster_state::Scrapers;
+use cluster_state::{ClusterState, Scrapers};
+use proto::meta::ReplicaStatus;
 use telemetry::{Counter, Family, FloatGauge, Gauge, Histogram, Registry, latency_histogram};
 
 /// The metrics of an ingester.
@@ -30,6 +31,18 @@ pub(crate) struct Metrics {
     pub(crate) clock_offset_seconds: FloatGauge,
     pub(crate) damaged_shards: Gauge,
     ring_scrapers: Family<[(&'static str, String); 1], Gauge>,
+    pub(crate) tsdb: TsdbMetrics,
+}
+
+/// The metrics of Prometheus' storage. Only leaders count, so that the sum over all ingesters has everything once.
+#[derive(Clone, Debug)]
+pub(crate) struct TsdbMetrics {
+    series: Gauge,
+    chunks: Gauge,
+    pub(crate) created_series: Counter,
+    pub(crate) removed_series: Counter,
+    blocks: Gauge,
+    block_bytes: Gauge,
 }
 
 impl Metrics {
@@ -40,6 +53,7 @@ impl Metrics {
         let help = "Current number of scrapers with a lease by ring; empty: the ring without a name.";
         Self {
             ring_scrapers: registry.register_family("ring_scrapers", help, ["ring"], Family::default()),
+            tsdb: TsdbMetrics::new(&registry.of_prometheus()),
             entries: counter("ingester_entries", "Raft entries proposed as a leader."),
             entry_bytes: counter("ingester_entry_bytes", "Bytes of Raft entries proposed as a leader."),
             stored_samples: counter("ingester_stored_samples", "Samples committed as a leader."),
@@ -105,5 +119,40 @@ impl Metrics {
         for (name, ring) in rings.filter(|(name, _)| ![transport::SENDERS, transport::QUERIERS].contains(name)) {
             self.ring_scrapers.get_or_create(&[("ring", name.to_owned())]).inc_by(ring.members.len() as i64);
         }
+    }
+}
+
+impl TsdbMetrics {
+    fn new(registry: &Registry) -> Self {
+        let counter = |name, help| registry.register(name, help, Counter::default());
+        let gauge = |name, help| registry.register(name, help, Gauge::default());
+        Self {
+            series: gauge("tsdb_head_series", "Series in the shards that this node leads."),
+            chunks: gauge("tsdb_head_chunks", "Chunks in the shards that this node leads."),
+            created_series: counter("tsdb_head_series_created", "Series added to shards that this node led."),
+            removed_series: counter("tsdb_head_series_removed", "Series dropped from shards that this node led."),
+            blocks: gauge(
+                "tsdb_blocks_loaded",
+                "Blocks and files of runs in the catalog; 0 unless this node leads meta.",
+            ),
+            block_bytes: gauge(
+                "tsdb_storage_blocks_bytes",
+                "Size of all blocks and runs; 0 unless this node leads meta.",
+            ),
+        }
+    }
+
+    /// Sets the size of the heads from the reports of all replicas of this node.
+    pub(crate) fn show_heads(&self, reports: &[ReplicaStatus]) {
+        let led = || reports.iter().filter(|report| report.is_leader);
+        self.series.set(led().map(|report| report.series_count as i64).sum());
+        let extents = led().flat_map(|it| it.tenants.iter().map(|tenant| tenant.extent).chain([it.default_extent]));
+        self.chunks.set(extents.flatten().map(|extent| extent.chunk_count as i64).sum());
+    }
+
+    /// Sets the size of the catalog; `None` unless this node leads meta.
+    pub(crate) fn show_blocks(&self, state: Option<&ClusterState>) {
+        self.blocks.set(state.map_or(0, |state| state.blocks.len() as u64 + state.runs.file_count()) as i64);
+        self.block_bytes.set(state.map_or(0, |state| state.blocks.size_bytes() + state.runs.size_bytes()) as i64);
     }
 }

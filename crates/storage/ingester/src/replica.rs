@@ -1,5 +1,6 @@
 //! One replica on this node.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,10 +41,18 @@ pub(crate) struct Replica {
     pub(crate) batcher: Batcher,
     pub(crate) damage: DamageReporter,
     digest: Mutex<Option<Digest>>,
+    counts: Mutex<HeadCounts>,
     nodes: Nodes,
     clock: Clock,
     /// The replica's own tasks; they stop when the shard leaves the node.
     pub(crate) tasks: Tasks,
+}
+
+/// What was last counted in the head of a replica.
+#[derive(Default)]
+struct HeadCounts {
+    chunks: BTreeMap<TenantId, u64>,
+    removed_series: u64,
 }
 
 impl Replica {
@@ -55,7 +64,8 @@ impl Replica {
         clock: Clock,
         tasks: Tasks,
     ) -> Arc<Self> {
-        Arc::new(Self { shard: group.id(), group, batcher, damage, digest: Mutex::default(), nodes, clock, tasks })
+        let (digest, counts) = Default::default();
+        Arc::new(Self { shard: group.id(), group, batcher, damage, digest, counts, nodes, clock, tasks })
     }
 
     pub(crate) fn leads(&self) -> bool {
@@ -69,6 +79,16 @@ impl Replica {
     /// Stores the last hash of the state.
     pub(crate) fn note_digest(&self, digest: Digest) {
         *self.digest.lock() = Some(digest);
+    }
+
+    /// Counts the chunks of a view for later reports, which walks over its head. Returns how many series were removed since the last
+    /// call.
+    pub(crate) fn count(&self, view: &ShardView) -> u64 {
+        let chunks = view.chunks_by_tenant().map(|(tenant, count)| (tenant.clone(), count)).collect();
+        let counts = HeadCounts { chunks, removed_series: view.removed_series() };
+        let before = std::mem::replace(&mut *self.counts.lock(), counts);
+        // A snapshot that was installed starts from 0.
+        view.removed_series().saturating_sub(before.removed_series)
     }
 
     /// A view that is fresh enough, and the number of entries applied to it.
@@ -124,12 +144,24 @@ impl Replica {
         let (_, view) = self.group.view().await;
         let digest = *self.digest.lock();
         let (samples_per_second, hottest_slots) = self.load();
+        let (mut tenants, mut default_extent) = (Vec::new(), None);
         let leads = self.leads();
-        let tenants = view.series_by_tenant().filter(|(tenant, _)| leads && tenant.as_str() != TenantId::DEFAULT);
-        let tenants =
-            tenants.map(|(tenant, series_count)| meta::TenantSeries { tenant: tenant.to_string(), series_count });
+        for (tenant, series_count) in view.series_by_tenant().filter(|_| leads) {
+            let extent = view.oldest_ms(tenant).zip(view.newest_ms(tenant)).map(|(oldest_ms, newest_ms)| {
+                // Series that were added since the last count have a chunk each.
+                let chunk_count =
+                    self.counts.lock().chunks.get(tenant).map_or(series_count, |it| series_count.max(*it));
+                meta::HeadExtent { oldest_ms, newest_ms, chunk_count }
+            });
+            if tenant.as_str() == TenantId::DEFAULT {
+                default_extent = extent;
+            } else {
+                tenants.push(meta::TenantSeries { tenant: tenant.to_string(), series_count, extent });
+            }
+        }
         meta::ReplicaStatus {
-            tenants: tenants.collect(),
+            tenants,
+            default_extent,
             samples_per_second,
             hottest_slots,
             series_count: view.series_count(),

@@ -19,8 +19,11 @@ pub trait StatusBackend {
         Box::pin(async { Vec::new() })
     }
 
-    /// The combined size of the heads, which have the series of all tenants.
-    fn head_stats(&self) -> BoxFuture<'_, Result<Option<HeadStats>, QueryError>> {
+    /// The combined size of the heads, for some tenants or for all; `None` if it is not known.
+    fn head_stats<'a>(
+        &'a self,
+        _tenants: Option<&'a [TenantId]>,
+    ) -> BoxFuture<'a, Result<Option<HeadStats>, QueryError>> {
         Box::pin(async { Ok(None) })
     }
 
@@ -64,8 +67,6 @@ pub trait StatusBackend {
 pub struct HeadStats {
     /// The number of series, not counting replicas.
     pub series: u64,
-    /// The number of distinct label pairs.
-    pub label_pairs: u64,
     /// The number of chunks.
     pub chunks: u64,
     /// The timestamp of the oldest sample; `None` if there is none.
@@ -104,7 +105,7 @@ pub struct RuntimeInfo {
     pub task_count: u64,
     /// The number of worker threads.
     pub thread_count: u64,
-    /// The retention of data, such as `15d or 512MB`.
+    /// The retention of data, such as `15d or 512MiB`.
     pub storage_retention: String,
 }
 

@@ -46,7 +46,7 @@ fn status_endpoints_return_the_state_of_the_process() {
 #[test]
 fn series_are_counted_by_their_labels() {
     let server = Server::with_series(3);
-    let head = r#""headStats":{"numSeries":3,"numLabelPairs":4,"chunkCount":0,"minTime":9223372036854775807,"maxTime":-9223372036854775808}"#;
+    let head = r#""headStats":{"numSeries":3,"numLabelPairs":4,"chunkCount":3,"minTime":-10200000,"maxTime":600000}"#;
     let expected = format!(
         r#"{{{head},"seriesCountByMetricName":[{{"name":"x","value":3}}],"labelValueCountByLabelName":[{{"name":"i","value":3}}],"memoryInBytesByLabelName":[{{"name":"__name__","value":33}}],"seriesCountByLabelValuePair":[{{"name":"__name__=x","value":3}}]}}"#
     );

@@ -1,5 +1,6 @@
 //! The status of this process and of its cluster.
 
+mod heads;
 mod notices;
 
 use std::collections::BTreeMap;
@@ -17,6 +18,7 @@ use series::QueryError;
 
 use super::ProcessBackend;
 use crate::features::features;
+use crate::flags::ShownRetention;
 
 /// The timeout of a status request to meta.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
@@ -42,14 +44,14 @@ impl StatusBackend for ProcessBackend {
         self.all_notices().boxed()
     }
 
-    fn head_stats(&self) -> BoxFuture<'_, Result<Option<HeadStats>, QueryError>> {
+    fn head_stats<'a>(
+        &'a self,
+        tenants: Option<&'a [TenantId]>,
+    ) -> BoxFuture<'a, Result<Option<HeadStats>, QueryError>> {
         async move {
             let status = self.client.status(STATUS_LIMIT).await;
             let status = status.map_err(|error| QueryError::Unavailable(error.message))?;
-            let status = ClusterStatus::from(&status);
-            let replicas = status.nodes.iter().flat_map(|node| &node.replicas);
-            let series = replicas.filter(|replica| replica.is_leader).map(|replica| replica.series).sum();
-            Ok(Some(HeadStats { series, ..HeadStats::default() }))
+            Ok(Some(heads::sum(status.nodes.iter().flat_map(|node| &node.replicas), tenants)))
         }
         .boxed()
     }
@@ -74,7 +76,9 @@ impl StatusBackend for ProcessBackend {
     }
 
     fn flags(&self) -> BTreeMap<String, String> {
-        self.flags.shown.clone()
+        let block_duration =
+            self.client.state().params.map(|it| Duration::from_millis(it.block_window_ms.unsigned_abs()));
+        self.flags.effective(self.settings.retention(), block_duration)
     }
 
     fn features(&self) -> Features {
@@ -94,7 +98,7 @@ impl StatusBackend for ProcessBackend {
             corruption_count: 0,
             task_count: metrics.num_alive_tasks() as u64,
             thread_count: metrics.num_workers() as u64,
-            storage_retention: self.settings.retention().to_string(),
+            storage_retention: ShownRetention::of(self.settings.retention()).to_string(),
         }
     }
 

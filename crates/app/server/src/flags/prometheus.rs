@@ -1,5 +1,6 @@
 //! Turns a command line of Prometheus 2 or 3 into one of Ringwood.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 
 use clap::{Arg, ArgAction, Command};
@@ -9,32 +10,37 @@ const NO_GO: &str = "it is a setting of Go's runtime";
 const NO_CONSOLES: &str = "there are no console templates or user assets";
 const NO_RELOAD: &str = "the configuration is read again on SIGHUP or /-/reload only";
 const ON_TICKS: &str = "scrapes are planned by ticks, which have their own tolerance";
+/// The only switch without effect whose feature is always on.
+const DRAINS_QUEUE: &str = "alertmanager.drain-notification-queue-on-shutdown";
 
-/// The flags of Prometheus that have no effect here, with the reason. Those that end with `=` take a value.
-const WITHOUT_EFFECT: [(&[&str], &str); 15] = [
+/// The flags of Prometheus that have no effect here, with the reason. Those with `=` take a value, and behind it is the one that
+/// `/api/v1/status/flags` shows. Debian's package has `use-lockfile` and `web.local-assets` in addition.
+const WITHOUT_EFFECT: [(&[&str], &str); 17] = [
     (
         &[
-            "storage.tsdb.max-block-chunk-segment-size=",
-            "storage.tsdb.wal-segment-size=",
+            "storage.tsdb.max-block-chunk-segment-size=0B",
+            "storage.tsdb.wal-segment-size=0B",
             "storage.tsdb.no-lockfile",
             "storage.tsdb.allow-overlapping-blocks",
             "storage.tsdb.allow-overlapping-compaction",
             "storage.tsdb.wal-compression",
-            "storage.tsdb.wal-compression-type=",
-            "storage.tsdb.head-chunks-write-queue-size=",
-            "storage.tsdb.samples-per-chunk=",
-            "storage.tsdb.delayed-compaction.max-percent=",
+            "storage.tsdb.wal-compression-type=none",
+            "storage.tsdb.head-chunks-write-queue-size=0",
+            "storage.tsdb.samples-per-chunk=0",
+            "storage.tsdb.delayed-compaction.max-percent=0",
             "storage.tsdb.delay-compact-file.path=",
-            "storage.tsdb.block-reload-interval=",
-            "storage.agent.wal-segment-size=",
+            "storage.tsdb.block-reload-interval=0s",
+            "storage.agent.wal-segment-size=0B",
             "storage.agent.wal-compression",
-            "storage.agent.wal-compression-type=",
-            "storage.agent.wal-truncate-frequency=",
-            "storage.agent.retention.min-time=",
-            "storage.agent.retention.max-time=",
+            "storage.agent.wal-compression-type=none",
+            "storage.agent.wal-truncate-frequency=0s",
+            "storage.agent.retention.min-time=0s",
+            "storage.agent.retention.max-time=0s",
             "storage.agent.checkpoint-from-in-memory-series",
-            "storage.agent.checkpoint-batch-size=",
+            "storage.agent.checkpoint-batch-size=0",
             "storage.agent.no-lockfile",
+            "storage.tsdb.use-lockfile",
+            "storage.agent.use-lockfile",
         ],
         NO_TSDB,
     ),
@@ -42,26 +48,35 @@ const WITHOUT_EFFECT: [(&[&str], &str); 15] = [
         &["storage.tsdb.min-block-duration=", "storage.tsdb.max-block-duration="],
         "--block.duration sets the length of blocks, which a Thanos sidecar can't read",
     ),
-    (&["auto-gomaxprocs", "auto-gomemlimit", "auto-gomemlimit.ratio=", "auto-gomemlimit.refresh-interval="], NO_GO),
-    (&["web.console.templates=", "web.console.libraries=", "web.user-assets="], NO_CONSOLES),
-    (&["config.auto-reload", "config.auto-reload-interval="], NO_RELOAD),
-    (&["scrape.adjust-timestamps", "scrape.timestamp-tolerance="], ON_TICKS),
-    (&["scrape.discovery-reload-interval="], "discovered targets are applied as they come"),
+    (&["auto-gomaxprocs", "auto-gomemlimit", "auto-gomemlimit.ratio=0", "auto-gomemlimit.refresh-interval=0s"], NO_GO),
+    (&["web.console.templates=", "web.console.libraries=", "web.user-assets=", "web.local-assets="], NO_CONSOLES),
+    (&["config.auto-reload", "config.auto-reload-interval=0s"], NO_RELOAD),
+    (&["scrape.adjust-timestamps", "scrape.timestamp-tolerance=0s"], ON_TICKS),
+    (&["scrape.discovery-reload-interval=0s"], "discovered targets are applied as they come"),
     (&["web.enable-admin-api"], "series can't be deleted, and there are no snapshots"),
     (&["web.page-title="], "the pages have their own titles"),
     (&["web.read-timeout="], "a connection that stalls is closed after --query.timeout"),
-    (&["web.max-notifications-subscribers="], "subscribers count for --web.max-connections"),
-    (&["web.remote-write-receiver.accepted-protobuf-messages="], "both versions of remote write are accepted"),
-    (&["storage.remote.flush-deadline="], "the next process continues remote write where this one stops"),
+    (&["web.max-notifications-subscribers=0"], "subscriptions to notifications are not accepted"),
     (
-        &["alertmanager.drain-notification-queue-on-shutdown"],
-        "queued alerts are always sent, within --shutdown.deadline",
+        &[
+            "web.remote-write-receiver.accepted-protobuf-messages=prometheus.WriteRequest,io.prometheus.write.v2.Request",
+        ],
+        "both versions of remote write are accepted",
     ),
-    (&["alertmanager.timeout="], "each Alertmanager has its timeout in the configuration file"),
+    (&["storage.remote.flush-deadline=0s"], "the next process continues remote write where this one stops"),
+    (&[DRAINS_QUEUE], "queued alerts are always sent, within --shutdown.deadline"),
+    (&["scrape.name-escaping-scheme="], "each job has metric_name_escaping_scheme in the configuration file"),
+    (&["write-documentation"], "--help lists the flags"),
+    (&["alertmanager.timeout=0s"], "each Alertmanager has its timeout in the configuration file"),
 ];
 /// Flags of Prometheus that have another name here.
 const RENAMED: [(&str, &str); 2] =
     [("storage.tsdb.retention", "storage.tsdb.retention.time"), ("storage.agent.path", "storage.path")];
+/// Features of Prometheus 2 that are flags in Prometheus 3 and here.
+const FORMER_FEATURES: [(&str, &str); 2] = [
+    ("remote-write-receiver", "--web.enable-remote-write-receiver"),
+    ("otlp-write-receiver", "--web.enable-otlp-receiver"),
+];
 /// Flags whose empty value means the default in Prometheus. Templates of service files leave them empty.
 const MAY_BE_EMPTY: [&str; 4] = ["web.external-url", "web.config.file", "web.route-prefix", "enable-feature"];
 /// Makes the agent's copy of the samples outlast an outage of its endpoints, without growing for ever.
@@ -73,14 +88,17 @@ pub(super) struct Translated {
     pub(super) arguments: Vec<OsString>,
     /// A sentence for each flag that has no effect, or another one than in Prometheus.
     pub(super) warnings: Vec<String>,
+    /// Whether Prometheus would run as an agent.
+    pub(super) is_agent: bool,
 }
 
 /// Translates the arguments of a server. Those of subcommands, and flags that are unknown to both, stay as they are.
 pub(super) fn translate(arguments: Vec<OsString>, command: &Command) -> Translated {
     if arguments.get(1).is_some_and(|first| !first.as_encoded_bytes().starts_with(b"-")) {
-        return Translated { arguments, warnings: Vec::new() };
+        return Translated { arguments, ..Translated::default() };
     }
     let (mut out, mut rest, mut is_agent) = (Translated::default(), arguments.into_iter().peekable(), false);
+    let mut enabled = BTreeSet::new();
     while let Some(argument) = rest.next() {
         let Some(flag) = argument.to_str().and_then(|text| text.strip_prefix("--")) else {
             out.arguments.push(argument);
@@ -88,7 +106,10 @@ pub(super) fn translate(arguments: Vec<OsString>, command: &Command) -> Translat
         };
         let (name, value) = flag.split_once('=').map_or((flag, None), |(name, value)| (name, Some(value)));
         let negated = name.strip_prefix("no-").filter(|_| value.is_none());
-        is_agent |= name == "enable-feature" && value.is_some_and(|list| list.split(',').any(|it| it == "agent"));
+        let features = (name == "enable-feature").then(|| value.or_else(|| rest.peek()?.to_str())).flatten();
+        let has_feature = |feature| features.is_some_and(|list| list.split(',').any(|it| it == feature));
+        is_agent |= has_feature("agent");
+        enabled.extend(FORMER_FEATURES.iter().filter(|(feature, _)| has_feature(*feature)).map(|(_, flag)| *flag));
         if name == "agent" || negated == Some("agent") {
             is_agent = negated.is_none();
         } else if let Some((takes_value, reason)) = without_effect(negated.unwrap_or(name)) {
@@ -107,6 +128,9 @@ pub(super) fn translate(arguments: Vec<OsString>, command: &Command) -> Translat
             out.arguments.push(argument);
         }
     }
+    enabled.retain(|flag| !out.arguments.iter().any(|given| given == flag));
+    out.arguments.extend(enabled.into_iter().map(OsString::from));
+    out.is_agent = is_agent;
     if is_agent {
         let has_retention =
             out.arguments.iter().any(|it| it.as_encoded_bytes().starts_with(b"--storage.tsdb.retention"));
@@ -126,8 +150,16 @@ pub(super) fn count(text: &str) -> Result<u64, String> {
 /// Whether a flag without effect takes a value, and why it has no effect.
 fn without_effect(name: &str) -> Option<(bool, &'static str)> {
     WITHOUT_EFFECT.iter().find_map(|(names, reason)| {
-        let listed = names.iter().find(|listed| listed.trim_end_matches('=') == name)?;
-        Some((listed.ends_with('='), *reason))
+        let listed = names.iter().find(|listed| listed.split('=').next() == Some(name))?;
+        Some((listed.contains('='), *reason))
+    })
+}
+
+/// The flags without effect, with the values that are shown for them whatever the command line has.
+pub(super) fn values_without_effect() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let listed = WITHOUT_EFFECT.iter().flat_map(|(names, _)| *names);
+    listed.map(|listed| {
+        listed.split_once('=').unwrap_or((listed, if *listed == DRAINS_QUEUE { "true" } else { "false" }))
     })
 }
 
@@ -166,6 +198,13 @@ mod tests {
         check("--storage.tsdb.retention 9d", "--storage.tsdb.retention.time 9d", 0);
         check("--web.external-url= --web.config.file '' --web.route-prefix /a", "--web.route-prefix /a", 0);
         check("--agent --storage.agent.path=a", "--storage.path=a --storage.tsdb.retention.time=1d", 1);
+        check(
+            "--enable-feature a,otlp-write-receiver",
+            "--enable-feature a,otlp-write-receiver --web.enable-otlp-receiver",
+            0,
+        );
+        let both = "--enable-feature=remote-write-receiver --web.enable-remote-write-receiver";
+        check(both, both, 0);
         check("--no-such-flag --no-log.level", "--no-such-flag --no-log.level", 0);
         check("tool --agent", "tool --agent", 0);
     }

@@ -30,11 +30,12 @@ pub fn read_command_line<T: Parser>(
     server: fn(&mut T) -> &mut ServerFlags,
 ) -> Result<T, clap::Error> {
     let command = with_former_variables(T::command());
-    let Translated { arguments, warnings } = translate(arguments.into_iter().collect(), &command);
+    let Translated { arguments, warnings, is_agent } = translate(arguments.into_iter().collect(), &command);
     let matches = command.clone().try_get_matches_from(arguments)?;
     let mut parsed = T::from_arg_matches(&matches)?;
     let flags = server(&mut parsed);
     (flags.shown, flags.warnings) = (shown(&command, &matches), warnings);
+    flags.shown.insert("agent".to_owned(), is_agent.to_string());
     if flags.role.contains(&RoleFlag::One(Role::Receiver)) {
         enable_receivers(flags);
     }
@@ -82,11 +83,27 @@ fn value_of(matches: &ArgMatches, argument: &str) -> String {
     if let Ok(Some(value)) = matches.try_get_one::<ByteSize>(argument) {
         return value.to_string();
     }
+    if let Ok(Some(value)) = matches.try_get_one::<u64>(argument) {
+        return value.to_string();
+    }
     if let Ok(Some(settings)) = matches.try_get_many::<(String, String)>(argument) {
         return settings.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(",");
     }
     let values = matches.try_get_raw(argument).ok().flatten().into_iter().flatten();
-    values.map(|value| value.to_string_lossy()).collect::<Vec<_>>().join(",")
+    let value = values.map(|value| value.to_string_lossy()).collect::<Vec<_>>().join(",");
+    if argument.ends_with("_url") { without_credentials(&value) } else { value }
+}
+
+/// Replaces the password and the query of a URL, which may be a signature. Other text stays as it is.
+fn without_credentials(text: &str) -> String {
+    let Some((scheme, rest)) = text.split_once("://").filter(|(scheme, _)| *scheme != "file") else {
+        return text.to_owned();
+    };
+    // A secret key may have an unescaped slash, so the host is what follows the last `@`.
+    let user = rest.rsplit_once('@').and_then(|(credentials, host)| Some((credentials.split_once(':')?.0, host)));
+    let (user, rest) = user.map_or((String::new(), rest), |(user, host)| (format!("{user}:<secret>@"), host));
+    let (place, query) = rest.split_once('?').map_or((rest, ""), |(place, _)| (place, "?<secret>"));
+    format!("{scheme}://{user}{place}{query}")
 }
 
 #[cfg(test)]
@@ -146,5 +163,12 @@ mod tests {
     fn secrets_of_a_store_are_not_shown() {
         let shown = read(&["--bucket.setting=aws_region=x,aws_secret_access_key=hush"]).shown;
         assert_eq!(shown["bucket.setting"], "aws_region,aws_secret_access_key");
+        for (url, expected) in [
+            ("s3://key:hu/sh@metrics/a", "s3://key:<secret>@metrics/a"),
+            ("abfs://metrics@account.example/a?sig=hush", "abfs://metrics@account.example/a?<secret>"),
+            ("file:///a:b@c?", "file:///a:b@c?"),
+        ] {
+            assert_eq!(read(&["--bucket.url", url]).shown["bucket.url"], expected);
+        }
     }
 }
