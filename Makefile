@@ -13,7 +13,7 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -l
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint test-binaries kubernetes-short unit cluster-tests other-tests \
 	screenshots release s3-server alertmanager real-parts tools \
-	bench bench-history bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
+	bench bench-history bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -105,6 +105,8 @@ real-parts: s3-server alertmanager
 	$(call go-part,oracle,./oracle)
 	$(call go-part,read-chunks,./read-chunks)
 	$(call debian-part,prometheus-2,prometheus,prometheus)
+	$(call debian-part,pushgateway,prometheus-pushgateway,prometheus-pushgateway)
+	$(call debian-part,influxd,influxdb,influxd)
 	@[ -x target/tools/helm ] || ! command -v go >/dev/null || $(HELM) || echo "helm could not be built: its tests are skipped"
 
 tools: ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Alertmanager and an S3 server for tests into target/tools (needs Go).
@@ -160,6 +162,10 @@ fuzz: ## Fuzz one decoder for a minute: make fuzz TARGET=chunk (needs nightly Ru
 compare-api: release tools ## Compare the HTTP API with that of Prometheus, with fixed and random requests: make compare-api RANDOM_REQUESTS=20000 SEED=1.
 	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
 		api --random=$${RANDOM_REQUESTS:-20000} --seed=$${SEED:-1}
+
+compare-pushes: release real-parts ## Compare generated pushes with Prometheus (OTLP), Pushgateway and InfluxDB: make compare-pushes SEEDS=20 SEED=1.
+	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
+		pushes --seeds=$${SEEDS:-20} --seed=$${SEED:-1}
 
 corpus: release tools ## Compare the results of public dashboard and rule queries with Prometheus, over recorded scrapes with changing values, before and after compaction.
 	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus

@@ -1,16 +1,20 @@
-//! A short version of the comparison, if Prometheus is installed by `make tools`. `make compare-api` and `make corpus` send more
-//! requests.
+//! A short version of the comparison, if Prometheus is installed by `make tools`. `make compare-api`, `make compare-pushes` and
+//! `make corpus` send more requests.
 
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use compare_api::{Programs, Storage, ask_corpus, cases, compare_all, start_corpus, start_pair, wander};
+use compare_api::{
+    Programs, Protocol, Storage, ask_corpus, cases, compare_all, compare_pushes, start_corpus, start_pair, wander,
+};
 
 /// The number of random requests, and their seed.
 const RANDOM: usize = 500;
 const SEED: u64 = 1;
 /// Every n-th query of the corpus is used.
 const EVERY: usize = 20;
+/// How many pushes have each oddity.
+const REPEATS: usize = 5;
 
 /// Both programs; `None`, with a message, if Prometheus is not installed.
 fn programs() -> Option<Programs> {
@@ -52,4 +56,33 @@ fn dashboard_queries_have_the_same_results_as_in_prometheus() {
     eprintln!("{tally}");
     assert_eq!(tally.parsed, queries.len());
     assert!(tally.differences.is_empty(), "{}", tally.differences.join("\n"));
+}
+
+#[expect(clippy::expect_used, reason = "a test stops where something fails")]
+#[expect(clippy::print_stderr, reason = "the numbers show what was compared")]
+fn check_pushes(protocol: Protocol) {
+    let Some(programs) = programs() else { return };
+    let Some(reference) = testkit::tool(protocol.reference()) else {
+        let missing = format!("there is no {}: `make real-parts` takes it from Debian's package", protocol.reference());
+        return testkit::skip_on_this_machine("the comparison of pushes", &missing);
+    };
+    let tally = compare_pushes(&programs, (protocol, &reference), (SEED, REPEATS), now()).expect("the servers answer");
+    eprintln!("{tally}");
+    assert!(tally.differences.is_empty(), "{}", tally.differences.join("\n"));
+    assert!(tally.refused > 20 && tally.series > tally.cases, "{tally}");
+}
+
+#[test]
+fn otlp_in_json_is_stored_as_by_prometheus() {
+    check_pushes(Protocol::Otlp);
+}
+
+#[test]
+fn batch_jobs_are_stored_as_from_pushgateway() {
+    check_pushes(Protocol::Pushgateway);
+}
+
+#[test]
+fn line_protocol_is_stored_as_by_influxdb() {
+    check_pushes(Protocol::Influx);
 }

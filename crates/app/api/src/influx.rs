@@ -6,14 +6,14 @@ use axum::body::Body;
 use axum::extract::{RawQuery, State};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, HeaderName, StatusCode, header};
-use receiver::{Faults, Precision, Protocol, Received, Refusal, decompress_gzip, read_influx};
+use receiver::{Faults, Precision, Protocol, Received, Refusal, read_influx};
 
 use crate::app::App;
 use crate::caller::Caller;
 use crate::endpoint::{Origin, Parameter};
 use crate::lifecycle::failure;
 use crate::params::Params;
-use crate::receive::{read_body, refuse, store, tenant_of};
+use crate::receive::{compression_of, read_body, refuse, store, tenant_of};
 use crate::route::Route;
 
 /// The version of InfluxDB that has both paths for writes. Clients read it in this header.
@@ -97,17 +97,12 @@ async fn receive(app: &App, caller: &Caller, query: &str, headers: &HeaderMap, b
     let precision = Precision::parse(params.first("precision")).ok_or_else(invalid)?;
     let database = [params.first("db"), params.first("bucket")].into_iter().find(|name| !name.is_empty());
     let database = database.unwrap_or_default().to_owned();
-    let encoding = headers.get(header::CONTENT_ENCODING).map_or("", |value| value.to_str().unwrap_or_default());
-    let is_gzip = match encoding {
-        "" | "identity" => false,
-        "gzip" => true,
-        other => return Err(Refusal::Invalid(format!("unsupported compression: {other}; use gzip or none"))),
-    };
+    let compression = compression_of(headers)?;
     let (body, mut charge) = read_body(app, body).await?;
     let now = app.now();
     let mut received = Received::new(Protocol::Influx, now, app.config.start_timestamps_are_stored);
     let decoding = app.pool.run(move || {
-        let body = if is_gzip { decompress_gzip(&body)? } else { body };
+        let body = compression.decompress(body)?;
         read_influx(&body, &database, precision, now, &mut received, &mut charge)?;
         Ok::<_, Refusal>((received, charge))
     });

@@ -91,7 +91,7 @@ fn encoding_of(headers: &HeaderMap) -> Result<(OtlpEncoding, bool), Refusal> {
             return Err(Refusal::Invalid(format!("unsupported content type: {content_type}, supported: {supported}")));
         }
     };
-    match text(header::CONTENT_ENCODING).as_str() {
+    match text(header::CONTENT_ENCODING).to_ascii_lowercase().as_str() {
         "" | "identity" => Ok((encoding, false)),
         "gzip" => Ok((encoding, true)),
         other => Err(Refusal::Invalid(format!(

@@ -8,16 +8,14 @@ use axum::response::{IntoResponse, Response};
 use go_compat::format_float;
 use http::{HeaderMap, StatusCode, header};
 use model::{Labels, TenantId, Value};
-use receiver::{
-    GroupChange, GroupLabels, PushedFamily, PushedGroup, Refusal, decompress_gzip, read_group, read_pushed,
-};
+use receiver::{GroupChange, GroupLabels, InvalidPush, PushedFamily, PushedGroup, Refusal, read_group, read_pushed};
 
 use crate::answer::success;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::endpoint::{Origin, Parameter};
 use crate::json::{Json, ToJson};
-use crate::receive::{read_body, refuse, tenant_of};
+use crate::receive::{compression_of, read_body, refuse, tenant_of};
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
@@ -82,25 +80,19 @@ async fn push(
     of: fn(Vec<PushedFamily>) -> GroupChange,
 ) -> Result<(), Refusal> {
     let (tenant, group) = (tenant_of(caller)?, read_group(group)?);
-    let text = |name| headers.get(name).map_or("", |value: &http::HeaderValue| value.to_str().unwrap_or_default());
-    let content_type = text(header::CONTENT_TYPE).to_owned();
-    let is_gzip = match text(header::CONTENT_ENCODING) {
-        "" | "identity" => false,
-        "gzip" => true,
-        other => return Err(Refusal::Invalid(format!("unsupported compression: {other}; use gzip or none"))),
-    };
+    let content_type =
+        headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned();
+    let compression = compression_of(headers)?;
     let (body, charge) = read_body(app, body).await?;
     let labels = group.clone();
-    let reading = app.pool.run(move || {
-        let body = if is_gzip { decompress_gzip(&body)? } else { body };
-        read_pushed(&body, &content_type, &labels)
-    });
-    let outcome = match reading.await {
+    let reading =
+        app.pool.run(move || compression.decompress(body).map(|body| read_pushed(&body, &content_type, &labels)));
+    let outcome = match reading.await? {
         Ok(families) => change(app, tenant, &group, of(families)).await,
-        Err(refusal) => {
-            // The group shows when a push failed last.
+        Err(InvalidPush::Syntax(fault)) => Err(Refusal::Invalid(fault)),
+        Err(InvalidPush::Metrics(fault)) => {
             change(app, tenant, &group, GroupChange::Fail).await?;
-            Err(refusal)
+            Err(Refusal::Invalid(fault))
         }
     };
     drop(charge);

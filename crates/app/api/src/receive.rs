@@ -3,10 +3,10 @@
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
-use http::{StatusCode, header};
+use http::{HeaderMap, StatusCode, header};
 use http_body_util::BodyExt;
 use model::TenantId;
-use receiver::{Counts, Faults, MAX_REQUEST_BYTES, Received, Refusal, Written};
+use receiver::{Compression, Counts, Faults, MAX_REQUEST_BYTES, Received, Refusal, Written};
 use series::Charge;
 
 use crate::app::App;
@@ -39,6 +39,14 @@ pub(crate) fn refuse(refusal: Refusal) -> Response {
 pub(crate) fn tenant_of(caller: &Caller) -> Result<&TenantId, Refusal> {
     let several = || Refusal::Invalid("header X-Scope-OrgID names several tenants; samples are for one".to_owned());
     if caller.others.is_empty() { Ok(&caller.tenant) } else { Err(several()) }
+}
+
+/// The compression that a request of Pushgateway's API or with Influx line protocol announces.
+///
+/// # Errors
+/// If it is not supported.
+pub(crate) fn compression_of(headers: &HeaderMap) -> Result<Compression, Refusal> {
+    Compression::of(headers.get(header::CONTENT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default())
 }
 
 /// Reads the body of a request. Its memory is charged until the charge is dropped.

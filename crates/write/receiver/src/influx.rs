@@ -168,8 +168,16 @@ fn read_line(
         let (field, others) = split(fields, b',', Part::Fields).unwrap_or((fields, ""));
         fields = others;
         let (name, value) = split(field, b'=', Part::Key).ok_or_else(|| format!("field {field:?} has no value"))?;
+        if name.is_empty() {
+            return Err(format!("field {field:?} has no name"));
+        }
         values.push((unescape(name), number(value)?));
     }
+    // Of two values of a field, the last one counts.
+    let mut later = foldhash::HashSet::default();
+    values.reverse();
+    values.retain(|(name, _)| later.insert(name.clone()));
+    values.reverse();
     for (field, value) in values {
         if received.is_too_large() {
             break;

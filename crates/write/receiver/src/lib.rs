@@ -16,6 +16,7 @@
 //!
 //! Requests are untrusted input. What is invalid in a request is left out, with a message for its sender; the rest is converted.
 
+mod compression;
 mod faults;
 mod footprint;
 mod influx;
@@ -26,10 +27,11 @@ mod refusal;
 mod remote_write;
 mod wire;
 
+pub use compression::Compression;
 pub use faults::Faults;
 pub use influx::{Precision, read_influx};
 pub use otlp::{DeltaTotals, Deltas, OtlpEncoding, OtlpSettings, Promoted, TenantTotals, read_otlp};
-pub use pushgateway::{GroupChange, GroupLabels, PushedFamily, PushedGroup, read_group, read_pushed};
+pub use pushgateway::{GroupChange, GroupLabels, InvalidPush, PushedFamily, PushedGroup, read_group, read_pushed};
 pub use received::{Counts, Protocol, Received, Rejection, WriteError, Written};
-pub use refusal::{MAX_REQUEST_BYTES, Refusal, decompress_gzip};
+pub use refusal::{MAX_REQUEST_BYTES, Refusal};
 pub use remote_write::read_remote_write;

@@ -18,7 +18,7 @@ use prost::Message;
 use series::Charge;
 
 use crate::refusal::{charge_memory, charge_message};
-use crate::{Received, Refusal, decompress_gzip};
+use crate::{Compression, Received, Refusal};
 pub use deltas::{DeltaTotals, TenantTotals};
 use messages::ExportRequest;
 use names::Naming;
@@ -99,7 +99,7 @@ pub fn read_otlp(
     received: &mut Received,
     charge: &mut Charge,
 ) -> Result<(), Refusal> {
-    let body = if is_gzip { decompress_gzip(&body)? } else { body };
+    let body = if is_gzip { Compression::Gzip.decompress(body)? } else { body };
     let mut request = match encoding {
         OtlpEncoding::Protobuf => {
             charge_message(charge, &body, &messages::EXPORT)?;
@@ -107,7 +107,8 @@ pub fn read_otlp(
         }
         OtlpEncoding::Json => {
             charge_memory(charge, body.len() as u64 + messages::json_footprint(&body))?;
-            serde_json::from_slice(&body).map_err(|error| Refusal::Invalid(error.to_string()))?
+            let request = serde_json::from_slice::<Option<ExportRequest>>(&body);
+            request.map_err(|error| Refusal::Invalid(error.to_string()))?.unwrap_or_default()
         }
     };
     if settings.deltas == Deltas::Summed {

@@ -6,8 +6,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use exposition::{Format, Item, Options, Parser};
-use go_compat::quote;
-use model::{BUCKET_LABEL, Labels, LabelsBuilder, METRIC_NAME, MetricType, Value, is_legacy_label_name};
+use go_compat::{format_float_label, parse_float, quote};
+use model::{
+    BUCKET_LABEL, Labels, LabelsBuilder, METRIC_NAME, MetricType, QUANTILE_LABEL, Value, is_legacy_label_name,
+};
 
 use crate::Refusal;
 
@@ -51,6 +53,17 @@ pub struct PushedGroup {
     pub deleted_ms: Option<i64>,
     /// Its metrics.
     pub families: Vec<PushedFamily>,
+}
+
+/// Why nothing of a push is stored.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidPush {
+    /// It can't be parsed. As in Pushgateway, that leaves no trace in its group.
+    #[error("{0}")]
+    Syntax(String),
+    /// Its metrics are not allowed. The group shows the time of the failure.
+    #[error("{0}")]
+    Metrics(String),
 }
 
 /// A change of a group.
@@ -146,7 +159,10 @@ impl Seen {
 /// # Errors
 /// What is wrong, in the words of Pushgateway.
 pub fn read_group(path: &str) -> Result<GroupLabels, Refusal> {
-    let components: Vec<&str> = path.split('/').collect();
+    let mut components: Vec<&str> = path.split('/').collect();
+    if let [_, _, ""] = components[..] {
+        components.pop();
+    }
     if !components.len().is_multiple_of(2) {
         return Err(Refusal::Invalid(format!("odd number of components in label string {}", quote(path))));
     }
@@ -154,11 +170,14 @@ pub fn read_group(path: &str) -> Result<GroupLabels, Refusal> {
     for (at, pair) in components.chunks_exact(2).enumerate() {
         let (name, value) = (pair[0], pair[1]);
         let plain = name.strip_suffix(BASE64).unwrap_or(name);
-        if (at == 0) != (plain == "job") || !is_legacy_label_name(plain) || plain.starts_with("__") {
+        if at == 0 && plain != "job" || !is_legacy_label_name(plain) || plain.starts_with("__") {
             return Err(Refusal::Invalid(format!("improper label name {}", quote(plain))));
         }
         let value = if plain == name { value.to_owned() } else { decode(plain, value)? };
-        labels.insert(plain.to_owned(), value);
+        // The first job counts, and the last value of another label.
+        if at == 0 || plain != "job" {
+            labels.insert(plain.to_owned(), value);
+        }
     }
     if labels["job"].is_empty() {
         return Err(Refusal::Invalid("job name is required".to_owned()));
@@ -177,54 +196,72 @@ fn decode(name: &str, value: &str) -> Result<String, Refusal> {
 ///
 /// # Errors
 /// What is wrong: nothing of the push is valid then.
-pub fn read_pushed(page: &[u8], content_type: &str, group: &GroupLabels) -> Result<Vec<PushedFamily>, Refusal> {
-    let is_protobuf = content_type.trim_start().starts_with("application/vnd.google.protobuf");
+pub fn read_pushed(page: &[u8], content_type: &str, group: &GroupLabels) -> Result<Vec<PushedFamily>, InvalidPush> {
+    let is_protobuf = content_type.trim_start().to_ascii_lowercase().starts_with("application/vnd.google.protobuf");
     let (format, page) =
         if is_protobuf { (Format::Protobuf, Cow::from(page)) } else { (Format::Text, strict(page).into()) };
     let mut parser = Parser::new(&page, format, Options { keep_classic_histograms: true, ..Options::default() });
     let (mut families, mut seen) = (Families::default(), Seen::default());
-    while let Some(item) = parser.next().map_err(|error| Refusal::Invalid(error.to_string()))? {
+    while let Some(item) = parser.next().map_err(|error| InvalidPush::Syntax(error.to_string()))? {
         match item {
             Item::Type { family, metric_type } => families.named(&family).metric_type = metric_type,
             Item::Help { family, help } => families.named(&family).help = help.into_owned(),
             Item::Sample(sample) => {
                 let metric = sample.series.metric().into_owned();
-                if sample.timestamp.is_some() {
-                    return Err(Refusal::Invalid(format!("pushed metrics must not have timestamps: {metric}")));
+                if metric.is_empty() {
+                    return Err(InvalidPush::Syntax(format!("{} has no metric name", sample.series.labels())));
                 }
-                if [PUSH_TIME, FAILURE_TIME].contains(&metric.as_str()) {
-                    return Err(Refusal::Invalid(format!("pushed metrics must not contain {metric}")));
-                }
-                sample.check_histogram().map_err(|error| Refusal::Invalid(format!("{metric}: {error}")))?;
                 if let Some(name) = sample.series.repeated_label() {
-                    return Err(Refusal::Invalid(format!("{metric}: label {name} is repeated")));
+                    return Err(InvalidPush::Syntax(format!("{metric}: label {name} is repeated")));
                 }
-                let labels = with_group(&sample.series.labels(), group);
-                seen.add(&labels).map_err(Refusal::Invalid)?;
-                families.of_sample(&metric).series.push((labels, sample.value));
+                if sample.timestamp.is_some() {
+                    return Err(InvalidPush::Metrics(format!("pushed metrics must not have timestamps: {metric}")));
+                }
+                // The group has its own values for these.
+                if [PUSH_TIME, FAILURE_TIME].contains(&metric.as_str()) {
+                    continue;
+                }
+                sample.check_histogram().map_err(|error| InvalidPush::Metrics(format!("{metric}: {error}")))?;
+                let family = families.of_sample(&metric);
+                let labels = with_group(&with_usual_bound(sample.series.labels(), family.metric_type)?, group);
+                seen.add(&labels).map_err(InvalidPush::Metrics)?;
+                family.series.push((labels, sample.value));
             }
             Item::Unit { .. } | Item::Comment(_) => {}
         }
     }
-    for family in families.all.iter_mut().filter(|family| family.metric_type == MetricType::Histogram) {
-        add_last_buckets(family, &mut seen).map_err(Refusal::Invalid)?;
+    for family in families.all.iter_mut().filter(|family| !parts_of(family.metric_type).is_empty()) {
+        complete(family, &mut seen).map_err(InvalidPush::Metrics)?;
     }
     Ok(families.all.into_iter().filter(|family| !family.series.is_empty()).collect())
 }
 
-/// Text as the parser for scrapes takes it. Pushgateway also takes indented lines, and types in capitals.
+/// The label in which the series of one histogram or summary differ.
+fn bound_label(metric_type: MetricType) -> Option<&'static str> {
+    match metric_type {
+        MetricType::Histogram | MetricType::GaugeHistogram => Some(BUCKET_LABEL),
+        MetricType::Summary => Some(QUANTILE_LABEL),
+        _ => None,
+    }
+}
+
+/// Writes the bound of a bucket or a quantile as a scrape does. The parser does that only directly after the type of the family.
+fn with_usual_bound(labels: Labels, metric_type: MetricType) -> Result<Labels, InvalidPush> {
+    let Some((name, text)) = bound_label(metric_type).and_then(|name| Some((name, labels.get(name)?))) else {
+        return Ok(labels);
+    };
+    let invalid = |_| InvalidPush::Syntax(format!("{}: {name} is not a number: {}", labels.metric(), quote(text)));
+    let usual = format_float_label(parse_float(text).map_err(invalid)?);
+    Ok(LabelsBuilder::from(&labels).set(name, &usual).build())
+}
+
+/// Text as the parser for scrapes takes it. Pushgateway also takes indented lines, types in capitals, and comments that end early.
 fn strict(page: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(page.len() + 1);
     for line in page.strip_prefix(b"\xef\xbb\xbf").unwrap_or(page).split(|byte| *byte == b'\n') {
         let line = line.strip_suffix(b"\r").unwrap_or(line).trim_ascii_start();
-        let comment = line.strip_prefix(b"#").map(<[u8]>::trim_ascii_start);
-        match comment.filter(|comment| comment.starts_with(b"TYPE ") || comment.starts_with(b"TYPE\t")) {
-            Some(comment) => {
-                let comment = comment.trim_ascii_end();
-                let (name, metric_type) =
-                    comment.split_at(comment.iter().rposition(u8::is_ascii_whitespace).unwrap_or(0));
-                text.extend([b"# ", name, &metric_type.to_ascii_lowercase()].concat());
-            }
+        match line.strip_prefix(b"#").map(<[u8]>::trim_ascii) {
+            Some(comment) => text.extend(strict_comment(comment)),
             None => text.extend_from_slice(line),
         }
         text.push(b'\n');
@@ -232,18 +269,40 @@ fn strict(page: &[u8]) -> Vec<u8> {
     text
 }
 
-/// Gives each classic histogram without a bucket for `+Inf` one with its count, as Pushgateway does.
-fn add_last_buckets(family: &mut PushedFamily, seen: &mut Seen) -> Result<(), String> {
-    let (count, bucket) = (format!("{}_count", family.name), format!("{}_bucket", family.name));
-    let mut missing = Vec::new();
-    for (labels, value) in family.series.iter().filter(|(labels, _)| labels.metric() == count) {
-        let last = LabelsBuilder::from(labels).set(METRIC_NAME, &bucket).set(BUCKET_LABEL, "+Inf").build();
-        if !seen.series.contains(&last) {
-            seen.add(&last)?;
-            missing.push((last, value.clone()));
+/// The line for a comment without its `#`; empty unless it has a help text or a type.
+fn strict_comment(comment: &[u8]) -> Vec<u8> {
+    let mut words = comment.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
+    match (words.next(), words.nth(1)) {
+        (Some(b"HELP"), Some(_)) => [b"# ", comment].concat(),
+        (Some(b"TYPE"), Some(_)) => {
+            let (name, metric_type) = comment.split_at(comment.iter().rposition(u8::is_ascii_whitespace).unwrap_or(0));
+            [b"# ", name.trim_ascii_end(), b" ", &metric_type[1..].to_ascii_lowercase()].concat()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Adds what classic histograms and summaries lack, as Pushgateway does: a sum and a count of 0, and a bucket for `+Inf` with the count.
+fn complete(family: &mut PushedFamily, seen: &mut Seen) -> Result<(), String> {
+    let [sum, count, bucket] = ["sum", "count", "bucket"].map(|part| format!("{}_{part}", family.name));
+    let dropped: Vec<&str> = bound_label(family.metric_type).into_iter().chain([METRIC_NAME]).collect();
+    let mut counts: BTreeMap<Labels, f64> = BTreeMap::new();
+    for (labels, value) in &family.series {
+        if let Value::Float(value) = value {
+            *counts.entry(labels.without(&dropped)).or_default() += if labels.metric() == count { *value } else { 0.0 };
         }
     }
-    family.series.extend(missing);
+    for (common, total) in counts {
+        let part = |name: &str| LabelsBuilder::from(&common).set(METRIC_NAME, name).build();
+        let last = || (LabelsBuilder::from(part(&bucket)).set(BUCKET_LABEL, "+Inf").build(), total);
+        let last = (family.metric_type != MetricType::Summary).then(last);
+        for (labels, value) in [(part(&sum), 0.0), (part(&count), 0.0)].into_iter().chain(last) {
+            if !seen.series.contains(&labels) {
+                seen.add(&labels)?;
+                family.series.push((labels, Value::Float(value)));
+            }
+        }
+    }
     Ok(())
 }
 
@@ -302,13 +361,13 @@ mod tests {
         let read = |path: &str| read_group(path).map(|labels| format!("{labels:?}"));
         assert_eq!(read("job/a/instance/b").unwrap(), r#"{"instance": "b", "job": "a"}"#);
         assert_eq!(read("job@base64/L3Zhci90bXA/x@base64/=").unwrap(), r#"{"job": "/var/tmp", "x": ""}"#);
+        assert_eq!([read("job/a/"), read("job/a/job/b")].map(Result::unwrap), [r#"{"job": "a"}"#; 2]);
         for (path, fault) in [
             ("job", "odd number of components in label string \"job\""),
             ("job/a/b", "odd number of components"),
             ("x/a", "improper label name \"x\""),
             ("job/a/__x/b", "improper label name \"__x\""),
             ("job/a/b-c/d", "improper label name \"b-c\""),
-            ("job/a/job/b", "improper label name \"job\""),
             ("job/", "job name is required"),
             ("job@base64/!", "invalid base64 encoding for label job=\"!\""),
         ] {
@@ -340,7 +399,7 @@ mod tests {
         );
         for (page, fault) in [
             ("x 1 5\n", "pushed metrics must not have timestamps: x"),
-            ("push_time_seconds 1\n", "must not contain push_time_seconds"),
+            ("# TYPE h histogram\nh_bucket{le=\"x\"} 1\n", "h_bucket: le is not a number"),
             ("x{job=\"1\"} 1\nx{job=\"2\"} 1\n", "x{job=\"a\"} was collected before"),
             ("x{\n", "x{"),
         ] {
@@ -355,7 +414,7 @@ mod tests {
         let families = read_pushed(page.as_bytes(), "", &GroupLabels::new()).unwrap();
         let series: Vec<String> =
             families.iter().flat_map(|it| &it.series).map(|(labels, _)| labels.to_string()).collect();
-        assert_eq!(series, ["h_bucket{le=\"1.0\"}", "h_count", "h_bucket{le=\"+Inf\"}", "x{a=\"b\"}"]);
+        assert_eq!(series, ["h_bucket{le=\"1.0\"}", "h_count", "h_sum", "h_bucket{le=\"+Inf\"}", "x{a=\"b\"}"]);
     }
 
     #[test]
@@ -367,7 +426,7 @@ mod tests {
         let page = "# TYPE x gauge\nx 1\nx_total 1\nx_count 1\n# TYPE s summary\ns_sum 1\ns_count 1\ns_bucket 1\n";
         let group = post(post(PushedGroup::default(), page).unwrap(), "x 2\n# TYPE s summary\ns_count 2\n").unwrap();
         let metrics: Vec<String> = group.series().iter().map(|(labels, _)| labels.metric().to_owned()).collect();
-        assert_eq!(metrics[..5], ["x_total", "x_count", "s_bucket", "x", "s_count"]);
+        assert_eq!(metrics[..6], ["x_total", "x_count", "s_bucket", "x", "s_count", "s_sum"]);
         let error = post(group, "s_count 3\n").unwrap_err();
         assert!(error.ends_with("s_count{job=\"a\"} was collected before"), "{error}");
     }

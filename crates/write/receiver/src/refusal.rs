@@ -1,9 +1,5 @@
 //! Requests that are not accepted.
 
-use std::io::Read;
-
-use bytes::Bytes;
-use flate2::read::MultiGzDecoder;
 use series::Charge;
 
 use crate::WriteError;
@@ -56,19 +52,4 @@ pub(crate) fn charge_memory(charge: &mut Charge, needed: u64) -> Result<(), Refu
     }
     let busy = |_| Refusal::Busy("too many requests with samples are being received".to_owned());
     charge.grow(needed, String::new).map_err(busy)
-}
-
-/// Decompresses the body of a request.
-///
-/// # Errors
-/// If it is not compressed, or too large.
-pub fn decompress_gzip(body: &[u8]) -> Result<Bytes, Refusal> {
-    let mut decompressed = Vec::new();
-    let limit = MAX_REQUEST_BYTES as u64 + 1;
-    let read = MultiGzDecoder::new(body).take(limit).read_to_end(&mut decompressed);
-    read.map_err(|error| Refusal::Invalid(format!("gzip: {error}")))?;
-    if decompressed.len() > MAX_REQUEST_BYTES {
-        return Err(Refusal::TooLarge(format!("decoded size exceeds the {MAX_REQUEST_BYTES} bytes limit")));
-    }
-    Ok(decompressed.into())
 }

@@ -30,25 +30,29 @@ impl Answer {
 
 /// Sends a request to a local port.
 pub(crate) fn ask(port: u16, request: &Request) -> Answer {
-    exchange(port, request).unwrap_or_else(|error| Answer { body: error.to_string().into(), ..Answer::default() })
+    send(port, request, request.body.as_deref().map(str::as_bytes))
 }
 
-fn exchange(port: u16, request: &Request) -> io::Result<Answer> {
+/// Sends a request with a body that need not be text.
+pub(crate) fn send(port: u16, request: &Request, body: Option<&[u8]>) -> Answer {
+    exchange(port, request, body).unwrap_or_else(|error| Answer { body: error.to_string().into(), ..Answer::default() })
+}
+
+fn exchange(port: u16, request: &Request, body: Option<&[u8]>) -> io::Result<Answer> {
     let mut stream = TcpStream::connect(("127.0.0.1", port))?;
     stream.set_read_timeout(Some(PATIENCE))?;
     let mut head = format!("{} {} HTTP/1.0\r\nHost: localhost\r\n", request.method, request.path);
     for (name, value) in &request.headers {
         head += &format!("{name}: {value}\r\n");
     }
-    if let Some(body) = &request.body {
+    if let Some(body) = body {
         if !request.headers.iter().any(|(name, _)| name == "Content-Type") {
             head += "Content-Type: application/x-www-form-urlencoded\r\n";
         }
         head += &format!("Content-Length: {}\r\n", body.len());
     }
     head += "\r\n";
-    head += request.body.as_deref().unwrap_or_default();
-    stream.write_all(head.as_bytes())?;
+    stream.write_all(&[head.as_bytes(), body.unwrap_or_default()].concat())?;
     let mut bytes = Vec::new();
     stream.read_to_end(&mut bytes)?;
     read_answer(&bytes).ok_or_else(|| io::Error::other("the response is malformed"))

@@ -1,12 +1,14 @@
 //! Starts Prometheus and the binary under test side by side, sends both the same requests, and shows the differences.
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::{Parser, Subcommand};
 use compare_api::{
-    Pair, PairError, Programs, Storage, ask_corpus, cases, compare_all, start_corpus, start_pair, wander,
+    Pair, PairError, Programs, Protocol, Storage, ask_corpus, cases, compare_all, compare_pushes, start_corpus,
+    start_pair, wander,
 };
 
 #[derive(Parser)]
@@ -44,6 +46,18 @@ enum Command {
         #[arg(long)]
         compacted: bool,
     },
+    /// Pushes generated samples. Pushgateway and InfluxDB are in the folder of the Prometheus binary.
+    Pushes {
+        /// The protocols, separated by commas.
+        #[arg(long, value_delimiter = ',', default_value = "otlp,pushgateway,influx")]
+        protocols: Vec<Protocol>,
+        /// The first random seed.
+        #[arg(long, default_value_t = 1)]
+        seed: u64,
+        /// The number of seeds. Each has new servers, and ten cases for each oddity.
+        #[arg(long, default_value_t = 1)]
+        seeds: u64,
+    },
 }
 
 fn main() -> ExitCode {
@@ -54,6 +68,7 @@ fn main() -> ExitCode {
         Command::Corpus { every, compacted } => {
             ask_queries(&programs, every, if compacted { Storage::Compacted } else { Storage::Recent })
         }
+        Command::Pushes { protocols, seed, seeds } => push(&programs, &protocols, seed..seed + seeds),
     };
     match outcome {
         Ok(0) => ExitCode::SUCCESS,
@@ -111,4 +126,17 @@ fn ask_queries(programs: &Programs, every: usize, storage: Storage) -> Result<us
         return Err(PairError::NotCompacted("no slice of the queries was shared".to_owned()));
     }
     Ok(tally.differences.len())
+}
+
+/// Returns the number of different cases.
+fn push(programs: &Programs, protocols: &[Protocol], seeds: Range<u64>) -> Result<usize, PairError> {
+    let mut different = 0;
+    for (seed, protocol) in seeds.flat_map(|seed| protocols.iter().map(move |protocol| (seed, *protocol))) {
+        let reference = programs.prometheus.with_file_name(protocol.reference());
+        let tally = compare_pushes(programs, (protocol, &reference), (seed, 10), now())?;
+        tally.differences.iter().for_each(|difference| tell(difference));
+        tell(&format!("{protocol:?}, seed {seed}: {tally}"));
+        different += tally.differences.len();
+    }
+    Ok(different)
 }

@@ -1,15 +1,14 @@
 //! Starts both servers.
 
 use std::fs;
-use std::net::TcpListener;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use tempfile::TempDir;
 
 use crate::exposer::Exposer;
 use crate::http::{Answer, ask};
+use crate::process::{Process, free_port, pause};
 use crate::{Request, compacted, pages, recorded};
 
 /// The timeout for the servers to be ready, and for all versions of the pages to be scraped.
@@ -55,19 +54,6 @@ pub struct Pair {
     folder: TempDir,
 }
 
-struct Process {
-    child: Child,
-    port: u16,
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // The process may have exited already.
-        drop(self.child.kill());
-        drop(self.child.wait());
-    }
-}
-
 /// Why the servers can't be started.
 #[derive(Debug, thiserror::Error)]
 pub enum PairError {
@@ -80,6 +66,9 @@ pub enum PairError {
     /// Not all versions of the pages were scraped in time.
     #[error("not every version of the pages was scraped within {0:?}")]
     Scrapes(Duration),
+    /// The stored series can't be read.
+    #[error("read the stored series: {0}")]
+    Read(String),
     /// A scrape was late, so that the servers have stored different samples.
     #[error("samples stored by Prometheus: {0}\nsamples stored here: {1}")]
     Stored(String, String),
@@ -159,9 +148,8 @@ impl Pair {
             Storage::Recent => (Vec::new(), 0),
             Storage::Compacted => {
                 let bucket = folder.path().join("bucket");
-                let port = fs::create_dir(&bucket).and_then(|()| free_port());
-                let port = port.map_err(|error| PairError::Start(programs.ringwood.clone(), error))?;
-                (compacted::flags(port, &bucket), compacted::OTHER_QUERIERS)
+                fs::create_dir(&bucket).map_err(|error| PairError::Start(programs.ringwood.clone(), error))?;
+                (compacted::flags(free_port(&programs.ringwood)?, &bucket), compacted::OTHER_QUERIERS)
             }
         };
         let ringwood = |name: &str, role: &str| {
@@ -233,43 +221,5 @@ impl Pair {
     /// The responses of Prometheus and of our server.
     pub fn ask(&self, request: &Request) -> (Answer, Answer) {
         (ask(self.prometheus.port, request), ask(self.ringwood.port, request))
-    }
-}
-
-#[expect(clippy::disallowed_methods, reason = "real processes use the real clock")]
-fn pause(time: Duration) {
-    std::thread::sleep(time);
-}
-
-fn free_port() -> std::io::Result<u16> {
-    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
-}
-
-impl Process {
-    fn start(program: &Path, flags: &[String], log: &Path) -> Result<Self, PairError> {
-        let failed = |error| PairError::Start(program.to_owned(), error);
-        let port = free_port().map_err(failed)?;
-        let errors = fs::File::create(log).map_err(failed)?;
-        let child = Command::new(program)
-            .args(flags)
-            .arg(format!("--web.listen-address=127.0.0.1:{port}"))
-            .stdout(Stdio::null())
-            .stderr(errors)
-            .spawn();
-        let mut process = Self { child: child.map_err(failed)?, port };
-        let ready = Request::new("GET", "/-/ready");
-        for _ in 0..600 {
-            let ended = process.child.try_wait().map_err(failed)?;
-            if ended.is_some() {
-                break;
-            }
-            if ask(port, &ready).status == 200 {
-                return Ok(process);
-            }
-            pause(Duration::from_millis(100));
-        }
-        let log = fs::read_to_string(log).unwrap_or_default();
-        let last: Vec<&str> = log.lines().rev().take(3).collect();
-        Err(PairError::NotReady(program.to_owned(), last.join("; ")))
     }
 }

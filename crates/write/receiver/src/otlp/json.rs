@@ -9,6 +9,31 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer};
 
+/// Implements `Deserialize` for messages that derive it with `remote = "Self"`. Derived code alone would take a list for a message, too.
+macro_rules! objects {
+    ($($name:ident),* $(,)?) => {$(
+        impl<'de> serde::Deserialize<'de> for $name {
+            fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                struct Object;
+                impl<'de> serde::de::Visitor<'de> for Object {
+                    type Value = $name;
+
+                    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        f.write_str("an object")
+                    }
+
+                    fn visit_map<A: serde::de::MapAccess<'de>>(self, fields: A) -> Result<$name, A::Error> {
+                        $name::deserialize(serde::de::value::MapAccessDeserializer::new(fields))
+                    }
+                }
+                deserializer.deserialize_map(Object)
+            }
+        }
+    )*};
+}
+
+pub(super) use objects;
+
 /// A number, or a string that holds one: JSON's own numbers are too small for 64 bits.
 struct Number<T>(T);
 
@@ -56,8 +81,8 @@ macro_rules! integers {
             }
 
             fn of_float(value: f64) -> Option<Self> {
-                // `1e3` is an integer, too. The conversion saturates, which the comparison detects.
-                (value as Self as f64 == value).then_some(value as Self)
+                // `1e3` is an integer, too.
+                Self::try_from(value as i128).ok().filter(|_| value.fract() == 0.0)
             }
         }
     )*};
@@ -67,12 +92,8 @@ integers!(i32, u32, i64, u64);
 
 impl Parse for f64 {
     fn parse(text: &str) -> Option<Self> {
-        match text {
-            "NaN" => Some(Self::NAN),
-            "Infinity" => Some(Self::INFINITY),
-            "-Infinity" => Some(Self::NEG_INFINITY),
-            _ => Self::from_str(text).ok().filter(|value| value.is_finite()),
-        }
+        // As in Go: `NaN` and `Infinity` may be written in other ways, and a number must not overflow.
+        Self::from_str(text).ok().filter(|value| value.is_finite() || !text.contains(|it: char| it.is_ascii_digit()))
     }
 
     fn of_float(value: f64) -> Option<Self> {

@@ -6,7 +6,7 @@
 use prost::Message;
 use serde::Deserialize;
 
-use super::json::{base64_bytes, hex_bytes, number, numbers, optional_number, or_default, temporality};
+use super::json::{base64_bytes, hex_bytes, number, numbers, objects, optional_number, or_default, temporality};
 use crate::footprint::{Part, Shape};
 
 /// The bit of a data point's flags that says that the series has ended.
@@ -17,7 +17,7 @@ pub(super) const CUMULATIVE: i32 = 2;
 pub(super) const DELTA: i32 = 1;
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct ExportRequest {
     #[prost(message, repeated, tag = "1")]
     #[serde(alias = "resource_metrics", deserialize_with = "or_default")]
@@ -25,7 +25,7 @@ pub(super) struct ExportRequest {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct ResourceMetrics {
     #[prost(message, optional, tag = "1")]
     pub(super) resource: Option<Resource>,
@@ -35,7 +35,7 @@ pub(super) struct ResourceMetrics {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default)]
+#[serde(remote = "Self", default)]
 pub(super) struct Resource {
     #[prost(message, repeated, tag = "1")]
     #[serde(deserialize_with = "or_default")]
@@ -43,7 +43,7 @@ pub(super) struct Resource {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct ScopeMetrics {
     #[prost(message, optional, tag = "1")]
     pub(super) scope: Option<Scope>,
@@ -56,7 +56,7 @@ pub(super) struct ScopeMetrics {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default)]
+#[serde(remote = "Self", default)]
 pub(super) struct Scope {
     #[prost(string, tag = "1")]
     #[serde(deserialize_with = "or_default")]
@@ -71,7 +71,7 @@ pub(super) struct Scope {
 
 /// A metric with its data points: one of the fields from `gauge` on is set.
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct Metric {
     #[prost(string, tag = "1")]
     #[serde(deserialize_with = "or_default")]
@@ -96,7 +96,7 @@ pub(super) struct Metric {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct Gauge {
     #[prost(message, repeated, tag = "1")]
     #[serde(alias = "data_points", deserialize_with = "or_default")]
@@ -104,7 +104,7 @@ pub(super) struct Gauge {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct Sum {
     #[prost(message, repeated, tag = "1")]
     #[serde(alias = "data_points", deserialize_with = "or_default")]
@@ -118,7 +118,7 @@ pub(super) struct Sum {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct ExplicitHistogram {
     #[prost(message, repeated, tag = "1")]
     #[serde(alias = "data_points", deserialize_with = "or_default")]
@@ -129,7 +129,7 @@ pub(super) struct ExplicitHistogram {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct ExponentialHistogram {
     #[prost(message, repeated, tag = "1")]
     #[serde(alias = "data_points", deserialize_with = "or_default")]
@@ -140,7 +140,7 @@ pub(super) struct ExponentialHistogram {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct Summary {
     #[prost(message, repeated, tag = "1")]
     #[serde(alias = "data_points", deserialize_with = "or_default")]
@@ -148,7 +148,7 @@ pub(super) struct Summary {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct NumberPoint {
     #[prost(message, repeated, tag = "7")]
     #[serde(deserialize_with = "or_default")]
@@ -174,7 +174,7 @@ pub(super) struct NumberPoint {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct ExplicitPoint {
     #[prost(message, repeated, tag = "9")]
     #[serde(deserialize_with = "or_default")]
@@ -206,7 +206,7 @@ pub(super) struct ExplicitPoint {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct ExponentialPoint {
     #[prost(message, repeated, tag = "1")]
     #[serde(deserialize_with = "or_default")]
@@ -242,7 +242,7 @@ pub(super) struct ExponentialPoint {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct Buckets {
     #[prost(sint32, tag = "1")]
     #[serde(deserialize_with = "number")]
@@ -253,7 +253,7 @@ pub(super) struct Buckets {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct SummaryPoint {
     #[prost(message, repeated, tag = "7")]
     #[serde(deserialize_with = "or_default")]
@@ -279,7 +279,7 @@ pub(super) struct SummaryPoint {
 }
 
 #[derive(Clone, Copy, PartialEq, Message, Deserialize)]
-#[serde(default)]
+#[serde(remote = "Self", default)]
 pub(super) struct QuantileValue {
     #[prost(double, tag = "1")]
     #[serde(deserialize_with = "number")]
@@ -290,7 +290,7 @@ pub(super) struct QuantileValue {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct PointExemplar {
     #[prost(message, repeated, tag = "7")]
     #[serde(alias = "filtered_attributes", deserialize_with = "or_default")]
@@ -314,7 +314,7 @@ pub(super) struct PointExemplar {
 
 /// An attribute of a resource, a scope or a data point.
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default)]
+#[serde(remote = "Self", default)]
 pub(super) struct Attribute {
     #[prost(string, tag = "1")]
     #[serde(deserialize_with = "or_default")]
@@ -325,7 +325,7 @@ pub(super) struct Attribute {
 
 /// A value: one of the fields is set.
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
+#[serde(remote = "Self", default, rename_all = "camelCase")]
 pub(super) struct AnyValue {
     #[prost(string, optional, tag = "1")]
     #[serde(alias = "string_value")]
@@ -351,7 +351,7 @@ pub(super) struct AnyValue {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default)]
+#[serde(remote = "Self", default)]
 pub(super) struct ArrayValue {
     #[prost(message, repeated, tag = "1")]
     #[serde(deserialize_with = "or_default")]
@@ -359,11 +359,17 @@ pub(super) struct ArrayValue {
 }
 
 #[derive(Clone, PartialEq, Message, Deserialize)]
-#[serde(default)]
+#[serde(remote = "Self", default)]
 pub(super) struct KeyValueList {
     #[prost(message, repeated, tag = "1")]
     #[serde(deserialize_with = "or_default")]
     pub(super) values: Vec<Attribute>,
+}
+
+objects! {
+    ExportRequest, ResourceMetrics, Resource, ScopeMetrics, Scope, Metric, Gauge, Sum, ExplicitHistogram,
+    ExponentialHistogram, Summary, NumberPoint, ExplicitPoint, ExponentialPoint, Buckets, SummaryPoint,
+    QuantileValue, PointExemplar, Attribute, AnyValue, ArrayValue, KeyValueList,
 }
 
 /// What all data points have.
