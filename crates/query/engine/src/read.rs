@@ -146,7 +146,9 @@ pub(crate) fn advance(times: &[i64], mut at: usize, bound: i64) -> usize {
 
 /// Removes staleness markers.
 pub(crate) fn remove_stale(samples: &mut Samples) {
-    if samples.floats.iter().any(|value| model::is_stale(*value)) {
+    // Markers are rare. Counting NaNs is vectorized, which a search is not.
+    let nan_count = samples.floats.iter().filter(|value| value.is_nan()).count();
+    if nan_count > 0 && samples.floats.iter().any(|value| model::is_stale(*value)) {
         let keep: Vec<bool> = samples.floats.iter().map(|value| !model::is_stale(*value)).collect();
         retain(&mut samples.floats, &keep);
         retain(&mut samples.float_times, &keep);

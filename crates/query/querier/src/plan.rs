@@ -44,7 +44,9 @@ impl Querier {
         let state = self.state_for(held).await?;
         let is_needed =
             |run: &&Arc<Run>| run.range().overlaps(dropped) || run.backfilled.is_some_and(|it| it.overlaps(range));
-        let runs = self.manifests.runs(&state, tenant, range).await?;
+        let mut runs = self.manifests.runs(&state, tenant, range).await?;
+        // Chunks in the order of time need no sorting of samples. Only runs of one day can conflict, and they keep their order.
+        runs.sort_by_cached_key(|run| run.day());
         let files =
             runs.iter().filter(is_needed).flat_map(|run| &run.files).filter(|file| file.may_match(matchers, range));
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bucket::Bucket;
 use cluster_state::{Client, ClusterState};
@@ -99,7 +100,8 @@ impl Querier {
     fn plain_storage(&self, tenant: &TenantId, consistency: Consistency) -> Storage {
         let locations = MetricLocations::new(BTreeSet::new());
         let (querier, tenant, dropped) = (self.clone(), tenant.clone(), Dropped::default());
-        Storage { querier, tenant, consistency, is_batch: false, locations, local: None, dropped }
+        let is_sliced = AtomicBool::new(false);
+        Storage { querier, tenant, consistency, is_batch: false, is_sliced, locations, local: None, dropped }
     }
 
     /// The metadata of metric families from the scrapes of a tenant's targets; of one family, if `metric` names it.
@@ -176,6 +178,8 @@ struct Storage {
     consistency: Consistency,
     /// Whether it serves a batch of queries, most of which read little.
     is_batch: bool,
+    /// Whether it serves a query in slices, for which the shards have only a few hours of a long range.
+    is_sliced: AtomicBool,
     locations: MetricLocations,
     local: Option<LocalReplicas>,
     dropped: Dropped,
@@ -236,7 +240,10 @@ impl Storage {
     }
 
     async fn ask_shards(&self, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
-        let (selections, mut held) = self.selections(select, budget).await?;
+        let (mut selections, mut held) = self.selections(select, budget).await?;
+        if self.is_sliced.load(Ordering::Relaxed) {
+            selections.iter_mut().for_each(|selection| selection.is_grouped = true);
+        }
         let mut prefetched = prefetch(&self.querier.shards, &selections, None).await;
         let opening = selections.into_iter().map(|selection| {
             let shard = selection.shard;
@@ -265,6 +272,7 @@ impl Queryable for Storage {
     }
 
     fn history(&self, known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
+        self.is_sliced.store(true, Ordering::Relaxed);
         Box::pin(async move {
             let history = history(&self.querier, self.label_source(Some(METRIC_NAME)), known).await?;
             Ok(history.inspect(|history| self.dropped.note(history.end().time_ms)))

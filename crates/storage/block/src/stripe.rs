@@ -26,7 +26,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use chunk::wire::Reader;
-use model::{Labels, METRIC_NAME, Matcher};
+use model::{Labels, METRIC_NAME, MatchOp, Matcher};
 
 use crate::column::Column;
 use crate::error::{Damage, ensure};
@@ -161,7 +161,7 @@ impl Stripe {
         self.select_among((0..self.len()).collect(), matchers)
     }
 
-    /// Those of some series that pass all matchers.
+    /// Those of some ascending series that pass all matchers.
     pub(crate) fn select_among(&self, mut found: Vec<usize>, matchers: &[Matcher]) -> Vec<usize> {
         // The metric name is the most selective label, so its matchers run first.
         let (first, rest): (Vec<_>, Vec<_>) = matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
@@ -172,12 +172,19 @@ impl Stripe {
                 }
                 continue;
             };
+            let value = |id: usize| if id == 0 { "" } else { self.texts.get(label.first_value + id - 1) };
+            if matcher.name() == METRIC_NAME && matcher.op() == MatchOp::Equal {
+                // The series are sorted by it.
+                let metric = |series: &usize| value(label.ids.get(*series) as usize);
+                found.truncate(found.partition_point(|series| metric(series) <= matcher.value()));
+                found.drain(..found.partition_point(|series| metric(series) < matcher.value()));
+                continue;
+            }
             // Each value is matched once, and only if a remaining series has it.
             let mut verdicts: Vec<Option<bool>> = vec![None; label.values + 1];
             found.retain(|series| {
                 let id = label.ids.get(*series) as usize;
-                let value = || if id == 0 { "" } else { self.texts.get(label.first_value + id - 1) };
-                *verdicts[id].get_or_insert_with(|| matcher.matches(value()))
+                *verdicts[id].get_or_insert_with(|| matcher.matches(value(id)))
             });
         }
         found
