@@ -31,6 +31,8 @@ pub struct Outsider {
 
 /// The machine of most clients.
 pub(crate) const MACHINE: &str = "outsider";
+/// The cache of pages wakes tasks at times of the system's clock, so that a seed could not be reproduced with it.
+const CACHE: CacheLimits = CacheLimits { page_bytes: 0, index_bytes: 128 << 20 };
 /// The timeout of one attempt of a write.
 const TRY_LIMIT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(50);
@@ -38,12 +40,12 @@ const PAUSE: Duration = Duration::from_millis(50);
 impl World {
     /// Starts a client on a machine of its own.
     pub fn outsider(&self) -> Outsider {
-        self.outsider_at(MACHINE, self.bucket.clone(), CacheLimits::default())
+        self.outsider_at(MACHINE, self.bucket.clone(), CACHE)
     }
 
     /// The same for a client that can read the replicas of a node directly, like a ruler in the node's process.
     pub fn outsider_with(&self, node: &Node) -> Outsider {
-        self.client(MACHINE, Some(node.ingester.local_shards()), self.bucket.clone(), CacheLimits::default())
+        self.client(MACHINE, Some(node.ingester.local_shards()), self.bucket.clone(), CACHE)
     }
 
     /// Starts a client on another machine, with its own access to the bucket.

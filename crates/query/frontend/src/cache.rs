@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use engine::{QueryKey, SliceResult, SlicedQuery, Steps};
+use futures::FutureExt;
 use model::TenantId;
 use moka::future::Cache;
 use moka::policy::EvictionPolicy;
@@ -58,7 +59,11 @@ impl ResultsCache {
 
     /// A result that answers these steps, and was computed from data with these fingerprints.
     pub(crate) async fn get(&self, key: &Key, fingerprints: &[u128], steps: Steps) -> Option<Arc<SliceResult>> {
-        let entry = self.entries.get(key).await;
+        // The cache's maintenance would wake this task at times of the system's clock, which differ between runs of the simulator.
+        let entry = match self.entries.get(key).now_or_never() {
+            Some(entry) => entry,
+            None => self.entries.get(key).await,
+        };
         let is_current =
             |entry: &Entry| *entry.fingerprints == *fingerprints || stdx::bug_injected("ignore fingerprints");
         let found = entry.filter(|entry| is_current(entry) && entry.result.answers(steps));
