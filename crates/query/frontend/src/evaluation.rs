@@ -12,13 +12,12 @@ use crate::cache::Key;
 use crate::lanes::{Lane, lanes, ranking};
 use crate::messages::{Reply, SliceRequest};
 use crate::pace::Pace;
+use crate::sharing::MAX_REQUESTS;
 use crate::split::Slice;
 use crate::{Frontend, Member};
 
 /// Results up to this size are merged in the task of the query.
 const SHORT_BYTES: u64 = 256 << 10;
-/// The most slices of a query that one other querier gets at once: fewer than its default queue runs.
-const SHARED_WIDTH: usize = 16;
 
 /// A query that is evaluated in slices.
 pub(crate) struct Evaluation<'a> {
@@ -69,7 +68,7 @@ impl Evaluation<'_> {
         let (members, counted, mut running) = (members.as_slice(), Trace::default(), FuturesUnordered::new());
         loop {
             for (at, lane) in lanes.iter_mut().enumerate() {
-                let most = if at == 0 { usize::MAX } else { SHARED_WIDTH };
+                let most = if at == 0 { usize::MAX } else { MAX_REQUESTS };
                 while let Some(slice) =
                     lane.waiting.pop_front_if(|slice| lane.running < pace.width(slice.is_history).min(most))
                 {

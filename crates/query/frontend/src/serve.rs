@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::{Query, QueryRequest, SlicedQuery};
-use series::{KeyRange, Queryable};
+use series::{KeyRange, QueryError, Queryable};
 
 use crate::Frontend;
 use crate::evaluation::Evaluation;
@@ -38,7 +38,7 @@ impl Frontend {
         let history = Some(history.ok_or("the request is for another cluster or tenant")?);
         let query = self.query_of(asked, own).ok_or("the request has no valid query")?;
         if let Some(part) = asked.keys() {
-            return Ok(self.reply_for_keys(&query, part, storage).await);
+            return self.reply_for_keys(&query, part, storage).await;
         }
         let (query, slice) = self.slice_of(asked, &query).ok_or("the request has no valid slice")?;
         let evaluation = Evaluation { frontend: self, query: &query, storage, history };
@@ -49,24 +49,23 @@ impl Frontend {
                 Reply::Result { result: obtained.result, peak_bytes: obtained.peak_bytes, work }
             }
             Ok(None) => Reply::NeedsWhole,
-            Err(error) => {
-                tracing::debug!(%error, "a slice for another querier failed");
-                Reply::Failed
-            }
+            Err(error) => reply_to_failure(&error)?,
         })
     }
 
-    async fn reply_for_keys(&self, query: &Query, part: (u32, KeyRange), storage: Arc<dyn Queryable>) -> Reply {
-        match self.aggregate_range(query, part, storage).await {
+    async fn reply_for_keys(
+        &self,
+        query: &Query,
+        part: (u32, KeyRange),
+        storage: Arc<dyn Queryable>,
+    ) -> Result<Reply, String> {
+        Ok(match self.aggregate_range(query, part, storage).await {
             Ok(Some(aggregate)) => {
                 Reply::Partial { aggregate: Box::new(aggregate), work: query.request().budget.trace().work() }
             }
             Ok(None) => Reply::NeedsWhole,
-            Err(error) => {
-                tracing::debug!(%error, "a key range for another querier failed");
-                Reply::Failed
-            }
-        }
+            Err(error) => reply_to_failure(&error)?,
+        })
     }
 
     fn query_of(&self, asked: &SliceRequest, own: QueryRequest) -> Option<Query> {
@@ -86,5 +85,14 @@ impl Frontend {
         let span_ms = query.steps().last_ms().abs_diff(query.steps().first_ms);
         let slice = (1..=span_ms).contains(&asked.period_ms).then(|| first_slice(steps, asked.period_ms, true))?;
         (slice.steps == steps).then_some((query, slice))
+    }
+}
+
+/// A querier that can't reach its storage declines, so that the sender does not wait for it again with each slice.
+fn reply_to_failure(error: &QueryError) -> Result<Reply, String> {
+    tracing::debug!(%error, "a part of another querier's query failed");
+    match error {
+        QueryError::Unavailable(why) => Err(why.clone()),
+        _ => Ok(Reply::Failed),
     }
 }

@@ -11,6 +11,7 @@ use futures::future::{BoxFuture, Either, select};
 use model::TenantId;
 use parking_lot::Mutex;
 use stdx::{Clock, Instant};
+use tokio::sync::Semaphore;
 
 use crate::messages::{Reply, SliceRequest};
 use crate::metrics::Metrics;
@@ -19,6 +20,10 @@ use crate::metrics::Metrics;
 const PAUSE: Duration = Duration::from_secs(30);
 /// How often a request checks whether its querier is still a member.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// The most requests that run at one other querier: fewer than its default queue runs.
+pub(crate) const MAX_REQUESTS: usize = 16;
+/// The most requests that all others together send to a querier. Each takes one of its HTTP connections, which stays open afterwards.
+const MAX_RECEIVED: usize = 128;
 
 /// The queriers of a cluster that take slices.
 pub trait Queriers: fmt::Debug + Send + Sync {
@@ -53,20 +58,32 @@ pub(crate) struct Sharing {
     queriers: Arc<dyn Queriers>,
     /// The addresses that get no slices, and until when.
     paused: Arc<Mutex<BTreeMap<String, Instant>>>,
+    turns: Arc<Mutex<Turns>>,
     clock: Clock,
     metrics: Metrics,
 }
 
+/// The permits of all queries of this process for requests, by address. They are replaced when the members change.
+#[derive(Debug, Default)]
+struct Turns {
+    members: Vec<Member>,
+    permits: BTreeMap<String, Arc<Semaphore>>,
+}
+
 impl Sharing {
     pub(crate) fn new(queriers: Arc<dyn Queriers>, clock: Clock, metrics: Metrics) -> Self {
-        Self { queriers, paused: Arc::default(), clock, metrics }
+        Self { queriers, paused: Arc::default(), turns: Arc::default(), clock, metrics }
     }
 
     /// This process, and then the others that are not paused.
     pub(crate) fn members(&self) -> Vec<Member> {
         let now = self.clock.now();
         self.paused.lock().retain(|_, until| *until > now);
-        let members = self.queriers.members().into_iter().enumerate();
+        let (members, mut turns) = (self.queriers.members(), self.turns.lock());
+        if turns.members != members {
+            *turns = Turns { members: members.clone(), permits: BTreeMap::new() };
+        }
+        let members = members.into_iter().enumerate();
         members.filter(|(at, member)| *at == 0 || !self.is_paused(member)).map(|(_, member)| member).collect()
     }
 
@@ -78,6 +95,8 @@ impl Sharing {
         request: &SliceRequest,
         max_bytes: u64,
     ) -> Option<Reply> {
+        let permits = self.permits_of(member);
+        let _turn = permits.acquire().await.expect("the semaphore is never closed");
         if self.is_paused(member) {
             return None;
         }
@@ -87,6 +106,12 @@ impl Sharing {
             Either::Right(_) => Err("it has lost its lease".to_owned()),
         };
         reply.inspect_err(|error| self.pause(member, error)).ok()
+    }
+
+    fn permits_of(&self, member: &Member) -> Arc<Semaphore> {
+        let mut turns = self.turns.lock();
+        let count = (MAX_RECEIVED / turns.members.len().max(1)).clamp(1, MAX_REQUESTS);
+        turns.permits.entry(member.address.clone()).or_insert_with(|| Arc::new(Semaphore::new(count))).clone()
     }
 
     fn is_paused(&self, member: &Member) -> bool {

@@ -35,6 +35,7 @@ pub(crate) struct Storage {
     /// The memory of a selection for each day that it touches, if it begins before a time.
     pub(crate) day_bytes: (u64, i64),
     pub(crate) selections: Arc<AtomicUsize>,
+    pub(crate) is_unavailable: bool,
 }
 
 impl Storage {
@@ -55,6 +56,9 @@ impl Queryable for Storage {
         let budget = budget.clone();
         Box::pin(async move {
             self.selections.fetch_add(1, Ordering::Relaxed);
+            if self.is_unavailable {
+                return Err(QueryError::Unavailable("the bucket does not answer".to_owned()));
+            }
             let (start_ms, end_ms) = (select.range.start().as_ms(), select.range.end().as_ms());
             let days = if start_ms < self.day_bytes.1 { end_ms.abs_diff(start_ms).div_ceil(DAY as u64) } else { 0 };
             let charge = budget.charge(days * self.day_bytes.0, || "blocks".to_owned())?;

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use engine::{EngineOptions, QueryRequest};
 use frontend::{FrontendConfig, Member, Queriers, SliceRequest};
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, try_join_all};
 use model::TenantId;
 use stdx::Clock;
 
@@ -25,6 +26,7 @@ pub(crate) enum Fault {
     OtherTenant,
     /// The last byte of its replies is missing.
     CutsShort,
+    HasNoBucket,
 }
 
 /// Three queriers beside the one that is asked.
@@ -67,6 +69,7 @@ impl Queriers for Others {
                 Some(Fault::OtherTenant) => {
                     storage = Storage { tenant: TenantId::new("other").unwrap(), ..Storage::default() }
                 }
+                Some(Fault::HasNoBucket) => storage.is_unavailable = true,
                 Some(Fault::CutsShort) | None => {}
             }
             let request = SliceRequest::from_bytes(&request).unwrap();
@@ -124,7 +127,7 @@ async fn shared_slices_change_no_answer() {
 
 #[tokio::test(start_paused = true)]
 async fn a_querier_that_fails_costs_repeated_slices_and_is_paused() {
-    for fault in [Fault::Refuses, Fault::Hangs, Fault::OtherTenant, Fault::CutsShort] {
+    for fault in [Fault::Refuses, Fault::Hangs, Fault::OtherTenant, Fault::CutsShort, Fault::HasNoBucket] {
         let (own, others) = cluster(options()).await;
         *others.fault.lock().unwrap() = Some((fault, false));
         assert!(own.compare(request("x"), &others.storage).await.unwrap().shared_slices > 0);
@@ -137,6 +140,23 @@ async fn a_querier_that_fails_costs_repeated_slices_and_is_paused() {
         own.compare(request("y"), &others.storage).await.unwrap();
         assert!(evaluated(&others.all["b"]) > before);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_queries_together_have_few_requests_at_each_querier() {
+    let storage = Storage::of(SERIES).await.with_history(4 * DAY);
+    let storage = Storage { latency: Duration::from_secs(1), ..storage };
+    let config = FrontendConfig { slice: Duration::from_secs(6 * 3600), ..FrontendConfig::default() };
+    let (own, others) = cluster_with(config, options(), storage);
+    // Its selections are counted apart from those of the others.
+    let storage = Storage { selections: Arc::default(), ..others.storage.clone() };
+    let queries = try_join_all((0..50).map(|number| own.run(request(&format!("x + {number}")), &storage)));
+    let begun = async {
+        Clock::system().sleep(Duration::from_millis(500)).await;
+        others.storage.selections.load(Ordering::Relaxed)
+    };
+    let (results, begun) = futures::join!(queries, begun);
+    assert_eq!((results.unwrap().len(), begun), (50, 3 * 16));
 }
 
 #[tokio::test]
