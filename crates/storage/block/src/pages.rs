@@ -86,6 +86,14 @@ impl Pages {
 
     /// Reads a damaged page again, since the damage may have occurred in transit or in a cache.
     async fn read_again(&self, page: &Page) -> Result<Bytes, QueryError> {
+        if self.is_at_hand(&page.range) {
+            // Caches have the end as one range, and may have a good copy of the page beside it.
+            self.source.discard(self.tail_start..self.source.len());
+            let bytes = self.read_range(page.range.clone()).await?;
+            if page.check(&bytes).is_ok() {
+                return Ok(bytes);
+            }
+        }
         self.source.discard(page.range.clone());
         let bytes = self.read_range(page.range.clone()).await?;
         page.check(&bytes).map_err(|damage| self.corrupt(&page.name, page.range.start, &damage))?;

@@ -155,7 +155,11 @@ impl Shared {
     }
 
     fn write(&self, id: u128, bytes: &[u8]) {
-        let written = fs::write(self.path(id), bytes);
+        let written = fs::write(self.path(id), bytes).or_else(|error| match error.kind() {
+            // The folder may be deleted at any time.
+            io::ErrorKind::NotFound => fs::create_dir_all(&self.folder).and_then(|()| fs::write(self.path(id), bytes)),
+            _ => Err(error),
+        });
         // A part of a file takes room too, and is removed like any other.
         self.admit(id, bytes.len() as u64);
         written.unwrap_or_else(|error| self.note_failure(&error));
@@ -253,5 +257,12 @@ mod tests {
             read(&second, 0).await.is_err() && read(&second, 2).await.is_err(),
             "damaged pages are read from the bucket"
         );
+
+        fs::remove_dir_all(folder.path()).unwrap();
+        bucket.create("a", "wxyz".into()).await.unwrap();
+        assert_eq!(read(&second, 0).await.unwrap(), "w");
+        while !file(0).try_exists().unwrap() {
+            tokio::task::yield_now().await;
+        }
     }
 }
