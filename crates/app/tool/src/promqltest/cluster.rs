@@ -296,6 +296,7 @@ fn flags(
         "promql-experimental-functions",
         "promql-binop-fill-modifiers",
         "promql-delayed-name-removal",
+        "promql-unquoted-utf8-names",
         "use-start-timestamps",
     ];
     let mut arguments = vec![
