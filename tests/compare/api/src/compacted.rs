@@ -10,13 +10,21 @@ use crate::{Request, corpus};
 /// The number of queriers beside the process of all roles.
 pub(crate) const OTHER_QUERIERS: usize = 2;
 
-/// The flags of each process: samples leave the shards and are merged within a minute, and the ranges of the corpus have slices.
-pub(crate) fn flags(grpc_port: u16, bucket: &Path) -> Vec<String> {
+/// How long after the newest sample its block ends. The cut is ten minutes later, and so after the last version is scraped.
+const BLOCK_END_SECONDS: i64 = 240;
+
+/// The flags of each process: the samples up to `end` leave the shards and are merged within minutes, and the ranges of the corpus have
+/// slices.
+pub(crate) fn flags(grpc_port: u16, bucket: &Path, end: i64) -> Vec<String> {
+    // Scraped samples may be half a block old, so blocks can't be short. Instead their length is chosen so that one ends soon.
+    let mut block_seconds = 2 * 3600;
+    while (end + BLOCK_END_SECONDS) % block_seconds > 10 {
+        block_seconds += 1;
+    }
     let fixed = [
         "--cluster.bootstrap-expect=1",
         "--shards=4",
         "--replication-factor=1",
-        "--block.duration=40s",
         "--storage.local-retention=0s",
         "--compaction.wait-for-shards=5s",
         "--query.slice-duration=80s",
@@ -26,7 +34,7 @@ pub(crate) fn flags(grpc_port: u16, bucket: &Path) -> Vec<String> {
         .map(str::to_owned)
         .into_iter()
         .chain(grpc)
-        .chain([format!("--bucket.url=file://{}", bucket.display())])
+        .chain([format!("--block.duration={block_seconds}s"), format!("--bucket.url=file://{}", bucket.display())])
         .collect()
 }
 

@@ -149,7 +149,7 @@ impl Pair {
             Storage::Compacted => {
                 let bucket = folder.path().join("bucket");
                 fs::create_dir(&bucket).map_err(|error| PairError::Start(programs.ringwood.clone(), error))?;
-                (compacted::flags(free_port(&programs.ringwood)?, &bucket), compacted::OTHER_QUERIERS)
+                (compacted::flags(free_port(&programs.ringwood)?, &bucket, versions.end), compacted::OTHER_QUERIERS)
             }
         };
         let ringwood = |name: &str, role: &str| {
