@@ -114,8 +114,11 @@ impl Figures<'_> {
             let own: f64 = self.repeated(&self.with_ingesters([&querier]), &path).await?.iter().sum();
             print!("  {name}: {own:.1}");
             for peer in self.peers {
-                let other = self.repeated(&[&peer.system], &path).await?[0];
-                print!("; {:?} {other:.1}, ratio {:.2}", peer.kind, own / other);
+                // Prometheus may exceed its own timeout, which is a result too.
+                match self.repeated(&[&peer.system], &path).await {
+                    Ok(other) => print!("; {:?} {:.1}, ratio {:.2}", peer.kind, other[0], own / other[0]),
+                    Err(error) => print!("; {:?} fails: {error}", peer.kind),
+                }
             }
             println!();
         }

@@ -57,7 +57,8 @@ pub(crate) async fn load<'a>(
         "the data are too old to be continued: delete {}",
         bench.flags.folder.display()
     );
-    let cluster = Cluster::start(bench, folder, &[]).await?;
+    // Hours are appended within seconds, so the wait of their blocks for shards without samples is shortened, too.
+    let cluster = Cluster::start(bench, folder, &["--compaction.wait-for-shards=10s"]).await?;
     progress(set, "appending recent samples");
     let (client, cpu_ms) = (cluster.connect().await, cluster.cpu_ms()?);
     let mut timeline = Timeline::new(set, loaded.start_ms, loaded.end_ms);
@@ -70,7 +71,12 @@ pub(crate) async fn load<'a>(
     client.end().await;
     (loaded.end_ms, loaded.append_cpu_ms) = (timeline.time_ms, loaded.append_cpu_ms + cluster.cpu_ms()? - cpu_ms);
     write_state(folder, &loaded)?;
+    cluster.wait_until("all blocks are merged", is_merged).await?;
     Ok((cluster, loaded))
+}
+
+fn is_merged(status: &Value) -> bool {
+    ["blocks", "queuedJobs", "runningJobs"].iter().all(|name| status["compaction"][name] == 0)
 }
 
 /// Writes the past as blocks, and has a compactor merge them.
@@ -89,8 +95,6 @@ async fn load_past(bench: &Bench, set: DataSet, folder: &Path, now_ms: i64) -> a
     progress(set, "adopting and merging them");
     cluster.adopt_blocks().await?;
     let cpu_ms = cluster.cpu_ms()?;
-    let is_merged =
-        |status: &Value| ["blocks", "queuedJobs", "runningJobs"].iter().all(|name| status["compaction"][name] == 0);
     cluster.wait_until("all blocks are merged", is_merged).await?;
     cluster
         .wait_until("all blocks are deleted", |_| {
