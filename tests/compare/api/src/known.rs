@@ -73,13 +73,12 @@ const KNOWN: [Known; 21] = [
         },
     },
     Known {
-        reason: "a query that times out before it starts has one of three errors in Prometheus, and one here",
+        reason: "a query with a short timeout may time out on one side only, and Prometheus has three errors for that",
         applies: |request, expected, got| {
+            let timed_out = |text: &str| text.contains("query timed out") || text.contains("deadline exceeded");
             let timeout = request.param("timeout");
-            // With a timeout below a millisecond, the query may time out on one side only.
-            let is_short = timeout.parse::<f64>().is_ok_and(|seconds| seconds < 0.001);
-            !timeout.is_empty()
-                && (is_short || got.text().contains("query timed out") || expected.text().contains("deadline exceeded"))
+            let is_shortest = timeout.parse::<f64>().is_ok_and(|seconds| seconds < 0.001);
+            !timeout.is_empty() && (is_shortest || timed_out(&got.text()) || timed_out(&expected.text()))
         },
     },
     Known {
