@@ -18,6 +18,7 @@ use tonic::{Response, Status};
 use transport::{Client as Connection, ErrorKind, Nodes, RpcError, deadline};
 
 use crate::feature::FEATURE_LEVEL;
+use crate::lifecycle::LifecycleChange;
 use crate::mend::CatalogMend;
 use crate::outside::ThroughGateway;
 use crate::runs::Replacement;
@@ -205,6 +206,30 @@ impl Client {
             async move { client.replace(request).await }
         });
         Ok(replaced.await?.version)
+    }
+
+    /// Changes a deletion or a policy, and returns [`Lifecycle::deletions_version`](crate::Lifecycle::deletions_version).
+    ///
+    /// # Errors
+    /// [`ErrorKind::Rejected`] with the reason; other kinds when no leader answered within `limit`.
+    pub async fn change_lifecycle(&self, change: &LifecycleChange, limit: Duration) -> Result<u64, RpcError> {
+        let request = wire::lifecycle_change_to_proto(change);
+        let changed = self.ask(limit, |mut client| {
+            let request = request.clone();
+            async move { client.change_lifecycle(request).await }
+        });
+        Ok(changed.await?.deletions_version)
+    }
+
+    /// The state with everything that was committed before this call.
+    ///
+    /// # Errors
+    /// If no leader answers, or the state does not arrive, within `limit` each.
+    pub async fn newest_state(&self, limit: Duration) -> Result<Arc<ClusterState>, RpcError> {
+        let version = self.status(limit).await?.version;
+        let late = || format!("no ingester sent version {version} of the cluster's state within {limit:?}");
+        let reached = self.config.clock.timeout(limit, self.reached(version)).await;
+        reached.ok_or_else(|| RpcError::new(ErrorKind::Unavailable, late()))
     }
 
     /// The current shard map of the leader, which may be newer than that in [`Self::state`].

@@ -25,6 +25,8 @@ pub const SHARED_STATE: u32 = 5;
 pub const FORGOTTEN_TENANTS: u32 = 5;
 /// Since this level blocks are merged into runs.
 pub const RUNS: u32 = 5;
+/// Since this level series can be deleted, and tenants have retention policies.
+pub const LIFECYCLE: u32 = 5;
 /// Since this level queriers have a ring, in which they share the slices of queries.
 pub const SHARED_SLICES: u32 = 5;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.

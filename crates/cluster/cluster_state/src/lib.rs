@@ -6,8 +6,11 @@
 mod catalog;
 mod client;
 mod feature;
+mod heads;
+mod lifecycle;
 mod mend;
 mod outside;
+mod policy;
 mod runs;
 mod scrapers;
 mod state;
@@ -17,11 +20,16 @@ pub mod wire;
 pub use catalog::Catalog;
 pub use client::{Client, ClientConfig, KnownStatus, status_without_leader};
 pub use feature::{
-    FEATURE_LEVEL, FORGOTTEN_TENANTS, LEAVING_SCRAPERS, MOVING_SLOTS, NAMED_RINGS, RUNS, SHARED_SLICES, SHARED_STATE,
-    SMALL_TENANTS, check_level, how_to_raise, is_at_birth, level_of,
+    FEATURE_LEVEL, FORGOTTEN_TENANTS, LEAVING_SCRAPERS, LIFECYCLE, MOVING_SLOTS, NAMED_RINGS, RUNS, SHARED_SLICES,
+    SHARED_STATE, SMALL_TENANTS, check_level, how_to_raise, is_at_birth, level_of,
 };
+pub use heads::{oldest_in_shards_ms, tenants_in_shards};
+pub use lifecycle::{Deletion, Lifecycle, LifecycleChange, Selector};
 pub use mend::CatalogMend;
 pub use outside::{GATEWAY, ThroughGateway};
-pub use runs::{DAY_MS, ManifestChange, ManifestRef, Replacement, RunHistory, Runs, day_of, day_range, period_of};
+pub use policy::{FOREVER_MS, Policy, PolicyRule};
+pub use runs::{
+    DAY_MS, ManifestChange, ManifestRef, PERIOD_DAYS, Replacement, RunHistory, Runs, day_of, day_range, period_of,
+};
 pub use scrapers::{Ring, ScraperId, ScraperMember, Scrapers};
 pub use state::{Block, Change, ClusterParams, ClusterState, NO_SHARD, Node, NodeState};

@@ -9,7 +9,7 @@ use model::{BlockId, ShardId, TenantId, TimeRange, Timestamp};
 /// The length of a UTC day. No run has samples of two days.
 pub const DAY_MS: i64 = 86_400_000;
 /// The number of days whose runs share a manifest.
-const PERIOD_DAYS: i64 = 32;
+pub const PERIOD_DAYS: i64 = 32;
 
 /// The number of the UTC day of a time.
 pub fn day_of(time: Timestamp) -> i64 {
@@ -41,10 +41,14 @@ pub struct ManifestRef {
     pub day_count: u64,
     /// The number of runs.
     pub run_count: u64,
-    /// The number of their files.
+    /// The number of their files, and of those of the aggregates.
     pub file_count: u64,
     /// The size of these files.
     pub size_bytes: u64,
+    /// From the first to the last day that has aggregates.
+    pub aggregated: Option<TimeRange>,
+    /// From the first to the last day whose floats are kept only as aggregates.
+    pub raw_gone: Option<TimeRange>,
 }
 
 impl ManifestRef {
@@ -57,7 +61,7 @@ impl ManifestRef {
 /// What remains known of past replacements.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunHistory {
-    /// Increases with each [`Replacement`]. It names the versions of the catalog that are saved in the bucket.
+    /// Increases with each [`Replacement`], and with each change of the [`Lifecycle`](crate::Lifecycle). It names the versions of the catalog that are saved in the bucket.
     pub sequence: u64,
     /// The time just after the newest sample of each shard that was merged into a run, in ms.
     pub merged_until_ms: BTreeMap<ShardId, i64>,

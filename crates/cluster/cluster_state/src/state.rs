@@ -7,6 +7,7 @@ use model::{BlockId, NodeId, ShardId, TenantId, TimeRange};
 use ring::ShardMap;
 
 use crate::catalog::Catalog;
+use crate::lifecycle::Lifecycle;
 use crate::runs::{ManifestRef, RunHistory, Runs};
 use crate::scrapers::Scrapers;
 
@@ -110,6 +111,8 @@ pub struct ClusterState {
     pub blocks: Catalog,
     /// The rest of the catalog: the runs into which blocks were merged.
     pub runs: Runs,
+    /// The deletions and the retention policies. They belong to the catalog.
+    pub lifecycle: Arc<Lifecycle>,
     /// All samples of blocks that were adopted from another cluster are before this time, in ms. `None`: there are no such
     /// blocks.
     pub adopted_before_ms: Option<i64>,
@@ -145,6 +148,8 @@ pub enum Change {
     RemovedManifest(TenantId, i64),
     /// Blocks or manifests were replaced.
     RunHistory(Arc<RunHistory>),
+    /// A deletion or a retention policy has changed.
+    Lifecycle(Arc<Lifecycle>),
     /// The catalog has all blocks that were adopted from another cluster. Their samples are before this time, in ms.
     Adopted(i64),
     /// The feature level was raised.
@@ -161,6 +166,7 @@ impl Change {
                 | Self::Manifest(_)
                 | Self::RemovedManifest(..)
                 | Self::RunHistory(_)
+                | Self::Lifecycle(_)
         )
     }
 }
@@ -188,6 +194,7 @@ impl ClusterState {
                 }
                 Change::RemovedManifest(tenant, period) => drop(self.runs.manifests.remove(&(tenant, period))),
                 Change::RunHistory(history) => self.runs.history = history,
+                Change::Lifecycle(lifecycle) => self.lifecycle = lifecycle,
                 Change::Adopted(before_ms) => self.adopted_before_ms = Some(before_ms),
                 Change::FeatureLevel(level) => self.feature_level = level,
             }
@@ -208,6 +215,7 @@ impl ClusterState {
         changes.extend((self.feature_level > 0).then_some(Change::FeatureLevel(self.feature_level)));
         if catalog && self.runs.history.sequence > 0 {
             changes.push(Change::RunHistory(self.runs.history.clone()));
+            changes.push(Change::Lifecycle(self.lifecycle.clone()));
             changes.extend(self.runs.manifests().cloned().map(Change::Manifest));
         }
         let blocks = catalog.then(|| imbl::OrdMap::clone(&self.blocks)).into_iter().flatten();

@@ -1,5 +1,6 @@
 //! Converts the state and its changes to messages and back.
 
+mod lifecycle;
 mod runs;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,10 @@ use ring::{Shard, ShardMap, SlotMove, TenantSlots};
 use crate::scrapers::{Ring, ScraperMember, Scrapers};
 use crate::state::{Block, Change, ClusterParams, Node, NodeState};
 
+pub use lifecycle::{
+    deletion_from_proto, deletion_to_proto, lifecycle_change_from_proto, lifecycle_change_to_proto,
+    lifecycle_from_proto, lifecycle_to_proto, matcher_to_proto, policy_from_proto, policy_to_proto,
+};
 pub use runs::{
     history_from_proto, history_to_proto, manifest_from_proto, manifest_to_proto, range_from_proto, range_to_proto,
     replacement_from_proto, replacement_to_proto,
@@ -258,6 +263,7 @@ pub fn change_to_proto(change: &Change) -> meta::Change {
             Wire::RemovedManifest(meta::Period { tenant: tenant.as_str().to_owned(), number: *number })
         }
         Change::RunHistory(history) => Wire::RunHistory(history_to_proto(history)),
+        Change::Lifecycle(lifecycle) => Wire::Lifecycle(lifecycle_to_proto(lifecycle)),
         Change::Adopted(before_ms) => Wire::AdoptedBeforeMs(*before_ms),
         Change::FeatureLevel(level) => Wire::FeatureLevel(*level),
     };
@@ -289,6 +295,7 @@ pub fn change_from_proto(message: meta::Change) -> Result<Change, WireError> {
         Wire::Manifest(manifest) => Change::Manifest(Arc::new(manifest_from_proto(manifest)?)),
         Wire::RemovedManifest(period) => Change::RemovedManifest(tenant_from_proto(&period.tenant)?, period.number),
         Wire::RunHistory(history) => Change::RunHistory(Arc::new(history_from_proto(&history)?)),
+        Wire::Lifecycle(lifecycle) => Change::Lifecycle(Arc::new(lifecycle_from_proto(&lifecycle)?)),
         Wire::AdoptedBeforeMs(before_ms) => Change::Adopted(before_ms),
         Wire::FeatureLevel(level) => Change::FeatureLevel(level),
     })

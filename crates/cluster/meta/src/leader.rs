@@ -1,6 +1,7 @@
 //! The background work of the metadata group's leader.
 
 mod level;
+mod lifecycle;
 mod orders;
 mod quarantine;
 mod scrapers;

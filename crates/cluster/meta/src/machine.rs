@@ -1,6 +1,7 @@
 //! The state machine of the metadata group: applies commands to the cluster's state.
 
 mod catalog;
+mod lifecycle;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -8,7 +9,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster_state::{
-    Change, ClusterState, FEATURE_LEVEL, Node, NodeState, SHARED_STATE, ScraperId, ScraperMember, Scrapers, wire,
+    Change, ClusterState, FEATURE_LEVEL, Lifecycle, Node, NodeState, SHARED_STATE, ScraperId, ScraperMember, Scrapers,
+    wire,
 };
 use consensus::{SnapshotReader, SnapshotWriter, StateMachine, TooNew};
 use model::{NodeId, ShardId};
@@ -155,6 +157,7 @@ impl MetaMachine {
             Command::Place(request) => self.place(&request),
             Command::MendCatalog(request) => self.mend_catalog(&request),
             Command::Replace(request) => self.replace(request),
+            Command::Lifecycle(change) => self.change_lifecycle(&change),
             Command::RaiseFeatureLevel(level) => {
                 Ok((self.raise_feature_level(level, Table::of_upgraded_cluster), None))
             }
@@ -430,6 +433,7 @@ impl MetaMachine {
             shared_state: self.shared_state.as_ref().map(Table::to_proto),
             manifests: state.runs.manifests().map(|manifest| wire::manifest_to_proto(manifest)).collect(),
             run_history: (state.runs.history.sequence > 0).then(|| wire::history_to_proto(&state.runs.history)),
+            lifecycle: (*state.lifecycle != Lifecycle::default()).then(|| wire::lifecycle_to_proto(&state.lifecycle)),
         }
     }
 
@@ -442,6 +446,7 @@ impl MetaMachine {
         let wires = wires.chain(message.blocks.into_iter().map(Wire::Block));
         let wires = wires.chain(message.manifests.into_iter().map(Wire::Manifest));
         let wires = wires.chain(message.run_history.map(Wire::RunHistory));
+        let wires = wires.chain(message.lifecycle.map(Wire::Lifecycle));
         let wires = wires.chain(message.adopted_before_ms.map(Wire::AdoptedBeforeMs));
         let wires = wires.chain(Some(Wire::FeatureLevel(message.feature_level)));
         let changes = wires.map(|change| wire::change_from_proto(meta::Change { change: Some(change) }));

@@ -16,14 +16,14 @@ use consensus::{Group, RaftRole};
 use futures::Stream;
 use model::{NodeId, TargetId};
 use parking_lot::Mutex;
-use proto::meta;
 use proto::meta::command::Command;
 use proto::meta::meta_server::{Meta, MetaServer};
+use proto::{lifecycle, meta};
 use stdx::{Clock, Tasks};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
-use transport::{ErrorKind, RpcError, check_writer};
+use transport::{ErrorKind, RpcError, check_writer, is_operator};
 
 use crate::bootstrap::{Belonging, Bootstrap, BootstrapError, Formation, identity_to_proto};
 use crate::identity::{Founding, Identity};
@@ -358,6 +358,15 @@ impl Meta for MetaService {
     async fn replace(&self, request: Request<meta::ReplaceRequest>) -> Result<Response<meta::ReplaceReply>, Status> {
         let version = self.leading().await?.leader.replace(request.into_inner()).await?;
         Ok(Response::new(meta::ReplaceReply { version }))
+    }
+
+    async fn change_lifecycle(
+        &self,
+        request: Request<lifecycle::Change>,
+    ) -> Result<Response<lifecycle::ChangeReply>, Status> {
+        let (_, client, change) = request.into_parts();
+        let deletions_version = self.leading().await?.leader.request_lifecycle(change, is_operator(&client)).await?;
+        Ok(Response::new(lifecycle::ChangeReply { deletions_version }))
     }
 
     async fn drain(&self, request: Request<meta::DrainRequest>) -> Result<Response<meta::DrainReply>, Status> {

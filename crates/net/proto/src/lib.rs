@@ -30,6 +30,8 @@ messages! {
     gateway = "ringwood.gateway.v1";
     /// How samples reach the leaders of shards.
     ingest = "ringwood.ingest.v1";
+    /// Deletions of series, and retention policies.
+    lifecycle = "ringwood.lifecycle.v1";
     /// What everyone asks of meta.
     meta = "ringwood.meta.v1";
     /// What replicas of a group say to each other, and how entries lie in the log.

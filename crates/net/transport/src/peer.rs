@@ -182,6 +182,14 @@ pub fn check_writer(extensions: &Extensions, ring: &str, tenant: &str) -> Result
     }
 }
 
+/// Whether the sender of a request has the certificate of an operator, or needs none.
+pub fn is_operator(extensions: &Extensions) -> bool {
+    match extensions.get::<Peer>() {
+        Some(Peer::Certified(certified)) => certified.is_any(&[Role::Operator]),
+        _ => true,
+    }
+}
+
 /// Whether the sender of a request may use the shared state that the members of a ring keep for a tenant. Gateways may write records
 /// for every ring, but have no use for that state.
 pub fn may_share_state(extensions: &Extensions, ring: &str, tenant: &str) -> bool {

@@ -7,7 +7,7 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 38] = [
+pub const METHODS: [(&str, &[Role]); 40] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -17,7 +17,8 @@ pub const METHODS: [(&str, &[Role]); 38] = [
     ("ringwood.meta.v1.Meta/Watch", &[Ingester, Querier, Scraper, Gateway, Compactor, Operator]),
     ("ringwood.meta.v1.Meta/AddBlocks", &[Ingester]),
     ("ringwood.meta.v1.Meta/MendCatalog", &[Operator]),
-    ("ringwood.meta.v1.Meta/Replace", &[Operator]),
+    ("ringwood.meta.v1.Meta/Replace", &[Ingester, Operator]),
+    ("ringwood.meta.v1.Meta/ChangeLifecycle", &[Ingester, Querier, Operator]),
     ("ringwood.meta.v1.Meta/Drain", &[Operator]),
     ("ringwood.meta.v1.Meta/Remove", &[Operator]),
     ("ringwood.meta.v1.Meta/Place", &[Operator]),
@@ -30,6 +31,7 @@ pub const METHODS: [(&str, &[Role]); 38] = [
     ("ringwood.state.v1.SharedState/Swap", &[Ingester, Scraper]),
     ("ringwood.compaction.v1.Compaction/Work", &[Ingester, Compactor]),
     ("ringwood.compaction.v1.Compaction/Status", &[Ingester, Querier, Scraper, Gateway, Compactor, Operator]),
+    ("ringwood.compaction.v1.Compaction/Storage", &[Ingester, Operator]),
     ("ringwood.ingest.v1.Ingest/Append", &[Ingester, Scraper, Gateway]),
     ("ringwood.ingest.v1.Ingest/ReadIndex", &[Ingester, Querier]),
     ("ringwood.ingest.v1.Ingest/ChangeReplicas", &[Ingester]),
@@ -38,9 +40,9 @@ pub const METHODS: [(&str, &[Role]); 38] = [
     ("ringwood.ingest.v1.Ingest/AdoptSlot", &[Ingester]),
     ("ringwood.ingest.v1.Ingest/GiveTenant", &[Ingester]),
     ("ringwood.ingest.v1.Ingest/AdoptTenant", &[Ingester]),
-    ("ringwood.select.v1.Select/Select", &[Ingester, Querier]),
-    ("ringwood.select.v1.Select/LabelNames", &[Ingester, Querier]),
-    ("ringwood.select.v1.Select/LabelValues", &[Ingester, Querier]),
+    ("ringwood.select.v1.Select/Select", &[Ingester, Querier, Operator]),
+    ("ringwood.select.v1.Select/LabelNames", &[Ingester, Querier, Operator]),
+    ("ringwood.select.v1.Select/LabelValues", &[Ingester, Querier, Operator]),
     ("ringwood.select.v1.Select/Metadata", &[Ingester, Querier]),
     ("ringwood.select.v1.Select/Exemplars", &[Ingester, Querier]),
     ("ringwood.raft.v1.Raft/Exchange", &[Ingester]),

@@ -13,7 +13,6 @@ mod over_time;
 mod rate;
 mod rate_histogram;
 mod regression;
-mod start_time;
 mod window;
 
 use promql::Span;

@@ -18,6 +18,9 @@ pub trait LocalShards: Send + Sync {
 
 /// A replica that was new enough when it was opened.
 pub trait LocalShard: Send + Sync {
+    /// The version of the catalog whose deletions the reader must know.
+    fn deletions_version(&self) -> u64;
+
     /// Selects series from what the replica has applied.
     fn select<'a>(&'a self, tenant: &'a TenantId, select: &'a Select) -> BoxFuture<'a, LocalSelection>;
 

@@ -8,7 +8,7 @@ use futures::stream::BoxStream;
 use model::{Exemplar, Labels, Matcher, TimeRange, Timestamp};
 
 use crate::{
-    Budget, Charge, CountParts, CountRequest, DivideRequest, Division, History, HistoryEnd, KeyRange,
+    Aggregated, Budget, Charge, CountParts, CountRequest, DivideRequest, Division, History, HistoryEnd, KeyRange,
     PartialAggregates, PushDownRequest, QueryError, Series, Texts,
 };
 
@@ -37,6 +37,8 @@ pub struct Hints {
     pub labels_only: bool,
     /// Whether only the newest sample in the range, which may be a staleness marker, is needed of each series.
     pub newest_only: bool,
+    /// Whether the series are read with [`Series::read_hours`], so that storage may return aggregates instead of floats.
+    pub hourly: bool,
     /// The maximum number of series; 0 means no limit.
     pub limit: usize,
     /// The series that are needed. Storage may return others as well.
@@ -160,6 +162,11 @@ pub trait Queryable: Send + Sync {
     /// As [`Queryable::select`].
     fn history(&self, _known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
         Box::pin(async { Ok(None) })
+    }
+
+    /// Whether there are hourly aggregates in a range. It makes no request.
+    fn aggregated(&self, _range: TimeRange) -> Aggregated {
+        Aggregated::No
     }
 
     /// The label names of matching series.

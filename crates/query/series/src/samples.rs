@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::{Histogram, Sample, Timestamp, Value};
+use model::{CounterReset, Histogram, Sample, TimeRange, Timestamp, Value};
 
 /// The decoded samples of one series. Floats and native histograms are in separate columns, each ascending in time.
 ///
@@ -76,6 +76,29 @@ impl Samples {
         }
     }
 
+    /// Removes the samples of some ranges.
+    pub fn delete(&mut self, ranges: &[TimeRange]) {
+        for range in ranges {
+            delete(&mut self.float_times, &mut self.floats, &mut self.float_starts, *range);
+            let next = delete(&mut self.histogram_times, &mut self.histograms, &mut self.histogram_starts, *range);
+            // The hint of the next histogram was about one that is gone.
+            if let Some(next) = next.and_then(|next| self.histograms.get_mut(next))
+                && next.counter_reset == CounterReset::NotReset
+            {
+                Arc::make_mut(next).counter_reset = CounterReset::Unknown;
+            }
+        }
+    }
+
+    /// Keeps only the floats whose values are wanted.
+    pub fn retain_floats(&mut self, is_wanted: impl Fn(f64) -> bool) {
+        for column in [&mut self.float_times, &mut self.float_starts] {
+            let mut values = self.floats.iter();
+            column.retain(|_| values.next().is_some_and(|value| is_wanted(*value)));
+        }
+        self.floats.retain(|value| is_wanted(*value));
+    }
+
     /// The samples in time order.
     pub fn iter(&self) -> impl Iterator<Item = Sample> {
         self.iter_with_starts().map(|(sample, _)| sample)
@@ -112,4 +135,16 @@ fn push_start(starts: &mut Vec<i64>, len: usize, start_ms: i64) {
         starts.resize(len, 0);
         starts.push(start_ms);
     }
+}
+
+/// Removes a range from a column. Returns the position after it, if it had samples.
+fn delete<V>(times: &mut Vec<i64>, values: &mut Vec<V>, starts: &mut Vec<i64>, range: TimeRange) -> Option<usize> {
+    let before = |end: Timestamp| times.partition_point(|time| *time < end.as_ms());
+    let places = before(range.start())..before(range.end());
+    times.drain(places.clone());
+    values.drain(places.clone());
+    if !starts.is_empty() {
+        starts.drain(places.clone());
+    }
+    (!places.is_empty()).then_some(places.start)
 }

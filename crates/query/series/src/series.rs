@@ -7,7 +7,7 @@ use chunk::{DecodeError, Kind, Markers};
 use model::{Histogram, Labels, Sample, TimeRange, Timestamp, Value};
 
 use crate::order::put_in_order;
-use crate::{QueryError, Samples, Times};
+use crate::{Hourly, QueryError, Samples, Times};
 
 /// A label set with encoded or decoded chunks of samples.
 #[derive(Clone, Debug)]
@@ -39,6 +39,8 @@ pub enum Chunk {
         /// A chunk, see `docs/formats/chunk.md`.
         bytes: Bytes,
     },
+    /// Aggregates, which only [`Series::read_hours`] reads. Storage returns them only for [`Hints::hourly`](crate::Hints::hourly).
+    Hourly(Box<Hourly>),
 }
 
 /// Where the reset hints of decoded histograms come from.
@@ -87,6 +89,33 @@ impl Series {
         Ok(count)
     }
 
+    /// Removes the samples of some ranges, and the aggregates that have any of them. Only the samples in `range` are needed afterwards.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub fn delete(&mut self, deleted: &[TimeRange], range: TimeRange) -> Result<(), QueryError> {
+        let mut kept = Vec::with_capacity(self.chunks.len());
+        for chunk in std::mem::take(&mut self.chunks) {
+            let times = chunk.times()?.intersection(range);
+            match chunk {
+                Chunk::Hourly(mut hourly) => {
+                    hourly.deleted.extend_from_slice(deleted);
+                    kept.push(Chunk::Hourly(hourly));
+                }
+                _ if times.is_empty() || deleted.iter().any(|deleted| deleted.intersection(times) == times) => {}
+                _ if !deleted.iter().any(|deleted| deleted.overlaps(times)) => kept.push(chunk),
+                _ => {
+                    let mut samples = Samples::new();
+                    chunk.append_to(range, ResetHints::Observed, &mut samples)?;
+                    samples.delete(deleted);
+                    kept.extend((!samples.is_empty()).then(|| Chunk::Samples(Arc::new(samples))));
+                }
+            }
+        }
+        self.chunks = kept;
+        Ok(())
+    }
+
     /// The approximate size in memory, without timestamp columns.
     pub fn size_bytes(&self) -> usize {
         self.labels.size_bytes() + self.chunks.iter().map(Chunk::size_bytes).sum::<usize>() + 64
@@ -99,6 +128,20 @@ fn follows(times: &[i64], at: usize) -> bool {
 }
 
 impl Chunk {
+    /// A range that has all its samples.
+    fn times(&self) -> Result<TimeRange, QueryError> {
+        let of = |times: &[i64]| match times {
+            [first, .., last] | [first @ last] => TimeRange::inclusive(Timestamp(*first), Timestamp(*last)),
+            [] => TimeRange::new(Timestamp(0), Timestamp(0)),
+        };
+        Ok(match self {
+            Self::Float { time_ms, .. } => of(&[*time_ms]),
+            Self::Samples(samples) => of(&samples.float_times).union(of(&samples.histogram_times)),
+            Self::Encoded { times, .. } => of(times.get()?),
+            Self::Hourly(_) => TimeRange::ALL,
+        })
+    }
+
     fn append_to(&self, range: TimeRange, hints: ResetHints, samples: &mut Samples) -> Result<(), QueryError> {
         match self {
             &Self::Float { time_ms, value, start_ms } => {
@@ -116,6 +159,7 @@ impl Chunk {
                 append_encoded(bytes, times, range, hints, samples)
                     .map_err(|error| QueryError::Corrupt(error.to_string()))
             }
+            Self::Hourly(_) => Ok(()),
         }
     }
 
@@ -125,6 +169,7 @@ impl Chunk {
             Self::Float { .. } => 0,
             Self::Samples(samples) => samples.floats.len() * 16 + samples.histograms.len() * 256,
             Self::Encoded { bytes, .. } => bytes.len(),
+            Self::Hourly(hourly) => hourly.chunks.iter().map(Self::size_bytes).sum(),
         };
         held + size_of::<Self>()
     }

@@ -1,6 +1,8 @@
 //! Jobs: what is merged, and how the result changes the catalog.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 use block::{BlockReader, MetricRange};
@@ -9,14 +11,15 @@ use cluster_state::wire::range_to_proto;
 use cluster_state::{Block, NO_SHARD, day_of, day_range};
 use model::{BlockId, TenantId, TimeRange};
 use proto::compaction as wire;
-use runs::{Edit, Run, RunFile};
+use runs::{AggregatedDay, Aggregates, AggregatesChange, Edit, Filter, Run, RunFile};
 use series::QueryError;
 
-/// A block or a run that is merged.
+/// What a job reads.
 #[derive(Clone, Debug)]
 pub(crate) enum Input {
     Block(BlockId, Arc<Block>),
     Run(Arc<Run>),
+    Aggregates(Arc<Aggregates>),
 }
 
 impl Input {
@@ -24,6 +27,7 @@ impl Input {
         match self {
             Self::Block(id, _) => *id,
             Self::Run(run) => run.id,
+            Self::Aggregates(aggregates) => aggregates.id,
         }
     }
 
@@ -31,6 +35,7 @@ impl Input {
         match self {
             Self::Block(_, block) => block.range,
             Self::Run(run) => run.range(),
+            Self::Aggregates(aggregates) => aggregates.range().unwrap_or(TimeRange::ALL),
         }
     }
 
@@ -38,6 +43,7 @@ impl Input {
         match self {
             Self::Block(_, block) => block.size_bytes,
             Self::Run(run) => run.size_bytes(),
+            Self::Aggregates(aggregates) => aggregates.size_bytes(),
         }
     }
 
@@ -45,6 +51,7 @@ impl Input {
         match self {
             Self::Block(_, block) => block.sample_count,
             Self::Run(run) => run.sample_count(),
+            Self::Aggregates(aggregates) => aggregates.files.iter().map(|file| file.sample_count).sum(),
         }
     }
 
@@ -53,6 +60,7 @@ impl Input {
         match self {
             Self::Block(_, block) => block.hash,
             Self::Run(run) => run.content,
+            Self::Aggregates(_) => 0,
         }
     }
 
@@ -60,6 +68,7 @@ impl Input {
         match self {
             Self::Block(_, block) => (block.shard == NO_SHARD).then_some(block.range),
             Self::Run(run) => run.backfilled,
+            Self::Aggregates(_) => None,
         }
     }
 
@@ -71,25 +80,53 @@ impl Input {
             size_bytes,
             range: Some(range_to_proto(range)),
         };
-        match self {
-            Self::Block(_, block) => vec![file(&block.key, block.offset_bytes, block.size_bytes, block.range)],
-            Self::Run(run) => {
-                let files = run.files.iter().filter(|it| metrics.overlaps(&it.first_metric, &it.last_metric));
-                files.map(|it| file(&it.key, 0, it.size_bytes, it.range)).collect()
-            }
-        }
+        let files = match self {
+            Self::Block(_, block) => return vec![file(&block.key, block.offset_bytes, block.size_bytes, block.range)],
+            Self::Run(run) => &run.files,
+            Self::Aggregates(aggregates) => &aggregates.files,
+        };
+        let files = files.iter().filter(|it| metrics.overlaps(&it.first_metric, &it.last_metric));
+        files.map(|it| file(&it.key, 0, it.size_bytes, it.range)).collect()
     }
 }
 
-/// Inputs of one tenant that become one run for each day in which they have samples.
+/// Inputs of one tenant, and what becomes of them.
 #[derive(Clone, Debug)]
 pub(crate) struct Job {
     pub(crate) tenant: TenantId,
     /// Of two samples of a series at the same time, that of the earlier input is used.
     pub(crate) inputs: Vec<Input>,
+    /// What the new files leave out.
+    pub(crate) filter: Filter,
+    pub(crate) kind: Kind,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Kind {
+    /// The inputs become one run for each day in which they have samples.
+    Merge,
+    /// The input is these files of a run. Its other files stay.
+    Rewrite { whole: Arc<Run>, files: Range<usize> },
+    /// The inputs become the aggregates of a period, with these `days`. `kept_days` are taken from the former ones.
+    Aggregate { period: i64, former: Option<Arc<Aggregates>>, days: BTreeMap<i64, AggregatedDay>, kept_days: Vec<i64> },
 }
 
 impl Job {
+    /// Its task for some metrics, without an id, a folder and a file size.
+    pub(crate) fn task(&self, metrics: &MetricRange) -> wire::Task {
+        wire::Task {
+            inputs: self.inputs.iter().map(|input| wire::Input { files: input.files(metrics) }).collect(),
+            from_metric: metrics.from.clone(),
+            before_metric: metrics.before.clone(),
+            filter: Some(self.filter.to_proto()),
+            aggregation: match &self.kind {
+                Kind::Aggregate { kept_days, .. } => Some(wire::Aggregation { kept_days: kept_days.clone() }),
+                _ => None,
+            },
+            ..wire::Task::default()
+        }
+    }
+
     /// The times of its samples.
     pub(crate) fn range(&self) -> TimeRange {
         self.inputs.iter().map(Input::range).reduce(TimeRange::union).unwrap_or(TimeRange::ALL)
@@ -122,42 +159,60 @@ impl Job {
 
     /// The change of the catalog, given the results of all tasks in the order of their metrics. The error is for a person.
     pub(crate) fn edit(&self, results: Vec<wire::Done>, new_id: impl Fn() -> BlockId) -> Result<Edit, String> {
+        let files = results.iter().flat_map(|done| &done.files).map(|it| RunFile::from_proto(it.clone()).map(Arc::new));
+        let mut files = files.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
+        let mut edit = Edit { tenant: self.tenant.clone(), ..Edit::default() };
+        if let Kind::Aggregate { period, former, days, .. } = &self.kind {
+            let mut histogram_metrics: BTreeSet<_> = results.into_iter().flat_map(|it| it.histogram_metrics).collect();
+            histogram_metrics.extend(former.iter().flat_map(|former| former.histogram_metrics.iter().cloned()));
+            let new = Some(Arc::new(Aggregates { id: new_id(), files, days: days.clone(), histogram_metrics }));
+            let (period, expected, dropped_days) = (*period, former.clone(), BTreeSet::new());
+            return Ok(Edit { aggregates: Some(AggregatesChange { period, expected, new, dropped_days }), ..edit });
+        }
         let read: u64 = results.iter().map(|done| done.input_samples).sum();
         let expected: u64 = self.inputs.iter().map(Input::sample_count).sum();
         if read != expected {
             return Err(format!("its inputs have {expected} samples, but {read} were read"));
         }
-        let files = results.into_iter().flat_map(|done| done.files).map(|file| RunFile::from_proto(file).map(Arc::new));
-        let mut files = files.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
-        let day = |file: &Arc<RunFile>| day_of(file.range.start());
-        files.sort_by_key(day);
-        let run = |files: &[Arc<RunFile>]| {
-            let times = day_range(day(&files[0]));
-            let inputs = self.inputs.iter().filter(|input| input.range().overlaps(times));
-            let backfilled = inputs.clone().filter_map(Input::backfilled).map(|range| range.intersection(times));
-            Arc::new(Run {
-                id: new_id(),
-                files: files.to_vec(),
-                content: inputs.map(Input::content).fold(0, u128::wrapping_add),
-                backfilled: backfilled.reduce(TimeRange::union),
-            })
-        };
-        let added = files.chunk_by(|a, b| day(a) == day(b)).map(run).collect();
-        let mut edit = Edit { tenant: self.tenant.clone(), added, ..Edit::default() };
         for input in &self.inputs {
             match input {
                 Input::Block(id, _) => edit.merged_blocks.push(*id),
                 Input::Run(run) => edit.removed.push(run.clone()),
+                Input::Aggregates(_) => {}
             }
         }
-        Ok(edit)
+        if let Kind::Rewrite { whole, files: replaced } = &self.kind {
+            edit.removed = vec![whole.clone()];
+            files = [&whole.files[..replaced.start], &files, &whole.files[replaced.end..]].concat();
+        }
+        let has_dropped = results.iter().any(|done| done.dropped_samples > 0);
+        let day = |file: &Arc<RunFile>| day_of(file.range.start());
+        files.sort_by_key(day);
+        let run = |files: &[Arc<RunFile>]| {
+            let (id, times) = (new_id(), day_range(day(&files[0])));
+            let inputs = self.inputs.iter().filter(|input| input.range().overlaps(times));
+            let backfilled = inputs.clone().filter_map(Input::backfilled).map(|range| range.intersection(times));
+            Arc::new(Run {
+                id,
+                files: files.to_vec(),
+                content: inputs.map(Input::content).fold(if has_dropped { id.0 } else { 0 }, u128::wrapping_add),
+                backfilled: backfilled.reduce(TimeRange::union),
+                applied: self.filter.of_day(day(&files[0])).ids(),
+            })
+        };
+        Ok(Edit { added: files.chunk_by(|a, b| day(a) == day(b)).map(run).collect(), ..edit })
     }
 }
 
 impl fmt::Display for Job {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = if matches!(self.inputs.first(), Some(Input::Run(_))) { "runs" } else { "blocks" };
-        write!(f, "{} {kind} of tenant {}", self.inputs.len(), self.tenant)?;
+        match (&self.kind, self.inputs.first()) {
+            (Kind::Merge, Some(Input::Run(_))) => write!(f, "{} runs", self.inputs.len())?,
+            (Kind::Merge, _) => write!(f, "{} blocks", self.inputs.len())?,
+            (Kind::Rewrite { files, .. }, _) => write!(f, "{} files with deleted or expired samples", files.len())?,
+            (Kind::Aggregate { days, .. }, _) => write!(f, "the aggregates of {} days", days.len())?,
+        }
+        write!(f, " of tenant {}", self.tenant)?;
         let start_ms = self.inputs.iter().map(|input| input.range().start().as_ms()).min();
         let start = start_ms.and_then(|start_ms| jiff::Timestamp::from_millisecond(start_ms).ok());
         start.map_or(Ok(()), |start| write!(f, " from {start:.0}"))

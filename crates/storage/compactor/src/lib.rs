@@ -2,18 +2,27 @@
 //!
 //! The leader of meta runs the [`Scheduler`]: it plans jobs, hands their tasks to workers, and commits the results. A [`Worker`] keeps
 //! no state: it merges the inputs of a task into new files, and reads these back. `docs/adr/0009-compaction.md` has the reasons.
+//!
+//! Further jobs apply deletions and retention policies, and compute hourly aggregates. Imports write runs with a [`Sorter`], and add
+//! them to a [`Destination`].
 
+mod checksum;
+mod destination;
 mod job;
 mod merge;
 mod metrics;
 mod plan;
 mod scheduler;
 mod settings;
+mod sorter;
 #[cfg(test)]
 mod tests;
 mod worker;
 
-pub use merge::Merger;
+pub use checksum::Checksum;
+pub use destination::{Destination, DestinationError, Verdict, storage};
+pub use merge::{MergeError, Merger};
 pub use scheduler::{Scheduler, SchedulerEnv};
 pub use settings::{RunLimits, Settings};
+pub use sorter::{Sorted, Sorter};
 pub use worker::{ThroughMeta, WorkSource, Worker, status};

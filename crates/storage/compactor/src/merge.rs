@@ -1,50 +1,68 @@
 //! Runs a task: merges its inputs into files, uploads these, and reads them back.
 
+mod aggregate;
+mod day;
 mod digest;
 mod encode;
+mod inputs;
 mod output;
+mod pass;
 mod source;
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use block::{MetricRange, WriteError};
-use bucket::{Bucket, BucketError, PageCache, Scratch};
+use bucket::{Bucket, BucketError};
 use cluster_state::wire::{WireError, range_from_proto};
-use cluster_state::{day_of, day_range};
-use futures::{StreamExt, TryStreamExt, stream};
+use cluster_state::{day_of, day_range, period_of};
 use model::{Labels, TimeRange, Timestamp};
 use proto::compaction as wire;
-use series::{Chunk, QueryError, Samples, Series};
+use runs::{Filter, RunFile};
+use series::QueryError;
 use stdx::{CpuPool, Disk};
 use telemetry::Registry;
 
-use self::output::{Output, Written};
-use self::source::Source;
+use self::aggregate::Aggregate;
+use self::day::MergeDay;
+pub(crate) use self::inputs::Inputs;
+pub(crate) use self::output::Output;
+pub(crate) use self::pass::{Convert, Target};
+pub(crate) use self::source::Source;
 use crate::metrics::WorkerMetrics;
 
-/// How many inputs are read at once. This leaves most requests to the bucket to other work of the process.
-const CONCURRENT_READS: usize = 32;
-/// How many samples are merged in one piece of work of the pool, which can't be canceled.
-const STEP_SAMPLES: u64 = 4 << 20;
-
-/// Why a task failed.
+/// Why files could not be merged.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum TaskError {
+pub enum MergeError {
+    /// An input is missing or damaged.
     #[error("{error}")]
-    DamagedInput { input: usize, error: String },
+    DamagedInput {
+        /// Its place among the inputs.
+        input: usize,
+        /// What is wrong with it.
+        error: String,
+    },
+    /// An input or a new file can't be read.
     #[error(transparent)]
     Read(#[from] QueryError),
+    /// A request to the bucket failed.
     #[error(transparent)]
     Bucket(#[from] BucketError),
+    /// A file can't be written.
     #[error(transparent)]
     Write(#[from] WriteError),
+    /// A histogram does not fit into a chunk.
     #[error("encode the histograms of {labels}")]
-    Encode { labels: Labels, source: chunk::EncodeError },
+    Encode {
+        /// Its series.
+        labels: Labels,
+        /// Why.
+        source: chunk::EncodeError,
+    },
+    /// The file or the folder with this key does not have what was written.
     #[error("{0} has other samples than its inputs")]
     Differs(String),
+    /// The task is invalid.
     #[error(transparent)]
     Malformed(#[from] WireError),
 }
@@ -52,7 +70,6 @@ pub(crate) enum TaskError {
 /// Runs tasks, one at a time.
 pub struct Merger {
     bucket: Bucket,
-    uncached: PageCache,
     cpu: CpuPool,
     disk: Arc<dyn Disk>,
     scratch_file: PathBuf,
@@ -62,186 +79,65 @@ pub struct Merger {
 impl Merger {
     /// Files that are too large for memory are written to `scratch_file` first. Its folder must exist.
     pub fn new(bucket: Bucket, cpu: CpuPool, disk: Arc<dyn Disk>, scratch_file: PathBuf, registry: &Registry) -> Self {
-        let (uncached, metrics) = (PageCache::without_metrics(0), WorkerMetrics::register(registry));
-        Self { bucket, uncached, cpu, disk, scratch_file, metrics }
+        Self { bucket, cpu, disk, scratch_file, metrics: WorkerMetrics::register(registry) }
     }
 
-    /// Writes the files of a task, in one pass over the inputs for each day in which they have samples.
-    pub(crate) async fn run(&self, task: &wire::Task) -> Result<wire::Done, TaskError> {
+    /// Writes the files of a task: aggregates in one pass over the inputs, and runs in one for each day in which these have samples.
+    pub(crate) async fn run(&self, task: &wire::Task) -> Result<wire::Done, MergeError> {
+        let filter = task.filter.as_ref().map(Filter::from_proto).transpose()?.unwrap_or_default();
         let files = task.inputs.iter().flat_map(|input| &input.files);
         let ranges = files.map(|file| range_from_proto(file.range)).collect::<Result<Vec<_>, _>>()?;
         let first_from =
             |time: Timestamp| ranges.iter().map(|range| range.start()).filter(|start| *start >= time).min();
         let (mut done, mut next) = (wire::Done::default(), first_from(Timestamp::MIN));
+        if let (Some(aggregation), Some(time)) = (&task.aggregation, next) {
+            let mut inputs = self.inputs(task, TimeRange::ALL);
+            inputs.last_has_aggregates(aggregation.kept_days.iter().copied().map(day_range).collect());
+            let aggregate = self.write(task, inputs, Aggregate::new(period_of(time), &filter), &mut done).await?;
+            done.histogram_metrics = aggregate.histogram_metrics.into_iter().collect();
+            return Ok(done);
+        }
         while let Some(time) = next {
             let day = day_range(day_of(time));
-            let later = self.merge_day(task, day, &mut done).await?;
+            let merge = MergeDay::new(day, filter.of_day(day_of(time)));
+            let merged = self.write(task, self.inputs(task, day), merge, &mut done).await?;
+            done.input_samples += merged.input_samples;
+            done.dropped_samples += merged.dropped_samples;
             // The last day that a timestamp can have ends with it.
-            next = later.into_iter().chain(first_from(day.end())).min().filter(|next| *next > time);
+            next = merged.later.into_iter().chain(first_from(day.end())).min().filter(|next| *next > time);
         }
         Ok(done)
     }
 
-    /// Writes the files of one day. Returns the first later time at which the inputs of that day may have a sample.
-    async fn merge_day(
-        &self,
-        task: &wire::Task,
-        day: TimeRange,
-        done: &mut wire::Done,
-    ) -> Result<Option<Timestamp>, TaskError> {
+    /// The files of a task that have samples in a range.
+    fn inputs(&self, task: &wire::Task, range: TimeRange) -> Inputs {
         let metrics = MetricRange { from: task.from_metric.clone(), before: task.before_metric.clone() };
         let source = |input: &wire::Input| {
-            let is_of_day = |file: &&wire::InputFile| range_from_proto(file.range).is_ok_and(|it| it.overlaps(day));
-            let files = input.files.iter().filter(is_of_day).cloned().collect();
-            Source::new(self.bucket.clone(), self.uncached.clone(), files, metrics.clone())
+            let overlaps = |file: &&wire::InputFile| range_from_proto(file.range).is_ok_and(|it| it.overlaps(range));
+            Source::new(self.bucket.clone(), input.files.iter().filter(overlaps).cloned().collect(), metrics.clone())
         };
-        let scratch = (self.disk.clone(), self.scratch_file.clone());
-        let mut pass = Box::new(Pass::new(task.inputs.iter().map(source).collect(), day, task.file_bytes, scratch));
-        loop {
-            pass.load().await?;
-            let written;
-            (pass, written) = self.cpu.run(move || pass.advance().map(|written| (pass, written))).await?;
-            if let Some(written) = written {
-                let file = written.upload(&self.bucket, &self.uncached, &self.cpu, &task.folder).await?;
-                self.metrics.samples.inc_by(file.sample_count);
-                self.metrics.written_bytes.inc_by(file.size_bytes);
-                done.files.push(file.to_proto());
-            }
-            if pass.has_ended() {
-                done.input_samples += pass.input_samples;
-                return Ok(pass.later);
-            }
-        }
-    }
-}
-
-/// The merge of one day.
-struct Pass {
-    sources: Vec<Source>,
-    /// The next series of each source that has one in memory.
-    heads: BinaryHeap<Reverse<Head>>,
-    /// The sources whose next series is not in `heads` yet.
-    waiting: Vec<usize>,
-    day: TimeRange,
-    output: Option<Output>,
-    file_bytes: u64,
-    scratch: (Arc<dyn Disk>, PathBuf),
-    samples: Samples,
-    input_samples: u64,
-    /// The first timestamp after the day that was seen.
-    later: Option<Timestamp>,
-}
-
-/// The next series of a source. The order is that of blocks, and then that of the sources.
-struct Head {
-    series: Series,
-    source: usize,
-}
-
-impl Head {
-    fn key(&self) -> (&str, &Labels, usize) {
-        (self.series.labels.metric(), &self.series.labels, self.source)
-    }
-}
-
-impl Ord for Head {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        self.key().cmp(&other.key())
-    }
-}
-
-impl PartialOrd for Head {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl PartialEq for Head {
-    fn eq(&self, other: &Self) -> bool {
-        self.key() == other.key()
-    }
-}
-
-impl Eq for Head {}
-
-impl Pass {
-    fn new(sources: Vec<Source>, day: TimeRange, file_bytes: u64, scratch: (Arc<dyn Disk>, PathBuf)) -> Self {
-        let (waiting, heads, samples) = ((0..sources.len()).collect(), BinaryHeap::new(), Samples::new());
-        Self { sources, heads, waiting, day, output: None, file_bytes, scratch, samples, input_samples: 0, later: None }
+        Inputs::new(task.inputs.iter().map(source).collect())
     }
 
-    fn has_ended(&self) -> bool {
-        self.heads.is_empty() && self.waiting.is_empty() && self.output.is_none()
-    }
-
-    /// Reads on in the waiting sources, until each has a series or has ended.
-    async fn load(&mut self) -> Result<(), TaskError> {
-        let waiting = std::mem::take(&mut self.waiting);
-        let sources = self.sources.iter_mut().enumerate().filter(|(at, _)| waiting.contains(at));
-        let loads: Vec<_> = sources.map(|(at, source)| Self::head(at, source)).collect();
-        let heads: Vec<Option<Head>> = stream::iter(loads).buffer_unordered(CONCURRENT_READS).try_collect().await?;
-        self.heads.extend(heads.into_iter().flatten().map(Reverse));
-        Ok(())
-    }
-
-    async fn head(at: usize, source: &mut Source) -> Result<Option<Head>, TaskError> {
-        match source.read_series().await {
-            Ok(series) => Ok(series.map(|series| Head { series, source: at })),
-            Err(QueryError::Corrupt(error)) => Err(TaskError::DamagedInput { input: at, error }),
-            Err(error) => Err(error.into()),
-        }
-    }
-
-    /// Merges series until a source has to read on, a file is complete, or enough work is done.
-    fn advance(&mut self) -> Result<Option<Written>, TaskError> {
-        let limit = self.input_samples + STEP_SAMPLES;
-        while self.waiting.is_empty() && self.input_samples < limit {
-            let Some(series) = self.next_series() else { return self.output.take().map(Output::finish).transpose() };
-            self.note_later(&series)?;
-            self.input_samples += series.read_stored(self.day, &mut self.samples)? as u64;
-            if self.samples.is_empty() {
-                continue;
-            }
-            let output = match &mut self.output {
-                Some(output) => output,
-                None => self.output.insert(Output::new(Scratch::new(self.scratch.0.clone(), self.scratch.1.clone()))?),
-            };
-            output.add(&series.labels, &self.samples)?;
-            if output.is_full(self.file_bytes) {
-                return self.output.take().map(Output::finish).transpose();
-            }
-        }
-        Ok(None)
-    }
-
-    /// The lowest series, with the chunks of all sources in their order.
-    fn next_series(&mut self) -> Option<Series> {
-        let Head { mut series, source } = self.heads.pop()?.0;
-        self.refill(source);
-        while self.heads.peek().is_some_and(|next| next.0.series.labels == series.labels) {
-            let same = self.heads.pop()?.0;
-            series.chunks.extend(same.series.chunks);
-            self.refill(same.source);
-        }
-        Some(series)
-    }
-
-    fn refill(&mut self, source: usize) {
-        match self.sources[source].loaded_series() {
-            Some(series) => self.heads.push(Reverse(Head { series, source })),
-            None => self.waiting.push(source),
-        }
-    }
-
-    /// Days are taken from samples, because one late sample can stretch a block over many days without any.
-    fn note_later(&mut self, series: &Series) -> Result<(), QueryError> {
-        for chunk in &series.chunks {
-            if let Chunk::Encoded { times, .. } = chunk {
-                let times = times.get()?;
-                let later = times.get(times.partition_point(|time| *time < self.day.end().as_ms()));
-                self.later = self.later.into_iter().chain(later.copied().map(Timestamp)).min();
-            }
-        }
-        Ok(())
+    async fn write<C: Convert>(
+        &self,
+        task: &wire::Task,
+        inputs: Inputs,
+        convert: C,
+        done: &mut wire::Done,
+    ) -> Result<C, MergeError> {
+        let target = Target {
+            bucket: &self.bucket,
+            folder: &task.folder,
+            file_bytes: task.file_bytes,
+            cpu: &self.cpu,
+            scratch: (self.disk.clone(), self.scratch_file.clone()),
+        };
+        let note = |file: RunFile| {
+            self.metrics.samples.inc_by(file.sample_count);
+            self.metrics.written_bytes.inc_by(file.size_bytes);
+            done.files.push(file.to_proto());
+        };
+        target.write(inputs, convert, note).await
     }
 }

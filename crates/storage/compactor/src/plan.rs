@@ -2,13 +2,17 @@
 
 mod blocks;
 mod days;
+mod lifecycle;
 
 use std::collections::BTreeSet;
 
 use cluster_state::ClusterState;
-use model::{BlockId, TimeRange};
+use model::{BlockId, TenantId, TimeRange};
+use runs::Filter;
 
+pub(crate) use self::lifecycle::Period;
 use crate::RunLimits;
+use crate::job::{Input, Job};
 
 /// The memory for the inputs of a job.
 const INPUT_MEMORY_BYTES: u64 = 256 << 20;
@@ -22,12 +26,30 @@ pub(crate) struct Planner {
     pub(crate) limits: RunLimits,
     /// A day that is not over is merged when it has more runs than this.
     pub(crate) open_day_runs: usize,
+    /// Whether all tenants get aggregates.
+    pub(crate) downsamples: bool,
     /// Blocks that were added up to this version have waited long enough for those of other shards.
     pub(crate) settled_version: u64,
     /// The inputs of planned jobs, and of those that have failed a moment ago.
     pub(crate) busy: BTreeSet<BlockId>,
     /// The inputs that can't be read.
     pub(crate) damaged: BTreeSet<BlockId>,
+}
+
+impl Planner {
+    /// What jobs remove from the samples of a tenant, without the days that only a manifest knows.
+    pub(crate) fn filter(&self, tenant: &TenantId) -> Filter {
+        Filter::new(&self.state.lifecycle, tenant, self.now_ms)
+    }
+
+    /// The jobs for the runs of a period. A merge also applies the filter, and aggregates are computed last.
+    pub(crate) fn period_jobs(&mut self, period: &Period<'_>) -> Vec<Job> {
+        let mut jobs = self.day_jobs(&period.reference.tenant, period.manifest, &period.filter);
+        self.busy.extend(jobs.iter().flat_map(|job| &job.inputs).map(Input::id));
+        jobs.extend(self.rewrite_jobs(period));
+        jobs.extend(self.aggregates_job(period));
+        jobs
+    }
 }
 
 /// The memory that a job needs for an input of this size: one stripe with its index and timestamps, or all of a small block.

@@ -1,6 +1,7 @@
 //! Plans jobs, hands their tasks to workers, and commits the results.
 
 mod board;
+mod periods;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,22 +14,23 @@ use futures::future::BoxFuture;
 use model::{BlockId, TimeRange};
 use parking_lot::Mutex;
 use proto::compaction as wire;
-use runs::{Catalog, Edit, Editor, RunsError};
+use runs::{Edit, Editor, LeaderCatalog, RunsError};
 use stdx::{Clock, CpuPool, Instant, Rng};
 use telemetry::Registry;
 use tokio::sync::Notify;
 use transport::{ErrorKind, RpcError};
 
 use self::board::Board;
+use self::periods::IdlePeriods;
 use crate::job::{Input, Job};
 use crate::metrics::SchedulerMetrics;
-use crate::plan::{PLANNED_JOBS, Planner};
+use crate::plan::Planner;
 use crate::{RunLimits, Settings, WorkSource};
 
 /// The dependencies of a scheduler.
 pub struct SchedulerEnv {
     /// The catalog.
-    pub catalog: Arc<dyn Catalog>,
+    pub catalog: Arc<dyn LeaderCatalog>,
     /// Reads and writes manifests.
     pub editor: Editor,
     /// The current limits of runs.
@@ -63,6 +65,7 @@ struct Planning {
     settled_version: u64,
     /// The versions of the last plan that found nothing, and when it was made.
     fruitless: Option<((u64, u64), Instant)>,
+    idle: IdlePeriods,
 }
 
 impl Scheduler {
@@ -87,12 +90,12 @@ impl Scheduler {
             let new = || Board::new(self.settings, state.cluster_id, self.metrics.clone(), now);
             self.board.lock().get_or_insert_with(new).expire(now);
             while let Some((job, results)) = self.with_board(Board::take_finished).flatten() {
-                self.commit(&job, results).await;
+                self.commit(&state, &job, results).await;
             }
             // Plans must see what was just committed.
             let Some((state, now_ms)) = self.env.catalog.leading().await else { continue };
             if self.why_paused(&state).is_none() && planning.is_due(&state, &self.settings, self.env.clock.now()) {
-                let has_planned = self.plan(&state, now_ms, planning.settled_version).await;
+                let has_planned = self.plan(&state, now_ms, &mut planning).await;
                 let versions = (state.version, planning.settled_version);
                 planning.fruitless = (!has_planned).then(|| (versions, self.env.clock.now()));
             }
@@ -125,33 +128,22 @@ impl Scheduler {
     }
 
     /// Plans further jobs once workers have begun the earlier ones. Returns false if there is nothing to do.
-    async fn plan(&self, state: &ClusterState, now_ms: i64, settled_version: u64) -> bool {
+    async fn plan(&self, state: &ClusterState, now_ms: i64, planning: &mut Planning) -> bool {
         let Some((busy, damaged)) = self.with_board(|board| board.excluded_inputs()).flatten() else { return true };
-        let (limits, open_day_runs) = ((self.env.limits)(), self.settings.open_day_runs);
-        let mut planner =
-            Planner { state: state.clone(), now_ms, limits, open_day_runs, settled_version, busy, damaged };
+        let Settings { open_day_runs, downsamples, .. } = self.settings;
+        let (limits, settled_version) = ((self.env.limits)(), planning.settled_version);
+        let mut planner = Planner {
+            state: state.clone(),
+            now_ms,
+            limits,
+            open_day_runs,
+            downsamples,
+            settled_version,
+            busy,
+            damaged,
+        };
         let (mut jobs, planner) = self.env.cpu.run(move || (planner.block_jobs(), planner)).await;
-        let limit = jobs.len() + PLANNED_JOBS;
-        let mut references: Vec<_> = state.runs.manifests().filter(|it| it.run_count > it.day_count).collect();
-        references.sort_by_key(|reference| std::cmp::Reverse(reference.period()));
-        for reference in references {
-            match self.env.editor.manifests().load(reference).await {
-                Ok(manifest) => jobs.extend(planner.day_jobs(&reference.tenant, &manifest)),
-                Err(error) => {
-                    let message =
-                        format!("plan the runs of tenant {}: {}", reference.tenant, stdx::error_chain(&error));
-                    self.with_board(|board| board.note_failure(message, self.env.clock.now()));
-                    // Each further request would wait for the bucket as long.
-                    if matches!(error, RunsError::Bucket(_)) {
-                        break;
-                    }
-                }
-            }
-            if jobs.len() >= limit {
-                break;
-            }
-        }
-        let mut has_planned = false;
+        let mut has_planned = self.plan_periods(planner, &mut planning.idle, &mut jobs).await;
         for job in jobs {
             // The job could not be committed, and each attempt would leave its files behind.
             if let Err(error @ RunsError::Damaged { .. }) = self.load_manifests(state, &job).await {
@@ -192,8 +184,8 @@ impl Scheduler {
         Ok(edit)
     }
 
-    async fn commit(&self, job: &Job, results: Vec<wire::Done>) {
-        let result = match self.checked_edit(job, results).await {
+    async fn commit(&self, state: &ClusterState, job: &Job, results: Vec<wire::Done>) {
+        let result = match self.checked_edit(job, results).await.inspect(|edit| warn_of_late_samples(state, edit)) {
             Ok(edit) => match self.env.editor.commit(&*self.env.catalog, &edit).await {
                 // Retention has removed an input. The others are planned again.
                 Err(RunsError::Gone(_)) => return,
@@ -224,6 +216,21 @@ impl Scheduler {
         self.metrics.unmerged_blocks.set(state.blocks.len() as i64);
         self.metrics.unmerged_bytes.set(state.blocks.size_bytes().cast_signed());
         self.metrics.run_bytes.set(state.runs.size_bytes().cast_signed());
+    }
+}
+
+/// Aggregates can't tell new samples from known ones, so floats that come after the raw ones of their day are gone get lost.
+fn warn_of_late_samples(state: &ClusterState, edit: &Edit) {
+    for run in edit.added.iter().filter(|_| !edit.merged_blocks.is_empty()) {
+        let mut periods = state.runs.overlapping(&edit.tenant, run.range());
+        if periods.any(|it| it.raw_gone.is_some_and(|gone| gone.overlaps(run.range()))) {
+            tracing::warn!(
+                tenant = %edit.tenant,
+                from_ms = run.range().start().as_ms(),
+                samples = run.sample_count(),
+                "samples have arrived for a day that has only aggregates; their floats are dropped"
+            );
+        }
     }
 }
 

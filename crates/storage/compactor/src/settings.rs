@@ -7,6 +7,8 @@ use std::time::Duration;
 pub struct Settings {
     /// Whether jobs are planned.
     pub is_enabled: bool,
+    /// Whether all tenants get hourly aggregates, and not only those whose policy asks for them.
+    pub downsamples: bool,
     /// How long the blocks of a window wait for those of the other shards. A shard without samples of a tenant never ships any.
     pub wait_for_shards: Duration,
     /// How long a worker keeps its task without a request. Ingesters take over when no compactor has sent one for as long.
@@ -23,6 +25,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             is_enabled: true,
+            downsamples: false,
             wait_for_shards: Duration::from_secs(30 * 60),
             lease: Duration::from_secs(30),
             open_day_runs: 16,

@@ -13,7 +13,7 @@ use proto::compaction::work_request::Outcome;
 use stdx::Clock;
 use transport::{ErrorKind, RpcError};
 
-use crate::merge::{Merger, TaskError};
+use crate::merge::{MergeError, Merger};
 
 /// How long a request to the scheduler is retried.
 const REQUEST_LIMIT: Duration = Duration::from_secs(10);
@@ -116,7 +116,7 @@ impl Worker {
                 let message = stdx::error_chain(&error);
                 tracing::warn!(error = message, "a compaction task failed");
                 let damaged_input = match error {
-                    TaskError::DamagedInput { input, .. } => u32::try_from(input).ok(),
+                    MergeError::DamagedInput { input, .. } => u32::try_from(input).ok(),
                     _ => None,
                 };
                 self.request(&task.id, Some(Outcome::Failed(wire::Failed { message, damaged_input })))

@@ -111,6 +111,8 @@ pub struct Head {
     pub(crate) held_from_ms: i64,
     /// ... because the catalog has their blocks from this version on.
     pub(crate) held_version: u64,
+    /// Readers must know the deletions of this version of the catalog.
+    pub(crate) deletions_version: u64,
     pub(crate) exemplars: Exemplars,
     /// Slots that were ever moved away from or to this head.
     pub(crate) slots: OrdMap<Slot, SlotState>,
@@ -130,6 +132,13 @@ pub(crate) struct CutGranules {
 }
 
 impl Head {
+    /// Raises the version of the catalog whose deletions readers must know. Returns whether it was lower.
+    pub fn note_deletions(&mut self, version: u64) -> bool {
+        let is_later = version > self.deletions_version;
+        self.deletions_version = self.deletions_version.max(version);
+        is_later
+    }
+
     /// An empty head.
     pub fn new(limits: HeadLimits) -> Self {
         Self { limits, held_from_ms: i64::MIN, ..Self::default() }

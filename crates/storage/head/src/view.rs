@@ -62,6 +62,11 @@ impl HeadView {
         (self.0.held_from_ms, self.0.held_version)
     }
 
+    /// The version of the catalog whose deletions readers must know.
+    pub fn deletions_version(&self) -> u64 {
+        self.0.deletions_version
+    }
+
     /// The time in ms before which the head has no sample of a tenant; `None` if it has none at all. Cheap.
     pub fn oldest_ms(&self, tenant: &TenantId) -> Option<i64> {
         self.0.tenants.get(tenant)?.oldest

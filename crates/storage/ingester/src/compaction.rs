@@ -3,16 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bucket::Bucket;
 use cluster_state::Client;
 use compactor::{Merger, RunLimits, Scheduler, SchedulerEnv, Settings, ThroughMeta, WorkSource, Worker};
 use meta::{Leader, MetaService};
 use model::NodeId;
 use proto::compaction as wire;
-use retention::Retention;
+use retention::{Limits, Retention};
 use runs::{Editor, Manifests};
-use transport::RpcError;
+use tokio::sync::watch;
+use transport::{ErrorKind, RpcError};
 
-use crate::catalog::LeaderCatalog;
+use crate::catalog::OfLeader;
 use crate::{IngesterConfig, IngesterEnv};
 
 /// The settings of compaction.
@@ -36,12 +38,14 @@ impl Default for CompactionConfig {
 pub(crate) struct CompactionService {
     meta: MetaService,
     scheduler: Arc<Scheduler>,
+    bucket: Bucket,
+    limits: watch::Receiver<Limits>,
 }
 
 impl CompactionService {
     /// Starts the scheduler and retention.
     pub(crate) fn start(meta: MetaService, leader: Arc<Leader>, config: &IngesterConfig, env: &IngesterEnv) -> Self {
-        let catalog = Arc::new(LeaderCatalog(leader));
+        let catalog = Arc::new(OfLeader(leader));
         let editor = Editor::new(Manifests::new(env.bucket.clone()), env.rng.fork());
         let (limits, delay) = (config.retention.clone(), config.compaction.deletion_delay);
         let retention =
@@ -57,7 +61,7 @@ impl CompactionService {
         let scheduler = Arc::new(Scheduler::new(config.compaction.settings, scheduler_env, &env.registry));
         let running = scheduler.clone();
         env.tasks.spawn_until_stopped("compaction-scheduler", async move { running.run().await });
-        Self { meta, scheduler }
+        Self { meta, scheduler, bucket: env.bucket.clone(), limits: config.retention.clone() }
     }
 
     pub(crate) async fn work(&self, request: wire::WorkRequest) -> Result<wire::WorkReply, RpcError> {
@@ -67,6 +71,18 @@ impl CompactionService {
 
     pub(crate) async fn status(&self) -> Result<wire::StatusReply, RpcError> {
         Ok(self.scheduler.status(&self.meta.leader_state().await?))
+    }
+
+    pub(crate) async fn storage(&self, request: wire::StorageRequest) -> Result<wire::StorageReply, RpcError> {
+        self.meta.leader_state().await?;
+        let has_key = !request.key.is_empty()
+            && match self.bucket.size(&request.key).await {
+                Ok(_) => true,
+                Err(error) if error.kind() == bucket::ErrorKind::NotFound => false,
+                Err(error) => return Err(RpcError::new(ErrorKind::Unavailable, stdx::error_chain(&error))),
+            };
+        let retention_ms = self.limits.borrow().time.map(|time| i64::try_from(time.as_millis()).unwrap_or(i64::MAX));
+        Ok(wire::StorageReply { bucket_url: self.bucket.url().to_owned(), has_key, retention_ms })
     }
 }
 

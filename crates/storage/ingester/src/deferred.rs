@@ -174,4 +174,11 @@ impl Compaction for DeferredService<CompactionService> {
     async fn status(&self, _: Request<compaction::StatusRequest>) -> Result<Response<compaction::StatusReply>, Status> {
         Ok(Response::new(self.get()?.status().await?))
     }
+
+    async fn storage(
+        &self,
+        request: Request<compaction::StorageRequest>,
+    ) -> Result<Response<compaction::StorageReply>, Status> {
+        Ok(Response::new(self.get()?.storage(request.into_inner()).await?))
+    }
 }

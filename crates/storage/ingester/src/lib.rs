@@ -10,6 +10,7 @@ mod catalog;
 mod compaction;
 mod damage;
 mod deferred;
+mod deletions;
 mod digests;
 mod fatal;
 mod heartbeats;

@@ -39,7 +39,9 @@ impl LocalShards for LocalReads {
             let replica = self.0.get(shard)?;
             let caught_up = replica.catch_up(consistency).await;
             caught_up.inspect_err(|error| tracing::debug!(%shard, %error, "can't read the local replica")).ok()?;
-            Some(Arc::new(Opened { replica, reading: self.0.reading().clone() }) as Arc<dyn LocalShard>)
+            let deletions_version = replica.group.view().await.1.deletions_version();
+            Some(Arc::new(Opened { replica, reading: self.0.reading().clone(), deletions_version })
+                as Arc<dyn LocalShard>)
         }
         .boxed()
     }
@@ -49,9 +51,14 @@ impl LocalShards for LocalReads {
 struct Opened {
     replica: Arc<Replica>,
     reading: CpuPool,
+    deletions_version: u64,
 }
 
 impl LocalShard for Opened {
+    fn deletions_version(&self) -> u64 {
+        self.deletions_version
+    }
+
     fn select<'a>(&'a self, tenant: &'a TenantId, select: &'a Select) -> BoxFuture<'a, LocalSelection> {
         async move {
             let (_, view) = self.replica.group.view().await;

@@ -275,6 +275,8 @@ impl Replicas {
         let limiting = keep_limits(replica.clone(), env.max_exemplars.clone(), params.shards);
         tasks.spawn_until_stopped("shard-limits", limiting);
         tasks.spawn_until_stopped("shard-fences", forget_fences(replica.clone(), env.shipper.client.clone()));
+        let (client, clock) = (env.shipper.client.clone(), env.shipper.clock.clone());
+        tasks.spawn_until_stopped("shard-deletions", crate::deletions::announce(replica.clone(), client, clock));
         tasks.spawn_until_stopped("shard-ship", env.shipper.clone().run(replica.clone()));
         self.open.write().insert(id, replica);
         tracing::info!(shard = %id, "replica opened");

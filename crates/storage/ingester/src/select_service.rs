@@ -217,7 +217,13 @@ fn consistency_of(consistency: select::Consistency) -> Consistency {
 fn header(applied_count: u64, view: &ShardView, tenant: &TenantId) -> select::Header {
     let (held_from_ms, catalog_version) = view.held_from();
     let oldest_ms = Some(view.oldest_ms(tenant).unwrap_or(i64::MAX));
-    select::Header { applied_count, held_from_ms, catalog_version, oldest_ms }
+    select::Header {
+        applied_count,
+        held_from_ms,
+        catalog_version,
+        oldest_ms,
+        deletions_version: view.deletions_version(),
+    }
 }
 
 fn shard_error(error: &RpcError) -> select::ShardError {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use cluster_state::{Block, ClusterState};
 use model::{BlockId, TenantId, TimeRange, Timestamp};
-use runs::{Manifests, Run, RunsError};
+use runs::{Aggregates, Manifests, Run, RunsError};
 use stdx::ByteSize;
 
 use crate::replaced::due_ms;
@@ -54,7 +54,10 @@ impl Limits {
                     break;
                 }
                 match manifests.load(reference).await {
-                    Ok(manifest) => stored.extend(manifest.runs.iter().cloned().map(Stored::Run)),
+                    Ok(manifest) => {
+                        stored.extend(manifest.runs.iter().cloned().map(Stored::Run));
+                        stored.extend(manifest.aggregates.clone().map(|it| Stored::Aggregates(reference.period(), it)));
+                    }
                     Err(error @ RunsError::Damaged { .. }) => tracing::warn!(%error, "retention skips a manifest"),
                     Err(error) => return Err(error),
                 }
@@ -67,6 +70,7 @@ impl Limits {
                     _ if bytes <= limit_bytes && stored.order().0.as_ms() > oldest_ms => {}
                     Stored::Block(id, block) => drop(beyond.blocks.insert(id, block)),
                     Stored::Run(run) => beyond.runs.entry(tenant.clone()).or_default().push(run),
+                    Stored::Aggregates(period, it) => beyond.aggregates.push((tenant.clone(), period, it)),
                 }
             }
         }
@@ -78,6 +82,8 @@ impl Limits {
 enum Stored {
     Block(BlockId, Arc<Block>),
     Run(Arc<Run>),
+    /// Those of the period with this number.
+    Aggregates(i64, Arc<Aggregates>),
 }
 
 impl Stored {
@@ -86,6 +92,7 @@ impl Stored {
         match self {
             Self::Block(id, block) => (block.range.end(), *id),
             Self::Run(run) => (run.range().end(), run.id),
+            Self::Aggregates(_, it) => (it.range().map_or(Timestamp::MIN, TimeRange::end), it.id),
         }
     }
 
@@ -93,6 +100,7 @@ impl Stored {
         match self {
             Self::Block(_, block) => block.size_bytes,
             Self::Run(run) => run.size_bytes(),
+            Self::Aggregates(_, aggregates) => aggregates.size_bytes(),
         }
     }
 }
@@ -102,17 +110,20 @@ impl Stored {
 pub(crate) struct Beyond {
     pub(crate) blocks: BTreeMap<BlockId, Arc<Block>>,
     pub(crate) runs: BTreeMap<TenantId, Vec<Arc<Run>>>,
+    /// With their tenants and periods.
+    pub(crate) aggregates: Vec<(TenantId, i64, Arc<Aggregates>)>,
 }
 
 impl Beyond {
     /// The number of blocks and runs.
     pub(crate) fn count(&self) -> usize {
-        self.blocks.len() + self.runs.values().map(Vec::len).sum::<usize>()
+        self.blocks.len() + self.aggregates.len() + self.runs.values().map(Vec::len).sum::<usize>()
     }
 
     pub(crate) fn size_bytes(&self) -> u64 {
         let runs = self.runs.values().flatten().map(|run| run.size_bytes());
-        self.blocks.values().map(|block| block.size_bytes).chain(runs).sum()
+        let aggregates = self.aggregates.iter().map(|(_, _, aggregates)| aggregates.size_bytes());
+        self.blocks.values().map(|block| block.size_bytes).chain(runs).chain(aggregates).sum()
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bucket::{BlockKeys, Bucket, delete_block};
 use cluster_state::{ClusterState, ManifestRef};
 use futures::future::try_join_all;
-use model::{BlockId, TimeRange};
+use model::{BlockId, TenantId, TimeRange};
 use runs::{Manifests, Removal, RunKeys, RunsError, copies_of};
 
 use crate::retention::REQUESTS;
@@ -30,6 +30,11 @@ impl Removals {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Whether objects of a tenant that were removed up to a time may still exist.
+    pub(crate) fn has_any(&self, tenant: &TenantId, up_to_ms: i64) -> bool {
+        self.0.values().any(|(at_ms, removal)| *at_ms <= up_to_ms && removal.tenant == *tenant)
     }
 
     /// All blocks that they name.

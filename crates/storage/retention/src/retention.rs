@@ -10,14 +10,15 @@ use std::time::Duration;
 use bucket::{BlockKeys, Bucket, BucketError, delete_block};
 use cluster_state::{Block, ClusterState};
 use futures::future::try_join_all;
-use model::BlockId;
-use runs::{Catalog, Edit, Editor, RunsError, SavedCatalog};
+use model::{BlockId, TenantId};
+use runs::{AggregatesChange, Edit, Editor, LeaderCatalog, RunsError, SavedCatalog};
 use stdx::{ByteSize, Clock, Instant};
 use telemetry::Registry;
 use tokio::sync::watch;
 use transport::RpcError;
 
 use crate::Limits;
+use crate::deletions::Purging;
 use crate::limits::Beyond;
 use crate::metrics::Metrics;
 use crate::records::{self, Records};
@@ -47,6 +48,9 @@ pub enum RetentionError {
     /// The catalog could not be changed.
     #[error("remove blocks from the catalog: {0}")]
     Catalog(RpcError),
+    /// A deletion could not be begun or completed.
+    #[error("change a deletion: {0}")]
+    Deletion(RpcError),
     /// Runs could not be read or changed.
     #[error(transparent)]
     Runs(#[from] RunsError),
@@ -54,7 +58,7 @@ pub enum RetentionError {
 
 /// Keeps blocks and runs within limits, and deletes those that have left the catalog.
 pub struct Retention {
-    catalog: Arc<dyn Catalog>,
+    catalog: Arc<dyn LeaderCatalog>,
     bucket: Bucket,
     editor: Editor,
     limits: watch::Receiver<Limits>,
@@ -65,6 +69,7 @@ pub struct Retention {
     /// Whether there may be removed blocks whose files still exist.
     has_removed: bool,
     removals: Removals,
+    purging: Purging,
     /// The sequence number of the catalog of runs that this leader has saved last.
     saved_sequence: Option<u64>,
     warned: Option<Instant>,
@@ -74,7 +79,7 @@ pub struct Retention {
 impl Retention {
     /// Keeps `catalog` within `limits`, and deletes files from the bucket of `editor` `delay` after they have left it.
     pub fn new(
-        catalog: Arc<dyn Catalog>,
+        catalog: Arc<dyn LeaderCatalog>,
         editor: Editor,
         limits: watch::Receiver<Limits>,
         delay: Duration,
@@ -93,6 +98,7 @@ impl Retention {
             metrics,
             has_removed: true,
             removals,
+            purging: Purging::default(),
             saved_sequence: None,
             warned: None,
             swept: None,
@@ -116,6 +122,7 @@ impl Retention {
                 self.metrics.unconfirmed_blocks.set(0);
                 self.metrics.unknown_blocks.set(0);
                 (self.has_removed, self.saved_sequence, self.warned, self.swept) = (true, None, None, None);
+                self.purging = Purging::default();
                 continue;
             };
             let result = if self.clock.now().duration_since(checked) >= pause {
@@ -155,7 +162,8 @@ impl Retention {
         let sequence = state.runs.history.sequence;
         let sweeps = (limits.is_set() || sequence > 0)
             && self.swept.is_none_or(|swept| self.clock.now().duration_since(swept) >= SWEEP_INTERVAL);
-        if !limits.is_set() && !self.has_removed && self.saved_sequence == Some(sequence) && !sweeps {
+        let is_idle = !limits.is_set() && !self.has_removed && state.lifecycle.deletions.is_empty();
+        if is_idle && self.saved_sequence == Some(sequence) && !sweeps {
             return Ok(());
         }
         // Nothing is deleted before the bucket alone has all samples without it.
@@ -169,6 +177,15 @@ impl Retention {
         if sweeps {
             self.sweep(state, &records, may_delete, now_ms).await?;
         }
+        // Queries that read an earlier catalog end within the delay.
+        let due_ms = due_ms(now_ms, self.delay);
+        let is_purged = |tenant: &TenantId, up_to_ms: i64| {
+            let mut removed = records.removed.values();
+            up_to_ms <= due_ms
+                && !self.removals.has_any(tenant, up_to_ms)
+                && !removed.any(|it| it.at_ms <= up_to_ms && it.tenant == *tenant)
+        };
+        self.purging.advance(&*self.catalog, self.editor.manifests(), (state, now_ms), is_purged).await?;
         deleted
     }
 
@@ -200,6 +217,11 @@ impl Retention {
             self.remove(state.cluster_id, beyond.blocks, now_ms).await?;
             for (tenant, removed) in beyond.runs {
                 self.remove_runs(Edit { tenant, removed, ..Edit::default() }).await?;
+            }
+            for (tenant, period, expected) in beyond.aggregates {
+                let (expected, dropped_days) = (Some(expected), BTreeSet::new());
+                let aggregates = Some(AggregatesChange { period, expected, new: None, dropped_days });
+                self.remove_runs(Edit { tenant, aggregates, ..Edit::default() }).await?;
             }
         }
         Ok(unconfirmed == 0 && limits.is_set())

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cluster_state::{ClusterState, ManifestChange, Replacement, period_of};
+use cluster_state::{ClusterState, ManifestChange, PERIOD_DAYS, Replacement, period_of};
 use model::{BlockId, TenantId};
 use stdx::Rng;
 use transport::ErrorKind;
 
-use crate::{Catalog, Manifest, Manifests, Removal, Run, RunKeys, RunsError, SavedCatalog, copies_of};
+use crate::{Aggregates, Catalog, Manifest, Manifests, Removal, Run, RunKeys, RunsError, SavedCatalog, copies_of};
 
 /// How often an edit is prepared. Compaction and retention may change the same manifest at the same time.
 const ATTEMPTS: usize = 3;
@@ -28,6 +28,34 @@ pub struct Edit {
     pub added: Vec<Arc<Run>>,
     /// Runs of another cluster. They come first, because they are older. Those that are listed already are skipped.
     pub adopted: Vec<Arc<Run>>,
+    /// The change of the aggregates of a period.
+    pub aggregates: Option<AggregatesChange>,
+    /// The day of an import, and the keys by which it is recognized. The edit is refused if one of these is known for that day.
+    pub imported: Option<(i64, Vec<u128>)>,
+}
+
+/// Replaces the aggregates of a period.
+#[derive(Clone, Debug)]
+pub struct AggregatesChange {
+    /// The number of the period.
+    pub period: i64,
+    /// Those that it must have.
+    pub expected: Option<Arc<Aggregates>>,
+    /// Those that it gets.
+    pub new: Option<Arc<Aggregates>>,
+    /// The days whose floats are given up. Their aggregates must be of the runs that they have.
+    pub dropped_days: BTreeSet<i64>,
+}
+
+impl AggregatesChange {
+    fn apply(&self, manifest: &mut Manifest) -> Result<(), RunsError> {
+        let id = |aggregates: &Option<Arc<Aggregates>>| aggregates.as_ref().map(|it| it.id);
+        if id(&manifest.aggregates) != id(&self.expected) || !self.dropped_days.is_subset(&manifest.current_days()) {
+            return Err(RunsError::Gone(format!("the state of the aggregates of period {}", self.period)));
+        }
+        manifest.aggregates = self.new.clone().filter(|new| !new.days.is_empty());
+        Ok(())
+    }
 }
 
 impl Edit {
@@ -36,6 +64,18 @@ impl Edit {
         let of_period = |runs: &[Arc<Run>]| -> Vec<Arc<Run>> {
             runs.iter().filter(|run| period_of(run.range().start()) == period).cloned().collect()
         };
+        if let Some((day, keys)) = self.imported.as_ref().filter(|(day, _)| day.div_euclid(PERIOD_DAYS) == period) {
+            if keys.iter().any(|key| manifest.imports.contains(&(*day, *key))) {
+                return Err(RunsError::Imported);
+            }
+            if manifest.raw_gone_days().contains(day) {
+                return Err(RunsError::RawGone);
+            }
+            manifest.imports.extend(keys.iter().map(|key| (*day, *key)));
+        }
+        if let Some(change) = self.aggregates.as_ref().filter(|change| change.period == period) {
+            change.apply(manifest)?;
+        }
         let runs = &mut manifest.runs;
         let mut place = runs.len();
         for removed in of_period(&self.removed) {
@@ -48,7 +88,25 @@ impl Edit {
         let mut adopted = of_period(&self.adopted);
         adopted.retain(|adopted| runs.iter().all(|run| run.id != adopted.id));
         runs.splice(0..0, adopted);
+        let (days, gone) = (manifest.days(), manifest.raw_gone_days());
+        manifest.imports.retain(|(day, _)| days.contains_key(day) || gone.contains(day));
         Ok(())
+    }
+
+    /// The periods whose manifests it changes.
+    fn periods(&self) -> BTreeSet<i64> {
+        let runs = self.removed.iter().chain(&self.added).chain(&self.adopted);
+        runs.map(|run| period_of(run.range().start())).chain(self.aggregates.as_ref().map(|it| it.period)).collect()
+    }
+
+    /// The keys of the files that it takes out of the catalog.
+    fn removed_keys(&self) -> impl Iterator<Item = String> {
+        let change = self.aggregates.as_ref();
+        let new = change.and_then(|it| it.new.as_ref()).into_iter().flat_map(|new| &new.files);
+        let kept: BTreeSet<_> = self.added.iter().flat_map(|run| &run.files).chain(new).map(|file| &file.key).collect();
+        let former = change.and_then(|it| it.expected.as_ref()).into_iter().flat_map(|former| &former.files);
+        let files = self.removed.iter().flat_map(|run| &run.files).chain(former);
+        files.filter(move |file| !self.keeps_files && !kept.contains(&file.key)).map(|file| file.key.clone())
     }
 }
 
@@ -70,7 +128,7 @@ impl Editor {
         &self.manifests
     }
 
-    /// Makes an edit, as the leader of meta.
+    /// Makes an edit.
     ///
     /// # Errors
     /// As [`Self::prepare`], and if meta does not make the change. After [`RunsError::Meta`] it may have been made nevertheless.
@@ -104,15 +162,11 @@ impl Editor {
             let block = state.blocks.get(id).ok_or_else(|| RunsError::Gone(format!("block {id}")))?;
             removal.blocks.push((*id, block.key.clone()));
         }
-        removal.keys.extend(
-            edit.removed.iter().filter(|_| !edit.keeps_files).flat_map(|run| &run.files).map(|file| file.key.clone()),
-        );
+        removal.keys.extend(edit.removed_keys());
         SavedCatalog::check_current(bucket, state).await?;
 
-        let runs = edit.removed.iter().chain(&edit.added).chain(&edit.adopted);
-        let periods: BTreeSet<i64> = runs.map(|run| period_of(run.range().start())).collect();
         let mut changes = Vec::new();
-        for period in periods {
+        for period in edit.periods() {
             let current = state.runs.manifest(tenant, period);
             let mut manifest = match current {
                 Some(current) => Manifest::clone(&*self.manifests.load(current).await?),

@@ -21,6 +21,12 @@ pub enum RunsError {
     /// A block or a run that was to be replaced has left the catalog.
     #[error("{0} is not in the catalog any more")]
     Gone(String),
+    /// What an edit imports was imported before.
+    #[error("these samples were imported before")]
+    Imported,
+    /// An edit imports samples into a day that has only aggregates, which can't tell new samples from known ones.
+    #[error("retention has removed the raw samples of that day")]
+    RawGone,
     /// Meta has lost changes that the bucket has, for example because it was recovered from a replica that lagged.
     #[error(
         "the bucket has version {saved} of the catalog of runs, and meta only version {known}: run `ringwood ctl catalog rebuild`"
@@ -31,8 +37,8 @@ pub enum RunsError {
         /// The sequence number in meta.
         known: u64,
     },
-    /// This node does not lead meta.
-    #[error("this node is not the leader of meta")]
+    /// This node does not lead meta, or a client does not reach the leader.
+    #[error("the leader of meta is not available")]
     NotLeader,
     /// Meta has not made the change, or its answer was lost.
     #[error("change the catalog: {0}")]

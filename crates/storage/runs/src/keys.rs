@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! runs/<cluster>/<tenant>/<ULID of a task>/<hash>.rwb   a file of a run
+//! runs/<cluster>/<tenant>/<ULID of a task>/<hash>.rwa   a file of aggregates
 //! runs/<cluster>/<tenant>/<ULID>.manifest               a manifest
 //! catalog/<cluster>/versions/<sequence number>          a saved catalog
 //! catalog/<cluster>/removals/<time in ms>-<ULID>        a removal
@@ -30,6 +31,11 @@ impl RunKeys {
     /// The key of a file below the prefix of its task.
     pub fn file(task: &str, hash: u128) -> String {
         format!("{task}/{hash:032x}.rwb")
+    }
+
+    /// The same for a file of aggregates. It has another ending, so that no repair takes it for raw samples.
+    pub fn aggregates_file(task: &str, hash: u128) -> String {
+        format!("{task}/{hash:032x}.rwa")
     }
 
     /// The cluster, the tenant and the hash of a file of a run; `None` for other keys.

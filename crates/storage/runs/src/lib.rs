@@ -3,13 +3,16 @@
 //! A [`Run`] has samples of one tenant and UTC day from all shards, in files that divide its series by metric name. A [`Manifest`]
 //! lists the runs of 32 days, and meta keeps only the reference to it. An [`Edit`] writes new manifests and a [`Removal`], and then
 //! has meta replace the references. A [`SavedCatalog`] is the copy of these references from which a new cluster can start.
+//! A manifest may also list hourly [`Aggregates`], and a [`Filter`] says what deletions and policies remove from both.
 //! `docs/formats/runs.md` describes the formats.
 
+mod aggregates;
 mod catalog;
 mod check;
 mod document;
 mod edit;
 mod error;
+mod filter;
 mod keys;
 mod manifest;
 mod manifests;
@@ -19,11 +22,13 @@ mod saved;
 mod tests;
 mod unlisted;
 
-pub use catalog::Catalog;
+pub use aggregates::{AggregatedDay, Aggregates};
+pub use catalog::{Catalog, LeaderCatalog, ThroughClient};
 pub use check::{ManifestCheck, check_manifest};
 pub use document::copies_of;
-pub use edit::{Edit, Editor};
+pub use edit::{AggregatesChange, Edit, Editor};
 pub use error::RunsError;
+pub use filter::{DayFilter, Filter};
 pub use keys::RunKeys;
 pub use manifest::{Manifest, Run, RunFile};
 pub use manifests::Manifests;

@@ -1,17 +1,17 @@
 //! Runs, their files, and the list of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use block::{BlockSummary, metrics_may_match};
 use bytes::Bytes;
 use cluster_state::wire::{WireError, id_from_proto, id_to_proto, range_from_proto, range_to_proto};
-use cluster_state::{ManifestRef, day_of};
+use cluster_state::{ManifestRef, day_of, day_range};
 use model::{BlockId, Matcher, TenantId, TimeRange, Timestamp};
 use proto::runs as wire;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::document;
+use crate::{Aggregates, document};
 
 /// A file of a run, in the format of a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,10 +84,13 @@ pub struct Run {
     pub id: BlockId,
     /// At least one file, in the order of their series. A series is in one of them.
     pub files: Vec<Arc<RunFile>>,
-    /// The wrapping sum of the hashes of the blocks that were merged into it. Merging runs does not change the sum over a day.
+    /// The wrapping sum of the hashes of the blocks that were merged into it. Merging runs does not change the sum over a day,
+    /// and removing samples does.
     pub content: u128,
     /// Where it may have samples that no shard has.
     pub backfilled: Option<TimeRange>,
+    /// The [ids](crate::DayFilter::ids) of the deletions and retention rules whose samples it does not have.
+    pub applied: BTreeSet<u64>,
 }
 
 impl Run {
@@ -112,22 +115,34 @@ impl Run {
         self.files.iter().map(|file| file.sample_count).sum()
     }
 
-    fn to_proto(&self) -> wire::Run {
+    /// The sum of the contents of some runs.
+    pub fn content_of(runs: &[Arc<Self>]) -> u128 {
+        runs.iter().map(|run| run.content).fold(0, u128::wrapping_add)
+    }
+
+    /// The message.
+    pub fn to_proto(&self) -> wire::Run {
         wire::Run {
             id: id_to_proto(self.id.0),
             files: self.files.iter().map(|file| file.to_proto()).collect(),
             content: id_to_proto(self.content),
             backfilled: self.backfilled.map(range_to_proto),
+            applied: self.applied.iter().copied().collect(),
         }
     }
 
-    fn from_proto(message: wire::Run) -> Result<Self, WireError> {
+    /// The run of a message.
+    ///
+    /// # Errors
+    /// If an id or a range is invalid.
+    pub fn from_proto(message: wire::Run) -> Result<Self, WireError> {
         let files = message.files.into_iter().map(|file| RunFile::from_proto(file).map(Arc::new));
         Ok(Self {
             id: BlockId(id_from_proto(&message.id)?),
             files: files.collect::<Result<_, _>>()?,
             content: id_from_proto(&message.content)?,
             backfilled: message.backfilled.map(|range| range_from_proto(Some(range))).transpose()?,
+            applied: message.applied.into_iter().collect(),
         })
     }
 }
@@ -137,12 +152,38 @@ impl Run {
 pub struct Manifest {
     /// Of two samples of a series at the same time, that of the earlier run is used.
     pub runs: Vec<Arc<Run>>,
+    /// The hourly aggregates of some of its days.
+    pub aggregates: Option<Arc<Aggregates>>,
+    /// The keys of what was imported, with their days.
+    pub imports: BTreeSet<(i64, u128)>,
 }
 
 impl Manifest {
+    /// The message.
+    pub fn to_proto(&self) -> wire::Manifest {
+        wire::Manifest {
+            runs: self.runs.iter().map(|run| run.to_proto()).collect(),
+            aggregates: self.aggregates.as_deref().map(Aggregates::to_proto),
+            imports: self.imports.iter().map(|(day, key)| wire::Import { day: *day, key: id_to_proto(*key) }).collect(),
+        }
+    }
+
+    /// The manifest of a message.
+    ///
+    /// # Errors
+    /// If an id or a range is invalid.
+    pub fn from_proto(message: wire::Manifest) -> Result<Self, WireError> {
+        let import = |import: &wire::Import| Ok((import.day, id_from_proto(&import.key)?));
+        Ok(Self {
+            runs: message.runs.into_iter().map(|run| Run::from_proto(run).map(Arc::new)).collect::<Result<_, _>>()?,
+            aggregates: message.aggregates.map(Aggregates::from_proto).transpose()?.map(Arc::new),
+            imports: message.imports.iter().map(import).collect::<Result<_, _>>()?,
+        })
+    }
+
     /// The document.
     pub fn encode(&self) -> Bytes {
-        document::encode(&wire::Manifest { runs: self.runs.iter().map(|run| run.to_proto()).collect() })
+        document::encode(&self.to_proto())
     }
 
     /// Parses a document.
@@ -150,30 +191,55 @@ impl Manifest {
     /// # Errors
     /// What is wrong with it, for a person.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let runs = document::decode::<wire::Manifest>(bytes)?.runs;
-        if runs.iter().any(|run| run.files.is_empty()) {
+        let message = document::decode::<wire::Manifest>(bytes)?;
+        if message.runs.iter().any(|run| run.files.is_empty()) {
             return Err("it lists a run without files".to_owned());
         }
-        let runs = runs.into_iter().map(|run| Run::from_proto(run).map(Arc::new));
-        Ok(Self { runs: runs.collect::<Result<_, _>>().map_err(|error| error.to_string())? })
+        Self::from_proto(message).map_err(|error| error.to_string())
     }
 
-    /// The files of all runs.
+    /// The files of all runs, and of the aggregates.
     pub fn files(&self) -> impl Iterator<Item = &Arc<RunFile>> {
-        self.runs.iter().flat_map(|run| &run.files)
+        self.runs.iter().flat_map(|run| &run.files).chain(self.aggregates.iter().flat_map(|it| &it.files))
     }
 
-    /// The reference that meta keeps; `None` if there are no runs.
+    /// The runs of each day, in their order.
+    pub fn days(&self) -> BTreeMap<i64, Vec<Arc<Run>>> {
+        let mut days: BTreeMap<i64, Vec<Arc<Run>>> = BTreeMap::new();
+        self.runs.iter().for_each(|run| days.entry(run.day()).or_default().push(run.clone()));
+        days
+    }
+
+    /// The days whose floats are kept only as aggregates.
+    pub fn raw_gone_days(&self) -> BTreeSet<i64> {
+        let days = self.aggregates.iter().flat_map(|aggregates| &aggregates.days);
+        days.filter(|(_, day)| day.raw_is_gone).map(|(day, _)| *day).collect()
+    }
+
+    /// The days whose aggregates were computed from the runs that they have now.
+    pub fn current_days(&self) -> BTreeSet<i64> {
+        let Some(aggregates) = &self.aggregates else { return BTreeSet::new() };
+        let is_current = |(day, runs): &(i64, Vec<Arc<Run>>)| {
+            aggregates.days.get(day).is_some_and(|it| !it.raw_is_gone && it.content == Run::content_of(runs))
+        };
+        self.days().into_iter().filter(is_current).map(|(day, _)| day).collect()
+    }
+
+    /// The reference that meta keeps; `None` if there are no files.
     pub(crate) fn reference(&self, tenant: &TenantId, key: String) -> Option<ManifestRef> {
+        let aggregated = self.aggregates.as_ref().and_then(|aggregates| aggregates.range());
+        self.files().next()?;
         Some(ManifestRef {
             tenant: tenant.clone(),
             key,
-            range: self.runs.iter().map(|run| run.range()).reduce(TimeRange::union)?,
+            range: self.runs.iter().map(|run| run.range()).chain(aggregated).reduce(TimeRange::union)?,
             backfilled: self.runs.iter().filter_map(|run| run.backfilled).reduce(TimeRange::union),
             day_count: self.runs.iter().map(|run| run.day()).collect::<BTreeSet<_>>().len() as u64,
             run_count: self.runs.len() as u64,
             file_count: self.files().count() as u64,
-            size_bytes: self.runs.iter().map(|run| run.size_bytes()).sum(),
+            size_bytes: self.files().map(|file| file.size_bytes).sum(),
+            aggregated,
+            raw_gone: self.raw_gone_days().into_iter().map(day_range).reduce(TimeRange::union),
         })
     }
 

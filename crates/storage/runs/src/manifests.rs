@@ -62,10 +62,23 @@ impl Manifests {
         tenant: &TenantId,
         range: TimeRange,
     ) -> Result<Vec<Arc<Run>>, RunsError> {
-        let loads: Vec<_> = state.runs.overlapping(tenant, range).map(|reference| self.load(reference)).collect();
-        let manifests = try_join_all(loads).await?;
+        let manifests = self.overlapping(state, tenant, range).await?;
         let runs = manifests.iter().flat_map(|manifest| &manifest.runs);
         Ok(runs.filter(|run| run.range().overlaps(range)).cloned().collect())
+    }
+
+    /// The manifests of a tenant that may have samples in a range, oldest first.
+    ///
+    /// # Errors
+    /// As [`Self::load`].
+    pub async fn overlapping(
+        &self,
+        state: &ClusterState,
+        tenant: &TenantId,
+        range: TimeRange,
+    ) -> Result<Vec<Arc<Manifest>>, RunsError> {
+        let loads: Vec<_> = state.runs.overlapping(tenant, range).map(|reference| self.load(reference)).collect();
+        try_join_all(loads).await
     }
 
     /// Writes a new manifest.

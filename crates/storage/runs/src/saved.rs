@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bucket::{Bucket, CATALOG_FOLDER};
 use bytes::Bytes;
-use cluster_state::{ClusterState, ManifestRef, RunHistory, wire as convert};
+use cluster_state::{ClusterState, Lifecycle, ManifestRef, RunHistory, wire as convert};
 use proto::runs as wire;
 
 use crate::{RunKeys, RunsError, copies_of, document};
@@ -19,6 +19,8 @@ pub struct SavedCatalog {
     pub manifests: Vec<ManifestRef>,
     /// The history, with the sequence number.
     pub history: RunHistory,
+    /// The deletions and the retention policies.
+    pub lifecycle: Lifecycle,
 }
 
 impl SavedCatalog {
@@ -33,7 +35,8 @@ impl SavedCatalog {
             return Ok(());
         }
         let manifests = state.runs.manifests().map(|manifest| ManifestRef::clone(manifest)).collect();
-        let (catalog, key) = (Self { manifests, history }, keys.version(sequence));
+        let (catalog, key) =
+            (Self { manifests, history, lifecycle: Lifecycle::clone(&state.lifecycle) }, keys.version(sequence));
         let mut is_complete = saved.contains(&sequence);
         for copy in copies_of(&key).iter().filter(|_| saved.contains(&sequence)) {
             match document::read(bucket, copy, Self::decode).await {
@@ -99,7 +102,12 @@ impl SavedCatalog {
 
     pub(crate) fn encode(&self) -> Bytes {
         let manifests = self.manifests.iter().map(convert::manifest_to_proto).collect();
-        document::encode(&wire::SavedCatalog { manifests, history: Some(convert::history_to_proto(&self.history)) })
+        let lifecycle = (self.lifecycle != Lifecycle::default()).then(|| convert::lifecycle_to_proto(&self.lifecycle));
+        document::encode(&wire::SavedCatalog {
+            manifests,
+            history: Some(convert::history_to_proto(&self.history)),
+            lifecycle,
+        })
     }
 
     /// Parses a document.
@@ -107,10 +115,11 @@ impl SavedCatalog {
     /// # Errors
     /// What is wrong with it, for a person.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let wire::SavedCatalog { manifests, history } = document::decode(bytes)?;
+        let wire::SavedCatalog { manifests, history, lifecycle } = document::decode(bytes)?;
         let manifests = manifests.into_iter().map(convert::manifest_from_proto).collect::<Result<_, _>>();
         let history = convert::history_from_proto(&history.unwrap_or_default());
-        let both = manifests.and_then(|manifests| Ok(Self { manifests, history: history? }));
-        both.map_err(|error| error.to_string())
+        let lifecycle = convert::lifecycle_from_proto(&lifecycle.unwrap_or_default());
+        let all = manifests.and_then(|manifests| Ok(Self { manifests, history: history?, lifecycle: lifecycle? }));
+        all.map_err(|error| error.to_string())
     }
 }

@@ -1,5 +1,6 @@
 //! Makes runs of files that no manifest lists.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use block::BlockReader;
@@ -32,6 +33,12 @@ impl Run {
             last_metric: metrics.iter().max().unwrap_or_default().to_owned(),
         };
         // The file does not say whether its samples are from shards.
-        Ok(Self { id: file.id(), content: hash, backfilled: Some(file.range), files: vec![Arc::new(file)] })
+        Ok(Self {
+            id: file.id(),
+            content: hash,
+            backfilled: Some(file.range),
+            files: vec![Arc::new(file)],
+            applied: BTreeSet::new(),
+        })
     }
 }

@@ -144,6 +144,7 @@ impl ShardMachine {
             }
             Command::Cut(cut) => self.head.cut(cut.cut, cut.end_ms),
             Command::Shipped(shipped) => self.head.shipped(shipped),
+            Command::DeletionsVersion(version) => self.head.note_deletions(*version),
             Command::Limits(limits) => {
                 self.head.set_limits(HeadLimits {
                     window_ms: limits.block_window_ms.max(1),

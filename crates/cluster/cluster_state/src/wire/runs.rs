@@ -27,19 +27,24 @@ pub fn manifest_to_proto(manifest: &ManifestRef) -> meta::ManifestRef {
         run_count: manifest.run_count,
         file_count: manifest.file_count,
         size_bytes: manifest.size_bytes,
+        aggregated: manifest.aggregated.map(range_to_proto),
+        raw_gone: manifest.raw_gone.map(range_to_proto),
     }
 }
 
 pub fn manifest_from_proto(message: meta::ManifestRef) -> Result<ManifestRef, WireError> {
+    let optional = |range: Option<meta::TimeRange>| range.map(|range| range_from_proto(Some(range))).transpose();
     Ok(ManifestRef {
         tenant: tenant_from_proto(&message.tenant)?,
         key: message.key,
         range: range_from_proto(message.range)?,
-        backfilled: message.backfilled.map(|range| range_from_proto(Some(range))).transpose()?,
+        backfilled: optional(message.backfilled)?,
         day_count: message.day_count,
         run_count: message.run_count,
         file_count: message.file_count,
         size_bytes: message.size_bytes,
+        aggregated: optional(message.aggregated)?,
+        raw_gone: optional(message.raw_gone)?,
     })
 }
 

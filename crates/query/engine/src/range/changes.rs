@@ -6,8 +6,8 @@ use model::Histogram;
 use promql::ast::Extension;
 
 use super::RangeCall;
-use super::start_time::{SampleStart, is_reset};
 use super::window::{Outcome, Points, Window};
+use series::start_time::{SampleStart, is_reset};
 
 /// The number of changes of the value.
 pub(super) fn changes(call: &RangeCall, window: &Window<'_>) -> Outcome {

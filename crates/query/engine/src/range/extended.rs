@@ -4,10 +4,10 @@ use promql::ast::Extension;
 
 use super::extended_histogram;
 use super::interpolate::interpolate;
-use super::start_time::{SampleStart, is_reset, is_reset_after};
 use super::window::{Outcome, Points, Window};
 use super::{RangeCall, RateKind, SeriesAnnotations};
 use crate::annotation::AnnotationKind;
+use series::start_time::{SampleStart, is_reset, is_reset_after};
 
 /// The change between the edges of the range, corrected for counter resets.
 pub(super) fn rate(

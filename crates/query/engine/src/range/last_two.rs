@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use model::{CounterReset, Histogram};
 
-use super::start_time::{SampleStart, is_reset};
 use super::window::{Outcome, Window};
 use super::{RangeCall, SeriesAnnotations};
 use crate::annotation::AnnotationKind;
 use crate::scalar::seconds;
+use series::start_time::{SampleStart, is_reset};
 
 /// A float or a histogram.
 #[derive(Clone, Copy)]

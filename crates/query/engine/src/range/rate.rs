@@ -5,10 +5,10 @@ use series::Samples;
 use super::extrapolation::{Extrapolation, Sampled};
 use super::frame::Frame;
 use super::rate_histogram::histogram_rate;
-use super::start_time::{SampleStart, is_overlap, is_reset};
 use super::window::{Outcome, Window};
 use super::{RangeCall, RateKind, SeriesAnnotations};
 use crate::annotation::AnnotationKind;
+use series::start_time::{SampleStart, is_overlap, is_reset};
 
 /// The rate of a series over moving windows.
 pub(super) struct Rate<'a> {

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use model::{CounterReset, Histogram};
 
 use super::SeriesAnnotations;
-use super::start_time::{SampleStart, is_overlap, is_reset};
 use super::window::Points;
 use crate::annotation::{AnnotationKind, HistogramOperation};
+use series::start_time::{SampleStart, is_overlap, is_reset};
 
 type Histograms<'a> = Points<'a, Arc<Histogram>>;
 

@@ -1,7 +1,7 @@
 //! A hash of decoded series, which does not depend on their chunks.
 
 use model::{Histogram, Labels};
-use series::Samples;
+use series::{Hour, Samples};
 use xxhash_rust::xxh3::Xxh3;
 
 #[derive(Default)]
@@ -12,11 +12,7 @@ pub(super) struct Digest {
 
 impl Digest {
     pub(super) fn add(&mut self, labels: &Labels, samples: &Samples) {
-        self.buffer.clear();
-        for text in labels.into_iter().flat_map(|(name, value)| [name, value]) {
-            self.buffer.extend(text.len().to_le_bytes());
-            self.buffer.extend(text.as_bytes());
-        }
+        self.begin(labels);
         let Samples { float_times, floats, histogram_times, histograms, float_starts, histogram_starts } = samples;
         for times in [float_times, histogram_times, float_starts, histogram_starts] {
             // Start timestamps that are all unknown may be listed or not.
@@ -26,6 +22,20 @@ impl Digest {
         self.floats(floats);
         histograms.iter().for_each(|histogram| self.histogram(histogram));
         self.hash.update(&self.buffer);
+    }
+
+    pub(super) fn add_hours(&mut self, labels: &Labels, hours: &[Hour]) {
+        self.begin(labels);
+        hours.iter().for_each(|hour| self.words(hour.to_bits().into_iter()));
+        self.hash.update(&self.buffer);
+    }
+
+    fn begin(&mut self, labels: &Labels) {
+        self.buffer.clear();
+        for text in labels.into_iter().flat_map(|(name, value)| [name, value]) {
+            self.buffer.extend(text.len().to_le_bytes());
+            self.buffer.extend(text.as_bytes());
+        }
     }
 
     pub(super) fn finish(&self) -> u128 {

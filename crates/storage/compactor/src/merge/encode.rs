@@ -8,7 +8,7 @@ use chunk::{EncodeError, MAX_ROWS};
 use model::{Histogram, Labels};
 use series::Samples;
 
-use super::TaskError;
+use super::MergeError;
 
 /// Longer chunks are hardly smaller, and a query of an hour would decode all of them.
 const CHUNK_MS: i64 = 6 * 3_600_000;
@@ -31,7 +31,7 @@ impl Encoder {
         writer: &mut BlockWriter<W>,
         labels: &Labels,
         samples: &Samples,
-    ) -> Result<(), TaskError> {
+    ) -> Result<(), MergeError> {
         self.bytes.clear();
         self.chunks.clear();
         for rows in chunk_rows(&samples.float_times, MAX_ROWS) {
@@ -52,7 +52,7 @@ impl Encoder {
                     let middle = rows.start.midpoint(rows.end);
                     pending.extend([middle..rows.end, rows.start..middle]);
                 }
-                Err(source) => return Err(TaskError::Encode { labels: labels.clone(), source }),
+                Err(source) => return Err(MergeError::Encode { labels: labels.clone(), source }),
             }
         }
         let chunks =
@@ -72,7 +72,7 @@ impl Encoder {
     }
 
     /// Makes the bytes after the last chunk a chunk with these timestamps.
-    fn end_chunk<W: Write>(&mut self, writer: &mut BlockWriter<W>, times: &[i64]) -> Result<(), TaskError> {
+    fn end_chunk<W: Write>(&mut self, writer: &mut BlockWriter<W>, times: &[i64]) -> Result<(), MergeError> {
         self.times.clear();
         chunk::times::encode(times, &mut self.times);
         let start = self.chunks.last().map_or(0, |(_, place)| place.end);

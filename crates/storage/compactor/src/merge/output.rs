@@ -1,16 +1,16 @@
-//! Writes a file of a run, uploads it, and compares it with what was merged.
+//! Writes a file of a run or of aggregates, uploads it, and compares it with what was merged.
 
-use block::{BlockSummary, BlockWriter, MetricRange, WriteError};
-use bucket::{Bucket, PageCache, Scratch, upload_file};
+use std::sync::Arc;
+
+use block::{BlockSummary, BlockWriter, ChunkRef, WriteError};
+use bucket::{Bucket, Scratch, upload_file};
 use bytes::Bytes;
-use cluster_state::wire::range_to_proto;
 use model::{Labels, TimeRange};
-use proto::compaction::InputFile;
 use runs::{RunFile, RunKeys};
-use series::{QueryError, Samples};
+use series::{Hour, HourColumn, HourEncoder, QueryError, Samples, Series};
 use stdx::CpuPool;
 
-use super::TaskError;
+use super::MergeError;
 use super::digest::Digest;
 use super::encode::Encoder;
 use super::source::Source;
@@ -18,41 +18,68 @@ use super::source::Source;
 /// A file is also full when its writer holds this much. That keeps it far below the most timestamp columns that the format allows.
 const HELD_BYTES: usize = 64 << 20;
 
-/// A file that is being written.
-pub(super) struct Output {
+/// A file that is being written. It has either samples or aggregates.
+pub(crate) struct Output {
     writer: BlockWriter<Scratch>,
     encoder: Encoder,
     digest: Digest,
     /// The metric names of its first and its last series.
     metrics: Option<(String, String)>,
+    /// The period of its aggregates.
+    period: Option<TimeRange>,
 }
 
 impl Output {
     pub(super) fn new(scratch: Scratch) -> Result<Self, WriteError> {
-        Ok(Self {
-            writer: BlockWriter::new(scratch)?,
-            encoder: Encoder::default(),
-            digest: Digest::default(),
-            metrics: None,
-        })
+        let writer = BlockWriter::new(scratch)?;
+        Ok(Self { writer, encoder: Encoder::default(), digest: Digest::default(), metrics: None, period: None })
     }
 
-    /// Adds a series that has samples.
-    pub(super) fn add(&mut self, labels: &Labels, samples: &Samples) -> Result<(), TaskError> {
-        let (_, last) = self.metrics.get_or_insert_with(|| (labels.metric().to_owned(), String::new()));
-        labels.metric().clone_into(last);
+    /// Adds a series, if it has samples.
+    pub(crate) fn add(&mut self, labels: &Labels, samples: &Samples) -> Result<(), MergeError> {
+        if samples.is_empty() {
+            return Ok(());
+        }
+        self.note_metric(labels);
         self.digest.add(labels, samples);
         self.encoder.write(&mut self.writer, labels, samples)
+    }
+
+    /// Adds a series, if it has aggregates.
+    pub(super) fn add_hours(
+        &mut self,
+        labels: &Labels,
+        hours: &[Hour],
+        (encoder, period): (&mut HourEncoder, TimeRange),
+    ) -> Result<(), WriteError> {
+        if hours.is_empty() {
+            return Ok(());
+        }
+        self.note_metric(labels);
+        self.digest.add_hours(labels, hours);
+        self.period = Some(period);
+        let mut chunks = Vec::new();
+        for HourColumn { times, bytes } in encoder.encode(hours) {
+            chunks.push(ChunkRef { times: self.writer.add_times(times)?, bytes });
+        }
+        self.writer.add_series(labels, &chunks)
+    }
+
+    fn note_metric(&mut self, labels: &Labels) {
+        let (_, last) = self.metrics.get_or_insert_with(|| (labels.metric().to_owned(), String::new()));
+        labels.metric().clone_into(last);
     }
 
     pub(super) fn is_full(&self, file_bytes: u64) -> bool {
         self.writer.written_bytes() >= file_bytes || self.writer.held_bytes() >= HELD_BYTES
     }
 
-    pub(super) fn finish(self) -> Result<Written, TaskError> {
+    /// The complete file; `None` if it has no series.
+    pub(super) fn finish(self) -> Result<Option<Written>, MergeError> {
+        let Some(metrics) = self.metrics else { return Ok(None) };
         let (scratch, summary) = self.writer.finish()?;
         let parts = scratch.finish().map_err(WriteError::from)?;
-        Ok(Written { parts, summary, digest: self.digest.finish(), metrics: self.metrics.unwrap_or_default() })
+        Ok(Some(Written { parts, summary, digest: self.digest.finish(), metrics, period: self.period }))
     }
 }
 
@@ -63,40 +90,40 @@ pub(super) struct Written {
     /// The digest of the samples that were read from the inputs.
     digest: u128,
     metrics: (String, String),
+    period: Option<TimeRange>,
 }
 
 impl Written {
     /// Uploads the file, and checks that the bucket has its bytes, and that these decode to the samples of the inputs.
-    pub(super) async fn upload(
-        self,
-        bucket: &Bucket,
-        cache: &PageCache,
-        cpu: &CpuPool,
-        folder: &str,
-    ) -> Result<RunFile, TaskError> {
-        let Self { parts, summary, digest, metrics } = self;
-        let key = RunKeys::file(folder, summary.hash);
+    pub(super) async fn upload(self, bucket: &Bucket, cpu: &CpuPool, folder: &str) -> Result<RunFile, MergeError> {
+        let Self { parts, summary, digest, metrics, period } = self;
+        let key = if period.is_some() { RunKeys::aggregates_file } else { RunKeys::file }(folder, summary.hash);
         upload_file(bucket, &key, (summary.size_bytes, summary.hash), &parts).await?;
         drop(parts);
-        let range = Some(range_to_proto(summary.range));
-        let file = InputFile { key: key.clone(), offset_bytes: 0, size_bytes: summary.size_bytes, range };
-        if read_digest(Source::new(bucket.clone(), cache.clone(), vec![file], MetricRange::default()), cpu).await?
-            != digest
-        {
-            return Err(TaskError::Differs(key));
+        // The timestamps of aggregates are not those of their samples.
+        let file = RunFile { range: period.unwrap_or(summary.range), ..RunFile::new(key, &summary, metrics) };
+        let source = Source::of_run(bucket.clone(), &[Arc::new(file.clone())]);
+        if read_digest(source, period, cpu).await? != digest {
+            return Err(MergeError::Differs(file.key));
         }
-        Ok(RunFile::new(key, &summary, metrics))
+        Ok(file)
     }
 }
 
-async fn read_digest(mut source: Source, cpu: &CpuPool) -> Result<u128, QueryError> {
+async fn read_digest(mut source: Source, period: Option<TimeRange>, cpu: &CpuPool) -> Result<u128, QueryError> {
     let mut digest = Box::<Digest>::default();
     while let Some(first) = source.read_series().await? {
         let add_stripe = move || {
-            let (mut next, mut samples) = (Some(first), Samples::new());
+            let (mut next, mut samples, mut hours) = (Some(first), Samples::new(), Vec::new());
             while let Some(series) = next {
-                series.read_stored(TimeRange::ALL, &mut samples)?;
-                digest.add(&series.labels, &samples);
+                if let Some(period) = period {
+                    let series = Series::of_aggregates(series.labels, series.chunks, Arc::new([period]));
+                    series.read_hours(period, &mut hours, &mut samples)?;
+                    digest.add_hours(&series.labels, &hours);
+                } else {
+                    series.read_stored(TimeRange::ALL, &mut samples)?;
+                    digest.add(&series.labels, &samples);
+                }
                 next = source.loaded_series();
             }
             Ok::<_, QueryError>((source, digest))

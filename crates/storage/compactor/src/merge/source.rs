@@ -4,14 +4,23 @@ use std::sync::Arc;
 
 use block::{BlockReader, ByteRanges, Cursor, MetricRange};
 use bucket::{BlockRanges, Bucket, ErrorKind, PageCache};
+use cluster_state::wire::range_to_proto;
 use proto::compaction::InputFile;
+use runs::RunFile;
 use series::{QueryError, Series};
 
 /// Files up to this size are read in one request.
 const WHOLE_BYTES: u64 = 1 << 20;
 
-/// The series of a block, or of the files of a run, in their stored order.
-pub(super) struct Source {
+/// Series in their stored order: by metric name, then by labels.
+pub(crate) enum Source {
+    /// Those of a block, or of the files of a run.
+    Files(Box<Files>),
+    /// Decoded ones. A series may come several times in a row.
+    Memory(std::vec::IntoIter<Series>),
+}
+
+pub(crate) struct Files {
     bucket: Bucket,
     cache: PageCache,
     files: std::vec::IntoIter<InputFile>,
@@ -20,17 +29,42 @@ pub(super) struct Source {
 }
 
 impl Source {
-    pub(super) fn new(bucket: Bucket, cache: PageCache, files: Vec<InputFile>, metrics: MetricRange) -> Self {
-        Self { bucket, cache, files: files.into_iter(), metrics, open: None }
+    pub(super) fn new(bucket: Bucket, files: Vec<InputFile>, metrics: MetricRange) -> Self {
+        let cache = PageCache::without_metrics(0);
+        Self::Files(Box::new(Files { bucket, cache, files: files.into_iter(), metrics, open: None }))
+    }
+
+    pub(crate) fn of_run(bucket: Bucket, files: &[Arc<RunFile>]) -> Self {
+        let input = |file: &Arc<RunFile>| {
+            let range = Some(range_to_proto(file.range));
+            InputFile { key: file.key.clone(), offset_bytes: 0, size_bytes: file.size_bytes, range }
+        };
+        Self::new(bucket, files.iter().map(input).collect(), MetricRange::default())
     }
 
     /// The next series, if it is in memory.
     pub(super) fn loaded_series(&mut self) -> Option<Series> {
-        self.open.as_mut()?.1.next_series()
+        match self {
+            Self::Files(files) => files.loaded_series(),
+            Self::Memory(series) => series.next(),
+        }
     }
 
     /// The next series; `None` at the end. A file that is missing or too short counts as [`QueryError::Corrupt`].
     pub(super) async fn read_series(&mut self) -> Result<Option<Series>, QueryError> {
+        match self {
+            Self::Files(files) => files.read_series().await,
+            Self::Memory(series) => Ok(series.next()),
+        }
+    }
+}
+
+impl Files {
+    fn loaded_series(&mut self) -> Option<Series> {
+        self.open.as_mut()?.1.next_series()
+    }
+
+    async fn read_series(&mut self) -> Result<Option<Series>, QueryError> {
         loop {
             if let Some(series) = self.loaded_series() {
                 return Ok(Some(series));

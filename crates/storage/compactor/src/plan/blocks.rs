@@ -8,7 +8,7 @@ use model::{BlockId, TenantId, Timestamp};
 
 use super::{PLANNED_JOBS, Planner, Totals};
 use crate::RunLimits;
-use crate::job::{Input, Job};
+use crate::job::{Input, Job, Kind};
 
 type Entry = (BlockId, Arc<Block>);
 
@@ -35,7 +35,12 @@ impl Planner {
                     }
                     let inputs = self.with_lower_ranks(batch);
                     self.busy.extend(inputs.iter().map(Input::id));
-                    jobs.extend((!inputs.is_empty()).then(|| Job { tenant: tenant.clone(), inputs }));
+                    jobs.extend((!inputs.is_empty()).then(|| Job {
+                        tenant: tenant.clone(),
+                        inputs,
+                        filter: self.filter(tenant),
+                        kind: Kind::Merge,
+                    }));
                 }
             }
         }

@@ -1,14 +1,13 @@
 //! Plans the jobs that merge the runs of a day.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster_state::{DAY_MS, day_range};
 use model::{TenantId, TimeRange, Timestamp};
-use runs::{Manifest, Run};
+use runs::{Filter, Manifest, Run};
 
 use super::{Planner, Totals};
-use crate::job::{Input, Job};
+use crate::job::{Input, Job, Kind};
 
 /// A day that is over is written again when it has this many runs beside its first one,
 const EXTRA_RUNS: usize = 4;
@@ -19,13 +18,9 @@ const FINAL_AGE_MS: i64 = 8 * DAY_MS;
 
 impl Planner {
     /// The jobs for the runs of a manifest.
-    pub(crate) fn day_jobs(&self, tenant: &TenantId, manifest: &Manifest) -> Vec<Job> {
-        let mut days: BTreeMap<i64, Vec<Arc<Run>>> = BTreeMap::new();
-        for run in &manifest.runs {
-            days.entry(run.day()).or_default().push(run.clone());
-        }
+    pub(crate) fn day_jobs(&self, tenant: &TenantId, manifest: &Manifest, filter: &Filter) -> Vec<Job> {
         let mut jobs = Vec::new();
-        for (day, runs) in days.into_iter().rev() {
+        for (day, runs) in manifest.days().into_iter().rev() {
             if runs.len() < 2 || runs.iter().any(|run| self.busy.contains(&run.id)) {
                 continue;
             }
@@ -42,14 +37,16 @@ impl Planner {
                 if stdx::bug_injected("merge runs in reverse order") {
                     inputs.reverse();
                 }
-                jobs.extend((inputs.len() > 1).then(|| Job { tenant: tenant.clone(), inputs }));
+                if inputs.len() > 1 {
+                    jobs.push(Job { tenant: tenant.clone(), inputs, filter: filter.clone(), kind: Kind::Merge });
+                }
             }
         }
         jobs
     }
 
     /// Whether a day is not expected to get more samples: none wait in blocks, and the tenant has later ones, or a day has passed.
-    fn is_over(&self, tenant: &TenantId, day: TimeRange) -> bool {
+    pub(super) fn is_over(&self, tenant: &TenantId, day: TimeRange) -> bool {
         let later = TimeRange::new(day.end(), Timestamp::MAX);
         let has_later = self.state.runs.overlapping(tenant, later).next().is_some();
         (has_later || self.now_ms.saturating_sub(day.end().as_ms()) >= DAY_MS)

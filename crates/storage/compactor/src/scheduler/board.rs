@@ -151,10 +151,8 @@ impl Board {
         Some(wire::Task {
             id: id_to_proto(id.0),
             folder: self.keys.task(&planned.job.tenant, id),
-            inputs: planned.job.inputs.iter().map(|input| wire::Input { files: input.files(metrics) }).collect(),
-            from_metric: metrics.from.clone(),
-            before_metric: metrics.before.clone(),
             file_bytes: self.settings.file_bytes,
+            ..planned.job.task(metrics)
         })
     }
 

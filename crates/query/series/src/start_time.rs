@@ -2,13 +2,15 @@
 
 /// The timestamp and the start timestamp of a sample; the latter is 0 if it is unknown.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct SampleStart {
-    pub(super) time: i64,
-    pub(super) start: i64,
+pub struct SampleStart {
+    /// The timestamp, in ms.
+    pub time: i64,
+    /// The start timestamp, in ms.
+    pub start: i64,
 }
 
 /// Whether a counter was reset between two samples.
-pub(super) fn is_reset(before: SampleStart, now: SampleStart) -> bool {
+pub fn is_reset(before: SampleStart, now: SampleStart) -> bool {
     // A start timestamp that is not before the sample is invalid, or stands for an unknown one.
     if now.start == before.start || now.start == 0 || now.start >= now.time || now.start < before.time {
         return false;
@@ -21,13 +23,13 @@ pub(super) fn is_reset(before: SampleStart, now: SampleStart) -> bool {
 }
 
 /// Whether a counter is known to have started after a time.
-pub(super) fn is_reset_after(time: i64, now: SampleStart) -> bool {
+pub fn is_reset_after(time: i64, now: SampleStart) -> bool {
     // As if a sample of which no start is known stood there.
     now.start > time && is_reset(SampleStart { time, start: time }, now)
 }
 
 /// Whether a sample overlaps with the previous one, though their start timestamps differ.
-pub(super) fn is_overlap(before: SampleStart, now: SampleStart) -> bool {
+pub fn is_overlap(before: SampleStart, now: SampleStart) -> bool {
     now.start != 0 && now.start < before.time && now.start != before.start
 }
 

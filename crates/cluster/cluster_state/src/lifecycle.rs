@@ -1,0 +1,123 @@
+//! Deletions of series, and which retention policy a tenant has.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use model::{Labels, MatchOp, Matcher, TenantId, TimeRange};
+
+use crate::Policy;
+
+/// The series that pass all of some matchers.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Selector(pub Arc<[Matcher]>);
+
+impl Selector {
+    /// Whether it selects a series.
+    pub fn matches(&self, labels: &Labels) -> bool {
+        self.0.iter().all(|matcher| matcher.matches_labels(labels))
+    }
+
+    /// Whether a series may pass both it and these matchers. Only equalities are compared.
+    pub fn may_overlap(&self, others: &[Matcher]) -> bool {
+        let excludes = |equal: &Matcher, other: &Matcher| {
+            equal.op() == MatchOp::Equal && equal.name() == other.name() && !other.matches(equal.value())
+        };
+        !self.0.iter().any(|own| others.iter().any(|other| excludes(own, other) || excludes(other, own)))
+    }
+}
+
+impl fmt::Display for Selector {
+    /// Writes it as PromQL.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{{{}}}", self.0.iter().map(Matcher::to_string).collect::<Vec<_>>().join(","))
+    }
+}
+
+/// A deletion of samples. Queriers hide them from its request on, and it is kept until no shard and no object has them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Deletion {
+    /// A random number, which the requester chooses.
+    pub id: u64,
+    /// The tenant.
+    pub tenant: TenantId,
+    /// It applies to the series that pass one of these.
+    pub selectors: Vec<Selector>,
+    /// The times of the samples.
+    pub range: TimeRange,
+    /// When it was requested, in ms. 0 in a request: meta then sets both times, and ends the range now at the latest.
+    pub requested_ms: i64,
+    /// When it begins by itself, in ms.
+    pub due_ms: i64,
+    /// Whether jobs apply it. Until then it can be canceled.
+    pub has_begun: bool,
+}
+
+impl Deletion {
+    /// How long a deletion waits before it begins, in ms.
+    pub const DELAY_MS: i64 = 24 * 3_600_000;
+    /// The most deletions of a tenant that are not completed. Each query checks each of its series against all of them.
+    pub const MOST_OF_TENANT: usize = 250;
+
+    /// A request for a deletion.
+    pub fn request(id: u64, tenant: TenantId, selectors: Vec<Selector>, range: TimeRange) -> Self {
+        Self { id, tenant, selectors, range, requested_ms: 0, due_ms: 0, has_begun: false }
+    }
+
+    /// Whether it applies to a series.
+    pub fn matches(&self, labels: &Labels) -> bool {
+        self.selectors.iter().any(|selector| selector.matches(labels))
+    }
+
+    /// Whether it may apply to the samples of a selection.
+    pub fn may_apply(&self, matchers: &[Matcher], range: TimeRange) -> bool {
+        self.range.overlaps(range) && self.selectors.iter().any(|selector| selector.may_overlap(matchers))
+    }
+}
+
+/// The deletions and the retention policies of all tenants.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Lifecycle {
+    /// In the order of their requests.
+    pub deletions: Vec<Arc<Deletion>>,
+    /// The policies by tenant. That of `None` applies to all tenants without one.
+    pub policies: BTreeMap<Option<TenantId>, Arc<Policy>>,
+    /// The version of the state that has last added or canceled a deletion.
+    pub deletions_version: u64,
+    /// The id of the deletion that was completed last; 0: none.
+    pub last_completed: u64,
+}
+
+impl Lifecycle {
+    /// The deletions of a tenant.
+    pub fn deletions_of<'a>(&'a self, tenant: &'a TenantId) -> impl Iterator<Item = &'a Arc<Deletion>> {
+        self.deletions.iter().filter(move |deletion| deletion.tenant == *tenant)
+    }
+
+    /// The policy that applies to a tenant.
+    pub fn policy_of(&self, tenant: &TenantId) -> Option<&Arc<Policy>> {
+        self.policies.get(&Some(tenant.clone())).or_else(|| self.policies.get(&None))
+    }
+}
+
+/// A change of the [`Lifecycle`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LifecycleChange {
+    /// Adds a deletion, unless there is one with its id.
+    Delete(Deletion),
+    /// Takes back the deletion with this id. Refused once it has begun.
+    Cancel(u64),
+    /// Lets jobs apply the deletions with these ids.
+    Begin(Vec<u64>),
+    /// Removes a deletion whose samples are gone. Only the leader of meta decides that.
+    Complete(u64),
+    /// Sets or removes a policy. Refused unless the current one is the expected or the new one.
+    SetPolicy {
+        /// The tenant; `None`: all tenants without a policy.
+        tenant: Option<TenantId>,
+        /// The policy that it had when the change was planned.
+        expected: Option<Policy>,
+        /// Its new policy.
+        new: Option<Policy>,
+    },
+}

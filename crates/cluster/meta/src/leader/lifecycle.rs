@@ -1,0 +1,58 @@
+//! Requests for deletions and retention policies.
+
+use cluster_state::{ClusterState, Deletion, LIFECYCLE, how_to_raise, oldest_in_shards_ms};
+use model::TenantId;
+use proto::lifecycle;
+use proto::lifecycle::change::Change;
+use proto::meta::command::Command;
+use transport::{ErrorKind, RpcError};
+
+use super::{LEASE, Leader};
+
+impl Leader {
+    /// Makes the change that a client asks for. Queriers may only do what their admin API does.
+    pub(crate) async fn request_lifecycle(
+        &self,
+        mut request: lifecycle::Change,
+        is_operator: bool,
+    ) -> Result<u64, RpcError> {
+        let rejected = |why: &str| Err(RpcError::new(ErrorKind::Rejected, why));
+        match &mut request.change {
+            Some(Change::Delete(deletion)) if deletion.requested_ms == 0 => {
+                let now_ms = self.wall_ms();
+                if now_ms == 0 {
+                    return Err(RpcError::new(ErrorKind::Unavailable, "the cluster's time is not known yet"));
+                }
+                (deletion.requested_ms, deletion.due_ms) = (now_ms, now_ms + Deletion::DELAY_MS);
+                (deletion.end_ms, deletion.has_begun) = (deletion.end_ms.min(now_ms + 1), false);
+            }
+            Some(Change::Begin(_)) => {}
+            Some(Change::Complete(_)) => return rejected("only the leader of meta completes a deletion"),
+            None => return rejected("this version does not support the change"),
+            Some(_) if is_operator => {}
+            Some(_) => return rejected("this change needs the certificate of an operator"),
+        }
+        self.change_lifecycle(request).await
+    }
+
+    /// Changes a deletion or a policy, and returns the version that has last added or canceled a deletion.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Rejected`] with the reason; other kinds if this node is not the leader, or the group has no majority.
+    pub async fn change_lifecycle(&self, change: lifecycle::Change) -> Result<u64, RpcError> {
+        // Replicas of an earlier release would stop at the command.
+        let state = self.group.view().await.1.into_state();
+        if state.feature_level < LIFECYCLE {
+            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, LIFECYCLE)));
+        }
+        self.propose(Command::Lifecycle(change)).await?;
+        Ok(self.group.view().await.1.state().lifecycle.deletions_version)
+    }
+
+    /// The time in ms before which no shard has a sample of a tenant; `None` if the leader of a shard has not reported lately.
+    pub fn oldest_in_shards_ms(&self, state: &ClusterState, tenant: &TenantId) -> Option<i64> {
+        let (now, observed) = (self.clock.now(), self.observed.lock());
+        let recent = observed.heartbeats.values().filter(|heartbeat| now.duration_since(heartbeat.at) < LEASE);
+        oldest_in_shards_ms(state, recent.flat_map(|heartbeat| &heartbeat.request.replicas), tenant)
+    }
+}

@@ -1,0 +1,204 @@
+//! Hourly aggregates of floats.
+
+mod columns;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use model::{CompensatedSum, Labels, TimeRange, Timestamp, is_stale};
+
+pub use self::columns::{HourColumn, HourEncoder};
+use crate::start_time::{SampleStart, is_reset};
+use crate::{Chunk, QueryError, Samples, Series};
+
+/// The length of an hour.
+pub const HOUR_MS: i64 = 3_600_000;
+const DAY_MS: i64 = 24 * HOUR_MS;
+
+/// Whether storage has hourly aggregates in a range. Later variants say more.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Aggregated {
+    /// It has none.
+    #[default]
+    No,
+    /// It may have some, beside their raw samples.
+    Yes,
+    /// Retention has removed the raw floats of some days.
+    Only,
+}
+
+/// The aggregate of the floats of one series in an hour, which excludes its start and includes its end, as the windows of PromQL do.
+///
+/// Days include their start instead. So a sample at midnight is an aggregate by itself, and no aggregate has samples of two days.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Hour {
+    /// The first ms that it may have a sample of.
+    pub start_ms: i64,
+    /// The number of values. With 0 there is only a staleness marker, and the next fields mean nothing.
+    pub count: u32,
+    /// Their sum.
+    pub sum: f64,
+    /// The smallest one; NaN only if all are.
+    pub min: f64,
+    /// The largest one, likewise.
+    pub max: f64,
+    /// The first one.
+    pub first: Edge,
+    /// The last one.
+    pub last: Edge,
+    /// The sum of the values that are followed by a smaller one: the correction of a counter for its resets.
+    pub resets: f64,
+    /// The same for the further resets that start timestamps show.
+    pub restarts: f64,
+    /// The time of a staleness marker after the last value.
+    pub stale_ms: Option<i64>,
+}
+
+/// The first or the last value of an [`Hour`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Edge {
+    /// The value.
+    pub value: f64,
+    /// Its timestamp, in ms.
+    pub time_ms: i64,
+    /// Its start timestamp, in ms; 0 if it is unknown.
+    pub start_ms: i64,
+}
+
+impl Edge {
+    /// Whether start timestamps show a counter reset between this value and the next one.
+    pub fn restarts_before(self, next: Self) -> bool {
+        let began = |edge: Self| SampleStart { time: edge.time_ms, start: edge.start_ms };
+        is_reset(began(self), began(next))
+    }
+}
+
+/// The aggregates of a series from one file, as they are stored.
+#[derive(Clone, Debug)]
+pub struct Hourly {
+    /// The chunks.
+    pub chunks: Vec<Chunk>,
+    /// The days that are read from these chunks. Raw floats of these days are ignored.
+    pub days: Arc<[TimeRange]>,
+    /// Aggregates that have a sample in one of these ranges are deleted.
+    pub deleted: Vec<TimeRange>,
+}
+
+impl Hour {
+    /// From its first sample to just after its last one, markers included.
+    pub fn range(&self) -> TimeRange {
+        let last_ms = self.stale_ms.unwrap_or(self.last.time_ms);
+        TimeRange::inclusive(Timestamp(if self.count == 0 { last_ms } else { self.first.time_ms }), Timestamp(last_ms))
+    }
+
+    /// The smallest range of whole aggregates that contains a range.
+    pub fn around(range: TimeRange) -> TimeRange {
+        let end_ms = hour_start_ms(range.end().as_ms().saturating_sub(1)).saturating_add(HOUR_MS);
+        TimeRange::new(Timestamp(hour_start_ms(range.start().as_ms())), Timestamp(end_ms))
+    }
+
+    /// All fields as bits, for hashes and comparisons.
+    pub fn to_bits(&self) -> [u64; 14] {
+        let Self { start_ms, count, sum, min, max, first, last, resets, restarts, stale_ms } = *self;
+        let [a, b, c, d, e, f, g] = [sum, min, max, first.value, last.value, resets, restarts].map(f64::to_bits);
+        let times =
+            [start_ms, first.time_ms, first.start_ms, last.time_ms, last.start_ms, stale_ms.unwrap_or(i64::MIN)];
+        let [h, i, j, k, l, m] = times.map(i64::cast_unsigned);
+        [a, b, c, d, e, f, g, h, i, j, k, l, m, count.into()]
+    }
+
+    /// The aggregate of some floats of one hour. `starts` may be empty.
+    fn of(start_ms: i64, times: &[i64], values: &[f64], starts: &[i64]) -> Self {
+        let (mut hour, mut sum) = (Self { start_ms, ..Self::default() }, CompensatedSum::default());
+        for (at, (&time_ms, &value)) in times.iter().zip(values).enumerate() {
+            if is_stale(value) {
+                hour.stale_ms = Some(time_ms);
+                continue;
+            }
+            // Columns are floats, which hold every plausible start timestamp.
+            let edge = Edge { value, time_ms, start_ms: starts.get(at).map_or(0, |start| *start as f64 as i64) };
+            if hour.count == 0 {
+                (hour.first, hour.min, hour.max) = (edge, value, value);
+            } else if value < hour.last.value {
+                hour.resets += hour.last.value;
+            } else if edge.start_ms != 0 && hour.last.restarts_before(edge) {
+                hour.restarts += hour.last.value;
+            }
+            if value < hour.min || hour.min.is_nan() {
+                hour.min = value;
+            }
+            if value > hour.max || hour.max.is_nan() {
+                hour.max = value;
+            }
+            sum.add(value);
+            (hour.count, hour.last, hour.stale_ms) = (hour.count + 1, edge, None);
+        }
+        hour.sum = if sum.sum.is_infinite() { sum.sum } else { sum.total() };
+        hour
+    }
+}
+
+/// The first ms of the hour that has a time.
+fn hour_start_ms(time_ms: i64) -> i64 {
+    time_ms.saturating_sub(1).div_euclid(HOUR_MS).saturating_mul(HOUR_MS).saturating_add(1)
+}
+
+/// Appends the aggregates of those floats whose hours are wanted.
+fn aggregate(samples: &Samples, is_wanted: impl Fn(Timestamp) -> bool, hours: &mut Vec<Hour>) {
+    let (times, mut from) = (&samples.float_times, 0);
+    while let Some(&time_ms) = times.get(from) {
+        let in_day_ms = time_ms.rem_euclid(DAY_MS);
+        let start_ms = if in_day_ms == 0 { time_ms } else { hour_start_ms(time_ms) };
+        let length_ms = if in_day_ms == 0 { 1 } else { HOUR_MS.min(DAY_MS - start_ms.rem_euclid(DAY_MS)) };
+        let to = from + times[from..].partition_point(|time| time.saturating_sub(start_ms) < length_ms).max(1);
+        if is_wanted(Timestamp(time_ms)) {
+            let starts = samples.float_starts.get(from..to).unwrap_or_default();
+            hours.push(Hour::of(start_ms, &times[from..to], &samples.floats[from..to], starts));
+        }
+        from = to;
+    }
+}
+
+impl Series {
+    /// A series of a file of aggregates, of which some days are read.
+    pub fn of_aggregates(labels: Labels, chunks: Vec<Chunk>, days: Arc<[TimeRange]>) -> Self {
+        Self { labels, chunks: vec![Chunk::Hourly(Box::new(Hourly { chunks, days, deleted: Vec::new() }))] }
+    }
+
+    /// Reads the floats of a range of whole hours as aggregates, whether they are stored so or raw, and its histograms as samples.
+    /// Both are cleared first.
+    ///
+    /// # Errors
+    /// [`QueryError::Corrupt`] if a chunk does not decode.
+    pub fn read_hours(&self, range: TimeRange, hours: &mut Vec<Hour>, samples: &mut Samples) -> Result<(), QueryError> {
+        hours.clear();
+        let stored = || self.chunks.iter().filter_map(|it| if let Chunk::Hourly(it) = it { Some(&**it) } else { None });
+        for hourly in stored() {
+            hourly.append_to(range, hours)?;
+        }
+        self.read(range, samples)?;
+        aggregate(samples, |time| !stored().any(|hourly| hourly.has(time)), hours);
+        samples.float_times.clear();
+        samples.floats.clear();
+        samples.float_starts.clear();
+        if !hours.is_sorted_by_key(|hour| hour.start_ms) {
+            hours.sort_by_key(|hour| hour.start_ms);
+        }
+        Ok(())
+    }
+}
+
+impl Hourly {
+    fn has(&self, time: Timestamp) -> bool {
+        self.days.iter().any(|days| days.contains(time))
+    }
+
+    fn append_to(&self, range: TimeRange, hours: &mut Vec<Hour>) -> Result<(), QueryError> {
+        let before = hours.len();
+        columns::decode(&self.chunks, range, hours)?;
+        let is_deleted = |hour: &Hour| self.deleted.iter().any(|deleted| deleted.overlaps(hour.range()));
+        hours.extract_if(before.., |hour| !self.has(Timestamp(hour.start_ms)) || is_deleted(hour)).for_each(drop);
+        Ok(())
+    }
+}

@@ -1,0 +1,169 @@
+//! Aggregates as chunks of floats: `docs/formats/runs.md`.
+//!
+//! Each field is a chunk with a row for each hour, whose timestamp is the first ms of the hour plus the number of the field. A field
+//! that has its default is absent. Samples at midnight are a further chunk, as they are.
+
+use chunk::Markers;
+use model::{Labels, STALE_NAN, TimeRange};
+
+use super::{DAY_MS, HOUR_MS, Hour, aggregate};
+use crate::{Chunk, QueryError, Samples, Series};
+
+/// A field is stored in all rows if more than one in this many differs from its default: gaps take room too.
+const SPARSE: usize = 5;
+
+/// How a field is read and written. Its default depends only on earlier fields.
+struct Field {
+    get: fn(&Hour) -> f64,
+    set: fn(&mut Hour, f64),
+    default: fn(&Hour) -> f64,
+}
+
+/// The distance of a time from the start of its hour, plus one; 0 for none.
+fn offset(hour: &Hour, time_ms: Option<i64>) -> f64 {
+    time_ms.map_or(0.0, |time_ms| (time_ms - hour.start_ms + 1) as f64)
+}
+
+fn time_of(hour: &Hour, offset: f64) -> Option<i64> {
+    (offset != 0.0).then(|| hour.start_ms.saturating_add(offset as i64).saturating_sub(1))
+}
+
+const FIELDS: [Field; 13] = [
+    // It decides which rows exist, so no value is its default.
+    Field { get: |it| it.count.into(), set: |it, to| it.count = to as u32, default: |_| -1.0 },
+    Field { get: |it| it.last.value, set: |it, to| it.last.value = to, default: |_| 0.0 },
+    Field {
+        get: |it| offset(it, (it.count > 0).then_some(it.last.time_ms)),
+        set: |it, to| it.last.time_ms = time_of(it, to).unwrap_or(0),
+        default: |_| 0.0,
+    },
+    Field { get: |it| it.first.value, set: |it, to| it.first.value = to, default: |it| it.last.value },
+    Field {
+        get: |it| offset(it, (it.count > 0).then_some(it.first.time_ms)),
+        set: |it, to| it.first.time_ms = time_of(it, to).unwrap_or(0),
+        default: |_| 0.0,
+    },
+    Field { get: |it| it.min, set: |it, to| it.min = to, default: |it| it.first.value },
+    Field { get: |it| it.max, set: |it, to| it.max = to, default: |it| it.last.value },
+    Field {
+        get: |it| it.sum,
+        set: |it, to| it.sum = to,
+        // The bits of a computed NaN differ between processors.
+        default: |it| if it.last.value.is_finite() { it.last.value * f64::from(it.count) } else { 0.0 },
+    },
+    Field { get: |it| it.resets, set: |it, to| it.resets = to, default: |_| 0.0 },
+    Field { get: |it| offset(it, it.stale_ms), set: |it, to| it.stale_ms = time_of(it, to), default: |_| 0.0 },
+    Field { get: |it| it.restarts, set: |it, to| it.restarts = to, default: |_| 0.0 },
+    Field { get: |it| it.first.start_ms as f64, set: |it, to| it.first.start_ms = to as i64, default: |_| 0.0 },
+    Field {
+        get: |it| it.last.start_ms as f64,
+        set: |it, to| it.last.start_ms = to as i64,
+        default: |it| it.first.start_ms as f64,
+    },
+];
+
+/// A chunk of aggregates.
+#[derive(Clone, Copy, Debug)]
+pub struct HourColumn<'a> {
+    /// Its timestamps, encoded. All series have the same ones for a field.
+    pub times: &'a [u8],
+    /// The chunk.
+    pub bytes: &'a [u8],
+}
+
+/// Encodes the aggregates of some days, for one series after another.
+#[derive(Debug)]
+pub struct HourEncoder {
+    start_ms: i64,
+    day_count: usize,
+    /// The timestamps of each field, and then those of the midnights.
+    times: Vec<Vec<u8>>,
+    chunks: Vec<Vec<u8>>,
+    rows: chunk::Samples<f64>,
+}
+
+impl HourEncoder {
+    /// An encoder for at most a year of whole days from a midnight on.
+    pub fn new(start_ms: i64, day_count: usize) -> Self {
+        let column = |first_ms: i64, step_ms: i64, count: usize| {
+            let mut bytes = Vec::new();
+            chunk::times::encode(
+                &(0..count as i64).map(|row| first_ms + row * step_ms).collect::<Vec<_>>(),
+                &mut bytes,
+            );
+            bytes
+        };
+        let fields = (1..=FIELDS.len() as i64).map(|field| column(start_ms + field, HOUR_MS, 24 * day_count));
+        let times: Vec<_> = fields.chain([column(start_ms, DAY_MS, day_count)]).collect();
+        Self { start_ms, day_count, chunks: vec![Vec::new(); times.len()], times, rows: chunk::Samples::default() }
+    }
+
+    /// The chunks for ascending aggregates of its days.
+    pub fn encode(&mut self, hours: &[Hour]) -> impl Iterator<Item = HourColumn<'_>> {
+        self.chunks.iter_mut().for_each(Vec::clear);
+        let (midnights, hours): (Vec<&Hour>, Vec<&Hour>) = hours.iter().partition(|it| it.start_ms % DAY_MS == 0);
+        for (at, field) in FIELDS.iter().enumerate() {
+            let differs = |hour: &&&Hour| (field.get)(hour).to_bits() != (field.default)(hour).to_bits();
+            let differing = hours.iter().filter(differs).count();
+            let stored = hours.iter().filter(|hour| differing * SPARSE > hours.len() || differs(hour));
+            if differing > 0 {
+                self.column(at, HOUR_MS, stored.map(|hour| (hour.start_ms, (field.get)(hour), 0)));
+            }
+        }
+        let sample =
+            |it: &&Hour| (it.start_ms, if it.count == 0 { STALE_NAN } else { it.last.value }, it.last.start_ms);
+        if !midnights.is_empty() {
+            self.column(FIELDS.len(), DAY_MS, midnights.iter().map(sample));
+        }
+        let columns = self.times.iter().zip(&self.chunks).filter(|(_, bytes)| !bytes.is_empty());
+        columns.map(|(times, bytes)| HourColumn { times, bytes })
+    }
+
+    fn column(&mut self, at: usize, step_ms: i64, samples: impl Iterator<Item = (i64, f64, i64)>) {
+        self.rows.clear();
+        for (time_ms, value, start_ms) in samples {
+            (self.rows.rows() as i64..(time_ms - self.start_ms) / step_ms).for_each(|_| self.rows.push(None));
+            self.rows.push_started(Some(value), start_ms);
+        }
+        (self.rows.rows() as i64..self.day_count as i64 * DAY_MS / step_ms).for_each(|_| self.rows.push(None));
+        self.rows.encode(&mut self.chunks[at]);
+    }
+}
+
+/// Appends the aggregates of a range of whole hours. Those of midnights come last.
+pub(super) fn decode(chunks: &[Chunk], range: TimeRange, hours: &mut Vec<Hour>) -> Result<(), QueryError> {
+    let corrupt = |error: chunk::DecodeError| QueryError::Corrupt(error.to_string());
+    let (mut fields, mut midnights) = ([None; FIELDS.len()], Vec::new());
+    for chunk in chunks {
+        let Chunk::Encoded { times, bytes } = chunk else { continue };
+        let times = times.get()?;
+        match times.first().map_or(0, |first| first.rem_euclid(HOUR_MS)) as usize {
+            0 => midnights.push(chunk.clone()),
+            // Later versions may have more fields.
+            number => fields.get_mut(number - 1).into_iter().for_each(|field| *field = Some((times, bytes))),
+        }
+    }
+    let (before, mut times, mut values) = (hours.len(), Vec::new(), Vec::<f64>::new());
+    for (at, (field, stored)) in FIELDS.iter().zip(fields).enumerate() {
+        times.clear();
+        values.clear();
+        if let Some((rows, bytes)) = stored {
+            let chunk = chunk::Chunk::parse(bytes).map_err(corrupt)?;
+            chunk.read_into(rows, range, Markers::Keep, &mut times, &mut values).map_err(corrupt)?;
+        }
+        if at == 0 {
+            hours.extend(times.iter().map(|start_ms| Hour { start_ms: *start_ms, ..Hour::default() }));
+        }
+        let mut stored = times.iter().zip(&values).peekable();
+        for hour in &mut hours[before..] {
+            let own = stored.next_if(|(time_ms, _)| **time_ms - at as i64 == hour.start_ms);
+            (field.set)(hour, own.map_or_else(|| (field.default)(hour), |(_, value)| *value));
+        }
+    }
+    if !midnights.is_empty() {
+        let mut samples = Samples::new();
+        Series { labels: Labels::empty(), chunks: midnights }.read(range, &mut samples)?;
+        aggregate(&samples, |_| true, hours);
+    }
+    Ok(())
+}

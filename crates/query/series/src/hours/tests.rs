@@ -1,0 +1,86 @@
+use model::{STALE_NAN, Sample, Value};
+
+use super::*;
+use crate::Times;
+
+fn raw(samples: impl IntoIterator<Item = (i64, f64, i64)>) -> Series {
+    let mut all = Samples::new();
+    for (time_ms, value, start_ms) in samples {
+        all.push(&Sample { timestamp: Timestamp(time_ms), value: Value::Float(value) }, start_ms);
+    }
+    Series { labels: Labels::empty(), chunks: vec![Chunk::Samples(Arc::new(all))] }
+}
+
+fn hours_of(series: &Series, range: TimeRange) -> Vec<Hour> {
+    let mut hours = Vec::new();
+    series.read_hours(range, &mut hours, &mut Samples::new()).unwrap();
+    hours
+}
+
+fn stored(hours: &[Hour], days: TimeRange) -> Series {
+    let chunk = |column: HourColumn<'_>| Chunk::Encoded {
+        times: Arc::new(Times::new(column.times.to_vec().into())),
+        bytes: column.bytes.to_vec().into(),
+    };
+    Series::of_aggregates(Labels::empty(), HourEncoder::new(0, 3).encode(hours).map(chunk).collect(), [days].into())
+}
+
+fn bits(hours: &[Hour]) -> Vec<[u64; 14]> {
+    hours.iter().map(Hour::to_bits).collect()
+}
+
+#[test]
+fn an_hour_includes_its_end_and_midnight_is_by_itself() {
+    let times = [1, 1000, HOUR_MS, HOUR_MS + 1, DAY_MS - 1, DAY_MS, DAY_MS + 1];
+    let values = [5.0, 2.0, 3.0, STALE_NAN, 1.0, 2.0, 3.0];
+    let hours = hours_of(&raw(times.into_iter().zip(values).map(|(time, value)| (time, value, 0))), TimeRange::ALL);
+    let found: Vec<_> = hours.iter().map(|hour| (hour.start_ms, hour.count, hour.stale_ms)).collect();
+    let expected = [
+        (1, 3, None),
+        (HOUR_MS + 1, 0, Some(HOUR_MS + 1)),
+        (23 * HOUR_MS + 1, 1, None),
+        (DAY_MS, 1, None),
+        (DAY_MS + 1, 1, None),
+    ];
+    assert_eq!(found, expected);
+    let Hour { sum, min, max, resets, first, last, .. } = hours[0];
+    assert_eq!([sum, min, max, resets, first.value, last.value], [10.0, 2.0, 5.0, 5.0, 5.0, 3.0]);
+}
+
+#[test]
+fn stored_aggregates_equal_those_of_the_raw_samples() {
+    for seed in 0..60 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let (step_ms, oddity) = ([600_000, 900_001, 5 * HOUR_MS][seed as usize % 3], [3, 50, 10_000][rng.usize(..3)]);
+        let (mut value, mut start_ms) = (0.0, 0);
+        let samples = (0..3 * DAY_MS).step_by(step_ms as usize).map(|time_ms| {
+            value += f64::from(rng.u8(..seed as u8 % 4 + 1));
+            match rng.u32(..oddity) {
+                0 => (time_ms, [STALE_NAN, f64::NAN, f64::INFINITY, -0.0, -7.5][rng.usize(..5)], 0),
+                1 => {
+                    start_ms = time_ms - 5;
+                    (time_ms, value, start_ms)
+                }
+                _ => (time_ms, value, start_ms),
+            }
+        });
+        let raw = raw(samples.collect::<Vec<_>>());
+        let all = hours_of(&raw, TimeRange::ALL);
+        assert_eq!(bits(&hours_of(&stored(&all, TimeRange::ALL), TimeRange::ALL)), bits(&all), "seed {seed}");
+
+        // The second day is read from aggregates, and the others from raw samples.
+        let mut both = stored(&all, TimeRange::new(Timestamp(DAY_MS), Timestamp(2 * DAY_MS)));
+        both.chunks.extend(raw.chunks.clone());
+        let range = TimeRange::inclusive(Timestamp(5 * HOUR_MS + 1), Timestamp(2 * DAY_MS));
+        assert_eq!(bits(&hours_of(&both, range)), bits(&hours_of(&raw, range)), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_deletion_removes_the_hours_that_have_one_of_its_times() {
+    let all = hours_of(&raw((1..=8).map(|half| (half * HOUR_MS / 2, 1.0, 0))), TimeRange::ALL);
+    let mut series = stored(&all, TimeRange::ALL);
+    series.delete(&[TimeRange::new(Timestamp(HOUR_MS + 1), Timestamp(5 * HOUR_MS / 2 + 1))], TimeRange::ALL).unwrap();
+    let starts: Vec<i64> = hours_of(&series, TimeRange::ALL).iter().map(|hour| hour.start_ms).collect();
+    assert_eq!(starts, [1, 3 * HOUR_MS + 1]);
+}

@@ -1,0 +1,191 @@
+//! Adds runs to a cluster from outside of it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bucket::{Bucket, BucketError};
+use cluster_state::{Client, ClusterState, LIFECYCLE, day_range, how_to_raise, period_of};
+use model::{BlockId, TenantId, TimeRange};
+use proto::compaction as wire;
+use proto::compaction::compaction_client::CompactionClient;
+use runs::{Edit, Editor, Filter, Manifests, Run, RunKeys, RunsError, ThroughClient};
+use stdx::{Clock, Rng};
+use transport::RpcError;
+
+use crate::Sorted;
+
+/// The timeout of a request to meta: longer than an election takes.
+const REQUEST_LIMIT: Duration = Duration::from_secs(15);
+/// How often a day is offered to meta. Compaction and other imports change the same manifests.
+const ATTEMPTS: usize = 5;
+
+/// Why runs can't be added to a cluster.
+#[derive(Debug, thiserror::Error)]
+pub enum DestinationError {
+    /// The feature level is too low. It says how to raise it.
+    #[error("{0}")]
+    Level(String),
+    /// The cluster does not see what is written to the bucket.
+    #[error("the cluster does not use the bucket {own}: its ingesters know theirs as {theirs}")]
+    OtherBucket {
+        /// The URL that was given.
+        own: String,
+        /// The URL that the leader of meta uses.
+        theirs: String,
+    },
+    /// Meta does not answer.
+    #[error("ask the leader of meta: {0}")]
+    Meta(#[from] RpcError),
+    /// A request to the bucket failed.
+    #[error(transparent)]
+    Bucket(#[from] BucketError),
+    /// Runs could not be read or changed.
+    #[error(transparent)]
+    Runs(#[from] RunsError),
+}
+
+/// Whether a cluster takes the samples of a day.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// It takes them.
+    Wanted,
+    /// Samples with that key were imported before.
+    Imported,
+    /// Retention would remove the day at once.
+    BeyondRetention,
+    /// The day has only aggregates, which can't tell new samples from known ones.
+    RawGone,
+}
+
+/// A cluster and its bucket.
+pub struct Destination {
+    catalog: ThroughClient,
+    editor: Editor,
+    keys: RunKeys,
+    retention_ms: Option<i64>,
+    rng: Rng,
+}
+
+/// The bucket and the retention of the leader of meta, and whether that bucket has the object `key`.
+///
+/// # Errors
+/// If no leader of meta answers, or it is of an earlier release.
+pub async fn storage(client: &Client, key: &str) -> Result<wire::StorageReply, RpcError> {
+    let ask = |leader| {
+        let request = wire::StorageRequest { key: key.to_owned() };
+        async move { CompactionClient::new(leader).storage(request).await }
+    };
+    client.ask_leader(REQUEST_LIMIT, ask).await
+}
+
+impl Destination {
+    /// Checks that the cluster accepts runs, and that it finds an object that is written to `bucket`.
+    ///
+    /// # Errors
+    /// If it does not, or a request fails.
+    pub async fn open(client: Client, bucket: Bucket, clock: Clock, rng: Rng) -> Result<Self, DestinationError> {
+        let state = client.newest_state(REQUEST_LIMIT).await?;
+        if state.feature_level < LIFECYCLE {
+            return Err(DestinationError::Level(how_to_raise(&state, LIFECYCLE)));
+        }
+        let keys = RunKeys(state.cluster_id);
+        let probe = format!("{}/probe-{:032x}", keys.folder(), rng.u128());
+        bucket.create(&probe, bytes::Bytes::new()).await?;
+        let reply = storage(&client, &probe).await;
+        bucket.delete(&probe).await?;
+        let wire::StorageReply { bucket_url, has_key, retention_ms } = reply?;
+        if !has_key {
+            return Err(DestinationError::OtherBucket { own: bucket.url().to_owned(), theirs: bucket_url });
+        }
+        let editor = Editor::new(Manifests::new(bucket), rng.fork());
+        Ok(Self { catalog: ThroughClient(client, clock), editor, keys, retention_ms, rng })
+    }
+
+    /// The bucket.
+    pub fn bucket(&self) -> &Bucket {
+        self.editor.manifests().bucket()
+    }
+
+    /// A prefix for the files of one run. Files that are not added within a day are deleted.
+    pub fn new_folder(&self, tenant: &TenantId) -> String {
+        self.keys.task(tenant, self.new_id())
+    }
+
+    /// Whether the cluster takes a day. `key` identifies its samples; without one they are taken again.
+    ///
+    /// # Errors
+    /// If a request fails.
+    pub async fn verdict(&self, tenant: &TenantId, day: i64, key: Option<u128>) -> Result<Verdict, DestinationError> {
+        let (state, now_ms, times) = (self.state().await?, self.catalog.1.wall_ms(), day_range(day));
+        if self.retention_ms.is_some_and(|limit_ms| now_ms.saturating_sub(times.end().as_ms()) >= limit_ms)
+            || Filter::new(&state.lifecycle, tenant, now_ms).of_day(day).removes_all()
+        {
+            return Ok(Verdict::BeyondRetention);
+        }
+        let Some(reference) = state.runs.manifest(tenant, period_of(times.start())) else { return Ok(Verdict::Wanted) };
+        let manifest = self.editor.manifests().load(reference).await?;
+        Ok(match key {
+            Some(key) if manifest.imports.contains(&(day, key)) => Verdict::Imported,
+            _ if manifest.raw_gone_days().contains(&day) => Verdict::RawGone,
+            _ => Verdict::Wanted,
+        })
+    }
+
+    /// Adds the files of a day as a run, unless the verdict has changed. Samples that the cluster has already are preferred to these.
+    ///
+    /// # Errors
+    /// If a request fails. The run may have been added nevertheless.
+    pub async fn add_files(
+        &self,
+        tenant: &TenantId,
+        day: i64,
+        sorted: Sorted,
+        key: Option<u128>,
+    ) -> Result<Verdict, DestinationError> {
+        let Some(range) = sorted.files.iter().map(|file| file.range).reduce(TimeRange::union) else {
+            return Ok(Verdict::Wanted);
+        };
+        let content = sorted.files.iter().map(|file| file.hash).fold(0, u128::wrapping_add);
+        let run =
+            Run { id: self.new_id(), files: sorted.files, content, backfilled: Some(range), applied: BTreeSet::new() };
+        // The content recognizes an attempt whose answer was lost, and the same samples from a source without keys.
+        let imported = Some((day, key.into_iter().chain([content]).collect()));
+        let edit = Edit { tenant: tenant.clone(), added: vec![Arc::new(run)], imported, ..Edit::default() };
+        let mut attempt = 1;
+        loop {
+            match self.commit(&edit).await {
+                Ok(()) => return Ok(Verdict::Wanted),
+                Err(RunsError::Imported) if attempt > 1 => return Ok(Verdict::Wanted),
+                Err(RunsError::Imported) => return Ok(Verdict::Imported),
+                Err(RunsError::RawGone) => return Ok(Verdict::RawGone),
+                Err(RunsError::Meta(_) | RunsError::NotLeader) if attempt < ATTEMPTS => attempt += 1,
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+
+    /// Makes an edit whose files are in the bucket.
+    ///
+    /// # Errors
+    /// As [`Editor::commit`].
+    pub async fn commit(&self, edit: &Edit) -> Result<(), RunsError> {
+        self.editor.commit(&self.catalog, edit).await
+    }
+
+    /// Whether a deletion that is not completed overlaps a range. It would also remove samples that are added now.
+    ///
+    /// # Errors
+    /// If meta does not answer.
+    pub async fn has_deletions(&self, tenant: &TenantId, range: TimeRange) -> Result<bool, DestinationError> {
+        Ok(self.state().await?.lifecycle.deletions_of(tenant).any(|deletion| deletion.range.overlaps(range)))
+    }
+
+    async fn state(&self) -> Result<Arc<ClusterState>, RpcError> {
+        self.catalog.0.newest_state(REQUEST_LIMIT).await
+    }
+
+    fn new_id(&self) -> BlockId {
+        BlockId::new(self.catalog.1.wall_ms(), self.rng.u128())
+    }
+}

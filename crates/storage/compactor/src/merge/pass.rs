@@ -1,0 +1,85 @@
+//! One pass over some inputs, which writes files.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use bucket::{Bucket, Scratch};
+use runs::RunFile;
+use series::Series;
+use stdx::{CpuPool, Disk};
+
+use super::output::Written;
+use super::{Inputs, MergeError, Output};
+
+/// How many samples are merged in one piece of work of the pool, which can't be canceled.
+const STEP_SAMPLES: usize = 4 << 20;
+
+/// What a pass does with each series.
+pub(crate) trait Convert: Send + 'static {
+    /// Adds what remains of a series to the output. Returns about how many samples it has read.
+    fn add(&mut self, series: &Series, output: &mut Output) -> Result<usize, MergeError>;
+}
+
+/// Where the files of a pass go.
+pub(crate) struct Target<'a> {
+    pub(crate) bucket: &'a Bucket,
+    pub(crate) folder: &'a str,
+    /// The size at which a file is full.
+    pub(crate) file_bytes: u64,
+    pub(crate) cpu: &'a CpuPool,
+    /// The place of a file that is too large for memory, until it is uploaded.
+    pub(crate) scratch: (Arc<dyn Disk>, PathBuf),
+}
+
+impl Target<'_> {
+    /// Converts all series, and tells `note` of each file that is uploaded and checked.
+    pub(crate) async fn write<C: Convert>(
+        self,
+        inputs: Inputs,
+        convert: C,
+        mut note: impl FnMut(RunFile),
+    ) -> Result<C, MergeError> {
+        let Self { bucket, folder, file_bytes, cpu, scratch } = self;
+        let mut pass = Box::new(Pass { inputs, convert, output: None, file_bytes, scratch });
+        while !pass.inputs.has_ended() || pass.output.is_some() {
+            pass.inputs.load().await?;
+            let written;
+            (pass, written) = cpu.run(move || pass.advance().map(|written| (pass, written))).await?;
+            if let Some(written) = written {
+                note(written.upload(bucket, cpu, folder).await?);
+            }
+        }
+        Ok(pass.convert)
+    }
+}
+
+struct Pass<C> {
+    inputs: Inputs,
+    convert: C,
+    output: Option<Output>,
+    file_bytes: u64,
+    scratch: (Arc<dyn Disk>, PathBuf),
+}
+
+impl<C: Convert> Pass<C> {
+    /// Converts series until a source has to read on, a file is complete, or enough work is done.
+    fn advance(&mut self) -> Result<Option<Written>, MergeError> {
+        let mut samples = 0;
+        while self.inputs.is_loaded() && samples < STEP_SAMPLES {
+            let Some(series) = self.inputs.next_series() else { return self.finish() };
+            let output = match &mut self.output {
+                Some(output) => output,
+                None => self.output.insert(Output::new(Scratch::new(self.scratch.0.clone(), self.scratch.1.clone()))?),
+            };
+            samples += self.convert.add(&series, output)?;
+            if output.is_full(self.file_bytes) {
+                return self.finish();
+            }
+        }
+        Ok(None)
+    }
+
+    fn finish(&mut self) -> Result<Option<Written>, MergeError> {
+        self.output.take().map_or(Ok(None), Output::finish)
+    }
+}

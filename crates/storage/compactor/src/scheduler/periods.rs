@@ -1,0 +1,79 @@
+//! Goes through the manifests, and plans the work on their runs.
+
+use std::collections::BTreeSet;
+
+use cluster_state::{Lifecycle, ManifestRef};
+use runs::{Filter, RunsError};
+
+use super::Scheduler;
+use crate::job::Job;
+use crate::plan::{PLANNED_JOBS, Period, Planner};
+
+/// How long a manifest without work is skipped, in ms. Time alone can give it some.
+const IDLE_MS: i64 = 10 * 60_000;
+
+/// The manifests in which the lifecycle has no work. Without this, each plan would load all manifests.
+#[derive(Default)]
+pub(super) struct IdlePeriods {
+    keys: BTreeSet<String>,
+    /// The lifecycle and the interval of [`IDLE_MS`] for which that holds.
+    as_of: (Lifecycle, i64),
+}
+
+impl Scheduler {
+    /// Adds the jobs for runs, newest first, and makes the edits that need none. Returns whether it has made one.
+    pub(super) async fn plan_periods(&self, mut planner: Planner, idle: &mut IdlePeriods, jobs: &mut Vec<Job>) -> bool {
+        let (state, limit, mut has_edited) = (planner.state.clone(), jobs.len() + PLANNED_JOBS, false);
+        let as_of = (Lifecycle::clone(&state.lifecycle), planner.now_ms / IDLE_MS);
+        if idle.as_of != as_of {
+            *idle = IdlePeriods { keys: BTreeSet::new(), as_of };
+        }
+        let may_have_work =
+            |it: &ManifestRef| it.run_count > it.day_count || planner.has_lifecycle(it) && !idle.keys.contains(&it.key);
+        let mut references: Vec<_> = state.runs.manifests().filter(|it| may_have_work(it)).collect();
+        references.sort_by_key(|reference| std::cmp::Reverse(reference.period()));
+        for reference in references {
+            match self.plan_period(&mut planner, reference, idle).await {
+                Ok(Some(planned)) => jobs.extend(planned),
+                Ok(None) | Err(RunsError::Gone(_)) => has_edited = true,
+                Err(error) => {
+                    let message =
+                        format!("plan the runs of tenant {}: {}", reference.tenant, stdx::error_chain(&error));
+                    self.with_board(|board| board.note_failure(message, self.env.clock.now()));
+                    // Each further request would wait for the bucket as long.
+                    if matches!(error, RunsError::Bucket(_)) {
+                        break;
+                    }
+                }
+            }
+            if jobs.len() >= limit {
+                break;
+            }
+        }
+        has_edited
+    }
+
+    /// The jobs of a period; `None` if its manifest was changed instead.
+    async fn plan_period(
+        &self,
+        planner: &mut Planner,
+        reference: &ManifestRef,
+        idle: &mut IdlePeriods,
+    ) -> Result<Option<Vec<Job>>, RunsError> {
+        let (manifest, tenant) = (self.env.editor.manifests().load(reference).await?, &reference.tenant);
+        let filter = Filter { raw_gone_days: manifest.raw_gone_days(), ..planner.filter(tenant) };
+        let shipped_before_ms = self.env.catalog.oldest_in_shards_ms(&planner.state, tenant);
+        let period = Period { reference, manifest: &manifest, filter, shipped_before_ms };
+        if let Some(edit) = planner.direct_edit(&period, || self.new_id()) {
+            self.env.editor.commit(&*self.env.catalog, &edit).await?;
+            let raw_days = edit.aggregates.map_or(0, |change| change.dropped_days.len());
+            tracing::info!(%tenant, runs = edit.removed.len(), raw_days, "removed what the retention policy does not keep");
+            return Ok(None);
+        }
+        let jobs = planner.period_jobs(&period);
+        if jobs.is_empty() && shipped_before_ms.is_some() && !planner.waits(&period) {
+            idle.keys.insert(reference.key.clone());
+        }
+        Ok(Some(jobs))
+    }
+}
