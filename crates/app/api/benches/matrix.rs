@@ -127,6 +127,8 @@ impl TargetsBackend for Process {
 
 impl RulesBackend for Process {}
 
+impl api::LifecycleBackend for Process {}
+
 impl StatusBackend for Process {
     fn readiness(&self) -> Result<(), NotReady> {
         Ok(())

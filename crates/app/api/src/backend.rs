@@ -1,11 +1,13 @@
 //! The interface between the API and its process: a trait for each subject, in one file with its types.
 
+mod lifecycle;
 mod query;
 mod rules;
 mod status;
 mod targets;
 mod write;
 
+pub use lifecycle::*;
 pub use query::*;
 pub use receiver::WriteError;
 pub use rules::*;
@@ -18,12 +20,20 @@ pub use write::*;
 /// A type has this trait if it has those of all subjects. Their methods with a default are optional: by default, the API responds
 /// like an empty Prometheus. Where a tenant is optional, `None` stands for an operator, who sees what the process has of all tenants.
 pub trait Backend:
-    QueryBackend + WriteBackend + TargetsBackend + RulesBackend + StatusBackend + Send + Sync + 'static
+    QueryBackend + WriteBackend + TargetsBackend + RulesBackend + StatusBackend + LifecycleBackend + Send + Sync + 'static
 {
 }
 
 impl<T> Backend for T where
-    T: QueryBackend + WriteBackend + TargetsBackend + RulesBackend + StatusBackend + Send + Sync + 'static
+    T: QueryBackend
+        + WriteBackend
+        + TargetsBackend
+        + RulesBackend
+        + StatusBackend
+        + LifecycleBackend
+        + Send
+        + Sync
+        + 'static
 {
 }
 

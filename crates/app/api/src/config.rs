@@ -26,6 +26,8 @@ pub struct ApiConfig {
     pub frontend: FrontendConfig,
     /// Whether `/-/reload` is enabled.
     pub lifecycle_is_enabled: bool,
+    /// Whether the routes that delete series and write snapshots are enabled.
+    pub admin_is_enabled: bool,
     /// Whether per-step statistics are available: `promql-per-step-stats`.
     pub per_step_stats: bool,
     /// Whether query costs are estimated and limited: `query-cost`.
@@ -82,6 +84,7 @@ impl Default for ApiConfig {
             query_memory: ByteSize::mib(512),
             frontend: FrontendConfig::default(),
             lifecycle_is_enabled: false,
+            admin_is_enabled: false,
             per_step_stats: false,
             query_cost_is_enabled: false,
             search_is_enabled: false,

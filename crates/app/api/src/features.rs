@@ -103,7 +103,7 @@ fn of_api(config: &ApiConfig, options: &EngineOptions) -> Features {
         ("without", true),
     ];
     let api = [
-        ("admin", false),
+        ("admin", config.admin_is_enabled),
         ("exclude_alerts", true),
         ("label_values_match", true),
         ("lifecycle", config.lifecycle_is_enabled),

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
-use engine::{PushDown, Query, QueryRequest, QueryResult, Value};
+use engine::{PushDown, Query, QueryRequest, QueryResult, Resolution, Value};
 use futures::FutureExt;
 use go_compat::quote;
 use http::StatusCode;
@@ -60,6 +60,7 @@ pub(crate) fn routes() -> Vec<Route> {
         Parameter::LIMIT,
         Parameter::duration("lookback_delta", "The lookback delta: the maximum age of samples."),
         Parameter::text("stats", "Whether to include query statistics: true or all."),
+        Parameter::text("resolution", "When hourly aggregates are read: raw, exact, auto or 1h.").extension(),
     ];
     // They have no effect unless costs are limited.
     let costs = [
@@ -258,6 +259,11 @@ fn set_options(app: &App, caller: &Caller, params: &Params, request: &mut QueryR
         text => Some(parse_bool(text).map_err(|fault| {
             ApiError::bad_data(format!("error parsing X-Prometheus-Use-Start-Timestamps header: {fault}"))
         })?),
+    };
+    request.resolution = match params.first("resolution") {
+        "" if caller.others.is_empty() && app.backend.is_approximate(&caller.tenant) => Resolution::Auto,
+        "" => Resolution::Exact,
+        name => name.parse().map_err(|fault| ApiError::parameter("resolution", fault))?,
     };
     let limits = cost::read_limits(app, params)?;
     request.cost_limits = limits.map(|(limits, _)| limits);

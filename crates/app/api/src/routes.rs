@@ -3,9 +3,9 @@
 use crate::endpoint::Subject;
 use crate::route::Route;
 use crate::{
-    alertmanager, blocks, cardinality, exemplars, expression, features, federate, gateway, influx, labels, lifecycle,
-    links, metadata, openapi, otlp, page, pushgateway, query, ready, remote_read, remote_write, rules, search,
-    self_metrics, status, targets,
+    admin, alertmanager, blocks, cardinality, exemplars, expression, features, federate, gateway, influx, labels,
+    lifecycle, links, metadata, openapi, otlp, page, pushgateway, query, ready, remote_read, remote_write, rules,
+    search, self_metrics, status, targets,
 };
 
 /// The function of a module that declares its routes.
@@ -21,7 +21,7 @@ const SUBJECTS: [(&str, &[Declare]); 9] = [
     ("Rules and alerts", &[rules::routes, alertmanager::routes]),
     (
         "Status and administration",
-        &[status::routes, cardinality::routes, blocks::routes, features::routes, openapi::routes],
+        &[status::routes, admin::routes, cardinality::routes, blocks::routes, features::routes, openapi::routes],
     ),
     ("The process", &[ready::routes, lifecycle::routes, self_metrics::routes]),
     ("Web pages", &[page::routes, links::routes]),

@@ -84,15 +84,6 @@ pub(crate) fn routes() -> Vec<Route> {
             .origin(Origin::Prometheus)
             .also_unready()
             .returns_nothing("The limit of subscribers is reached."),
-        disabled(Route::of_tenant("/api/v1/admin/tsdb/delete_series", "Delete series. Not enabled.")).parameters([
-            Parameter::MATCH.required(),
-            Parameter::START,
-            Parameter::END,
-        ]),
-        disabled(Route::of_tenant(
-            "/api/v1/admin/tsdb/clean_tombstones",
-            "Remove deleted data from disk. Not enabled.",
-        )),
         disabled(Route::of_cluster("/api/v1/admin/tsdb/snapshot", "Create a snapshot of all data. Not enabled."))
             .parameters([Parameter::boolean("skip_head", "Whether to omit the head.")]),
     ]

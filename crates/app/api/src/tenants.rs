@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
-use model::{Labels, LabelsBuilder, METRIC_NAME, MatchOp, Matcher, TenantId};
+use model::{Labels, LabelsBuilder, METRIC_NAME, MatchOp, Matcher, TenantId, TimeRange};
 use series::{
-    Budget, Charge, ExemplarQuery, LabelQuery, QueryError, Queryable, Select, Series, SeriesExemplars, SeriesStream,
-    Texts, merge,
+    Aggregated, Budget, Charge, ExemplarQuery, LabelQuery, QueryError, Queryable, Select, Series, SeriesExemplars,
+    SeriesStream, Texts, merge,
 };
 
 /// The label with the tenant of a series.
@@ -138,6 +138,10 @@ impl Queryable for ManyTenants {
             Ok(merge(selected.into_iter().flatten().collect()))
         }
         .boxed()
+    }
+
+    fn aggregated(&self, range: TimeRange) -> Aggregated {
+        self.tenants.iter().map(|tenant| (self.storage)(tenant).aggregated(range)).max().unwrap_or_default()
     }
 
     fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {

@@ -3,13 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{Client, ClientConfig, ClusterState};
+use bucket::Bucket;
+use cluster_state::{Client, ClientConfig, ClusterState, LifecycleChange};
 use cluster_status::ClusterStatus;
 use peers::{PeerError, Peers};
+use querier::{CacheLimits, Querier, QuerierEnv};
 use stdx::{Clock, Rng, Tasks};
-use transport::{Nodes, RequestIdentity, RpcError};
+use telemetry::Registry;
+use transport::{Net, Nodes, RequestIdentity, RpcError, Socket};
 
-use crate::flags::Place;
+use crate::flags::{BucketChoice, Place};
 
 /// The timeout of a request to meta.
 pub(crate) const ORDER_LIMIT: Duration = Duration::from_secs(10);
@@ -19,7 +22,7 @@ const DEFAULT_URL: &str = "http://localhost:9090";
 const LEADERS_LIMIT: Duration = Duration::from_secs(60);
 /// The pause between two checks for leaders.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The ingester address of a cluster that is one process. Other processes can't connect to it.
+/// The ingester address of a cluster that is one process. Other processes reach it through its [`Socket`].
 const IN_MEMORY_ADDRESS: &str = "self";
 
 /// A connection to a cluster.
@@ -47,7 +50,18 @@ impl Cluster {
     async fn follow(place: &Place, catalog: bool) -> Result<Self, String> {
         let seeds = if place.peers.is_empty() { addresses(place).await? } else { place.peers.clone() };
         let (clock, tasks) = (Clock::system(), Tasks::new());
-        let nodes = Nodes::new(place.tls.net(&clock)?, RequestIdentity::new());
+        let net = match seeds.iter().all(|address| address == IN_MEMORY_ADDRESS) {
+            false => place.tls.net(&clock)?,
+            true if catalog => Arc::new(socket_of(place).await?),
+            // The other commands move data between nodes.
+            true => {
+                return Err(format!(
+                    "the cluster at {} is a single process, which does not support this command",
+                    url_of(place)
+                ));
+            }
+        };
+        let nodes = Nodes::new(net, RequestIdentity::new());
         let config = ClientConfig {
             seeds,
             catalog,
@@ -70,6 +84,49 @@ impl Cluster {
         let reached = self.clock.timeout(ORDER_LIMIT, self.client.reached(version)).await;
         reached
             .ok_or_else(|| format!("no ingester sent version {version} of the cluster's state within {ORDER_LIMIT:?}"))
+    }
+
+    /// The client that follows the cluster.
+    pub fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Opens the bucket of the cluster.
+    ///
+    /// # Errors
+    /// If meta does not tell its URL, or it can't be opened.
+    pub async fn bucket(&self, choice: &BucketChoice) -> Result<Bucket, String> {
+        if let Some(url) = &choice.url {
+            return crate::open(url, &choice.settings);
+        }
+        let storage =
+            compactor::storage(&self.client, "").await.map_err(|error| failed("ask for the bucket", &error))?;
+        crate::open(&storage.bucket_url, &choice.settings).map_err(|why| {
+            format!("{why}. This is the bucket of the ingesters: set --bucket.url if it has another URL here")
+        })
+    }
+
+    /// A querier in this process. [`Self::with_catalog`] must have made the connection.
+    ///
+    /// # Errors
+    /// As [`Self::state`].
+    pub async fn querier(&self, bucket: Bucket) -> Result<Querier, String> {
+        self.state().await?;
+        Ok(Querier::new(QuerierEnv {
+            client: self.client.clone(),
+            nodes: self.nodes.clone(),
+            local: None,
+            bucket,
+            cache: CacheLimits::default(),
+            clock: self.clock.clone(),
+            rng: Rng::from_entropy(),
+            registry: Registry::new(),
+        }))
+    }
+
+    /// Changes a deletion or a policy. `what` names the change in an error.
+    pub(crate) async fn change_lifecycle(&self, what: &str, change: LifecycleChange) -> Result<(), String> {
+        self.client.change_lifecycle(&change, ORDER_LIMIT).await.map(drop).map_err(|error| failed(what, &error))
     }
 
     /// The state of the cluster, as reported by the leader of meta.
@@ -131,13 +188,22 @@ fn url_of(place: &Place) -> &str {
 async fn addresses(place: &Place) -> Result<Vec<String>, String> {
     let status = status_at_url(place).await?;
     let nodes = status.nodes.into_iter().filter(|node| node.state != "gone");
-    let found: Vec<String> = nodes.map(|node| node.address).collect();
-    match found.iter().all(|address| address == IN_MEMORY_ADDRESS) {
-        true => {
-            Err(format!("the cluster at {} is a single process, which does not support this command", url_of(place)))
-        }
-        false => Ok(found),
-    }
+    Ok(nodes.map(|node| node.address).collect())
+}
+
+/// The socket in the data directory of a cluster that is one process.
+async fn socket_of(place: &Place) -> Result<Socket, String> {
+    let (url, peers) =
+        (url_of(place).trim_end_matches('/'), Peers::new(place.http_config.as_deref(), Clock::system())?);
+    let socket = Socket(peers.data_directory(url).await.map_err(|error| format!("{url}: {error}"))?);
+    socket.connect(IN_MEMORY_ADDRESS).await.map_err(|error| {
+        format!(
+            "the cluster at {url} is a single process: run this command on its machine or in its container, as its user \
+             (connect to the socket in {}: {error})",
+            socket.0.display()
+        )
+    })?;
+    Ok(socket)
 }
 
 /// The message for a failed request to meta, with what to do about it.

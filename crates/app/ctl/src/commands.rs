@@ -7,9 +7,10 @@ use proto::meta::MoveReplica;
 use serde_json::json;
 
 use crate::cluster::{self, Cluster};
-use crate::flags::{CatalogCommand, Ctl, CtlCommand, RecoverCommand, RetentionCommand};
+use crate::flags::{CatalogCommand, Ctl, CtlCommand, Place, RecoverCommand, RetentionCommand};
 use crate::output::{CommandOutput, Output};
-use crate::{catalog, orders, recover, slots, status, verify};
+use crate::policy::Update;
+use crate::{catalog, deletions, orders, policy, recover, slots, status, verify};
 
 /// Runs a command.
 pub fn run(ctl: Ctl) -> Result<ExitCode, String> {
@@ -77,9 +78,11 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput, String> {
         CtlCommand::Catalog { command: CatalogCommand::Rebuild { bucket, dry_run } } => {
             catalog::rebuild(&Cluster::with_catalog(&place).await?, &bucket, dry_run).await
         }
-        CtlCommand::Retention { command: RetentionCommand::Confirm { bucket } } => {
-            catalog::confirm_retention(&cluster::status(&place).await?, &bucket).await
+        CtlCommand::DeleteSeries(options) => {
+            deletions::delete_series(&Cluster::with_catalog(&place).await?, options, output).await
         }
+        CtlCommand::Deletions { command } => deletions::run(&Cluster::with_catalog(&place).await?, command).await,
+        CtlCommand::Retention { command } => retention(&place, command, output).await,
         CtlCommand::Recover { command: RecoverCommand::Bucket { bucket, yes } } => {
             recover::bucket(&Cluster::with_catalog(&place).await?, &bucket, yes, output).await
         }
@@ -89,4 +92,17 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput, String> {
         }
         CtlCommand::Unpin { shard } => orders::unpin(&Cluster::connect(&place).await?, ShardId(shard)).await,
     }
+}
+
+async fn retention(place: &Place, command: RetentionCommand, output: Output) -> Result<CommandOutput, String> {
+    let (change, update) = match command {
+        RetentionCommand::Confirm { bucket } => {
+            return catalog::confirm_retention(&cluster::status(place).await?, &bucket).await;
+        }
+        RetentionCommand::Show => return policy::show(&Cluster::with_catalog(place).await?).await,
+        RetentionCommand::Set { entries, change } => (change, Update::Set(entries)),
+        RetentionCommand::Add { entries, change } => (change, Update::Add(entries)),
+        RetentionCommand::Unset(change) => (change, Update::Unset),
+    };
+    policy::change(&Cluster::with_catalog(place).await?, change, update, output).await
 }

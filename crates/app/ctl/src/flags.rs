@@ -3,7 +3,9 @@
 use clap::{Args, Subcommand};
 use shared_flags::{ClusterTlsFlags, ring, setting};
 
+use crate::deletions::{DeleteSeries, DeletionsCommand};
 use crate::output::Output;
+use crate::policy::{Entry, PolicyChange, entry};
 
 /// The arguments of `ringwood ctl`.
 #[derive(Debug, Args)]
@@ -54,6 +56,17 @@ pub struct BucketPlace {
     // `url` is the id of --url.
     #[arg(id = "bucket_url", long = "bucket.url", env = "RINGWOOD_BUCKET_URL")]
     pub url: String,
+    /// The settings of its client.
+    #[command(flatten)]
+    pub settings: BucketSettings,
+}
+
+/// The bucket of a cluster, if this machine reaches it under another URL than the ingesters do.
+#[derive(Clone, Debug, Args)]
+pub struct BucketChoice {
+    /// Object storage of the cluster. Default: the URL that its ingesters use.
+    #[arg(id = "bucket_url", long = "bucket.url", env = "RINGWOOD_BUCKET_URL")]
+    pub url: Option<String>,
     /// The settings of its client.
     #[command(flatten)]
     pub settings: BucketSettings,
@@ -157,7 +170,14 @@ pub(crate) enum CtlCommand {
         #[command(subcommand)]
         command: CatalogCommand,
     },
-    /// Manage the deletion of old blocks.
+    /// Show the series that match, and delete their samples. For 24 hours the deletion can be taken back.
+    DeleteSeries(DeleteSeries),
+    /// Manage the deletions of series that are not completed.
+    Deletions {
+        #[command(subcommand)]
+        command: DeletionsCommand,
+    },
+    /// Manage how long samples are kept.
     Retention {
         #[command(subcommand)]
         command: RetentionCommand,
@@ -191,6 +211,27 @@ pub(crate) enum CatalogCommand {
 /// The commands of `ringwood ctl retention`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RetentionCommand {
+    /// Show the retention policies.
+    Show,
+    /// Replace a retention policy. One that may keep less shows what it would delete, and asks for confirmation.
+    Set {
+        /// 'raw: 30d' for raw samples, '1h: 3y' for hourly aggregates, '{namespace="dev"}: 7d' for all of some series, or
+        /// 'resolution: auto' for approximate queries. The first selector that matches decides. A period may be forever.
+        #[arg(value_name = "ENTRY", required = true, value_parser = entry)]
+        entries: Vec<Entry>,
+        #[command(flatten)]
+        change: PolicyChange,
+    },
+    /// Add entries to a retention policy. New selectors come before those that it has.
+    Add {
+        /// As for `ctl retention set`.
+        #[arg(value_name = "ENTRY", required = true, value_parser = entry)]
+        entries: Vec<Entry>,
+        #[command(flatten)]
+        change: PolicyChange,
+    },
+    /// Remove a retention policy.
+    Unset(PolicyChange),
     /// Allow the cluster to delete blocks beyond the retention. Needed once, if there were such blocks when a retention was first
     /// configured.
     Confirm {

@@ -17,7 +17,7 @@ use crate::catalog::{blocks_of, clusters_of, drop_replaced, entry_of, objects_of
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::flags::BucketPlace;
 use crate::output::{CommandOutput, Output, confirm, progress};
-use crate::saved_runs::{FoundRuns, clusters_with_runs, end_adoption, saved_catalogs};
+use crate::saved_runs::{FoundRuns, adopt_lifecycle, clusters_with_runs, end_adoption, saved_catalogs};
 
 /// The data of one shard of a lost cluster that are in the bucket.
 #[derive(Debug, PartialEq, Eq)]
@@ -82,6 +82,9 @@ pub(crate) async fn bucket(
         output,
         "if blocks are beyond this cluster's retention, none is deleted until `ringwood ctl retention confirm`",
     );
+    for catalog in lost.values() {
+        adopt_lifecycle(cluster, catalog).await?;
+    }
     runs.adopt(cluster, &store).await?;
     let entries = blocks.iter().map(entry_of).collect();
     repair_catalog(cluster, CatalogMend { blocks: entries, removed: Vec::new(), adopted_before_ms: Some(before_ms) })

@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bucket::Bucket;
-use cluster_state::{ClusterState, ManifestChange, ManifestRef, Replacement, RunHistory};
+use cluster_state::{
+    ClusterState, Deletion, LifecycleChange, ManifestChange, ManifestRef, Policy, Replacement, RunHistory,
+};
 use model::{TenantId, TimeRange};
-use runs::{Edit, Editor, Manifests, Run, RunKeys, RunsError, SavedCatalog};
+use runs::{Aggregates, AggregatesChange, Edit, Editor, Manifests, Run, RunKeys, RunsError, SavedCatalog};
 use series::QueryError;
 use stdx::{Rng, error_chain};
 
@@ -34,6 +36,8 @@ type Listed = (Arc<Run>, Option<Arc<Run>>);
 #[derive(Default)]
 pub(crate) struct FoundRuns {
     listed: BTreeMap<TenantId, Vec<Listed>>,
+    /// The aggregates with their tenants and periods, as they are listed and without their missing files.
+    aggregates: Vec<(TenantId, i64, Arc<Aggregates>, Option<Arc<Aggregates>>)>,
     /// A run for each file that no manifest lists.
     unlisted: BTreeMap<TenantId, Vec<Arc<Run>>>,
     /// The manifests of which both copies are damaged or missing.
@@ -67,6 +71,19 @@ impl FoundRuns {
                 let left = (!files.is_empty()).then(|| Arc::new(Run { files, content, ..Run::clone(run) }));
                 found.missing.extend(missing.iter().map(|file| file.key.clone()));
                 found.listed.entry(reference.tenant.clone()).or_default().push((run.clone(), left));
+            }
+            if let Some(listed) = &manifest.aggregates {
+                let (files, missing): (Vec<_>, Vec<_>) =
+                    listed.files.iter().cloned().partition(|file| objects.contains_key(&file.key));
+                let mut left = Aggregates { files, ..Aggregates::clone(listed) };
+                if !missing.is_empty() {
+                    // Days that have raw samples are aggregated again.
+                    left.days.retain(|_, day| day.raw_is_gone);
+                    left.id.0 = missing.iter().fold(left.id.0, |id, file| id.wrapping_sub(file.hash));
+                }
+                found.missing.extend(missing.iter().map(|file| file.key.clone()));
+                let left = (!left.days.is_empty() && !left.files.is_empty()).then(|| Arc::new(left));
+                found.aggregates.push((reference.tenant.clone(), reference.period(), listed.clone(), left));
             }
         }
         Ok(found)
@@ -102,16 +119,21 @@ impl FoundRuns {
 
     /// Whether the bucket has neither a manifest nor a file.
     pub(crate) fn is_empty(&self) -> bool {
-        self.listed.is_empty() && self.unlisted.is_empty()
+        self.listed.is_empty() && self.aggregates.is_empty() && self.unlisted.is_empty()
     }
 
     fn left(&self) -> impl Iterator<Item = &Arc<Run>> {
         self.listed.values().flatten().filter_map(|(_, left)| left.as_ref()).chain(self.unlisted.values().flatten())
     }
 
+    fn left_aggregates(&self) -> impl Iterator<Item = &Arc<Aggregates>> {
+        self.aggregates.iter().filter_map(|(.., left)| left.as_ref())
+    }
+
     /// The keys of the files that exist.
     pub(crate) fn keys(&self) -> BTreeSet<String> {
-        self.left().flat_map(|run| &run.files).map(|file| file.key.clone()).collect()
+        let aggregated = self.left_aggregates().flat_map(|aggregates| &aggregates.files);
+        self.left().flat_map(|run| &run.files).chain(aggregated).map(|file| file.key.clone()).collect()
     }
 
     /// The keys of the files that no manifest lists.
@@ -121,7 +143,10 @@ impl FoundRuns {
 
     /// The times of the samples.
     pub(crate) fn range(&self) -> Option<TimeRange> {
-        self.left().map(|run| run.range()).reduce(TimeRange::union)
+        self.left()
+            .map(|run| run.range())
+            .chain(self.left_aggregates().filter_map(|it| it.range()))
+            .reduce(TimeRange::union)
     }
 
     /// Takes what is lost out of the cluster's own runs, and adds the unlisted files.
@@ -143,6 +168,13 @@ impl FoundRuns {
                 .await?;
             }
         }
+        for (tenant, period, listed, left) in
+            self.aggregates.iter().filter(|(.., listed, left)| left.as_ref() != Some(listed))
+        {
+            let aggregates = Some(change(*period, Some(listed.clone()), left.clone()));
+            edit(cluster, bucket, &Edit { tenant: tenant.clone(), aggregates, keeps_files: true, ..Edit::default() })
+                .await?;
+        }
         Ok(())
     }
 
@@ -151,6 +183,25 @@ impl FoundRuns {
         for (tenant, runs) in &self.listed {
             let adopted = runs.iter().filter_map(|(_, left)| left.clone()).collect();
             edit(cluster, bucket, &Edit { tenant: tenant.clone(), adopted, ..Edit::default() }).await?;
+        }
+        for (tenant, period, _, left) in self.aggregates.iter().filter(|(.., left)| left.is_some()) {
+            let own = match cluster.state().await?.runs.manifest(tenant, *period) {
+                Some(own) => Manifests::new(bucket.clone()).load(own).await.map_err(|error| error_chain(&error))?,
+                None => Arc::default(),
+            };
+            let has_gone_days = left.iter().flat_map(|left| left.days.values()).any(|day| day.raw_is_gone);
+            match own.raw_gone_days().is_empty() {
+                _ if own.aggregates == *left => {}
+                true => {
+                    let aggregates = Some(change(*period, own.aggregates.clone(), left.clone()));
+                    edit(cluster, bucket, &Edit { tenant: tenant.clone(), aggregates, ..Edit::default() }).await?;
+                }
+                false if has_gone_days => {
+                    let why = "two clusters have only aggregates of some of its days, and these can't be merged";
+                    return Err(format!("adopt period {period} of tenant {tenant}: {why}"));
+                }
+                false => {}
+            }
         }
         self.list_unlisted(cluster, bucket).await
     }
@@ -161,6 +212,24 @@ impl FoundRuns {
         }
         Ok(())
     }
+}
+
+fn change(period: i64, expected: Option<Arc<Aggregates>>, new: Option<Arc<Aggregates>>) -> AggregatesChange {
+    AggregatesChange { period, expected, new, dropped_days: BTreeSet::new() }
+}
+
+/// Takes over the deletions of a saved catalog, so that their samples never appear, and the policies of tenants that have none.
+pub(crate) async fn adopt_lifecycle(cluster: &Cluster, saved: &SavedCatalog) -> Result<(), String> {
+    for deletion in &saved.lifecycle.deletions {
+        cluster.change_lifecycle("adopt a deletion", LifecycleChange::Delete(Deletion::clone(deletion))).await?;
+    }
+    let own = cluster.state().await?.lifecycle.clone();
+    for (tenant, policy) in saved.lifecycle.policies.iter().filter(|(tenant, _)| !own.policies.contains_key(*tenant)) {
+        let change =
+            LifecycleChange::SetPolicy { tenant: tenant.clone(), expected: None, new: Some(Policy::clone(policy)) };
+        cluster.change_lifecycle("adopt a retention policy", change).await?;
+    }
+    Ok(())
 }
 
 /// The size of each object, by its key.
@@ -192,6 +261,7 @@ pub(crate) async fn end_adoption(
 
 /// Replaces the references in meta by those of a later version that the cluster has saved.
 pub(crate) async fn restore(cluster: &Cluster, state: &ClusterState, saved: &SavedCatalog) -> Result<(), String> {
+    adopt_lifecycle(cluster, saved).await?;
     let mut changes = BTreeMap::new();
     for reference in state.runs.manifests().map(Arc::as_ref).chain(&saved.manifests) {
         let (tenant, period) = (reference.tenant.clone(), reference.period());

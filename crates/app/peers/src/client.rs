@@ -125,6 +125,20 @@ impl Peers {
         ClusterStatus::from_json(response.data).map_err(PeerError::Invalid)
     }
 
+    /// The `--storage.path` of a process, on its machine.
+    ///
+    /// # Errors
+    /// If the process does not answer, or does not show it.
+    pub async fn data_directory(&self, address: &str) -> Result<std::path::PathBuf, PeerError> {
+        let text = async |route: &str, name: &str| {
+            let url = format!("{}/api/v1/status/{route}", url_of(address));
+            let mut data: serde_json::Value = self.get(&url, None).await?.data;
+            serde_json::from_value::<String>(data.get_mut(name).map(serde_json::Value::take).unwrap_or_default())
+                .map_err(PeerError::Invalid)
+        };
+        Ok(Path::new(&text("runtimeinfo", "CWD").await?).join(text("flags", "storage.path").await?))
+    }
+
     /// The reply of another querier to the request for a slice. Only the head of the response has a timeout.
     ///
     /// # Errors

@@ -1,5 +1,6 @@
 //! The backend of the HTTP API. Each module implements the trait of one subject.
 
+mod lifecycle;
 mod query;
 mod rules;
 mod status;

@@ -108,6 +108,7 @@ fn api_config(flags: &ServerFlags, roles: &Roles, external_path: String) -> ApiC
             queriers: ring.map(|ring| ring as _),
             key_range_samples: flags.query.key_range_samples,
         },
+        admin_is_enabled: flags.web.enable_admin_api,
         lifecycle_is_enabled: flags.web.enable_lifecycle,
         per_step_stats: flags.enables("promql-per-step-stats"),
         query_cost_is_enabled: flags.enables("query-cost"),

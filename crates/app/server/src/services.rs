@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bucket::DiskCache;
-use cluster_state::{Client, ClientConfig, ThroughGateway};
+use cluster_state::{Client, ClientConfig, ClusterState, ThroughGateway};
 use discovery::Context;
 use distributor::Distributor;
 use engine::{Engine, EngineOptions, Features};
@@ -97,9 +97,17 @@ fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> R
     if let Some(limit) = process.flags.query.disk_cache_bytes.filter(|limit| limit.bytes() > 0 && !bucket.is_folder()) {
         let (folder, pool) = (process.flags.storage.path.join("cache"), CpuPool::new(DISK_CACHE_THREADS));
         let cache = DiskCache::open(&folder, limit.bytes(), pool, &process.registry, &process.tasks);
-        bucket = bucket.with_disk_cache(
-            cache.map_err(|error| format!("--query.disk-cache-bytes: open {}: {error}", folder.display()))?,
-        );
+        let cache = cache.map_err(|error| format!("--query.disk-cache-bytes: open {}: {error}", folder.display()))?;
+        bucket = bucket.with_disk_cache(cache.clone());
+        let (mut states, mut known) = (client.watch(), 0);
+        process.tasks.spawn_until_stopped("disk-cache-deletions", async move {
+            let id_of = |state: &ClusterState| state.lifecycle.last_completed;
+            while let Ok(completed) = states.wait_for(|it| ![0, known].contains(&id_of(it))).await.map(|it| id_of(&it))
+            {
+                cache.clear_for(completed).await;
+                known = completed;
+            }
+        });
     }
     Ok(Querier::new(QuerierEnv {
         client: client.clone(),

@@ -64,6 +64,11 @@ impl Deletion {
         Self { id, tenant, selectors, range, requested_ms: 0, due_ms: 0, has_begun: false }
     }
 
+    /// The first time of its samples in ms; `None` if it reaches back before the year 0, as a range without a start does.
+    pub fn first_ms(&self) -> Option<i64> {
+        Some(self.range.start().as_ms()).filter(|start_ms| *start_ms >= -62_167_219_200_000)
+    }
+
     /// Whether it applies to a series.
     pub fn matches(&self, labels: &Labels) -> bool {
         self.selectors.iter().any(|selector| selector.matches(labels))

@@ -12,6 +12,7 @@ mod permissions;
 mod request_identity;
 mod role;
 mod server;
+mod socket;
 mod tls;
 mod worker_rings;
 
@@ -24,5 +25,6 @@ pub use permissions::METHODS;
 pub use request_identity::{RequestIdentity, sender_of};
 pub use role::{Role, UnknownRole};
 pub use server::serve;
+pub use socket::Socket;
 pub use tls::{ClusterTls, TlsFiles, TlsNet};
 pub use worker_rings::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};

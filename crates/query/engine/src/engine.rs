@@ -14,7 +14,9 @@ use crate::push_down::question;
 use crate::query::fold_bounds;
 use crate::run::{Pushing, QueryOutput, Run, Workload, into_output};
 use crate::watch::Watch;
-use crate::{EngineOptions, InvalidQuery, PushDown, Query, QueryRequest, QueryResult, QueryTimes, SliceAnnotation};
+use crate::{
+    EngineOptions, InvalidQuery, PushDown, Query, QueryRequest, QueryResult, QueryTimes, Resolution, SliceAnnotation,
+};
 
 /// Evaluates queries. Clones share the same engine.
 #[derive(Clone, Debug)]
@@ -61,7 +63,7 @@ impl Engine {
         let (start, end) = request.times.bounds();
         expr.resolve_durations(request.times.step_ms(), end.saturating_sub(start))?;
         fold_bounds(&mut expr, request.times);
-        Ok(Query { request, expr })
+        Ok(Query { request, expr, reads: Resolution::Raw })
     }
 
     /// Evaluates a query.
@@ -70,11 +72,12 @@ impl Engine {
     ///
     /// # Errors
     /// If storage fails, a limit is reached, or the evaluation fails.
-    pub async fn run(&self, query: Query, storage: Arc<dyn Queryable>) -> Result<QueryResult, QueryError> {
+    pub async fn run(&self, mut query: Query, storage: Arc<dyn Queryable>) -> Result<QueryResult, QueryError> {
+        let notice = self.resolve(&mut query, &*storage)?;
         let QueryOutput { value, annotations, statistics, charge, .. } = self.output(query, storage).await?;
         Ok(QueryResult {
             value,
-            annotations: annotations.iter().map(SliceAnnotation::render).collect(),
+            annotations: annotations.iter().map(SliceAnnotation::render).chain(notice).collect(),
             statistics,
             charge,
         })
@@ -132,7 +135,8 @@ impl Engine {
     /// # Errors
     /// If a function has an invalid argument.
     pub(crate) fn plan(&self, query: &Query) -> Result<Arc<Plan>, QueryError> {
-        Ok(Arc::new(plan(&query.expr, &query.request.text, self.settings(&query.request))?))
+        let settings = Settings { resolution: query.reads, ..self.settings(&query.request) };
+        Ok(Arc::new(plan(&query.expr, &query.request.text, settings)?))
     }
 
     /// Starts to execute a plan.
@@ -169,6 +173,7 @@ impl Engine {
             naming,
             use_start_times: request.start_timestamps.unwrap_or(options.features.start_timestamps),
             use_types: options.features.type_and_unit_labels,
+            resolution: Resolution::Raw,
         }
     }
 }

@@ -42,6 +42,8 @@ pub(crate) struct Plan {
     pub(crate) naming: Naming,
     /// The lookback delta in ms.
     pub(crate) lookback_ms: i64,
+    /// Whether a selector is rounded to whole hours.
+    pub(crate) is_approximate: bool,
     /// The distinct selections from storage.
     pub(crate) selections: Vec<Selection>,
     /// The stages; each comes after its dependencies.

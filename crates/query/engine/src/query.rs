@@ -6,8 +6,8 @@ use promql::ast::{DurationError, NumberLiteral};
 use promql::{Descend, Expr, ParseError, ValueType};
 use series::{Budget, Cancel};
 
-use crate::CostLimits;
 use crate::scalar::seconds;
+use crate::{CostLimits, Resolution};
 
 /// A request to evaluate a query.
 #[derive(Clone, Debug)]
@@ -30,6 +30,8 @@ pub struct QueryRequest {
     pub cancel: Cancel,
     /// Whether storage may run aggregations itself.
     pub push_down: PushDown,
+    /// When it reads hourly aggregates.
+    pub resolution: Resolution,
 }
 
 /// Whether storage may run aggregations itself. Results are equal bit by bit, except that sums of floats in another
@@ -68,6 +70,8 @@ pub struct Query {
     pub(crate) request: QueryRequest,
     /// The expression, with all duration expressions evaluated.
     pub(crate) expr: Expr,
+    /// The resolution for its storage; raw until it is [resolved](crate::Engine::resolve).
+    pub(crate) reads: Resolution,
 }
 
 /// Why a query is invalid. Retrying can't help.
@@ -106,6 +110,7 @@ impl QueryRequest {
             budget: Budget::unlimited(),
             cancel: Cancel::new(),
             push_down: PushDown::default(),
+            resolution: Resolution::default(),
         }
     }
 }
@@ -167,5 +172,19 @@ impl Query {
     /// The expression, with all duration expressions evaluated.
     pub fn expr(&self) -> &Expr {
         &self.expr
+    }
+
+    /// The resolution that it reads, once it is [resolved](crate::Engine::resolve).
+    pub fn resolution(&self) -> Resolution {
+        self.reads
+    }
+
+    /// The same query with the resolution that another process has [resolved](crate::Engine::resolve).
+    #[must_use]
+    pub fn reading(mut self, reads: Resolution) -> Self {
+        if reads != Resolution::Raw {
+            self.request.push_down = PushDown::Never;
+        }
+        Self { reads, ..self }
     }
 }

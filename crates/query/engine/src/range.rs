@@ -6,6 +6,7 @@ mod extended_histogram;
 mod extrapolation;
 mod frame;
 mod histogram_over_time;
+mod hourly;
 mod integral;
 pub(crate) mod interpolate;
 mod last_two;
@@ -47,6 +48,8 @@ pub(crate) struct RangeCall {
     pub(crate) use_start_times: bool,
     /// Whether the label `__type__` decides what is a counter, instead of the metric name.
     pub(crate) use_types: bool,
+    /// The factor of a result from aggregates whose window was rounded.
+    pub(crate) scale: f64,
 }
 
 /// A range vector function.
@@ -266,6 +269,20 @@ impl RangeCall {
             (|$window:ident| $outcome:expr) => {
                 for_each_window(self, samples, context.grid, frames, counters, row, |$window| Ok($outcome))
             };
+        }
+        if let Some(hours) = context.hours.filter(|_| self.function.needs_hours()) {
+            let mut rate = self.function.rate_kind().map(|kind| rate::Rate::new(self, kind, samples));
+            return each!(|window| match (self.function, &mut rate) {
+                _ if !window.floats.is_empty() => self.of_hours(hours, &window, &mut annotations),
+                (_, Some(rate)) => rate.of(&window, &mut annotations),
+                (F::CountOverTime, _) => Outcome::Float(window.histograms.len() as f64),
+                (F::FirstOverTime, _) => over_time::first(&window),
+                (F::TsOfFirstOverTime, _) => over_time::first_time(&window),
+                (F::SumOverTime, _) => over_time::sum(&window, &mut annotations),
+                (F::AvgOverTime, _) => over_time::avg(&window, &mut annotations),
+                _ => Outcome::Nothing,
+            }
+            .scaled(self.scale));
         }
         match self.function {
             F::Rate(kind) if self.extension.is_some() => {

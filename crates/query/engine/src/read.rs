@@ -4,9 +4,10 @@ mod instant;
 mod smoothed;
 mod statistics;
 
+use model::{STALE_NAN, Sample, Timestamp, Value};
 use promql::Span;
 use promql::ast::Extension;
-use series::{QueryError, Samples};
+use series::{HOUR_MS, Hour, QueryError, Samples};
 
 use crate::grid::Grid;
 use crate::identity::{Identity, Naming};
@@ -24,6 +25,8 @@ pub(crate) enum Reference {
     Offset(i64),
     /// A fixed time.
     At(i64),
+    /// The last full hour up to this many ms before the step.
+    Hour(i64),
 }
 
 impl Reference {
@@ -31,6 +34,15 @@ impl Reference {
         match self {
             Self::Offset(offset) => step_time.saturating_sub(offset),
             Self::At(time) => time,
+            Self::Hour(offset) => step_time.saturating_sub(offset).div_euclid(HOUR_MS).saturating_mul(HOUR_MS),
+        }
+    }
+
+    /// The last full hour up to its time.
+    pub(crate) fn floored(self) -> Self {
+        match self {
+            Self::Offset(offset) | Self::Hour(offset) => Self::Hour(offset),
+            Self::At(time) => Self::At(Self::Hour(0).time(time)),
         }
     }
 }
@@ -67,6 +79,8 @@ pub(crate) struct ReadContext<'a> {
     pub(crate) args: &'a [Scalar],
     /// Whether samples come from storage: those of subqueries are counted there.
     pub(crate) is_storage: bool,
+    /// If floats are read as aggregates: one for each float of the series that is no staleness marker.
+    pub(crate) hours: Option<&'a [Hour]>,
 }
 
 impl Reader {
@@ -142,6 +156,18 @@ pub(crate) fn advance(times: &[i64], mut at: usize, bound: i64) -> usize {
         at += 1;
     }
     if at == near { at + times[at..].partition_point(|time| *time <= bound) } else { at }
+}
+
+/// Makes the last values of aggregates, and their staleness markers, the floats of a series. Keeps the aggregates that have values.
+pub(crate) fn add_last_values(hours: &mut Vec<Hour>, samples: &mut Samples) {
+    let float = |time_ms, value| Sample { timestamp: Timestamp(time_ms), value: Value::Float(value) };
+    for Hour { count, last, stale_ms, .. } in &*hours {
+        if *count > 0 {
+            samples.push(&float(last.time_ms, last.value), last.start_ms);
+        }
+        stale_ms.iter().for_each(|time_ms| samples.push(&float(*time_ms, STALE_NAN), 0));
+    }
+    hours.retain(|hour| hour.count > 0);
 }
 
 /// Removes staleness markers.

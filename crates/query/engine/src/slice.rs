@@ -16,7 +16,7 @@ use series::{Budget, Charge, QueryError, Queryable};
 
 use self::bounds::UsedBounds;
 use crate::identity::Naming;
-use crate::{Engine, PushDown, Query, QueryRequest, QueryTimes, Value};
+use crate::{Engine, PushDown, Query, QueryRequest, QueryTimes, Resolution, Value};
 
 pub use merge::SliceMerge;
 pub use result::{SliceResult, SliceSeries};
@@ -46,6 +46,7 @@ pub struct QueryKey {
     use_start_times: bool,
     /// Cost limits change how samples are counted.
     counts_costs: bool,
+    resolution: Resolution,
 }
 
 impl QueryKey {
@@ -79,6 +80,7 @@ impl Engine {
             lookback_ms: settings.lookback,
             use_start_times: settings.use_start_times,
             counts_costs: query.request.cost_limits.is_some(),
+            resolution: query.reads,
         };
         let mut query = query.clone();
         bounds::fix_times(&mut query.expr, start, end);
@@ -95,6 +97,11 @@ impl SlicedQuery {
     /// The request for the whole query.
     pub fn request(&self) -> &QueryRequest {
         &self.query.request
+    }
+
+    /// The resolution that all slices read.
+    pub fn resolution(&self) -> Resolution {
+        self.query.reads
     }
 
     /// All steps of the query.
@@ -157,6 +164,10 @@ impl SlicedQuery {
         // Some operations treat a range that ends at its start as an instant.
         let end = steps.last_ms().max(steps.first_ms + 1);
         let times = QueryTimes::Range { start: steps.first_ms, end, step: steps.step_ms };
-        Query { request: QueryRequest { times, budget, ..self.request().clone() }, expr: self.query.expr.clone() }
+        Query {
+            request: QueryRequest { times, budget, ..self.request().clone() },
+            expr: self.query.expr.clone(),
+            reads: self.query.reads,
+        }
     }
 }

@@ -8,9 +8,9 @@ use engine::{QueryRequest, QueryTimes};
 use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use model::{METRIC_NAME, MatchOp};
+use model::{METRIC_NAME, MatchOp, TimeRange};
 use series::{
-    Budget, Charge, CountParts, CountRequest, DivideRequest, Division, History, HistoryEnd, LabelQuery,
+    Aggregated, Budget, Charge, CountParts, CountRequest, DivideRequest, Division, History, HistoryEnd, LabelQuery,
     PartialAggregates, PushDownQuery, PushDownRequest, QueryError, Queryable, Select, SeriesStream, Texts, Work,
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -166,6 +166,10 @@ impl Queryable for Dividing {
 
     fn history(&self, known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
         self.storage.history(known)
+    }
+
+    fn aggregated(&self, range: TimeRange) -> Aggregated {
+        self.storage.aggregated(range)
     }
 
     fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::{Engine, Query, QueryResult, SlicedQuery, Timings};
+use engine::{Annotation, Engine, Query, QueryResult, Resolution, SlicedQuery, Timings};
 use series::{Budget, QueryError, Queryable};
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
@@ -21,6 +21,9 @@ const RELEASE_CHECKS: usize = 200;
 const RELEASE_PAUSE: Duration = Duration::from_millis(5);
 /// A range of at most this many windows has too few slices to be spread evenly, and these read most samples twice.
 const FEW_WINDOWS: u64 = 2;
+
+/// The days that a file of aggregates has. Shorter slices would each decode all of them.
+const AGGREGATED_SLICE_MS: u64 = 32 * 86_400_000;
 
 /// Evaluates queries, the long ones in slices. Clones share the cache.
 #[derive(Clone, Debug)]
@@ -54,11 +57,32 @@ impl Frontend {
     ///
     /// # Errors
     /// As [`Engine::run`].
-    pub async fn run(&self, query: Query, storage: Arc<dyn Queryable>) -> Result<QueryResult, QueryError> {
+    pub async fn run(&self, mut query: Query, storage: Arc<dyn Queryable>) -> Result<QueryResult, QueryError> {
+        let notice = self.engine.resolve(&mut query, &*storage)?;
+        if query.resolution() != Resolution::Raw && (1..AGGREGATED_SLICE_MS).contains(&self.slice_ms) {
+            match self.run_in(AGGREGATED_SLICE_MS, query.clone(), notice.clone(), storage.clone()).await {
+                // Days without aggregates are read raw.
+                Err(QueryError::OverBudget { .. }) => self.released(&query.request().budget).await,
+                outcome => return outcome,
+            }
+        }
+        self.run_in(self.slice_ms, query, notice, storage).await
+    }
+
+    /// Evaluates a resolved query in slices of at least `slice_ms`, or as a whole.
+    async fn run_in(
+        &self,
+        slice_ms: u64,
+        query: Query,
+        notice: Option<Annotation>,
+        storage: Arc<dyn Queryable>,
+    ) -> Result<QueryResult, QueryError> {
         let started = self.clock.now();
         let dividing = Dividing::new(self, query.request(), &storage).map(Arc::new);
         let storage = dividing.clone().map_or(storage, |dividing| dividing);
-        let Some((sliced, period_ms)) = self.slice(&query)? else { return self.engine.run(query, storage).await };
+        let Some((sliced, period_ms)) = self.slice(&query, slice_ms)? else {
+            return self.engine.run(query, storage).await;
+        };
         let history = storage.history(None).await?;
         if let Some(dividing) = dividing
             && self.prefers_key_ranges(&query, &sliced, &dividing).await?
@@ -73,7 +97,10 @@ impl Frontend {
         let prepared = self.clock.now();
         let evaluation = Evaluation { frontend: self, query: &sliced, storage: storage.clone(), history };
         let mut result = match evaluation.run(&slices).await {
-            Ok(Some(result)) => result,
+            Ok(Some(mut result)) => {
+                result.annotations.extend(notice);
+                result
+            }
             Ok(None) => self.repeat(query, storage).await?,
             // Of several errors, the order of the operations decides, and that of the steps only then.
             Err(error @ (QueryError::Execution(_) | QueryError::TooManySamples)) => {
@@ -92,11 +119,11 @@ impl Frontend {
     }
 
     /// A query that is evaluated in slices, with the length of their periods in ms.
-    fn slice(&self, query: &Query) -> Result<Option<(SlicedQuery, u64)>, QueryError> {
+    fn slice(&self, query: &Query, slice_ms: u64) -> Result<Option<(SlicedQuery, u64)>, QueryError> {
         let (start_ms, end_ms) = query.request().times.bounds();
-        let is_long = self.slice_ms > 0 && end_ms.abs_diff(start_ms) >= self.slice_ms;
+        let is_long = slice_ms > 0 && end_ms.abs_diff(start_ms) >= slice_ms;
         let Some(sliced) = is_long.then(|| self.engine.slice(query)).flatten() else { return Ok(None) };
-        Ok(period_ms(&sliced, self.slice_ms)?.map(|period_ms| (sliced, period_ms)))
+        Ok(period_ms(&sliced, slice_ms)?.map(|period_ms| (sliced, period_ms)))
     }
 
     /// Whether a query has so few slices that it is spread better as a whole, by key range.

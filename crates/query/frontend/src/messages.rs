@@ -64,6 +64,9 @@ pub struct SliceRequest {
     /// A key range, instead of the steps and the history of a slice.
     #[prost(message, optional, tag = "15")]
     keys: Option<KeysMessage>,
+    /// The name of the resolution that the sender has resolved; empty: raw.
+    #[prost(string, tag = "16")]
+    pub(crate) resolution: String,
 }
 
 /// What a querier says about a slice or a key range, unless it declines.
@@ -105,7 +108,7 @@ struct ReplyMessage {
 pub(crate) fn settings_of(options: &EngineOptions, request: &QueryRequest) -> String {
     let costs = if request.cost_limits.is_some() { "with" } else { "without" };
     format!(
-        "{}, {:?}, subqueries every {:?}, {costs} costs",
+        "{}, {:?}, subqueries every {:?}, {costs} costs, with resolutions",
         env!("CARGO_PKG_VERSION"),
         options.features,
         options.subquery_step
@@ -126,6 +129,7 @@ impl SliceRequest {
             period_ms: slice.period_ms,
             history_end_ms: end.time_ms,
             catalog_version: end.catalog_version,
+            resolution: query.resolution().name().to_owned(),
             ..Self::about(options, query.request(), history.owner())
         }
     }

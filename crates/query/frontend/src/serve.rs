@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::{Query, QueryRequest, SlicedQuery};
+use engine::{Query, QueryRequest, Resolution, SlicedQuery};
 use series::{KeyRange, QueryError, Queryable};
 
 use crate::Frontend;
@@ -76,7 +76,7 @@ impl Frontend {
             start_timestamps: Some(asked.use_start_times),
             ..own
         };
-        self.engine.prepare(request).ok()
+        Some(self.engine.prepare(request).ok()?.reading(asked.resolution.parse().unwrap_or(Resolution::Raw)))
     }
 
     fn slice_of(&self, asked: &SliceRequest, query: &Query) -> Option<(SlicedQuery, Slice)> {

@@ -82,7 +82,7 @@ mod tests {
     fn read(batch: wire::SeriesBatch) -> Option<Vec<(Labels, Vec<Bytes>)>> {
         let bytes = |chunk: Chunk| match chunk {
             Chunk::Encoded { bytes, .. } => bytes,
-            Chunk::Float { .. } | Chunk::Samples(_) => panic!("the chunk is encoded"),
+            _ => panic!("the chunk is encoded"),
         };
         let series = Batches::default().read(batch)?.into_iter();
         Some(series.map(|series| (series.labels, series.chunks.into_iter().map(bytes).collect())).collect())

@@ -15,10 +15,12 @@ use block::{BlockReader, ByteRanges};
 use bucket::{BlockRanges, Bucket, PageCache};
 use cluster_state::Block;
 use futures::{StreamExt, TryStreamExt, stream};
-use model::BlockId;
+use model::{BlockId, TimeRange};
 use parking_lot::Mutex;
 use runs::RunFile;
-use series::{Budget, Charge, Chunk, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Source, Texts};
+use series::{
+    Budget, Charge, Chunk, Hints, Hour, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Source, Texts,
+};
 use stdx::Clock;
 use telemetry::Registry;
 
@@ -55,14 +57,36 @@ impl Default for CacheLimits {
 pub(crate) enum Listed {
     Block(BlockId, Arc<Block>),
     Run(Arc<RunFile>),
+    /// A file of aggregates, and the days that are read from it.
+    Hours(Arc<RunFile>, Arc<[TimeRange]>),
 }
 
 impl Listed {
     fn id(&self) -> BlockId {
         match self {
             Self::Block(id, _) => *id,
-            Self::Run(file) => file.id(),
+            Self::Run(file) | Self::Hours(file, _) => file.id(),
         }
+    }
+
+    /// The timestamps in the file that stand for the samples of a range.
+    pub(crate) fn narrowed(&self, range: TimeRange) -> TimeRange {
+        let Self::Hours(_, days) = self else { return range };
+        days.iter().copied().reduce(TimeRange::union).unwrap_or(range).intersection(Hour::around(range))
+    }
+
+    /// The series of a selection.
+    async fn select(&self, reader: BlockReader, select: &Select, budget: &Budget) -> Result<SeriesStream, QueryError> {
+        let Self::Hours(_, days) = self else { return reader.select(select.clone(), budget).await };
+        let hints = Hints { newest_only: false, ..select.hints.clone() };
+        let series =
+            reader.select(Select { range: self.narrowed(select.range), hints, ..select.clone() }, budget).await?;
+        if select.hints.labels_only {
+            return Ok(series);
+        }
+        let days = days.clone();
+        let wrap = move |Series { labels, chunks }| Series::of_aggregates(labels, chunks, days.clone());
+        Ok(series.map_ok(move |batch| batch.into_iter().map(&wrap).collect()).boxed())
     }
 }
 
@@ -116,7 +140,7 @@ impl Blocks {
     ) -> Result<Option<SeriesStream>, QueryError> {
         let reader = Timer::new(&self.clock, budget, Source::BlockIndexes).wait(self.open(listed)).await?;
         let timer = Timer::of_block(&self.clock, budget, &reader);
-        let rest = timer.wait(reader.beside(count).select(select.clone(), budget)).await;
+        let rest = timer.wait(listed.select(reader.beside(count), select, budget)).await;
         let index_bytes = self.keep(listed.id(), reader);
         let (mut rest, mut ahead) = (timer.stream(rest?), ReadAhead::new(budget)?);
         while let Some(batch) = rest.try_next().await? {
@@ -141,9 +165,10 @@ impl Blocks {
     ) -> Result<Texts, QueryError> {
         let read = |at: usize| async move {
             let reader = self.open(&blocks[at]).await?;
+            let query = LabelQuery { range: blocks[at].narrowed(query.range), ..query.clone() };
             let texts = match name {
-                Some(name) => reader.label_values(name, query.clone()).await,
-                None => reader.label_names(query.clone()).await,
+                Some(name) => reader.label_values(name, query).await,
+                None => reader.label_names(query).await,
             };
             self.keep(blocks[at].id(), reader);
             texts
@@ -169,7 +194,7 @@ impl Blocks {
         }
         let (key, offset_bytes, size_bytes) = match listed {
             Listed::Block(_, block) => (&block.key, block.offset_bytes, block.size_bytes),
-            Listed::Run(file) => (&file.key, 0, file.size_bytes),
+            Listed::Run(file) | Listed::Hours(file, _) => (&file.key, 0, file.size_bytes),
         };
         let ranges = BlockRanges::new(self.bucket.clone(), self.pages.clone(), key, size_bytes);
         let source: Arc<dyn ByteRanges> = Arc::new(ranges.at(offset_bytes));

@@ -1,6 +1,6 @@
 //! Fingerprints of what the bucket has for some days.
 
-use cluster_state::ClusterState;
+use cluster_state::{ClusterState, day_range};
 use model::{TenantId, TimeRange, Timestamp};
 use series::QueryError;
 
@@ -12,7 +12,8 @@ impl Querier {
     /// The fingerprint of a tenant's blocks in the UTC days that a range touches: the wrapping sum of their hashes, each times the
     /// number of these days that the block overlaps.
     ///
-    /// A run has the sum of the blocks that were merged into it, so compaction does not change the fingerprint.
+    /// A run has the sum of the blocks that were merged into it, so compaction does not change the fingerprint. Deletions that are
+    /// not completed count too, and so do the aggregates of days that have nothing else.
     ///
     /// # Errors
     /// If a manifest can't be read.
@@ -23,9 +24,15 @@ impl Querier {
         range: TimeRange,
     ) -> Result<u128, QueryError> {
         let days = whole_days(range);
-        let runs = self.manifests.runs(state, tenant, days).await?;
+        let mut hashes = Vec::new();
+        for manifest in self.manifests.overlapping(state, tenant, days).await? {
+            hashes.extend(manifest.runs.iter().map(|run| (run.content, run.range())));
+            let id = manifest.aggregates.as_ref().map_or(0, |aggregates| aggregates.id.0);
+            hashes.extend(manifest.raw_gone_days().into_iter().map(|day| (id, day_range(day))));
+        }
+        hashes.extend(state.lifecycle.deletions_of(tenant).map(|deletion| (deletion.id.into(), deletion.range)));
         let blocks = state.blocks.overlapping(tenant, days).map(|(_, block)| (block.hash, block.range));
-        Ok(sum_by_days(blocks.chain(runs.iter().map(|run| (run.content, run.range()))), days))
+        Ok(sum_by_days(blocks.chain(hashes), days))
     }
 }
 

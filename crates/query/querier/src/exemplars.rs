@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use cluster_state::wire::matcher_to_proto;
 use futures::future::try_join_all;
 use model::{Exemplar, Labels, ShardId, TenantId, Timestamp};
 use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use series::{Budget, Consistency, ExemplarQuery, QueryError, SeriesExemplars};
 
-use crate::shard_stream::matcher_to_wire;
 use crate::shards::{ReplicaError, Shards, to_wire};
 
 /// The maximum size of a shard's response.
@@ -22,7 +22,7 @@ pub(crate) async fn exemplars(
     query: &ExemplarQuery,
     budget: &Budget,
 ) -> Result<Vec<SeriesExemplars>, QueryError> {
-    let selector = |matchers: &Vec<_>| wire::Selector { matchers: matchers.iter().map(matcher_to_wire).collect() };
+    let selector = |matchers: &Vec<_>| wire::Selector { matchers: matchers.iter().map(matcher_to_proto).collect() };
     let request = wire::ExemplarsRequest {
         shard: 0, // Set for each shard.
         tenant: tenant.as_str().to_owned(),

@@ -6,54 +6,51 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{METRIC_NAME, MatchOp, Matcher, ShardId, TenantId, TimeRange};
-use series::{Budget, History, HistoryEnd, LabelQuery, QueryError, Queryable, Select, SeriesStream, Texts, merge};
+use model::{ShardId, TenantId, TimeRange};
+use series::{
+    Aggregated, Budget, Consistency, History, HistoryEnd, LabelQuery, QueryError, Queryable, Select, SeriesStream,
+    Texts,
+};
 use tokio::sync::Semaphore;
 
-use crate::labels::LabelSource;
+use crate::reading::{Answered, Heads, Opened, Reading};
 use crate::shard_stream::Held;
 use crate::storage::{Querier, data_shards};
 
-/// How many blocks all selections of a query open at once, and how many of these count for one selection at most.
+/// How many blocks all selections of a query open at once.
 const OPENING: usize = 256;
-const OPENING_PER_SELECTION: usize = 64;
 
-/// The history of a tenant. `None` if its end is not known, and a shard does not report it. `source` asks for metric names.
+/// The history of a tenant. `None` if its end is not known, and a shard does not report it.
 pub(crate) async fn history(
     querier: &Querier,
-    source: LabelSource<'_>,
+    (tenant, consistency): (&TenantId, Consistency),
     known: Option<HistoryEnd>,
 ) -> Result<Option<Arc<dyn History>>, QueryError> {
     let state = querier.state()?;
     let shards = data_shards(&state);
     let end = match known {
         Some(end) => Some(end),
-        None => end_of(&ask_shards(&source, &shards).await?),
+        None => end_of(&querier.held(tenant, consistency).await?.into_iter().map(|(_, held)| held).collect::<Vec<_>>()),
     };
     let Some(end) = end else { return Ok(None) };
-    let held = Held { from_ms: i64::MAX, catalog_version: end.catalog_version, oldest_ms: None };
+    let HistoryEnd { time_ms, catalog_version } = end;
+    let held =
+        Held { from_ms: i64::MAX, catalog_version, oldest_ms: Some(time_ms), deletions_version: catalog_version };
     Ok(Some(Arc::new(BucketStorage {
         querier: querier.clone(),
         cluster_id: state.cluster_id,
-        tenant: source.tenant.clone(),
+        tenant: tenant.clone(),
         end,
         held: shards.into_iter().map(|shard| (shard, held)).collect(),
         opening: Arc::new(Semaphore::new(OPENING)),
     })))
 }
 
-async fn ask_shards(source: &LabelSource<'_>, shards: &[ShardId]) -> Result<Vec<Held>, QueryError> {
-    // Only the headers of the answers are needed. Shards answer this request with a single lookup.
-    let matcher = Matcher::new(MatchOp::Regex, METRIC_NAME, "up").expect("the expression is valid");
-    let query = LabelQuery { matchers: [matcher].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 0 };
-    Ok(source.several(shards, &query).await?.into_iter().map(|(_, (_, held))| held).collect())
-}
-
 /// The end of the history, if all shards report their oldest sample.
 fn end_of(held: &[Held]) -> Option<HistoryEnd> {
     // `None` is less than any time.
     let time_ms = held.iter().map(|held| held.oldest_ms).min()??;
-    Some(HistoryEnd { time_ms, catalog_version: held.iter().map(|held| held.catalog_version).max()? })
+    Some(HistoryEnd { time_ms, catalog_version: held.iter().map(|held| held.state_version()).max()? })
 }
 
 /// Reads the blocks of a tenant, without asking shards.
@@ -69,16 +66,27 @@ struct BucketStorage {
 }
 
 impl BucketStorage {
-    async fn series(&self, select: Select, budget: Budget) -> Result<SeriesStream, QueryError> {
-        let blocks = self.querier.needed_blocks(&self.tenant, &select.matchers, select.range, &self.held).await?;
-        let count = blocks.len().min(OPENING_PER_SELECTION) as u32;
-        let _turn = self.opening.acquire_many(count).await.expect("the semaphore is never closed");
-        Ok(merge(self.querier.blocks.select(&blocks, &select, &budget).await?))
+    fn reading(&self) -> Reading<'_> {
+        Reading { querier: &self.querier, tenant: &self.tenant, heads: self }
+    }
+}
+
+impl Heads for BucketStorage {
+    fn open<'a>(&'a self, _: &'a Select, _: &'a Budget) -> BoxFuture<'a, Result<Opened, QueryError>> {
+        Box::pin(async { Ok((self.held.to_vec(), Vec::new())) })
     }
 
-    async fn texts(&self, name: Option<&str>, query: LabelQuery) -> Result<Texts, QueryError> {
-        let blocks = self.querier.needed_blocks(&self.tenant, &query.matchers, query.range, &self.held).await?;
-        self.querier.blocks.texts(&blocks, (name, &query), Vec::new(), &query.budget()).await
+    fn texts<'a>(
+        &'a self,
+        _: Option<&'a str>,
+        _: &'a LabelQuery,
+        _: &'a Budget,
+    ) -> BoxFuture<'a, Result<Answered, QueryError>> {
+        Box::pin(async { Ok((self.held.to_vec(), Vec::new(), Vec::new())) })
+    }
+
+    fn opening(&self) -> Option<&Semaphore> {
+        Some(&self.opening)
     }
 }
 
@@ -105,16 +113,20 @@ impl History for BucketStorage {
 
 impl Queryable for BucketStorage {
     fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-        Box::pin(bucket::traced(budget.trace().clone(), self.series(select, budget.clone())))
+        Box::pin(bucket::traced(budget.trace().clone(), self.reading().select(select, budget.clone())))
+    }
+
+    fn aggregated(&self, range: TimeRange) -> Aggregated {
+        self.querier.aggregated(&self.tenant, range)
     }
 
     fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        Box::pin(self.texts(None, query))
+        Box::pin(self.reading().texts(None, query))
     }
 
     fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
         let name = name.to_owned();
-        Box::pin(async move { self.texts(Some(&name), query).await })
+        Box::pin(async move { self.reading().texts(Some(&name), query).await })
     }
 }
 
@@ -124,7 +136,7 @@ mod tests {
 
     #[test]
     fn there_is_no_history_unless_all_shards_report_their_oldest_sample() {
-        let held = |oldest_ms, catalog_version| Held { from_ms: 0, catalog_version, oldest_ms };
+        let held = |oldest_ms, catalog_version| Held { from_ms: 0, catalog_version, oldest_ms, deletions_version: 0 };
         let all = [held(Some(7), 5), held(Some(-3), 4), held(Some(i64::MAX), 0), held(None, 5)];
         assert_eq!(end_of(&all[..3]), Some(HistoryEnd { time_ms: -3, catalog_version: 5 }));
         assert_eq!(end_of(&all), None);

@@ -1,16 +1,18 @@
-//! Label names and values from all shards and blocks.
+//! Label names and values from all shards.
 
 use std::collections::BTreeMap;
 
+use cluster_state::wire::matcher_to_proto;
 use futures::future::{join_all, try_join_all};
-use model::{ShardId, TenantId};
+use model::{METRIC_NAME, MatchOp, Matcher, ShardId, TenantId, TimeRange};
 use proto::select as wire;
 use proto::select::select_client::SelectClient;
-use series::{Consistency, LabelQuery, QueryError, Texts};
+use series::{Budget, Consistency, LabelQuery, QueryError, Texts};
 use transport::Client as Connection;
 
 use crate::exemplars::MESSAGE_BYTES;
-use crate::shard_stream::{Held, held_of, matcher_to_wire};
+use crate::reading::Answered;
+use crate::shard_stream::{Held, held_of};
 use crate::shards::{GROUPED_TIMEOUT, ReplicaError, Shards, to_wire};
 use crate::storage::{Querier, data_shards};
 
@@ -20,17 +22,20 @@ const GROUPED_BYTES: u64 = 256 << 10;
 /// The texts of a shard.
 pub(crate) type Answer = (Texts, (ShardId, Held));
 
-/// The label names, or the values of one label.
-pub(crate) async fn texts(querier: &Querier, source: LabelSource<'_>, query: LabelQuery) -> Result<Texts, QueryError> {
-    // Each response may use the whole limit, but their sum is limited as well.
-    let budget = query.budget();
-    let shards = data_shards(&*querier.state()?);
-    let answers =
-        source.each(&shards, &query, |(texts, held)| Ok((query.charge(&budget, &texts)?, texts, held))).await?;
-    let held: Vec<(ShardId, Held)> = answers.iter().map(|(.., held)| *held).collect();
-    let blocks = querier.needed_blocks(source.tenant, &query.matchers, query.range, &held).await?;
-    let (texts, _charges): (Vec<Texts>, Vec<_>) = answers.into_iter().map(|(charge, texts, _)| (texts, charge)).unzip();
-    querier.blocks.texts(&blocks, (source.name, &query), texts, &budget).await
+impl Querier {
+    /// What each shard holds of a tenant.
+    pub(crate) async fn held(
+        &self,
+        tenant: &TenantId,
+        consistency: Consistency,
+    ) -> Result<Vec<(ShardId, Held)>, QueryError> {
+        // Only the headers of the answers are needed. Shards answer this request with a single lookup.
+        let matcher = Matcher::new(MatchOp::Regex, METRIC_NAME, "up").expect("the expression is valid");
+        let query = LabelQuery { matchers: [matcher].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 0 };
+        let source = LabelSource { shards: &self.shards, tenant, consistency, name: Some(METRIC_NAME) };
+        let answers = source.several(&data_shards(&*self.state()?), &query).await?;
+        Ok(answers.into_iter().map(|(_, held)| held).collect())
+    }
 }
 
 /// The request to each shard.
@@ -53,6 +58,17 @@ impl LabelSource<'_> {
     /// The answer of each shard.
     pub(crate) async fn several(&self, shards: &[ShardId], query: &LabelQuery) -> Result<Vec<Answer>, QueryError> {
         self.each(shards, query, Ok).await
+    }
+
+    /// The same, charged to a budget.
+    pub(crate) async fn charged(
+        &self,
+        shards: &[ShardId],
+        query: &LabelQuery,
+        budget: &Budget,
+    ) -> Result<Answered, QueryError> {
+        let charged = |(texts, held): Answer| query.charge(budget, &texts).map(|charge| (held, texts, charge));
+        Ok(self.each(shards, query, charged).await?.into_iter().collect())
     }
 
     /// What `take` makes of the answer of each shard. Small answers come with one request per node.
@@ -99,7 +115,7 @@ impl LabelSource<'_> {
         let request = wire::LabelsRequest {
             shards: shards.iter().map(|shard| shard.0).collect(),
             tenant: self.tenant.as_str().to_owned(),
-            matchers: query.matchers.iter().map(matcher_to_wire).collect(),
+            matchers: query.matchers.iter().map(matcher_to_proto).collect(),
             start_ms: query.range.start().as_ms(),
             end_ms: query.range.end().as_ms(),
             consistency: to_wire(self.consistency).into(),

@@ -4,10 +4,14 @@
 //! time from which on it holds all samples; older samples are read from the shard's blocks, and from the runs into which blocks were merged. Samples that are in both
 //! are equal, and returned once. If a replica fails, another one continues the response. If no replica of a shard
 //! responds, the query fails with an error that names the shard: results are never partial.
+//!
+//! The samples of deletions are hidden until compaction has removed them. Hourly aggregates stand in for raw floats where the engine
+//! asks for them.
 
 mod batches;
 mod blocks;
 mod content;
+mod deleted;
 mod divide;
 mod exemplars;
 mod frames;
@@ -16,8 +20,10 @@ mod labels;
 mod local;
 mod metric_locations;
 mod metrics;
+mod operations;
 mod plan;
 mod push_down;
+mod reading;
 mod shard_stream;
 mod shards;
 mod storage;

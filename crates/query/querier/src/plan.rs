@@ -1,40 +1,63 @@
-//! Decides which runs and blocks a query reads beside the shards.
+//! Decides which runs, blocks and aggregates a query reads beside the shards.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{Block, ClusterState, NO_SHARD};
-use model::{Matcher, ShardId, TenantId, TimeRange, Timestamp};
-use runs::Run;
-use series::QueryError;
+use cluster_state::{Block, ClusterState, NO_SHARD, day_range};
+use model::{METRIC_NAME, Matcher, ShardId, TenantId, TimeRange, Timestamp};
+use runs::{Aggregates, Manifest, Run, RunFile};
+use series::{Aggregated, Hour, QueryError};
 
 use crate::Querier;
 use crate::blocks::Listed;
+use crate::deleted::Mask;
 use crate::shard_stream::Held;
 
 /// How long a query waits for the version of the catalog that a shard requires.
 const CATALOG_LIMIT: Duration = Duration::from_secs(5);
 
+/// What a query needs of the bucket.
+#[derive(Clone, Copy)]
+pub(crate) struct Need<'a> {
+    pub(crate) tenant: &'a TenantId,
+    pub(crate) matchers: &'a [Matcher],
+    pub(crate) range: TimeRange,
+    /// Whether it reads aggregates wherever they are valid, and not only for days without raw floats.
+    pub(crate) is_hourly: bool,
+}
+
 impl Querier {
     /// The cluster state, at least as new as the shards require.
     pub(crate) async fn state_for(&self, held: &[(ShardId, Held)]) -> Result<Arc<ClusterState>, QueryError> {
-        let version = held.iter().map(|(_, held)| held.catalog_version).max().unwrap_or(0);
+        self.state_at(held.iter().map(|(_, held)| held.state_version()).max().unwrap_or(0)).await
+    }
+
+    /// A cluster state that has all deletions that the shards know. A query that needs no blocks waits for nothing else.
+    pub(crate) async fn state_with_deletions(&self, held: &[(ShardId, Held)]) -> Result<Arc<ClusterState>, QueryError> {
+        self.state_at(held.iter().map(|(_, held)| held.deletions_version).max().unwrap_or(0)).await
+    }
+
+    async fn state_at(&self, version: u64) -> Result<Arc<ClusterState>, QueryError> {
+        let state = self.shards.client.state();
+        if state.version >= version {
+            return Ok(state);
+        }
         let reached = self.shards.clock.timeout(CATALOG_LIMIT, self.shards.client.reached(version)).await;
         reached.ok_or_else(|| {
             QueryError::Unavailable(format!("the querier has not received version {version} of the catalog yet"))
         })
     }
 
-    /// The files of runs and the blocks with samples that the shards may have dropped, or never had. If a sample is in several, that
-    /// of the first one is used.
+    /// The files with samples that the shards may have dropped, or never had. If a sample is in several, that of the first one is used.
+    /// `mask` must be of a state that has been read before.
     pub(crate) async fn needed_blocks(
         &self,
-        tenant: &TenantId,
-        matchers: &[Matcher],
-        range: TimeRange,
+        need: Need<'_>,
         held: &[(ShardId, Held)],
+        mask: &Mask,
     ) -> Result<Vec<Listed>, QueryError> {
+        let Need { tenant, matchers, range, .. } = need;
         let before = |end_ms: i64| range.intersection(TimeRange::new(Timestamp::MIN, Timestamp(end_ms)));
         // A run has samples of all shards.
         let dropped = before(held.iter().map(|(_, held)| held.from_ms).max().unwrap_or(i64::MIN));
@@ -44,11 +67,32 @@ impl Querier {
         let state = self.state_for(held).await?;
         let is_needed =
             |run: &&Arc<Run>| run.range().overlaps(dropped) || run.backfilled.is_some_and(|it| it.overlaps(range));
-        let mut runs = self.manifests.runs(&state, tenant, range).await?;
-        // Chunks in the order of time need no sorting of samples. Only runs of one day can conflict, and they keep their order.
-        runs.sort_by_cached_key(|run| run.day());
-        let files =
-            runs.iter().filter(is_needed).flat_map(|run| &run.files).filter(|file| file.may_match(matchers, range));
+        let shipped_before_ms = held.iter().map(|(_, held)| held.oldest_ms).min().flatten().unwrap_or(i64::MIN);
+        // An aggregate can't leave out a part of its samples, or take in those of other sources.
+        let is_settled = |day: TimeRange| {
+            day.end().as_ms() <= shipped_before_ms
+                && state.blocks.overlapping(tenant, day).next().is_none()
+                && !mask.splits(day)
+        };
+        let mut listed = Vec::new();
+        for manifest in self.manifests.overlapping(&state, tenant, range).await? {
+            let hourly = hourly_days(&manifest, need, is_settled);
+            let aggregates = manifest.aggregates.as_deref().filter(|_| !hourly.is_empty());
+            // Chunks in the order of time need no sorting of samples. Only runs of one day can conflict, and they keep their order.
+            for (day, runs) in manifest.days() {
+                let replaced_by = aggregates.filter(|_| hourly.contains(&day));
+                let is_read = |file: &&Arc<RunFile>| {
+                    file.may_match(matchers, range) && replaced_by.is_none_or(|it| has_histograms(it, file, matchers))
+                };
+                listed.extend(
+                    runs.iter().filter(is_needed).flat_map(|run| &run.files).filter(is_read).cloned().map(Listed::Run),
+                );
+            }
+            let days = joined(&hourly);
+            let files = aggregates.into_iter().flat_map(|aggregates| &aggregates.files);
+            let files = files.filter(|file| file.may_match(matchers, TimeRange::ALL));
+            listed.extend(files.map(|file| Listed::Hours(file.clone(), days.clone())));
+        }
 
         let from: BTreeMap<ShardId, i64> = held.iter().map(|(shard, held)| (*shard, held.from_ms)).collect();
         // A block may be of no shard, or of one that only an adopted cluster had.
@@ -56,9 +100,7 @@ impl Querier {
             |block: &Block| block.range.overlaps(before(from.get(&block.shard).map_or(i64::MAX, |from| *from)));
         let mut blocks: Vec<_> = state.blocks.overlapping(tenant, range).filter(|(_, block)| wanted(block)).collect();
         blocks.sort_by_key(|(id, block)| block.rank(*id));
-
-        let blocks = blocks.into_iter().map(|(id, block)| Listed::Block(id, block.clone()));
-        let listed: Vec<Listed> = files.cloned().map(Listed::Run).chain(blocks).collect();
+        listed.extend(blocks.into_iter().map(|(id, block)| Listed::Block(id, block.clone())));
         self.shards.metrics.blocks.inc_by(listed.len() as u64);
         Ok(listed)
     }
@@ -66,8 +108,44 @@ impl Querier {
     /// Whether the bucket may have samples in a range that no shard has had.
     pub(crate) fn has_backfilled_samples(&self, tenant: &TenantId, range: TimeRange) -> Result<bool, QueryError> {
         let state = self.state()?;
-        let mut in_runs = state.runs.overlapping(tenant, range).filter_map(|manifest| manifest.backfilled);
+        let mut in_runs = state.runs.overlapping(tenant, range).flat_map(|it| [it.backfilled, it.raw_gone]).flatten();
         Ok(in_runs.any(|backfilled| backfilled.overlaps(range))
             || state.blocks.overlapping(tenant, range).any(|(_, block)| block.shard == NO_SHARD))
     }
+
+    /// See [`series::Queryable::aggregated`].
+    pub(crate) fn aggregated(&self, tenant: &TenantId, range: TimeRange) -> Aggregated {
+        let overlaps = |days: Option<TimeRange>| days.is_some_and(|days| days.overlaps(range));
+        let state = self.shards.client.state();
+        let periods = state.runs.overlapping(tenant, range).map(|period| match period {
+            _ if overlaps(period.raw_gone) => Aggregated::Only,
+            _ if overlaps(period.aggregated) => Aggregated::Yes,
+            _ => Aggregated::No,
+        });
+        periods.max().unwrap_or_default()
+    }
+}
+
+/// The days of a period whose floats are read as aggregates.
+fn hourly_days(manifest: &Manifest, need: Need<'_>, is_settled: impl Fn(TimeRange) -> bool) -> BTreeSet<i64> {
+    let mut days = manifest.raw_gone_days();
+    let range = if need.is_hourly { Hour::around(need.range) } else { need.range };
+    if need.is_hourly && !stdx::bug_injected("read no aggregates") {
+        days.extend(manifest.current_days().into_iter().filter(|day| is_settled(day_range(*day))));
+    }
+    days.retain(|day| day_range(*day).overlaps(range));
+    days
+}
+
+/// Whether a file may have matching native histograms, which have no aggregates.
+fn has_histograms(aggregates: &Aggregates, file: &RunFile, matchers: &[Matcher]) -> bool {
+    let is_selected = |metric: &String| matchers.iter().all(|it| it.name() != METRIC_NAME || it.matches(metric));
+    let from_first = aggregates.histogram_metrics.range(file.first_metric.clone()..);
+    from_first.take_while(|metric| **metric <= file.last_metric).any(is_selected)
+}
+
+/// The ranges of consecutive days.
+fn joined(days: &BTreeSet<i64>) -> Arc<[TimeRange]> {
+    let days: Vec<i64> = days.iter().copied().collect();
+    days.chunk_by(|a, b| a + 1 == *b).map(|days| day_range(days[0]).union(day_range(days[days.len() - 1]))).collect()
 }

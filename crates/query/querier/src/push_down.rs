@@ -20,12 +20,12 @@ const ATTEMPTS: usize = 3;
 /// The partial aggregates of all shards. `None` if a shard declines.
 ///
 /// The requests run concurrently, and are canceled as soon as one shard declines. One that has dropped samples of the range notes that
-/// in `dropped`.
+/// in `dropped`. One that knows a deletion after `state_version` declines as well.
 pub(crate) async fn push_down(
     shards: &Shards,
     selections: Vec<ShardSelection>,
     request: &PushDownRequest,
-    dropped: &Dropped,
+    (dropped, state_version): (&Dropped, u64),
 ) -> Result<Option<PartialAggregates>, QueryError> {
     let Some(budget) = selections.first().map(|selection| selection.budget.clone()) else { return Ok(None) };
     let query = &query_to_wire(&request.query);
@@ -33,7 +33,7 @@ pub(crate) async fn push_down(
     let responses = selections.into_iter().map(|selection| {
         let timer = Timer::new(&shards.clock, &budget, Source::PushDown(selection.shard));
         let prefetched = prefetched.remove(&selection.shard);
-        async move { timer.wait(one(shards, selection, query, prefetched, dropped)).await }
+        async move { timer.wait(one(shards, selection, query, prefetched, (dropped, state_version))).await }
     });
     let (mut parts, mut charge) = (Vec::new(), budget.charge(0, String::new)?);
     match try_join_all(responses).await {
@@ -83,7 +83,7 @@ async fn one(
     selection: ShardSelection,
     query: &wire::PushDownQuery,
     mut prefetched: Option<Begun>,
-    dropped: &Dropped,
+    (dropped, state_version): (&Dropped, u64),
 ) -> Result<(PartialAggregate, Charge), NoPartial> {
     let mut failure = String::new();
     for _ in 0..ATTEMPTS {
@@ -95,6 +95,9 @@ async fn one(
         };
         if header.held_from_ms > selection.range.start().as_ms() {
             dropped.note(header.held_from_ms);
+            return Err(NoPartial::Declined);
+        }
+        if header.deletions_version > state_version {
             return Err(NoPartial::Declined);
         }
         let why = match read(shards, &selection, frames).await {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cluster_state::wire::matcher_to_proto;
 use futures::{StreamExt, TryStreamExt};
 use model::{Labels, Matcher, ShardId, TenantId, TimeRange};
 use proto::select as wire;
@@ -39,6 +40,15 @@ pub(crate) struct Held {
     pub(crate) catalog_version: u64,
     /// The replica has no sample of the tenant before this time, in ms; `None` if that is not known.
     pub(crate) oldest_ms: Option<i64>,
+    /// The first version of the cluster state that has all deletions that the replica knows.
+    pub(crate) deletions_version: u64,
+}
+
+impl Held {
+    /// The version of the cluster state that a query of blocks needs.
+    pub(crate) fn state_version(self) -> u64 {
+        self.catalog_version.max(self.deletions_version)
+    }
 }
 
 /// A response in progress.
@@ -166,18 +176,8 @@ impl ShardStream {
 
 pub(crate) fn held_of(header: &wire::Header) -> Held {
     let from_ms = if stdx::bug_injected("read no blocks") { i64::MIN } else { header.held_from_ms };
-    Held { from_ms, catalog_version: header.catalog_version, oldest_ms: header.oldest_ms }
-}
-
-pub(crate) fn matcher_to_wire(matcher: &Matcher) -> wire::Matcher {
-    use model::MatchOp;
-    let op = match matcher.op() {
-        MatchOp::Equal => wire::matcher::Op::Equal,
-        MatchOp::NotEqual => wire::matcher::Op::NotEqual,
-        MatchOp::Regex => wire::matcher::Op::Regex,
-        MatchOp::NotRegex => wire::matcher::Op::NotRegex,
-    };
-    wire::Matcher { op: op.into(), name: matcher.name().to_owned(), value: matcher.value().to_owned() }
+    let wire::Header { catalog_version, oldest_ms, deletions_version, .. } = *header;
+    Held { from_ms, catalog_version, oldest_ms, deletions_version }
 }
 
 impl ShardSelection {
@@ -186,7 +186,7 @@ impl ShardSelection {
         wire::SelectRequest {
             shards: vec![self.shard.0],
             tenant: self.tenant.as_str().to_owned(),
-            matchers: self.matchers.iter().map(matcher_to_wire).collect(),
+            matchers: self.matchers.iter().map(matcher_to_proto).collect(),
             start_ms: self.range.start().as_ms(),
             end_ms: self.range.end().as_ms(),
             consistency: to_wire(self.consistency).into(),

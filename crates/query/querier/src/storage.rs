@@ -8,28 +8,30 @@ use bucket::Bucket;
 use cluster_state::{Client, ClusterState};
 use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
-use model::{METRIC_NAME, Metadata, ShardId, TenantId};
+use model::{METRIC_NAME, Metadata, ShardId, TenantId, TimeRange};
 use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use runs::Manifests;
 use series::{
-    Budget, Consistency, CountParts, CountRequest, DivideRequest, Division, ExemplarQuery, History, HistoryEnd,
-    LabelQuery, LocalSelection, LocalShard, LocalShards, PartialAggregates, PushDownRequest, QueryError, Queryable,
-    Select, SeriesExemplars, SeriesStream, Texts, merge,
+    Aggregated, Budget, Consistency, CountParts, CountRequest, DivideRequest, Division, ExemplarQuery, History,
+    HistoryEnd, LabelQuery, LocalSelection, LocalShard, LocalShards, PartialAggregates, PushDownRequest, QueryError,
+    Queryable, Select, SeriesExemplars, SeriesStream, Texts,
 };
 use stdx::{Clock, Rng};
 use telemetry::Registry;
 use transport::Nodes;
 
 use crate::blocks::{Blocks, CacheLimits, DEADLINE};
+use crate::deleted::Mask;
 use crate::divide::Dropped;
 use crate::exemplars::exemplars;
 use crate::frames::prefetch;
 use crate::history::history;
-use crate::labels::{self, LabelSource};
+use crate::labels::LabelSource;
 use crate::local::LocalReplicas;
 use crate::metric_locations::MetricLocations;
 use crate::metrics::Metrics;
+use crate::reading::{Answered, Heads, Opened, Reading};
 use crate::shard_stream::{Held, ShardSelection, ShardStream};
 use crate::shards::{ReplicaError, Shards};
 
@@ -97,7 +99,7 @@ impl Querier {
         Arc::new(Storage { is_batch: true, locations, local, ..self.plain_storage(tenant, consistency) })
     }
 
-    fn plain_storage(&self, tenant: &TenantId, consistency: Consistency) -> Storage {
+    pub(crate) fn plain_storage(&self, tenant: &TenantId, consistency: Consistency) -> Storage {
         let locations = MetricLocations::new(BTreeSet::new());
         let (querier, tenant, dropped) = (self.clone(), tenant.clone(), Dropped::default());
         let is_sliced = AtomicBool::new(false);
@@ -170,9 +172,7 @@ pub(crate) fn data_shards(state: &ClusterState) -> Vec<ShardId> {
     state.shard_map.as_ref().map_or_else(Vec::new, |map| map.data_shards().collect())
 }
 
-type Opened = (Vec<(ShardId, Held)>, Vec<ShardStream>);
-
-struct Storage {
+pub(crate) struct Storage {
     querier: Querier,
     tenant: TenantId,
     consistency: Consistency,
@@ -225,12 +225,13 @@ impl Storage {
     }
 
     /// What each shard holds, and the responses of those that may have series.
-    async fn open_shards(&self, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
+    pub(crate) async fn open_shards(&self, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
         let Some(replicas) = self.local_replicas().await? else { return self.ask_shards(select, budget).boxed().await };
         let (mut all_held, mut streams) = (Vec::with_capacity(replicas.len()), Vec::new());
         for (shard, replica) in replicas {
             let LocalSelection { held_from_ms, catalog_version, series } = replica.select(&self.tenant, select).await;
-            let held = Held { from_ms: held_from_ms, catalog_version, oldest_ms: None };
+            let deletions_version = replica.deletions_version();
+            let held = Held { from_ms: held_from_ms, catalog_version, oldest_ms: None, deletions_version };
             all_held.push((*shard, held));
             streams.extend(series.map(|series| {
                 ShardStream::local(self.querier.shards.clone(), self.selection(*shard, select, budget), held, series)
@@ -257,24 +258,46 @@ impl Storage {
         Ok((held, streams))
     }
 
-    async fn select_all(&self, select: Select, budget: Budget) -> Result<SeriesStream, QueryError> {
-        let (held, opened) = self.open_shards(&select, &budget).await?;
-        let blocks = self.querier.needed_blocks(&self.tenant, &select.matchers, select.range, &held).await?;
-        let mut streams = self.querier.blocks.select(&blocks, &select, &budget).await?;
-        streams.extend(opened.into_iter().map(ShardStream::into_series));
-        Ok(merge(streams))
+    fn reading(&self) -> Reading<'_> {
+        Reading { querier: &self.querier, tenant: &self.tenant, heads: self }
+    }
+
+    /// The version of a cluster state by which the shards alone have exactly the samples of a selection; `None` if they don't.
+    fn only_in_shards(&self, Select { matchers, range, .. }: &Select) -> Result<Option<u64>, QueryError> {
+        let state = self.querier.state()?;
+        let is_whole = Mask::new(&state, &self.tenant, matchers, *range).is_empty()
+            && !self.querier.has_backfilled_samples(&self.tenant, *range)?;
+        Ok(is_whole.then_some(state.version))
+    }
+}
+
+impl Heads for Storage {
+    fn open<'a>(&'a self, select: &'a Select, budget: &'a Budget) -> BoxFuture<'a, Result<Opened, QueryError>> {
+        self.open_shards(select, budget).boxed()
+    }
+
+    fn texts<'a>(
+        &'a self,
+        name: Option<&'a str>,
+        query: &'a LabelQuery,
+        budget: &'a Budget,
+    ) -> BoxFuture<'a, Result<Answered, QueryError>> {
+        Box::pin(async move {
+            let shards = data_shards(&*self.querier.state()?);
+            self.label_source(name).charged(&shards, query, budget).await
+        })
     }
 }
 
 impl Queryable for Storage {
     fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-        Box::pin(bucket::traced(budget.trace().clone(), self.select_all(select, budget.clone())))
+        Box::pin(bucket::traced(budget.trace().clone(), self.reading().select(select, budget.clone())))
     }
 
     fn history(&self, known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
         self.is_sliced.store(true, Ordering::Relaxed);
         Box::pin(async move {
-            let history = history(&self.querier, self.label_source(Some(METRIC_NAME)), known).await?;
+            let history = history(&self.querier, (&self.tenant, self.consistency), known).await?;
             Ok(history.inspect(|history| self.dropped.note(history.end().time_ms)))
         })
     }
@@ -291,12 +314,17 @@ impl Queryable for Storage {
                 return Ok(None);
             }
             let (selections, skipped) = self.selections(&request.select, &budget).await?;
-            let needs_blocks = skipped.iter().any(|(_, held)| held.from_ms > request.select.range.start().as_ms());
-            if needs_blocks || self.querier.has_backfilled_samples(&self.tenant, request.select.range)? {
+            let start_ms = request.select.range.start().as_ms();
+            let fits = |version: &u64| {
+                skipped.iter().all(|(_, it)| it.from_ms <= start_ms && it.deletions_version <= *version)
+            };
+            let Some(version) = self.only_in_shards(&request.select)?.filter(fits) else {
                 self.dropped.note(request.select.range.end().as_ms());
                 return Ok(None);
-            }
-            crate::push_down::push_down(&self.querier.shards, selections, &request, &self.dropped).boxed().await
+            };
+            crate::push_down::push_down(&self.querier.shards, selections, &request, (&self.dropped, version))
+                .boxed()
+                .await
         })
     }
 
@@ -309,7 +337,8 @@ impl Queryable for Storage {
         let budget = budget.clone();
         Box::pin(async move {
             let Some(replicas) = self.local_replicas().await? else { return Ok(None) };
-            if self.querier.has_backfilled_samples(&self.tenant, request.select.range)? {
+            let knows_deletions = |version| replicas.iter().all(|(_, replica)| replica.deletions_version() <= version);
+            if !self.only_in_shards(&request.select)?.is_some_and(knows_deletions) {
                 return Ok(None);
             }
             let (mut parts, mut charge) = (Vec::new(), budget.charge(0, String::new)?);
@@ -325,13 +354,17 @@ impl Queryable for Storage {
         })
     }
 
+    fn aggregated(&self, range: TimeRange) -> Aggregated {
+        self.querier.aggregated(&self.tenant, range)
+    }
+
     fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        Box::pin(labels::texts(&self.querier, self.label_source(None), query))
+        Box::pin(self.reading().texts(None, query))
     }
 
     fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
         let name = name.to_owned();
-        Box::pin(async move { labels::texts(&self.querier, self.label_source(Some(&name)), query).await })
+        Box::pin(async move { self.reading().texts(Some(&name), query).await })
     }
 
     fn exemplars(
@@ -341,8 +374,12 @@ impl Queryable for Storage {
     ) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
         let budget = budget.clone();
         Box::pin(async move {
-            let shards = data_shards(&*self.querier.state()?);
-            exemplars(&self.querier.shards, shards, (&self.tenant, self.consistency), &query, &budget).await
+            let state =
+                self.querier.state_with_deletions(&self.querier.held(&self.tenant, self.consistency).await?).await?;
+            let reader = (&self.tenant, self.consistency);
+            let mut found = exemplars(&self.querier.shards, data_shards(&state), reader, &query, &budget).await?;
+            Mask::new(&state, &self.tenant, &[], TimeRange::ALL).apply_to_exemplars(&mut found);
+            Ok(found)
         })
     }
 }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use config::remote_read::RemoteRead;
 use futures::future::{BoxFuture, try_join_all};
-use model::{Labels, Timestamp};
+use model::{Labels, TimeRange, Timestamp};
 use series::{
-    Budget, DivideRequest, Division, ExemplarQuery, LabelQuery, PartialAggregates, PushDownRequest, QueryError,
-    Queryable, Select, SeriesExemplars, SeriesStream, Texts, merge,
+    Aggregated, Budget, DivideRequest, Division, ExemplarQuery, LabelQuery, PartialAggregates, PushDownRequest,
+    QueryError, Queryable, Select, SeriesExemplars, SeriesStream, Texts, merge,
 };
 use stdx::{Clock, CpuPool};
 use telemetry::{Counter, Family, Registry};
@@ -117,6 +117,10 @@ impl Queryable for Combined {
         } else {
             Box::pin(async { Ok(None) })
         }
+    }
+
+    fn aggregated(&self, range: TimeRange) -> Aggregated {
+        self.local.aggregated(range)
     }
 
     fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {

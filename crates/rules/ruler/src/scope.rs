@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt};
-use model::{Labels, LabelsBuilder, Matcher};
-use series::{Budget, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Texts};
+use model::{Labels, LabelsBuilder, Matcher, TimeRange};
+use series::{Aggregated, Budget, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Texts};
 
 /// The series of a storage that have certain labels, without these. Aggregations are not pushed down, since shards see the labels.
 pub(crate) struct Scoped {
@@ -53,6 +53,10 @@ impl Queryable for Scoped {
             });
             Ok(once.fuse().boxed())
         })
+    }
+
+    fn aggregated(&self, range: TimeRange) -> Aggregated {
+        self.all.aggregated(range)
     }
 
     fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {

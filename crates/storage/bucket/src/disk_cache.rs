@@ -106,6 +106,12 @@ impl DiskCache {
         Ok(Self { shared, writes })
     }
 
+    /// Removes all pages, unless the folder has been cleared for this `epoch` before. Pages may have samples that were deleted since.
+    pub async fn clear_for(&self, epoch: u64) {
+        let shared = self.shared.clone();
+        self.shared.pool.run(move || shared.clear_for(epoch).unwrap_or_else(|error| shared.note_failure(&error))).await;
+    }
+
     /// The bytes of those ranges of an object that are cached.
     pub(crate) async fn get(&self, key: &str, ranges: &[Range<u64>]) -> Vec<Option<Bytes>> {
         let cached = |range: &Range<u64>| {
@@ -182,6 +188,22 @@ impl Shared {
         for id in removed {
             fs::remove_file(self.path(id)).unwrap_or_else(|error| self.note_failure(&error));
         }
+    }
+
+    fn clear_for(&self, epoch: u64) -> io::Result<()> {
+        let (marker, text) = (self.folder.join("epoch"), epoch.to_string());
+        if fs::read_to_string(&marker).is_ok_and(|known| known == text) {
+            return Ok(());
+        }
+        *self.entries.lock() = Entries::default();
+        self.bytes.set(0);
+        for entry in fs::read_dir(&self.folder)? {
+            let path = entry?.path();
+            if path.to_string_lossy().ends_with(ENDING) {
+                fs::remove_file(path).unwrap_or_else(|error| self.note_failure(&error));
+            }
+        }
+        fs::write(marker, text)
     }
 
     fn note_failure(&self, error: &io::Error) {

@@ -27,7 +27,14 @@ fn manifest() -> Manifest {
         last_metric: "ü".to_owned(),
     };
     Manifest {
-        runs: vec![Arc::new(Run { id: BlockId(5), files: vec![Arc::new(file)], content: 6, backfilled: Some(range) })],
+        runs: vec![Arc::new(Run {
+            id: BlockId(5),
+            files: vec![Arc::new(file)],
+            content: 6,
+            backfilled: Some(range),
+            applied: [].into(),
+        })],
+        ..Manifest::default()
     }
 }
 
@@ -36,6 +43,7 @@ fn catalog(sequence: u64) -> SavedCatalog {
     SavedCatalog {
         manifests: manifest().reference(&TenantId::default(), "runs/m".to_owned()).into_iter().collect(),
         history,
+        lifecycle: Default::default(),
     }
 }
 

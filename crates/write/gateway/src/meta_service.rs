@@ -103,6 +103,7 @@ impl Meta for MetaService {
         add_blocks: meta::AddBlocksRequest => meta::AddBlocksReply;
         mend_catalog: meta::MendCatalogRequest => meta::MendCatalogReply;
         replace: meta::ReplaceRequest => meta::ReplaceReply;
+        change_lifecycle: proto::lifecycle::Change => proto::lifecycle::ChangeReply;
         drain: meta::DrainRequest => meta::DrainReply;
         remove: meta::RemoveRequest => meta::RemoveReply;
         place: meta::PlaceRequest => meta::PlaceReply;

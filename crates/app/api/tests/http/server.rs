@@ -337,6 +337,8 @@ impl RulesBackend for Process {
     }
 }
 
+impl api::LifecycleBackend for Process {}
+
 impl StatusBackend for Process {
     fn readiness(&self) -> Result<(), NotReady> {
         self.not_ready.clone().map_or(Ok(()), Err)

@@ -18,6 +18,9 @@ pub(crate) struct CompactionFlags {
         action = clap::ArgAction::Set
     )]
     pub(crate) is_enabled: bool,
+    /// Compute hourly aggregates for all tenants, and not only for those whose retention policy has `1h`. Set on ingesters.
+    #[arg(long = "compaction.downsample", env = "RINGWOOD_COMPACTION_DOWNSAMPLE")]
+    pub(crate) downsamples: bool,
     /// How long the blocks of a window wait for those of the other shards before they are merged. Set on ingesters.
     #[arg(
         long = "compaction.wait-for-shards",

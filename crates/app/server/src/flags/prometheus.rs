@@ -53,7 +53,6 @@ const WITHOUT_EFFECT: [(&[&str], &str); 17] = [
     (&["config.auto-reload", "config.auto-reload-interval=0s"], NO_RELOAD),
     (&["scrape.adjust-timestamps", "scrape.timestamp-tolerance=0s"], ON_TICKS),
     (&["scrape.discovery-reload-interval=0s"], "discovered targets are applied as they come"),
-    (&["web.enable-admin-api"], "series can't be deleted, and there are no snapshots"),
     (&["web.page-title="], "the pages have their own titles"),
     (&["web.read-timeout="], "a connection that stalls is closed after --query.timeout"),
     (&["web.max-notifications-subscribers=0"], "subscriptions to notifications are not accepted"),
@@ -190,8 +189,8 @@ mod tests {
     fn flags_of_prometheus_take_effect_or_get_a_warning() {
         check(
             "--web.console.libraries a --web.enable-admin-api --web.page-title=b --log.level warn",
-            "--log.level warn",
-            3,
+            "--web.enable-admin-api --log.level warn",
+            2,
         );
         check("--no-web.enable-admin-api --no-storage.tsdb.wal-compression --no-agent", "", 0);
         check("--no-web.enable-lifecycle --no-web.enable-otlp-receiver", "--web.enable-lifecycle=false", 0);

@@ -46,6 +46,9 @@ pub(crate) struct WebFlags {
         action = clap::ArgAction::Set
     )]
     pub(crate) enable_lifecycle: bool,
+    /// Enable the routes that delete series and write snapshots. Whoever reaches a querier can then delete the samples of its tenant.
+    #[arg(long = "web.enable-admin-api", env = "RINGWOOD_WEB_ENABLE_ADMIN_API")]
+    pub(crate) enable_admin_api: bool,
     /// Maximum number of connections.
     #[arg(long = "web.max-connections", env = "RINGWOOD_WEB_MAX_CONNECTIONS", default_value_t = 512)]
     pub(crate) max_connections: usize,

@@ -16,7 +16,7 @@ use consensus::{GroupError, LOG_TAIL, Timing};
 use ingester::{CompactionConfig, Ingester, IngesterConfig, IngesterEnv, IngesterError};
 use rocks_device::{LogMetrics, OpenError, RocksDevice};
 use stdx::{CpuPool, RealDisk};
-use transport::Role;
+use transport::{Role, Socket};
 
 use self::scaling::Scaling;
 use crate::addresses::grpc_address;
@@ -49,6 +49,12 @@ impl IngesterRole {
         if let Some(scaling) = scaling.clone() {
             let ingester = ingester.clone();
             process.tasks.spawn_until_stopped("return-node", async move { scaling.return_node(&ingester).await });
+        }
+        if process.flags.is_single_process() {
+            let socket = Socket(process.flags.storage.path.clone());
+            if let Err(error) = socket.forward(process.nodes.net().clone(), IN_MEMORY_ADDRESS, &process.tasks) {
+                tracing::warn!(%error, "can't create the socket in the data directory; imports, deletions and backups by command need it");
+            }
         }
         disk_usage::watch(process, &ingester);
         Ok(Self { ingester, scaling })
@@ -99,6 +105,7 @@ async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<In
         compaction: CompactionConfig {
             settings: compactor::Settings {
                 is_enabled: flags.compaction.is_enabled,
+                downsamples: flags.compaction.downsamples,
                 wait_for_shards: flags.compaction.wait_for_shards,
                 ..compactor::Settings::default()
             },

@@ -96,7 +96,10 @@ fn golden() -> meta::State {
             run_count: 3,
             file_count: 4,
             size_bytes: 5,
+            aggregated: None,
+            raw_gone: None,
         }],
+        lifecycle: None,
         run_history: Some(meta::RunHistory {
             sequence: 6,
             merged: vec![meta::MergedShard { shard: 1, until_ms: 1_699_100_000_000 }],

@@ -5,6 +5,7 @@ use promql::ast::{At, TimeShift};
 use series::QueryError;
 
 use super::{Operation, Plan, Root, SinkPlan, Source, Stage};
+use crate::Resolution;
 use crate::grid::Grid;
 use crate::identity::Naming;
 use crate::ledger::{Node, NodeId, NodeKind, Relation, Scope, ScopeId};
@@ -23,6 +24,7 @@ pub(crate) struct Settings {
     pub(crate) naming: Naming,
     pub(crate) use_start_times: bool,
     pub(crate) use_types: bool,
+    pub(crate) resolution: Resolution,
 }
 
 /// Builds the plan of an expression, written as `text`, whose duration expressions are evaluated.
@@ -37,6 +39,7 @@ pub(crate) fn plan(expr: &Expr, text: &str, settings: Settings) -> Result<Plan, 
     let plan = Plan {
         naming: settings.naming,
         lookback_ms: settings.lookback,
+        is_approximate: false,
         selections: Vec::new(),
         stages: Vec::new(),
         root: Root::String(String::new()),

@@ -49,34 +49,45 @@ impl Builder {
         scope: ScopeId,
     ) -> Pipe {
         let grid = self.grid(scope);
-        let range_ms = match &reader {
-            Reader::Range(call) => call.range,
-            _ => 0,
-        };
-        let selection = self.selection(selector, &reader, range_ms, grid);
+        let hourly = self.settings.resolution.hourly(&reader, grid).filter(|_| selector.extension.is_none());
+        let is_hourly = hourly.is_some();
+        let (reader, is_rounded) = hourly.unwrap_or((reader, false));
+        self.plan.is_approximate |= is_rounded;
+        let selection = self.selection(selector, &reader, grid, (is_hourly, is_rounded));
         let only_statistics = self.context.wants_statistics && !self.context.wants_buckets;
         let source = Source::Select { selection, reader, only_statistics, args };
         Pipe::new(source, grid, node)
     }
 
     /// The index of a selection, reusing an equal one.
-    fn selection(&mut self, selector: &VectorSelector, reader: &Reader, range_ms: i64, grid: Grid) -> usize {
+    fn selection(
+        &mut self,
+        selector: &VectorSelector,
+        reader: &Reader,
+        grid: Grid,
+        (hourly, is_rounded): (bool, bool),
+    ) -> usize {
         let reference = self.written_reference(&selector.shift);
+        let reference = if is_rounded { reference.floored() } else { reference };
         let (first, last) = reader.time_range(reference, (grid.start(), grid.end()));
         let (earliest, latest) = reader.time_range(reference, self.context.times);
         let (first, last) = (first.max(earliest), last.min(latest));
         let last = last.saturating_add(self.reach_behind(selector, reader));
         let range = TimeRange::inclusive(Timestamp(first), Timestamp(last));
-        let known = |selection: &Selection| *selection.matchers == *selector.matchers && selection.range == range;
+        let known =
+            |it: &Selection| *it.matchers == *selector.matchers && it.range == range && it.hints.hourly == hourly;
         // At its only step an instant selector reads the newest sample up to then.
         let newest_only = grid.len() == 1
+            && !hourly
             && matches!(reader, Reader::Instant { reference, .. } if reference.time(grid.start()) >= last);
         if let Some(known) = self.plan.selections.iter().position(known) {
             self.plan.selections[known].hints.newest_only &= newest_only;
             return known;
         }
         let step_ms = self.settings.times.step_ms();
-        let hints = Hints { step_ms, range_ms, function: self.context.function, newest_only, ..Hints::default() };
+        let range_ms = if let Reader::Range(call) = reader { call.range } else { 0 };
+        let hints =
+            Hints { step_ms, range_ms, function: self.context.function, newest_only, hourly, ..Hints::default() };
         let (matchers, text) = (selector.matchers.clone().into(), selector.to_string());
         self.plan.selections.push(Selection { matchers, range, hints, text });
         self.plan.selections.len() - 1
@@ -93,7 +104,7 @@ impl Builder {
     pub(super) fn raw_samples(&mut self, matrix: &MatrixSelector, scope: ScopeId) -> Result<RawSamples, QueryError> {
         let call = self.range_call(RangeFunction::LastOverTime, matrix, matrix.span, matrix.span);
         let reader = Reader::Range(call.clone());
-        let selection = self.selection(&matrix.selector, &reader, call.range, self.grid(scope));
+        let selection = self.selection(&matrix.selector, &reader, self.grid(scope), (false, false));
         Ok(RawSamples { selection, call })
     }
 
@@ -116,6 +127,7 @@ impl Builder {
             scalar_span,
             use_start_times: self.uses_start_times(function),
             use_types: self.settings.use_types,
+            scale: 1.0,
         }
     }
 
@@ -128,7 +140,7 @@ impl Builder {
     ) -> Result<(StageId, NodeId, Grid), QueryError> {
         let outer = self.grid(scope);
         let offset = match self.reference(&subquery.shift) {
-            Reference::Offset(offset) => offset,
+            Reference::Offset(offset) | Reference::Hour(offset) => offset,
             Reference::At(time) => outer.start().saturating_sub(time),
         };
         let range = subquery.range.fixed().unwrap_or_default();
@@ -175,7 +187,7 @@ impl Builder {
             return 0;
         }
         match self.written_reference(&subquery.shift) {
-            Reference::Offset(offset) => self.context.drift.saturating_add(offset),
+            Reference::Offset(offset) | Reference::Hour(offset) => self.context.drift.saturating_add(offset),
             Reference::At(time) => outer_start.saturating_sub(time),
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use model::TimeRange;
-use series::{Budget, Charge, PartialAggregate, QueryError, Samples, Series, SeriesStream};
+use series::{Budget, Charge, Hour, PartialAggregate, QueryError, Samples, Series, SeriesStream};
 
 use super::Run;
 use super::outputs::Charged;
@@ -16,7 +16,7 @@ use crate::ledger::{NodeId, NodeKind, Record};
 use crate::plan::Selection;
 use crate::purpose::Purpose;
 use crate::range::Frames;
-use crate::read::{ReadContext, remove_stale};
+use crate::read::{ReadContext, add_last_values, remove_stale};
 use crate::table::Table;
 use crate::tally::Tally;
 use crate::watch::Watch;
@@ -187,7 +187,8 @@ impl InfoRead {
         let (mut samples, mut count) = (Samples::new(), 0);
         let mut record = Record::default();
         // Names are kept, since they distinguish info metrics.
-        let context = ReadContext { grid: self.grid, naming: Naming::Delayed, args: &[], is_storage: true };
+        let context =
+            ReadContext { grid: self.grid, naming: Naming::Delayed, args: &[], is_storage: true, hours: None };
         let mut frames = Frames::default();
         for series in batch {
             self.watch.check()?;
@@ -204,7 +205,7 @@ impl Scan {
     /// The results of each stage for these series.
     fn evaluate(&self, piece: &[Series]) -> Result<Evaluated, QueryError> {
         let mut pieces: Vec<Piece> = self.stages.iter().map(ReadyStage::start_piece).collect();
-        let mut samples = Samples::new();
+        let (mut samples, mut hours) = (Samples::new(), self.selection.hints.hourly.then(Vec::new));
         let mut charge = self.budget.charge(0, String::new)?;
         let (mut hashes, mut is_mergeable) = (Vec::new(), true);
         for (at, series) in piece.iter().enumerate() {
@@ -212,7 +213,13 @@ impl Scan {
             if is_checked {
                 self.watch.check()?;
             }
-            series.read(self.selection.range, &mut samples)?;
+            match &mut hours {
+                Some(hours) => {
+                    series.read_hours(Hour::around(self.selection.range), hours, &mut samples)?;
+                    add_last_values(hours, &mut samples);
+                }
+                None => series.read(self.selection.range, &mut samples)?,
+            }
             if samples.is_empty() {
                 continue;
             }
@@ -230,8 +237,8 @@ impl Scan {
                     piece.records[0].series += 1;
                     let id = Identity::new(series.labels.clone());
                     match stage.reduced(&samples) {
-                        Some(reduced) => stage.read(id, &reduced, piece)?,
-                        None => stage.read(id, &samples, piece)?,
+                        Some(reduced) => stage.read(id, &reduced, hours.as_deref(), piece)?,
+                        None => stage.read(id, &samples, hours.as_deref(), piece)?,
                     }
                 }
             }

@@ -5,7 +5,7 @@ mod partial;
 use std::sync::Arc;
 
 use model::{CounterReset, Histogram};
-use series::{Budget, Charge, QueryError, Samples};
+use series::{Budget, Charge, Hour, QueryError, Samples};
 
 use super::outputs::Outputs;
 use crate::aggregate::Parameter;
@@ -152,18 +152,37 @@ impl ReadyStage {
     }
 
     fn read_context(&self, is_storage: bool) -> ReadContext<'_> {
-        ReadContext { grid: self.stage().grid, naming: self.plan.naming, args: &self.source_scalars, is_storage }
+        ReadContext {
+            grid: self.stage().grid,
+            naming: self.plan.naming,
+            args: &self.source_scalars,
+            is_storage,
+            hours: None,
+        }
     }
 
     /// Reads a series from storage.
     ///
     /// # Errors
     /// If the function does not support the samples.
-    pub(super) fn read(&self, id: Identity, samples: &Samples, piece: &mut Piece) -> Result<(), QueryError> {
+    pub(super) fn read(
+        &self,
+        id: Identity,
+        samples: &Samples,
+        hours: Option<&[Hour]>,
+        piece: &mut Piece,
+    ) -> Result<(), QueryError> {
         match &self.stage().source {
             Source::Select { reader, .. } => {
                 let Piece { table, records, frames, .. } = piece;
-                reader.read(id, samples, self.read_context(true), frames, table, &mut records[0])
+                reader.read(
+                    id,
+                    samples,
+                    ReadContext { hours, ..self.read_context(true) },
+                    frames,
+                    table,
+                    &mut records[0],
+                )
             }
             _ => Ok(()),
         }

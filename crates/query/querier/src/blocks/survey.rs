@@ -48,7 +48,7 @@ impl Listed {
     fn sample_count(&self) -> u128 {
         match self {
             Self::Block(_, block) => block.sample_count.into(),
-            Self::Run(file) => file.sample_count.into(),
+            Self::Run(file) | Self::Hours(file, _) => file.sample_count.into(),
         }
     }
 }

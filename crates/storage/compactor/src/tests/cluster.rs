@@ -7,7 +7,7 @@ use std::time::Duration;
 use block::{BlockOrigin, BlockReader, BlockWriter, ByteRanges, ChunkRef};
 use bucket::{Bucket, BucketConfig, upload_block, upload_pack};
 use bytes::Bytes;
-use cluster_state::{Block, ClusterState, FEATURE_LEVEL, NO_SHARD, Replacement, wire};
+use cluster_state::{Block, ClusterState, FEATURE_LEVEL, LifecycleChange, NO_SHARD, Replacement, wire};
 use consensus::StateMachine;
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryStreamExt};
@@ -18,7 +18,7 @@ use prost::Message;
 use proto::meta as messages;
 use proto::meta::command::Command;
 use retention::{Limits, Retention};
-use runs::{Catalog, Editor, Manifests};
+use runs::{Catalog, Editor, LeaderCatalog, Manifests};
 use series::{Budget, Hints, Queryable, Samples, Select};
 use stdx::{Clock, CpuPool, Instant, RealDisk, Rng, Tasks};
 use telemetry::Registry;
@@ -62,13 +62,23 @@ impl Catalog for Meta {
         async { Some((self.state(), self.now_ms())) }.boxed()
     }
 
+    fn replace(&self, replacement: Replacement) -> BoxFuture<'_, Result<(), RpcError>> {
+        async move { self.apply(Command::Replace(wire::replacement_to_proto(&replacement))) }.boxed()
+    }
+}
+
+impl LeaderCatalog for Meta {
     fn remove(&self, removed: Vec<BlockId>) -> BoxFuture<'_, Result<(), RpcError>> {
         let mend = cluster_state::CatalogMend { removed, ..Default::default() };
         async move { self.apply(Command::MendCatalog(mend.to_proto())) }.boxed()
     }
 
-    fn replace(&self, replacement: Replacement) -> BoxFuture<'_, Result<(), RpcError>> {
-        async move { self.apply(Command::Replace(wire::replacement_to_proto(&replacement))) }.boxed()
+    fn change_lifecycle(&self, change: LifecycleChange) -> BoxFuture<'_, Result<(), RpcError>> {
+        async move { self.apply(Command::Lifecycle(wire::lifecycle_change_to_proto(&change))) }.boxed()
+    }
+
+    fn oldest_in_shards_ms(&self, _: &ClusterState, _: &TenantId) -> Option<i64> {
+        Some(i64::MAX)
     }
 }
 

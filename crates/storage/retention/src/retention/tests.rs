@@ -8,6 +8,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{ShardId, TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
+use runs::Catalog;
 use runs::Manifests;
 use stdx::Rng;
 use xxhash_rust::xxh3::xxh3_128;
@@ -26,6 +27,12 @@ impl Catalog for State {
         async { Some((self.0.lock().clone(), 1)) }.boxed()
     }
 
+    fn replace(&self, _: Replacement) -> BoxFuture<'_, Result<(), RpcError>> {
+        unreachable!("the tests with runs are those of the compactor")
+    }
+}
+
+impl LeaderCatalog for State {
     fn remove(&self, blocks: Vec<BlockId>) -> BoxFuture<'_, Result<(), RpcError>> {
         let mut state = self.0.lock();
         let version = state.version + 1;
@@ -33,8 +40,12 @@ impl Catalog for State {
         async { Ok(()) }.boxed()
     }
 
-    fn replace(&self, _: Replacement) -> BoxFuture<'_, Result<(), RpcError>> {
-        unreachable!("the tests with runs are those of the compactor")
+    fn change_lifecycle(&self, _: cluster_state::LifecycleChange) -> BoxFuture<'_, Result<(), RpcError>> {
+        unreachable!("the tests with deletions are those of the compactor")
+    }
+
+    fn oldest_in_shards_ms(&self, _: &ClusterState, _: &TenantId) -> Option<i64> {
+        None
     }
 }
 

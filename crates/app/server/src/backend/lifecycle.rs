@@ -1,0 +1,69 @@
+//! Deletions, and what the retention policy of a tenant says about queries.
+
+use api::{DeletionStatus, LifecycleBackend};
+use cluster_state::{Deletion, LifecycleChange, Selector};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use model::{Matcher, TenantId, TimeRange};
+use querier::Querier;
+use stdx::Rng;
+
+use super::ProcessBackend;
+use crate::sources::not_a_querier;
+
+impl ProcessBackend {
+    fn deleting(&self) -> Result<&Querier, String> {
+        self.querier.as_ref().ok_or_else(|| not_a_querier().to_string())
+    }
+}
+
+impl LifecycleBackend for ProcessBackend {
+    fn delete_series<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        selectors: Vec<Vec<Matcher>>,
+        range: TimeRange,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        let selectors = selectors.into_iter().map(|matchers| Selector(matchers.into())).collect();
+        let deletion = Deletion::request(Rng::from_entropy().u64(), tenant.clone(), selectors, range);
+        async move {
+            let shown: Vec<String> = deletion.selectors.iter().map(Selector::to_string).collect();
+            tracing::info!(%tenant, id = format!("{:016x}", deletion.id), selectors = shown.join(" "), "deleting series");
+            let changed = self.deleting()?.change_deletions(tenant, LifecycleChange::Delete(deletion)).await;
+            changed.map_err(|error| format!("delete series: {error}"))
+        }
+        .boxed()
+    }
+
+    fn begin_deletions<'a>(&'a self, tenant: &'a TenantId) -> BoxFuture<'a, Result<(), String>> {
+        async move {
+            let begun = self.deleting()?.begin_deletions(tenant).await;
+            begun.map(drop).map_err(|error| format!("begin the deletions: {error}"))
+        }
+        .boxed()
+    }
+
+    fn deletions<'a>(&'a self, tenants: Option<&'a [TenantId]>) -> BoxFuture<'a, Result<Vec<DeletionStatus>, String>> {
+        async move {
+            let all = self.deleting()?.deletions(tenants).await.map_err(|error| error.to_string())?;
+            let status = all.into_iter().map(|(deletion, progress)| DeletionStatus {
+                id: deletion.id,
+                tenant: deletion.tenant.clone(),
+                selectors: deletion.selectors.iter().map(Selector::to_string).collect(),
+                start_ms: deletion.first_ms(),
+                end_ms: deletion.range.end().as_ms() - 1,
+                requested_ms: deletion.requested_ms,
+                due_ms: deletion.due_ms,
+                state: progress.stage.name(),
+                remaining_files: progress.files,
+                remaining_bytes: progress.size_bytes,
+            });
+            Ok(status.collect())
+        }
+        .boxed()
+    }
+
+    fn is_approximate(&self, tenant: &TenantId) -> bool {
+        self.client.state().lifecycle.policy_of(tenant).is_some_and(|policy| policy.is_approximate)
+    }
+}

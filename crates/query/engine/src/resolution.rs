@@ -1,0 +1,124 @@
+//! Decides which selectors read hourly aggregates.
+
+use std::str::FromStr;
+
+use series::{Aggregated, HOUR_MS, QueryError, Queryable};
+
+use crate::grid::Grid;
+use crate::range::{RangeCall, RangeFunction, RateKind};
+use crate::read::{Reader, Reference};
+use crate::{Annotation, Engine, PushDown, Query, Severity};
+
+/// A window of this length changes little when it is moved by less than an hour.
+const LONG_WINDOW_MS: i64 = 24 * HOUR_MS;
+
+/// When a query reads hourly aggregates. Functions that can't be computed from them always read raw samples.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum Resolution {
+    /// Never.
+    Raw,
+    /// If steps and windows are whole hours, so that the result is that of raw samples. [`Self::Hours`] if these are gone.
+    #[default]
+    Exact,
+    /// Also if the step is at least an hour, or the window at least a day: times and windows are then rounded to whole hours.
+    Auto,
+    /// Always, with that rounding.
+    Hours,
+}
+
+impl Resolution {
+    /// Its name in requests.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Raw => "raw",
+            Self::Exact => "exact",
+            Self::Auto => "auto",
+            Self::Hours => "1h",
+        }
+    }
+
+    /// The reader that takes the place of one for some steps, if it reads aggregates, and whether its result is approximate.
+    pub(crate) fn hourly(self, reader: &Reader, grid: Grid) -> Option<(Reader, bool)> {
+        let (reference, window_ms) = match reader {
+            Reader::Instant { reference, .. } => (*reference, 0),
+            Reader::Range(call) if call.has_hourly_form() => (call.reference, call.range),
+            _ => return None,
+        };
+        let is_whole = |ms: i64| ms % HOUR_MS == 0;
+        let is_irate = matches!(reader, Reader::Range(call) if call.function == RangeFunction::Irate);
+        let is_exact = is_whole(reference.time(grid.start()))
+            && (grid.is_instant() || is_whole(grid.step()) || matches!(reference, Reference::At(_)))
+            && is_whole(window_ms)
+            && !is_irate;
+        match self {
+            Self::Raw => None,
+            _ if is_exact => Some((reader.clone(), false)),
+            Self::Exact => None,
+            Self::Auto if grid.step() < HOUR_MS && (window_ms < LONG_WINDOW_MS || is_irate) => None,
+            Self::Auto | Self::Hours => Some((reader.rounded(), true)),
+        }
+    }
+}
+
+impl FromStr for Resolution {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let mut all = [Self::Raw, Self::Exact, Self::Auto, Self::Hours].into_iter();
+        all.find(|it| it.name() == text).ok_or_else(|| format!("expected raw, exact, auto or 1h, not {text:?}"))
+    }
+}
+
+impl Reader {
+    /// The reader whose windows are whole hours, and end at the last full hour.
+    fn rounded(&self) -> Self {
+        match self.clone() {
+            Self::Instant { reference, lookback, what } => {
+                Self::Instant { reference: reference.floored(), lookback, what }
+            }
+            Self::Range(call) => {
+                let (function, asked_ms) = match call.function {
+                    RangeFunction::Irate => (RangeFunction::Rate(RateKind::PerSecond), HOUR_MS),
+                    function => (function, call.range),
+                };
+                let range = (asked_ms.saturating_add(HOUR_MS / 2) / HOUR_MS).max(1) * HOUR_MS;
+                let scale = if function.grows_with_window() { asked_ms as f64 / range as f64 } else { 1.0 };
+                Self::Range(RangeCall { function, reference: call.reference.floored(), range, scale, ..call })
+            }
+            other => other,
+        }
+    }
+}
+
+impl Engine {
+    /// Decides what a query reads from a storage, and returns the notice for its result if that is approximate. The slices of a query
+    /// must agree on it.
+    ///
+    /// # Errors
+    /// If a function has an invalid argument.
+    pub fn resolve(&self, query: &mut Query, storage: &dyn Queryable) -> Result<Option<Annotation>, QueryError> {
+        query.reads = Resolution::Raw;
+        if query.request.resolution == Resolution::Raw || storage.aggregated(model::TimeRange::ALL) == Aggregated::No {
+            return Ok(None);
+        }
+        let raw = self.plan(query)?;
+        let aggregated = raw.selections.iter().map(|it| storage.aggregated(it.range)).max().unwrap_or_default();
+        query.reads = match aggregated {
+            Aggregated::No => return Ok(None),
+            Aggregated::Yes => query.request.resolution,
+            Aggregated::Only => Resolution::Hours,
+        };
+        let plan = self.plan(query)?;
+        match plan.selections.iter().any(|selection| selection.hints.hourly) {
+            // Storage would plan the query for raw samples.
+            true => query.request.push_down = PushDown::Never,
+            false => query.reads = Resolution::Raw,
+        }
+        let why = match aggregated {
+            Aggregated::Only => "retention has removed raw samples of this range",
+            _ => "resolution=exact avoids that",
+        };
+        let text = format!("approximate result from hourly aggregates, with times and windows in whole hours: {why}");
+        Ok(plan.is_approximate.then_some(Annotation { severity: Severity::Info, text }))
+    }
+}

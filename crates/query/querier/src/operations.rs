@@ -1,0 +1,113 @@
+//! What the commands of operators ask a querier, beside queries.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::{DAY_MS, Deletion, LifecycleChange, day_of};
+use model::{TenantId, TimeRange, Timestamp};
+use retention::Progress;
+use series::{Budget, Consistency, QueryError, Select, SeriesStream, merge};
+use transport::{ErrorKind, RpcError};
+
+use crate::Querier;
+use crate::blocks::Listed;
+use crate::shard_stream::ShardStream;
+
+/// How long a change of deletions may take to reach meta, and then the shards: longer than an election takes.
+const CHANGE_LIMIT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How long followers may answer bounded reads without the newest entry.
+const BOUNDED_LAG: Duration = Duration::from_millis(250);
+
+impl Querier {
+    /// Adds or cancels a deletion, and returns when no query of any querier can be answered without that change.
+    ///
+    /// # Errors
+    /// If meta refuses the change or does not answer, or a shard can't be read. In the last case the change is made.
+    pub async fn change_deletions(&self, tenant: &TenantId, change: LifecycleChange) -> Result<(), RpcError> {
+        let version = self.shards.client.change_lifecycle(&change, CHANGE_LIMIT).await?;
+        let known = async {
+            while !self.held(tenant, Consistency::Strong).await?.iter().all(|(_, it)| it.deletions_version >= version) {
+                self.shards.clock.sleep(POLL_INTERVAL).await;
+            }
+            self.shards.clock.sleep(BOUNDED_LAG).await;
+            Ok::<_, QueryError>(())
+        };
+        let why = match self.shards.clock.timeout(CHANGE_LIMIT, known).await {
+            Some(Ok(())) => return Ok(()),
+            Some(Err(error)) => error.to_string(),
+            None => "a shard has not confirmed it in time".to_owned(),
+        };
+        let message = format!("the change is recorded, but some queriers may not apply it yet: {why}");
+        Err(RpcError::new(ErrorKind::Unavailable, message))
+    }
+
+    /// Lets jobs apply all deletions of a tenant now.
+    ///
+    /// # Errors
+    /// If meta refuses the change, or does not answer.
+    pub async fn begin_deletions(&self, tenant: &TenantId) -> Result<(), RpcError> {
+        let state = self.shards.client.newest_state(CHANGE_LIMIT).await?;
+        let pending = state.lifecycle.deletions_of(tenant).filter(|deletion| !deletion.has_begun);
+        let pending: Vec<u64> = pending.map(|deletion| deletion.id).collect();
+        if !pending.is_empty() {
+            self.shards.client.change_lifecycle(&LifecycleChange::Begin(pending), CHANGE_LIMIT).await?;
+        }
+        Ok(())
+    }
+
+    /// The deletions of some tenants, or of all, that are not completed.
+    ///
+    /// # Errors
+    /// If a manifest can't be read.
+    pub async fn deletions(&self, tenants: Option<&[TenantId]>) -> Result<Vec<(Arc<Deletion>, Progress)>, QueryError> {
+        let (state, mut found) = (self.state()?, Vec::new());
+        let mut shipped_before: BTreeMap<&TenantId, Option<i64>> = BTreeMap::new();
+        for deletion in state.lifecycle.deletions.iter().filter(|it| tenants.is_none_or(|all| all.contains(&it.tenant)))
+        {
+            if deletion.has_begun && !shipped_before.contains_key(&deletion.tenant) {
+                // A deletion also waits for a shard that does not answer.
+                let held = self.held(&deletion.tenant, Consistency::StaleOk).await.unwrap_or_default();
+                shipped_before.insert(&deletion.tenant, held.iter().map(|(_, held)| held.oldest_ms).min().flatten());
+            }
+            let before_ms = shipped_before.get(&deletion.tenant).copied().flatten();
+            found.push((deletion.clone(), retention::progress(deletion, &state, &self.manifests, before_ms).await?));
+        }
+        Ok(found)
+    }
+
+    /// The numbers of the UTC days in which a tenant may have samples or aggregates, ascending.
+    ///
+    /// # Errors
+    /// If a shard or a manifest can't be read.
+    pub async fn days(&self, tenant: &TenantId) -> Result<Vec<i64>, QueryError> {
+        let held = self.held(tenant, Consistency::Strong).await?;
+        let state = self.state_for(&held).await?;
+        let unknown = || QueryError::Unavailable("a shard does not report its oldest sample".to_owned());
+        let oldest_ms = held.iter().map(|(_, held)| held.oldest_ms).min().flatten().ok_or_else(unknown)?;
+        let in_shards = TimeRange::new(Timestamp(oldest_ms), Timestamp(self.shards.clock.wall_ms() + DAY_MS));
+        let ranges = state.blocks.overlapping(tenant, TimeRange::ALL).map(|(_, block)| block.range).chain([in_shards]);
+        let days_of = |range: TimeRange| day_of(range.start())..=day_of(Timestamp(range.end().as_ms() - 1));
+        let mut days: BTreeSet<i64> = ranges.filter(|range| !range.is_empty()).flat_map(days_of).collect();
+        for manifest in self.manifests.overlapping(&state, tenant, TimeRange::ALL).await? {
+            days.extend(manifest.runs.iter().map(|run| run.day()).chain(manifest.raw_gone_days()));
+        }
+        Ok(days.into_iter().collect())
+    }
+
+    /// The series of the shards and of the blocks that are not merged yet, including the samples of deletions that are not completed.
+    ///
+    /// # Errors
+    /// If a shard or a block can't be read.
+    pub async fn recent(&self, tenant: &TenantId, select: Select, budget: &Budget) -> Result<SeriesStream, QueryError> {
+        let (held, opened) = self.plain_storage(tenant, Consistency::Strong).open_shards(&select, budget).await?;
+        let state = self.state_for(&held).await?;
+        let mut blocks: Vec<_> = state.blocks.overlapping(tenant, select.range).collect();
+        blocks.sort_by_key(|(id, block)| block.rank(*id));
+        let blocks: Vec<_> = blocks.into_iter().map(|(id, block)| Listed::Block(id, block.clone())).collect();
+        let mut streams = self.blocks.select(&blocks, &select, budget).await?;
+        streams.extend(opened.into_iter().map(ShardStream::into_series));
+        Ok(merge(streams))
+    }
+}
