@@ -5,6 +5,7 @@ mod compaction;
 mod effective;
 mod kubernetes;
 mod listen;
+mod metrics_api;
 mod prometheus;
 mod query;
 mod receiver;
@@ -28,6 +29,7 @@ use self::cluster::ClusterFlags;
 use self::compaction::CompactionFlags;
 pub(crate) use self::effective::ShownRetention;
 use self::kubernetes::KubernetesFlags;
+use self::metrics_api::MetricsApiFlags;
 use self::query::QueryFlags;
 use self::receiver::ReceiverFlags;
 use self::remote::RemoteFlags;
@@ -74,6 +76,8 @@ pub struct ServerFlags {
     pub(crate) scrape: ScrapeFlags,
     #[command(flatten, next_help_heading = "Kubernetes")]
     pub(crate) kubernetes: KubernetesFlags,
+    #[command(flatten, next_help_heading = "Metrics APIs of Kubernetes")]
+    pub(crate) metrics_api: MetricsApiFlags,
     #[command(flatten, next_help_heading = "Receiving samples")]
     pub(crate) receiver: ReceiverFlags,
     #[command(flatten, next_help_heading = "Queries")]

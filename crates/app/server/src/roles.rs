@@ -128,6 +128,7 @@ impl Roles {
         monitors::follow(process, &settings)?;
         rule_objects::follow(process, &settings)?;
         ruler::ring_rules::follow(process, &services.client, &settings)?;
+        querier::autoscaling::serve(process, &services, &settings).await?;
 
         let receiver = has(Role::Receiver).then(|| ReceiverRole::start(process, &services, &settings));
         Ok(Self { ingester, gateway, scraper, ruler, querier, receiver, services, settings, security })

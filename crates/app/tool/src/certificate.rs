@@ -77,13 +77,25 @@ pub(crate) fn authority() -> Result<Pair, String> {
 
 /// Makes a certificate for a process, which may do what the URIs say.
 pub(crate) fn issue(authority: &Pair, name: &str, uris: &[String], days: u32) -> Result<Pair, String> {
-    let key = KeyPair::from_pem(&authority.key).map_err(failed)?;
-    let issuer = Issuer::from_ca_cert_pem(&authority.certificate, key).map_err(failed)?;
     let mut params = params_of(name, days);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     for uri in uris {
         params.subject_alt_names.push(SanType::URI(uri.as_str().try_into().map_err(failed)?));
     }
+    sign(authority, &params)
+}
+
+/// Makes a certificate for a server with this DNS name.
+pub(crate) fn issue_for_host(authority: &Pair, host: &str, days: u32) -> Result<Pair, String> {
+    let mut params = params_of("Ringwood server", days);
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    params.subject_alt_names.push(SanType::DnsName(host.try_into().map_err(failed)?));
+    sign(authority, &params)
+}
+
+fn sign(authority: &Pair, params: &CertificateParams) -> Result<Pair, String> {
+    let key = KeyPair::from_pem(&authority.key).map_err(failed)?;
+    let issuer = Issuer::from_ca_cert_pem(&authority.certificate, key).map_err(failed)?;
     let key = KeyPair::generate().map_err(failed)?;
     let certificate = params.signed_by(&key, &issuer).map_err(failed)?;
     Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })

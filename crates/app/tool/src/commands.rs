@@ -7,8 +7,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::flags::{Tool, ToolCommand};
 use crate::{
-    backfill_rules, certificate, check_cluster, check_rules, kubernetes_certificates, kubernetes_upgrade, promqltest,
-    query, test_rules, web_config,
+    backfill_rules, certificate, check_cluster, check_rules, kubernetes_certificates, kubernetes_metrics_api,
+    kubernetes_upgrade, promqltest, query, test_rules, web_config,
 };
 
 /// All commands of `ringwood tool`. Those listed here have their flags beside their code.
@@ -51,6 +51,9 @@ pub fn run(tool: Tool) -> Result<ExitCode, String> {
         ToolCommand::Certificate(options) => certificate::run(&options),
         ToolCommand::KubernetesCertificates(options) => {
             runtime.block_on(until_terminated(kubernetes_certificates::run(&options)))
+        }
+        ToolCommand::KubernetesMetricsApi(options) => {
+            runtime.block_on(until_terminated(kubernetes_metrics_api::run(&options)))
         }
         ToolCommand::WebConfig { file } => web_config::run(file.as_deref()),
         ToolCommand::FormatQuery { expression } => {

@@ -29,6 +29,9 @@ pub(crate) enum ToolCommand {
     Certificate(Certificate),
     /// Make certificates for the processes of a cluster in Kubernetes, and renew them. Runs in a pod until it is stopped.
     KubernetesCertificates(KubernetesCertificates),
+    /// Register queriers as metrics APIs of Kubernetes, except for APIs that something else serves, and keep a certificate for them.
+    /// Runs in a pod until it is stopped.
+    KubernetesMetricsApi(KubernetesMetricsApi),
     /// Format a PromQL expression.
     FormatQuery {
         /// PromQL expression.
@@ -131,6 +134,21 @@ pub(crate) struct KubernetesCertificates {
     /// Make what is missing, and end.
     #[arg(long)]
     pub(crate) once: bool,
+}
+
+/// The arguments of `ringwood tool kubernetes-metrics-api`.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct KubernetesMetricsApi {
+    /// APIs to register: custom, external, resource.
+    #[arg(required = true)]
+    pub(crate) apis: Vec<metrics_api::Api>,
+    /// Service whose port 443 leads to --metrics-api.listen-address, as NAMESPACE/NAME. Its certificate is kept in the Secret NAME-tls,
+    /// and the authority in NAME-authority.
+    #[arg(long, value_parser = name_in_namespace)]
+    pub(crate) service: (String, String),
+    /// The ClusterRole OWNER-API owns the APIServices of an API: Kubernetes deletes them with it.
+    #[arg(long)]
+    pub(crate) owner: String,
 }
 
 /// The arguments of `ringwood tool promqltest`.

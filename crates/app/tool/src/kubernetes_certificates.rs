@@ -22,12 +22,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
 /// Makes the missing certificates, and renews each when less than a third of its time is left.
 pub(crate) async fn run(options: &KubernetesCertificates) -> Result<ExitCode, String> {
-    let (clock, (namespace, prefix)) = (Clock::system(), &options.secrets);
-    let secrets = Secrets {
-        requests: Requests::in_cluster(&clock).map_err(|error| error.to_string())?,
-        path: format!("/api/v1/namespaces/{namespace}/secrets"),
-        prefix: prefix.clone(),
-    };
+    let clock = Clock::system();
+    let secrets = Secrets::new(Requests::in_cluster(&clock).map_err(|error| error.to_string())?, &options.secrets);
     loop {
         let pause = match keep(options, &secrets, &clock).await {
             Ok(()) if options.once => return Ok(ExitCode::SUCCESS),
@@ -43,16 +39,7 @@ pub(crate) async fn run(options: &KubernetesCertificates) -> Result<ExitCode, St
 }
 
 async fn keep(options: &KubernetesCertificates, secrets: &Secrets, clock: &Clock) -> Result<(), String> {
-    let name = format!("{}-authority", secrets.prefix);
-    let mut known = secrets.read(&name).await?;
-    if known.is_none() {
-        let made = authority()?;
-        secrets.write(&name, None, &made, &made.certificate).await?;
-        // If another process was first, its authority is used.
-        known = secrets.read(&name).await?;
-    }
-    let known = known.ok_or_else(|| format!("Secret {name} was removed"))?;
-    let issuer = pair_of(&known).ok_or_else(|| format!("Secret {name} has no tls.crt and tls.key"))?;
+    let issuer = secrets.authority().await?;
     let ring_of = |role| if role == Role::Scraper { options.ring.as_str() } else { "" };
     let own = options.roles.iter().map(|role| (role.to_string(), *role, ring_of(*role)));
     let edges = options.edge_rings.iter().map(|ring| (format!("ring-{ring}"), Role::Scraper, ring.as_str()));
@@ -85,7 +72,7 @@ fn pair_of(secret: &Value) -> Option<Pair> {
 }
 
 /// Whether a certificate is of this authority and has these URIs, and more than a third of its time is left.
-fn is_fresh(secret: &Value, issuer: &Pair, uris: &[String], clock: &Clock) -> bool {
+pub(crate) fn is_fresh(secret: &Value, issuer: &Pair, uris: &[String], clock: &Clock) -> bool {
     let has_issuer = field(secret, "ca.crt").as_ref() == Some(&issuer.certificate);
     let (Some(own), true) = (pair_of(secret), has_issuer) else { return false };
     let Ok((_, pem)) = parse_x509_pem(own.certificate.as_bytes()) else { return false };
@@ -102,7 +89,7 @@ fn is_fresh(secret: &Value, issuer: &Pair, uris: &[String], clock: &Clock) -> bo
 }
 
 /// The Secrets of a namespace.
-struct Secrets {
+pub(crate) struct Secrets {
     requests: Requests,
     /// The path of all Secrets.
     path: String,
@@ -110,13 +97,37 @@ struct Secrets {
 }
 
 impl Secrets {
-    async fn read(&self, name: &str) -> Result<Option<Value>, String> {
+    pub(crate) fn new(requests: Requests, (namespace, prefix): &(String, String)) -> Self {
+        Self { requests, path: format!("/api/v1/namespaces/{namespace}/secrets"), prefix: prefix.clone() }
+    }
+
+    /// The authority, which is made if it is missing.
+    pub(crate) async fn authority(&self) -> Result<Pair, String> {
+        let name = format!("{}-authority", self.prefix);
+        let mut known = self.read(&name).await?;
+        if known.is_none() {
+            let made = authority()?;
+            self.write(&name, None, &made, &made.certificate).await?;
+            // If another process was first, its authority is used.
+            known = self.read(&name).await?;
+        }
+        let known = known.ok_or_else(|| format!("Secret {name} was removed"))?;
+        pair_of(&known).ok_or_else(|| format!("Secret {name} has no tls.crt and tls.key"))
+    }
+
+    pub(crate) async fn read(&self, name: &str) -> Result<Option<Value>, String> {
         let secret = self.requests.get(&format!("{}/{name}", self.path)).await;
         secret.map_err(|failure| format!("read Secret {name}: {failure}"))
     }
 
     /// Creates a Secret, or replaces the `known` one. Does nothing if another process was faster.
-    async fn write(&self, name: &str, known: Option<&Value>, pair: &Pair, issuer: &str) -> Result<(), String> {
+    pub(crate) async fn write(
+        &self,
+        name: &str,
+        known: Option<&Value>,
+        pair: &Pair,
+        issuer: &str,
+    ) -> Result<(), String> {
         let version = known.map_or(Value::Null, |known| known["metadata"]["resourceVersion"].clone());
         let secret = json!({
             "apiVersion": "v1",

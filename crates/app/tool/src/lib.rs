@@ -10,6 +10,7 @@ mod client;
 mod commands;
 mod flags;
 mod kubernetes_certificates;
+mod kubernetes_metrics_api;
 mod kubernetes_upgrade;
 mod promqltest;
 mod query;

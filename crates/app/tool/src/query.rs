@@ -62,6 +62,7 @@ pub(crate) async fn run(question: ToolCommand) -> Result<ExitCode, String> {
         | ToolCommand::FormatQuery { .. }
         | ToolCommand::Certificate(_)
         | ToolCommand::KubernetesCertificates(_)
+        | ToolCommand::KubernetesMetricsApi(_)
         | ToolCommand::WebConfig { .. } => {
             return Err("this command does not query a server".to_owned());
         }

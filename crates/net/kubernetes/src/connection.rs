@@ -20,6 +20,9 @@ const MAX_PAGE_BYTES: usize = 1 << 30;
 /// The maximum size of the explanation of a failure.
 const MAX_STATUS_BYTES: usize = 1 << 20;
 
+/// The usual format of a response.
+pub(crate) const JSON: &str = "application/json";
+
 /// The body of a response.
 pub(crate) type Body = UnsyncBoxBody<Bytes, Failure>;
 
@@ -57,18 +60,19 @@ impl Connection {
 
     /// Requests a path and returns the response if its status is OK. The body is not read.
     pub(crate) async fn open(&self, path: &str, clock: &Clock) -> Result<http::Response<Body>, Failure> {
-        self.send(Method::GET, path, Bytes::new(), clock).await
+        self.send(Method::GET, path, Bytes::new(), JSON, clock).await
     }
 
-    /// The same with any method, and a body of JSON.
+    /// The same with any method, a body of JSON, and the formats that the response may have.
     pub(crate) async fn send(
         &self,
         method: Method,
         path: &str,
         body: Bytes,
+        accept: &'static str,
         clock: &Clock,
     ) -> Result<http::Response<Body>, Failure> {
-        let accept = HeaderValue::from_static("application/json");
+        let accept = HeaderValue::from_static(accept);
         let agent = HeaderValue::from_static(concat!("Ringwood/", env!("CARGO_PKG_VERSION")));
         let mut headers = vec![(ACCEPT, accept), (USER_AGENT, agent)];
         if !body.is_empty() {
@@ -103,7 +107,12 @@ impl Connection {
 
     /// Requests a path and returns the whole body.
     pub(crate) async fn get(&self, path: &str, clock: &Clock) -> Result<Bytes, Failure> {
-        let mut body = self.open(path, clock).await?.into_body();
+        Self::read(self.open(path, clock).await?, clock).await
+    }
+
+    /// The whole body of a response.
+    pub(crate) async fn read(response: http::Response<Body>, clock: &Clock) -> Result<Bytes, Failure> {
+        let mut body = response.into_body();
         let mut collected = BytesMut::new();
         let timeout = || Err(HttpError::Timeout.into());
         while let Some(data) = clock.timeout(TIMEOUT, next_data(&mut body)).await.unwrap_or_else(timeout)? {

@@ -4,12 +4,18 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::{Method, StatusCode};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use stdx::Clock;
 
 use crate::address::ServiceAccount;
-use crate::connection::{ConnectError, Connection};
+use crate::connection::{ConnectError, Connection, JSON};
 use crate::failure::Failure;
+use crate::kind::{Metadata, or_default};
+
+/// Asks for the metadata of objects only. A server that can't leave out the rest sends it.
+const ONLY_METADATA: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
 
 /// Reads and writes objects as JSON, by their paths. No request is repeated.
 #[derive(Clone)]
@@ -39,6 +45,26 @@ impl Requests {
         object.map_err(|error| Failure::new(format!("decode {path}: {error}")))
     }
 
+    /// The metadata of the objects in a list.
+    pub async fn list_metadata(&self, path: &str) -> Result<Vec<Metadata>, Failure> {
+        #[derive(Deserialize)]
+        struct List {
+            #[serde(default, deserialize_with = "or_default")]
+            items: Vec<Item>,
+        }
+        #[derive(Deserialize)]
+        struct Item {
+            metadata: Metadata,
+        }
+        let list: List = self.exchange(Method::GET, path, Bytes::new(), ONLY_METADATA).await?;
+        Ok(list.items.into_iter().map(|item| item.metadata).collect())
+    }
+
+    /// Sends an object that the server answers instead of storing it, such as a `SubjectAccessReview`.
+    pub async fn review(&self, collection: &str, object: &Value) -> Result<Value, Failure> {
+        self.exchange(Method::POST, collection, Bytes::from(object.to_string()), JSON).await
+    }
+
     /// Adds an object to a collection. Returns false if one with its name exists.
     pub async fn create(&self, collection: &str, object: &Value) -> Result<bool, Failure> {
         Ok(unless(StatusCode::CONFLICT, self.write(Method::POST, collection, object).await)?.is_some())
@@ -60,7 +86,19 @@ impl Requests {
     }
 
     async fn write(&self, method: Method, path: &str, body: &Value) -> Result<(), Failure> {
-        self.connection.send(method, path, Bytes::from(body.to_string()), &self.clock).await.map(drop)
+        self.connection.send(method, path, Bytes::from(body.to_string()), JSON, &self.clock).await.map(drop)
+    }
+
+    async fn exchange<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+        accept: &'static str,
+    ) -> Result<T, Failure> {
+        let response = self.connection.send(method, path, body, accept, &self.clock).await?;
+        let body = Connection::read(response, &self.clock).await?;
+        serde_json::from_slice(&body).map_err(|error| Failure::new(format!("decode {path}: {error}")))
     }
 }
 

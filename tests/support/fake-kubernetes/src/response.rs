@@ -76,7 +76,7 @@ pub(crate) fn refuse(refusal: &Refusal) -> Response<Body> {
     response
 }
 
-fn answer(status: u16, body: &Value) -> Response<Body> {
+pub(crate) fn answer(status: u16, body: &Value) -> Response<Body> {
     let mut response = Response::new(Full::from(body.to_string()).boxed_unsync());
     *response.status_mut() = status.try_into().expect("tests use valid statuses");
     response.headers_mut().insert("content-type", hyper::header::HeaderValue::from_static("application/json"));

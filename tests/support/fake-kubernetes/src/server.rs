@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
+use http_body_util::BodyExt;
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -25,7 +26,7 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::objects::{Objects, Refusal};
 use crate::request::Wanted;
-use crate::response::respond;
+use crate::response::{answer, respond};
 
 /// How many requests a client can have at the same time on an HTTP/2 connection: the limit of real API servers.
 const MAX_STREAMS: u32 = 100;
@@ -48,7 +49,11 @@ pub(crate) struct Shared {
     pub(crate) changed: watch::Sender<()>,
     refusals: Mutex<BTreeMap<String, Refusal>>,
     requests: Mutex<Vec<(String, String)>>,
+    answers: Mutex<BTreeMap<String, Answer>>,
 }
+
+/// Makes the body of a response from that of the request.
+type Answer = Arc<dyn Fn(&Value) -> Value + Send + Sync>;
 
 impl FakeKubernetes {
     /// Starts a server without objects.
@@ -85,6 +90,7 @@ impl FakeKubernetes {
             changed: watch::Sender::new(()),
             refusals: Mutex::default(),
             requests: Mutex::default(),
+            answers: Mutex::default(),
         };
         let address = listener.local_addr()?;
         let server = Self { shared: Arc::new(shared), address, tls, tasks: Mutex::default() };
@@ -153,6 +159,11 @@ impl FakeKubernetes {
         self.shared.changed.send_replace(());
     }
 
+    /// Answers the requests for a path that has no objects, such as those of discovery. `answer` gets the body, or null.
+    pub fn answer(&self, path: &str, answer: impl Fn(&Value) -> Value + Send + Sync + 'static) {
+        self.shared.answers.lock().insert(path.to_owned(), Arc::new(answer));
+    }
+
     /// Refuses requests for a resource, or for its part in a namespace (`/api/v1/namespaces/a/pods`), or accepts them again. Watches
     /// that run go on.
     pub fn refuse(&self, resource: &str, refusal: Option<Refusal>) {
@@ -210,8 +221,13 @@ async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, sha
         let authorization = request.headers().get("authorization").and_then(|value| value.to_str().ok());
         let seen = (request.uri().to_string(), authorization.unwrap_or_default().to_owned());
         shared.requests.lock().push(seen);
-        let response = respond(&shared, Wanted::parse(request.uri()));
-        async move { Ok::<_, std::convert::Infallible>(response) }
+        let (shared, wanted) = (shared.clone(), Wanted::parse(request.uri()));
+        let own = shared.answers.lock().get(&wanted.path).filter(|_| shared.refusal(&wanted).is_none()).cloned();
+        async move {
+            let Some(own) = own else { return Ok(respond(&shared, wanted)) };
+            let body = request.into_body().collect().await?.to_bytes();
+            Ok::<_, hyper::Error>(answer(200, &own(&serde_json::from_slice(&body).unwrap_or_default())))
+        }
     });
     // Clients may leave at any time.
     let mut builder = auto::Builder::new(TokioExecutor::new());

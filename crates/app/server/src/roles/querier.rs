@@ -3,6 +3,7 @@
 //! Needs the querier service, which the HTTP API reads. Starts remote write and remote read, opens the file of active queries,
 //! and joins the ring of the queriers that share slices.
 
+pub(super) mod autoscaling;
 mod remote;
 mod sharing;
 

@@ -1,0 +1,93 @@
+//! The metrics APIs of Kubernetes, over the series of the querier's own cluster.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use kubernetes::ApiServer;
+use metrics_api::{ClusterSeries, Config, Environment};
+use model::{Matcher, RingName, TenantId};
+use querier::Querier;
+use series::{Consistency, Queryable};
+use transport::{Net, Role, TcpNet};
+
+use crate::jobs::stored_external_labels;
+use crate::process::Process;
+use crate::reload::Settings;
+use crate::services::Services;
+
+/// The range of rates in the default rules is this many scrape intervals, so that it has two samples even if a scrape fails.
+const INTERVALS_PER_RATE: u32 = 4;
+/// Its minimum: kubelets measure containers only every 10 to 20 seconds.
+const MIN_RATE_WINDOW: Duration = Duration::from_secs(60);
+
+/// Serves the APIs if the flags ask for that.
+///
+/// # Errors
+/// If the flags or their files can't work, or the address is in use.
+pub(crate) async fn serve(process: &Process, services: &Services, settings: &Arc<Settings>) -> Result<(), String> {
+    let (flags, own) = (&process.flags, &process.flags.metrics_api);
+    let (Some(address), Some(certificate), Some(key)) = (own.address, &own.certificate, &own.key) else {
+        return Ok(());
+    };
+    if !flags.has(Role::Querier) {
+        return Err("--metrics-api.listen-address needs the role querier".to_owned());
+    }
+    if own.relist_interval < Duration::from_secs(1) {
+        return Err("--metrics-api.relist-interval must be at least 1s".to_owned());
+    }
+    let config = Config {
+        apis: own.apis.clone(),
+        certificate: certificate.clone(),
+        key: key.clone(),
+        rules: own.rules.clone(),
+        has_default_rules: own.default_rules,
+        rate_window: (settings.current().config.global.scrape_interval * INTERVALS_PER_RATE).max(MIN_RATE_WINDOW),
+        relist_interval: own.relist_interval,
+        query_memory: flags.query.memory_limit,
+        server: ApiServer::InCluster,
+    };
+    let series = OwnSeries {
+        querier: services.querier().clone(),
+        tenant: flags.scrape.tenant.clone(),
+        ring: own.ring.clone().unwrap_or_else(|| flags.scrape.ring.clone()),
+        selector: own.selector.clone().map(|selector| selector.0),
+        settings: settings.clone(),
+    };
+    let environment = Environment {
+        series: Arc::new(series),
+        engine: services.engine.clone(),
+        kubernetes: services.discovery.kubernetes.clone(),
+        clock: process.clock.clone(),
+        tasks: process.tasks.clone(),
+    };
+    let listener = TcpNet.listen(&address.to_string()).await;
+    let listener = listener.map_err(|error| format!("--metrics-api.listen-address: listen on {address}: {error}"))?;
+    metrics_api::start(config, listener, &environment, &process.registry)
+        .map_err(|error| format!("serve the metrics APIs of Kubernetes: {error}"))
+}
+
+struct OwnSeries {
+    querier: Querier,
+    tenant: TenantId,
+    ring: RingName,
+    selector: Option<Vec<Matcher>>,
+    settings: Arc<Settings>,
+}
+
+impl ClusterSeries for OwnSeries {
+    fn storage(&self) -> Arc<dyn Queryable> {
+        self.querier.storage(&self.tenant, Consistency::Bounded)
+    }
+
+    fn matchers(&self) -> Vec<Matcher> {
+        if let Some(selector) = &self.selector {
+            return selector.clone();
+        }
+        let labels = stored_external_labels(&self.ring, &self.settings.current().config.global.external_labels());
+        if labels.is_empty() {
+            // The ring without a name stores no labels. Series that have this one are those of other clusters.
+            return vec![Matcher::equal("cluster", "")];
+        }
+        labels.iter().map(|(name, value)| Matcher::equal(name, value)).collect()
+    }
+}

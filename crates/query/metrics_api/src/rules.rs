@@ -1,0 +1,301 @@
+//! Rules in the format of prometheus-adapter: which series become which metrics.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::Matcher;
+use promql::{ParseOptions, ValueType};
+use re2::Regex;
+
+use crate::Config;
+use crate::query_template::{Arguments, RuleTemplate};
+use crate::resources::{Association, Resource, ResourceName};
+use crate::selector::Condition;
+use crate::status::Status;
+
+yaml::record! {
+    struct File: "config.MetricsDiscoveryConfig" {
+        rules: Vec<RuleText>,
+        external as "externalRules": Vec<RuleText>,
+        usage as "resourceRules": Option<UsageText>,
+    }
+}
+
+yaml::record! {
+    struct RuleText: "config.DiscoveryRule" {
+        series as "seriesQuery": String,
+        filters as "seriesFilters": Vec<FilterText>,
+        resources: ResourcesText,
+        name: NameText,
+        query as "metricsQuery": String,
+    }
+}
+
+yaml::record! {
+    struct FilterText: "config.RegexFilter" {
+        is: String,
+        is_not as "isNot": String,
+    }
+}
+
+yaml::record! {
+    struct ResourcesText: "config.ResourceMapping" {
+        template: String,
+        overrides: BTreeMap<String, ResourceName>,
+        namespaced: Option<bool>,
+    }
+}
+
+yaml::record! {
+    struct NameText: "config.NameMapping" {
+        matches: String,
+        replacement as "as": String,
+    }
+}
+
+yaml::record! {
+    struct UsageText: "config.ResourceRules" {
+        cpu: UsageRuleText,
+        memory: UsageRuleText,
+        window: Duration,
+    }
+}
+
+yaml::record! {
+    struct UsageRuleText: "config.ResourceRule" {
+        containers as "containerQuery": String,
+        nodes as "nodeQuery": String,
+        resources: ResourcesText,
+        container_label as "containerLabel": String,
+    }
+}
+
+/// All rules. If two give a metric the same name, the later one counts.
+pub(crate) struct Rules {
+    pub(crate) custom: Vec<Arc<Rule>>,
+    pub(crate) external: Vec<Arc<Rule>>,
+    pub(crate) usage: UsageRules,
+}
+
+/// A rule for custom or external metrics.
+pub(crate) struct Rule {
+    /// Its place in the file, for messages.
+    place: String,
+    pub(crate) series: Vec<Matcher>,
+    /// Expressions for the name of a series, and whether each must match.
+    filters: Vec<(Regex, bool)>,
+    name: (Regex, re2::Template),
+    pub(crate) association: Association,
+    /// Whether a request reads only series of its namespace.
+    is_namespaced: bool,
+    /// The label for that namespace.
+    pub(crate) namespace_label: Option<String>,
+    pub(crate) query: RuleTemplate,
+}
+
+/// The rules of the resource metrics API.
+pub(crate) struct UsageRules {
+    pub(crate) cpu: UsageRule,
+    pub(crate) memory: UsageRule,
+    pub(crate) window: Duration,
+}
+
+/// The rule for CPU or memory.
+pub(crate) struct UsageRule {
+    pub(crate) containers: RuleTemplate,
+    pub(crate) nodes: RuleTemplate,
+    pub(crate) container_label: String,
+    pub(crate) namespace_label: String,
+    pub(crate) pod_label: String,
+    pub(crate) node_label: String,
+}
+
+impl Rules {
+    /// The default rules and those of the file.
+    pub(crate) fn load(config: &Config) -> Result<Self, String> {
+        let Some(path) = &config.rules else { return Self::parse("", config.has_default_rules, config.rate_window) };
+        let text = std::fs::read_to_string(path).map_err(|error| format!("read {}: {error}", path.display()))?;
+        Self::parse(&text, config.has_default_rules, config.rate_window)
+            .map_err(|why| format!("{}: {why}", path.display()))
+    }
+
+    fn parse(text: &str, has_defaults: bool, window: Duration) -> Result<Self, String> {
+        let read = |text: &str| {
+            let mistakes = |all: yaml::Mistakes| all.0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
+            yaml::from_text::<File>(text).map_err(mistakes)
+        };
+        let window = model::format_duration(window.as_millis() as i64);
+        let (defaults, own) = (read(&include_str!("defaults.yaml").replace("WINDOW", &window))?, read(text)?);
+        let section = |key: &str, defaults: &[RuleText], own: &[RuleText], is_external| {
+            let defaults = defaults.iter().enumerate().map(|(at, rule)| (format!("default {key}[{at}]"), rule));
+            let own = own.iter().enumerate().map(|(at, rule)| (format!("{key}[{at}]"), rule));
+            let compile = |(place, rule): (String, _)| {
+                Rule::new(&place, rule, is_external).map(Arc::new).map_err(|why| format!("{place}.{why}"))
+            };
+            defaults.filter(|_| has_defaults).chain(own).map(compile).collect::<Result<Vec<_>, String>>()
+        };
+        let usage = own.usage.or(defaults.usage).unwrap_or_default();
+        if usage.window.is_zero() {
+            return Err("resourceRules.window: it is required".to_owned());
+        }
+        Ok(Self {
+            custom: section("rules", &defaults.rules, &own.rules, false)?,
+            external: section("externalRules", &defaults.external, &own.external, true)?,
+            usage: UsageRules {
+                cpu: UsageRule::new(&usage.cpu).map_err(|why| format!("resourceRules.cpu.{why}"))?,
+                memory: UsageRule::new(&usage.memory).map_err(|why| format!("resourceRules.memory.{why}"))?,
+                window: usage.window,
+            },
+        })
+    }
+}
+
+impl Rule {
+    /// The error begins with the key that is wrong.
+    fn new(place: &str, text: &RuleText, is_external: bool) -> Result<Self, String> {
+        let series = promql::parse_selector(&text.series, &ParseOptions::default());
+        let series = series.map_err(|error| format!("seriesQuery: {error}"))?;
+        let regex = |key: &str, text: &str| Regex::new(text).map_err(|error| format!("{key}: {error}"));
+        let filter = |(at, filter): (usize, &FilterText)| match (filter.is.as_str(), filter.is_not.as_str()) {
+            (is, "") if !is.is_empty() => Ok((regex(&format!("seriesFilters[{at}].is"), is)?, true)),
+            ("", is_not) if !is_not.is_empty() => Ok((regex(&format!("seriesFilters[{at}].isNot"), is_not)?, false)),
+            _ => Err(format!("seriesFilters[{at}]: it needs either is or isNot")),
+        };
+        let matches = regex("name.matches", if text.name.matches.is_empty() { ".*" } else { &text.name.matches })?;
+        // The whole match is a group, too.
+        let replacement = match (text.name.replacement.as_str(), matches.group_names().len()) {
+            ("", 1) => "$0",
+            ("", 2) => "$1",
+            ("", _) => return Err("name.as: it is required if name.matches has several groups".to_owned()),
+            (replacement, _) => replacement,
+        };
+        let replacement = re2::Template::new(replacement, &matches);
+        let association = association(&text.resources)?;
+        let is_namespaced = text.resources.namespaced.unwrap_or(true);
+        let namespace_label = association.label(&Resource::namespaces()).filter(|_| is_namespaced);
+        if is_external && is_namespaced && namespace_label.is_none() {
+            let instead = "name one, or set namespaced: false to give all namespaces the same series";
+            return Err(format!("resources: no label stands for the namespace: {instead}"));
+        }
+        if !is_external && text.resources.template.is_empty() && text.resources.overrides.is_empty() {
+            return Err("resources: it needs a template or overrides".to_owned());
+        }
+        Ok(Self {
+            place: place.to_owned(),
+            series,
+            filters: text.filters.iter().enumerate().map(filter).collect::<Result<_, String>>()?,
+            name: (matches, replacement),
+            association,
+            is_namespaced,
+            namespace_label,
+            query: query("metricsQuery", &text.query, if is_external { &[] } else { &["label"] })?,
+        })
+    }
+
+    /// The condition that keeps a request to the series of its namespace; `None` if all namespaces get the same series.
+    pub(crate) fn in_namespace(&self, namespace: &str) -> Result<Option<Condition>, Status> {
+        match &self.namespace_label {
+            Some(label) => Ok(Some(Condition::one_of(label, &[namespace.to_owned()]))),
+            None if self.is_namespaced => {
+                Err(Status::internal(format!("{} has no label for the namespace", self.place)))
+            }
+            None => Ok(None),
+        }
+    }
+
+    /// The name of the metric for series with this name; `None` if the rule is not for them.
+    pub(crate) fn metric(&self, series: &str) -> Option<String> {
+        // Whoever sends samples chooses this name, and templates put it into queries without quotes.
+        let is_plain = series.chars().all(|c| c.is_ascii_alphanumeric() || "_:.".contains(c));
+        if !is_plain || self.filters.iter().any(|(regex, must_match)| regex.is_match(series) != *must_match) {
+            return None;
+        }
+        let mut name = String::new();
+        self.name.1.expand(series, &self.name.0.captures(series)?, &mut name);
+        Some(name).filter(|name| !name.is_empty())
+    }
+}
+
+impl UsageRule {
+    fn new(text: &UsageRuleText) -> Result<Self, String> {
+        let association = association(&text.resources)?;
+        let label = |resource: Resource| {
+            association.label(&resource).ok_or_else(|| format!("resources: no label stands for {}", resource.plural))
+        };
+        if text.container_label.is_empty() {
+            return Err("containerLabel: it is required".to_owned());
+        }
+        Ok(Self {
+            containers: query("containerQuery", &text.containers, &["label", "container"])?,
+            nodes: query("nodeQuery", &text.nodes, &["label"])?,
+            container_label: text.container_label.clone(),
+            namespace_label: label(Resource::namespaces())?,
+            pod_label: label(Resource::pods())?,
+            node_label: label(Resource::nodes())?,
+        })
+    }
+}
+
+fn association(text: &ResourcesText) -> Result<Association, String> {
+    let template = (!text.template.is_empty()).then(|| {
+        let template = RuleTemplate::parse("template", &text.template)?;
+        template.label("apps", "deployment").map(|_| template)
+    });
+    let template = template.transpose().map_err(|why| format!("resources.template: {why}"))?;
+    match text.overrides.iter().find(|(_, name)| name.resource.is_empty()) {
+        Some((label, _)) => Err(format!("resources.overrides.{label}.resource: it is required")),
+        None => Ok(Association { template, overrides: text.overrides.clone() }),
+    }
+}
+
+/// Reads the template of a query, and tries it with the arguments of a typical request.
+fn query(key: &str, text: &str, group_by: &[&str]) -> Result<RuleTemplate, String> {
+    let checked = || {
+        let template = RuleTemplate::parse(key, text)?;
+        let conditions = &[Condition::one_of("label", &["value".to_owned()])];
+        let example = template.query(&Arguments { series: "series", conditions, group_by })?;
+        match promql::parse(&example, &ParseOptions::ALL).map_err(|error| format!("{example}: {error}"))?.value_type() {
+            ValueType::Vector | ValueType::Scalar => Ok(template),
+            _ => Err(format!("the result of {example} is neither an instant vector nor a scalar")),
+        }
+    };
+    checked().map_err(|why: String| format!("{key}: {why}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(text: &str) -> Result<Rules, String> {
+        Rules::parse(text, true, Duration::from_secs(120))
+    }
+
+    #[test]
+    fn the_defaults_name_gauges_counters_and_containers() {
+        let rules = parse("").unwrap().custom;
+        let names =
+            |rules: &[Arc<Rule>], series| rules.iter().filter_map(|rule| rule.metric(series)).collect::<Vec<_>>();
+        assert_eq!(names(&rules[..3], "queue_length"), ["queue_length"]);
+        assert_eq!(names(&rules[..3], "busy_seconds_total"), ["busy", "busy_seconds_per_second"]);
+        assert_eq!(names(&rules[3..], "container_cpu_usage_seconds_total"), ["cpu_usage"]);
+        assert!(names(&rules, "latency_bucket").is_empty() && names(&rules, "a or b").is_empty());
+    }
+
+    #[test]
+    fn a_mistake_is_reported_with_its_place() {
+        let valid = "seriesQuery: up, resources: {template: <<.Resource>>}, metricsQuery: up";
+        for (text, message) in [
+            (format!("rules: [{{{valid}, seriesFilter: []}}]"), "line 1: field seriesFilter not found"),
+            (format!("rules: [{{{valid}}}, {{{valid}, name: {{matches: (a)(b)}}}}]"), "rules[1].name.as: "),
+            (format!("rules: [{{{valid}, seriesFilters: [{{is: '('}}]}}]"), "rules[0].seriesFilters[0].is: "),
+            (format!("rules: [{{{valid} +}}]"), "rules[0].metricsQuery: up +: "),
+            ("rules: [{seriesQuery: sum(up)}]".to_owned(), "rules[0].seriesQuery: "),
+            ("externalRules: [{seriesQuery: up}]".to_owned(), "externalRules[0].resources: no label stands for"),
+            ("resourceRules: {window: 1m}".to_owned(), "resourceRules.cpu.containerLabel: "),
+        ] {
+            let error = parse(&text).err().unwrap();
+            assert!(error.starts_with(message), "{text}: {error}");
+        }
+    }
+}
