@@ -132,7 +132,7 @@ kubernetes-short: test-binaries real-parts
 		else echo "the test on a Kubernetes control plane is skipped: it needs root, Go and micromamba"; fi
 
 kubernetes: release packages real-parts ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
-	$(call kubernetes-test,release) -run "$${ONLY:-Install|Operations|Upgrade}"
+	$(call kubernetes-test,release) -run "$${ONLY:-Install|Operations|Upgrade|Autoscaling}"
 
 upgrade: ## Test a rolling upgrade from the previous version, with both versions in one cluster.
 	tests/e2e/upgrade/build

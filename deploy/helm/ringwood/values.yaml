@@ -143,7 +143,7 @@ scraper:
     minReplicas: 2
     maxReplicas: 10
     targetCPUUtilizationPercentage: 80
-    # For each pod. Needs an adapter that serves rate(ringwood_scraper_samples_total) as ringwood_scraper_samples_per_second.
+    # For each pod. Needs metricsApi.custom.enabled, or another adapter that serves ringwood_scraper_samples_per_second.
     targetSamplesPerSecond: 0
   terminationGracePeriodSeconds: 90
   # Further flags.
@@ -180,6 +180,27 @@ querier:
   topologySpreadConstraints: []
   priorityClassName: ""
   podDisruptionBudget: {enabled: true, maxUnavailable: 1}
+
+# Queriers as the metrics APIs of Kubernetes. An API that something else serves is left to that.
+metricsApi:
+  # Metrics of pods and other objects, for autoscalers.
+  custom: {enabled: false}
+  # Metrics of no object, such as the length of a queue.
+  external: {enabled: false}
+  # CPU and memory, for `kubectl top` and autoscalers in a cluster without metrics-server.
+  resource: {enabled: false}
+  # As in the chart of prometheus-adapter.
+  rules:
+    # Whether the default rules for custom and external metrics apply, too.
+    default: true
+    custom: []
+    external: []
+    # Replaces the default queries for CPU and memory.
+    resource: {}
+  # Selects the series of this cluster. Default: the external labels, or {cluster=""} if there is no clusterName.
+  selector: ""
+  # The port of the queriers to which the API server connects.
+  port: 6443
 
 # Compactors merge the blocks in the bucket. While there is none, ingesters do that.
 compactor:

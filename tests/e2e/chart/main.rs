@@ -3,6 +3,7 @@
 
 mod accepted;
 mod alerting;
+mod autoscaling;
 mod compactors;
 mod effects;
 mod grafana;

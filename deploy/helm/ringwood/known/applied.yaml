@@ -4,7 +4,7 @@
 # Applied by every generation of the chart.
 first:
   "": [clusterName, commonLabels, compactor, defaultClusterLabel, earlierRelease, edge, extraManifests, fullnameOverride, gateway, ipFamily,
-    mode, nameOverride, namespaceOverride, networkPolicy, objectStorage, openshift, platform, querier, scraper, serviceAccount, tls,
+    metricsApi, mode, nameOverride, namespaceOverride, networkPolicy, objectStorage, openshift, platform, querier, scraper, serviceAccount, tls,
     upgradeJob, additionalPrometheusRules]
   additionalPrometheusRulesMap.*: [groups]
   alertmanager: [affinity, config, enabled, image, nodeSelector, priorityClassName, resources, templateFiles, tolerations]

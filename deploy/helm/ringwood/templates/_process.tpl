@@ -1,4 +1,4 @@
-{{/* The pod template of a Ringwood process. Arguments: root, component, own, args, env, defaults, resources, volumes, mounts, checksum, prefix, usesBucket, isEdge. */}}
+{{/* The pod template of a Ringwood process. Arguments: root, component, own, args, env, defaults, ports, resources, volumes, mounts, checksum, prefix, usesBucket, isEdge. */}}
 {{- define "ringwood.pod" -}}
 {{- $values := .root.Values -}}
 {{- $keys := and .usesBucket $values.objectStorage.url $values.objectStorage.existingSecret -}}
@@ -65,6 +65,9 @@ spec:
         - {name: http-web, containerPort: 9090}
         {{- if ne .component "compactor" }}
         - {name: grpc, containerPort: 9095}
+        {{- end }}
+        {{- range .ports }}
+        - {{ toJson . }}
         {{- end }}
       {{- if and (has .component (list "querier" "gateway")) (semverCompare ">=1.30-0" .root.Capabilities.KubeVersion.Version) }}
       # A Service sends requests to a pod for a moment after its deletion has begun.

@@ -13,6 +13,9 @@
 {{- if and (eq .Values.mode "cluster") (lt (include "ringwood.bytes" (include "ringwood.buffer" . | fromYaml).size | int64) 67108864) (not (.Values.scraper.buffer).persistentVolume) }}
 {{- fail "scraper.buffer.size: an emptyDir needs at least 64Mi" }}
 {{- end }}
+{{- if and (eq .Values.mode "edge") (include "ringwood.metricsApis" .) }}
+{{- fail "metricsApi: queriers serve these APIs, and mode: edge has none" }}
+{{- end }}
 {{- $refused := list }}
 {{- range include "ringwood.refusals" . | fromYamlArray }}
 {{- if or .always (not (include "ringwood.isEarlier" $)) }}{{ $refused = append $refused (printf "%s is not supported: %s" .path .why) }}{{ end }}

@@ -12,6 +12,10 @@ spec:
       app.kubernetes.io/instance: {{ .Release.Name }}
   ingress:
     - ports: [{port: http-web}]
+    {{- if include "ringwood.metricsApis" . }}
+    # No selector fits the API server. The port checks its certificate.
+    - ports: [{port: metrics-api}]
+    {{- end }}
     - ports: [{port: grpc}]
       from:
         - podSelector:

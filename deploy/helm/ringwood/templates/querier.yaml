@@ -41,6 +41,11 @@
 {{- $sections := cat (include "ringwood.querierSections" .) (include "ringwood.alertmanagers" .) }}
 {{- $files := include "ringwood.files" (dict "root" . "sections" $sections) | fromYaml }}
 {{- $process := merge (dict "args" $args "usesBucket" true "checksum" (include "ringwood.configFiles" .) "prefix" $prefix) $files $object }}
+{{- if include "ringwood.metricsApis" . }}
+{{- range $key, $items := include "ringwood.metricsApiPod" . | fromYaml }}{{ $_ := set $process $key (concat (get $process $key | default list) $items) }}{{ end }}
+{{- /* Invalid rules stop the rollout, instead of the next restart. */}}
+{{- $_ := set $process "checksum" (cat $process.checksum (include "ringwood.metricsApiRules" .)) }}
+{{- end }}
 {{- $service := .Values.prometheus.service }}
 {{ include "ringwood.service" (merge (dict "service" $service "port" 9090 "nodePort" 30090) $object) }}
 ---

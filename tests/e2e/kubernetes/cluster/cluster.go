@@ -40,6 +40,7 @@ type Cluster struct {
 	addresses atomic.Int32
 	lostNodes sync.Map
 	launches  sync.Map
+	hasUsage  atomic.Bool
 
 	pods       cache[Pod]
 	secrets    cache[secret]
@@ -72,6 +73,10 @@ func (c *Cluster) writeCredentials() {
 		"-CA", c.file("ca.crt"), "-CAkey", c.file("ca.key"), "-addext", "basicConstraints=CA:FALSE",
 		"-addext", "subjectAltName=IP:"+c.address()+",IP:"+c.ip(serviceNet, 1),
 		"-keyout", c.file("tls.key"), "-out", c.file("tls.crt")))
+	// With this certificate, the API server passes requests on to aggregated APIs.
+	check(run("", "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=front-proxy",
+		"-CA", c.file("ca.crt"), "-CAkey", c.file("ca.key"), "-addext", "basicConstraints=CA:FALSE",
+		"-keyout", c.file("proxy.key"), "-out", c.file("proxy.crt")))
 	check(os.WriteFile(c.file("tokens.csv"), []byte(adminToken+",admin,1,system:masters\n"), 0o600))
 	check(os.WriteFile(c.Kubeconfig(), fmt.Appendf(nil, `
 apiVersion: v1
@@ -93,6 +98,10 @@ func (c *Cluster) StartAPIServer(t *testing.T) {
 		"--tls-cert-file=tls.crt", "--tls-private-key-file=tls.key", "--token-auth-file=tokens.csv",
 		"--authorization-mode=RBAC", "--service-account-issuer=https://kubernetes.default.svc",
 		"--service-account-key-file=tls.key", "--service-account-signing-key-file=tls.key",
+		"--proxy-client-cert-file=proxy.crt", "--proxy-client-key-file=proxy.key",
+		"--requestheader-client-ca-file=ca.crt", "--requestheader-allowed-names=front-proxy",
+		"--requestheader-username-headers=X-Remote-User", "--requestheader-group-headers=X-Remote-Group",
+		"--requestheader-extra-headers-prefix=X-Remote-Extra-",
 		"--service-cluster-ip-range="+c.ip(serviceNet, 0)+"/24")
 	Wait(t, "the API server is ready", func() error { return c.Call("GET", "/readyz", nil, nil) })
 }

@@ -100,6 +100,10 @@ func (c *Cluster) serveKubelets() {
 			return
 		}
 		fmt.Fprintln(w, "kubelet_running_pods", len(c.Pods()))
+		if r.URL.Path == "/metrics/cadvisor" && c.hasUsage.Load() {
+			address, _, _ := strings.Cut(r.Host, ":")
+			c.writeUsage(w, "node-"+address[strings.LastIndex(address, ".")+1:])
+		}
 	}
 	for _, path := range []string{"/metrics", "/metrics/cadvisor", "/metrics/probes"} {
 		routes.HandleFunc(path, metrics)
@@ -107,6 +111,26 @@ func (c *Cluster) serveKubelets() {
 	server := &http.Server{Addr: fmt.Sprint(c.address(), ":", kubeletPort), Handler: routes, ErrorLog: c.log}
 	context.AfterFunc(c.ctx, func() { c.report(server.Close()) })
 	c.tasks.Go(func() { c.report(server.ListenAndServeTLS(c.file("tls.crt"), c.file("tls.key"))) })
+}
+
+// ReportUsage makes the kubelets report that each node uses 500m and 1Gi, and each container 50m and 32Mi.
+func (c *Cluster) ReportUsage() { c.hasUsage.Store(true) }
+
+func (c *Cluster) writeUsage(w http.ResponseWriter, node string) {
+	write := func(labels string, cores float64, bytes int) {
+		// Like cAdvisor's, the samples have the time of their measurement.
+		at := time.Now().UnixMilli()
+		fmt.Fprintf(w, "container_cpu_usage_seconds_total{%s} %f %d\n", labels, cores*float64(at)/1000, at)
+		fmt.Fprintf(w, "container_memory_working_set_bytes{%s} %d %d\n", labels, bytes, at)
+	}
+	write(`id="/"`, 0.5, 1<<30)
+	for _, pod := range c.Pods() {
+		if pod.Spec.NodeName == node {
+			labels := fmt.Sprintf("id=%q,namespace=%q,pod=%q", "/kubepods/"+pod.UID, pod.Namespace, pod.Name)
+			write(labels, 0.05, 32<<20)
+			write(fmt.Sprintf("%s,container=%q", labels, pod.Spec.Containers[0].Name), 0.05, 32<<20)
+		}
+	}
 }
 
 // mayReadMetrics asks the API server what kubelet asks it.
