@@ -67,7 +67,7 @@ impl RuleTemplate {
 /// Text for the inside of a PromQL string, which ends no string, whichever quotes the template has put around it.
 fn inside_string(text: &str) -> String {
     let quoted = go_compat::quote(text);
-    quoted[1..quoted.len() - 1].replace('\'', r"\x27").replace('`', r"\x60")
+    quoted[1..quoted.len() - 1].replace("\\\"", r"\x22").replace('\'', r"\x27").replace('`', r"\x60")
 }
 
 /// The same template with `{{` and `}}`. The braces of PromQL become actions that print them.

@@ -279,7 +279,7 @@ async fn rules_of_the_file_take_precedence_and_are_read_again() {
         format!(
             "rules: [{{seriesQuery: orders_total, resources: {{template: <<.Resource>>}}, name: {{as: {name}}}, \
              metricsQuery: '{query}'}}]\n\
-             externalRules: [{{seriesQuery: orders_total, resources: {{namespaced: false}}, metricsQuery: sum(rate(<<.Series>>[1m]))}}]"
+             externalRules: [{{seriesQuery: orders_total, resources: {{namespaced: false}}, metricsQuery: 'sum(rate(<<.Series>>[1m]))'}}]"
         )
     };
     let cluster = Cluster::start(&rule("orders", "count by (<<.GroupBy>>) (<<.Series>>{<<.LabelMatchers>>})")).await;
