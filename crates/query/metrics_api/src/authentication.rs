@@ -21,6 +21,8 @@ use crate::Environment;
 const NAMESPACE: &str = "kube-system";
 /// Its name.
 const NAME: &str = "extension-apiserver-authentication";
+/// The group of all users who are not anonymous.
+const AUTHENTICATED: &str = "system:authenticated";
 
 #[derive(Deserialize)]
 struct ConfigMap {
@@ -143,11 +145,13 @@ impl Trust {
                 extra.entry(percent_decode_str(key).decode_utf8_lossy().into_owned()).or_default().push(text(value));
             }
         }
-        Ok(User {
-            name: all(&self.user_headers).into_iter().next().ok_or("the request names no user")?,
-            uid: all(&self.uid_headers).into_iter().next().unwrap_or_default(),
-            groups: all(&self.group_headers),
-            extra,
-        })
+        let name = all(&self.user_headers).into_iter().next().ok_or("the request names no user")?;
+        let mut groups = all(&self.group_headers);
+        // Kubernetes' servers add this group. The API server relies on that: it reads the list of metrics as a user without groups.
+        let is_classified = groups.iter().any(|group| group == AUTHENTICATED || group == "system:unauthenticated");
+        if !is_classified && name != "system:anonymous" {
+            groups.push(AUTHENTICATED.to_owned());
+        }
+        Ok(User { name, uid: all(&self.uid_headers).into_iter().next().unwrap_or_default(), groups, extra })
     }
 }

@@ -316,7 +316,8 @@ async fn only_the_api_server_is_believed_and_it_decides_what_a_user_may_read() {
         "resource": "pods", "name": "web-1", "subresource": "orders",
     });
     let review = json!({
-        "user": "guest", "uid": "", "groups": ["a", "b"], "extra": {"acme.com/team": ["x"]}, "resourceAttributes": attributes,
+        "user": "guest", "uid": "", "groups": ["a", "b", "system:authenticated"],
+        "extra": {"acme.com/team": ["x"]}, "resourceAttributes": attributes,
     });
     assert_eq!(cluster.reviews.lock().last(), Some(&review));
 
