@@ -1,4 +1,5 @@
 # An application whose pods each report 20 orders a second, and workers that are scaled by one kind of these orders.
+# The monitor of values.yaml scrapes the application.
 apiVersion: v1
 kind: Namespace
 metadata: {name: shop}
@@ -24,13 +25,6 @@ spec:
     spec:
       securityContext: {runAsUser: 65534, runAsGroup: 65534}
       containers: [{name: worker, image: exporter}]
----
-apiVersion: monitoring.coreos.com/v1
-kind: PodMonitor
-metadata: {name: web, namespace: shop}
-spec:
-  selector: {matchLabels: {app: web}}
-  podMetricsEndpoints: [{port: http, interval: 5s}]
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
