@@ -128,7 +128,7 @@ impl InBucket {
             Space::RemoteWrite => of_cluster("remote-write"),
             Space::RingRules => of_cluster("ring-rules"),
             Space::Schedules => Some("silence-schedules".to_owned()),
-            Space::Alerts => None,
+            Space::Alerts | Space::MetricUsage => None,
         }
     }
 }
@@ -138,6 +138,6 @@ fn separator(space: Space) -> Option<char> {
     match space {
         Space::BatchJobs | Space::RingRules => Some('/'),
         Space::RemoteWrite => Some('-'),
-        Space::Schedules | Space::Alerts => None,
+        Space::Schedules | Space::Alerts | Space::MetricUsage => None,
     }
 }

@@ -5,11 +5,11 @@ use std::fmt;
 use model::TenantId;
 use proto::state;
 pub use proto::state::Space;
-use transport::{RECEIVERS, RULERS, SENDERS};
+use transport::{QUERIERS, RECEIVERS, RULERS, SENDERS};
 
 /// All spaces.
-pub(crate) const SPACES: [Space; 5] =
-    [Space::BatchJobs, Space::RemoteWrite, Space::RingRules, Space::Schedules, Space::Alerts];
+pub(crate) const SPACES: [Space; 6] =
+    [Space::BatchJobs, Space::RemoteWrite, Space::RingRules, Space::Schedules, Space::Alerts, Space::MetricUsage];
 /// The spaces with what users have set. They are also saved in the bucket, and outlive the cluster.
 pub(crate) const SETTINGS: [Space; 1] = [Space::Schedules];
 /// The maximum length of a name.
@@ -27,7 +27,8 @@ pub struct Key {
 }
 
 impl Key {
-    pub(crate) fn to_proto(&self) -> state::Key {
+    /// The message.
+    pub fn to_proto(&self) -> state::Key {
         state::Key { space: self.space.into(), tenant: self.tenant.as_str().to_owned(), name: self.name.clone() }
     }
 
@@ -52,6 +53,7 @@ pub fn purpose(space: Space) -> &'static str {
         Space::RingRules => "rules of rings",
         Space::Schedules => "schedules of silences",
         Space::Alerts => "states of alerts",
+        Space::MetricUsage => "counts of queried metrics",
     }
 }
 
@@ -63,6 +65,7 @@ pub fn label_of(space: Space) -> &'static str {
         Space::RingRules => "ring_rules",
         Space::Schedules => "schedules",
         Space::Alerts => "alerts",
+        Space::MetricUsage => "metric_usage",
     }
 }
 
@@ -72,5 +75,6 @@ pub fn ring_of(space: Space) -> &'static str {
         Space::BatchJobs => RECEIVERS,
         Space::RemoteWrite => SENDERS,
         Space::RingRules | Space::Schedules | Space::Alerts => RULERS,
+        Space::MetricUsage => QUERIERS,
     }
 }

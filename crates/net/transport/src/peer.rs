@@ -191,10 +191,12 @@ pub fn is_operator(extensions: &Extensions) -> bool {
 }
 
 /// Whether the sender of a request may use the shared state that the members of a ring keep for a tenant. Gateways may write records
-/// for every ring, but have no use for that state.
+/// for every ring, but have no use for that state. Operators back it up and restore it.
 pub fn may_share_state(extensions: &Extensions, ring: &str, tenant: &str) -> bool {
     match extensions.get::<Peer>() {
-        Some(Peer::Certified(certified)) => certified.is_any(&[Role::Ingester]) || certified.is_member(ring, tenant),
+        Some(Peer::Certified(certified)) if certified.is_any(&[Role::Ingester, Role::Operator]) => true,
+        Some(Peer::Certified(certified)) if ring == QUERIERS => certified.is_any(&[Role::Querier]),
+        Some(Peer::Certified(certified)) => certified.is_member(ring, tenant),
         _ => true,
     }
 }

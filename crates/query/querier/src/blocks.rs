@@ -3,6 +3,7 @@
 mod cache;
 #[cfg(test)]
 mod flips;
+mod sizes;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -25,6 +26,7 @@ use stdx::Clock;
 use telemetry::Registry;
 
 use self::cache::Cache;
+pub use self::sizes::StoredSizes;
 use crate::timer::Timer;
 
 /// The time limit for reading from the bucket: enough for some retries if the store responds at all. After that the

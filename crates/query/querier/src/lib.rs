@@ -29,5 +29,5 @@ mod shards;
 mod storage;
 mod timer;
 
-pub use blocks::CacheLimits;
+pub use blocks::{CacheLimits, StoredSizes};
 pub use storage::{Querier, QuerierEnv};

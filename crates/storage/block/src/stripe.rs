@@ -156,6 +156,12 @@ impl Stripe {
         }))
     }
 
+    /// The metric name of a series; empty if it has none.
+    pub(crate) fn metric(&self, series: usize) -> &str {
+        let value = |label: &LabelColumn| Some(label.first_value + (label.ids.get(series) as usize).checked_sub(1)?);
+        self.label(METRIC_NAME).and_then(value).map_or("", |at| self.texts.get(at))
+    }
+
     /// The series that pass all matchers, ascending.
     pub(crate) fn select(&self, matchers: &[Matcher]) -> Vec<usize> {
         self.select_among((0..self.len()).collect(), matchers)
