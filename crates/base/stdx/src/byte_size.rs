@@ -15,6 +15,14 @@ impl ByteSize {
         Self(n << 10)
     }
 
+    /// The size for a person, with one decimal: `1.5 MiB`.
+    pub fn rounded(self) -> String {
+        match [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)].into_iter().find(|(_, shift)| self.0 >> shift > 0) {
+            Some((unit, shift)) => format!("{:.1} {unit}", self.0 as f64 / (1u64 << shift) as f64),
+            None => format!("{} B", self.0),
+        }
+    }
+
     /// `n` times 1024² bytes.
     pub const fn mib(n: u64) -> Self {
         Self(n << 20)

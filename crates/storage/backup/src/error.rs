@@ -1,0 +1,58 @@
+//! Why a backup can't be made, read or restored.
+
+use std::io;
+
+use bucket::BucketError;
+use compactor::MergeError;
+use runs::RunsError;
+use series::QueryError;
+use shared_state::StateError;
+use transport::RpcError;
+
+/// Why a backup can't be made, read or restored.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// A request to a bucket has failed.
+    #[error(transparent)]
+    Bucket(#[from] BucketError),
+    /// A file that is to be copied does not exist.
+    #[error("{0} is missing")]
+    Missing(String),
+    /// A file or a document is damaged, or of a later version.
+    #[error("{place}: {what}")]
+    Damaged {
+        /// The bucket and the key.
+        place: String,
+        /// What is wrong.
+        what: String,
+    },
+    /// Runs can't be listed or added.
+    #[error(transparent)]
+    Runs(#[from] RunsError),
+    /// Recent samples can't be read.
+    #[error("read recent samples")]
+    Read(#[from] QueryError),
+    /// Recent samples can't be written.
+    #[error("write recent samples")]
+    Write(#[from] MergeError),
+    /// Meta does not answer, or refuses a change.
+    #[error("ask meta")]
+    Meta(#[from] RpcError),
+    /// A setting can't be read or written.
+    #[error("copy the settings")]
+    Settings(#[from] StateError),
+    /// The scratch folder can't be written.
+    #[error("write to the scratch folder")]
+    Scratch(#[from] io::Error),
+    /// It is not known which tenants have recent samples.
+    #[error("a shard has no leader that reports to meta: see `ringwood ctl status`")]
+    NoLeader,
+    /// Each attempt was outdated before it ended.
+    #[error(
+        "deletions or compaction have outdated {0} attempts in a row: try again when fewer deletions are under way"
+    )]
+    Outdated(usize),
+    /// Another process deletes files of the repository.
+    #[error("another process prunes {0}: try again later. The lock of a killed one expires after 10 minutes")]
+    Locked(String),
+}

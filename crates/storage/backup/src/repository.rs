@@ -1,0 +1,174 @@
+//! The bucket that has backups.
+//!
+//! ```text
+//! backups/<id>                   the document of a backup
+//! files/<tenant>/<hash>.rwb      a file of a run
+//! files/<tenant>/<hash>.rwa      a file of aggregates
+//! locks/<purpose>-<number>       a process is at work
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+use bucket::{Bucket, ErrorKind};
+use futures::{StreamExt, TryStreamExt, stream};
+use go_compat::{Decimals, format_rfc3339};
+use model::TenantId;
+use runs::{RunFile, RunKeys};
+use stdx::{Clock, Rng};
+
+use crate::copy::{FILES_AT_ONCE, read_verified};
+use crate::document::LIMIT_BYTES;
+use crate::lock::Purpose;
+use crate::{Backup, BackupError};
+
+const BACKUPS_FOLDER: &str = "backups";
+const FILES_FOLDER: &str = "files";
+/// The shape of an id, with 0 for each digit: the time at which its backup began, and a random number.
+const ID_SHAPE: &str = "00000000T000000.000Z-00000000";
+/// How many files are deleted at once.
+const DELETIONS_AT_ONCE: usize = 16;
+
+/// A bucket with backups, which share their files.
+#[derive(Clone)]
+pub struct Repository {
+    pub(crate) bucket: Bucket,
+    pub(crate) clock: Clock,
+    pub(crate) rng: Rng,
+}
+
+/// What pruning has deleted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Pruned {
+    /// The ids of the backups.
+    pub backups: Vec<String>,
+    /// The number of files that no backup needed any more.
+    pub files: usize,
+    /// Their size.
+    pub bytes: u64,
+}
+
+impl Repository {
+    /// The repository in a bucket, which may be empty.
+    pub fn new(bucket: Bucket, clock: Clock, rng: Rng) -> Self {
+        Self { bucket, clock, rng }
+    }
+
+    /// The ids of the backups, oldest first.
+    ///
+    /// # Errors
+    /// If the bucket can't be listed.
+    pub async fn ids(&self) -> Result<Vec<String>, BackupError> {
+        let fits = |(byte, shape): (u8, u8)| if shape == b'0' { byte.is_ascii_hexdigit() } else { byte == shape };
+        let is_id = |id: &&str| id.len() == ID_SHAPE.len() && id.bytes().zip(ID_SHAPE.bytes()).all(fits);
+        let listed = self.bucket.list(BACKUPS_FOLDER).await?;
+        Ok(listed.iter().filter_map(|it| Some(it.key.split_once('/')?.1)).filter(is_id).map(str::to_owned).collect())
+    }
+
+    /// Reads the document of a backup.
+    ///
+    /// # Errors
+    /// [`BackupError::Missing`], [`BackupError::Damaged`]; if a request fails.
+    pub async fn load(&self, id: &str) -> Result<Backup, BackupError> {
+        match self.bucket.read(&document_key(id), LIMIT_BYTES).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => Err(BackupError::Missing(self.place_of(id))),
+            read => Backup::decode(&read?).map_err(|what| BackupError::Damaged { place: self.place_of(id), what }),
+        }
+    }
+
+    /// Writes the document of a backup, reads it back, and returns its id.
+    pub(crate) async fn save(&self, backup: &Backup) -> Result<String, BackupError> {
+        let time = format_rfc3339(backup.began_ms, Decimals::Three).replace(['-', ':'], "");
+        let id = format!("{time}-{:08x}", self.rng.u64() as u32);
+        let damaged = |what| BackupError::Damaged { place: self.place_of(&id), what };
+        let (key, bytes) = (document_key(&id), backup.encode().map_err(damaged)?);
+        self.bucket.create(&key, bytes.clone()).await?;
+        if self.bucket.read(&key, LIMIT_BYTES).await? != bytes {
+            self.bucket.delete(&key).await?;
+            return Err(damaged("it differs from what was just written".to_owned()));
+        }
+        Ok(id)
+    }
+
+    fn place_of(&self, id: &str) -> String {
+        format!("{} in {}", document_key(id), self.bucket.url())
+    }
+
+    /// The size of each file, by its key. Objects with other names are not those of a backup.
+    pub(crate) async fn files(&self) -> Result<BTreeMap<String, u64>, BackupError> {
+        let is_file = |key: &str| {
+            let hash =
+                key.rsplit_once('/').and_then(|(_, name)| name.strip_suffix(".rwb").or(name.strip_suffix(".rwa")));
+            hash.is_some_and(|hash| hash.len() == 32 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
+        };
+        let listed = self.bucket.list(FILES_FOLDER).await?.into_iter();
+        Ok(listed.filter(|object| is_file(&object.key)).map(|object| (object.key, object.size_bytes)).collect())
+    }
+
+    /// Reads files, and returns the key and the fault of each that is missing or damaged.
+    ///
+    /// # Errors
+    /// If a request fails.
+    pub async fn verify<'a>(
+        &self,
+        files: impl IntoIterator<Item = &'a RunFile>,
+    ) -> Result<BTreeMap<String, BackupError>, BackupError> {
+        let check = async |file: &RunFile| match read_verified(&self.bucket, file, &mut std::io::sink()).await {
+            Err(fault @ (BackupError::Missing(_) | BackupError::Damaged { .. })) => Ok(Some((file.key.clone(), fault))),
+            read => read.map(|()| None),
+        };
+        let faults: Vec<_> = stream::iter(files).map(check).buffer_unordered(FILES_AT_ONCE).try_collect().await?;
+        Ok(faults.into_iter().flatten().collect())
+    }
+
+    /// Deletes all but the newest backups of a cluster, and then the files that no backup lists. Returns `None` without deleting
+    /// anything while another process makes a backup.
+    ///
+    /// # Errors
+    /// If a request fails, or a document is damaged: the files that it needs are unknown then.
+    pub async fn prune(&self, cluster_id: u128, keep: NonZeroUsize) -> Result<Option<Pruned>, BackupError> {
+        let pruning = async {
+            let (mut pruned, mut needed, mut kept) = (Pruned::default(), BTreeSet::new(), 0);
+            for id in self.ids().await?.into_iter().rev() {
+                let backup = self.load(&id).await?;
+                // A new and empty cluster must not push out the backups of the one that it is to replace.
+                kept += usize::from(backup.cluster_id == cluster_id);
+                if backup.cluster_id == cluster_id && kept > keep.get() {
+                    pruned.backups.insert(0, id);
+                } else {
+                    needed.extend(backup.files().into_keys().map(str::to_owned));
+                }
+            }
+            for id in &pruned.backups {
+                self.bucket.delete(&document_key(id)).await?;
+            }
+            let mut unneeded = self.files().await?;
+            unneeded.retain(|key, _| !needed.contains(key));
+            let deletions = stream::iter(unneeded.keys()).map(|key| self.bucket.delete(key));
+            deletions.buffer_unordered(DELETIONS_AT_ONCE).try_collect::<()>().await?;
+            Ok(Pruned { files: unneeded.len(), bytes: unneeded.values().sum(), ..pruned })
+        };
+        self.locked(Purpose::Prune, pruning).await
+    }
+}
+
+fn document_key(id: &str) -> String {
+    format!("{BACKUPS_FOLDER}/{id}")
+}
+
+/// The folder with the files of a tenant.
+pub(crate) fn folder_of(tenant: &TenantId) -> String {
+    format!("{FILES_FOLDER}/{tenant}")
+}
+
+/// The key of a file in another folder, with the same ending.
+pub(crate) fn key_in(folder: &str, file: &RunFile) -> String {
+    let key = if file.key.ends_with(".rwa") { RunKeys::aggregates_file } else { RunKeys::file };
+    key(folder, file.hash)
+}
+
+/// Files with the keys that they have in another folder.
+pub(crate) fn moved(files: &[Arc<RunFile>], folder: &str) -> Vec<Arc<RunFile>> {
+    files.iter().map(|file| RunFile { key: key_in(folder, file), ..RunFile::clone(file) }.into()).collect()
+}

@@ -1,0 +1,93 @@
+//! What users have set, apart from samples and their lifecycle.
+
+use std::collections::BTreeMap;
+
+use bucket::ErrorKind;
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use shared_state::{Key, Listing, Space, StateError, Version};
+
+use crate::{BackupError, Env};
+
+/// The spaces of the shared state that a backup has. The others describe the progress of one cluster's processes.
+const SPACES: [Space; 2] = [Space::Schedules, Space::BatchJobs];
+/// The folder of short links in the cluster's bucket.
+const LINKS_FOLDER: &str = "links";
+/// More than any link has.
+const LINK_LIMIT_BYTES: u64 = 1 << 20;
+/// How many values or links are read or written at once.
+const CONCURRENCY: usize = 16;
+
+/// Settings of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Settings {
+    /// Schedules of silences and groups of batch jobs, as the shared state has them.
+    pub values: BTreeMap<Key, Bytes>,
+    /// Short links by their ids.
+    pub links: BTreeMap<String, Bytes>,
+}
+
+impl Settings {
+    /// The numbers of schedules of silences, of groups of batch jobs, and of short links.
+    pub fn counts(&self) -> [usize; 3] {
+        let [schedules, groups] = SPACES.map(|space| self.values.keys().filter(|key| key.space == space).count());
+        [schedules, groups, self.links.len()]
+    }
+
+    /// The settings of a cluster. Those that are deleted meanwhile are left out.
+    pub(crate) async fn read(env: &Env) -> Result<Self, BackupError> {
+        let shared = env.shared_state();
+        let value = async |key: Key| shared.get(&key).await.map(|entry| entry.map(|entry| (key, entry.value)));
+        let values: Vec<_> = stream::iter(keys(env).await?).map(value).buffered(CONCURRENCY).try_collect().await?;
+        let link = async |id: String| match env.bucket.read(&link_key(&id), LINK_LIMIT_BYTES).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            read => read.map(|target| Some((id, target))),
+        };
+        let links: Vec<_> = stream::iter(link_ids(env).await?).map(link).buffered(CONCURRENCY).try_collect().await?;
+        Ok(Self { values: values.into_iter().flatten().collect(), links: links.into_iter().flatten().collect() })
+    }
+
+    /// Those that a cluster does not have.
+    pub(crate) async fn missing_in(&self, env: &Env) -> Result<Self, BackupError> {
+        let mut missing = self.clone();
+        keys(env).await?.iter().for_each(|key| drop(missing.values.remove(key)));
+        link_ids(env).await?.iter().for_each(|id| drop(missing.links.remove(id)));
+        Ok(missing)
+    }
+
+    /// Adds them to a cluster. What that has already is kept.
+    pub(crate) async fn write(&self, env: &Env) -> Result<(), BackupError> {
+        let shared = env.shared_state();
+        let value =
+            async |(key, value): (&Key, &Bytes)| match shared.swap(key, Version::Absent, Some(value.clone())).await {
+                Err(StateError::Conflict) => Ok(()),
+                swapped => swapped.map(drop),
+            };
+        stream::iter(&self.values).map(value).buffered(CONCURRENCY).try_collect::<()>().await?;
+        let link = async |(id, target): (&String, &Bytes)| match env.bucket.create(&link_key(id), target.clone()).await
+        {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+            created => created,
+        };
+        Ok(stream::iter(&self.links).map(link).buffered(CONCURRENCY).try_collect::<()>().await?)
+    }
+}
+
+async fn keys(env: &Env) -> Result<Vec<Key>, BackupError> {
+    let mut keys = Vec::new();
+    for space in SPACES {
+        let mut listing = Listing::default();
+        env.shared_state().list(space, None, &mut listing).await?;
+        keys.extend(listing.versions.into_keys());
+    }
+    Ok(keys)
+}
+
+async fn link_ids(env: &Env) -> Result<Vec<String>, BackupError> {
+    let listed = env.bucket.list(LINKS_FOLDER).await?;
+    Ok(listed.iter().filter_map(|object| Some(object.key.split_once('/')?.1.to_owned())).collect())
+}
+
+fn link_key(id: &str) -> String {
+    format!("{LINKS_FOLDER}/{id}")
+}

@@ -1,0 +1,37 @@
+//! Why an export fails.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use model::Labels;
+use series::QueryError;
+
+/// Why an export has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum ExportError {
+    /// The storage can't be read.
+    #[error(transparent)]
+    Read(#[from] QueryError),
+    /// A file or a folder can't be written.
+    #[error("write {}", path.display())]
+    File {
+        /// Its path.
+        path: PathBuf,
+        /// The reason.
+        source: io::Error,
+    },
+    /// The stream of the caller can't be written.
+    #[error("write the output")]
+    Output(#[from] io::Error),
+    /// The Parquet file can't be encoded or written.
+    #[error("write Parquet")]
+    Parquet(#[from] parquet::errors::ParquetError),
+    /// The storage has not sorted its series, so Prometheus would misread the block.
+    #[error("the storage has returned the series {0} out of order")]
+    Order(Labels),
+}
+
+/// Adds the path to an error.
+pub(crate) fn at(path: &Path) -> impl FnOnce(io::Error) -> ExportError {
+    move |source| ExportError::File { path: path.to_owned(), source }
+}
