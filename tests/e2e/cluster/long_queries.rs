@@ -107,7 +107,7 @@ fn cached_results_show_late_samples_at_once() {
 }
 
 /// An ingester with the first two of five ports, and three queriers with the others.
-fn start_cluster(folder: &Path, ports: &[u16], of_queriers: &[&str]) -> (Running, [Running; 3]) {
+pub(crate) fn start_cluster(folder: &Path, ports: &[u16], of_queriers: &[&str]) -> (Running, [Running; 3]) {
     std::fs::write(folder.join("prometheus.yml"), "").unwrap();
     let start = |name: &str, port: u16, certified: &[&str], more: &[&str]| {
         let mut flags = certificate(folder, name, certified);

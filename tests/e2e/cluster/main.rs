@@ -7,6 +7,7 @@
 #![expect(clippy::print_stderr, reason = "logs help to analyse failures")]
 
 mod backfill;
+mod backup;
 mod browser;
 mod buckets;
 mod chaos;
@@ -15,6 +16,7 @@ mod cluster;
 mod compaction;
 mod dist;
 mod elastic;
+mod export;
 mod flags;
 mod fleet;
 mod flips;

@@ -8,11 +8,12 @@ use model::Timestamp;
 use promql::ParseOptions;
 use series::{Budget, QueryError};
 use stdx::{Clock, CpuPool};
+use usage::Usage;
 
 use crate::backend::Backend;
 use crate::config::ApiConfig;
 use crate::metrics::{EngineMetrics, Metrics};
-use crate::query::{Gate, Queries, Usage};
+use crate::query::{Gate, Queries};
 
 /// State shared by all requests.
 pub(crate) struct App {

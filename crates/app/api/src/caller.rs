@@ -10,6 +10,7 @@ use http::request::Parts;
 use model::TenantId;
 use series::{Budget, Consistency, QueryError, Queryable};
 use sha2::{Digest, Sha256};
+pub(crate) use usage::Owner;
 
 use crate::app::App;
 use crate::backend::Backend;
@@ -38,14 +39,6 @@ pub(crate) struct Caller {
     pub(crate) slices: bool,
     /// Whether rates use start timestamps, as sent by the client; empty for the server's default.
     pub(crate) start_timestamps: String,
-}
-
-/// Whose a query is. A query of several tenants may say something about each, so it is not that of any one of them.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Owner {
-    One(TenantId),
-    /// A hash of their names, of which there may be thousands.
-    Several([u8; 32]),
 }
 
 impl<S: Sync> FromRequestParts<S> for Caller {
@@ -102,7 +95,7 @@ impl Caller {
         if self.others.is_empty() {
             Owner::One(self.tenant.clone())
         } else {
-            Owner::Several(Sha256::digest(self.names()).into())
+            Owner::Several(self.tenant.clone(), Sha256::digest(self.names()).into())
         }
     }
 
@@ -111,7 +104,7 @@ impl Caller {
         let own = self.owner();
         move |owner| match owner {
             Owner::One(tenant) => *tenant == self.tenant || self.others.binary_search(tenant).is_ok(),
-            Owner::Several(_) => *owner == own,
+            Owner::Several(..) => *owner == own,
         }
     }
 

@@ -44,6 +44,7 @@ async fn federate(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMa
         Ok(selectors) => selectors,
         Err(error) => return failure(StatusCode::BAD_REQUEST, &error.to_string()),
     };
+    app.usage.count(&caller.owner(), selectors.iter().map(Vec::as_slice));
     let storage = caller.storage(&app);
     let range = TimeRange::inclusive(app.now().saturating_sub(app.engine.options().lookback), app.now());
     let budget = Budget::new(app.config.query_memory.bytes());

@@ -78,7 +78,9 @@ mod rules;
 mod search;
 mod self_metrics;
 mod serve;
+mod snapshot;
 mod status;
+mod stored;
 mod targets;
 mod tenants;
 

@@ -22,7 +22,6 @@ use series::{Budget, QueryError, Trace};
 
 pub(crate) use gate::{Gate, Turn};
 pub(crate) use running::Queries;
-pub(crate) use usage::Usage;
 
 use log::{LoggedQuery, log_line};
 
@@ -113,8 +112,8 @@ pub(crate) fn routes() -> Vec<Route> {
             .parameters([Parameter::ID])
             .returns_nothing("The query is canceled."),
         Route::of_tenant("/api/v1/status/metric_usage", "List the metrics that were queried.")
-            .get(metric_usage)
-            .returns_json("The number of queries of this process, and the time of the last one, by metric."),
+            .get(usage::metric_usage)
+            .returns_json("The number of queries and the time of the last one, by metric and by pattern of names."),
     ]
 }
 
@@ -155,11 +154,6 @@ pub(crate) async fn cancel(
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
     Err(ApiError::new(ErrorKind::NotFound, format!("query {id} is not running")))
-}
-
-/// `GET /status/metric_usage`: an extension of Prometheus' API.
-pub(crate) async fn metric_usage(State(app): State<Arc<App>>, caller: Caller) -> Response {
-    success(app.usage.of(&caller))
 }
 
 fn instant_request(app: &App, params: &Params) -> Result<QueryRequest, ApiError> {
@@ -212,7 +206,7 @@ async fn answer(
     let query = app.engine.prepare(request)?;
     let is_unlisted = params.is_set("unlisted")?;
     if !is_unlisted {
-        app.usage.count(query.expr(), &caller.owner(), app.now());
+        usage::count(app, caller, query.expr());
     }
     let start = app.clock.now();
     let estimate = if compares_costs { Some(cost::estimate(app, caller, &query, longest).await) } else { None };

@@ -70,6 +70,7 @@ async fn answer(app: Arc<App>, caller: &Caller, body: Body) -> Result<Response, 
     let selects: Result<Vec<Select>, ReadError> =
         request.queries.iter().map(|query| select_of(query, external)).collect();
     let selects = selects?;
+    app.usage.count(&caller.owner(), selects.iter().map(|select| &*select.matchers));
     let limit = app.engine.options().timeout;
     let (turn, waited) = app.read_gate.enter(&caller.tenant, &app.clock, limit, &app.metrics).await?;
     let left = limit.saturating_sub(waited);

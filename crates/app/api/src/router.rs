@@ -9,12 +9,12 @@ use axum::response::Response;
 use axum::routing::get;
 use engine::Engine;
 use frontend::Frontend;
-use model::Timestamp;
 use series::Budget;
-use stdx::{Clock, CpuPool};
+use stdx::{Clock, CpuPool, Rng};
 use telemetry::Registry;
 use tower_http::CompressionLevel;
 use tower_http::compression::CompressionLayer;
+use usage::Usage;
 
 use crate::app::App;
 use crate::backend::Backend;
@@ -24,7 +24,7 @@ use crate::cors::{AllowedOrigins, cors};
 use crate::lifecycle::{method_not_allowed, not_found};
 use crate::methods::methods;
 use crate::metrics::{EngineMetrics, Metrics};
-use crate::query::{Gate, Queries, Usage};
+use crate::query::{Gate, Queries};
 use crate::route::{API, router_of};
 use crate::{otlp, page, receive, routes};
 
@@ -89,7 +89,8 @@ pub fn routers(
     }
     let metrics = Metrics::register(registry);
     let engine_metrics = EngineMetrics::register(registry, config.max_concurrent_queries, &clock);
-    let (queries, usage) = (Queries::default(), Usage::new(Timestamp(clock.wall_ms())));
+    let queries = Queries::default();
+    let usage = backend.usage().unwrap_or_else(|| Usage::new(None, clock.clone(), Rng::from_entropy()));
     let receiving = Budget::new(receive::RECEIVING_BYTES);
     let delta_totals = receiver::DeltaTotals::default();
     let frontend = Frontend::new(config.frontend.clone(), engine.clone(), clock.clone(), pool.clone(), registry);

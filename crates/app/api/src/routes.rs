@@ -5,7 +5,7 @@ use crate::route::Route;
 use crate::{
     admin, alertmanager, blocks, cardinality, exemplars, expression, features, federate, gateway, influx, labels,
     lifecycle, links, metadata, openapi, otlp, page, pushgateway, query, ready, remote_read, remote_write, rules,
-    search, self_metrics, status, targets,
+    search, self_metrics, snapshot, status, stored, targets,
 };
 
 /// The function of a module that declares its routes.
@@ -21,7 +21,16 @@ const SUBJECTS: [(&str, &[Declare]); 9] = [
     ("Rules and alerts", &[rules::routes, alertmanager::routes]),
     (
         "Status and administration",
-        &[status::routes, admin::routes, cardinality::routes, blocks::routes, features::routes, openapi::routes],
+        &[
+            status::routes,
+            admin::routes,
+            cardinality::routes,
+            blocks::routes,
+            stored::routes,
+            snapshot::routes,
+            features::routes,
+            openapi::routes,
+        ],
     ),
     ("The process", &[ready::routes, lifecycle::routes, self_metrics::routes]),
     ("Web pages", &[page::routes, links::routes]),

@@ -11,8 +11,8 @@ use crate::answer::success;
 use crate::app::App;
 use crate::backend::{BuildInfo, Notice, RuntimeInfo};
 use crate::caller::Caller;
-use crate::endpoint::{Origin, Parameter};
-use crate::error::{ApiError, ErrorKind};
+use crate::endpoint::Origin;
+use crate::error::ApiError;
 use crate::json::{Json, Raw, ToJson, to_bytes};
 use crate::params::rfc3339;
 use crate::route::Route;
@@ -30,14 +30,6 @@ const FLAGS_FOR_TENANTS: [&str; 6] = [
 
 pub(crate) fn routes() -> Vec<Route> {
     let of_blocks = "List the blocks of this process. There are none, since blocks are stored in the bucket.";
-    let disabled = |route: Route| {
-        route
-            .post_or_put(admin)
-            .origin(Origin::Prometheus)
-            .changing()
-            .note("The answer is always the error `admin APIs disabled`.")
-            .returns_nothing("Done.")
-    };
     vec![
         Route::of_cluster("/api/v1/status/cluster", "Get the state of the cluster: nodes, shards and leaders.")
             .get(cluster)
@@ -84,8 +76,6 @@ pub(crate) fn routes() -> Vec<Route> {
             .origin(Origin::Prometheus)
             .also_unready()
             .returns_nothing("The limit of subscribers is reached."),
-        disabled(Route::of_cluster("/api/v1/admin/tsdb/snapshot", "Create a snapshot of all data. Not enabled."))
-            .parameters([Parameter::boolean("skip_head", "Whether to omit the head.")]),
     ]
 }
 
@@ -164,11 +154,6 @@ impl ToJson for Shown {
 /// `/notifications/live`: always responds as Prometheus does when its limit of subscribers is reached.
 async fn live_notifications() -> Response {
     StatusCode::NO_CONTENT.into_response()
-}
-
-/// Administration endpoints, which are disabled.
-async fn admin() -> ApiError {
-    ApiError::new(ErrorKind::Unavailable, "admin APIs disabled")
 }
 
 /// An object whose members are strings.

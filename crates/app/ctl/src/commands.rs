@@ -10,7 +10,7 @@ use crate::cluster::{self, Cluster};
 use crate::flags::{CatalogCommand, Ctl, CtlCommand, Place, RecoverCommand, RetentionCommand};
 use crate::output::{CommandOutput, Output};
 use crate::policy::Update;
-use crate::{catalog, deletions, orders, policy, recover, slots, status, verify};
+use crate::{backups, catalog, deletions, orders, policy, recover, restore, slots, status, verify};
 
 /// Runs a command.
 pub fn run(ctl: Ctl) -> Result<ExitCode, String> {
@@ -90,6 +90,9 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput, String> {
             let cluster = Cluster::with_catalog(&place).await?;
             recover::shard(&cluster, ShardId(shard), survivor, yes, output).await
         }
+        CtlCommand::Backup(options) => backups::create(&place, &options, output).await,
+        CtlCommand::Backups(options) => backups::list(&options).await,
+        CtlCommand::Restore(options) => restore::run(&place, &options, output).await,
         CtlCommand::Unpin { shard } => orders::unpin(&Cluster::connect(&place).await?, ShardId(shard)).await,
     }
 }

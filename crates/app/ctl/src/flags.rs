@@ -3,9 +3,11 @@
 use clap::{Args, Subcommand};
 use shared_flags::{ClusterTlsFlags, ring, setting};
 
+use crate::backups::{BackupOptions, ListOptions};
 use crate::deletions::{DeleteSeries, DeletionsCommand};
 use crate::output::Output;
 use crate::policy::{Entry, PolicyChange, entry};
+use crate::restore::RestoreOptions;
 
 /// The arguments of `ringwood ctl`.
 #[derive(Debug, Args)]
@@ -182,6 +184,14 @@ pub(crate) enum CtlCommand {
         #[command(subcommand)]
         command: RetentionCommand,
     },
+    /// Copy the samples of all tenants and the settings of the cluster to another bucket or a folder, while the cluster runs. Only
+    /// what earlier backups there do not have is copied.
+    Backup(BackupOptions),
+    /// List the backups in a bucket or a folder. Needs no cluster.
+    Backups(ListOptions),
+    /// Add what the cluster lacks of a backup. Shows what that is, and asks for confirmation. If it is interrupted, the same command
+    /// continues.
+    Restore(RestoreOptions),
     /// Recover from losses that the cluster can't repair by itself.
     Recover {
         #[command(subcommand)]

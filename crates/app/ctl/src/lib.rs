@@ -2,15 +2,18 @@
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints its output")]
 
+mod backups;
 mod catalog;
 mod cluster;
 mod commands;
 mod deletions;
 mod flags;
+mod interrupt;
 mod orders;
 mod output;
 mod policy;
 mod recover;
+mod restore;
 mod saved_runs;
 mod slots;
 mod status;
@@ -21,5 +24,6 @@ pub use catalog::{entry_of, open, repair_catalog};
 pub use cluster::Cluster;
 pub use commands::run;
 pub use flags::{BucketChoice, BucketPlace, BucketSettings, Ctl, Place};
+pub use interrupt::until_interrupted;
 pub use output::Output;
 pub use table::Table;

@@ -23,6 +23,7 @@ use pushgateway::Pushgateway;
 use querier::Querier;
 use telemetry::Registry;
 
+pub(crate) use self::query::Snapshots;
 use crate::external_url::ExternalUrl;
 use crate::flags::ServerFlags;
 use crate::queries::ActiveQueries;
@@ -44,6 +45,8 @@ pub(crate) struct ProcessBackend {
     pub(crate) peers: Peers,
     pub(crate) external_url: ExternalUrl,
     pub(crate) active_queries: Option<ActiveQueries>,
+    pub(crate) usage: Option<usage::Usage>,
+    pub(crate) snapshots: Option<Snapshots>,
     /// The scraper of this process, if it has one.
     pub(crate) scraper: ScraperId,
     pub(crate) registry: Registry,

@@ -14,7 +14,7 @@ use peers::Peers;
 use transport::{Io, Listener, Net, TcpNet};
 
 use crate::addresses::{external_url, member_name};
-use crate::backend::ProcessBackend;
+use crate::backend::{ProcessBackend, Snapshots};
 use crate::flags::ServerFlags;
 use crate::process::Process;
 use crate::roles::Roles;
@@ -85,6 +85,8 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         peers: Peers::new(flags.web.http_config_file.as_deref(), process.clock.clone())?,
         external_url: external_url(flags)?,
         active_queries: roles.querier.as_ref().and_then(|role| role.active_queries.clone()),
+        usage: roles.querier.as_ref().map(|role| role.usage.clone()),
+        snapshots: services.querier.clone().map(|querier| Snapshots::new(process, querier)),
         scraper: ScraperId { ring: flags.scrape.ring.clone(), name: member_name(flags) },
         registry: process.registry.clone(),
         clock: process.clock.clone(),

@@ -7,7 +7,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::flags::{Tool, ToolCommand};
 use crate::{
-    backfill_rules, certificate, check_cluster, check_rules, kubernetes_certificates, kubernetes_metrics_api,
+    backfill_rules, certificate, check_cluster, check_rules, export, kubernetes_certificates, kubernetes_metrics_api,
     kubernetes_upgrade, promqltest, query, test_rules, web_config,
 };
 
@@ -22,6 +22,10 @@ pub(crate) enum Command {
     /// Queries are sent to --url, which must be a process with the role querier. With --cluster.tls-cert, the certificate needs the
     /// role operator.
     BackfillRules(backfill_rules::Options),
+    /// Write the samples of a tenant as blocks of Prometheus, OpenMetrics text or Parquet.
+    ///
+    /// Reads the ingesters and the bucket directly. With --cluster.tls-cert, the certificate needs the role operator.
+    Export(export::Options),
     /// Run unit tests for rules, as `promtool test rules`.
     TestRules(test_rules::Options),
     /// Check that jobs have targets, that queries find samples, and that the bucket works. `helm test` runs this.
@@ -39,6 +43,7 @@ pub fn run(tool: Tool) -> Result<ExitCode, String> {
     let command = match tool.command {
         Command::CheckRules(options) => return check_rules::run(&options),
         Command::BackfillRules(options) => return runtime.block_on(backfill_rules::run(&options)),
+        Command::Export(options) => return runtime.block_on(export::run(&options)),
         Command::TestRules(options) => return runtime.block_on(test_rules::run(&options)),
         Command::CheckCluster(options) => return runtime.block_on(until_terminated(check_cluster::run(&options))),
         Command::KubernetesUpgrade(options) => {

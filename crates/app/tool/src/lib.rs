@@ -8,6 +8,7 @@ mod check_cluster;
 mod check_rules;
 mod client;
 mod commands;
+mod export;
 mod flags;
 mod kubernetes_certificates;
 mod kubernetes_metrics_api;

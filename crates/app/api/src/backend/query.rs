@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use model::{Metadata, TenantId};
 use series::{Consistency, QueryError, Queryable};
+use usage::Usage;
 
 /// What the routes for queries need of a process.
 pub trait QueryBackend {
@@ -35,9 +36,23 @@ pub trait QueryBackend {
         Box::new(())
     }
 
+    /// The usage of metrics in the whole cluster. Without it, the API counts the queries of this process.
+    fn usage(&self) -> Option<Usage> {
+        None
+    }
+
     /// The log for evaluated queries, if it is enabled.
     fn query_log(&self) -> Option<Arc<dyn QueryLog>> {
         None
+    }
+
+    /// Writes the samples of a tenant as blocks of Prometheus, and returns the name of their folder.
+    fn snapshot<'a>(
+        &'a self,
+        _tenant: &'a TenantId,
+        _skips_head: bool,
+    ) -> BoxFuture<'a, Result<String, SnapshotError>> {
+        Box::pin(async { Err(SnapshotError::Failed("this process makes no snapshots".to_owned())) })
     }
 
     /// Keeps what a short link leads to, for all processes.
@@ -49,6 +64,17 @@ pub trait QueryBackend {
     fn link<'a>(&'a self, _id: &'a str) -> BoxFuture<'a, Result<Option<String>, String>> {
         Box::pin(async { Ok(None) })
     }
+}
+
+/// Why there is no snapshot.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SnapshotError {
+    /// A process writes one at a time.
+    #[error("another snapshot is being written")]
+    Busy,
+    /// The samples can't be read or written.
+    #[error("{0}")]
+    Failed(String),
 }
 
 /// The cost limits of queries: the feature `query-cost`. By default there are no limits.

@@ -32,6 +32,16 @@ pub trait StatusBackend {
         Box::pin(async { Ok(Vec::new()) })
     }
 
+    /// What the metrics of a tenant take in the bucket.
+    fn stored<'a>(&'a self, _tenant: &'a TenantId) -> BoxFuture<'a, Result<Stored, QueryError>> {
+        Box::pin(async { Ok(Stored::default()) })
+    }
+
+    /// The bytes of each tenant in the bucket.
+    fn bytes_by_tenant(&self) -> BTreeMap<TenantId, u64> {
+        BTreeMap::new()
+    }
+
     /// The loaded configuration as YAML, with defaults and without secrets.
     fn config_yaml(&self) -> String;
 
@@ -170,3 +180,25 @@ pub enum NotReady {
 
 /// Whether features are enabled, by category and name.
 pub type Features = BTreeMap<String, BTreeMap<String, bool>>;
+
+/// What a tenant has in the bucket.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Stored {
+    /// Its size.
+    pub bytes: u64,
+    /// The number of UTC days with samples.
+    pub days: u64,
+    /// The number of days from which the sizes of metrics are estimated.
+    pub sampled_days: u64,
+    /// The estimates by metric.
+    pub metrics: BTreeMap<String, StoredMetric>,
+}
+
+/// The estimated share of a metric.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StoredMetric {
+    /// Its size.
+    pub bytes: u64,
+    /// The number of its samples.
+    pub samples: u64,
+}

@@ -78,7 +78,7 @@ impl Queries {
         let (sees, names) = (caller.sees(), Arc::<str>::from(caller.names()));
         let name_of = |owner: &Owner| match owner {
             Owner::One(tenant) => tenant.as_str().into(),
-            Owner::Several(_) => names.clone(),
+            Owner::Several(..) => names.clone(),
         };
         let state = self.0.lock();
         let own = state.running.iter().filter(|(_, query)| sees(&query.owner));

@@ -77,7 +77,14 @@ fn queried_metrics_are_counted() {
         block_on(server.get(&format!("/api/v1/query?query={query}")));
     }
     let x = r#"{"name":"x","queries":3,"lastQuery":600},{"name":"y","queries":1,"lastQuery":600}"#;
-    server.check_data("/api/v1/status/metric_usage", &format!(r#"{{"since":600,"metrics":[{x}]}}"#));
+    let usage = |metrics: &str, patterns: &str| {
+        let expected = format!(r#"{{"since":600,"metrics":[{metrics}],"patterns":[{patterns}]}}"#);
+        server.check_data("/api/v1/status/metric_usage", &expected);
+    };
+    usage(x, "");
+    block_on(server.get("/federate?match[]=z&match[]=%7B__name__=~%22a.*%22%7D"));
+    let pattern = r#"{"selector":"{__name__=~\"a.*\"}","regex":"a.*","queries":1,"lastQuery":600}"#;
+    usage(&format!(r#"{x},{{"name":"z","queries":1,"lastQuery":600}}"#), pattern);
 }
 
 #[test]

@@ -1,15 +1,17 @@
 //! Storage, the limits and logs of queries, and short links.
 
 mod links;
+mod snapshots;
 
 use std::sync::Arc;
 
-use api::{MetadataByMetric, QueryBackend, QueryCeilings, QueryLog};
+use api::{MetadataByMetric, QueryBackend, QueryCeilings, QueryLog, SnapshotError};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::TenantId;
 use series::{Consistency, QueryError, Queryable};
 
+pub(crate) use self::snapshots::Snapshots;
 use super::ProcessBackend;
 use crate::sources::{no_storage, not_a_querier};
 
@@ -55,8 +57,19 @@ impl QueryBackend for ProcessBackend {
         }
     }
 
+    fn usage(&self) -> Option<usage::Usage> {
+        self.usage.clone()
+    }
+
     fn query_log(&self) -> Option<Arc<dyn QueryLog>> {
         self.settings.query_log().map(|log| log as Arc<dyn QueryLog>)
+    }
+
+    fn snapshot<'a>(&'a self, tenant: &'a TenantId, skips_head: bool) -> BoxFuture<'a, Result<String, SnapshotError>> {
+        match &self.snapshots {
+            Some(snapshots) => snapshots.create(tenant, skips_head).boxed(),
+            None => async { Err(SnapshotError::Failed(not_a_querier().to_string())) }.boxed(),
+        }
     }
 
     fn save_link<'a>(&'a self, id: &'a str, target: &'a str) -> BoxFuture<'a, Result<(), String>> {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use api::{BlockSize, Features, HeadStats, NotReady, Notice, RuntimeInfo, StatusBackend};
+use api::{BlockSize, Features, HeadStats, NotReady, Notice, RuntimeInfo, StatusBackend, Stored, StoredMetric};
 use cluster_status::ClusterStatus;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -69,6 +69,27 @@ impl StatusBackend for ProcessBackend {
             Ok(files.chain(blocks.map(|(_, it)| size(it.range, it.size_bytes, it.sample_count))).collect())
         }
         .boxed()
+    }
+
+    fn stored<'a>(&'a self, tenant: &'a TenantId) -> BoxFuture<'a, Result<Stored, QueryError>> {
+        async move {
+            let querier = self.querier.as_ref().ok_or_else(crate::sources::not_a_querier)?;
+            let querier::StoredSizes { bytes, days, sampled_days, metrics } = querier.stored_sizes(tenant).await?;
+            let metrics = metrics.into_iter().map(|(name, size)| {
+                (name, StoredMetric { bytes: size.bytes.round() as u64, samples: size.samples.round() as u64 })
+            });
+            Ok(Stored { bytes, days, sampled_days, metrics: metrics.collect() })
+        }
+        .boxed()
+    }
+
+    fn bytes_by_tenant(&self) -> BTreeMap<TenantId, u64> {
+        let (state, mut sums) = (self.client.state(), BTreeMap::new());
+        let runs = state.runs.manifests().map(|manifest| (&manifest.tenant, manifest.size_bytes));
+        for (tenant, bytes) in runs.chain(state.blocks.values().map(|block| (&block.tenant, block.size_bytes))) {
+            *sums.entry(tenant.clone()).or_default() += bytes;
+        }
+        sums
     }
 
     fn config_yaml(&self) -> String {

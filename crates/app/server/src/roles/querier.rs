@@ -1,7 +1,7 @@
 //! The role `querier`: answers queries, and sends its share of `remote_write`.
 //!
 //! Needs the querier service, which the HTTP API reads. Starts remote write and remote read, opens the file of active queries,
-//! and joins the ring of the queriers that share slices.
+//! saves the usage of metrics, and joins the ring of the queriers that share slices.
 
 pub(super) mod autoscaling;
 mod remote;
@@ -11,6 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::OptionFuture;
+use stdx::Clock;
+use usage::Usage;
 
 pub(crate) use self::remote::Remote;
 use self::sharing::QuerierRing;
@@ -19,13 +21,18 @@ use crate::process::Process;
 use crate::queries::ActiveQueries;
 use crate::services::Services;
 
+/// How long a process that stops waits for meta, which may have stopped before it.
+const LAST_SAVE_LIMIT: Duration = Duration::from_secs(2);
+
 /// A running querier.
 pub(crate) struct QuerierRole {
     pub(crate) remote: Arc<Remote>,
     /// `None`: the file can't be opened.
     pub(crate) active_queries: Option<ActiveQueries>,
+    pub(crate) usage: Usage,
     /// `None`: it shares no slices.
     pub(crate) ring: Option<Arc<QuerierRing>>,
+    clock: Clock,
 }
 
 impl QuerierRole {
@@ -40,15 +47,32 @@ impl QuerierRole {
         let remote = Remote::start(process, &services.client, services.querier(), config);
         let shares = flags.query.share_slices && !flags.is_single_process();
         let ring = shares.then(|| QuerierRing::start(process, &services.client)).transpose()?;
-        Ok(Self { remote: Arc::new(remote), active_queries: active_queries(process), ring })
+        let usage = Usage::new(Some(process.shared_state(&services.client)), process.clock.clone(), process.rng.fork());
+        process.tasks.spawn_until_stopped("metric-usage", usage.clone().run());
+        Ok(Self {
+            remote: Arc::new(remote),
+            active_queries: active_queries(process),
+            usage,
+            ring,
+            clock: process.clock.clone(),
+        })
     }
 
-    /// Hands its work over to other queriers, within `limit`.
+    /// Hands its work over to other queriers and saves the usage of metrics, within `limit`.
     pub(super) async fn drain(&self, limit: Duration) {
         tokio::join!(
             self.remote.sender.drain(limit),
+            self.save_usage(limit),
             OptionFuture::from(self.ring.as_ref().map(|ring| ring.leave(limit)))
         );
+    }
+
+    async fn save_usage(&self, limit: Duration) {
+        match self.clock.timeout(limit.min(LAST_SAVE_LIMIT), self.usage.save()).await {
+            Some(Ok(())) => {}
+            Some(Err(error)) => tracing::warn!(%error, "can't save the latest usage of metrics"),
+            None => tracing::warn!("can't save the latest usage of metrics: meta does not answer in time"),
+        }
     }
 }
 

@@ -1,0 +1,186 @@
+//! `ringwood ctl backup` and `ringwood ctl backups`.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+use api::rfc3339;
+use backup::{Backup, Created, Env, Repository};
+use bucket::Bucket;
+use clap::Args;
+use model::Timestamp;
+use serde_json::{Value, json};
+use shared_flags::setting;
+use stdx::{ByteSize, Clock, CpuPool, RealDisk, Rng, error_chain};
+use tempfile::TempDir;
+
+use crate::output::{CommandOutput, Output, progress};
+use crate::{BucketChoice, BucketSettings, Cluster, Place, Table, open, until_interrupted};
+
+/// Where backups are.
+#[derive(Debug, Args)]
+pub(crate) struct BackupPlace {
+    /// Where the backups are: a folder, s3://bucket/prefix, gs://… or az://….
+    #[arg(value_name = "URL|FOLDER")]
+    pub(crate) location: String,
+    /// Setting of the object storage client for the backups, as --bucket.setting is for the bucket of the cluster.
+    #[arg(id = "backup_setting", long = "backup.setting", value_name = "NAME=VALUE", env = "RINGWOOD_BACKUP_SETTING")]
+    #[arg(value_delimiter = ',', value_parser = setting, hide_env_values = true)]
+    settings: Vec<(String, String)>,
+}
+
+/// The arguments of `ringwood ctl backup`.
+#[derive(Debug, Args)]
+pub(crate) struct BackupOptions {
+    #[command(flatten)]
+    place: BackupPlace,
+    /// Afterwards delete all but this many of the cluster's newest backups there, and the files that no backup needs.
+    #[arg(long, value_name = "COUNT")]
+    keep: Option<NonZeroUsize>,
+    #[command(flatten)]
+    bucket: BucketChoice,
+}
+
+/// The arguments of `ringwood ctl backups`.
+#[derive(Debug, Args)]
+pub(crate) struct ListOptions {
+    #[command(flatten)]
+    place: BackupPlace,
+    /// Read all files, and check their hashes.
+    #[arg(long)]
+    verify: bool,
+}
+
+impl BackupPlace {
+    /// The URL of the location.
+    fn url(&self) -> Result<String, String> {
+        if self.location.contains("://") {
+            return Ok(self.location.trim_end_matches('/').to_owned());
+        }
+        let folder = std::path::absolute(&self.location).map_err(|error| format!("{:?}: {error}", self.location))?;
+        Ok(format!("file://{}", folder.display()).trim_end_matches('/').to_owned())
+    }
+
+    /// Opens the location, which must exist.
+    pub(crate) fn open(&self) -> Result<Repository, String> {
+        let bucket = open(&self.url()?, &BucketSettings { settings: self.settings.clone() })?;
+        Ok(Repository::new(bucket, Clock::system(), Rng::from_entropy()))
+    }
+
+    /// The ids of its backups, oldest first.
+    pub(crate) async fn ids(&self, repository: &Repository) -> Result<Vec<String>, String> {
+        let ids = repository.ids().await.map_err(|error| error_chain(&error))?;
+        if ids.is_empty() { Err(format!("{} has no backup", self.location)) } else { Ok(ids) }
+    }
+}
+
+/// What a backup or a restore works with, and its scratch folder, which is removed when it is dropped.
+pub(crate) fn env_of(cluster: &Cluster, bucket: Bucket, output: Output) -> Result<(Env, TempDir), String> {
+    let folder = tempfile::Builder::new().prefix("ringwood-backup-").tempdir();
+    let folder = folder.map_err(|error| format!("create a scratch folder in TMPDIR: {error}"))?;
+    let env = Env {
+        client: cluster.client().clone(),
+        bucket,
+        disk: Arc::new(RealDisk),
+        scratch: folder.path().to_owned(),
+        spills: open(&format!("file://{}", folder.path().display()), &BucketSettings { settings: Vec::new() })?,
+        cpu: CpuPool::new(2),
+        clock: Clock::system(),
+        rng: Rng::from_entropy(),
+        progress: Arc::new(move |text| progress(output, text)),
+    };
+    Ok((env, folder))
+}
+
+/// Makes a backup, and prunes older ones.
+pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Output) -> Result<CommandOutput, String> {
+    let (cluster, url) = (Cluster::with_catalog(place).await?, options.place.url()?);
+    let bucket = cluster.bucket(&options.bucket).await?;
+    if format!("{url}/").starts_with(&format!("{}/", bucket.url().trim_end_matches('/'))) {
+        return Err(format!("{url} is in the bucket of the cluster: a backup needs another bucket, prefix or folder"));
+    }
+    if url.starts_with("memory://") {
+        return Err("a backup in memory would be gone when this command ends".to_owned());
+    }
+    if let Some(folder) = bucket::folder_of(&url) {
+        std::fs::create_dir_all(folder).map_err(|error| format!("create {}: {error}", folder.display()))?;
+    }
+    let (repository, querier) = (options.place.open()?, cluster.querier(bucket.clone()).await?);
+    let (env, _scratch) = env_of(&cluster, bucket, output)?;
+    let creating = async { backup::create(&env, &querier, &repository).await.map_err(|error| error_chain(&error)) };
+    let Created { id, backup, new_files, new_bytes } = until_interrupted(creating).await?;
+    let text = format!(
+        "Backup {id} is complete: {} tenants, {} files with {}, of which {new_files} with {} are new.\n",
+        backup.tenants().len(),
+        backup.files().len(),
+        ByteSize(backup.size_bytes()).rounded(),
+        ByteSize(new_bytes).rounded()
+    );
+    let mut result = CommandOutput::good(json_of(&id, &backup), text);
+    (result.data["newFiles"], result.data["newBytes"]) = (new_files.into(), new_bytes.into());
+    let Some(keep) = options.keep else { return Ok(result) };
+    match repository.prune(backup.cluster_id, keep).await {
+        Ok(Some(backup::Pruned { backups, files, bytes })) => {
+            result.text +=
+                &format!("Deleted {} backups, and {files} files with {}.\n", backups.len(), ByteSize(bytes).rounded());
+            result.data["pruned"] = json!({"backups": backups, "files": files, "bytes": bytes});
+        }
+        Ok(None) => {
+            result.text += "Nothing was pruned: another backup is under way, or was stopped in the last 10 minutes.\n";
+            result.data["pruned"] = Value::Null;
+        }
+        Err(error) => {
+            let error = format!("can't prune older backups: {}", error_chain(&error));
+            result.text += &format!("error: {error}\n");
+            (result.data["error"], result.is_good) = (error.into(), false);
+        }
+    }
+    Ok(result)
+}
+
+/// Lists the backups, and what is wrong with them.
+pub(crate) async fn list(options: &ListOptions) -> Result<CommandOutput, String> {
+    let repository = options.place.open()?;
+    let mut table = Table::new(&["BACKUP", "CLUSTER", "TENANTS", "FILES", "SIZE", "STATE"]);
+    // Backups share most files, and each is read once.
+    let (mut rows, mut checked, mut faults) = (Vec::new(), BTreeMap::new(), Vec::new());
+    for id in options.place.ids(&repository).await? {
+        let backup = match repository.load(&id).await {
+            Ok(backup) => backup,
+            Err(error) => {
+                faults.push(error_chain(&error));
+                table.row([&*id, "", "", "", "", "unreadable"].map(str::to_owned).into());
+                rows.push(json!({"id": id, "state": "unreadable"}));
+                continue;
+            }
+        };
+        let files = backup.files();
+        let mut state = "not verified";
+        if options.verify {
+            let new: Vec<_> = files.values().filter(|file| !checked.contains_key(&file.key)).map(|it| &***it).collect();
+            let found = repository.verify(new.iter().copied()).await.map_err(|error| error_chain(&error))?;
+            checked.extend(new.iter().map(|file| (file.key.clone(), !found.contains_key(&file.key))));
+            faults.extend(found.values().map(ToString::to_string));
+            state = if files.keys().all(|key| checked[*key]) { "intact" } else { "damaged" };
+        }
+        let (tenants, size) = (backup.tenants().len().to_string(), ByteSize(backup.size_bytes()).rounded());
+        let cluster = format!("{:032x}", backup.cluster_id);
+        table.row(vec![id.clone(), cluster, tenants, files.len().to_string(), size, state.to_owned()]);
+        let mut row = json_of(&id, &backup);
+        row["state"] = state.into();
+        rows.push(row);
+    }
+    let text = table.to_text() + &faults.iter().map(|fault| format!("{fault}\n")).collect::<String>();
+    Ok(CommandOutput { is_good: faults.is_empty(), data: json!({"backups": rows, "faults": faults}), text })
+}
+
+fn json_of(id: &str, backup: &Backup) -> Value {
+    json!({
+        "id": id,
+        "began": rfc3339(Timestamp(backup.began_ms)),
+        "cluster": format!("{:032x}", backup.cluster_id),
+        "tenants": backup.tenants().iter().map(|tenant| tenant.as_str()).collect::<Vec<_>>(),
+        "files": backup.files().len(),
+        "bytes": backup.size_bytes(),
+    })
+}

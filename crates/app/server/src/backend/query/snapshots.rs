@@ -1,0 +1,88 @@
+//! Snapshots of the admin API: blocks of Prometheus below the folder `snapshots` of the data directory.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use api::{SnapshotError, rfc3339};
+use export::{BlockOptions, Export, ExportError, RawDays, Temporary};
+use go_compat::{Decimals, format_rfc3339};
+use model::{TenantId, TimeRange};
+use querier::Querier;
+use series::{Budget, Consistency, QueryError};
+use stdx::{Clock, CpuPool, RealDisk, Rng, Tasks, error_chain};
+use tokio::sync::{Semaphore, oneshot};
+
+use crate::process::Process;
+
+/// Writes snapshots, one at a time. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Snapshots {
+    querier: Querier,
+    folder: PathBuf,
+    memory_bytes: u64,
+    turn: Arc<Semaphore>,
+    /// Writes files, so it is no pool that queries wait for.
+    cpu: CpuPool,
+    tasks: Tasks,
+    clock: Clock,
+    rng: Rng,
+}
+
+impl Snapshots {
+    pub(crate) fn new(process: &Process, querier: Querier) -> Self {
+        Self {
+            querier,
+            folder: process.flags.storage.path.join("snapshots"),
+            memory_bytes: process.flags.query.memory_limit.bytes(),
+            turn: Arc::new(Semaphore::new(1)),
+            cpu: CpuPool::new(1),
+            tasks: process.tasks.clone(),
+            clock: process.clock.clone(),
+            rng: process.rng.fork(),
+        }
+    }
+
+    /// Returns the name of the new snapshot. It is completed also if the client leaves, for example because a proxy has timed out.
+    pub(super) async fn create(&self, tenant: &TenantId, skips_head: bool) -> Result<String, SnapshotError> {
+        let turn = self.turn.clone().try_acquire_owned().map_err(|_| SnapshotError::Busy)?;
+        let time = format_rfc3339(self.clock.wall_ms() / 1000 * 1000, Decimals::Shortest).replace(['-', ':'], "");
+        let name = format!("{time}-{:016x}", self.rng.u64() >> 1);
+        let (snapshots, tenant, (answer, answered)) = (self.clone(), tenant.clone(), oneshot::channel());
+        self.tasks.spawn_until_stopped("snapshot", async move {
+            let written = snapshots.write(&name, &tenant, skips_head).await.map_err(|error| error_chain(&error));
+            match &written {
+                Ok(()) => tracing::info!(name, %tenant, "a snapshot is complete"),
+                Err(error) => tracing::error!(%tenant, error, "can't create a snapshot"),
+            }
+            drop(turn);
+            // The client may have left.
+            drop(answer.send(written.map(|()| name)));
+        });
+        answered.await.unwrap_or_else(|_| Err("the process is stopping".to_owned())).map_err(SnapshotError::Failed)
+    }
+
+    async fn write(&self, name: &str, tenant: &TenantId, skips_head: bool) -> Result<(), ExportError> {
+        let mut storage = self.querier.storage(tenant, Consistency::Strong);
+        let RawDays { days, gone_before } = RawDays::new(&*storage, &self.querier.days(tenant).await?, TimeRange::ALL);
+        if let Some(time) = gone_before {
+            tracing::warn!(name, start = rfc3339(time), "a snapshot lacks the days that have only hourly aggregates");
+        }
+        if skips_head {
+            let unknown = || QueryError::Unavailable("skip_head needs ingesters of this version".to_owned());
+            storage = storage.history(None).await?.ok_or_else(unknown)?.storage();
+        }
+        let (parent, name) = (self.folder.clone(), name.to_owned());
+        let creating = self.cpu.run(move || {
+            Temporary::remove_all(&RealDisk, &parent)?;
+            Temporary::create(Arc::new(RealDisk), &parent, name)
+        });
+        let folder = creating.await?;
+        let (budget, cpu) = (Budget::new(self.memory_bytes), self.cpu.clone());
+        let export = Export { storage, selectors: Vec::new(), days, budget, cpu, on_progress: Arc::new(drop) };
+        let options = BlockOptions::new(Arc::new(RealDisk), folder.path().into(), self.clock.clone(), self.rng.fork());
+        let index_bytes = options.index_bytes.min(usize::try_from(self.memory_bytes).unwrap_or(usize::MAX));
+        let written = export.to_blocks(BlockOptions { index_bytes, ..options }).await;
+        // After a failure, this drops and so removes the folder.
+        self.cpu.run(move || written.and_then(|_| folder.keep())).await
+    }
+}
