@@ -4,7 +4,7 @@
 use promchunk::Encoding;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    for encoding in [Encoding::Xor, Encoding::Histogram, Encoding::FloatHistogram] {
+    for encoding in Encoding::ALL {
         drop(promchunk::decode(encoding, bytes));
     }
 });

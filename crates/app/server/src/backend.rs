@@ -24,6 +24,7 @@ use telemetry::Registry;
 
 use crate::external_url::ExternalUrl;
 use crate::flags::ServerFlags;
+use crate::prometheus_import::ImportNotice;
 use crate::queries::ActiveQueries;
 use crate::reload::Settings;
 
@@ -33,6 +34,7 @@ pub(crate) struct ProcessBackend {
     pub(crate) settings: Arc<Settings>,
     pub(crate) client: cluster_state::Client,
     pub(crate) ingester: Option<Arc<Ingester>>,
+    pub(crate) import: ImportNotice,
     pub(crate) querier: Option<Querier>,
     pub(crate) gateway: Option<Arc<Gateway>>,
     /// Delivers samples that clients write.

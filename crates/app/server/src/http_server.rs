@@ -77,6 +77,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         settings: roles.settings.clone(),
         client: services.client.clone(),
         ingester: roles.ingester.as_ref().map(|role| role.ingester.clone()),
+        import: roles.ingester.as_ref().map(|role| role.import.clone()).unwrap_or_default(),
         querier: services.querier.clone(),
         gateway: roles.gateway.as_ref().map(|role| role.gateway.clone()),
         writer: services.writer.clone(),

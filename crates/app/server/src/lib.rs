@@ -12,6 +12,7 @@ mod jobs;
 mod monitors;
 mod node_exporter;
 mod process;
+mod prometheus_import;
 mod prometheus_metrics;
 mod queries;
 mod reload;

@@ -7,8 +7,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::flags::{Tool, ToolCommand};
 use crate::{
-    backfill_rules, certificate, check_cluster, check_rules, kubernetes_certificates, kubernetes_upgrade, promqltest,
-    query, test_rules, web_config,
+    backfill_rules, certificate, check_cluster, check_rules, import, kubernetes_certificates, kubernetes_upgrade,
+    promqltest, query, test_rules, web_config,
 };
 
 /// All commands of `ringwood tool`. Those listed here have their flags beside their code.
@@ -22,6 +22,12 @@ pub(crate) enum Command {
     /// Queries are sent to --url, which must be a process with the role querier. With --cluster.tls-cert, the certificate needs the
     /// role operator.
     BackfillRules(backfill_rules::Options),
+    /// Import the history of Prometheus, Thanos, Mimir, Cortex or VictoriaMetrics, of remote read, or of OpenMetrics files.
+    ///
+    /// Recognizes the source, never changes it, and writes its days to the bucket of the cluster. The same command continues an
+    /// interrupted import, and adds nothing twice. The exit code is 1 if a part of the source is damaged. With --cluster.tls-cert,
+    /// the certificate needs the role operator.
+    Import(import::Options),
     /// Run unit tests for rules, as `promtool test rules`.
     TestRules(test_rules::Options),
     /// Check that jobs have targets, that queries find samples, and that the bucket works. `helm test` runs this.
@@ -39,6 +45,12 @@ pub fn run(tool: Tool) -> Result<ExitCode, String> {
     let command = match tool.command {
         Command::CheckRules(options) => return check_rules::run(&options),
         Command::BackfillRules(options) => return runtime.block_on(backfill_rules::run(&options)),
+        Command::Import(options) => {
+            let outcome = runtime.block_on(until_terminated(import::run(&options)));
+            // After a signal, a thread may still wait for the source.
+            runtime.shutdown_background();
+            return outcome;
+        }
         Command::TestRules(options) => return runtime.block_on(test_rules::run(&options)),
         Command::CheckCluster(options) => return runtime.block_on(until_terminated(check_cluster::run(&options))),
         Command::KubernetesUpgrade(options) => {

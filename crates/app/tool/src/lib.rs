@@ -9,6 +9,7 @@ mod check_rules;
 mod client;
 mod commands;
 mod flags;
+mod import;
 mod kubernetes_certificates;
 mod kubernetes_upgrade;
 mod promqltest;

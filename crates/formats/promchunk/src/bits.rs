@@ -2,6 +2,9 @@
 
 use crate::DecodeError;
 
+/// The bits that a load of eight bytes has at every position within the first byte.
+const WORD_BITS: u32 = 57;
+
 /// Writes bits.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BitWriter {
@@ -65,34 +68,54 @@ impl<'a> BitReader<'a> {
         Self { bytes, at: 0 }
     }
 
-    /// Reads `count` bits, at most 64.
-    pub(crate) fn read(&mut self, count: u32) -> Result<u64, DecodeError> {
-        let mut value = 0;
-        let mut left = count;
-        while left > 0 {
-            let byte = *self.bytes.get(self.at / 8).ok_or(DecodeError::Truncated)?;
-            let available = 8 - (self.at % 8) as u32;
-            let taken = left.min(available);
-            let bits = (byte >> (available - taken)) & (0xff >> (8 - taken));
-            value = value << taken | u64::from(bits);
-            self.at += taken as usize;
-            left -= taken;
+    /// The next bits in the highest bits of a word: at least [`WORD_BITS`] of them, and zeros after the end.
+    #[inline(always)]
+    fn peek(&self) -> u64 {
+        let rest = self.bytes.get(self.at / 8..).unwrap_or_default();
+        let word = match rest.first_chunk() {
+            Some(word) => u64::from_be_bytes(*word),
+            None => last_word(rest),
+        };
+        word << (self.at % 8)
+    }
+
+    #[inline(always)]
+    fn skip(&mut self, count: u32) -> Result<(), DecodeError> {
+        if count as usize > self.left() {
+            return Err(DecodeError::Truncated);
         }
+        self.at += count as usize;
+        Ok(())
+    }
+
+    /// Reads `count` bits, at most 64.
+    #[inline(always)]
+    pub(crate) fn read(&mut self, count: u32) -> Result<u64, DecodeError> {
+        if count <= WORD_BITS {
+            return self.read_in_word(count);
+        }
+        Ok(self.read_in_word(count - 32)? << 32 | self.read_in_word(32)?)
+    }
+
+    #[inline(always)]
+    fn read_in_word(&mut self, count: u32) -> Result<u64, DecodeError> {
+        // Two shifts, because `count` may be 0.
+        let value = self.peek() >> 1 >> (63 - count);
+        self.skip(count)?;
         Ok(value)
     }
 
+    #[inline(always)]
     pub(crate) fn read_bit(&mut self) -> Result<bool, DecodeError> {
-        Ok(self.read(1)? == 1)
+        Ok(self.read_in_word(1)? == 1)
     }
 
-    /// The number of 1 bits before the first 0, at most `most`.
+    /// The number of 1 bits before the first 0, at most `most`, which is less than [`WORD_BITS`].
+    #[inline(always)]
     pub(crate) fn read_ones(&mut self, most: u32) -> Result<u32, DecodeError> {
-        for ones in 0..most {
-            if !self.read_bit()? {
-                return Ok(ones);
-            }
-        }
-        Ok(most)
+        let ones = self.peek().leading_ones().min(most);
+        self.skip(ones + u32::from(ones < most))?;
+        Ok(ones)
     }
 
     pub(crate) fn read_uvarint(&mut self) -> Result<u64, DecodeError> {
@@ -116,7 +139,16 @@ impl<'a> BitReader<'a> {
     }
 
     /// The number of remaining bits.
+    #[inline(always)]
     pub(crate) fn left(&self) -> usize {
         self.bytes.len() * 8 - self.at
     }
+}
+
+/// Fewer than eight bytes, followed by zeros.
+#[cold]
+fn last_word(rest: &[u8]) -> u64 {
+    let mut word = [0; 8];
+    word[..rest.len()].copy_from_slice(rest);
+    u64::from_be_bytes(word)
 }

@@ -3,11 +3,13 @@
 #[cfg(test)]
 mod tests;
 
-use model::{Sample, Value};
+use std::sync::Arc;
+
+use model::{Histogram, Sample, Timestamp, Value};
 
 use crate::histogram::HistogramWriter;
 use crate::xor::FloatWriter;
-use crate::{histogram, xor};
+use crate::{Columns, histogram, xor, xor2};
 
 /// The maximum number of samples per chunk, as in Prometheus.
 const MOST_SAMPLES: u16 = 120;
@@ -21,6 +23,29 @@ pub enum Encoding {
     Histogram = 2,
     /// Native histograms with float counts.
     FloatHistogram = 3,
+    /// Floats, with optional start timestamps. Only decoded.
+    Xor2 = 4,
+    /// As [`Self::Histogram`], with optional start timestamps. Only decoded.
+    HistogramWithStarts = 5,
+    /// As [`Self::FloatHistogram`], with optional start timestamps. Only decoded.
+    FloatHistogramWithStarts = 6,
+}
+
+impl Encoding {
+    /// All encodings.
+    pub const ALL: [Self; 6] = [
+        Self::Xor,
+        Self::Histogram,
+        Self::FloatHistogram,
+        Self::Xor2,
+        Self::HistogramWithStarts,
+        Self::FloatHistogramWithStarts,
+    ];
+
+    /// The encoding with this number.
+    pub fn from_number(number: i32) -> Option<Self> {
+        Self::ALL.into_iter().find(|encoding| *encoding as i32 == number)
+    }
 }
 
 /// Encoded samples of one series.
@@ -134,9 +159,32 @@ impl Growing {
 /// # Errors
 /// If the bytes are invalid for this encoding. Bytes after the last sample are ignored.
 pub fn decode(encoding: Encoding, bytes: &[u8]) -> Result<Vec<Sample>, DecodeError> {
+    let (mut times, mut starts, mut floats, mut histograms) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let (mut histogram_times, mut histogram_starts) = (Vec::new(), Vec::new());
+    decode_into(
+        encoding,
+        bytes,
+        Columns { times: &mut times, values: &mut floats, starts: &mut starts },
+        Columns { times: &mut histogram_times, values: &mut histograms, starts: &mut histogram_starts },
+    )?;
+    let values = floats.into_iter().map(Value::Float).chain(histograms.into_iter().map(Value::Histogram));
+    let samples = times.into_iter().chain(histogram_times).zip(values);
+    Ok(samples.map(|(time, value)| Sample { timestamp: Timestamp(time), value }).collect())
+}
+
+/// Appends the samples of a chunk, with their start timestamps, to the columns of their type.
+///
+/// # Errors
+/// As for [`decode`]. The columns are then unchanged.
+pub fn decode_into(
+    encoding: Encoding,
+    bytes: &[u8],
+    floats: Columns<'_, f64>,
+    histograms: Columns<'_, Arc<Histogram>>,
+) -> Result<(), DecodeError> {
     match encoding {
-        Encoding::Xor => xor::decode(bytes),
-        Encoding::Histogram => histogram::decode(bytes, true),
-        Encoding::FloatHistogram => histogram::decode(bytes, false),
+        Encoding::Xor => floats.extend(|out| xor::decode(bytes, out)),
+        Encoding::Xor2 => floats.extend(|out| xor2::decode(bytes, out)),
+        _ => histograms.extend(|out| histogram::decode(encoding, bytes, out)),
     }
 }

@@ -7,7 +7,8 @@
 //! others  varbit delta of deltas, then those of the numbers in the same order
 //! ```
 //!
-//! A staleness marker has no buckets.
+//! A staleness marker has no buckets. The encodings with [start timestamps](crate::starts) have the two bits of the flags
+//! above a count of 14 bits, and the header of the start timestamps in place of the flags.
 
 mod floats;
 mod whole;
@@ -15,18 +16,21 @@ mod whole;
 use std::sync::Arc;
 
 use floats::Floats;
-use model::{CounterReset, Histogram, Sample, Timestamp, Value};
+use model::{CounterReset, Histogram};
 use whole::Whole;
 pub use whole::is_whole;
 
 use crate::bits::{BitReader, BitWriter};
+use crate::starts::Starts;
 use crate::varbit::{read_int, write_int};
-use crate::{DecodeError, Encoding, layout};
+use crate::{Columns, DecodeError, Encoding, layout};
 
 const RESET: u8 = 0b1000_0000;
 const GAUGE: u8 = 0b1100_0000;
 /// The maximum number of buckets, far above that of real histograms, which bounds allocations for corrupt input.
 const MOST_BUCKETS: usize = 1 << 16;
+/// The most memory for the histograms of one chunk, each of which has a copy of the layout.
+const MOST_DECODED_BYTES: usize = 256 << 20;
 
 /// Builds a chunk of histograms.
 #[derive(Clone, Debug)]
@@ -131,13 +135,23 @@ fn numbers(histogram: &Histogram) -> impl Iterator<Item = f64> {
     first.into_iter().chain(buckets.copied())
 }
 
-/// Decodes a chunk of integer or float histograms.
-pub(crate) fn decode(bytes: &[u8], are_whole: bool) -> Result<Vec<Sample>, DecodeError> {
+/// Decodes a chunk in one of the four encodings of histograms.
+pub(crate) fn decode(
+    encoding: Encoding,
+    bytes: &[u8],
+    out: &mut Columns<'_, Arc<Histogram>>,
+) -> Result<(), DecodeError> {
+    let are_whole = matches!(encoding, Encoding::Histogram | Encoding::HistogramWithStarts);
     let mut bits = BitReader::new(bytes);
-    let count = bits.read(16)?;
-    let flags = bits.read(8)? as u8;
+    let (count, flags, mut starts) = match encoding {
+        Encoding::HistogramWithStarts | Encoding::FloatHistogramWithStarts => {
+            let flags = (bits.read(2)? as u8) << 6;
+            (bits.read(14)?, flags, Starts::new(bits.read(8)? as u8))
+        }
+        _ => (bits.read(16)?, bits.read(8)? as u8, Starts::new(0)),
+    };
     if count == 0 {
-        return Ok(Vec::new());
+        return Ok(());
     }
     let layout = layout::read(&mut bits)?;
     let buckets = |spans: &[model::Span]| {
@@ -146,23 +160,26 @@ pub(crate) fn decode(bytes: &[u8], are_whole: bool) -> Result<Vec<Sample>, Decod
         if buckets > MOST_BUCKETS { Err(too_many) } else { Ok(buckets) }
     };
     let (positive, negative) = (buckets(&layout.positive_spans)?, buckets(&layout.negative_spans)?);
+    if (layout.size_bytes() + 8 * (positive + negative)).saturating_mul(count as usize) > MOST_DECODED_BYTES {
+        return Err(DecodeError::Corrupt("the histograms of the chunk need more than 256 MiB"));
+    }
     let (mut time, mut distance) = (read_int(&mut bits)?, 0i64);
     let mut numbers = if are_whole {
         Numbers::Whole(Whole::read_first(&mut bits, positive, negative)?)
     } else {
         Numbers::Floats(Floats::read_first(&mut bits, positive + negative)?)
     };
-    let mut samples = Vec::new();
     for number in 0..count {
+        let previous = time;
         if number > 0 {
             distance = read_int(&mut bits)?.wrapping_add(distance);
             time = distance.wrapping_add(time);
             numbers.read_next(&mut bits)?;
         }
         let histogram = histogram(&layout, &numbers.values(), positive, hint(flags, number));
-        samples.push(Sample { timestamp: Timestamp(time), value: Value::Histogram(histogram.into()) });
+        out.push(time, histogram.into(), starts.read(&mut bits, number, previous)?);
     }
-    Ok(samples)
+    Ok(())
 }
 
 impl Numbers {

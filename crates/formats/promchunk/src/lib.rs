@@ -1,7 +1,8 @@
-//! Prometheus' chunk formats, as exchanged over the network.
+//! Prometheus' chunk formats, as in its blocks and in remote read.
 //!
 //! [`encode`] splits samples into chunks as Prometheus does. The formats are those of its `tsdb/docs/format/chunks.md`
-//! and `tsdb/chunkenc`, version 3.16: XOR (floats), histogram and float histogram.
+//! and `tsdb/chunkenc`, version 3.16: XOR (floats), histogram and float histogram. XOR2 and the histograms with
+//! start timestamps are only decoded.
 //!
 //! ```
 //! use model::{Sample, Timestamp, Value};
@@ -15,10 +16,14 @@
 
 mod bits;
 mod chunk;
+mod columns;
 mod histogram;
 mod layout;
+mod starts;
 mod varbit;
 mod xor;
+mod xor2;
 
-pub use chunk::{Chunk, DecodeError, Encoding, decode, encode};
+pub use chunk::{Chunk, DecodeError, Encoding, decode, decode_into, encode};
+pub use columns::Columns;
 pub use histogram::is_whole;

@@ -49,6 +49,7 @@ pub(crate) fn fits(value: i64, width: u32) -> bool {
 }
 
 /// The signed integer for `n` bits, in the range of [`fits`].
+#[inline]
 pub(crate) fn signed(bits: u64, width: u32) -> i64 {
     if width < 64 && bits > 1 << (width - 1) { bits as i64 - (1 << width) } else { bits as i64 }
 }

@@ -9,11 +9,9 @@
 //!         11, 5 bits: leading zeros, 6 bits: how many bits (0: 64), those bits
 //! ```
 
-use model::{Sample, Timestamp, Value};
-
-use crate::DecodeError;
 use crate::bits::{BitReader, BitWriter};
 use crate::varbit::{fits, signed};
+use crate::{Columns, DecodeError};
 
 /// The number of bits of a delta of deltas after each prefix.
 const WIDTHS: [u32; 5] = [0, 14, 17, 20, 64];
@@ -57,22 +55,38 @@ impl XorValue {
         out.write(difference >> trailing, significant);
     }
 
+    #[inline(always)]
     pub(crate) fn read(&mut self, bits: &mut BitReader<'_>) -> Result<f64, DecodeError> {
-        if bits.read_bit()? {
-            if bits.read_bit()? {
-                let leading = bits.read(5)? as u32;
-                let significant = match bits.read(6)? as u32 {
-                    0 => 64,
-                    significant => significant,
-                };
-                let trailing = 64u32.checked_sub(leading + significant);
-                let trailing = trailing.ok_or(DecodeError::Corrupt("a value has more than 64 bits"))?;
-                self.window = Some((leading, trailing));
-            }
-            let (leading, trailing) = self.window.ok_or(DecodeError::Corrupt("a value lacks its window"))?;
-            self.bits ^= bits.read(64 - leading - trailing)? << trailing;
+        match bits.read_ones(2)? {
+            0 => Ok(self.get()),
+            ones => self.read_change(bits, ones == 2),
         }
-        Ok(f64::from_bits(self.bits))
+    }
+
+    /// The last value.
+    #[inline(always)]
+    pub(crate) fn get(&self) -> f64 {
+        f64::from_bits(self.bits)
+    }
+
+    /// Reads the bits that differ, and before them their window if it is a new one.
+    #[inline(always)]
+    pub(crate) fn read_change(&mut self, bits: &mut BitReader<'_>, has_window: bool) -> Result<f64, DecodeError> {
+        if has_window {
+            let window = bits.read(11)? as u32;
+            let leading = window >> 6;
+            let significant = match window & 63 {
+                0 => 64,
+                significant => significant,
+            };
+            let trailing = 64u32.checked_sub(leading + significant);
+            let trailing = trailing.ok_or(DecodeError::Corrupt("a value has more than 64 bits"))?;
+            self.window = Some((leading, trailing));
+        }
+        // Prometheus writes the initial window of 64 bits when it continues a chunk whose values were all the same.
+        let (leading, trailing) = self.window.unwrap_or((0, 0));
+        self.bits ^= bits.read(64 - leading - trailing)? << trailing;
+        Ok(self.get())
     }
 }
 
@@ -123,17 +137,16 @@ impl FloatWriter {
     }
 }
 
-pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<Sample>, DecodeError> {
+pub(crate) fn decode(bytes: &[u8], out: &mut Columns<'_, f64>) -> Result<(), DecodeError> {
     let mut bits = BitReader::new(bytes);
     let count = bits.read(16)?;
-    let mut samples = Vec::new();
     if count == 0 {
-        return Ok(samples);
+        return Ok(());
     }
     let mut time = bits.read_varint()?;
     let mut value = XorValue::new(f64::from_bits(bits.read(64)?));
     let mut distance = 0i64;
-    samples.push(sample(time, f64::from_bits(value.bits)));
+    out.push(time, value.get(), 0);
     for number in 1..count {
         distance = if number == 1 {
             bits.read_uvarint()? as i64
@@ -143,11 +156,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<Sample>, DecodeError> {
             distance.wrapping_add(change)
         };
         time = time.wrapping_add(distance);
-        samples.push(sample(time, value.read(&mut bits)?));
+        out.push(time, value.read(&mut bits)?, 0);
     }
-    Ok(samples)
-}
-
-fn sample(time: i64, value: f64) -> Sample {
-    Sample { timestamp: Timestamp(time), value: Value::Float(value) }
+    Ok(())
 }

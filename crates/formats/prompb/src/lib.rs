@@ -5,6 +5,7 @@
 
 mod histogram;
 mod read;
+mod response;
 
 #[allow(missing_docs, clippy::allow_attributes_without_reason, reason = "generated")]
 mod generated {
@@ -12,6 +13,7 @@ mod generated {
 }
 
 pub use generated::*;
+pub use response::{ResponseError, frame_size, series_of_frame, series_of_message};
 
 /// The header of remote write requests that has the id of the cluster which sends them.
 pub const CLUSTER_HEADER: &str = "x-ringwood-cluster";

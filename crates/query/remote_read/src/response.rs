@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use futures::StreamExt;
-use model::{Labels, Sample, Timestamp, Value};
-use promchunk::Encoding;
-use prompb::{ChunkedReadResponse, ChunkedSeries, Label, QueryResult, ReadResponse, TimeSeries};
-use prost::Message;
+use model::{Labels, Sample};
+use prompb::{ChunkedSeries, Label, ResponseError};
 use series::{Charge, Chunk, QueryError, Samples, Select, Series, SeriesStream};
 
 /// How many series are passed on at once.
@@ -54,45 +52,27 @@ impl Found {
         let size = snap::raw::decompress_len(body).map_err(invalid)?;
         self.charge(size)?;
         let message = Bytes::from(snap::raw::Decoder::new().decompress_vec(body).map_err(invalid)?);
-        let [result] = <[Bytes; 1]>::try_from(ReadResponse::decode(message).map_err(invalid)?.results)
-            .map_err(|results| invalid(format!("{} results for one query", results.len())))?;
-        for series in QueryResult::decode(result).map_err(invalid)?.series {
-            let TimeSeries { labels, samples, histograms } = TimeSeries::decode(series).map_err(invalid)?;
-            let sample = |time_ms, value| Sample { timestamp: Timestamp(time_ms), value };
-            let mut all: Vec<Sample> =
-                samples.iter().map(|float| sample(float.timestamp, Value::Float(float.value))).collect();
-            for histogram in histograms {
-                all.push(sample(
-                    histogram.timestamp,
-                    Value::Histogram(Arc::new(histogram.to_histogram().map_err(invalid)?)),
-                ));
-            }
-            self.add(&labels, all)?;
+        for series in prompb::series_of_message(message).map_err(invalid)? {
+            let (labels, samples) = series.map_err(invalid)?;
+            self.add(&labels, samples)?;
         }
         self.charge.shrink(size as u64);
         Ok(())
     }
 
-    /// Reads frames: a length as a varint, a CRC-32C in big endian, and a `ChunkedReadResponse`.
+    /// Reads the frames of a streamed response.
     pub(crate) fn read_frames(&mut self, mut body: Bytes, max_frame_bytes: u64) -> Result<(), ReadError> {
         while !body.is_empty() {
-            let size = prost::encoding::decode_varint(&mut body).map_err(invalid)?;
-            if size > max_frame_bytes {
-                return Err(invalid(format!("a frame of {size} bytes exceeds chunked_read_limit")));
-            }
-            let checksum = body.try_get_u32().ok().filter(|_| size <= body.len() as u64);
-            let checksum = checksum.ok_or_else(|| invalid("it ends within a frame"))?;
-            let frame = body.split_to(size as usize);
-            if crc32c::crc32c(&frame) != checksum {
-                return Err(invalid("the checksum of a frame is wrong"));
-            }
-            for series in ChunkedReadResponse::decode(frame).map_err(invalid)?.series {
-                let ChunkedSeries { labels, chunks } = ChunkedSeries::decode(series).map_err(invalid)?;
+            let size = prompb::frame_size(&body, max_frame_bytes).map_err(|error| match error {
+                ResponseError::LargeFrame(size) => {
+                    invalid(format!("a frame of {size} bytes exceeds chunked_read_limit"))
+                }
+                error => invalid(error),
+            })?;
+            let size = size.filter(|size| *size <= body.len()).ok_or_else(|| invalid(ResponseError::Truncated))?;
+            for ChunkedSeries { labels, chunks } in prompb::series_of_frame(body.split_to(size)).map_err(invalid)? {
                 for chunk in chunks {
-                    let known = [Encoding::Xor, Encoding::Histogram, Encoding::FloatHistogram];
-                    let encoding = known.into_iter().find(|known| *known as i32 == chunk.encoding);
-                    let encoding =
-                        encoding.ok_or_else(|| invalid(format!("unknown chunk encoding {}", chunk.encoding)))?;
+                    let encoding = chunk.known_encoding().map_err(invalid)?;
                     self.add(&labels, promchunk::decode(encoding, &chunk.bytes).map_err(invalid)?)?;
                 }
             }

@@ -19,6 +19,9 @@ pub(crate) struct StorageFlags {
         default_value = "data"
     )]
     pub(crate) path: PathBuf,
+    /// Import the blocks and the WAL of Prometheus in the background, if an ingester finds them in --storage.path at its first start.
+    #[arg(long = "storage.import-prometheus", env = "RINGWOOD_STORAGE_IMPORT_PROMETHEUS", value_name = "BOOL", default_value = "true", action = clap::ArgAction::Set)]
+    pub(crate) import_prometheus: bool,
     /// How long samples stay on local disks after their block is in the bucket.
     #[arg(
         long = "storage.local-retention",

@@ -1,7 +1,7 @@
 //! The role `ingester`: stores shards, and takes part in meta.
 //!
-//! Needs the data directory, the bucket and `--grpc.listen-address`. Starts the Raft log, the replicas of this node, and the
-//! measurement of their files.
+//! Needs the data directory, the bucket and `--grpc.listen-address`. Starts the Raft log, the replicas of this node, the
+//! measurement of their files, and the import of a former Prometheus.
 
 mod disk_usage;
 mod scaling;
@@ -21,6 +21,7 @@ use transport::Role;
 use self::scaling::Scaling;
 use crate::addresses::grpc_address;
 use crate::process::Process;
+use crate::prometheus_import::{self, ImportNotice};
 
 /// The default number of shards, and that of a single-process cluster.
 const SHARDS: u32 = 64;
@@ -37,6 +38,8 @@ const SAVING: usize = 2;
 /// A running ingester.
 pub(crate) struct IngesterRole {
     pub(crate) ingester: Arc<Ingester>,
+    /// The state of the import of Prometheus' data, if there is one.
+    pub(crate) import: ImportNotice,
     /// `None`: it is no pod of a StatefulSet.
     scaling: Option<Arc<Scaling>>,
 }
@@ -45,13 +48,16 @@ impl IngesterRole {
     /// Returns when the node belongs to a cluster.
     pub(super) async fn start(process: &Process) -> Result<Self, String> {
         let scaling = Scaling::of(process)?.map(Arc::new);
+        let imports = prometheus_import::is_due(process, &process.flags.storage.path.join("node"))?;
         let ingester = Arc::new(join_cluster(process, scaling.as_deref()).await?);
         if let Some(scaling) = scaling.clone() {
             let ingester = ingester.clone();
             process.tasks.spawn_until_stopped("return-node", async move { scaling.return_node(&ingester).await });
         }
         disk_usage::watch(process, &ingester);
-        Ok(Self { ingester, scaling })
+        let import =
+            if imports { prometheus_import::start(process, ingester.client()) } else { ImportNotice::default() };
+        Ok(Self { ingester, import, scaling })
     }
 
     /// Moves the data of the node to others if it was removed by scaling down.

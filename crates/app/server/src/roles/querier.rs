@@ -15,6 +15,7 @@ pub(crate) use self::remote::Remote;
 use self::sharing::QuerierRing;
 use crate::addresses::{http_address, member_name};
 use crate::process::Process;
+use crate::prometheus_import::may_have_prometheus;
 use crate::queries::ActiveQueries;
 use crate::services::Services;
 
@@ -55,7 +56,8 @@ impl QuerierRole {
 /// without the file.
 fn active_queries(process: &Process) -> Option<ActiveQueries> {
     let folder = &process.flags.storage.path;
-    let path = folder.join("queries.active");
+    // Prometheus has a file of this name, which must not change.
+    let path = folder.join(if may_have_prometheus(folder) { "ringwood-queries.active" } else { "queries.active" });
     let opened = std::fs::create_dir_all(folder)
         .and_then(|()| ActiveQueries::open(&path, process.flags.query.max_concurrency, process.clock.clone()));
     match opened {

@@ -29,7 +29,7 @@ impl ProcessBackend {
             Err(error) => problems.push(format!("The state of the cluster is not known: {error}.")),
         }
         let all = public.into_iter().map(|text| (text, true)).chain(problems.into_iter().map(|text| (text, false)));
-        all.map(|(text, is_public)| Notice { text, since: None, is_public }).collect()
+        all.map(|(text, is_public)| Notice { text, since: None, is_public }).chain(self.import.get()).collect()
     }
 }
 

@@ -1,0 +1,229 @@
+//! Imports the history of Prometheus when an ingester first starts in its data directory. No file of Prometheus changes.
+
+mod state;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fs, io};
+
+use api::Notice;
+use bucket::Bucket;
+use cluster_state::Client;
+use compactor::Destination;
+use import::{Context, Estimate, Event, Importer, Options, Plan, Source, Summary, approximate_bytes};
+use model::{TenantId, Timestamp};
+use parking_lot::Mutex;
+use stdx::{Backoff, CpuPool, Disk, RealDisk};
+
+use self::state::State;
+use crate::process::Process;
+
+const SCRATCH_FOLDER: &str = "import-scratch";
+/// The room that an import leaves on a disk, for the samples that arrive meanwhile.
+const RESERVE_BYTES: u64 = 256 << 20;
+/// The pauses after failed attempts.
+const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
+const LONGEST_PAUSE: Duration = Duration::from_secs(600);
+/// The pause between two log lines about the progress.
+const LOG_PAUSE: Duration = Duration::from_secs(30);
+/// How long the web pages say that the import has succeeded.
+const SUCCESS_SHOWN: Duration = Duration::from_secs(3600);
+
+/// What the web pages say about the import. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct ImportNotice(Arc<Mutex<Option<Notice>>>);
+
+impl ImportNotice {
+    pub(crate) fn get(&self) -> Option<Notice> {
+        self.0.lock().clone()
+    }
+}
+
+/// Whether the data directory has files of Prometheus, or may have them.
+pub(crate) fn may_have_prometheus(folder: &Path) -> bool {
+    import::is_prometheus_directory(folder).unwrap_or(true)
+}
+
+/// Decides whether there is an import to do. It must be called before the node gets its identity in `node_folder`.
+///
+/// # Errors
+/// If the data directory can't be read or written.
+pub(crate) fn is_due(process: &Process, node_folder: &Path) -> Result<bool, String> {
+    let (folder, is_enabled) = (&process.flags.storage.path, process.flags.storage.import_prometheus);
+    let decide = || {
+        if !import::is_prometheus_directory(folder)? {
+            return Ok(false);
+        }
+        let state = match State::read(folder)? {
+            Some(state) => state,
+            // A refusal is recorded too, because a node that has lost its identity starts as a new one.
+            None if is_enabled && !node_folder.try_exists()? => State::Pending.write(folder)?,
+            None => State::Declined.write(folder)?,
+        };
+        let is_open = matches!(state, State::Pending | State::Started);
+        if state == State::Declined || is_open && !is_enabled {
+            let folder = folder.display();
+            tracing::info!(%folder, "the data of Prometheus in the data directory are not imported; `ringwood tool import` does that");
+        }
+        Ok(is_open && is_enabled)
+    };
+    decide().map_err(|error: io::Error| format!("look for data of Prometheus in {}: {error}", folder.display()))
+}
+
+/// Starts the import in the background.
+pub(crate) fn start(process: &Process, client: &Client) -> ImportNotice {
+    let folder = process.flags.storage.path.clone();
+    let import = Import {
+        context: Context {
+            clock: process.clock.clone(),
+            rng: process.rng.fork(),
+            // One thread, so that scrapes and queries keep the other cores.
+            cpu: CpuPool::new(1),
+            disk: Arc::new(RealDisk),
+            scratch_folder: folder.join(SCRATCH_FOLDER),
+        },
+        folder,
+        tenant: process.flags.scrape.tenant.clone(),
+        client: client.clone(),
+        bucket: process.bucket.clone(),
+        notice: ImportNotice::default(),
+        started: process.started,
+    };
+    import.show("The history of Prometheus is being imported. Older samples are missing until then.".to_owned());
+    let notice = import.notice.clone();
+    process.tasks.spawn_until_stopped("prometheus-import", import.run());
+    notice
+}
+
+struct Import {
+    context: Context,
+    folder: PathBuf,
+    tenant: TenantId,
+    client: Client,
+    bucket: Bucket,
+    notice: ImportNotice,
+    started: Timestamp,
+}
+
+impl Import {
+    async fn run(self) {
+        tracing::info!(folder = %self.folder.display(), tenant = %self.tenant, "importing the history of Prometheus in the background");
+        let mut backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, self.context.rng.fork());
+        let summary = loop {
+            let outcome = self.attempt().await;
+            if let Err(error) = self.on_disk(remove_scratch).await {
+                tracing::warn!(error, "can't remove the scratch folder of the import");
+            }
+            match outcome {
+                Ok(summary) => break summary,
+                Err(error) => {
+                    tracing::warn!(
+                        error,
+                        "the import of the history of Prometheus has stopped, and will be tried again"
+                    );
+                    self.show(format!(
+                        "The import of the history of Prometheus has stopped, and will be tried again: {error}."
+                    ));
+                    self.context.clock.sleep(backoff.next_pause()).await;
+                }
+            }
+        };
+        let Summary { days, beyond_retention, stored, failures, .. } = summary;
+        let (samples, failure_count) = (stored.samples, failures.len());
+        tracing::info!(
+            days,
+            samples,
+            beyond_retention,
+            failures = failure_count,
+            "the history of Prometheus is imported"
+        );
+        if !failures.is_empty() {
+            return self.show(format!("The history of Prometheus is imported, except that {}.", failures.join("; ")));
+        }
+        self.show(
+            "The history of Prometheus is imported. Its files are unchanged, and Ringwood does not need them."
+                .to_owned(),
+        );
+        self.context.clock.sleep(SUCCESS_SHOWN).await;
+        *self.notice.0.lock() = None;
+    }
+
+    async fn attempt(&self) -> Result<Summary, String> {
+        let Context { clock, rng, .. } = &self.context;
+        let destination = Destination::open(self.client.clone(), self.bucket.clone(), clock.clone(), rng.fork()).await;
+        let destination = destination.map_err(|error| stdx::error_chain(&error))?;
+        self.on_disk(|folder| remove_scratch(folder).and_then(|()| fs::create_dir(folder.join(SCRATCH_FOLDER))))
+            .await?;
+        let options = Options { tenant: Some(self.tenant.clone()), ..Options::default() };
+        let plan = Plan::of(Source::Path(self.folder.clone()), options, &self.context)
+            .await
+            .map_err(|error| error.to_string())?;
+        // The estimate counts the days that are imported already, so it holds only before the first of them.
+        if self.on_disk(State::read).await? == Some(State::Pending) {
+            self.check_room(plan.estimate().unwrap_or_default())?;
+            self.on_disk(|folder| State::Started.write(folder)).await?;
+        }
+        let mut logged = clock.now();
+        let mut observe = |event| match event {
+            Event::Progress(progress) => {
+                self.show(format!(
+                    "The history of Prometheus is being imported: {progress}. Older samples are missing until then."
+                ));
+                if clock.now() - logged >= LOG_PAUSE {
+                    logged = clock.now();
+                    tracing::info!("import of Prometheus: {progress}");
+                }
+            }
+            Event::Day(day) => tracing::info!("import of Prometheus: {day}"),
+            Event::Note(note) => tracing::info!("import of Prometheus: {note}"),
+            Event::Failure(failure) => tracing::error!("import of Prometheus: {failure}"),
+        };
+        let summary = Importer::new(&self.context, &mut observe)
+            .run(plan, &destination)
+            .await
+            .map_err(|error| error.to_string())?;
+        self.on_disk(|folder| State::Complete.write(folder)).await?;
+        Ok(summary)
+    }
+
+    fn check_room(&self, estimate: Estimate) -> Result<(), String> {
+        let (scratch, stored) = (
+            Plan::stored_bytes(estimate.scratch_samples),
+            Plan::stored_bytes(estimate.samples).min(estimate.source_bytes),
+        );
+        let bucket = bucket::folder_of(self.bucket.url()).map(|folder| (folder, stored));
+        let measure = |folder: &Path| {
+            rustix::fs::statvfs(folder).map_err(|error| format!("measure the disk of {}: {error}", folder.display()))
+        };
+        let own_disk = measure(&self.folder)?.f_fsid;
+        for (folder, bytes) in [(&*self.folder, 0)].into_iter().chain(bucket) {
+            let disk = measure(folder)?;
+            let needed =
+                RESERVE_BYTES.saturating_add(bytes).saturating_add(if disk.f_fsid == own_disk { scratch } else { 0 });
+            let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+            if free < needed {
+                let [needed, free] = [needed, free].map(approximate_bytes);
+                return Err(format!("it needs {needed} on the disk of {}, which has {free} free", folder.display()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs blocking work on the data directory.
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, String> {
+        let folder = self.folder.clone();
+        self.context.cpu.run(move || work(&folder).map_err(|error| format!("{}: {error}", folder.display()))).await
+    }
+
+    fn show(&self, text: String) {
+        *self.notice.0.lock() = Some(Notice { text, since: Some(self.started), is_public: false });
+    }
+}
+
+fn remove_scratch(folder: &Path) -> io::Result<()> {
+    RealDisk.remove_folder(&folder.join(SCRATCH_FOLDER))
+}

@@ -1,0 +1,113 @@
+//! Prints the course and the result of an import.
+
+use std::io::IsTerminal;
+use std::time::Duration;
+
+use import::{Estimate, Event, Plan, Summary, approximate_bytes};
+use stdx::{Clock, Instant};
+
+/// The pause between two lines of progress in a terminal, where each replaces the one before it, and in a log.
+const TERMINAL_PAUSE: Duration = Duration::from_millis(250);
+const LOG_PAUSE: Duration = Duration::from_secs(10);
+/// Returns to the start of the line, and erases it.
+const ERASE_LINE: &str = "\r\x1b[K";
+
+/// Prints events: progress and failures to standard error, and the others to standard output.
+pub(super) struct Printer {
+    clock: Clock,
+    is_terminal: bool,
+    last_progress: Instant,
+}
+
+impl Printer {
+    pub(super) fn new(clock: Clock) -> Self {
+        Self { is_terminal: std::io::stderr().is_terminal(), last_progress: clock.now(), clock }
+    }
+
+    pub(super) fn print(&mut self, event: Event) {
+        if let Event::Progress(_) = event {
+            let pause = if self.is_terminal { TERMINAL_PAUSE } else { LOG_PAUSE };
+            if self.clock.now() - self.last_progress < pause {
+                return;
+            }
+            self.last_progress = self.clock.now();
+        }
+        self.erase();
+        match event {
+            Event::Progress(progress) => eprint!("{progress}{}", if self.is_terminal { "" } else { "\n" }),
+            Event::Day(day) => println!("{day}"),
+            Event::Note(note) => println!("Note: {note}."),
+            Event::Failure(failure) => eprintln!("Error: {failure}."),
+        }
+    }
+
+    fn erase(&self) {
+        if self.is_terminal {
+            eprint!("{ERASE_LINE}");
+        }
+    }
+}
+
+impl Drop for Printer {
+    fn drop(&mut self) {
+        self.erase();
+    }
+}
+
+fn days(count: usize) -> String {
+    if count == 1 { "1 day".to_owned() } else { format!("{count} days") }
+}
+
+/// Prints the counts and checksums of source and result.
+pub(super) fn print_result(summary: &Summary) {
+    if summary.days > 0 {
+        println!("Imported {} samples of {}.", summary.stored.samples, days(summary.days));
+        for (name, checksum) in
+            [("source:    ", summary.source), ("stored:    ", summary.stored), ("duplicates:", summary.duplicates)]
+        {
+            if checksum.samples > 0 {
+                println!("  {name} {:>14} samples, checksum {:016x}", checksum.samples, checksum.sum);
+            }
+        }
+        // A day for which they differ is an error, and is not added to the cluster.
+        println!("The counts and checksums of source and result match.");
+    }
+    print_rest(summary);
+}
+
+/// Prints the result of a dry run.
+pub(super) fn print_cost(summary: &Summary, estimate: Option<Estimate>, has_selectors: bool) {
+    if summary.days > 0 {
+        let samples = summary.source.samples;
+        let bound = if has_selectors && estimate.is_some() { "at most" } else { "about" };
+        println!("The import would add {bound} {samples} samples of {}.", days(summary.days));
+        let [bucket, scratch] = [samples, estimate.map_or(samples, |estimate| estimate.scratch_samples.min(samples))]
+            .map(|samples| approximate_bytes(Plan::stored_bytes(samples)));
+        let read = estimate.map(|estimate| format!("read up to {}, and ", approximate_bytes(estimate.source_bytes)));
+        println!(
+            "It would {}need up to {bucket} in the bucket and {scratch} in the scratch directory.",
+            read.unwrap_or_default()
+        );
+    }
+    print_rest(summary);
+    println!("This was a dry run: nothing is changed.");
+}
+
+fn print_rest(summary: &Summary) {
+    if summary.repeated_samples > 0 {
+        println!("Left out {} samples that repeat a timestamp of their series.", summary.repeated_samples);
+    }
+    if summary.imported_before > 0 {
+        println!("Skipped {} that an earlier import has stored.", days(summary.imported_before));
+    }
+    if summary.beyond_retention > 0 {
+        println!("Skipped {} that the retention would delete at once.", days(summary.beyond_retention));
+    }
+    if summary.days + summary.imported_before + summary.beyond_retention + summary.failures.len() == 0 {
+        println!("The source has no samples in this time range that match.");
+    }
+    if !summary.failures.is_empty() {
+        eprintln!("The import is incomplete:");
+        summary.failures.iter().for_each(|failure| eprintln!("  {failure}"));
+    }
+}

@@ -1,0 +1,70 @@
+use std::collections::BTreeMap;
+use std::io::{Cursor, Write};
+
+use model::{TimeRange, Timestamp, is_stale};
+use series::Samples;
+
+use super::{Lines, recognize};
+use crate::unit::ReadError;
+
+/// The series with their sorted samples.
+fn read(bytes: &[u8]) -> Result<String, String> {
+    let lines = Lines::new("in", Cursor::new(bytes.to_vec()), 0)?;
+    let (_, mut reader) = recognize(lines, TimeRange::new(Timestamp(0), Timestamp(1_000_000)))?;
+    let (mut all, mut samples) = (BTreeMap::<String, BTreeMap<i64, String>>::new(), Samples::new());
+    let reason = |(ReadError::Failed(reason) | ReadError::Damaged(reason))| reason;
+    while let Some(labels) = reader.next(&Some, &mut samples).map_err(reason)? {
+        let values =
+            samples.floats.iter().map(|value| if is_stale(*value) { "stale".to_owned() } else { format!("{value:?}") });
+        all.entry(labels.to_string()).or_default().extend(samples.float_times.iter().copied().zip(values));
+    }
+    Ok(format!("{all:?}").replace(['"', '\\'], ""))
+}
+
+#[test]
+fn openmetrics_is_read_in_pages_and_in_any_wrapping() {
+    let buckets: String = (1..=40).rev().map(|time| format!("h_bucket{{le=\"1\"}} {time} {time}\n")).collect();
+    let text = format!("{{\"a.b\"}} 1.5 0.25\n\n# TYPE h histogram\n{buckets}# EOF");
+    let samples: Vec<String> = (1..=40).map(|time| format!("{time}000: {time}.0")).collect();
+    let plain = read(text.as_bytes()).unwrap();
+    assert!(
+        plain.contains(&format!("h_bucket{{le=1.0}}: {{{}}}", samples.join(", "))) && plain.contains("{250: 1.5}"),
+        "{plain}"
+    );
+    let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    gzip.write_all(format!("\u{feff}{text}\n").replace('\n', "\r\n").as_bytes()).unwrap();
+    let gzip = gzip.finish().unwrap();
+    assert_eq!(read(&gzip).unwrap(), plain);
+    assert!(read(&gzip[..gzip.len() - 4]).is_err());
+}
+
+#[test]
+fn json_lines_keep_every_bit() {
+    let line = r#" {"metric": {"__name__":"a","b":"]"}, "values":[0.30000000000000004, null,"-Infinity",2.2250738585072011e-308],"timestamps":[1,2,3,4]}"#;
+    assert_eq!(
+        read(line.as_bytes()).unwrap(),
+        "{a{b=]}: {1: 0.30000000000000004, 2: stale, 3: -inf, 4: 2.225073858507201e-308}}"
+    );
+}
+
+#[test]
+fn errors_name_their_line() {
+    let (many, json) = ("a 1 1\n".repeat(30), "{\"metric\":{\"a\":\"b\"},\"values\":[1],\"timestamps\":[1]}\n");
+    for (text, expected) in [
+        (String::new(), "in is empty"),
+        ("\0\u{1}".to_owned(), "in is neither OpenMetrics nor JSON lines"),
+        (format!("# TYPE a gauge\n{many}\na{{ 1 1\n# EOF\n"), "in, line 33: "),
+        (format!("{many}a 1\n# EOF\n"), "in, line 31: the sample has no timestamp"),
+        (format!("{many}a 1 1700000000000\n# EOF\n"), "in, line 31: the timestamp"),
+        ("a{b=\"1\",b=\"2\"} 1 1\n# EOF\n".to_owned(), "in, line 1: the label b is repeated"),
+        (many.clone(), "in, line 30: the file ends without `# EOF`"),
+        (format!("{many}# EOF\n{many}"), "in, line 32: the file continues after `# EOF`"),
+        (format!("{json}{}", json.replace("[1],", "[1,2],")), "in, line 2: there are 2 values and 1 timestamps"),
+        (format!("{json}{}", json.replace("[1],", "[x],")), "in, line 2: \"x\" is not a valid value"),
+        (format!("{json}{}", &json[..32]), "in, line 2: the line ends within an array"),
+        (json.replace("metric", "status"), "in, line 1: the key \"status\""),
+    ] {
+        let error = read(text.as_bytes()).unwrap_err();
+        assert!(error.starts_with(expected), "{error}; expected {expected}");
+    }
+}
