@@ -51,11 +51,14 @@ fn dashboard_queries_have_the_same_results_as_in_prometheus() {
     let Some(programs) = programs() else { return };
     let Some(queries) = testkit::read_shared("corpus/queries_resolved.txt") else { return };
     let queries: Vec<String> = queries.lines().step_by(EVERY).map(str::to_owned).collect();
-    let (pair, end) = start_corpus(&programs, now(), Storage::Recent).expect("both servers start");
-    let tally = ask_corpus(&pair, &queries, end);
-    eprintln!("{tally}");
-    assert_eq!(tally.parsed, queries.len());
-    assert!(tally.differences.is_empty(), "{}", tally.differences.join("\n"));
+    let (mut pair, end) = start_corpus(&programs, now(), Storage::Recent).expect("both servers start");
+    let scraped = ask_corpus(&pair, &queries, end);
+    pair.import_prometheus(&programs).expect("the data directory of Prometheus is imported");
+    for (name, tally) in [("scraped", scraped), ("imported", ask_corpus(&pair, &queries, end))] {
+        eprintln!("{name}: {tally}");
+        assert_eq!(tally.parsed, queries.len());
+        assert!(tally.differences.is_empty(), "{name}: {}", tally.differences.join("\n"));
+    }
 }
 
 #[expect(clippy::expect_used, reason = "a test stops where something fails")]

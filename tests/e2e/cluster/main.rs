@@ -23,6 +23,7 @@ mod handover;
 mod hardware;
 mod hot;
 mod http;
+mod import;
 mod journal;
 mod long_queries;
 mod memory;

@@ -38,7 +38,7 @@ pub(crate) enum StoreFault {
 
 /// An S3 server over a folder, and the proxy in front of it. Both end with the test.
 pub(crate) struct Store {
-    _folder: TempDir,
+    folder: TempDir,
     server: Child,
     port: u16,
     fault: Arc<Mutex<(StoreFault, usize)>>,
@@ -73,12 +73,17 @@ impl Store {
                 std::thread::spawn(move || proxy.serve(client));
             }
         });
-        Some(Self { _folder: folder, server, port, fault })
+        Some(Self { folder, server, port, fault })
     }
 
     /// The bucket URL for processes.
     pub(crate) fn url(&self) -> String {
         format!("s3://{BUCKET}")
+    }
+
+    /// The folder whose files are the objects of the bucket.
+    pub(crate) fn folder(&self) -> PathBuf {
+        self.folder.path().join(BUCKET)
     }
 
     /// The flag with the settings to connect to it.

@@ -45,6 +45,9 @@ enum Command {
         /// Queries our server once all samples are compacted, in slices, and over three queriers.
         #[arg(long)]
         compacted: bool,
+        /// Queries a server that has imported the data directory of Prometheus.
+        #[arg(long, conflicts_with = "compacted")]
+        imported: bool,
     },
     /// Pushes generated samples. Pushgateway and InfluxDB are in the folder of the Prometheus binary.
     Pushes {
@@ -65,8 +68,8 @@ fn main() -> ExitCode {
     let programs = Programs { prometheus: args.prometheus, ringwood: args.ringwood };
     let outcome = match args.command {
         Command::Api { random, seed, enable_feature } => ask_api(&programs, &enable_feature, random, seed),
-        Command::Corpus { every, compacted } => {
-            ask_queries(&programs, every, if compacted { Storage::Compacted } else { Storage::Recent })
+        Command::Corpus { every, compacted, imported } => {
+            ask_queries(&programs, every, if compacted { Storage::Compacted } else { Storage::Recent }, imported)
         }
         Command::Pushes { protocols, seed, seeds } => push(&programs, &protocols, seed..seed + seeds),
     };
@@ -113,8 +116,11 @@ fn ask_api(programs: &Programs, features: &str, random: usize, seed: u64) -> Res
 }
 
 /// Returns the number of different responses.
-fn ask_queries(programs: &Programs, every: usize, storage: Storage) -> Result<usize, PairError> {
-    let (pair, end) = start_corpus(programs, now(), storage)?;
+fn ask_queries(programs: &Programs, every: usize, storage: Storage, is_imported: bool) -> Result<usize, PairError> {
+    let (mut pair, end) = start_corpus(programs, now(), storage)?;
+    if is_imported {
+        pair.import_prometheus(programs)?;
+    }
     let queries = testkit::read_shared("corpus/queries_resolved.txt").unwrap_or_default();
     let queries: Vec<String> = queries.lines().step_by(every.max(1)).map(str::to_owned).collect();
     let tally = ask_corpus(&pair, &queries, end);

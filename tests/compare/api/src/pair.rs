@@ -48,6 +48,8 @@ pub struct Pair {
     prometheus: Process,
     ringwood: Process,
     other_queriers: Vec<Process>,
+    /// The flag with the features of both.
+    features: String,
     /// Runs until the process exits.
     exposer: Exposer,
     /// Removed last, after both servers have exited.
@@ -162,6 +164,7 @@ impl Pair {
             other_queriers: (0..queriers)
                 .map(|at| ringwood(&format!("querier-{at}"), "querier"))
                 .collect::<Result<_, _>>()?,
+            features,
             exposer,
             folder,
         };
@@ -216,6 +219,26 @@ impl Pair {
         let has_all = there.text().matches(',').count() >= count;
         let is_same = there.status == 200 && has_all && there.body == here.body;
         if is_same { Ok(()) } else { Err(PairError::Stored(there.text(), here.text())) }
+    }
+
+    /// Replaces our server by one that starts in the data directory of Prometheus, and waits until it has imported that.
+    ///
+    /// # Errors
+    /// If it does not start, or does not finish the import.
+    pub fn import_prometheus(&mut self, programs: &Programs) -> Result<(), PairError> {
+        let log = self.folder.path().join("import.log");
+        let flags =
+            [format!("--storage.path={}", self.folder.path().join("prometheus").display()), self.features.clone()];
+        self.other_queriers.clear();
+        self.ringwood = Process::start(&programs.ringwood, &flags, &log)?;
+        let read_log = || fs::read_to_string(&log).unwrap_or_default();
+        for _ in 0..PATIENCE.as_secs() {
+            if read_log().contains("the history of Prometheus is imported") {
+                return Ok(());
+            }
+            pause(Duration::from_secs(1));
+        }
+        Err(PairError::NotReady(programs.ringwood.clone(), read_log()))
     }
 
     /// The responses of Prometheus and of our server.

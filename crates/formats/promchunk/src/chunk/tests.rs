@@ -83,6 +83,56 @@ fn float_chunks_equal_those_of_prometheus() {
     );
 }
 
+/// Decodes a chunk that Prometheus' own `chunkenc` (version 3.16) has written, after a sample without a start timestamp.
+fn with_starts(encoding: Encoding, hex: &str) -> (Vec<i64>, Vec<f64>, Vec<Arc<Histogram>>, Vec<i64>) {
+    let bytes: Vec<u8> =
+        (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect();
+    let (mut times, mut floats, mut histograms, mut starts) = (vec![0], Vec::new(), Vec::new(), Vec::new());
+    let (mut other_times, mut other_starts) = (Vec::new(), Vec::new());
+    let mut columns = [(&mut times, &mut starts), (&mut other_times, &mut other_starts)];
+    if encoding != Encoding::Xor2 {
+        columns.reverse();
+    }
+    let [(float_times, float_starts), (histogram_times, histogram_starts)] = columns;
+    let float_columns = Columns { times: float_times, values: &mut floats, starts: float_starts };
+    let histogram_columns = Columns { times: histogram_times, values: &mut histograms, starts: histogram_starts };
+    decode_into(encoding, &bytes, float_columns, histogram_columns).unwrap();
+    assert_eq!(decode(encoding, &bytes[..bytes.len() - 2]).unwrap_err(), DecodeError::Truncated);
+    (times, floats, histograms, starts)
+}
+
+#[test]
+fn xor2_of_prometheus_is_decoded() {
+    let hex = concat!(
+        "000b83d00f7ff0000000000002e807e807c22fffa84dffffb833fe3e87c08ca6fd0c002f1f47017cf7fbec19f000000010",
+        "c384c5ce07d7c77c8791000eb3fc1993fbfffffff79e3cd085fc00000430e197c12f8af90f22001d67fefffffde78efd70",
+    );
+    let (times, floats, _, starts) = with_starts(Encoding::Xor2, hex);
+    assert_eq!(
+        times,
+        [0, 1000, 2000, 3000, 4000, 5000, 6000, 6905, 20_000, 9_000_000_000, 9_000_000_001, 9_000_000_002]
+    );
+    let expected = [STALE_NAN, 1.5, 1.5, 2.5, STALE_NAN, 2.5, 3.5, STALE_NAN, -1e300, -1e300, 7.0];
+    assert_eq!(floats.into_iter().map(f64::to_bits).collect::<Vec<_>>(), expected.map(f64::to_bits));
+    assert_eq!(starts, [0, 500, 500, 500, 3500, 3500, 0, 0, 6000, 6000, 6000, 9_000_000_001]);
+}
+
+#[test]
+fn histograms_with_start_timestamps_of_prometheus_are_decoded() {
+    let integers = "c0048200465178fa263ff00000000000008c7a01fc7d13612fffc6236033dc18317bffc000000000001f1f40";
+    let floats = concat!(
+        "c0048200465178fa100200000000000000000000000000000ffc0000000000000ffc00000000000010000000000000003a01",
+        "fc7d1ac1b097fff097fff5836a17ad80f603d80fdc18c274022c5efff0000000000007c7d0",
+    );
+    for (encoding, hex) in [(Encoding::HistogramWithStarts, integers), (Encoding::FloatHistogramWithStarts, floats)] {
+        let (times, _, histograms, starts) = with_starts(encoding, hex);
+        assert_eq!((times, starts), (vec![0, 1000, 2000, 3000, 4000], vec![0, 500, 500, 2500, 2500]));
+        let third = &histograms[2];
+        assert_eq!((third.count, third.sum, &third.positive_buckets[..]), (9.0, 3.0, &[3.0, 6.0][..]));
+        assert!(third.counter_reset == CounterReset::Gauge && histograms[3].is_stale());
+    }
+}
+
 #[test]
 fn histogram_chunks_equal_those_of_prometheus() {
     let samples = vec![

@@ -1,0 +1,122 @@
+//! Blocks of `promtool`, also with the metadata of Thanos and Mimir.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use serde_json::{Value, json};
+
+use super::{DAY, HOUR, Ringwood, now, tool};
+use crate::store::Store;
+
+/// Adds blocks with the series `a` and `b`, whose value is 1 at these times. Returns the new blocks in the order of time.
+fn write_blocks(
+    promtool: &Path,
+    folder: &Path,
+    times: impl Iterator<Item = i64>,
+    thanos: Option<Value>,
+) -> Vec<PathBuf> {
+    let own = tempfile::tempdir().unwrap();
+    let lines: String = times.map(|time| format!("a 1 {time}\nb 1 {time}\n")).collect();
+    fs::write(own.path().join("in"), lines + "# EOF\n").unwrap();
+    let arguments = ["tsdb", "create-blocks-from", "--max-block-duration=18h", "openmetrics", "in"];
+    let run = Command::new(promtool).args(arguments).arg(folder.join("new")).current_dir(own.path()).output().unwrap();
+    assert!(run.status.success(), "{run:?}");
+    let mut blocks = Vec::new();
+    for entry in fs::read_dir(folder.join("new")).unwrap().map(Result::unwrap) {
+        let Ok(text) = fs::read(entry.path().join("meta.json")) else { continue };
+        let (mut meta, block) = (serde_json::from_slice::<Value>(&text).unwrap(), folder.join(entry.file_name()));
+        fs::rename(entry.path(), &block).unwrap();
+        if let Some(thanos) = &thanos {
+            meta["thanos"] = thanos.clone();
+            fs::write(block.join("meta.json"), meta.to_string()).unwrap();
+            fs::remove_file(block.join("tombstones")).unwrap();
+        }
+        blocks.push((meta["minTime"].as_i64(), block));
+    }
+    fs::remove_dir_all(folder.join("new")).unwrap();
+    blocks.sort();
+    blocks.into_iter().map(|(_, block)| block).collect()
+}
+
+fn name(block: &Path) -> &str {
+    block.file_name().unwrap().to_str().unwrap()
+}
+
+#[test]
+fn an_import_continues_after_a_kill_and_after_a_repair() {
+    let Some(promtool) = tool("promtool") else { return };
+    let (source, end) = (tempfile::tempdir().unwrap(), now() / DAY * DAY - DAY);
+    let blocks = write_blocks(&promtool, source.path(), (end - 8 * DAY..end).step_by(HOUR as usize), None);
+    let (source, count) = (source.path().to_str().unwrap(), ("count_over_time(b[30d])", end));
+    // The last byte is part of the checksum of the chunk of `b`.
+    let (damaged, segment) = (&blocks[7], blocks[7].join("chunks/000001"));
+    let intact = fs::read(&segment).unwrap();
+    fs::write(&segment, [&intact[..intact.len() - 1], &[!intact[intact.len() - 1]]].concat()).unwrap();
+
+    let ringwood = Ringwood::start(&[]);
+    let mut killed = ringwood.command(&[source]).stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(killed.stdout.take().unwrap()).lines();
+    assert!(lines.any(|line| line.unwrap().contains("48 samples imported")));
+    killed.kill().unwrap();
+    killed.wait().unwrap();
+
+    let output = ringwood.import(&[source], 1);
+    let named = format!("the block {} is damaged: chunks/000001, at byte ", name(damaged));
+    assert!(output.contains("already imported") && output.contains(&named), "{output}");
+    assert_eq!(fs::read_dir(ringwood.folder.path().join("scratch")).unwrap().count(), 0);
+    ringwood.expect("anonymous", count, "{}=174");
+
+    fs::write(&segment, intact).unwrap();
+    ringwood.import(&[source], 0);
+    ringwood.expect("anonymous", count, "{}=192");
+    assert!(ringwood.import(&[source], 0).ends_with("Skipped 8 days that an earlier import has stored.\n"));
+
+    let range = [format!("--start={}", end - 30 * HOUR), format!("--end={}", end - 20 * HOUR)];
+    ringwood.import(&[source, "--match=b", "--label=site=x", "--tenant=part", &range[0], &range[1]], 0);
+    ringwood.expect("part", ("count_over_time({site='x'}[30d])", end), "{site:x}=11");
+
+    let keeping = Ringwood::start(&["--storage.tsdb.retention.time=5d"]);
+    assert!(keeping.import(&[source], 0).contains("older than the retention"));
+    keeping.expect("anonymous", ("count_over_time(b[2d])", end - 1), "{}=48");
+    keeping.expect("anonymous", ("count_over_time(b[2d])", end - 6 * DAY), "");
+}
+
+#[test]
+fn buckets_of_thanos_and_mimir_are_imported() {
+    let (Some(promtool), Some(store)) = (tool("promtool"), Store::start()) else { return };
+    let start = (now() - 3 * DAY) / (18 * HOUR) * (18 * HOUR);
+    let write = |folder: &str, (from, until): (i64, i64), thanos: Value| {
+        write_blocks(&promtool, &store.folder().join(folder), (start + from..start + until).step_by(60), Some(thanos))
+            .remove(0)
+    };
+    // One replica ends early, and the other one scrapes seven seconds later.
+    write("thanos", (0, 3600), json!({"labels": {"site": "x", "replica": "0"}}));
+    write("thanos", (1807, 7200), json!({"labels": {"site": "x", "replica": "1"}}));
+    fs::write(write("thanos", (0, 600), json!({"labels": {"site": "deleted"}})).join("deletion-mark.json"), "{}")
+        .unwrap();
+    fs::remove_file(write("thanos", (0, 600), json!({"labels": {"site": "partial"}})).join("meta.json")).unwrap();
+    write("thanos", (0, 600), json!({"labels": {"site": "old"}, "downsample": {"resolution": 300_000}}));
+    for tenant in ["one", "two", "gone"] {
+        write(&format!("mimir/{tenant}"), (0, 600), json!({"labels": {"__org_id__": tenant}}));
+        fs::create_dir(store.folder().join(format!("mimir/{tenant}/markers"))).unwrap();
+    }
+    let marked = write("mimir/one", (600, 1200), json!({"labels": {}}));
+    fs::write(store.folder().join(format!("mimir/one/markers/{}-deletion-mark.json", name(&marked))), "{}").unwrap();
+    fs::write(store.folder().join("mimir/gone/markers/tenant-deletion-mark.json"), "{}").unwrap();
+
+    let (ringwood, setting) = (Ringwood::start(&[]), store.setting().replace("--bucket.", "--source."));
+    let [thanos, mimir, empty] = ["thanos", "mimir", "empty"].map(|prefix| format!("{}/{prefix}", store.url()));
+    let count = ("count_over_time(a[1d])", start + 3 * HOUR);
+    let output = ringwood.import(&[&thanos, &setting], 0);
+    assert!(output.contains(r#"{site="old"} is not imported from"#) && output.contains("has no meta.json"), "{output}");
+    ringwood.expect("anonymous", count, "{site:x}=121");
+
+    assert!(ringwood.import(&[&mimir, &setting, "--tenant=all"], 1).contains("it has the tenants one, two, whose"));
+    assert!(ringwood.import(&[&empty, &setting], 1).contains("has neither blocks nor a WAL"));
+    ringwood.import(&[&mimir, &setting], 0);
+    for (tenant, expected) in [("one", "{}=10"), ("two", "{}=10"), ("gone", "")] {
+        ringwood.expect(tenant, count, expected);
+    }
+}
