@@ -167,9 +167,10 @@ compare-pushes: release real-parts ## Compare generated pushes with Prometheus (
 	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
 		pushes --seeds=$${SEEDS:-20} --seed=$${SEED:-1}
 
-corpus: release tools ## Compare the results of public dashboard and rule queries with Prometheus, over recorded scrapes with changing values, before and after compaction.
+corpus: release tools ## Compare the results of public dashboard and rule queries with Prometheus, over recorded scrapes with changing values, before and after compaction, and after an import.
 	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus
 	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus --compacted
+	cargo run --release --package ringwood-compare-api -- --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood corpus --imported
 
 fuzz-promql: release tools ## Compare the PromQL engine, and then whole clusters, with Prometheus on random queries: make fuzz-promql SECONDS=60 SEED=1 SLICE_SECONDS=0 CLUSTERS=16.
 	cargo run --release --package ringwood-compare-promql --bin fuzz-promql -- \

@@ -278,8 +278,6 @@ proptest! {
 
     #[test]
     fn arbitrary_bytes_are_decoded_or_rejected(bytes: Vec<u8>) {
-        drop(decode(Encoding::Xor, &bytes));
-        drop(decode(Encoding::Histogram, &bytes));
-        drop(decode(Encoding::FloatHistogram, &bytes));
+        Encoding::ALL.into_iter().for_each(|encoding| drop(decode(encoding, &bytes)));
     }
 }
