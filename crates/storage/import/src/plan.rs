@@ -59,8 +59,8 @@ impl Plan {
     /// # Errors
     /// If the source can't be read, or is of no known kind.
     pub async fn of(source: Source, options: Options, context: &Context) -> Result<Self, ImportError> {
-        let context = context.clone();
-        let planned = context.cpu.clone().run(move || {
+        let (cpu, context) = (&context.cpu, context.clone());
+        let planned = cpu.run(move || {
             let plausible = TimeRange::new(EARLIEST, Timestamp(context.clock.wall_ms() + FUTURE_MS));
             let (notes, failures, units) = Default::default();
             let mut plan = Self { description: String::new(), notes, failures, units, options, plausible };

@@ -52,7 +52,7 @@ impl fmt::Display for Progress {
                 f,
                 ", {:.0} %, about {} left",
                 (self.done * 100.0).floor(),
-                format_duration(Duration::from_secs(seconds))
+                format_duration(seconds as i64 * 1000)
             )?;
         }
         Ok(())
