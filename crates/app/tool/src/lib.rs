@@ -11,6 +11,7 @@ mod commands;
 mod flags;
 mod import;
 mod kubernetes_certificates;
+mod kubernetes_metrics_api;
 mod kubernetes_upgrade;
 mod promqltest;
 mod query;
