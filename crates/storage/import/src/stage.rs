@@ -116,14 +116,12 @@ impl Stage {
         self.repeated_samples += tsdb::sort(&mut self.samples) as u64;
         self.read_samples += self.samples.len() as u64;
         match sink {
-            Sink::Sorter(sorter) => sorter
-                .add(labels, &self.samples)
-                .map_err(|error| ImportError::Destination(format!("sort {labels}: {error}"))),
+            Sink::Sorter(sorter) => sorter.add(labels, &self.samples),
             Sink::Counts(counts) => {
                 let times = self.samples.float_times.iter().chain(&self.samples.histogram_times);
                 times.for_each(|time| *counts.entry(time.div_euclid(DAY_MS)).or_default() += 1);
-                Ok(())
             }
         }
+        Ok(())
     }
 }
