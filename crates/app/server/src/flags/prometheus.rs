@@ -15,7 +15,7 @@ const DRAINS_QUEUE: &str = "alertmanager.drain-notification-queue-on-shutdown";
 
 /// The flags of Prometheus that have no effect here, with the reason. Those with `=` take a value, and behind it is the one that
 /// `/api/v1/status/flags` shows. Debian's package has `use-lockfile` and `web.local-assets` in addition.
-const WITHOUT_EFFECT: [(&[&str], &str); 17] = [
+const WITHOUT_EFFECT: [(&[&str], &str); 16] = [
     (
         &[
             "storage.tsdb.max-block-chunk-segment-size=0B",
