@@ -38,6 +38,17 @@ alertmanager:
 }
 
 #[test]
+fn links_lead_to_the_host_of_the_ingress_or_route() {
+    let values = "
+prometheus: {ingress: {enabled: true, hosts: [a.example.org], tls: [{secretName: a}]}, prometheusSpec: {routePrefix: /b}}
+alertmanager: {route: {main: {enabled: true, hostnames: [c.example.org]}}}";
+    let Some(release) = Release::new(values) else { return };
+    assert_eq!(release.variable("", "RINGWOOD_WEB_EXTERNAL_URL"), "https://a.example.org/b");
+    let arguments = &release.container("-alertmanager")["args"];
+    assert!(items(arguments).any(|argument| argument == "--web.external-url=http://c.example.org"), "{arguments}");
+}
+
+#[test]
 fn a_configuration_may_be_a_template() {
     let values = "alertmanager: {tplConfig: true, stringConfig: 'route: {receiver: {{ .Release.Name }}}'}";
     let Some(release) = Release::new(values) else { return };

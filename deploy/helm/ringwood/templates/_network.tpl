@@ -44,6 +44,18 @@ spec:
 {{- eq .Values.tls.provider "none" | ternary "tcp" "tls" -}}
 {{- end -}}
 
+{{/* The URL of the first host of an Ingress or of the main route, or nothing. Arguments: root, values, prefix. */}}
+{{- define "ringwood.entranceUrl" -}}
+{{- $ingress := .values.ingress | default dict -}}
+{{- $route := (.values.route).main | default dict -}}
+{{- $hosts := and $ingress.enabled $ingress.hosts -}}
+{{- $scheme := and $hosts $ingress.tls | empty | ternary "http" "https" -}}
+{{- with $hosts | default (and $route.enabled $route.hostnames) -}}
+{{- $host := tpl (first . | default "") $.root -}}
+{{- if and $host (not (contains "*" $host)) }}{{ $scheme }}://{{ $host }}{{ $.prefix }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The Ingress and the routes of the Gateway API to a Service. Arguments: root, component, name, port, values; optional: pathType. */}}
 {{- define "ringwood.entrances" -}}
 {{- if (.values.ingress).enabled }}

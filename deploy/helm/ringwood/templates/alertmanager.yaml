@@ -19,7 +19,7 @@
 {{- $flags := dict
   "data.retention" $spec.retention
   "web.route-prefix" ($prefix | default "/")
-  "web.external-url" (tpl ($spec.externalUrl | default "") .)
+  "web.external-url" (tpl ($spec.externalUrl | default "") . | default (include "ringwood.entranceUrl" (dict "root" . "values" $own "prefix" $prefix)))
   "log.level" $spec.logLevel
   "log.format" $spec.logFormat
   "enable-feature" (join "," ($own.enableFeatures | default list))

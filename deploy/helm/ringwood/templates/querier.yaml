@@ -40,7 +40,11 @@
 {{- end }}
 {{- $sections := cat (include "ringwood.querierSections" .) (include "ringwood.alertmanagers" .) }}
 {{- $files := include "ringwood.files" (dict "root" . "sections" $sections) | fromYaml }}
-{{- $process := merge (dict "args" $args "usesBucket" true "checksum" (include "ringwood.configFiles" .) "prefix" $prefix) $files $object }}
+{{- $defaults := dict }}
+{{- if not $spec.externalUrl }}
+{{- $_ := set $defaults "WEB_EXTERNAL_URL" (include "ringwood.entranceUrl" (dict "root" . "values" .Values.prometheus "prefix" $prefix)) }}
+{{- end }}
+{{- $process := merge (dict "args" $args "defaults" $defaults "usesBucket" true "checksum" (include "ringwood.configFiles" .) "prefix" $prefix) $files $object }}
 {{- if include "ringwood.metricsApis" . }}
 {{- range $key, $items := include "ringwood.metricsApiPod" . | fromYaml }}{{ $_ := set $process $key (concat (get $process $key | default list) $items) }}{{ end }}
 {{- /* Invalid rules stop the rollout, instead of the next restart. */}}
