@@ -82,3 +82,15 @@ grafana:
     assert!(upgraded.object("Service", "")["spec"]["clusterIP"].is_null());
     assert!(upgraded.notes.contains("prometheus.service.clusterIP: this release keeps"));
 }
+
+#[test]
+fn ingresses_of_one_host_have_the_paths_of_their_route_prefixes() {
+    let values = "
+prometheus: {ingress: {enabled: true, hosts: [example.org]}, prometheusSpec: {routePrefix: /a}}
+alertmanager: {ingress: {enabled: true, hosts: [example.org]}, alertmanagerSpec: {routePrefix: /b}}
+grafana: {ingress: {enabled: true, hosts: [example.org]}}";
+    let Some(release) = Release::new(values) else { return };
+    for (ending, path) in [("", "/a"), ("-alertmanager", "/b"), ("-grafana", "/")] {
+        assert_eq!(release.object("Ingress", ending)["spec"]["rules"][0]["http"]["paths"][0]["path"], path);
+    }
+}

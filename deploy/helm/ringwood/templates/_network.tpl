@@ -56,7 +56,7 @@ spec:
 {{- end -}}
 {{- end -}}
 
-{{/* The Ingress and the routes of the Gateway API to a Service. Arguments: root, component, name, port, values; optional: pathType. */}}
+{{/* The Ingress and the routes of the Gateway API to a Service. Arguments: root, component, name, port, values; optional: pathType, prefix. */}}
 {{- define "ringwood.entrances" -}}
 {{- if (.values.ingress).enabled }}
 ---
@@ -71,6 +71,8 @@ spec:
 {{- end -}}
 
 {{- define "ringwood.ingress" -}}
+{{- /* An earlier release keeps the path that it has. */ -}}
+{{- $path := .ingress.path | default (and (not (include "ringwood.isEarlier" .root)) .prefix) | default "/" -}}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
@@ -86,7 +88,7 @@ spec:
           {{- with $.ingress.extraPaths }}
           {{- toYaml . | nindent 10 }}
           {{- end }}
-          {{- range $.ingress.paths | default (list ($.ingress.path | default "/")) }}
+          {{- range $.ingress.paths | default (list $path) }}
           - path: {{ . | quote }}
             pathType: {{ $.ingress.pathType | default $.pathType | default "ImplementationSpecific" }}
             backend:

@@ -155,5 +155,5 @@ spec:
   {{- if $hasClaim }}
   {{- include "ringwood.claimTemplate" (merge (dict "volume" "data") $object) | nindent 2 }}
   {{- end }}
-{{- include "ringwood.entrances" (merge (dict "values" $own "port" 9093) $object) }}
+{{- include "ringwood.entrances" (merge (dict "values" $own "port" 9093 "prefix" $prefix) $object) }}
 {{- end }}

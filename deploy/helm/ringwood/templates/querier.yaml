@@ -70,5 +70,5 @@ spec:
     {{- include "ringwood.pod" $process | nindent 4 }}
 {{ include "ringwood.autoscaler" $object }}
 {{ include "ringwood.budget" $object }}
-{{- include "ringwood.entrances" (merge (dict "values" .Values.prometheus "port" $service.port) $object) }}
+{{- include "ringwood.entrances" (merge (dict "values" .Values.prometheus "port" $service.port "prefix" $prefix) $object) }}
 {{- end }}
