@@ -94,3 +94,26 @@ grafana: {ingress: {enabled: true, hosts: [example.org]}}";
         assert_eq!(release.object("Ingress", ending)["spec"]["rules"][0]["http"]["paths"][0]["path"], path);
     }
 }
+
+#[test]
+fn volumes_of_the_values_may_have_the_names_and_paths_of_those_of_the_chart() {
+    let values = "
+prometheus:
+  prometheusSpec:
+    volumes: [{name: tls, secret: {secretName: mine}}, {name: tmp, emptyDir: {}}]
+    volumeMounts: [{name: tls, mountPath: /mine}, {name: tmp, mountPath: /tmp}]
+alertmanager:
+  alertmanagerSpec: {volumes: [{name: config, secret: {secretName: mine}}], volumeMounts: [{name: config, mountPath: /mine}]}
+grafana:
+  extraSecretMounts: [{name: data, secretName: mine, mountPath: /mine}]
+  extraEmptyDirMounts: [{name: tmp, mountPath: /tmp}]";
+    let Some(release) = Release::new(values) else { return };
+    for ending in ["", "-scraper", "-alertmanager", "-grafana"] {
+        assert_eq!(release.volume_at(ending, "/mine")["secret"]["secretName"], "mine", "{ending}");
+        let mounts = &release.container(ending)["volumeMounts"];
+        for (list, field) in [(&release.pod(ending)["volumes"], "name"), (mounts, "mountPath")] {
+            let is_unique = items(list).all(|one| items(list).filter(|other| other[field] == one[field]).count() == 1);
+            assert!(is_unique, "{list}");
+        }
+    }
+}

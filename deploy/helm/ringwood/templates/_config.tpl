@@ -62,8 +62,10 @@ Arguments: root, and sections, whose Secrets and ConfigMaps are mounted in addit
 {{- $spec := .root.Values.prometheus.prometheusSpec -}}
 {{- $name := printf "%s-config" (include "ringwood.fullname" .root) -}}
 {{- $config := include "ringwood.configIsSecret" .root | empty | ternary (dict "configMap" (dict "name" $name)) (dict "secret" (dict "secretName" $name)) -}}
-{{- $volumes := prepend ($spec.volumes | default list) (set $config "name" "config") -}}
-{{- $mounts := prepend ($spec.volumeMounts | default list) (dict "name" "config" "mountPath" "/etc/ringwood" "readOnly" true) -}}
+{{- $taken := list "bucket" "buffer" "config" "monitors" "tls" "tmp" -}}
+{{- $theirs := include "ringwood.renameVolumes" (dict "volumes" $spec.volumes "mounts" $spec.volumeMounts "taken" $taken) | fromYaml -}}
+{{- $volumes := prepend $theirs.volumes (set $config "name" "config") -}}
+{{- $mounts := prepend $theirs.mounts (dict "name" "config" "mountPath" "/etc/ringwood" "readOnly" true) -}}
 {{- $paths := regexFindAll "/etc/prometheus/(secrets|configmaps)/[a-z0-9.-]+" .sections -1 -}}
 {{- range $spec.secrets }}{{ $paths = append $paths (printf "/etc/prometheus/secrets/%s" (tpl . $.root)) }}{{ end -}}
 {{- range $spec.configMaps }}{{ $paths = append $paths (printf "/etc/prometheus/configmaps/%s" (tpl . $.root)) }}{{ end -}}

@@ -218,5 +218,5 @@ yes
 {{- $volumes = append $volumes (dict "name" "ldap" "secret" (dict "secretName" $own.ldap.existingSecret)) -}}
 {{- $mounts = append $mounts (dict "name" "ldap" "mountPath" "/etc/grafana/ldap.toml" "subPath" "ldap-toml") -}}
 {{- end -}}
-{{- include "ringwood.grafanaText" (list . (dict "volumes" $volumes "mounts" $mounts | toYaml)) -}}
+{{- include "ringwood.grafanaText" (list . (include "ringwood.renameVolumes" (dict "volumes" $volumes "mounts" $mounts "taken" (list "data")))) -}}
 {{- end -}}

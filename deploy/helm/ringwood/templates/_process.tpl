@@ -95,7 +95,9 @@ spec:
       resources:
         {{- .resources | default .own.resources | toYaml | nindent 8 }}
       volumeMounts:
+        {{- if not (include "ringwood.mountsTmp" .mounts) }}
         - {name: tmp, mountPath: /tmp}
+        {{- end }}
         {{- if and (ne $values.tls.provider "none") (not .isEdge) }}
         - {name: tls, mountPath: /tls, readOnly: true}
         {{- end }}

@@ -101,6 +101,24 @@ Arguments: own, theirs, and the cpu and memory that values.yaml requests.
 {{- include "ringwood.resources" (dict "own" .Values.kubeStateMetrics.resources "theirs" (get .Values "kube-state-metrics" | default dict).resources "cpu" "20m" "memory" "64Mi") -}}
 {{- end -}}
 
+{{/* Volumes and mounts of the values, with another name where the chart has taken theirs: {volumes, mounts}. Arguments: volumes, mounts, taken. */}}
+{{- define "ringwood.renameVolumes" -}}
+{{- $lists := dict "volumes" (deepCopy (.volumes | default list)) "mounts" (deepCopy (.mounts | default list)) -}}
+{{- /* A mount without a volume in the values means that of the chart. */ -}}
+{{- range $volume := $lists.volumes -}}
+{{- if has $volume.name $.taken -}}
+{{- $name := $volume.name -}}
+{{- range append $lists.mounts $volume }}{{ if eq .name $name }}{{ $_ := set . "name" (printf "values-%s" $name) }}{{ end }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $lists -}}
+{{- end -}}
+
+{{/* Whether one of these mounts is at /tmp, where it replaces that of the chart. */}}
+{{- define "ringwood.mountsTmp" -}}
+{{- range . }}{{ if eq (clean (toString .mountPath)) "/tmp" }}yes{{ end }}{{ end -}}
+{{- end -}}
+
 {{/* Volumes for Secrets and ConfigMaps, each in a folder …/secrets/NAME or …/configmaps/NAME: {volumes, mounts}. Arguments: paths, volumes, mounts. */}}
 {{- define "ringwood.mountFolders" -}}
 {{- $volumes := .volumes | default list -}}

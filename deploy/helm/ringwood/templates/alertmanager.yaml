@@ -14,8 +14,9 @@
 {{- range $spec.secrets }}{{ $paths = append $paths (printf "/etc/alertmanager/secrets/%s" (tpl . $)) }}{{ end }}
 {{- range $spec.configMaps }}{{ $paths = append $paths (printf "/etc/alertmanager/configmaps/%s" (tpl . $)) }}{{ end }}
 {{- $configMount := dict "name" "config" "mountPath" "/etc/alertmanager/config" "readOnly" true }}
-{{- $volumes := prepend ($spec.volumes | default list) (dict "name" "config" "secret" (dict "secretName" (tpl ($spec.configSecret | default $name) .))) }}
-{{- $files := include "ringwood.mountFolders" (dict "paths" $paths "volumes" $volumes "mounts" (prepend ($spec.volumeMounts | default list) $configMount)) | fromYaml }}
+{{- $theirs := include "ringwood.renameVolumes" (dict "volumes" $spec.volumes "mounts" $spec.volumeMounts "taken" (list "config" "data")) | fromYaml }}
+{{- $volumes := prepend $theirs.volumes (dict "name" "config" "secret" (dict "secretName" (tpl ($spec.configSecret | default $name) .))) }}
+{{- $files := include "ringwood.mountFolders" (dict "paths" $paths "volumes" $volumes "mounts" (prepend $theirs.mounts $configMount)) | fromYaml }}
 {{- $flags := dict
   "data.retention" $spec.retention
   "web.route-prefix" ($prefix | default "/")

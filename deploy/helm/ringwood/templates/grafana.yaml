@@ -112,7 +112,9 @@ spec:
               {{- with and (or (not $isEarlier) (ne $claim $name)) $persistence.subPath }}
               subPath: {{ quote . }}
               {{- end }}
+            {{- if not (include "ringwood.mountsTmp" $extra.mounts) }}
             - {name: ringwood-tmp, mountPath: /tmp}
+            {{- end }}
             - {name: ringwood-search, mountPath: /var/lib/grafana-search}
             - {name: ringwood-dashboards, mountPath: /etc/grafana/dashboards}
             {{- range $path, $_ := $files }}
