@@ -73,3 +73,10 @@ fn an_earlier_release_keeps_its_data_source_and_its_claim() {
     );
     assert!(release.notes.contains("grafana.persistence.existingClaim: Grafana keeps the claim"));
 }
+
+#[test]
+fn values_may_use_the_templates_of_the_chart_of_grafana() {
+    let values = r#"grafana: {env: {A: '{{ include "grafana.fullname" . }}.{{ template "grafana.namespace" $ }}'}}"#;
+    let Some(release) = Release::with(values, &["--namespace", "a"]) else { return };
+    assert_eq!(release.variable("-grafana", "A"), "r-ringwood-grafana.a");
+}

@@ -20,7 +20,15 @@ yes
 {{- define "ringwood.grafanaText" -}}
 {{- $root := first . -}}
 {{- $values := merge (deepCopy $root.Values.grafana) (dict "global" $root.Values.global "route" (dict "main" dict)) -}}
-{{- if contains "{{" (last .) }}{{ tpl (last .) (merge (dict "Values" $values) (pick $root "Release" "Chart" "Template" "Capabilities")) }}{{ else }}{{ last . }}{{ end -}}
+{{- $text := last . -}}
+{{- if contains "{{" $text -}}
+{{- /* Names of templates are global, so a definition of these would replace that of a Grafana chart beside this one. */ -}}
+{{- range $name, $value := dict "fullname" (printf "%s-grafana" (include "ringwood.fullname" $root)) "name" "grafana" "namespace" (include "ringwood.namespace" $root) -}}
+{{- $text = regexReplaceAllLiteral (printf `(include|template)\s+"grafana\.%s"\s+[.$]` $name) $text (printf "`%s`" $value) -}}
+{{- end -}}
+{{- $text = tpl $text (merge (dict "Values" $values) (pick $root "Release" "Chart" "Template" "Capabilities")) -}}
+{{- end -}}
+{{- $text -}}
 {{- end -}}
 
 {{/* The lines of one section of grafana.ini. The argument is the list of root and settings. */}}
