@@ -62,6 +62,7 @@ fn a_new_release_is_refused_what_an_earlier_one_is_warned_of() {
 alertmanager:
   networkPolicy: {enabled: true}
   alertmanagerSpec: {alertmanagerConfiguration: {name: routes}, useExistingSecret: true}
+grafana: {alerting: {rules.yaml: {file: rules.yaml}}}
 prometheus:
   service: {targetPort: 8081}
   prometheusSpec:
@@ -73,6 +74,7 @@ windowsMonitoring: {enabled: true}";
         "alertmanager.alertmanagerSpec.alertmanagerConfiguration",
         "alertmanager.alertmanagerSpec.useExistingSecret",
         "alertmanager.networkPolicy.enabled",
+        "grafana.alerting.rules.yaml",
         "prometheus.prometheusSpec.additionalAlertManagerConfigsSecret.name",
         "prometheus.prometheusSpec.containers",
         "prometheus.service.targetPort",

@@ -153,8 +153,10 @@ yes
   "provisioning/dashboards/ringwood-chart.yaml" (dict "apiVersion" 1 "providers" (list $provider) | toYaml) -}}
 {{- range $folder := list "datasources" "alerting" -}}
 {{- range $name, $file := get $own $folder | default dict -}}
-{{- if or $file.file $file.secretFile }}{{ fail (printf "grafana.%s.%s: a chart can't read your files. Put the content there" $folder $name) }}{{ end -}}
+{{- /* "ringwood.refusals" names the others. */ -}}
+{{- if not (or $file.file $file.secretFile) -}}
 {{- $_ := set $files (printf "provisioning/%s/%s" $folder $name) (include "ringwood.grafanaText" (list $ (toYaml ($file.secret | default $file)))) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- if and ($own.ldap).enabled $own.ldap.config }}{{ $_ := set $files "ldap.toml" (include "ringwood.grafanaText" (list . $own.ldap.config)) }}{{ end -}}

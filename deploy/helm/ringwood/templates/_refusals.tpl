@@ -61,6 +61,13 @@ The values that are set, can't be applied, and without whose effect data would b
 {{- with $value }}{{ $_ := set $found (printf "prometheus.prometheusSpec.alertingEndpoints[%d].%s" $index $key) "alerts might not arrive. Use additionalAlertManagerConfigs" }}{{ end -}}
 {{- end -}}
 {{- end -}}
+{{- range $folder := list "datasources" "alerting" -}}
+{{- range $name, $file := get $.Values.grafana $folder | default dict -}}
+{{- if and (kindIs "map" $file) (or $file.file $file.secretFile) -}}
+{{- $_ := set $found (printf "grafana.%s.%s" $folder $name) "a chart can't read your files. Put the content there" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- if and $alertmanager.useExistingSecret (not $alertmanager.configSecret) -}}
 {{- $_ := set $found "alertmanager.alertmanagerSpec.useExistingSecret" "no notification would be sent. Name the Secret in alertmanagerSpec.configSecret" -}}
 {{- end -}}
