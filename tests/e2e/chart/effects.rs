@@ -51,6 +51,22 @@ prometheus:
 }
 
 #[test]
+fn names_that_kube_prometheus_stack_ignores_are_listed() {
+    let values = "
+x-anchor: a
+grafana: {ingress: {className: nginx}}
+prometheus: {fullnameOverride: a, prometheusSpec: {podAnnotation: b}}";
+    let Some(release) = Release::new(values) else { return };
+    let expected = [
+        "grafana.ingress.className",
+        "prometheus.fullnameOverride",
+        "prometheus.prometheusSpec.podAnnotation",
+        "x-anchor",
+    ];
+    assert_eq!(paths(section(&release, "These values have no effect here:")), expected);
+}
+
+#[test]
 fn all_defaults_of_the_chart_are_applied() {
     let Some(release) = Release::new("") else { return };
     assert!(!release.notes.contains("no effect"), "{}", release.notes);
@@ -115,8 +131,10 @@ fn keys_are_in_no_config_map() {
 fn mistakes_in_values_are_named() {
     for (values, message) in [
         ("ingester.replica=3", "'replica' not allowed"),
-        ("prometheus.prometheusSpec.scrapeIntervall=5s", "'scrapeIntervall' not allowed"),
+        ("prometheus.prometheusSpec.scrapeIntervall=5s", "scrapeIntervall is misspelled: use scrapeInterval"),
+        ("objectstorage.url=s3://a", "objectstorage is misspelled: use objectStorage"),
         ("server.retention=5d", "this is a value of the chart `prometheus`"),
+        ("kube-prometheus-stack.grafana.enabled=false", "Move them to the top level"),
         ("ingester.replicas=2", "the loss of one stops the cluster"),
         ("prometheus.prometheusSpec.remoteWrite[0].uri=a", "'uri' not allowed"),
         (

@@ -82,3 +82,8 @@ The values that are set, can't be applied, and without whose effect data would b
 {{- end -}}
 {{- toYaml $refusals -}}
 {{- end -}}
+
+{{/* What remains of a name whatever its case, its vowels, its repeated letters and its plural. */}}
+{{- define "ringwood.skeleton" -}}
+{{- regexReplaceAll "[aeiou_-]" (lower .) "" | trimSuffix "s" | splitList "" | uniq | join "" -}}
+{{- end -}}

@@ -1,8 +1,11 @@
 {{- /* Values that can't work, with what to do instead. */ -}}
-{{- range $key, $instead := dict "server" "prometheus and ingester" "pushgateway" "a Pushgateway of its own" "serverFiles" "prometheus.prometheusSpec.additionalScrapeConfigs" "extraScrapeConfigs" "prometheus.prometheusSpec.additionalScrapeConfigs" }}
+{{- range $key, $instead := dict "server" "prometheus and ingester" "pushgateway" "a Pushgateway of its own" "alertmanagerFiles" "alertmanager.config" "serverFiles" "prometheus.prometheusSpec.additionalScrapeConfigs" "extraScrapeConfigs" "prometheus.prometheusSpec.additionalScrapeConfigs" }}
 {{- if hasKey $.Values $key }}
 {{- fail (printf "%s: this is a value of the chart `prometheus`. This chart has the names of kube-prometheus-stack: use %s" $key $instead) }}
 {{- end }}
+{{- end }}
+{{- if get .Values "kube-prometheus-stack" }}
+{{- fail "kube-prometheus-stack: these are the values of a subchart, which would all be lost. Move them to the top level" }}
 {{- end }}
 {{- if and (eq .Values.mode "edge") (or (not .Values.edge.gateway) (not .Values.clusterName)) }}
 {{- fail "mode: edge needs edge.gateway, the address of the gateway, and clusterName, which tells the clusters apart" }}
@@ -15,6 +18,25 @@
 {{- end }}
 {{- if and (eq .Values.mode "edge") (include "ringwood.metricsApis" .) }}
 {{- fail "metricsApi: queriers serve these APIs, and mode: edge has none" }}
+{{- end }}
+{{- /* Other unknown names are listed in the notes. kube-prometheus-stack ignores them, so that real values files have some. */}}
+{{- $applied := .Files.Get "known/applied.yaml" | fromYaml }}
+{{- $upstream := .Files.Get "known/kube-prometheus-stack.yaml" | fromYaml }}
+{{- range $path := list "" "grafana.image" "grafana.ingress" "grafana.persistence" "prometheus" "prometheus.ingress" "prometheus.prometheusSpec" }}
+{{- $given := $.Values.AsMap }}
+{{- $theirs := $upstream }}
+{{- range splitList "." $path | compact }}{{ $given = get $given . | default dict }}{{ $theirs = get $theirs . | default dict }}{{ end }}
+{{- $names := concat (keys $theirs) (get $applied.first $path | default list) (eq $path "prometheus.prometheusSpec" | ternary $applied.resource list) }}
+{{- if not $path }}{{ $names = concat $names (list "image" "ingester" "metricsApi" "store") }}{{ end }}
+{{- range $key := keys $given | sortAlpha }}
+{{- if not (has $key $names) }}
+{{- range $name := sortAlpha $names }}
+{{- if eq (include "ringwood.skeleton" $key) (include "ringwood.skeleton" $name) }}
+{{- fail (printf "%s is misspelled: use %s" (printf "%s.%s" $path $key | trimPrefix ".") $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- $refused := list }}
 {{- range include "ringwood.refusals" . | fromYamlArray }}
