@@ -5,8 +5,8 @@ use axum::middleware::Next;
 use axum::response::Response;
 use http::{HeaderValue, Method, StatusCode, header};
 
-/// The paths that load balancers request with `HEAD`.
-const WITH_HEAD: [&str; 2] = ["/-/healthy", "/-/ready"];
+/// The paths that load balancers and clients of InfluxDB request with `HEAD`.
+const WITH_HEAD: [&str; 3] = ["/-/healthy", "/-/ready", "/ping"];
 
 /// Rejects `HEAD` where Prometheus does, and lists the methods of a path in the same format.
 pub(crate) async fn methods(mut request: Request, next: Next) -> Response {

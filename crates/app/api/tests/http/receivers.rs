@@ -125,6 +125,7 @@ fn lines_are_accepted() {
         assert!(databases.contains(r#""name":"databases""#), "{databases}");
     }
     assert_eq!(["/ping", "/health"].map(|path| block_on(server.get(path)).status), [204, 200]);
+    assert_eq!(send(&server, ("HEAD", "/ping"), &[], b"").status, 204);
     assert_eq!(block_on(server.get("/query")).status, 200, "the web page");
 }
 
