@@ -97,6 +97,11 @@ pub(super) fn translate(arguments: Vec<OsString>, command: &Command) -> Translat
     if arguments.get(1).is_some_and(|first| !first.as_encoded_bytes().starts_with(b"-")) {
         return Translated { arguments, ..Translated::default() };
     }
+    let given: BTreeSet<String> = arguments
+        .iter()
+        .filter_map(|it| it.to_str()?.strip_prefix("--")?.split('=').next())
+        .map(str::to_owned)
+        .collect();
     let (mut out, mut rest, mut is_agent) = (Translated::default(), arguments.into_iter().peekable(), false);
     let mut enabled = BTreeSet::new();
     while let Some(argument) = rest.next() {
@@ -121,7 +126,12 @@ pub(super) fn translate(arguments: Vec<OsString>, command: &Command) -> Translat
             out.arguments.retain(|earlier| *earlier != *format!("--{name}"));
             out.arguments.extend(switch.get_action().takes_values().then(|| format!("--{name}=false").into()));
         } else if let Some((_, own)) = RENAMED.iter().find(|(former, _)| *former == name) {
-            out.arguments.push(value.map_or_else(|| format!("--{own}"), |value| format!("--{own}={value}")).into());
+            if given.contains(*own) {
+                rest.next_if(|_| value.is_none());
+                out.warnings.push(format!("--{name} has no effect: --{own} replaces it"));
+            } else {
+                out.arguments.push(value.map_or_else(|| format!("--{own}"), |value| format!("--{own}={value}")).into());
+            }
         } else if !MAY_BE_EMPTY.contains(&name)
             || !value.map_or_else(|| rest.next_if(|next| next.is_empty()).is_some(), str::is_empty)
         {
@@ -196,6 +206,7 @@ mod tests {
         check("--no-web.enable-admin-api --no-storage.tsdb.wal-compression --no-agent", "", 0);
         check("--no-web.enable-lifecycle --no-web.enable-otlp-receiver", "--web.enable-lifecycle=false", 0);
         check("--storage.tsdb.retention 9d", "--storage.tsdb.retention.time 9d", 0);
+        check("--storage.tsdb.retention 9d --storage.tsdb.retention.time=8d", "--storage.tsdb.retention.time=8d", 1);
         check("--web.external-url= --web.config.file '' --web.route-prefix /a", "--web.route-prefix /a", 0);
         check("--agent --storage.agent.path=a", "--storage.path=a --storage.tsdb.retention.time=1d", 1);
         check(
