@@ -171,7 +171,7 @@ fn read_line(
         if name.is_empty() {
             return Err(format!("field {field:?} has no name"));
         }
-        values.push((unescape(name), number(value)?));
+        values.push((field_name(name), number(value)?));
     }
     // Of two values of a field, the last one counts.
     let mut later = foldhash::HashSet::default();
@@ -225,6 +225,15 @@ fn unescape(text: &str) -> Cow<'_, str> {
         plain.push(next.unwrap_or(character));
     }
     plain.into()
+}
+
+/// The name of a field, in which InfluxDB also takes a quote as escaped.
+fn field_name(text: &str) -> Cow<'_, str> {
+    if !text.contains("\\\"") {
+        return unescape(text);
+    }
+    let plain = text.replace("\\\"", "\"");
+    Cow::Owned(unescape(&plain).into_owned())
 }
 
 /// The value of a field. Texts that are no numbers are 0, as in VictoriaMetrics.
@@ -310,6 +319,8 @@ mod tests {
         assert!(series[0].contains(r#"a="\"b", size="55\"""#), "{series:?}");
         assert_eq!(faults, "line 5: no fields: \"bad\"");
         assert_eq!(read(b"a b=\"1\nc d=2\n", "").0, ["c_d 2@1700000000000"], "a quote is never closed");
+        let (escaped, plain) = (read(br#"tv 55\"=1"#, ""), read(br#"tv 55"=1"#, ""));
+        assert_eq!((escaped.0.len(), escaped), (1, plain), "the name of a field may have an escaped quote");
     }
 
     proptest! {
