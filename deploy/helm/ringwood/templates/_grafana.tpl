@@ -20,7 +20,15 @@ yes
 {{- define "ringwood.grafanaText" -}}
 {{- $root := first . -}}
 {{- $values := merge (deepCopy $root.Values.grafana) (dict "global" $root.Values.global "route" (dict "main" dict)) -}}
-{{- if contains "{{" (last .) }}{{ tpl (last .) (merge (dict "Values" $values) (pick $root "Release" "Chart" "Template" "Capabilities")) }}{{ else }}{{ last . }}{{ end -}}
+{{- $text := last . -}}
+{{- if contains "{{" $text -}}
+{{- /* Names of templates are global, so a definition of these would replace that of a Grafana chart beside this one. */ -}}
+{{- range $name, $value := dict "fullname" (printf "%s-grafana" (include "ringwood.fullname" $root)) "name" "grafana" "namespace" (include "ringwood.namespace" $root) -}}
+{{- $text = regexReplaceAllLiteral (printf `(include|template)\s+"grafana\.%s"\s+[.$]` $name) $text (printf "`%s`" $value) -}}
+{{- end -}}
+{{- $text = tpl $text (merge (dict "Values" $values) (pick $root "Release" "Chart" "Template" "Capabilities")) -}}
+{{- end -}}
+{{- $text -}}
 {{- end -}}
 
 {{/* The lines of one section of grafana.ini. The argument is the list of root and settings. */}}
@@ -145,8 +153,10 @@ yes
   "provisioning/dashboards/ringwood-chart.yaml" (dict "apiVersion" 1 "providers" (list $provider) | toYaml) -}}
 {{- range $folder := list "datasources" "alerting" -}}
 {{- range $name, $file := get $own $folder | default dict -}}
-{{- if or $file.file $file.secretFile }}{{ fail (printf "grafana.%s.%s: a chart can't read your files. Put the content there" $folder $name) }}{{ end -}}
+{{- /* "ringwood.refusals" names the others. */ -}}
+{{- if not (or $file.file $file.secretFile) -}}
 {{- $_ := set $files (printf "provisioning/%s/%s" $folder $name) (include "ringwood.grafanaText" (list $ (toYaml ($file.secret | default $file)))) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- if and ($own.ldap).enabled $own.ldap.config }}{{ $_ := set $files "ldap.toml" (include "ringwood.grafanaText" (list . $own.ldap.config)) }}{{ end -}}
@@ -218,5 +228,5 @@ yes
 {{- $volumes = append $volumes (dict "name" "ldap" "secret" (dict "secretName" $own.ldap.existingSecret)) -}}
 {{- $mounts = append $mounts (dict "name" "ldap" "mountPath" "/etc/grafana/ldap.toml" "subPath" "ldap-toml") -}}
 {{- end -}}
-{{- include "ringwood.grafanaText" (list . (dict "volumes" $volumes "mounts" $mounts | toYaml)) -}}
+{{- include "ringwood.grafanaText" (list . (include "ringwood.renameVolumes" (dict "volumes" $volumes "mounts" $mounts "taken" (list "data")))) -}}
 {{- end -}}
