@@ -7,4 +7,5 @@
 import "./browser/queries.js";
 import "./browser/alerts.js";
 import "./browser/status.js";
+import "./browser/storage.js";
 import "./browser/everywhere.js";

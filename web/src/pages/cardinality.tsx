@@ -1,6 +1,7 @@
-/** Which metrics and labels have the most series, now or on a past day, how they grow, and when each metric was last queried. */
+/** Which metrics and labels have the most series, now or on a past day, how they grow, what they take in the bucket, and when each metric was last queried. */
 
-import { useState } from "preact/hooks";
+import type { ComponentChildren } from "preact";
+import { useMemo, useState } from "preact/hooks";
 
 import type { Parameters } from "../api/client.ts";
 import type { Count, TsdbStatus } from "../api/types.ts";
@@ -9,14 +10,12 @@ import { TenantRemark } from "../parts/filters.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useParameter } from "../state/location.ts";
+import { AtRest } from "../storage/at-rest.tsx";
+import { LastUse } from "../storage/last-use.tsx";
+import { readUses, type Usage } from "../storage/usage.ts";
 import { bytes, count, whole } from "../text/number.ts";
 import { quote, selector } from "../text/series.ts";
 import { formatTime, startOfUtcDay, utcDay } from "../text/time.ts";
-
-interface Usage {
-  since: number;
-  metrics: { name: string; queries: number; lastQuery: number }[];
-}
 
 const DAY = 86400;
 
@@ -37,14 +36,14 @@ export default function CardinalityPage() {
   const data = date && today.isLoading ? undefined : today.answer?.data;
   const before = yesterday.isLoading ? undefined : yesterday.answer?.data;
   const dayBefore = date ? "the day before" : "yesterday";
-  const queried = new Map(usage.answer?.data.metrics.map((metric) => [metric.name, metric]));
-  const since = usage.answer?.data.since;
+  const counted = usage.isLoading ? undefined : usage.answer?.data;
+  const used = useMemo(() => counted && { since: counted.since, uses: readUses(counted) }, [counted]);
   const narrow = (matcher: string) => setMatch(match ? `${match.replace(/}\s*$/, "")}${match.includes("{") ? (/{\s*}\s*$/.test(match) ? "" : ", ") : "{"}${matcher}}` : `{${matcher}}`);
   const delta = (rows: Count[] | undefined, row: Count) => {
     if (!rows) return NaN;
     return row.value - (rows.find((each) => each.name === row.name)?.value ?? 0);
   };
-  const table = (title: string, rows: Count[], old: Count[] | undefined, what: string, narrowing?: (name: string) => string, more?: { title: string; cell: (row: Count) => string }) => (
+  const table = (title: string, rows: Count[], old: Count[] | undefined, what: string, narrowing?: (name: string) => string, more?: { title: string; cell: (row: Count) => ComponentChildren }) => (
     <section>
       <h2>{title}</h2>
       <GrowingTable
@@ -113,10 +112,7 @@ export default function CardinalityPage() {
           <div class="columns">
             {table("Series of each metric", data.seriesCountByMetricName, before?.seriesCountByMetricName, "Metric", (name) => `__name__=${quote(name)}`, {
               title: "Last query",
-              cell: ({ name }) => {
-                const found = queried.get(name);
-                return found ? formatTime(Math.round(found.lastQuery), false) : since ? "none" : "";
-              },
+              cell: ({ name }) => <LastUse uses={used?.uses} name={name} />,
             })}
             {table("Series of each label value", data.seriesCountByLabelValuePair, before?.seriesCountByLabelValuePair, "Label", (pair) => {
               const at = pair.indexOf("=");
@@ -125,9 +121,13 @@ export default function CardinalityPage() {
             {table("Values of each label", data.labelValueCountByLabelName, before?.labelValueCountByLabelName, "Label")}
             {table("Memory of each label", data.memoryInBytesByLabelName, before?.memoryInBytesByLabelName, "Label")}
           </div>
-          {since && <p class="quiet">Queries are counted by this querier since {formatTime(Math.round(since))}; those of rules are not.</p>}
         </>
       )}
+      {/* These figures are those of all series and days. */}
+      {!match && !date && <AtRest limit={limit} usage={used} />}
+      <Failure error={usage.error} again={usage.again} />
+      <Remarks warnings={usage.answer?.warnings} infos={usage.answer?.infos} />
+      {used && <p class="quiet">The queries of all queriers and of rules are counted since {formatTime(Math.round(used.since))}.</p>}
     </>
   );
 }

@@ -8,6 +8,7 @@ import { Blocks } from "../parts/blocks.tsx";
 import { Compaction, type CompactionStatus } from "../parts/compaction.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
 import { useAnswer } from "../state/answer.ts";
+import { Deletions } from "../storage/deletions.tsx";
 import { roughDuration } from "../text/duration.ts";
 import { bytes, count, whole } from "../text/number.ts";
 
@@ -87,6 +88,7 @@ export default function ClusterPage() {
       <>
         <h1>Cluster</h1>
         <p class="remark">Nodes, shards and rings are shown only without a tenant. If you have chosen one in Settings, remove it.</p>
+        <Deletions />
         <h2>Blocks</h2>
         <Blocks />
       </>
@@ -126,6 +128,7 @@ function Overview({ status }: { status: Status }) {
           {status.raisedInMs !== null && ` in ${roughDuration(status.raisedInMs / 1000)}`}
         </span>
       </p>
+      <Deletions />
       <h2>Ingesters</h2>
       <GrowingTable
         label="Ingesters"

@@ -1,43 +1,18 @@
 /** What holds for all pages: no errors, readable by everybody, also on a telephone. */
 
 import assert from "node:assert/strict";
-import { mkdir, readFile } from "node:fs/promises";
-import { createRequire } from "node:module";
-import { join } from "node:path";
 import { test } from "node:test";
 
 import { isReadable, open, PHONE, sees } from "./open.js";
 import { layoutFaults } from "./layout.js";
+import { looksRight } from "./looks.js";
 import { PAGES } from "./pages.js";
-
-const axe = await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-const screenshots = process.env.RINGWOOD_SCREENSHOTS;
-
-async function save(page, name) {
-  if (!screenshots) return;
-  await mkdir(screenshots, { recursive: true });
-  await page.screenshot({ path: join(screenshots, `${name.replace(/\W+/g, "-")}.png`) });
-}
 
 for (const [path, text] of Object.entries(PAGES)) {
   test(`${path.split("?")[0]} is accessible in both themes, and readable on a wide and a narrow screen`, () =>
     open(path, async (page) => {
       await sees(page, text);
-      await isReadable(page);
-      // The debugger's evaluation is not subject to the page's policy.
-      await page.evaluate(axe);
-      for (const colorScheme of ["light", "dark"]) {
-        await page.emulateMedia({ colorScheme });
-        await save(page, `${path}-${colorScheme}`);
-        // Themes differ in their colours only.
-        const options = colorScheme === "dark" ? { runOnly: ["color-contrast"] } : {};
-        const { violations } = await page.evaluate((options) => window.axe.run(options), options);
-        const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
-        assert.deepEqual(serious.map(({ id, nodes }) => [id, nodes.map((node) => node.html).slice(0, 3)]), []);
-      }
-      await page.setViewportSize(PHONE);
-      await isReadable(page);
-      await save(page, `${path}-phone`);
+      await looksRight(page, path);
       await page.getByRole("button", { name: "Menu" }).click();
       await page.getByRole("link", { name: "Cluster" }).waitFor();
     }));

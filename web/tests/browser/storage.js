@@ -1,0 +1,77 @@
+/** Bytes at rest, unused metrics and deletions. The answers are made up, since a server needs weeks to have such ones. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { looksRight } from "./looks.js";
+import { open, sees } from "./open.js";
+
+const GIB = 2 ** 30;
+
+/** Answers a status route with what `data` returns for the request's tenant. */
+function answer(page, path, data) {
+  return page.route(`**/api/v1/status/${path}*`, (route) => route.fulfill({ json: { status: "success", data: data(route.request().headers()["x-scope-orgid"]) } }));
+}
+
+/** Makes the page ask again. */
+function refresh(page) {
+  return page.evaluate(() => dispatchEvent(new Event("ready")));
+}
+
+test("metrics that nothing has read get a retention rule or a relabelling", () =>
+  open("cardinality?limit=10", async (page) => {
+    const sizes = { apiserver_request_sli_duration_seconds_bucket: 30, node_cpu_seconds_total: 20, "http.server.duration": 10, go_goroutines: 5, up: 1 };
+    const metrics = Object.entries(sizes).map(([name, size]) => ({ name, bytes: size * GIB, samples: size * 2e9 }));
+    const tenants = [{ name: "anonymous", bytes: 75 * GIB }, { name: "team-b", bytes: 25 * GIB }];
+    const now = Math.floor(Date.now() / 1000);
+    const patterns = ["node_cpu_.*", "[[:upper:]]+"].map((regex) => ({ selector: `{__name__=~"${regex}"}`, regex, queries: 1, lastQuery: now }));
+    await answer(page, "storage", (tenant) => ({ bytes: 100 * GIB, days: 28, sampledDays: 4, metrics, tenants: tenant ? undefined : tenants }));
+    await answer(page, "metric_usage", () => ({ since: now - 2 * 86400, metrics: [{ name: "go_goroutines", queries: 3, lastQuery: now }], patterns }));
+    await page.reload();
+
+    await sees(page, "100 GiB in the bucket, for 28 days. The figures of metrics are estimated from 4 days.");
+    await sees(page, `ringwood ctl retention add --tenant=anonymous '{__name__=~"apiserver_request_sli_duration_seconds_bucket|http\\\\.server\\\\.duration"}: 7d'`);
+    await sees(page, "This frees about 30 GiB of 40 GiB.");
+    await sees(page, 'by {__name__=~"node_cpu_.*"}');
+    await sees(page, 'check that yourself: {__name__=~"[[:upper:]]+"}');
+    await sees(page, "counted for less than a week");
+    await page.locator("pre").scrollIntoViewIfNeeded();
+    await looksRight(page, "cardinality-unused");
+
+    await page.getByRole("button", { name: "team-b" }).click();
+    await sees(page, "--tenant=team-b");
+    assert.equal(await page.getByRole("table", { name: "Bytes of each tenant" }).count(), 0);
+    await page.getByRole("checkbox", { name: "http.server.duration" }).uncheck();
+    await page.getByLabel("Keep for").selectOption("30");
+    await sees(page, `_bucket"}: 30d'`);
+    await sees(page, "This frees nothing yet.");
+    await page.getByRole("button", { name: "Drop in a monitor" }).click();
+    await sees(page, "regex: 'apiserver_request_sli_duration_seconds_bucket' action: drop");
+    await sees(page, "This saves about 1.07 GiB a day");
+
+    // Without the usage, no metric is called unused.
+    await page.route("**/api/v1/status/metric_usage*", (route) => route.fulfill({ status: 503, body: "meta has no leader" }));
+    await page.reload();
+    await sees(page, "meta has no leader");
+    await sees(page, "100 GiB in the bucket");
+    assert.equal(await page.getByText("Metrics that nothing has read").count(), 0);
+  }));
+
+test("deletions are shown until they are complete", () =>
+  open("cluster", async (page) => {
+    const requestedMs = Date.UTC(2026, 0, 2, 3);
+    const selectors = ['http_requests_total{namespace="dev", user=~"<b>.+"}', "up"];
+    const common = { tenant: "team-b", selectors, endMs: requestedMs, requestedMs, dueMs: requestedMs + 86_400_000, remainingFiles: 1200, remainingBytes: 3 * GIB };
+    let deletions = ["pending", "rewriting", "waiting", "purging"].map((state, index) => ({ ...common, id: `00c0ffee0000000${index}`, state, startMs: index ? 0 : null }));
+    await answer(page, "deletions", () => deletions);
+    await page.reload();
+    await sees(page, "Until 2026-01-03 03:00:00 UTC, this takes the deletion back");
+    assert.deepEqual(await page.getByText("deletions cancel").allTextContents(), ["ringwood ctl deletions cancel 00c0ffee00000000"]);
+    const cells = await page.getByRole("table", { name: "Deletions" }).locator("td").allTextContents();
+    assert.deepEqual(cells.slice(0, 7), [selectors.join(""), "team-b", "the beginning", "2026-01-02 03:00:00 UTC", "pending", "1,200", "3 GiB"]);
+    await looksRight(page, "cluster-deletions");
+
+    deletions = [];
+    await refresh(page);
+    await page.getByRole("heading", { name: "Deletions" }).waitFor({ state: "detached" });
+  }));
