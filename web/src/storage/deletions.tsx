@@ -49,6 +49,7 @@ export function Deletions() {
               cell: (row) =>
                 row.selectors.map((selector, index) => (
                   <div key={index}>
+                    {index > 0 && <span class="quiet">or </span>}
                     <Code text={selector} />
                   </div>
                 )),

@@ -27,22 +27,22 @@ export function Unused({ storage, since, uses }: { storage: Storage; since: numb
     return (
       <>
         {heading}
-        <p class="quiet">{tenant.includes("|") ? "Choose one tenant in Settings to see them." : "Queries or rules read all of the metrics above."}</p>
+        <p class="quiet">{tenant.includes("|") ? "Choose one tenant in Settings to see them." : "Queries, rules or these pages read all of the metrics above."}</p>
       </>
     );
   }
   return (
     <>
       {heading}
-      <p>
-        No query or rule has read {count(unused.length, "metric")} of the {storage.metrics.length} largest in {roughDuration(counted)}.
-      </p>
       {counted < SHORT_COUNT && <p class="remark warning">Queries have been counted for less than a week. A dashboard that nobody has opened in that time may need these metrics.</p>}
       {uses.unchecked.length > 0 && (
         <p class="remark warning">
           This page can't tell which metrics these selectors of queries match, so check that yourself: <Code text={uses.unchecked.join(", ")} />
         </p>
       )}
+      <p>
+        In the last {roughDuration(counted)}, no query or rule has read these of the {count(storage.metrics.length, "largest metric")}:
+      </p>
       <div class="unused" role="group" aria-label="Metrics to keep less of">
         {unused.map(({ name, bytes: size }) => (
           <label key={name}>

@@ -68,7 +68,7 @@ test("deletions are shown until they are complete", () =>
     await sees(page, "Until 2026-01-03 03:00:00 UTC, this takes the deletion back");
     assert.deepEqual(await page.getByText("deletions cancel").allTextContents(), ["ringwood ctl deletions cancel 00c0ffee00000000"]);
     const cells = await page.getByRole("table", { name: "Deletions" }).locator("td").allTextContents();
-    assert.deepEqual(cells.slice(0, 7), [selectors.join(""), "team-b", "the beginning", "2026-01-02 03:00:00 UTC", "pending", "1,200", "3 GiB"]);
+    assert.deepEqual(cells.slice(0, 7), [selectors.join("or "), "team-b", "the beginning", "2026-01-02 03:00:00 UTC", "pending", "1,200", "3 GiB"]);
     await looksRight(page, "cluster-deletions");
 
     deletions = [];
