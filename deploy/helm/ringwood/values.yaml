@@ -86,6 +86,47 @@ objectStorage:
   # Labels for all pods that use the bucket, such as azure.workload.identity/use: "true".
   podLabels: {}
 
+# A Job imports the history of a Prometheus, once. Any change of these values starts a new one.
+import:
+  prometheus:
+    # The claim with its data, in the namespace of this release. It is mounted read-only, and Prometheus may keep running.
+    existingClaim: ""
+    # The data directory on that volume. The default is that of prometheus-operator; "" is the whole volume.
+    subPath: prometheus-db
+    # The user that reads the files. The default is their owner in kube-prometheus-stack.
+    runAsUser: 1000
+    runAsGroup: 2000
+  thanos:
+    # The bucket of a Thanos sidecar: s3://bucket/prefix, gs://... or az://...
+    url: ""
+    # Settings of the client, as in objectStorage.settings. Keys are refused here.
+    settings: {}
+    # Secret with keys such as AWS_ACCESS_KEY_ID. Without it, objectStorage.existingSecret or the service account gives access.
+    existingSecret: ""
+  # The tenant that gets the samples. Default: that of `ringwood tool import`.
+  tenant: ""
+  # Raise it to start the Job again after it has failed.
+  attempt: 1
+  # Secret with a certificate that has the URI ringwood:operator. Default: that of the ingesters.
+  tlsSecret: ""
+  resources:
+    requests: {cpu: 200m, memory: 512Mi}
+  # Further flags of `ringwood tool import`.
+  extraArgs: []
+  # Further environment variables, as in the spec of a container.
+  extraEnv: []
+  nodeSelector: {}
+  tolerations: []
+  # Default with a claim: the pod prefers the node of the Prometheus that uses it.
+  affinity: {}
+
+# Hourly aggregates, which make queries over months cheaper.
+downsampling:
+  # Aggregates are stored beside the raw samples.
+  enabled: false
+  # Grafana's data source asks for the approximate mode, resolution=auto. This implies `enabled`.
+  approximate: false
+
 serviceAccount:
   create: true
   name: ""
@@ -167,6 +208,8 @@ querier:
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, targetCPUUtilizationPercentage: 80}
   # Further sections of the queriers' prometheus.yml, such as otlp or remote_write.
   extraConfig: {}
+  # Everybody who reaches the queriers may delete series and make snapshots. prometheusSpec.enableAdminAPI does not allow that.
+  enableAdminAPI: false
   terminationGracePeriodSeconds: 90
   # Further flags.
   extraArgs: []

@@ -6,6 +6,7 @@ mod alerting;
 mod compactors;
 mod effects;
 mod grafana;
+mod history;
 mod packaging;
 mod pods;
 mod release;

@@ -5,7 +5,7 @@
 first:
   "": [clusterName, commonLabels, compactor, defaultClusterLabel, earlierRelease, edge, extraManifests, fullnameOverride, gateway, ipFamily,
     mode, nameOverride, namespaceOverride, networkPolicy, objectStorage, openshift, platform, querier, scraper, serviceAccount, tls,
-    upgradeJob, additionalPrometheusRules]
+    upgradeJob, additionalPrometheusRules, downsampling, import]
   additionalPrometheusRulesMap.*: [groups]
   alertmanager: [affinity, config, enabled, image, nodeSelector, priorityClassName, resources, templateFiles, tolerations]
   alertmanager.alertmanagerSpec: [externalUrl, replicas, resources, retention, routePrefix]
@@ -156,10 +156,11 @@ instead:
   prometheus.agentMode: "samples are stored here; see mode: edge"
   prometheus.podDisruptionBudget: see podDisruptionBudget of ingester, scraper and querier
   prometheus.prometheusSpec.additionalArgs: see extraArgs of ingester, scraper and querier
+  prometheus.prometheusSpec.enableAdminAPI: alone it does nothing; querier.enableAdminAPI opens the admin routes
   prometheus.prometheusSpec.image: see image
   prometheus.prometheusSpec.replicas: ingesters replicate samples; see ingester.replicas
   prometheus.prometheusSpec.ruleNamespaceSelector: the rules of all namespaces are evaluated
   prometheus.prometheusSpec.shards: scrapers share all targets; see scraper.replicas
   prometheus.prometheusSpec.storageSpec.emptyDir: samples are always on claims
-  prometheus.prometheusSpec.thanos: blocks are in object storage; see objectStorage
+  prometheus.prometheusSpec.thanos: blocks are in object storage; see objectStorage, and import.thanos for the history
   prometheusOperator: there is no operator

@@ -6,10 +6,10 @@ always:
   prometheus.prometheusSpec.web.basicAuthUsers: the API would have no passwords. Authenticate at the ingress
   prometheus.prometheusSpec.listenLocal: the API would be open to all pods. Restrict it with a NetworkPolicy in extraManifests
   prometheus.networkPolicy.enabled: the API would be open to all pods. Put the policy into extraManifests
-  ingester.persistentVolume.existingClaim: each ingester gets a new claim of its own
+  ingester.persistentVolume.existingClaim: each ingester gets a new claim of its own. For the claim of a Prometheus, see import.prometheus
   store.persistentVolume.existingClaim: the stand-in gets a new claim
 withoutBucket:
-  prometheus.prometheusSpec.thanos.objectStorageConfig: blocks would not reach that bucket. Set objectStorage.url
+  prometheus.prometheusSpec.thanos.objectStorageConfig: blocks would not reach that bucket. Set objectStorage.url, and import.thanos.url for the history
 
 # For the rest, an earlier release gets a warning.
 others:

@@ -58,6 +58,7 @@
 {{- $idle := dict -}}
 {{- if eq $values.mode "edge" -}}
 {{- $idle = dict "prometheus" "with mode edge, set it in the release with the queriers" -}}
+{{- range $key, $value := $values.downsampling }}{{ if $value }}{{ $_ := set $reasons (printf "downsampling.%s" $key) $idle.prometheus }}{{ end }}{{ end -}}
 {{- range list "remoteRead" "additionalRemoteRead" "retention" "retentionSize" "storageSpec" "resources" "query" "externalUrl" "otlp" "enableOTLPReceiver" "enableRemoteWriteReceiver" "additionalAlertRelabelConfigs" -}}
 {{- $_ := set $reasons (printf "prometheus.prometheusSpec.%s" .) $idle.prometheus -}}
 {{- end -}}

@@ -59,6 +59,10 @@ yes
 {{- if and (kindIs "bool" $theirs.isDefaultDatasource) (or (not .isFixed) (not $theirs.isDefaultDatasource)) }}{{ $_ := set $source "isDefault" $theirs.isDefaultDatasource }}{{ end -}}
 {{- $interval := $theirs.defaultDatasourceScrapeInterval | default .root.Values.prometheus.prometheusSpec.scrapeInterval | default "30s" -}}
 {{- $data := merge (pick $theirs "httpMethod" "timeout" "customQueryParameters") (dict "httpMethod" "POST" "timeInterval" $interval) ($theirs.extraJsonData | default dict) -}}
+{{- $parameters := $data.customQueryParameters | default "" -}}
+{{- if and (.root.Values.downsampling).approximate (not (regexMatch `(^|&)resolution=` $parameters)) -}}
+{{- $_ := set $data "customQueryParameters" (list $parameters "resolution=auto" | compact | join "&") -}}
+{{- end -}}
 {{- with $theirs.exemplarTraceIdDestinations -}}
 {{- $_ := set $data "exemplarTraceIdDestinations" (list (merge (dict "name" .traceIdLabelName) (pick . "datasourceUid" "urlDisplayLabel"))) -}}
 {{- end -}}

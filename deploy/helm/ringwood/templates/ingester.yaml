@@ -21,6 +21,9 @@
 {{- if and $own.nodeZoneLabel (not $own.zoneLabel) }}
 {{- $args = append $args (printf "--kubernetes.zone-label=%s" $own.nodeZoneLabel) }}
 {{- end }}
+{{- if and (or (.Values.downsampling).enabled (.Values.downsampling).approximate) (not (has "--compaction.downsample" ($own.extraArgs | default list))) }}
+{{- $args = append $args "--compaction.downsample" }}
+{{- end }}
 {{- $defaults := dict }}
 {{- $size := (include "ringwood.claims" . | fromYaml).ingester.resources.requests.storage }}
 {{- if not (include "ringwood.isNominal" $size) }}

@@ -33,6 +33,9 @@
 {{- if or $spec.enableRemoteWriteReceiver (has "remote-write-receiver" $features) }}
 {{- $args = append $args "--web.enable-remote-write-receiver" }}
 {{- end }}
+{{- if $own.enableAdminAPI }}
+{{- $args = append $args "--web.enable-admin-api" }}
+{{- end }}
 {{- range $own.extraArgs }}{{ $args = without $args . }}{{ end }}
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) (include "ringwood.retentionArgs" . | fromYamlArray) }}
 {{- range include "ringwood.bucketEnv" . | fromYamlArray }}
