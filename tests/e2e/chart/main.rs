@@ -7,6 +7,7 @@ mod autoscaling;
 mod compactors;
 mod effects;
 mod grafana;
+mod history;
 mod packaging;
 mod pods;
 mod release;
