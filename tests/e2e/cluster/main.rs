@@ -25,6 +25,7 @@ mod handover;
 mod hardware;
 mod hot;
 mod http;
+mod import;
 mod journal;
 mod long_queries;
 mod memory;

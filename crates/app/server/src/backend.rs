@@ -26,6 +26,7 @@ use telemetry::Registry;
 pub(crate) use self::query::Snapshots;
 use crate::external_url::ExternalUrl;
 use crate::flags::ServerFlags;
+use crate::prometheus_import::ImportNotice;
 use crate::queries::ActiveQueries;
 use crate::reload::Settings;
 
@@ -35,6 +36,7 @@ pub(crate) struct ProcessBackend {
     pub(crate) settings: Arc<Settings>,
     pub(crate) client: cluster_state::Client,
     pub(crate) ingester: Option<Arc<Ingester>>,
+    pub(crate) import: ImportNotice,
     pub(crate) querier: Option<Querier>,
     pub(crate) gateway: Option<Arc<Gateway>>,
     /// Delivers samples that clients write.

@@ -7,8 +7,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::flags::{Tool, ToolCommand};
 use crate::{
-    backfill_rules, certificate, check_cluster, check_rules, export, kubernetes_certificates, kubernetes_metrics_api,
-    kubernetes_upgrade, promqltest, query, test_rules, web_config,
+    backfill_rules, certificate, check_cluster, check_rules, export, import, kubernetes_certificates,
+    kubernetes_metrics_api, kubernetes_upgrade, promqltest, query, test_rules, web_config,
 };
 
 /// All commands of `ringwood tool`. Those listed here have their flags beside their code.
@@ -26,6 +26,12 @@ pub(crate) enum Command {
     ///
     /// Reads the ingesters and the bucket directly. With --cluster.tls-cert, the certificate needs the role operator.
     Export(export::Options),
+    /// Import the history of Prometheus, Thanos, Mimir, Cortex or VictoriaMetrics, of remote read, or of OpenMetrics files.
+    ///
+    /// Recognizes the source, never changes it, and writes its days to the bucket of the cluster. The same command continues an
+    /// interrupted import, and adds nothing twice. The exit code is 1 if a part of the source is damaged. With --cluster.tls-cert,
+    /// the certificate needs the role operator.
+    Import(import::Options),
     /// Run unit tests for rules, as `promtool test rules`.
     TestRules(test_rules::Options),
     /// Check that jobs have targets, that queries find samples, and that the bucket works. `helm test` runs this.
@@ -44,6 +50,12 @@ pub fn run(tool: Tool) -> Result<ExitCode, String> {
         Command::CheckRules(options) => return check_rules::run(&options),
         Command::BackfillRules(options) => return runtime.block_on(backfill_rules::run(&options)),
         Command::Export(options) => return runtime.block_on(export::run(&options)),
+        Command::Import(options) => {
+            let outcome = runtime.block_on(until_terminated(import::run(&options)));
+            // After a signal, a thread may still wait for the source.
+            runtime.shutdown_background();
+            return outcome;
+        }
         Command::TestRules(options) => return runtime.block_on(test_rules::run(&options)),
         Command::CheckCluster(options) => return runtime.block_on(until_terminated(check_cluster::run(&options))),
         Command::KubernetesUpgrade(options) => {

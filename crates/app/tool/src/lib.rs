@@ -10,6 +10,7 @@ mod client;
 mod commands;
 mod export;
 mod flags;
+mod import;
 mod kubernetes_certificates;
 mod kubernetes_metrics_api;
 mod kubernetes_upgrade;

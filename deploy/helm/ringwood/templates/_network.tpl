@@ -44,7 +44,19 @@ spec:
 {{- eq .Values.tls.provider "none" | ternary "tcp" "tls" -}}
 {{- end -}}
 
-{{/* The Ingress and the routes of the Gateway API to a Service. Arguments: root, component, name, port, values; optional: pathType. */}}
+{{/* The URL of the first host of an Ingress or of the main route, or nothing. Arguments: root, values, prefix. */}}
+{{- define "ringwood.entranceUrl" -}}
+{{- $ingress := .values.ingress | default dict -}}
+{{- $route := (.values.route).main | default dict -}}
+{{- $hosts := and $ingress.enabled $ingress.hosts -}}
+{{- $scheme := and $hosts $ingress.tls | empty | ternary "http" "https" -}}
+{{- with $hosts | default (and $route.enabled $route.hostnames) -}}
+{{- $host := tpl (first . | default "") $.root -}}
+{{- if and $host (not (contains "*" $host)) }}{{ $scheme }}://{{ $host }}{{ $.prefix }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The Ingress and the routes of the Gateway API to a Service. Arguments: root, component, name, port, values; optional: pathType, prefix. */}}
 {{- define "ringwood.entrances" -}}
 {{- if (.values.ingress).enabled }}
 ---
@@ -59,6 +71,8 @@ spec:
 {{- end -}}
 
 {{- define "ringwood.ingress" -}}
+{{- /* An earlier release keeps the path that it has. */ -}}
+{{- $path := .ingress.path | default (and (not (include "ringwood.isEarlier" .root)) .prefix) | default "/" -}}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
@@ -74,7 +88,7 @@ spec:
           {{- with $.ingress.extraPaths }}
           {{- toYaml . | nindent 10 }}
           {{- end }}
-          {{- range $.ingress.paths | default (list ($.ingress.path | default "/")) }}
+          {{- range $.ingress.paths | default (list $path) }}
           - path: {{ . | quote }}
             pathType: {{ $.ingress.pathType | default $.pathType | default "ImplementationSpecific" }}
             backend:

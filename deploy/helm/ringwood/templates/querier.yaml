@@ -33,6 +33,9 @@
 {{- if or $spec.enableRemoteWriteReceiver (has "remote-write-receiver" $features) }}
 {{- $args = append $args "--web.enable-remote-write-receiver" }}
 {{- end }}
+{{- if $own.enableAdminAPI }}
+{{- $args = append $args "--web.enable-admin-api" }}
+{{- end }}
 {{- range $own.extraArgs }}{{ $args = without $args . }}{{ end }}
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) (include "ringwood.retentionArgs" . | fromYamlArray) }}
 {{- range include "ringwood.bucketEnv" . | fromYamlArray }}
@@ -40,7 +43,11 @@
 {{- end }}
 {{- $sections := cat (include "ringwood.querierSections" .) (include "ringwood.alertmanagers" .) }}
 {{- $files := include "ringwood.files" (dict "root" . "sections" $sections) | fromYaml }}
-{{- $process := merge (dict "args" $args "usesBucket" true "checksum" (include "ringwood.configFiles" .) "prefix" $prefix) $files $object }}
+{{- $defaults := dict }}
+{{- if not $spec.externalUrl }}
+{{- $_ := set $defaults "WEB_EXTERNAL_URL" (include "ringwood.entranceUrl" (dict "root" . "values" .Values.prometheus "prefix" $prefix)) }}
+{{- end }}
+{{- $process := merge (dict "args" $args "defaults" $defaults "usesBucket" true "checksum" (include "ringwood.configFiles" .) "prefix" $prefix) $files $object }}
 {{- if include "ringwood.metricsApis" . }}
 {{- range $key, $items := include "ringwood.metricsApiPod" . | fromYaml }}{{ $_ := set $process $key (concat (get $process $key | default list) $items) }}{{ end }}
 {{- /* Invalid rules stop the rollout, instead of the next restart. */}}
@@ -66,5 +73,5 @@ spec:
     {{- include "ringwood.pod" $process | nindent 4 }}
 {{ include "ringwood.autoscaler" $object }}
 {{ include "ringwood.budget" $object }}
-{{- include "ringwood.entrances" (merge (dict "values" .Values.prometheus "port" $service.port) $object) }}
+{{- include "ringwood.entrances" (merge (dict "values" .Values.prometheus "port" $service.port "prefix" $prefix) $object) }}
 {{- end }}
