@@ -48,12 +48,7 @@ impl fmt::Display for Progress {
         if self.done > 0.0 {
             let seconds = (self.elapsed.as_secs_f64() * (1.0 - self.done) / self.done).ceil().min(1e9) as u64;
             let seconds = if seconds > 600 { seconds.next_multiple_of(60) } else { seconds };
-            write!(
-                f,
-                ", {:.0} %, about {} left",
-                (self.done * 100.0).floor(),
-                format_duration(seconds as i64 * 1000)
-            )?;
+            write!(f, ", {:.0} %, about {} left", (self.done * 100.0).floor(), format_duration(seconds as i64 * 1000))?;
         }
         Ok(())
     }

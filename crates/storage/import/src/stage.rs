@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use compactor::Sorter;
-use model::{Labels, TimeRange};
+use model::{Histogram, Labels, TimeRange, is_stale};
 use series::Samples;
 
 use crate::unit::{DAY_MS, Open, ReadError, Reader, days_of};
@@ -113,6 +113,7 @@ impl Stage {
         if labels.is_empty() {
             return self.note(ReadError::Damaged("a series has no labels".to_owned()));
         }
+        simplify_markers(&mut self.samples);
         self.repeated_samples += tsdb::sort(&mut self.samples) as u64;
         self.read_samples += self.samples.len() as u64;
         match sink {
@@ -123,5 +124,22 @@ impl Stage {
             }
         }
         Ok(())
+    }
+}
+
+/// Reduces staleness markers to what a chunk keeps of them, which is their timestamp. Otherwise the checksums would differ.
+fn simplify_markers(samples: &mut Samples) {
+    for (start, value) in samples.float_starts.iter_mut().zip(&samples.floats) {
+        if is_stale(*value) {
+            *start = 0;
+        }
+    }
+    for (at, histogram) in samples.histograms.iter_mut().enumerate() {
+        if histogram.is_stale() {
+            *histogram = Arc::new(Histogram::stale());
+            if let Some(start) = samples.histogram_starts.get_mut(at) {
+                *start = 0;
+            }
+        }
     }
 }

@@ -73,7 +73,9 @@ impl Drop for Prometheus {
 
 /// All samples, and the results of queries that depend on staleness markers, counter resets and start timestamps.
 fn answers(port: u16, tenant: &str, end: i64, has_starts: bool) -> Vec<Value> {
-    let mut queries = vec!["{job='pushed'}[2d]", "resets(counter[2d])", "resets(integers[2d])"];
+    // Prometheus 2.42 counts no resets of histograms, so they are found from the samples there.
+    let resets = if has_starts { "resets(integers[2d])" } else { "resets(histogram_count(integers)[2d:61s])" };
+    let mut queries = vec!["{job='pushed'}[2d]", "resets(counter[2d])", resets];
     queries.extend(["count_over_time(ending[2d:61s])", "count_over_time(histogram_count(integers)[2d:61s])"]);
     if has_starts {
         queries.extend([
@@ -107,9 +109,12 @@ fn check(program: &Path, flags: &[&str], kinds: Kinds) {
 
     let (url, start) = (format!("http://127.0.0.1:{}", prometheus.port), format!("--start={}", end - HISTORY));
     assert!(ringwood.import(&[&url], 1).contains("--start is needed"));
-    ringwood.import(&[&url, &start, "--tenant=remote"], 0);
-    // Remote read merges chunks with out-of-order samples, and drops their start timestamps then.
-    eventually(&answers(prometheus.port, "anonymous", end, false), || answers(ringwood.port, "remote", end, false));
+    // Prometheus 3.16 panics in remote read of a series with tombstones. Start timestamps are not compared, because it need not
+    // send them.
+    ringwood.import(&[&url, &start, "--tenant=remote", "--match={job='pushed',__name__!='deleted'}"], 0);
+    let mut remote = answers(prometheus.port, "anonymous", end, false);
+    remote.retain(|row| row["metric"]["__name__"] != "deleted");
+    eventually(&remote, || answers(ringwood.port, "remote", end, false));
 
     prometheus.stop();
     let before = files_in(&data);
