@@ -52,7 +52,7 @@ fn a_new_cluster_answers_as_the_old_one_did() {
     let link = format!("/{}", serde_json::from_str::<Value>(&link).unwrap()["data"].as_str().unwrap());
     assert_eq!(post_with(old, "/metrics/job/batch", &[], b"pushed 42\n").unwrap().0, 200);
     let schedule = json!({"matchers": [{"name": "job", "value": "db"}], "weekdays": ["sunday"], "start": "02:30",
-        "duration": "2h", "createdBy": "Jo", "comment": "maintenance"});
+        "duration": "2h", "timeZone": "UTC", "createdBy": "Jo", "comment": "maintenance"});
     assert_eq!(post(old, "/api/v1/alertmanagers/schedules", &schedule).unwrap().0, 200);
     // Meta has not heard of this tenant yet.
     let end_ms = stdx::Clock::system().wall_ms() + 1000;

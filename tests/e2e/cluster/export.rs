@@ -103,7 +103,10 @@ pub(crate) fn run<S: AsRef<std::ffi::OsStr>>(program: &Path, folder: &Path, argu
 
 pub(crate) fn start_single(folder: &Path, flags: &[&str]) -> (Running, u16) {
     fs::create_dir_all(folder).unwrap();
-    fs::write(folder.join("prometheus.yml"), "").unwrap();
+    // Schedules of silences are refused without an Alertmanager, but it need not answer.
+    let target = format!("127.0.0.1:{}", processes::free_ports(1)[0]);
+    let config = format!("alerting: {{alertmanagers: [{{static_configs: [{{targets: ['{target}']}}]}}]}}");
+    fs::write(folder.join("prometheus.yml"), config).unwrap();
     Running::single(folder, flags)
 }
 
@@ -194,7 +197,10 @@ fn prometheus_gives_the_same_answers_from_exports_and_snapshots() {
 fn a_snapshot_can_skip_the_head_and_leaves_nothing_if_it_fails() {
     let folder = tempfile::tempdir().unwrap();
     let (_server, port) = start_single(folder.path(), &[&FLAGS[..3], &["--query.memory-limit=1KiB"]].concat());
-    write(port, "anonymous", three_days(days_ago(4)));
+    // Older samples would be shipped at once.
+    let now_ms = stdx::Clock::system().wall_ms();
+    let recent = |pod: u32| floats(&[("__name__", "up"), ("pod", &pod.to_string())], [(now_ms, 1.0)]);
+    write(port, "anonymous", (0..500).map(recent).collect());
     let snapshot = |parameters| post_with(port, &format!("/api/v1/admin/tsdb/snapshot{parameters}"), &[], b"").unwrap();
     let entries = |folder: &Path| fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect::<Vec<_>>();
     let snapshots = folder.path().join("data/snapshots");
