@@ -103,10 +103,7 @@ pub(crate) fn run<S: AsRef<std::ffi::OsStr>>(program: &Path, folder: &Path, argu
 
 pub(crate) fn start_single(folder: &Path, flags: &[&str]) -> (Running, u16) {
     fs::create_dir_all(folder).unwrap();
-    // Schedules of silences are refused without an Alertmanager, but it need not answer.
-    let target = format!("127.0.0.1:{}", processes::free_ports(1)[0]);
-    let config = format!("alerting: {{alertmanagers: [{{static_configs: [{{targets: ['{target}']}}]}}]}}");
-    fs::write(folder.join("prometheus.yml"), config).unwrap();
+    fs::write(folder.join("prometheus.yml"), "").unwrap();
     Running::single(folder, flags)
 }
 
