@@ -100,6 +100,12 @@ pub enum Event {
     PausedQueryCompared,
     /// Such a query failed, although it only had to read what its old catalog names.
     OldCatalogFailed,
+    /// An import has added a run.
+    Imported,
+    /// A deletion of series has begun.
+    SeriesDeleted,
+    /// Only the aggregates of a tenant were left, and gave the same answers.
+    RawDropped,
     /// A scenario has reached all its states.
     ScenarioCompleted,
 }

@@ -77,6 +77,9 @@ impl Bug {
             "delete inputs at once" | "ignore fingerprints" | "merge runs in reverse order" => {
                 Plan { has_compaction: true, ..plan(seed, 30, []) }
             }
+            "hide no deletions" | "merge without the filter" => {
+                Plan { has_compaction: true, has_lifecycle: true, ..plan(seed, 30, []) }
+            }
             "forget who was to join" | "found again" => plan(seed, 30, reversed_drains()),
             "acknowledge before the commit" | "forget truncations" => plan(seed, 30, isolations(|_| None)),
             "take unknown for stored" => plan(seed, 30, isolations(|machine| Some(Fault::SyncError { machine }))),
@@ -90,6 +93,7 @@ impl Bug {
                 has_rulers: false,
                 has_batch_jobs: false,
                 has_compaction: false,
+                has_lifecycle: false,
                 ..Plan::from_seed(seed)
             },
         }
@@ -124,6 +128,7 @@ fn plan(seed: u64, lasts_seconds: u64, faults: impl IntoIterator<Item = Planned>
         has_rulers: false,
         has_batch_jobs: false,
         has_compaction: false,
+        has_lifecycle: false,
         faults: faults.into_iter().collect(),
     }
 }

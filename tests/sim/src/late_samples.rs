@@ -16,10 +16,10 @@ use crate::simulation::Shared;
 use crate::{Event, Oracle};
 
 const TENANT: &str = "late";
-const TARGETS: u32 = 4;
+pub(crate) const TARGETS: u32 = 4;
 const DAYS: i64 = 3;
 /// Samples have multiples of this as their times, so that some are at the ends of days, steps and windows.
-const GRID_MS: i64 = 30 * 60_000;
+pub(crate) const GRID_MS: i64 = 30 * 60_000;
 /// The longest wait for samples to leave the shards, which takes a quarter of a window without faults.
 const SHIPPING_LIMIT: Duration = Duration::from_secs(8);
 const ORDER_LIMIT: Duration = Duration::from_secs(1);
@@ -46,6 +46,13 @@ impl LateSamples {
         }
         let days = TimeRange::new(start_of(last + 1 - DAYS), start_of(last + 1));
         Self { shared: shared.clone(), tenant: TenantId::new(TENANT).unwrap(), days, oracle: Arc::default() }
+    }
+
+    /// The writer of another tenant, whose days have ended at least a day ago.
+    pub(crate) fn long_ago(shared: &Shared, tenant: &str) -> Self {
+        let Self { days, shared, oracle, .. } = Self::new(shared);
+        let [start, end] = [days.start(), days.end()].map(|time| Timestamp(time.as_ms() - DAY_MS));
+        Self { shared, tenant: TenantId::new(tenant).unwrap(), days: TimeRange::new(start, end), oracle }
     }
 
     /// Writes in rounds until a time, and calls `query` after each one.
@@ -97,7 +104,7 @@ impl LateSamples {
     }
 
     /// Pushes the oracle's values times a factor, until that is acknowledged. Returns the number of stored samples.
-    async fn push(&self, target: u32, ticks: &[i64], factor: f64) -> u32 {
+    pub(crate) async fn push(&self, target: u32, ticks: &[i64], factor: f64) -> u32 {
         let (mut float_times, mut float_values) = (Vec::new(), Vec::new());
         let keys = (0..SERIES).flat_map(|series| ticks.iter().map(move |tick| (target, series, *tick)));
         chunk::times::encode(&ticks.repeat(SERIES as usize), &mut float_times);
@@ -112,7 +119,7 @@ impl LateSamples {
             ..entry::Samples::default()
         };
         let record = Some(entry::record::Record::Samples(samples));
-        let record = entry::Record { tenant: TENANT.to_owned(), record, ..entry::Record::default() };
+        let record = entry::Record { tenant: self.tenant.to_string(), record, ..entry::Record::default() };
         let answer = self.shared.outsider.append(self.slot_of(target), &record).await;
         self.shared.trace.note(format!("late samples of target {target} at {ticks:?}, times {factor}"));
         if answer.outcome() != Outcome::Stored || answer.out_of_order + answer.too_old + answer.refused_series > 0 {
@@ -152,6 +159,6 @@ impl LateSamples {
     }
 }
 
-fn labels_of(target: u32, series: u32) -> Labels {
+pub(crate) fn labels_of(target: u32, series: u32) -> Labels {
     Labels::from_pairs([("__name__", format!("m{series}").as_str()), ("instance", &target.to_string())])
 }

@@ -14,6 +14,7 @@ mod directed;
 mod disk;
 mod invariants;
 mod late_samples;
+mod lifecycle;
 mod log;
 mod logs;
 mod long_queries;

@@ -102,6 +102,9 @@ pub struct Plan {
     /// Whether blocks are merged into runs, and a tenant with late samples has long queries.
     #[serde(default)]
     pub has_compaction: bool,
+    /// Whether a tenant also gets imports, deletions and retention policies. That needs compaction.
+    #[serde(default)]
+    pub has_lifecycle: bool,
     /// The faults.
     pub faults: Vec<Planned>,
 }
@@ -203,6 +206,7 @@ impl Plan {
             has_rulers,
             has_batch_jobs: seed.is_multiple_of(7),
             has_compaction,
+            has_lifecycle: seed % 5 == 2,
             faults,
         }
     }

@@ -17,6 +17,7 @@ use crate::batch_jobs::BatchJobs;
 use crate::cluster::Cluster;
 use crate::direct_ring::DirectRing;
 use crate::invariants::Watcher;
+use crate::lifecycle::Lifecycle;
 use crate::long_queries::LongQueries;
 use crate::nemesis::Nemesis;
 use crate::oracle::{Fate, SERIES};
@@ -153,8 +154,9 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     let jobs = OptionFuture::from(plan.has_batch_jobs.then(|| BatchJobs::run_until(shared, until)));
     let direct = OptionFuture::from(plan.has_direct_ring.then(|| DirectRing::run_until(shared, until)));
     let queries = OptionFuture::from(plan.has_compaction.then(|| LongQueries::run_until(shared, until, &tasks)));
-    let ((), (), remote, direct, rulers, jobs, queries) =
-        futures::join!(writing.run_until(until), nemesis.run(&plan), remote, direct, rulers, jobs, queries);
+    let lifecycle = OptionFuture::from(plan.has_lifecycle.then(|| Lifecycle::run_until(shared, until, &tasks)));
+    let ((), (), remote, direct, rulers, jobs, queries, lifecycle) =
+        futures::join!(writing.run_until(until), nemesis.run(&plan), remote, direct, rulers, jobs, queries, lifecycle);
     shared.trace.note("all faults are over");
     join_all((0..plan.machines).map(|machine| cluster.heal(machine))).await;
     if !shared.is_over() {
@@ -171,6 +173,7 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     if !shared.is_over() {
         writing.run_until(shared.clock.now() + FINAL_WRITES).await;
         OptionFuture::from(queries.as_deref().map(LongQueries::finish)).await;
+        OptionFuture::from(lifecycle.as_deref().map(Lifecycle::finish)).await;
         crate::invariants::check_at_end(shared, &cluster).await;
     }
     tasks.stop();

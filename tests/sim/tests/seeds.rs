@@ -81,6 +81,9 @@ fn the_first_seeds_pass() {
         Event::CachedSliceCompared,
         Event::PausedQueryCompared,
         Event::OldCatalogFailed,
+        Event::Imported,
+        Event::SeriesDeleted,
+        Event::RawDropped,
     ];
     assert!(of_compaction.iter().all(|event| tally.events.contains_key(event)), "{:?}", tally.events);
 }

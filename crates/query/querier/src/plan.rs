@@ -130,7 +130,7 @@ impl Querier {
 fn hourly_days(manifest: &Manifest, need: Need<'_>, is_settled: impl Fn(TimeRange) -> bool) -> BTreeSet<i64> {
     let mut days = manifest.raw_gone_days();
     let range = if need.is_hourly { Hour::around(need.range) } else { need.range };
-    if need.is_hourly && !stdx::bug_injected("read no aggregates") {
+    if need.is_hourly {
         days.extend(manifest.current_days().into_iter().filter(|day| is_settled(day_range(*day))));
     }
     days.retain(|day| day_range(*day).overlaps(range));
