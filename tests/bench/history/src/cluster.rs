@@ -83,15 +83,15 @@ impl<'a> Cluster<'a> {
 
     /// Adds the blocks of the bucket to the catalog.
     pub(crate) async fn adopt_blocks(&self) -> anyhow::Result<()> {
+        self.ctl(&["recover", "bucket", "--yes"]).await
+    }
+
+    /// Runs a command of `ringwood ctl` that takes the flags of the bucket.
+    pub(crate) async fn ctl(&self, arguments: &[&str]) -> anyhow::Result<()> {
         let mut command = tokio::process::Command::new(&self.bench.flags.ringwood);
-        let done = command
-            .args(["ctl", "recover", "bucket", "--yes"])
-            .args(self.shared_flags())
-            .stdin(Stdio::null())
-            .output()
-            .await?;
+        let done = command.arg("ctl").args(arguments).args(self.shared_flags()).stdin(Stdio::null()).output().await?;
         if !done.status.success() {
-            bail!("ctl recover bucket: {}", String::from_utf8_lossy(&done.stderr));
+            bail!("ctl {}: {}", arguments.join(" "), String::from_utf8_lossy(&done.stderr));
         }
         Ok(())
     }

@@ -26,6 +26,8 @@ pub(crate) enum DataSet {
     Year,
     /// Three days of 10 targets, every 30 s and up to 20 ms late. Each has the histogram and 474 series of the fleet.
     Pushed,
+    /// 64 days of two targets, every 15 s. Each has the histogram and 50 series of the fleet.
+    Dense,
 }
 
 /// The sizes of a data set.
@@ -53,6 +55,7 @@ impl DataSet {
             Self::Month => shape("month", 30, MINUTE_MS / 2, 100, true, 24),
             Self::Year => shape("year", 396, MINUTE_MS, 10, false, 50),
             Self::Pushed => shape("pushed", 3, MINUTE_MS / 2, 10, true, 474),
+            Self::Dense => shape("dense", 64, MINUTE_MS / 4, 2, true, 50),
         }
     }
 }

@@ -13,9 +13,9 @@ use crate::loading::Loaded;
 use crate::peer::Peer;
 use crate::requests::Span;
 
-const NO_RESULTS_CACHE: &str = "--query.results-cache-bytes=0";
+pub(crate) const NO_RESULTS_CACHE: &str = "--query.results-cache-bytes=0";
 /// A querier that was ended keeps its place in the ring for a moment, so single queriers stay out of it.
-const ALONE: &str = "--query.share-slices=false";
+pub(crate) const ALONE: &str = "--query.share-slices=false";
 /// CPU time is counted in steps of 10 ms for each process, so requests are repeated until they have taken this much.
 const ENOUGH_CPU_MS: f64 = 1000.0;
 /// The number of new queriers whose median time is reported.
@@ -39,11 +39,15 @@ impl Figures<'_> {
         }
         let span = Span::new(self.set.shape().days, self.loaded.end_ms);
         self.check_samples(span).await?;
+        if self.set == DataSet::Dense {
+            return self.downsampled(span).await;
+        }
         self.cluster.store.set_delay(self.bench.flags.delay_ms);
         self.cold(span).await?;
         self.warm(span).await?;
         if self.set == DataSet::Year {
-            return self.memory(span).await;
+            self.memory(span).await?;
+            return self.downsampled(span).await;
         }
         self.refresh(span).await?;
         self.shared(span).await
@@ -185,12 +189,12 @@ impl Figures<'_> {
         Ok(())
     }
 
-    fn with_ingesters<'s>(&'s self, first: [&'s System; 1]) -> Vec<&'s System> {
+    pub(crate) fn with_ingesters<'s>(&'s self, first: [&'s System; 1]) -> Vec<&'s System> {
         first.into_iter().chain(&self.cluster.ingesters).collect()
     }
 
     /// The CPU time in ms of each process for a request to the first one. A first request fills the caches, and does not count.
-    async fn repeated(&self, systems: &[&System], path: &str) -> anyhow::Result<Vec<f64>> {
+    pub(crate) async fn repeated(&self, systems: &[&System], path: &str) -> anyhow::Result<Vec<f64>> {
         let cpu_ms = || systems.iter().map(|system| system.cpu_ms()).collect::<anyhow::Result<Vec<f64>>>();
         self.bench.get(systems[0], path).await?;
         systems[0].wait_until_idle().await?;

@@ -11,6 +11,7 @@
 
 mod cluster;
 mod data;
+mod downsampling;
 mod figures;
 mod loading;
 mod past;
@@ -33,11 +34,11 @@ use crate::data::DataSet;
 use crate::figures::Figures;
 use crate::peer::{Kind, Peer};
 
-/// Measures long queries, compaction, bytes at rest and a restart with a large catalog.
+/// Measures long queries, compaction, downsampling, bytes at rest and a restart with a large catalog.
 #[derive(Debug, Parser)]
 struct Flags {
     /// The data sets to measure. Without a value, only the restart is measured.
-    #[arg(long, num_args = 0.., value_delimiter = ',', default_value = "month,year,pushed")]
+    #[arg(long, num_args = 0.., value_delimiter = ',', default_value = "month,year,pushed,dense")]
     sets: Vec<DataSet>,
     /// The size of the catalog for the restart; 0 omits it.
     #[arg(long, default_value_t = 2_000_000)]

@@ -62,6 +62,12 @@ impl Span {
         vec![("one series", self.one_series()), many, ("values of a label", label)]
     }
 
+    /// The graphs that are also asked approximately, with their names.
+    pub(crate) fn approximated(self) -> [(&'static str, String); 3] {
+        let gauge = self.graph(&format!("max by (device) (max_over_time({GAUGE}[$__rate_interval]))"));
+        [("one series", self.one_series()), ("a sum of 20 rates", self.total()), ("a maximum of 20 series", gauge)]
+    }
+
     /// The panels of a dashboard.
     pub(crate) fn dashboard(self) -> Vec<String> {
         let requests = format!(r#"sum by (handler) (rate({BUCKETS}{{le="+Inf"}}[$__rate_interval]))"#);
