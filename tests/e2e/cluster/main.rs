@@ -27,6 +27,7 @@ mod hot;
 mod http;
 mod import;
 mod journal;
+mod lifecycle;
 mod long_queries;
 mod memory;
 mod metrics_page;

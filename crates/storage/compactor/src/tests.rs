@@ -2,6 +2,7 @@
 
 mod cluster;
 mod flips;
+mod lifecycle;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -201,6 +201,11 @@ impl Cluster {
         let mut blocks: Vec<_> = state.blocks.overlapping(tenant, TimeRange::ALL).collect();
         blocks.sort_by_key(|(id, block)| block.rank(*id));
         files.extend(blocks.iter().map(|(_, it)| (it.key.clone(), it.offset_bytes..it.offset_bytes + it.size_bytes)));
+        self.read(files).await
+    }
+
+    /// The samples of these parts of objects.
+    pub(super) async fn read(&self, files: Vec<(String, std::ops::Range<u64>)>) -> Contents {
         let mut streams = Vec::new();
         for (key, range) in files {
             let bytes: Arc<dyn ByteRanges> = Arc::new(self.bucket.read_range(&key, range).await.unwrap());

@@ -1,0 +1,162 @@
+//! Queries that read hourly aggregates, beside the same ones over raw samples.
+
+#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use engine::{Engine, EngineOptions, QueryRequest, QueryResult, Resolution, Value};
+use futures::future::BoxFuture;
+use model::{Histogram, Labels, STALE_NAN, Sample, TimeRange, Timestamp};
+use parking_lot::Mutex;
+use promqltest::MemoryStorage;
+use series::{Aggregated, Budget, HOUR_MS, LabelQuery, QueryError, Queryable, Samples, Select, SeriesStream, Texts};
+use stdx::{Clock, CpuPool, Rng};
+
+const HOURS: i64 = 60;
+const FUNCTIONS: [&str; 13] = [
+    "rate",
+    "increase",
+    "delta",
+    "sum_over_time",
+    "count_over_time",
+    "avg_over_time",
+    "min_over_time",
+    "max_over_time",
+    "first_over_time",
+    "last_over_time",
+    "ts_of_first_over_time",
+    "ts_of_last_over_time",
+    "present_over_time",
+];
+
+/// Storage that reports aggregates, and notes whether each selection asks for them.
+struct Storage(MemoryStorage, Aggregated, Mutex<Vec<bool>>);
+
+impl Queryable for Storage {
+    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+        self.2.lock().push(select.hints.hourly);
+        self.0.select(select, budget)
+    }
+
+    fn aggregated(&self, _: TimeRange) -> Aggregated {
+        self.1
+    }
+
+    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+        self.0.label_names(query)
+    }
+
+    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+        self.0.label_values(name, query)
+    }
+}
+
+/// Counters with resets, start timestamps, gaps, staleness markers and NaN, some of which become histograms for a while.
+fn irregular(aggregated: Aggregated) -> Arc<Storage> {
+    let (rng, mut storage) = (Rng::from_seed(1), MemoryStorage::default());
+    for number in 0..12 {
+        let (mut samples, mut time_ms, mut value, mut start_ms, mut is_histogram) = (Samples::new(), 0, 0.0, 0, false);
+        while time_ms < HOURS * HOUR_MS {
+            time_ms += if rng.below(40) == 0 { 5 * HOUR_MS / 2 } else { [240_000, 1_800_000, 77_777][number % 3] };
+            is_histogram ^= number >= 9 && rng.below(30) == 0;
+            match rng.below(25) {
+                0 => value = 0.0,
+                1 if number % 2 == 0 => start_ms = time_ms - 1000,
+                _ => value += rng.below(100) as f64 / 4.0,
+            }
+            let value = match rng.below(30) {
+                _ if is_histogram => model::Value::Histogram(Arc::new(Histogram {
+                    count: value,
+                    zero_count: value,
+                    ..Histogram::default()
+                })),
+                0 => model::Value::Float(STALE_NAN),
+                1 if number == 4 => model::Value::Float(f64::NAN),
+                _ => model::Value::Float(value),
+            };
+            samples.push(&Sample { timestamp: Timestamp(time_ms), value }, start_ms);
+        }
+        storage.add(Labels::from_pairs([("__name__", "x_total"), ("n", &number.to_string())]), samples);
+    }
+    Arc::new(Storage(storage, aggregated, Mutex::default()))
+}
+
+/// A counter that rises by one each second.
+fn steady(aggregated: Aggregated) -> Arc<Storage> {
+    let (mut storage, float_times) = (MemoryStorage::default(), Vec::from_iter((0..HOURS * 60).map(|at| at * 60_000)));
+    let floats = float_times.iter().map(|time| *time as f64 / 1000.0).collect();
+    storage.add(Labels::from_pairs([("__name__", "x_total")]), Samples { float_times, floats, ..Samples::new() });
+    Arc::new(Storage(storage, aggregated, Mutex::default()))
+}
+
+/// The result, and whether all selections have asked for aggregates.
+async fn run(storage: &Arc<Storage>, resolution: Resolution, request: QueryRequest) -> (QueryResult, bool) {
+    let mut options = EngineOptions::default();
+    options.features.parse = promql::ParseOptions::ALL;
+    let engine = Engine::new(options, Clock::system(), CpuPool::inline());
+    let result = engine.run(engine.prepare(QueryRequest { resolution, ..request }).unwrap(), storage.clone()).await;
+    (result.unwrap(), storage.2.lock().drain(..).all(|is_hourly| is_hourly))
+}
+
+/// The floats, and the counts of histograms, by labels and time.
+fn points(result: &QueryResult) -> BTreeMap<(String, i64), f64> {
+    let Value::Matrix(matrix) = &result.value else { panic!("a range query returns a matrix") };
+    let mut points = BTreeMap::new();
+    for series in matrix.iter() {
+        let values = series.floats.iter().copied().chain(series.histograms.iter().map(|(time, it)| (*time, -it.count)));
+        points.extend(values.map(|(time, value)| ((series.labels.to_string(), time), value)));
+    }
+    points
+}
+
+fn is_approximate(result: &QueryResult) -> bool {
+    result.annotations.iter().any(|annotation| annotation.text.starts_with("approximate"))
+}
+
+#[tokio::test]
+async fn whole_hours_give_the_results_of_raw_samples() {
+    let storage = irregular(Aggregated::Yes);
+    let windows = ["[1h]", "[5h] offset 2h", "[1d] @ 180000"];
+    let calls = FUNCTIONS.into_iter().flat_map(|name| windows.map(|window| format!("{name}(x_total{window})")));
+    for text in
+        calls.chain(["x_total", "timestamp(x_total)", "max_over_time(rate(x_total[2h])[6h:1h])"].map(str::to_owned))
+    {
+        for start_timestamps in [Some(false), Some(true)] {
+            let request = QueryRequest { start_timestamps, ..QueryRequest::range(&text, 0, HOURS * HOUR_MS, HOUR_MS) };
+            let (raw, _) = run(&storage, Resolution::Raw, request.clone()).await;
+            let (hourly, is_hourly) = run(&storage, Resolution::Exact, request).await;
+            assert!(is_hourly && !is_approximate(&hourly), "{text}");
+            let (raw, hourly) = (points(&raw), points(&hourly));
+            assert!(raw.len() > 100 && raw.keys().eq(hourly.keys()), "{text}");
+            for ((key, raw), hourly) in raw.iter().zip(hourly.values()) {
+                let is_equal = (raw - hourly).abs() <= 1e-12 * raw.abs() || raw.is_nan() && hourly.is_nan();
+                assert!(is_equal, "{text} at {key:?}: {raw} and {hourly}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn other_windows_are_rounded_only_on_request_or_without_raw_samples() {
+    let request = |text: &str, step_ms| QueryRequest::range(text, 30 * HOUR_MS + 1234, 50 * HOUR_MS, step_ms);
+    for (aggregated, resolution, text, step_ms, is_rounded, expected) in [
+        (Aggregated::Yes, Resolution::Exact, "rate(x_total[2h15s])", 2 * HOUR_MS, false, 1.0),
+        (Aggregated::Yes, Resolution::Auto, "rate(x_total[2h15s])", 2 * HOUR_MS, true, 1.0),
+        (Aggregated::Yes, Resolution::Auto, "increase(x_total[5m])", HOUR_MS, true, 300.0),
+        (Aggregated::Yes, Resolution::Auto, "count_over_time(x_total[100m])", HOUR_MS, true, 100.0),
+        (Aggregated::Yes, Resolution::Auto, "irate(x_total[5m])", HOUR_MS, true, 1.0),
+        (Aggregated::Yes, Resolution::Auto, "rate(x_total[5m])", 60_000, false, 1.0),
+        (Aggregated::Yes, Resolution::Auto, "rate(x_total[1d])", 60_000, true, 1.0),
+        (Aggregated::Yes, Resolution::Auto, "deriv(x_total[2h])", HOUR_MS, false, 1.0),
+        (Aggregated::No, Resolution::Hours, "rate(x_total[5m])", HOUR_MS, false, 1.0),
+        (Aggregated::Only, Resolution::Exact, "rate(x_total[5m])", 60_000, true, 1.0),
+        (Aggregated::Only, Resolution::Raw, "rate(x_total[5m])", 60_000, false, 1.0),
+    ] {
+        let (result, is_hourly) = run(&steady(aggregated), resolution, request(text, step_ms)).await;
+        assert_eq!((is_hourly, is_approximate(&result)), (is_rounded, is_rounded), "{text}, {resolution:?}");
+        let points = points(&result);
+        assert_eq!(points.len() as i64, (20 * HOUR_MS - 1234) / step_ms + 1, "{text}");
+        assert!(points.values().all(|value| (value - expected).abs() < 1e-9), "{text}: {points:?}");
+    }
+}
