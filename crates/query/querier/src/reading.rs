@@ -53,9 +53,12 @@ impl Reading<'_> {
         loop {
             let opened = self.heads.open(&select, &budget).await?;
             let mask = self.mask(&opened.0, &select.matchers, select.range).await?;
-            // The newest sample may be deleted.
-            if !mask.is_empty() && std::mem::take(&mut select.hints.newest_only) {
-                continue;
+            // The first series and the newest sample may be deleted.
+            if !mask.is_empty() {
+                select.hints.limit = 0;
+                if std::mem::take(&mut select.hints.newest_only) {
+                    continue;
+                }
             }
             let series = self.merged(opened, &select, &mask, &budget).await?;
             return match select.hints.labels_only && !mask.is_empty() {

@@ -38,7 +38,11 @@ pub async fn check_manifest(
         begins(file);
         let compare = |found: &BlockSummary| {
             let metrics = (file.first_metric.clone(), file.last_metric.clone());
-            (RunFile::new(file.key.clone(), found, metrics) != **file).then(|| format!("its manifest has {file:?}"))
+            // A file of aggregates is listed with its whole period.
+            let is_aggregates = check.manifest.aggregates.as_ref().is_some_and(|it| it.files.contains(file));
+            let range = if is_aggregates { file.range.union(found.range) } else { found.range };
+            let found = RunFile { range, ..RunFile::new(file.key.clone(), found, metrics) };
+            (found != **file).then(|| format!("its manifest has {file:?}"))
         };
         check.faults.extend(check_file(bucket, &file.key, 0..file.size_bytes, compare).await?);
     }
