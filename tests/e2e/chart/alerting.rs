@@ -38,6 +38,15 @@ alertmanager:
 }
 
 #[test]
+fn alertmanager_has_a_route_if_the_configuration_is_removed() {
+    let Some(release) = Release::new("alertmanager: {config: null}") else { return };
+    let config = config(&release);
+    assert_eq!(config["route"]["receiver"], "null");
+    with(&config["receivers"], "name", "null");
+    assert!(release.notes.contains("no notification is sent"));
+}
+
+#[test]
 fn links_lead_to_the_host_of_the_ingress_or_route() {
     let values = "
 prometheus: {ingress: {enabled: true, hosts: [a.example.org], tls: [{secretName: a}]}, prometheusSpec: {routePrefix: /b}}

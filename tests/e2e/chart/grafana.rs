@@ -53,6 +53,18 @@ grafana:
 }
 
 #[test]
+fn the_notes_say_that_labelled_data_sources_are_not_loaded() {
+    for (values, expected) in [
+        ("", true),
+        ("grafana: {sidecar: {datasources: {enabled: false}}}", false),
+        ("grafana: {enabled: false}", false),
+    ] {
+        let Some(release) = Release::new(values) else { return };
+        assert_eq!(release.notes.contains("Grafana does not load the data sources"), expected, "{values}");
+    }
+}
+
+#[test]
 fn the_data_source_for_other_grafanas_does_not_collide() {
     let Some(release) = Release::new("grafana: {enabled: false}") else { return };
     let source = shared_data_source(&release);

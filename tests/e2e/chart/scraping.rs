@@ -21,6 +21,21 @@ fn a_job_may_have_the_name_of_one_of_the_chart() {
 }
 
 #[test]
+fn the_global_timeout_is_at_most_the_interval() {
+    for (spec, arguments, expected, is_listed) in [
+        ("scrapeTimeout: 1m", &[][..], "30s", true),
+        ("scrapeTimeout: 20s, scrapeInterval: 15s", UPGRADE, "15s", true),
+        ("scrapeTimeout: 90s, scrapeInterval: 2m", &[][..], "90s", false),
+    ] {
+        let values = format!("prometheus: {{prometheusSpec: {{{spec}}}}}");
+        let Some(release) = Release::with(&values, arguments) else { return };
+        assert_eq!(parse(&release.file("prometheus.yml"))["global"]["scrape_timeout"], expected);
+        assert_eq!(parse(&release.file("prometheus-resource.yaml"))["spec"]["scrapeTimeout"], expected);
+        assert_eq!(release.notes.contains("scrapeTimeout: it is longer than scrapeInterval"), is_listed, "{spec}");
+    }
+}
+
+#[test]
 fn terminated_pods_are_no_targets() {
     let Some(release) = Release::new("") else { return };
     let jobs = jobs(&release);

@@ -89,3 +89,13 @@ fn scrapers_with_claims_are_another_stateful_set() {
     let edge = Release::new("{mode: edge, clusterName: a, edge: {gateway: 'b:9095'}}").unwrap();
     assert_eq!(*claim(&edge, "-scraper"), spec("10Gi", None));
 }
+
+#[test]
+fn the_notes_tell_an_empty_class_from_the_default_one() {
+    let spec = "{storageClassName: '', resources: {requests: {storage: 1Gi}}}";
+    let values = format!("alertmanager: {{alertmanagerSpec: {{storage: {{volumeClaimTemplate: {{spec: {spec}}}}}}}}}");
+    let Some(release) = Release::new(&values) else { return };
+    for line in ["each alertmanager: 1Gi of no class", "each ingester: 20Gi of the default class"] {
+        assert!(release.notes.contains(line), "{}", release.notes);
+    }
+}

@@ -21,6 +21,8 @@
 {{- define "ringwood.alertmanagerConfig" -}}
 {{- $own := .Values.alertmanager -}}
 {{- $config := include "ringwood.usesStringConfig" . | empty | ternary $own.config $own.stringConfig -}}
+{{- /* `config: null` removes the default, and Alertmanager does not start without a route. */ -}}
+{{- $config = $config | default (dict "route" (dict "receiver" "null")) -}}
 {{- if kindIs "map" $config -}}
 {{- $config = deepCopy $config -}}
 {{- if not $config.route }}{{ fail "alertmanager.config.route is missing" }}{{ end -}}

@@ -1,5 +1,12 @@
 {{/* The configuration of scrapers and queriers. */}}
 
+{{/* The global timeout of scrapes, or nothing. One above the interval would make the whole configuration invalid. */}}
+{{- define "ringwood.scrapeTimeout" -}}
+{{- $spec := .Values.prometheus.prometheusSpec -}}
+{{- $interval := $spec.scrapeInterval | default "30s" -}}
+{{- with $spec.scrapeTimeout }}{{ gt (include "ringwood.seconds" . | float64) (include "ringwood.seconds" $interval | float64) | ternary $interval . }}{{ end -}}
+{{- end -}}
+
 {{/* The Prometheus resource that selects the monitors, with only the fields that scrapers act on. */}}
 {{- define "ringwood.resource" -}}
 {{- $spec := .Values.prometheus.prometheusSpec -}}
@@ -8,6 +15,7 @@
 {{- /* kube-prometheus-stack has false or "" for a field that is not set, whatever its type. */ -}}
 {{- with get $spec $key }}{{ $_ := set $resource $key . }}{{ end -}}
 {{- end -}}
+{{- with include "ringwood.scrapeTimeout" . }}{{ $_ := set $resource "scrapeTimeout" . }}{{ end -}}
 {{- range $kind := list "serviceMonitor" "podMonitor" "probe" "scrapeConfig" -}}
 {{- $selector := printf "%sSelector" $kind -}}
 {{- $byRelease := and (get $spec (printf "%sNilUsesHelmValues" $selector)) (dict "matchLabels" (dict "release" $.Release.Name)) -}}
@@ -29,7 +37,8 @@
 {{- $labels := include "ringwood.expand" (list . ($spec.externalLabels | default dict)) | fromYaml -}}
 {{- with $labels.cluster | default .Values.clusterName | default (include "ringwood.defaultCluster" .) }}{{ $_ := set $labels "cluster" . }}{{ end -}}
 {{- $global := dict "external_labels" $labels "scrape_interval" ($spec.scrapeInterval | default "30s") "evaluation_interval" ($spec.evaluationInterval | default "30s") -}}
-{{- range $key, $value := pick $spec "scrapeTimeout" "ruleQueryOffset" }}{{ with $value }}{{ $_ := set $global (snakecase $key) . }}{{ end }}{{ end -}}
+{{- with include "ringwood.scrapeTimeout" . }}{{ $_ := set $global "scrape_timeout" . }}{{ end -}}
+{{- with $spec.ruleQueryOffset }}{{ $_ := set $global "rule_query_offset" . }}{{ end -}}
 {{- $jobs := list -}}
 {{- range include "ringwood.jobs" . | fromYamlArray }}{{ $jobs = append $jobs (omit . "mayBeEmpty") }}{{ end -}}
 {{- $scraping := dict "global" $global "scrape_configs" (concat $jobs (include "ringwood.additionalJobs" . | fromYamlArray)) -}}

@@ -20,6 +20,9 @@
 {{- else if $values.objectStorage.url -}}
 {{- $_ := set $reasons (printf "%s.volumeName" $claim) "each ingester needs a volume of its own, and the history is in the bucket" -}}
 {{- end -}}
+{{- with include "ringwood.scrapeTimeout" . -}}
+{{- if ne . (toString $spec.scrapeTimeout) }}{{ $_ := set $reasons "prometheus.prometheusSpec.scrapeTimeout" (printf "it is longer than scrapeInterval, so the timeout is %s" .) }}{{ end -}}
+{{- end -}}
 {{- if include "ringwood.alertmanagerIsTooOld" . }}{{ $_ := set $reasons "alertmanager.alertmanagerSpec.image" "the configuration needs v0.22 or later" }}{{ end -}}
 {{- if not ($values.grafana.persistence).enabled }}{{ $_ := set $reasons "grafana.persistence.existingClaim" "grafana.persistence.enabled is not set" }}{{ end -}}
 {{- range $part := list "prometheus" "alertmanager" "grafana" -}}
