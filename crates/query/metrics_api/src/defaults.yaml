@@ -1,4 +1,4 @@
-# The default rules. WINDOW is replaced by the range of rates.
+# The default rules. WINDOW is replaced by the range of rates. Names are in quotes, because they may have dots.
 rules:
   # Gauges.
   - seriesQuery: '{namespace!="",__name__!~"container_.*"}'
@@ -12,13 +12,13 @@ rules:
         deployment: {group: apps, resource: deployment}
         statefulset: {group: apps, resource: statefulset}
         ingress: {group: networking.k8s.io, resource: ingress}
-    metricsQuery: sum by (<<.GroupBy>>) (<<.Series>>{<<.LabelMatchers>>})
+    metricsQuery: sum by (<<.GroupBy>>) ({__name__="<<.Series>>",<<.LabelMatchers>>})
   # Counters, under the names that they have in prometheus-adapter, and as NAME_per_second.
   - &counters
     seriesQuery: '{namespace!="",__name__!~"container_.*"}'
     resources: *objects
     name: {matches: "^(.+?)(?:_seconds)?_total$"}
-    metricsQuery: sum by (<<.GroupBy>>) (rate(<<.Series>>{<<.LabelMatchers>>}[WINDOW]))
+    metricsQuery: sum by (<<.GroupBy>>) (rate({__name__="<<.Series>>",<<.LabelMatchers>>}[WINDOW]))
   - <<: *counters
     name: {matches: "^(.+)_total$", as: "${1}_per_second"}
   # The containers of a pod, without the series for the pod as a whole.
@@ -29,11 +29,11 @@ rules:
         namespace: {resource: namespace}
         pod: {resource: pod}
     name: {matches: "^container_(.+)$"}
-    metricsQuery: sum by (<<.GroupBy>>) (<<.Series>>{<<.LabelMatchers>>,container!="",container!="POD"})
+    metricsQuery: sum by (<<.GroupBy>>) ({__name__="<<.Series>>",<<.LabelMatchers>>,container!="",container!="POD"})
   - seriesQuery: '{__name__=~"container_.*",container!="",container!="POD",pod!=""}'
     resources: *pods
     name: {matches: "^container_(.+?)(?:_seconds)?_total$"}
-    metricsQuery: sum by (<<.GroupBy>>) (rate(<<.Series>>{<<.LabelMatchers>>,container!="",container!="POD"}[WINDOW]))
+    metricsQuery: sum by (<<.GroupBy>>) (rate({__name__="<<.Series>>",<<.LabelMatchers>>,container!="",container!="POD"}[WINDOW]))
 
 # An autoscaler sees the series of its own namespace.
 externalRules:
@@ -42,11 +42,11 @@ externalRules:
     resources: &namespaces
       overrides:
         namespace: {resource: namespace}
-    metricsQuery: sum(<<.Series>>{<<.LabelMatchers>>})
+    metricsQuery: sum({__name__="<<.Series>>",<<.LabelMatchers>>})
   - seriesQuery: '{namespace!="",__name__!~"container_.*"}'
     resources: *namespaces
     name: {matches: "^(.+)_total$", as: "${1}_per_second"}
-    metricsQuery: sum(rate(<<.Series>>{<<.LabelMatchers>>}[WINDOW]))
+    metricsQuery: sum(rate({__name__="<<.Series>>",<<.LabelMatchers>>}[WINDOW]))
 
 # A container has two series if it was restarted, or if two paths of the kubelet are scraped: these are not added up.
 resourceRules:

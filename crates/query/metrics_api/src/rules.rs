@@ -172,7 +172,8 @@ impl Rule {
         };
         let replacement = re2::Template::new(replacement, &matches);
         let association = association(&text.resources)?;
-        let is_namespaced = text.resources.namespaced.unwrap_or(true);
+        // As in prometheus-adapter, only external rules can opt out: objects of two namespaces may have the same name.
+        let is_namespaced = !is_external || text.resources.namespaced.unwrap_or(true);
         let namespace_label = association.label(&Resource::namespaces()).filter(|_| is_namespaced);
         if is_external && is_namespaced && namespace_label.is_none() {
             let instead = "name one, or set namespaced: false to give all namespaces the same series";

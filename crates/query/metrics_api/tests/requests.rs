@@ -34,6 +34,7 @@ const SERIES: &[(&str, f64)] = &[
     (r#"orders_total{namespace="shop",pod="db-1",kind="a"}"#, 8.0),
     (r#"orders_total{namespace="other",pod="web-1",kind="a"}"#, 100.0),
     (r#"orders_total{namespace="shop",pod="web-1",kind="a",cluster="far"}"#, 1000.0),
+    (r#"{__name__="http.active",namespace="shop",pod="web-1"}"#, 3.0),
     (r#"only_far{namespace="shop",pod="web-1",cluster="far"}"#, 1.0),
     (r#"queue_length{namespace="shop",deployment="web",queue="new"}"#, 7.0),
     (r#"queue_length{namespace="shop",deployment="web",queue="old"}"#, 30.0),
@@ -243,6 +244,7 @@ async fn the_default_rules_serve_the_series_of_one_cluster_and_namespace() {
         ("shop/pods/web-1/orders?metricLabelSelector=a%3D%22", "400"),
         ("shop/pods/web-1%22%7D/orders", "404"),
         ("shop/pods/web-1/only_far", "404"),
+        ("shop/pods/web-1/http.active", "web-1=3"),
         ("shop/pods/web-1/cpu_usage", "web-1=500m"),
         ("shop/deployments.apps/web/queue_length", "web=37"),
         ("shop/metrics/orders", "shop=14500m"),
@@ -291,6 +293,14 @@ async fn rules_of_the_file_take_precedence_and_are_read_again() {
     cluster.wait_for(&format!("{CUSTOM}/namespaces/shop/pods/web-2/raw")).await;
     let (code, status) = cluster.get(&format!("{CUSTOM}/namespaces/shop/pods/web-1/raw")).await.unwrap();
     assert!(code == 500 && status["message"].as_str().unwrap().contains("several values"), "{status}");
+}
+
+#[tokio::test]
+async fn a_custom_metric_never_has_the_series_of_another_namespace() {
+    let rules = "rules: [{seriesQuery: orders_total, resources: {template: <<.Resource>>, namespaced: false}, \
+                 metricsQuery: 'count by (<<.GroupBy>>) (<<.Series>>{<<.LabelMatchers>>})'}]";
+    let cluster = Cluster::start(rules).await;
+    assert_eq!(cluster.values(&format!("{CUSTOM}/namespaces/shop/pods/web-1/orders_total")).await, "web-1=2");
 }
 
 #[tokio::test]
