@@ -204,7 +204,7 @@ async fn list(querier: &Querier) -> Result<CommandOutput, String> {
         let selectors: Vec<String> = deletion.selectors.iter().map(Selector::to_string).collect();
         let until = (!deletion.has_begun).then(|| format!(" until {}", shown(deletion.due_ms / 1000 * 1000)));
         let state = format!("{}{}", progress.stage.name(), until.unwrap_or_default());
-        let left = format!("{} ({})", progress.files, ByteSize(progress.size_bytes));
+        let left = format!("{} ({})", progress.files, ByteSize(progress.size_bytes).rounded());
         let from = deletion.first_ms().map_or_else(|| "-".to_owned(), shown);
         table.row(vec![id.clone(), deletion.tenant.to_string(), state, left, from, shown(end_ms), selectors.join(" ")]);
         data.push(json!({

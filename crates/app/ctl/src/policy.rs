@@ -42,6 +42,15 @@ pub(crate) enum Entry {
     Rule(PolicyRule),
 }
 
+impl Entry {
+    fn has_key_of(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Rule(own), Self::Rule(other)) => own.selector == other.selector,
+            _ => std::mem::discriminant(self) == std::mem::discriminant(other),
+        }
+    }
+}
+
 /// What becomes of the current policy.
 pub(crate) enum Update {
     Set(Vec<Entry>),
@@ -112,6 +121,11 @@ pub(crate) async fn change(
     output: Output,
 ) -> Result<CommandOutput, String> {
     let PolicyChange { tenant, dry_run, yes, bucket } = options;
+    if let Update::Set(entries) | Update::Add(entries) = &update
+        && let Some(at) = (0..entries.len()).find(|at| entries[..*at].iter().any(|it| it.has_key_of(&entries[*at])))
+    {
+        return Err(format!("entry {} has the same key as an earlier one", at + 1));
+    }
     let state = cluster.state().await?;
     let policy_of =
         |tenant: &Option<TenantId>| state.lifecycle.policies.get(tenant).map(|policy| Policy::clone(policy));
@@ -162,11 +176,12 @@ async fn preview(
 ) -> Result<Vec<String>, String> {
     let filter = Filter { policy: Some(Arc::new(policy.clone())), now_ms, ..Filter::default() };
     let manifests = querier.manifests().overlapping(state, tenant, TimeRange::ALL).await;
-    let mut stored: Vec<(i64, u64)> = Vec::new();
+    let (mut stored, mut gone) = (Vec::<(i64, u64)>::new(), BTreeSet::new());
     for manifest in manifests.map_err(|error| stdx::error_chain(&error))? {
         stored.extend(manifest.runs.iter().map(|run| (run.day(), run.size_bytes())));
-        stored.extend(manifest.raw_gone_days().into_iter().map(|day| (day, 0)));
+        gone.extend(manifest.raw_gone_days());
     }
+    stored.extend(gone.iter().map(|day| (*day, 0)));
     stored.extend(
         state.blocks.overlapping(tenant, TimeRange::ALL).map(|(_, it)| (day_of(it.range.start()), it.size_bytes)),
     );
@@ -174,16 +189,20 @@ async fn preview(
     let mut add_days =
         |what: &str, is_lost: &dyn Fn(i64) -> bool| {
             let lost = || stored.iter().filter(|(day, _)| is_lost(*day));
-            let (days, size) =
-                (lost().map(|(day, _)| *day).collect::<BTreeSet<_>>(), ByteSize(lost().map(|(_, size)| size).sum()));
+            let (days, size) = (
+                lost().map(|(day, _)| *day).collect::<BTreeSet<_>>(),
+                ByteSize(lost().map(|(_, size)| size).sum()).rounded(),
+            );
             lines.extend(days.last().map(|last| {
                 format!("{tenant}: {what} of {} days up to {}, which take {size}", days.len(), date(*last))
             }));
         };
     let has_ended = |day| Policy::has_ended(policy.default_ms(), day, now_ms);
     add_days("all samples", &|day| filter.of_day(day).removes_all());
-    add_days("the series that no longer rule keeps,", &|day| has_ended(day) && !filter.of_day(day).removes_all());
-    add_days("all but the aggregates and histograms", &|day| policy.drops_raw(day, now_ms) && !has_ended(day));
+    add_days("the series without a longer period", &|day| has_ended(day) && !filter.of_day(day).removes_all());
+    add_days("all but the aggregates and histograms", &|day| {
+        policy.drops_raw(day, now_ms) && !has_ended(day) && !gone.contains(&day)
+    });
     let selectors: Vec<Selector> = policy.rules.iter().map(|rule| rule.selector.clone()).collect();
     for (at, rule) in policy.rules.iter().enumerate().filter(|(_, rule)| rule.keep_ms != FOREVER_MS) {
         let last_day = now_ms.saturating_sub(rule.keep_ms).div_euclid(DAY_MS) - 1;

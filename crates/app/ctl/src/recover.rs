@@ -49,7 +49,9 @@ pub(crate) async fn bucket(
     let is_adopting =
         retention::is_adopting(&store, state.cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
     let is_repeated = is_adopting || state.adopted_before_ms.is_some();
-    if clusters.contains(&state.cluster_id) || !is_repeated && state.runs.history.sequence > 0 {
+    // The sequence number does not tell that: policies and deletions raise it too.
+    let had_runs = state.runs.file_count() > 0 || !state.runs.history.merged_until_ms.is_empty();
+    if clusters.contains(&state.cluster_id) || !is_repeated && had_runs {
         return Err("this cluster has blocks of its own in the bucket, so it is not a new one: `ringwood ctl catalog \
                     rebuild` repairs its catalog"
             .to_owned());

@@ -11,7 +11,7 @@ use api::Notice;
 use bucket::Bucket;
 use cluster_state::Client;
 use compactor::Destination;
-use import::{Context, Estimate, Event, Importer, Options, Plan, Source, Summary, approximate_bytes};
+use import::{Context, Estimate, Event, Importer, Options, Plan, Source, Summary};
 use model::{TenantId, Timestamp};
 use parking_lot::Mutex;
 use stdx::{Backoff, CpuPool, Disk, RealDisk};
@@ -203,7 +203,7 @@ impl Import {
                 RESERVE_BYTES.saturating_add(bytes).saturating_add(if disk.f_fsid == own_disk { scratch } else { 0 });
             let free = disk.f_bavail.saturating_mul(disk.f_frsize);
             if free < needed {
-                let [needed, free] = [needed, free].map(approximate_bytes);
+                let [needed, free] = [needed, free].map(|bytes| stdx::ByteSize(bytes).rounded());
                 return Err(format!("it needs {needed} on the disk of {}, which has {free} free", folder.display()));
             }
         }

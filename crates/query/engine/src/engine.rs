@@ -63,7 +63,7 @@ impl Engine {
         let (start, end) = request.times.bounds();
         expr.resolve_durations(request.times.step_ms(), end.saturating_sub(start))?;
         fold_bounds(&mut expr, request.times);
-        Ok(Query { request, expr, reads: Resolution::Raw })
+        Ok(Query { request, expr, reads: Resolution::Raw, raw_after_ms: None })
     }
 
     /// Evaluates a query.
@@ -135,7 +135,8 @@ impl Engine {
     /// # Errors
     /// If a function has an invalid argument.
     pub(crate) fn plan(&self, query: &Query) -> Result<Arc<Plan>, QueryError> {
-        let settings = Settings { resolution: query.reads, ..self.settings(&query.request) };
+        let recent = query.raw_after_ms.map(|after_ms| (after_ms, query.request.resolution));
+        let settings = Settings { resolution: query.reads, recent, ..self.settings(&query.request) };
         Ok(Arc::new(plan(&query.expr, &query.request.text, settings)?))
     }
 
@@ -174,6 +175,7 @@ impl Engine {
             use_start_times: request.start_timestamps.unwrap_or(options.features.start_timestamps),
             use_types: options.features.type_and_unit_labels,
             resolution: Resolution::Raw,
+            recent: None,
         }
     }
 }

@@ -72,6 +72,8 @@ pub struct Query {
     pub(crate) expr: Expr,
     /// The resolution for its storage; raw until it is [resolved](crate::Engine::resolve).
     pub(crate) reads: Resolution,
+    /// In an instant query that reaches into days without raw samples, the time in ms after which the other selections begin.
+    pub(crate) raw_after_ms: Option<i64>,
 }
 
 /// Why a query is invalid. Retrying can't help.

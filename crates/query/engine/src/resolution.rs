@@ -7,7 +7,7 @@ use series::{Aggregated, HOUR_MS, QueryError, Queryable};
 use crate::grid::Grid;
 use crate::range::{RangeCall, RangeFunction, RateKind};
 use crate::read::{Reader, Reference};
-use crate::{Annotation, Engine, PushDown, Query, Severity};
+use crate::{Annotation, Engine, PushDown, Query, QueryTimes, Severity};
 
 /// A window of this length changes little when it is moved by less than an hour.
 const LONG_WINDOW_MS: i64 = 24 * HOUR_MS;
@@ -97,7 +97,7 @@ impl Engine {
     /// # Errors
     /// If a function has an invalid argument.
     pub fn resolve(&self, query: &mut Query, storage: &dyn Queryable) -> Result<Option<Annotation>, QueryError> {
-        query.reads = Resolution::Raw;
+        (query.reads, query.raw_after_ms) = (Resolution::Raw, None);
         if query.request.resolution == Resolution::Raw || storage.aggregated(model::TimeRange::ALL) == Aggregated::No {
             return Ok(None);
         }
@@ -108,6 +108,11 @@ impl Engine {
             Aggregated::Yes => query.request.resolution,
             Aggregated::Only => Resolution::Hours,
         };
+        // An alert that compares the present with the past must not see the present an hour late.
+        if matches!(query.request.times, QueryTimes::Instant(_)) {
+            let gone = raw.selections.iter().filter(|it| storage.aggregated(it.range) == Aggregated::Only);
+            query.raw_after_ms = gone.map(|it| it.range.start().as_ms()).max();
+        }
         let plan = self.plan(query)?;
         match plan.selections.iter().any(|selection| selection.hints.hourly) {
             // Storage would plan the query for raw samples.

@@ -168,6 +168,7 @@ impl SlicedQuery {
             request: QueryRequest { times, budget, ..self.request().clone() },
             expr: self.query.expr.clone(),
             reads: self.query.reads,
+            raw_after_ms: None,
         }
     }
 }

@@ -157,8 +157,8 @@ impl Destination {
             match self.commit(&edit).await {
                 Ok(()) => return Ok(Verdict::Wanted),
                 Err(RunsError::Imported) if attempt > 1 => return Ok(Verdict::Wanted),
-                Err(RunsError::Imported) => return Ok(Verdict::Imported),
-                Err(RunsError::RawGone) => return Ok(Verdict::RawGone),
+                Err(RunsError::Imported) => return self.discard(&edit).await.map(|()| Verdict::Imported),
+                Err(RunsError::RawGone) => return self.discard(&edit).await.map(|()| Verdict::RawGone),
                 Err(RunsError::Meta(_) | RunsError::NotLeader) if attempt < ATTEMPTS => attempt += 1,
                 Err(error) => return Err(error.into()),
             }
@@ -179,6 +179,20 @@ impl Destination {
     /// If meta does not answer.
     pub async fn has_deletions(&self, tenant: &TenantId, range: TimeRange) -> Result<bool, DestinationError> {
         Ok(self.state().await?.lifecycle.deletions_of(tenant).any(|deletion| deletion.range.overlaps(range)))
+    }
+
+    /// Deletes the files of a refused edit. A repair of the catalog would list them, with the samples of completed deletions.
+    async fn discard(&self, edit: &Edit) -> Result<(), DestinationError> {
+        let state = self.state().await?;
+        for run in &edit.added {
+            // A request that was repeated may have been refused because its first attempt succeeded.
+            let Some(reference) = state.runs.manifest(&edit.tenant, period_of(run.range().start())) else { continue };
+            let manifest = self.editor.manifests().load(reference).await?;
+            for file in run.files.iter().filter(|file| manifest.files().all(|listed| listed.key != file.key)) {
+                self.bucket().delete(&file.key).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn state(&self) -> Result<Arc<ClusterState>, RpcError> {

@@ -26,4 +26,4 @@ pub use endpoint::Endpoint;
 pub use importer::Importer;
 pub use options::Options;
 pub use plan::{Estimate, Plan, Source};
-pub use report::{DayOutcome, DayReport, Event, ImportError, Progress, Summary, approximate_bytes};
+pub use report::{DayOutcome, DayReport, Event, ImportError, Progress, Summary};

@@ -115,15 +115,6 @@ pub struct Summary {
     pub failures: Vec<String>,
 }
 
-/// A size with one decimal, such as `1.5 GiB`.
-pub fn approximate_bytes(bytes: u64) -> String {
-    let units = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)];
-    match units.into_iter().find(|(_, shift)| bytes >> shift > 0) {
-        Some((unit, shift)) => format!("{:.1} {unit}", bytes as f64 / (1u64 << shift) as f64),
-        None => format!("{bytes} B"),
-    }
-}
-
 /// A time range in messages.
 pub(crate) fn range_text(range: TimeRange) -> String {
     let [start, end] = [range.start(), range.end()].map(|time| format_rfc3339(time.as_ms(), Decimals::Shortest));

@@ -108,6 +108,31 @@ impl Removals {
         damage.map_or(Ok(deleted), Err)
     }
 
+    /// For each tenant with a deletion that has begun, when its oldest file was written that neither the catalog nor a removal has,
+    /// in ms. Such a file may have deleted samples, and a repair of the catalog would list it.
+    pub(crate) async fn oldest_unlisted(
+        &self,
+        manifests: &Manifests,
+        state: &ClusterState,
+    ) -> Result<BTreeMap<TenantId, i64>, RunsError> {
+        let begun = state.lifecycle.deletions.iter().filter(|deletion| deletion.has_begun);
+        let mut oldest = BTreeMap::new();
+        for tenant in begun.map(|deletion| &deletion.tenant).collect::<BTreeSet<_>>() {
+            let mut known = match listed_keys(manifests, state.runs.overlapping(tenant, TimeRange::ALL).collect()).await
+            {
+                // Other tenants are not affected.
+                Err(RunsError::Damaged { .. }) => BTreeSet::new(),
+                known => known?,
+            };
+            known.extend(self.0.values().flat_map(|(_, removal)| removal.keys.iter().cloned()));
+            let mut files =
+                manifests.bucket().list(&format!("{}/{tenant}", RunKeys(state.cluster_id).folder())).await?;
+            files.retain(|file| RunKeys::parse_file(&file.key).is_some() && !known.contains(&file.key));
+            oldest.extend(files.iter().map(|file| file.modified_ms).min().map(|at_ms| (tenant.clone(), at_ms)));
+        }
+        Ok(oldest)
+    }
+
     /// Deletes the files and manifests of jobs that were never committed, and returns their number. `state` must be saved in the
     /// bucket, and have been read before the removals.
     pub(crate) async fn sweep(

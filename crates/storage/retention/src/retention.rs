@@ -179,10 +179,12 @@ impl Retention {
         }
         // Queries that read an earlier catalog end within the delay.
         let due_ms = due_ms(now_ms, self.delay);
+        let unlisted = self.removals.oldest_unlisted(self.editor.manifests(), state).await?;
         let is_purged = |tenant: &TenantId, up_to_ms: i64| {
             let mut removed = records.removed.values();
             up_to_ms <= due_ms
                 && !self.removals.has_any(tenant, up_to_ms)
+                && unlisted.get(tenant).is_none_or(|at_ms| *at_ms > up_to_ms)
                 && !removed.any(|it| it.at_ms <= up_to_ms && it.tenant == *tenant)
         };
         self.purging.advance(&*self.catalog, self.editor.manifests(), (state, now_ms), is_purged).await?;

@@ -3,7 +3,8 @@
 use std::io::IsTerminal;
 use std::time::Duration;
 
-use import::{Estimate, Event, Plan, Summary, approximate_bytes};
+use import::{Estimate, Event, Plan, Summary};
+use stdx::ByteSize;
 use stdx::{Clock, Instant};
 
 /// The pause between two lines of progress in a terminal, where each replaces the one before it, and in a log.
@@ -82,8 +83,8 @@ pub(super) fn print_cost(summary: &Summary, estimate: Option<Estimate>, has_sele
         let bound = if has_selectors && estimate.is_some() { "at most" } else { "about" };
         println!("The import would add {bound} {samples} samples of {}.", days(summary.days));
         let [bucket, scratch] = [samples, estimate.map_or(samples, |estimate| estimate.scratch_samples.min(samples))]
-            .map(|samples| approximate_bytes(Plan::stored_bytes(samples)));
-        let read = estimate.map(|estimate| format!("read up to {}, and ", approximate_bytes(estimate.source_bytes)));
+            .map(|samples| ByteSize(Plan::stored_bytes(samples)).rounded());
+        let read = estimate.map(|estimate| format!("read up to {}, and ", ByteSize(estimate.source_bytes).rounded()));
         println!(
             "It would {}need up to {bucket} in the bucket and {scratch} in the scratch directory.",
             read.unwrap_or_default()

@@ -25,6 +25,8 @@ pub(crate) struct Settings {
     pub(crate) use_start_times: bool,
     pub(crate) use_types: bool,
     pub(crate) resolution: Resolution,
+    /// A time in ms, and the resolution of the selections that begin after it.
+    pub(crate) recent: Option<(i64, Resolution)>,
 }
 
 /// Builds the plan of an expression, written as `text`, whose duration expressions are evaluated.

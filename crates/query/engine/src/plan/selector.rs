@@ -49,7 +49,11 @@ impl Builder {
         scope: ScopeId,
     ) -> Pipe {
         let grid = self.grid(scope);
-        let hourly = self.settings.resolution.hourly(&reader, grid).filter(|_| selector.extension.is_none());
+        let first_of = |times| reader.time_range(self.written_reference(&selector.shift), times).0;
+        let first = first_of((grid.start(), grid.end())).max(first_of(self.context.times));
+        let recent = self.settings.recent.filter(|(after_ms, _)| first > *after_ms);
+        let resolution = recent.map_or(self.settings.resolution, |(_, resolution)| resolution);
+        let hourly = resolution.hourly(&reader, grid).filter(|_| selector.extension.is_none());
         let is_hourly = hourly.is_some();
         let (reader, is_rounded) = hourly.unwrap_or((reader, false));
         self.plan.is_approximate |= is_rounded;
