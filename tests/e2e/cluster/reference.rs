@@ -107,7 +107,7 @@ fn table(rows: &[String]) -> String {
 
 fn row(Argument { name, description, .. }: &Argument) -> String {
     let (text, default) = take_note(&one_line(description), " [default: ", "]");
-    let (text, variable) = take_note(&text, " [env: ", "=]");
+    let (text, variable) = take_note(&text, " [env: ", "]");
     let text = text.replace(" Possible values: - ", "<br>");
     let text = if text.contains("<br>") { text.replace(" - ", "<br>") } else { text };
     let cells = [format!("`{name}`"), text, default, variable].map(|cell| cell.replace('|', "\\|"));
@@ -118,7 +118,7 @@ fn row(Argument { name, description, .. }: &Argument) -> String {
 fn take_note(text: &str, start: &str, end: &str) -> (String, String) {
     let Some((before, rest)) = text.split_once(start) else { return (text.to_owned(), String::new()) };
     let (value, after) = rest.split_once(end).unwrap();
-    (format!("{before}{after}"), format!("`{value}`"))
+    (format!("{before}{after}"), format!("`{}`", value.trim_end_matches('=')))
 }
 
 fn sentence(text: &str) -> String {

@@ -43,6 +43,7 @@ export function Unused({ storage, since, uses }: { storage: Storage; since: numb
       <p>
         In the last {roughDuration(counted)}, no query or rule has read these of the {count(storage.metrics.length, "largest metric")}:
       </p>
+      <p class="quiet">Reads by the autoscalers of Kubernetes, by remote write, and by selectors without a metric name are not counted.</p>
       <div class="unused" role="group" aria-label="Metrics to keep less of">
         {unused.map(({ name, bytes: size }) => (
           <label key={name}>

@@ -113,7 +113,7 @@ async fn alertmanagers(State(app): State<Arc<App>>, caller: Caller) -> Response 
     success(app.backend.alertmanagers(caller.limited_to()))
 }
 
-async fn all(app: &App, caller: &Caller, params: &Params) -> Result<(RuleGroups, Annotations), ApiError> {
+pub(crate) async fn all(app: &App, caller: &Caller, params: &Params) -> Result<(RuleGroups, Annotations), ApiError> {
     let mut all = RuleGroups::default();
     let keep = |found: RuleGroups| {
         let rules = found.groups.iter().flat_map(|group| &group.rules);

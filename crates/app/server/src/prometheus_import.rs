@@ -9,10 +9,10 @@ use std::{fs, io};
 
 use api::Notice;
 use bucket::Bucket;
-use cluster_state::Client;
+use cluster_state::{Client, day_range};
 use compactor::Destination;
-use import::{Context, Estimate, Event, Importer, Options, Plan, Source, Summary};
-use model::{TenantId, Timestamp};
+use import::{Context, DayOutcome, Estimate, Event, Importer, Options, Plan, Source, Summary};
+use model::{TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use stdx::{Backoff, CpuPool, Disk, RealDisk};
 
@@ -155,16 +155,20 @@ impl Import {
         let destination = destination.map_err(|error| stdx::error_chain(&error))?;
         self.on_disk(|folder| remove_scratch(folder).and_then(|()| fs::create_dir(folder.join(SCRATCH_FOLDER))))
             .await?;
-        let options = Options { tenant: Some(self.tenant.clone()), ..Options::default() };
+        let mut options = Options { tenant: Some(self.tenant.clone()), ..Options::default() };
+        let is_pending = self.on_disk(State::read).await? == Some(State::Pending);
+        if !is_pending && let Some(day) = self.on_disk(state::last_day).await? {
+            options.range = TimeRange::new(day_range(day).end(), Timestamp::MAX);
+        }
         let plan = Plan::of(Source::Path(self.folder.clone()), options, &self.context)
             .await
             .map_err(|error| error.to_string())?;
         // The estimate counts the days that are imported already, so it holds only before the first of them.
-        if self.on_disk(State::read).await? == Some(State::Pending) {
+        if is_pending {
             self.check_room(plan.estimate().unwrap_or_default())?;
             self.on_disk(|folder| State::Started.write(folder)).await?;
         }
-        let mut logged = clock.now();
+        let (mut logged, mut has_failed) = (clock.now(), false);
         let mut observe = |event| match event {
             Event::Progress(progress) => {
                 self.show(format!(
@@ -175,9 +179,21 @@ impl Import {
                     tracing::info!("import of Prometheus: {progress}");
                 }
             }
-            Event::Day(day) => tracing::info!("import of Prometheus: {day}"),
+            Event::Day(day) => {
+                // Days are stored in ascending order. Those after a failure are read again, so that it is reported again.
+                if !has_failed
+                    && matches!(day.outcome, DayOutcome::Stored(_))
+                    && let Err(error) = state::write_last_day(&self.folder, day.day)
+                {
+                    tracing::warn!(%error, "can't record the progress of the import");
+                }
+                tracing::info!("import of Prometheus: {day}");
+            }
             Event::Note(note) => tracing::info!("import of Prometheus: {note}"),
-            Event::Failure(failure) => tracing::error!("import of Prometheus: {failure}"),
+            Event::Failure(failure) => {
+                has_failed = true;
+                tracing::error!("import of Prometheus: {failure}");
+            }
         };
         let summary = Importer::new(&self.context, &mut observe)
             .run(plan, &destination)

@@ -10,8 +10,8 @@ use model::{BlockId, TenantId, TimeRange};
 use proto::compaction as wire;
 use proto::compaction::compaction_client::CompactionClient;
 use runs::{Edit, Editor, Filter, Manifests, Run, RunKeys, RunsError, ThroughClient};
-use stdx::{Clock, Rng};
-use transport::RpcError;
+use stdx::{Backoff, Clock, Rng};
+use transport::{ErrorKind, RpcError};
 
 use crate::Sorted;
 
@@ -19,6 +19,10 @@ use crate::Sorted;
 const REQUEST_LIMIT: Duration = Duration::from_secs(15);
 /// How often a day is offered to meta. Compaction and other imports change the same manifests.
 const ATTEMPTS: usize = 5;
+/// How often an edit is made while other changes of its manifest win, and the random pauses in between.
+const CONFLICTS: usize = 20;
+const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// Why runs can't be added to a cluster.
 #[derive(Debug, thiserror::Error)]
@@ -170,6 +174,15 @@ impl Destination {
     /// # Errors
     /// As [`Editor::commit`].
     pub async fn commit(&self, edit: &Edit) -> Result<(), RunsError> {
+        let mut backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, self.rng.fork());
+        for _ in 1..CONFLICTS {
+            match self.editor.commit(&self.catalog, edit).await {
+                Err(RunsError::Meta(error)) if error.kind == ErrorKind::Rejected => {
+                    self.catalog.1.sleep(backoff.next_pause()).await;
+                }
+                outcome => return outcome,
+            }
+        }
         self.editor.commit(&self.catalog, edit).await
     }
 

@@ -110,8 +110,12 @@ impl Stage {
         if self.samples.is_empty() {
             return Ok(());
         }
-        if labels.is_empty() {
-            return self.note(ReadError::Damaged("a series has no labels".to_owned()));
+        // No receiver stores such series either, and exports would not find those without a metric name.
+        if labels.metric().is_empty() {
+            return self.note(ReadError::Damaged(format!("the series {labels} has no metric name")));
+        }
+        if labels.iter().any(|(name, _)| name.is_empty()) {
+            return self.note(ReadError::Damaged(format!("the series {labels} has a label without a name")));
         }
         simplify_markers(&mut self.samples);
         self.repeated_samples += tsdb::sort(&mut self.samples) as u64;

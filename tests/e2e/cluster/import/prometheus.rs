@@ -43,9 +43,14 @@ impl Prometheus {
     }
 
     /// Stores samples up to `end`, of which most are in blocks afterwards, some are out of order, and some are deleted.
-    fn fill(&self, kinds: Kinds, end: i64) {
-        for start in (end - HISTORY..end - HOUR).step_by(HOUR as usize) {
+    fn fill(mut self, kinds: Kinds, end: i64, start_again: impl Fn() -> Self) -> Self {
+        for (hour, start) in (end - HISTORY..end - HOUR).step_by(HOUR as usize).enumerate() {
             push(self.port, kinds, (start..start + HOUR).step_by(240));
+            // Each start begins a segment of the WAL, and only a WAL of several segments gets a checkpoint.
+            for _ in 0..if hour == 0 { 3 } else { 0 } {
+                self.stop();
+                self = start_again();
+            }
         }
         push(self.port, kinds, (end - HOUR..end).step_by(12));
         wait_until("the head is compacted", TIMEOUT, || {
@@ -55,6 +60,7 @@ impl Prometheus {
         push(self.port, Kinds::Floats, [end - 7 * HOUR + 5, end - 1000 + 5].into_iter());
         let (from, until) = (end - 6 * HOUR, end - HOUR / 2);
         self.post(&format!("/api/v1/admin/tsdb/delete_series?match[]=deleted&start={from}&end={until}"));
+        self
     }
 
     fn stop(mut self) {
@@ -90,8 +96,8 @@ fn answers(port: u16, tenant: &str, end: i64, has_starts: bool) -> Vec<Value> {
 /// Imports the directory of a running Prometheus by the command, and then starts Ringwood in it.
 fn check(program: &Path, flags: &[&str], kinds: Kinds) {
     let (folder, end, has_starts) = (tempfile::tempdir().unwrap(), now() / 60 * 60 - 30, flags.contains(&FEATURES));
-    let prometheus = Prometheus::start(program, folder.path(), flags);
-    prometheus.fill(kinds, end);
+    let start = || Prometheus::start(program, folder.path(), flags);
+    let prometheus = start().fill(kinds, end, start);
     let expected = answers(prometheus.port, "anonymous", end, has_starts);
     assert!(expected.len() >= 9, "{expected:?}");
 

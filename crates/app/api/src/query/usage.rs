@@ -7,49 +7,71 @@ use axum::response::Response;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use go_compat::quote;
-use model::Timestamp;
-use promql::{Descend, Expr};
+use model::{METRIC_NAME, Matcher, Timestamp};
+use promql::{Descend, Expr, ParseOptions};
 use series::QueryError;
-use usage::{Counts, Owner, Used};
+use stdx::Rng;
+use usage::{Counts, Owner, Usage, Used};
 
-use crate::answer::success;
+use crate::answer::success_with;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
+use crate::params::Params;
+use crate::rules;
 
 /// Counts a query for each metric that it names.
 pub(super) fn count(app: &App, caller: &Caller, expr: &Expr) {
-    let mut selectors = Vec::new();
+    count_in(&app.usage, &caller.owner(), expr);
+}
+
+fn count_in(usage: &Usage, owner: &Owner, expr: &Expr) {
+    let (mut selectors, mut has_info) = (Vec::new(), false);
     expr.walk(&mut |node, _| {
         match node {
             Expr::Vector(selector) => selectors.push(&*selector.matchers),
             Expr::Matrix(matrix) => selectors.push(&*matrix.selector.matchers),
+            Expr::Call(call) => has_info |= call.function.name == "info",
             _ => {}
         }
         Descend::Into
     });
-    app.usage.count(&caller.owner(), selectors);
+    // `info` reads this metric without a selector that names it.
+    let implied = has_info.then(|| [Matcher::equal(METRIC_NAME, "target_info")]);
+    usage.count(owner, selectors.into_iter().chain(implied.as_ref().map(|matchers| &matchers[..])));
 }
 
 /// `GET /status/metric_usage`: an extension of Prometheus' API.
-pub(super) async fn metric_usage(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
+pub(super) async fn metric_usage(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    params: Params,
+) -> Result<Response, ApiError> {
     let mut all = Counts::new(Timestamp::MIN);
     let keep = |counts: Counts| {
         all.add(&counts);
         all.since = all.since.max(counts.since);
         counts.size_bytes()
     };
-    caller.ask_each(&app, |tenant| counts_of(&app, Owner::One(tenant.clone())), keep).await?;
+    caller.ask_each(&app, |tenant| counts_of(&app.usage, Owner::One(tenant.clone())), keep).await?;
     if !caller.others.is_empty() {
-        all.add(&counts_of(&app, caller.owner()).await?);
+        all.add(&counts_of(&app.usage, caller.owner()).await?);
     }
-    Ok(success(all))
+    // Rulers do not query through the API, so each rule that is loaded counts as one query of this moment.
+    let (loaded, annotations) = rules::all(&app, &caller, &params).await?;
+    let (of_rules, owner) = (Usage::new(None, app.clock.clone(), Rng::from_entropy()), caller.owner());
+    for rule in loaded.groups.iter().flat_map(|group| &group.rules) {
+        let unreadable = |error| QueryError::Unavailable(format!("read the rule {}: {error}", rule.name));
+        count_in(&of_rules, &owner, &promql::parse(&rule.query, &ParseOptions::ALL).map_err(unreadable)?);
+    }
+    all.add(&counts_of(&of_rules, owner).await?);
+    Ok(success_with(all, &annotations))
 }
 
-fn counts_of(app: &App, owner: Owner) -> BoxFuture<'_, Result<Counts, QueryError>> {
+fn counts_of(usage: &Usage, owner: Owner) -> BoxFuture<'_, Result<Counts, QueryError>> {
     let unavailable = |error| QueryError::Unavailable(format!("read the usage of metrics: {error}"));
-    async move { app.usage.of(&owner).await.map_err(unavailable) }.boxed()
+    async move { usage.of(&owner).await.map_err(unavailable) }.boxed()
 }
 
 impl ToJson for Counts {

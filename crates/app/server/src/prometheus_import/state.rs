@@ -7,6 +7,7 @@ use stdx::{Disk, RealDisk};
 
 const FILE: &str = "prometheus-import";
 const NEW_FILE: &str = "prometheus-import.new";
+const DAY_FILE: &str = "prometheus-import.day";
 
 /// What has become of the data of Prometheus. The file has one word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,13 +47,35 @@ impl State {
 
     /// Replaces the file durably.
     pub(super) fn write(self, folder: &Path) -> io::Result<Self> {
-        let new = folder.join(NEW_FILE);
-        RealDisk.remove(&new)?;
-        let mut file = RealDisk.create(&new)?;
-        file.write(format!("{}\n", self.word()).as_bytes())?;
-        file.sync()?;
-        RealDisk.rename(&new, &folder.join(FILE))?;
-        RealDisk.sync_folder(folder)?;
-        Ok(self)
+        // The last day belongs to the import that ends or begins anew.
+        if self != Self::Complete {
+            RealDisk.remove(&folder.join(DAY_FILE))?;
+        }
+        replace(folder, FILE, self.word()).map(|()| self)
     }
+}
+
+/// The UTC day up to which an import that has started is complete.
+pub(super) fn last_day(folder: &Path) -> io::Result<Option<i64>> {
+    match fs::read_to_string(folder.join(DAY_FILE)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        text => {
+            text?.trim().parse().map(Some).map_err(|error| io::Error::other(format!("the file {DAY_FILE}: {error}")))
+        }
+    }
+}
+
+/// Records that day. The cluster forgets the import of a day when all of its samples are deleted.
+pub(super) fn write_last_day(folder: &Path, day: i64) -> io::Result<()> {
+    replace(folder, DAY_FILE, &day.to_string())
+}
+
+fn replace(folder: &Path, name: &str, line: &str) -> io::Result<()> {
+    let new = folder.join(NEW_FILE);
+    RealDisk.remove(&new)?;
+    let mut file = RealDisk.create(&new)?;
+    file.write(format!("{line}\n").as_bytes())?;
+    file.sync()?;
+    RealDisk.rename(&new, &folder.join(name))?;
+    RealDisk.sync_folder(folder)
 }

@@ -114,7 +114,7 @@ async fn a_sorter_keeps_the_first_of_equal_timestamps_through_many_spills() {
     assert_eq!(first.stored.samples, expected.values().map(|samples| samples.len() as u64).sum::<u64>());
     assert!(first.duplicates.samples > 100);
     let files = first.files.iter().map(|file| (file.key.clone(), 0..file.size_bytes)).collect();
-    assert_eq!(cluster.read(files).await, expected);
+    assert_eq!(format!("{:?}", cluster.read(files).await), format!("{expected:?}"));
     sorter.finish_day(1, &cluster.bucket, "sorted").await.unwrap();
     assert!(cluster.keys("").await.iter().all(|key| !key.starts_with("spill")));
 }
