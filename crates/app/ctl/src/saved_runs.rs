@@ -32,12 +32,14 @@ pub(crate) async fn saved_catalogs(
 /// A run as it is listed, and what is left of it.
 type Listed = (Arc<Run>, Option<Arc<Run>>);
 
+/// The aggregates of a tenant and period as they are listed, and what is left of them.
+type ListedAggregates = (TenantId, i64, Arc<Aggregates>, Option<Arc<Aggregates>>);
+
 /// The runs of some manifests, compared with the objects in the bucket.
 #[derive(Default)]
 pub(crate) struct FoundRuns {
     listed: BTreeMap<TenantId, Vec<Listed>>,
-    /// The aggregates with their tenants and periods, as they are listed and without their missing files.
-    aggregates: Vec<(TenantId, i64, Arc<Aggregates>, Option<Arc<Aggregates>>)>,
+    aggregates: Vec<ListedAggregates>,
     /// A run for each file that no manifest lists.
     unlisted: BTreeMap<TenantId, Vec<Arc<Run>>>,
     /// The manifests of which both copies are damaged or missing.

@@ -218,11 +218,17 @@ impl GroupLoop {
             let is_complete = self.evaluate(&plan, &mut state.rules, tick).await;
             restore::save(&plan, &order, &mut state.rules, tick, &self.shared).await;
             self.end_removed(&order, &mut state, tick).await;
-            let was_slow = clock.now().duration_since(started) > order.group.interval;
-            state.slow_in_a_row = if was_slow { state.slow_in_a_row.saturating_add(1) } else { 0 };
+            let evaluating = clock.now().duration_since(started);
+            if is_complete {
+                self.wait_to_record(&state.progress, tick).await;
+            }
+            let recording = clock.now();
             if self.may_have_gaps(&order.group, &mut state.progress, is_complete, tick).await {
                 requests.send_replace(Some(Request { order: order.clone(), until_ms: tick_ms }));
             }
+            // All waits for the cluster count. Otherwise an outage would look like a pause of this process, which forgets alerts.
+            let was_slow = evaluating + clock.now().duration_since(recording) > order.group.interval;
+            state.slow_in_a_row = if was_slow { state.slow_in_a_row.saturating_add(1) } else { 0 };
         }
     }
 
@@ -277,13 +283,6 @@ impl GroupLoop {
         if self.shared.max_catch_up.is_zero() {
             return false;
         }
-        let (clock, delay) = (&self.shared.clock, progress.delay(tick, self.shared.clock.wall_ms()));
-        if is_complete && !delay.is_zero() {
-            // The next owner of the group must find the record.
-            let mut orders = self.orders.clone();
-            let stopped = async move { drop(orders.wait_for(|order| order.work != Work::Evaluate).await) };
-            clock.timeout(delay, stopped).await;
-        }
         let recorded = if is_complete { progress.record(group, tick, &self.shared).await } else { Ok(false) };
         if let Err(error) = &recorded {
             tracing::warn!(file = group.file, group = group.name, %error, "can't record the evaluation of a rule group");
@@ -292,6 +291,17 @@ impl GroupLoop {
             progress.note_gap();
         }
         recorded.unwrap_or(false)
+    }
+
+    /// Waits until the evaluation of a tick is to be recorded.
+    async fn wait_to_record(&self, progress: &Progress, tick: Tick) {
+        let (clock, delay) = (&self.shared.clock, progress.delay(tick, self.shared.clock.wall_ms()));
+        if !self.shared.max_catch_up.is_zero() && !delay.is_zero() {
+            // The next owner of the group must find the record.
+            let mut orders = self.orders.clone();
+            let stopped = async move { drop(orders.wait_for(|order| order.work != Work::Evaluate).await) };
+            clock.timeout(delay, stopped).await;
+        }
     }
 
     /// Evaluates all rules. Returns false if storage was unavailable for one of them.

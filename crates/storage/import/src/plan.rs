@@ -13,8 +13,8 @@ use crate::{Context, Endpoint, ImportError, Options, text};
 
 /// The start of the year 1900. Earlier timestamps are mistakes.
 const EARLIEST: Timestamp = Timestamp(-25_567 * DAY_MS);
-/// Timestamps that are this far in the future are mistakes.
-const FUTURE_MS: i64 = 60 * 60 * 1000;
+/// Timestamps that are this far in the future are mistakes. A block of out-of-order samples covers its whole window of two hours.
+const FUTURE_MS: i64 = 3 * 60 * 60 * 1000;
 /// The bytes of a sample in a run, for estimates. Usual data need less.
 const BYTES_PER_SAMPLE: f64 = 1.5;
 

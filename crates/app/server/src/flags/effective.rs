@@ -80,7 +80,7 @@ mod tests {
             ("storage.tsdb.min-block-duration", "1h"),
             ("storage.tsdb.max-block-duration", "1d"),
             ("storage.tsdb.wal-segment-size", "0B"),
-            ("web.enable-admin-api", "false"),
+            ("web.enable-admin-api", "true"),
             ("web.route-prefix", "/"),
             ("query.max-samples", "50000000"),
             ("agent", "true"),

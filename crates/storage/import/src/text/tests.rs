@@ -61,7 +61,7 @@ fn errors_name_their_line() {
         (format!("{many}# EOF\n{many}"), "in, line 32: the file continues after `# EOF`"),
         (format!("{json}{}", json.replace("[1],", "[1,2],")), "in, line 2: there are 2 values and 1 timestamps"),
         (format!("{json}{}", json.replace("[1],", "[x],")), "in, line 2: \"x\" is not a valid value"),
-        (format!("{json}{}", &json[..32]), "in, line 2: the line ends within an array"),
+        (format!("{json}{}", &json[..31]), "in, line 2: the line ends within an array"),
         (json.replace("metric", "status"), "in, line 1: the key \"status\""),
     ] {
         let error = read(text.as_bytes()).unwrap_err();
