@@ -55,8 +55,11 @@ impl Prometheus {
         push(self.port, kinds, (end - HOUR..end).step_by(12));
         wait_until("the head is compacted", TIMEOUT, || {
             let head = get_json(self.port, "/api/v1/status/tsdb")?["data"]["headStats"]["minTime"].as_i64()?;
-            (head >= (end - 3 * HOUR - 60) * 1000).then_some(())
+            (head >= (end - 3 * HOUR - 12) * 1000).then_some(())
         });
+        // The rest of that compaction would move the next samples from their log into a block.
+        self.stop();
+        self = start_again();
         push(self.port, Kinds::Floats, [end - 7 * HOUR + 5, end - 1000 + 5].into_iter());
         let (from, until) = (end - 6 * HOUR, end - HOUR / 2);
         self.post(&format!("/api/v1/admin/tsdb/delete_series?match[]=deleted&start={from}&end={until}"));
