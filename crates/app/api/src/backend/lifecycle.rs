@@ -1,4 +1,4 @@
-//! Deletions, and what the retention policy of a tenant says about queries.
+//! Deletions, and the default resolution of a tenant.
 
 use futures::future::BoxFuture;
 use model::{Matcher, TenantId, TimeRange};

@@ -1,4 +1,4 @@
-//! Deletions, and what the retention policy of a tenant says about queries.
+//! Deletions, and the default resolution of a tenant.
 
 use api::{DeletionStatus, LifecycleBackend};
 use cluster_state::{Deletion, LifecycleChange, Selector};

@@ -46,7 +46,7 @@ pub(crate) struct WebFlags {
         action = clap::ArgAction::Set
     )]
     pub(crate) enable_lifecycle: bool,
-    /// Enable the routes that delete series and write snapshots. Whoever reaches a querier can then delete the samples of its tenant.
+    /// Enable the routes that delete series and write snapshots. Each client of a querier can then delete the samples of its tenant.
     #[arg(long = "web.enable-admin-api", env = "RINGWOOD_WEB_ENABLE_ADMIN_API")]
     pub(crate) enable_admin_api: bool,
     /// Maximum number of connections.

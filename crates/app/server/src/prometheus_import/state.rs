@@ -47,7 +47,7 @@ impl State {
 
     /// Replaces the file durably.
     pub(super) fn write(self, folder: &Path) -> io::Result<Self> {
-        // The last day belongs to the import that ends or begins anew.
+        // The last day belongs to the import that ends or starts again.
         if self != Self::Complete {
             RealDisk.remove(&folder.join(DAY_FILE))?;
         }
