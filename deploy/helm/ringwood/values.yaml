@@ -208,7 +208,7 @@ querier:
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, targetCPUUtilizationPercentage: 80}
   # Further sections of the queriers' prometheus.yml, such as otlp or remote_write.
   extraConfig: {}
-  # Everybody who reaches the queriers may delete series and make snapshots. prometheusSpec.enableAdminAPI does not allow that.
+  # Each client of the queriers may delete series and make snapshots. prometheusSpec.enableAdminAPI does not allow that.
   enableAdminAPI: false
   terminationGracePeriodSeconds: 90
   # Further flags.

@@ -55,7 +55,7 @@ fn a_new_cluster_answers_as_the_old_one_did() {
     let link = post_with(old, "/api/v1/links?target=query%3Fg0.expr=up", &[], b"").unwrap().1;
     let link = format!("/{}", serde_json::from_str::<Value>(&link).unwrap()["data"].as_str().unwrap());
     assert_eq!(post_with(old, "/metrics/job/batch", &[], b"pushed 42\n").unwrap().0, 200);
-    // Meta has not heard of this tenant yet.
+    // No shard has reported this tenant to meta yet.
     let end_ms = stdx::Clock::system().wall_ms() + 1000;
     write(old, "new", vec![floats(&[("__name__", "fresh")], [(start_ms, 1.0), (end_ms - 1000, 2.0)])]);
     let second = order(folder, old, &["backup", "backups", "--keep=1"]);

@@ -57,7 +57,7 @@ pub(crate) struct Authenticator(Mutex<Option<Arc<Trust>>>);
 
 /// One version of the ConfigMap.
 pub(crate) struct Trust {
-    /// It lets a client without a certificate finish the handshake, so that the client can be told why it is refused.
+    /// It lets a client without a certificate finish the handshake, so that the response can give the reason for the refusal.
     pub(crate) verifier: Arc<dyn ClientCertVerifier>,
     /// The common names of the API server's certificates. If there are none, the authority alone counts.
     allowed_names: Vec<String>,
@@ -76,7 +76,7 @@ impl Authenticator {
         Ok(authenticator)
     }
 
-    /// The last known ConfigMap stays while the API server is away. With one that is missing or invalid, nobody is trusted.
+    /// The last known ConfigMap stays while the API server is away. With one that is missing or invalid, no client is trusted.
     async fn follow(self: Arc<Self>, watch: Watch<ConfigMap>) {
         let key = format!("{NAMESPACE}/{NAME}");
         loop {

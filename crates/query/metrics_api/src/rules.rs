@@ -207,7 +207,7 @@ impl Rule {
 
     /// The name of the metric for series with this name; `None` if the rule is not for them.
     pub(crate) fn metric(&self, series: &str) -> Option<String> {
-        // Whoever sends samples chooses this name, and templates put it into queries without quotes.
+        // The sender of samples chooses this name, and templates put it into queries without quotes.
         let is_plain = series.chars().all(|c| c.is_ascii_alphanumeric() || "_:.".contains(c));
         if !is_plain || self.filters.iter().any(|(regex, must_match)| regex.is_match(series) != *must_match) {
             return None;

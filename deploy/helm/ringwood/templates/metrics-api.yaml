@@ -68,7 +68,7 @@ subjects:
   - {kind: ServiceAccount, name: {{ include "ringwood.serviceAccountName" . }}, namespace: {{ $namespace }}}
 {{- if has "resource" $apis }}
 ---
-# Whoever may view pods may run `kubectl top`.
+# A user who may view pods may run `kubectl top`.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
