@@ -1,4 +1,4 @@
-//! Tests of scrapers with a real HTTP server, a fake shard and a fake meta.
+//! Tests of scrapers with a real HTTP server, a fake shard and a fake meta, in virtual time.
 
 mod successors;
 
@@ -38,6 +38,15 @@ fn clock() -> Clock {
     Clock::new(TokioTime(Clock::system().now()))
 }
 
+/// Advances virtual time in steps of a millisecond, and only while no task can run, so that a busy machine delays no scrape.
+///
+/// Without the steps, a paused runtime jumps to the timeout of a request whose bytes are still in a socket.
+async fn pace(clock: Clock) {
+    loop {
+        clock.sleep(Duration::from_millis(1)).await;
+    }
+}
+
 /// The environment that several scrapers share.
 struct World {
     clock: Clock,
@@ -59,6 +68,7 @@ struct Node {
 impl World {
     async fn new(page: &str) -> Self {
         let (clock, tasks) = (clock(), Tasks::new());
+        tasks.spawn_until_stopped("pace", pace(clock.clone()));
         Self {
             cluster: Arc::new(FakeCluster::new(clock.clone())),
             clock,
@@ -150,7 +160,7 @@ impl Node {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn scraped_samples_are_stored() {
     let world = World::new("a 1\n").await;
     let node = world.scraper("one", vec![job("j", 200)], vec![world.group()]);
@@ -191,7 +201,7 @@ async fn scraped_samples_are_stored() {
     assert_eq!(world.newest("a", "j"), Some(2.0), "handing over writes no staleness markers");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn failures_have_prometheus_messages() {
     let world = World::new("a 1\n").await;
     let mut limited = job("j", 200);
@@ -250,7 +260,7 @@ async fn failures_have_prometheus_messages() {
     node.tasks.stop();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn series_of_removed_targets_end() {
     let world = World::new("a 1\n").await;
     let node = world.scraper("one", vec![job("j", 100)], vec![world.group()]);
@@ -277,7 +287,7 @@ async fn series_of_removed_targets_end() {
     node.tasks.stop();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn reloads_keep_the_state_of_targets() {
     let world = World::new("a 1\nb 1\n").await;
     let node = world.scraper("one", vec![job("j", 100)], vec![world.group()]);
@@ -308,7 +318,7 @@ fn drop_rule(metric: &str) -> relabel::Rule {
     relabel::Rule::new(config, model::NameScheme::Utf8).unwrap()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn no_target_is_scraped_above_the_target_limit() {
     let world = World::new("a 1\n").await;
     let mut limited = job("j", 100);
@@ -354,7 +364,7 @@ fn owned(node: &Node) -> usize {
     node.active().iter().filter(|target| target.is_owned).count()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn scrapers_share_targets_and_take_them_over() {
     let world = World::new("a 1\n").await;
     let first = world.scraper("one", vec![job("j", 100)], vec![many(&world, 20)]);
@@ -379,7 +389,7 @@ async fn scrapers_share_targets_and_take_them_over() {
     first.tasks.stop();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn new_owners_report_failures_after_the_former_owner() {
     let world = World::new("a 1\n").await;
     let addresses: Vec<String> = (1..9).map(|port| format!("127.0.0.1:{port}")).collect();
@@ -392,7 +402,7 @@ async fn new_owners_report_failures_after_the_former_owner() {
     node.tasks.stop();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn targets_are_kept_without_a_lease_but_not_with_a_wrong_clock() {
     let world = World::new("a 1\n").await;
     let node = world.scraper("one", vec![job("j", 50)], vec![world.group()]);
@@ -447,7 +457,7 @@ async fn nothing_is_missed(world: &World, targets: usize, interval_ms: i64) {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn no_tick_is_missed_when_scrapers_join_and_leave() {
     let world = World::new("a 1\n").await;
     let first = world.scraper("one", vec![job("j", 100)], vec![many(&world, 20)]);
@@ -466,7 +476,7 @@ async fn no_tick_is_missed_when_scrapers_join_and_leave() {
     assert!(world.clock.now() - began < Duration::from_secs(2), "there is no scraper to wait for");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn targets_are_kept_until_their_new_owner_has_discovered_them() {
     let world = World::new("a 1\n").await;
     let first = world.scraper("one", vec![job("j", 100)], vec![many(&world, 20)]);
@@ -489,7 +499,7 @@ async fn targets_are_kept_until_their_new_owner_has_discovered_them() {
     first.tasks.stop();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn with_an_older_meta_owners_change_after_a_delay() {
     let world = World::new("a 1\n").await;
     world.cluster.emulate_older_version();

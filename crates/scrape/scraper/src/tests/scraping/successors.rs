@@ -31,20 +31,20 @@ fn page() -> TestResponse {
     TestResponse::page("both 2\nown{instance=\"own\"} 2\n")
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_series_end_that_the_successor_does_not_write() {
     assert_eq!(ended(job("j", 400), (job("j", 400), "db", page())).await, ["old"]);
     let other_job = Job { metrics_path: "/other".to_owned(), ..job("renamed", 3_600_000) };
     assert_eq!(ended(job("j", 400), (other_job, "db", page())).await, ["old"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_successor_that_is_down_continues_only_the_series_about_the_scrape() {
     let down = TestResponse { status: 503, ..page() };
     assert_eq!(ended(job("j", 400), (job("j", 400), "db", down)).await, ["both", "old", "own"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_target_with_other_labels_continues_series_whose_labels_are_honored() {
     assert_eq!(ended(job("j", 400), (job("j", 400), "other", page())).await, ["both", "old", "own", "up"]);
     let honoring = || Job { honor_labels: true, ..job("j", 400) };
