@@ -29,6 +29,18 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 const LOG_PAUSE: Duration = Duration::from_secs(30);
 /// How long the web pages say that the import has succeeded.
 const SUCCESS_SHOWN: Duration = Duration::from_secs(3600);
+/// How many failures a message names. The file of the state has all.
+const SHOWN_FAILURES: usize = 10;
+
+/// What a node does about the data of Prometheus.
+pub(crate) enum Decision {
+    /// There are none, or nothing is left to do.
+    Nothing,
+    /// It imports them.
+    Import,
+    /// It reports the failures of an import that has ended.
+    Report(Vec<String>),
+}
 
 /// What the web pages say about the import. Clones share it.
 #[derive(Clone, Default)]
@@ -37,6 +49,10 @@ pub(crate) struct ImportNotice(Arc<Mutex<Option<Notice>>>);
 impl ImportNotice {
     pub(crate) fn get(&self) -> Option<Notice> {
         self.0.lock().clone()
+    }
+
+    fn show(&self, text: String, since: Timestamp) {
+        *self.0.lock() = Some(Notice { text, since: Some(since), is_public: false });
     }
 }
 
@@ -49,11 +65,11 @@ pub(crate) fn may_have_prometheus(folder: &Path) -> bool {
 ///
 /// # Errors
 /// If the data directory can't be read or written.
-pub(crate) fn is_due(process: &Process, node_folder: &Path) -> Result<bool, String> {
+pub(crate) fn decide(process: &Process, node_folder: &Path) -> Result<Decision, String> {
     let (folder, is_enabled) = (&process.flags.storage.path, process.flags.storage.import_prometheus);
     let decide = || {
         if !import::is_prometheus_directory(folder)? {
-            return Ok(false);
+            return Ok(Decision::Nothing);
         }
         let state = match State::read(folder)? {
             Some(state) => state,
@@ -66,14 +82,26 @@ pub(crate) fn is_due(process: &Process, node_folder: &Path) -> Result<bool, Stri
             let folder = folder.display();
             tracing::info!(%folder, "the data of Prometheus in the data directory are not imported; `ringwood tool import` does that");
         }
-        Ok(is_open && is_enabled)
+        Ok(match state {
+            State::Incomplete(failures) => Decision::Report(failures),
+            _ if is_open && is_enabled => Decision::Import,
+            _ => Decision::Nothing,
+        })
     };
     decide().map_err(|error: io::Error| format!("look for data of Prometheus in {}: {error}", folder.display()))
 }
 
-/// Starts the import in the background.
-pub(crate) fn start(process: &Process, client: &Client) -> ImportNotice {
-    let folder = process.flags.storage.path.clone();
+/// Carries out a decision. An import runs in the background.
+pub(crate) fn start(process: &Process, client: &Client, decision: Decision) -> ImportNotice {
+    let (folder, notice) = (process.flags.storage.path.clone(), ImportNotice::default());
+    match decision {
+        Decision::Nothing => return notice,
+        Decision::Report(failures) => {
+            notice.show(report_failures(&folder, &failures), process.started);
+            return notice;
+        }
+        Decision::Import => {}
+    }
     let import = Import {
         context: Context {
             clock: process.clock.clone(),
@@ -87,11 +115,10 @@ pub(crate) fn start(process: &Process, client: &Client) -> ImportNotice {
         tenant: process.flags.scrape.tenant.clone(),
         client: client.clone(),
         bucket: process.bucket.clone(),
-        notice: ImportNotice::default(),
+        notice: notice.clone(),
         started: process.started,
     };
     import.show("The history of Prometheus is being imported. Older samples are missing until then.".to_owned());
-    let notice = import.notice.clone();
     process.tasks.spawn_until_stopped("prometheus-import", import.run());
     notice
 }
@@ -130,17 +157,12 @@ impl Import {
             }
         };
         let Summary { days, beyond_retention, stored, failures, .. } = summary;
-        let (samples, failure_count) = (stored.samples, failures.len());
-        tracing::info!(
-            days,
-            samples,
-            beyond_retention,
-            failures = failure_count,
-            "the history of Prometheus is imported"
-        );
+        let samples = stored.samples;
         if !failures.is_empty() {
-            return self.show(format!("The history of Prometheus is imported, except that {}.", failures.join("; ")));
+            tracing::info!(days, samples, beyond_retention, "a part of the history of Prometheus is stored");
+            return self.show(report_failures(&self.folder, &failures));
         }
+        tracing::info!(days, samples, beyond_retention, "the history of Prometheus is imported");
         self.show(
             "The history of Prometheus is imported. Its files are unchanged, and Ringwood does not need them."
                 .to_owned(),
@@ -199,7 +221,9 @@ impl Import {
             .run(plan, &destination)
             .await
             .map_err(|error| error.to_string())?;
-        self.on_disk(|folder| State::Complete.write(folder)).await?;
+        let state =
+            if summary.failures.is_empty() { State::Complete } else { State::Incomplete(summary.failures.clone()) };
+        self.on_disk(move |folder| state.write(folder)).await?;
         Ok(summary)
     }
 
@@ -236,8 +260,23 @@ impl Import {
     }
 
     fn show(&self, text: String) {
-        *self.notice.0.lock() = Some(Notice { text, since: Some(self.started), is_public: false });
+        self.notice.show(text, self.started);
     }
+}
+
+/// Logs what an import has left out, and returns that text for the web pages.
+fn report_failures(folder: &Path, failures: &[String]) -> String {
+    let (shown, others) = failures.split_at(failures.len().min(SHOWN_FAILURES));
+    let others =
+        if others.is_empty() { String::new() } else { format!("; the file below has {} more failures", others.len()) };
+    let text = format!(
+        "The import of the history of Prometheus is incomplete: {}{others}. Write `pending` to {} and restart to \
+         import again after a repair, or `complete` to accept the loss.",
+        shown.join("; "),
+        folder.join(state::FILE).display()
+    );
+    tracing::error!("{text}");
+    text
 }
 
 fn remove_scratch(folder: &Path) -> io::Result<()> {

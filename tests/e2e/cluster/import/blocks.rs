@@ -7,7 +7,10 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
-use super::{DAY, HOUR, Ringwood, now, tool};
+use super::{DAY, HOUR, Ringwood, eventually, now, results, tool};
+use crate::cluster::{TIMEOUT, wait_until};
+use crate::http::get;
+use crate::running::Running;
 use crate::store::Store;
 
 /// Adds blocks with the series `a` and `b`, whose value is 1 at these times. Returns the new blocks in the order of time.
@@ -44,16 +47,78 @@ fn name(block: &Path) -> &str {
     block.file_name().unwrap().to_str().unwrap()
 }
 
+/// Damages the chunk of `b`, or repairs it. The last byte of the segment is part of its checksum.
+fn toggle_damage(block: &Path) {
+    let segment = block.join("chunks/000001");
+    let mut bytes = fs::read(&segment).unwrap();
+    *bytes.last_mut().unwrap() ^= 0xff;
+    fs::write(segment, bytes).unwrap();
+}
+
+#[test]
+fn a_first_start_waits_for_room_resumes_and_names_damaged_blocks() {
+    let Some(promtool) = tool("promtool") else { return };
+    let (folder, end_day) = (tempfile::tempdir().unwrap(), now() / DAY - 1);
+    let (data, end) = (folder.path().join("data"), end_day * DAY);
+    fs::create_dir(&data).unwrap();
+    let blocks = write_blocks(&promtool, &data, (end - 4 * DAY..end).step_by(HOUR as usize), None);
+    let (state, last_day) = (data.join("prometheus-import"), data.join("prometheus-import.day"));
+    let read = |path: &Path| fs::read_to_string(path).unwrap();
+    let log = || read(&folder.path().join("log"));
+    // Returns the process, its port and its notices, once these have a text.
+    let start_until = |text: &str| {
+        let (running, port) = Running::single(folder.path(), &["--storage.tsdb.path=data"]);
+        let notices = || get(port, "/api/v1/notifications").map(|(_, body)| body).filter(|body| body.contains(text));
+        (running, port, wait_until(text, TIMEOUT, notices))
+    };
+    let expect_count = |port, metric: &str, count: &str| {
+        let ask = || results(port, "anonymous", &format!("count_over_time({metric}[30d])"), end);
+        eventually(&Some(json!(count)), || ask().first().map(|row| row["value"][1].clone()));
+    };
+
+    // No disk has room for this many samples.
+    let meta_file = blocks[0].join("meta.json");
+    let intact = read(&meta_file);
+    let mut meta: Value = serde_json::from_str(&intact).unwrap();
+    meta["stats"]["numSamples"] = json!(i64::MAX);
+    fs::write(&meta_file, meta.to_string()).unwrap();
+    let (running, _, notices) = start_until("will be tried again: it needs ");
+    drop(running);
+    assert!(notices.contains("on the disk of") && !log().contains("samples imported"), "{notices}\n{}", log());
+    assert_eq!(read(&state), "pending\n");
+    fs::write(&meta_file, intact).unwrap();
+
+    // An import was interrupted after its first day, whose samples were deleted since. The last block is within the last day.
+    fs::write(&state, "started\n").unwrap();
+    fs::write(&last_day, (end_day - 4).to_string()).unwrap();
+    let damaged = blocks.last().unwrap();
+    toggle_damage(damaged);
+    let named = format!("is incomplete: the block {} is damaged", name(damaged));
+    for is_restart in [false, true] {
+        let (_running, port, _) = start_until(&named);
+        wait_until("the log names the block", TIMEOUT, || log().contains(&named).then_some(()));
+        assert_eq!(log().contains("importing the history"), !is_restart, "{}", log());
+        assert!(!log().contains("the history of Prometheus is imported"), "{}", log());
+        assert!(read(&state).starts_with(&format!("incomplete\nthe block {}", name(damaged))));
+        assert_eq!(read(&last_day), format!("{}\n", end_day - 2));
+        expect_count(port, "a", "72");
+    }
+
+    toggle_damage(damaged);
+    fs::write(&state, "pending\n").unwrap();
+    let (_running, port, _) = start_until("The history of Prometheus is imported. ");
+    assert_eq!(read(&state), "complete\n");
+    expect_count(port, "b", "96");
+}
+
 #[test]
 fn an_import_continues_after_a_kill_and_after_a_repair() {
     let Some(promtool) = tool("promtool") else { return };
     let (source, end) = (tempfile::tempdir().unwrap(), now() / DAY * DAY - DAY);
     let blocks = write_blocks(&promtool, source.path(), (end - 8 * DAY..end).step_by(HOUR as usize), None);
     let (source, count) = (source.path().to_str().unwrap(), ("count_over_time(b[30d])", end));
-    // The last byte is part of the checksum of the chunk of `b`.
-    let (damaged, segment) = (&blocks[7], blocks[7].join("chunks/000001"));
-    let intact = fs::read(&segment).unwrap();
-    fs::write(&segment, [&intact[..intact.len() - 1], &[!intact[intact.len() - 1]]].concat()).unwrap();
+    let damaged = &blocks[7];
+    toggle_damage(damaged);
 
     let ringwood = Ringwood::start(&[]);
     let mut killed = ringwood.command(&[source]).stdout(Stdio::piped()).spawn().unwrap();
@@ -68,7 +133,7 @@ fn an_import_continues_after_a_kill_and_after_a_repair() {
     assert_eq!(fs::read_dir(ringwood.folder.path().join("scratch")).unwrap().count(), 0);
     ringwood.expect("anonymous", count, "{}=174");
 
-    fs::write(&segment, intact).unwrap();
+    toggle_damage(damaged);
     ringwood.import(&[source], 0);
     ringwood.expect("anonymous", count, "{}=192");
     assert!(ringwood.import(&[source], 0).ends_with("Skipped 8 days that an earlier import has stored.\n"));

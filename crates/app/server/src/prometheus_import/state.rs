@@ -5,12 +5,12 @@ use std::{fs, io};
 
 use stdx::{Disk, RealDisk};
 
-const FILE: &str = "prometheus-import";
+pub(super) const FILE: &str = "prometheus-import";
 const NEW_FILE: &str = "prometheus-import.new";
 const DAY_FILE: &str = "prometheus-import.day";
 
-/// What has become of the data of Prometheus. The file has one word.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What has become of the data of Prometheus. The first line of the file is one word.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum State {
     /// They are imported once the disk has room.
     Pending,
@@ -18,18 +18,19 @@ pub(super) enum State {
     Started,
     /// They are never imported again, so that samples which are deleted do not return.
     Complete,
+    /// The same, but some samples were left out. The further lines of the file say why, and name the damaged blocks.
+    Incomplete(Vec<String>),
     /// The node did not begin with an import, and never starts one.
     Declined,
 }
 
 impl State {
-    const ALL: [Self; 4] = [Self::Pending, Self::Started, Self::Complete, Self::Declined];
-
-    fn word(self) -> &'static str {
+    fn word(&self) -> &'static str {
         match self {
             Self::Pending => "pending",
             Self::Started => "started",
             Self::Complete => "complete",
+            Self::Incomplete(_) => "incomplete",
             Self::Declined => "declined",
         }
     }
@@ -39,19 +40,26 @@ impl State {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             text => text?,
         };
-        let invalid = || {
-            io::Error::other(format!("the file {FILE} has {text:?}, and not one of {:?}", Self::ALL.map(Self::word)))
-        };
-        Self::ALL.into_iter().find(|state| state.word() == text.trim()).map(Some).ok_or_else(invalid)
+        let mut lines = text.trim().lines().map(str::trim);
+        let word = lines.next().unwrap_or_default();
+        let incomplete = Self::Incomplete(lines.map(str::to_owned).collect());
+        let all = [Self::Pending, Self::Started, Self::Complete, incomplete, Self::Declined];
+        let words = all.each_ref().map(Self::word);
+        let invalid = || io::Error::other(format!("the file {FILE} begins with {word:?}, and not one of {words:?}"));
+        all.into_iter().find(|state| state.word() == word).map(Some).ok_or_else(invalid)
     }
 
     /// Replaces the file durably.
     pub(super) fn write(self, folder: &Path) -> io::Result<Self> {
         // The last day belongs to the import that ends or starts again.
-        if self != Self::Complete {
+        if !matches!(self, Self::Complete | Self::Incomplete(_)) {
             RealDisk.remove(&folder.join(DAY_FILE))?;
         }
-        replace(folder, FILE, self.word()).map(|()| self)
+        let text = match &self {
+            Self::Incomplete(failures) => format!("{}\n{}", self.word(), failures.join("\n")),
+            _ => self.word().to_owned(),
+        };
+        replace(folder, FILE, &text).map(|()| self)
     }
 }
 
@@ -70,11 +78,11 @@ pub(super) fn write_last_day(folder: &Path, day: i64) -> io::Result<()> {
     replace(folder, DAY_FILE, &day.to_string())
 }
 
-fn replace(folder: &Path, name: &str, line: &str) -> io::Result<()> {
+fn replace(folder: &Path, name: &str, text: &str) -> io::Result<()> {
     let new = folder.join(NEW_FILE);
     RealDisk.remove(&new)?;
     let mut file = RealDisk.create(&new)?;
-    file.write(format!("{line}\n").as_bytes())?;
+    file.write(format!("{text}\n").as_bytes())?;
     file.sync()?;
     RealDisk.rename(&new, &folder.join(name))?;
     RealDisk.sync_folder(folder)

@@ -48,7 +48,7 @@ impl IngesterRole {
     /// Returns when the node belongs to a cluster.
     pub(super) async fn start(process: &Process) -> Result<Self, String> {
         let scaling = Scaling::of(process)?.map(Arc::new);
-        let imports = prometheus_import::is_due(process, &process.flags.storage.path.join("node"))?;
+        let decision = prometheus_import::decide(process, &process.flags.storage.path.join("node"))?;
         let ingester = Arc::new(join_cluster(process, scaling.as_deref()).await?);
         if let Some(scaling) = scaling.clone() {
             let ingester = ingester.clone();
@@ -61,8 +61,7 @@ impl IngesterRole {
             }
         }
         disk_usage::watch(process, &ingester);
-        let import =
-            if imports { prometheus_import::start(process, ingester.client()) } else { ImportNotice::default() };
+        let import = prometheus_import::start(process, ingester.client(), decision);
         Ok(Self { ingester, import, scaling })
     }
 
