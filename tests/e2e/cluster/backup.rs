@@ -47,7 +47,14 @@ fn a_new_cluster_answers_as_the_old_one_did() {
     let (_old, old) = start_single(&folder.join("old"), &flags);
     write(old, "team", three_days(start_ms));
     wait_until_merged(old);
-    let first = order(folder, old, &["backup", "backups"]);
+    std::os::unix::fs::symlink("old/data", folder.join("link")).unwrap();
+    let [direct, roundabout] = ["old/data/bucket/in", "old/../old/data/bucket/in"]
+        .map(|path| format!("file://{}", folder.join(path).display()));
+    for inside in [&*direct, &roundabout, "missing/../old/data/bucket", "link/bucket/in", "link/../data/bucket/in"] {
+        let (is_good, refused) = ctl(folder, old, &["backup", inside]);
+        assert!(!is_good && refused.to_string().contains("in the bucket of the cluster"), "{inside}: {refused}");
+    }
+    let first = order(folder, old, &["backup", "old/data/bucket/../../../backups"]);
 
     let deletion = "/api/v1/admin/tsdb/delete_series?match[]=%7Bpod=%227%22%7D";
     assert_eq!(post_with(old, deletion, &[("X-Scope-OrgID", "team")], b"").unwrap().0, 204);
@@ -137,8 +144,6 @@ fn a_backup_has_all_samples_while_they_move_and_usage_survives_restarts() {
 
     let before = readable(&cluster);
     cluster.order(&["backup", &backups]);
-    let (code, refused) = cluster.ctl(&["backup", &format!("{}/inside", cluster.bucket_url())]);
-    assert!(code == 1 && refused["error"].as_str().unwrap().contains("in the bucket of the cluster"), "{refused}");
     cluster.kill_all();
     fs::remove_dir_all(cluster.path("bucket")).unwrap();
     cluster.lose_all_ingesters();

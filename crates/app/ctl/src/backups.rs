@@ -1,7 +1,9 @@
 //! `ringwood ctl backup` and `ringwood ctl backups`.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::num::NonZeroUsize;
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use api::rfc3339;
@@ -54,11 +56,7 @@ pub(crate) struct ListOptions {
 impl BackupPlace {
     /// The URL of the location.
     fn url(&self) -> Result<String, String> {
-        if self.location.contains("://") {
-            return Ok(self.location.trim_end_matches('/').to_owned());
-        }
-        let folder = std::path::absolute(&self.location).map_err(|error| format!("{:?}: {error}", self.location))?;
-        Ok(format!("file://{}", folder.display()).trim_end_matches('/').to_owned())
+        canonical_url(&self.location)
     }
 
     /// Opens the location, which must exist.
@@ -72,6 +70,34 @@ impl BackupPlace {
         let ids = repository.ids().await.map_err(|error| error_chain(&error))?;
         if ids.is_empty() { Err(format!("{} has no backup", self.location)) } else { Ok(ids) }
     }
+}
+
+/// The URL of a bucket or a folder, in a form in which two of them can be compared.
+fn canonical_url(location: &str) -> Result<String, String> {
+    let Some(folder) = bucket::folder_of(location).or_else(|| (!location.contains("://")).then(|| Path::new(location)))
+    else {
+        return Ok(location.trim_end_matches('/').to_owned());
+    };
+    let folder = resolved(folder).map_err(|error| format!("{location:?}: {error}"))?;
+    Ok(format!("file://{}", folder.display()).trim_end_matches('/').to_owned())
+}
+
+/// An absolute path without `..` and symbolic links. It need not exist.
+fn resolved(path: &Path) -> io::Result<PathBuf> {
+    let mut resolved = PathBuf::new();
+    for component in std::path::absolute(path)?.components() {
+        if component == Component::ParentDir {
+            resolved.pop();
+            continue;
+        }
+        resolved.push(component);
+        match resolved.canonicalize() {
+            Ok(real) => resolved = real,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(resolved)
 }
 
 /// What a backup or a restore works with, and its scratch folder, which is removed when it is dropped.
@@ -96,7 +122,7 @@ pub(crate) fn env_of(cluster: &Cluster, bucket: Bucket, output: Output) -> Resul
 pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Output) -> Result<CommandOutput, String> {
     let (cluster, url) = (Cluster::with_catalog(place).await?, options.place.url()?);
     let bucket = cluster.bucket(&options.bucket).await?;
-    if format!("{url}/").starts_with(&format!("{}/", bucket.url().trim_end_matches('/'))) {
+    if format!("{url}/").starts_with(&format!("{}/", canonical_url(bucket.url())?)) {
         return Err(format!("{url} is in the bucket of the cluster: a backup needs another bucket, prefix or folder"));
     }
     if url.starts_with("memory://") {
