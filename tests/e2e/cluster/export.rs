@@ -180,6 +180,7 @@ fn prometheus_gives_the_same_answers_from_exports_and_snapshots() {
     for (arguments, fault) in [
         (&["all/blocks"][..], "is not empty"),
         (&["all.parquet"], "exists already"),
+        (&["none.om.gz"], "does not compress; use `ringwood tool export - | gzip > none.om.gz`"),
         (&["none.parquet", "--match=secret"], "tenant team has no such samples"),
         (&["none", "--match={"], "--match {: "),
         (&["none", "--start=2", "--end=1"], "before it starts"),

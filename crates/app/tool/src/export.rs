@@ -21,6 +21,8 @@ use stdx::{Clock, CpuPool, RealDisk, Rng, error_chain};
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// The destination that stands for the standard output.
 const STDOUT: &str = "-";
+/// The endings of compressed files, and the programs that write them.
+const COMPRESSORS: [(&str, &str); 4] = [("gz", "gzip"), ("zst", "zstd"), ("xz", "xz"), ("bz2", "bzip2")];
 
 /// The arguments of `ringwood tool export`.
 #[derive(Clone, Debug, Args)]
@@ -117,8 +119,13 @@ impl Options {
     }
 }
 
-/// An export replaces nothing, and does not mix its blocks with others.
+/// An export replaces nothing, does not mix its blocks with others, and has no name that promises compression.
 fn check_destination(path: &Path, format: Format) -> Result<(), String> {
+    if let Some((_, program)) = COMPRESSORS.iter().find(|(ending, _)| path.extension().is_some_and(|it| it == *ending))
+    {
+        let path = path.display();
+        return Err(format!("{path}: the export does not compress; use `ringwood tool export - | {program} > {path}`"));
+    }
     let failed = |error| format!("{}: {error}", path.display());
     match format {
         Format::Blocks if path == Path::new(STDOUT) => Err("blocks need a folder, not stdout".to_owned()),
