@@ -3,15 +3,16 @@
 mod heads;
 mod notices;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::{BlockSize, Features, HeadStats, NotReady, Notice, RuntimeInfo, StatusBackend, Stored, StoredMetric};
+use cluster_state::{ClusterState, day_of};
 use cluster_status::ClusterStatus;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use model::{TenantId, TimeRange};
+use model::{TenantId, TimeRange, Timestamp};
 use querier::Querier;
 use runs::Manifests;
 use series::QueryError;
@@ -75,6 +76,7 @@ impl StatusBackend for ProcessBackend {
         async move {
             let querier = self.querier.as_ref().ok_or_else(crate::sources::not_a_querier)?;
             let querier::StoredSizes { bytes, days, sampled_days, metrics } = querier.stored_sizes(tenant).await?;
+            let days = days + days_of_aggregates_alone(&querier.manifests(), &self.client.state(), tenant).await?;
             let metrics = metrics.into_iter().map(|(name, size)| {
                 (name, StoredMetric { bytes: size.bytes.round() as u64, samples: size.samples.round() as u64 })
             });
@@ -143,4 +145,21 @@ impl StatusBackend for ProcessBackend {
         }
         .boxed()
     }
+}
+
+/// The number of days of which a tenant has aggregates, but neither runs nor blocks.
+async fn days_of_aggregates_alone(
+    manifests: &Manifests,
+    state: &ClusterState,
+    tenant: &TenantId,
+) -> Result<u64, QueryError> {
+    let manifests = manifests.overlapping(state, tenant, TimeRange::ALL).await?;
+    let mut days: BTreeSet<i64> = manifests.iter().flat_map(|manifest| manifest.raw_gone_days()).collect();
+    // Histograms stay in runs, and late samples arrive in blocks.
+    let runs = manifests.iter().flat_map(|manifest| &manifest.runs).map(|run| run.day());
+    let blocks = state.blocks.overlapping(tenant, TimeRange::ALL);
+    for day in runs.chain(blocks.map(|(_, block)| day_of(Timestamp(block.range.end().as_ms() - 1)))) {
+        days.remove(&day);
+    }
+    Ok(days.len() as u64)
 }
