@@ -13,7 +13,7 @@ use series::{Budget, Consistency, Hints, Select};
 use stdx::{ByteSize, Rng};
 
 use crate::cluster::failed;
-use crate::output::{CommandOutput, confirm, progress};
+use crate::output::{CommandOutput, Consent, confirm, progress};
 use crate::{BucketChoice, Cluster, Output, Table};
 
 /// How many metrics a preview lists.
@@ -34,12 +34,8 @@ pub(crate) struct DeleteSeries {
     /// Time of the last sample to delete. Default, and at the latest: now.
     #[arg(long, value_parser = time)]
     end: Option<Timestamp>,
-    /// Only show what matches.
-    #[arg(long)]
-    dry_run: bool,
-    /// Do not ask for confirmation.
-    #[arg(long)]
-    yes: bool,
+    #[command(flatten)]
+    consent: Consent,
     #[command(flatten)]
     bucket: BucketChoice,
 }
@@ -118,7 +114,7 @@ pub(crate) async fn delete_series(
     options: DeleteSeries,
     output: Output,
 ) -> Result<CommandOutput, String> {
-    let DeleteSeries { selectors, tenant, start, end, dry_run, yes, bucket } = options;
+    let DeleteSeries { selectors, tenant, start, end, consent: Consent { dry_run, yes }, bucket } = options;
     let end = end.unwrap_or(Timestamp::MAX).min(Timestamp(cluster.clock.wall_ms()));
     let range = TimeRange::inclusive(start.unwrap_or(Timestamp::MIN), end);
     if range.is_empty() {

@@ -2,7 +2,7 @@
 
 use std::io::IsTerminal;
 
-use clap::ValueEnum;
+use clap::{Args, ValueEnum};
 use cluster_status::ClusterStatus;
 use serde_json::Value;
 
@@ -14,6 +14,17 @@ pub enum Output {
     Table,
     /// JSON, for scripts.
     Json,
+}
+
+/// The flags of a command that shows what it would do, and then asks for confirmation.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct Consent {
+    /// Only show what would be done.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Skip the confirmation.
+    #[arg(long)]
+    pub(crate) yes: bool,
 }
 
 /// The output of a command.

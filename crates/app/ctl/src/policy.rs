@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use backup::date_of;
 use clap::Args;
 use cluster_state::{
     ClusterState, DAY_MS, FOREVER_MS, LifecycleChange, Policy, PolicyRule, Selector, day_of, day_range,
@@ -14,7 +15,7 @@ use serde_json::json;
 use stdx::ByteSize;
 
 use crate::deletions::{matching, selector, tenant};
-use crate::output::{CommandOutput, confirm, progress};
+use crate::output::{CommandOutput, Consent, confirm, progress};
 use crate::{BucketChoice, Cluster, Output, Table};
 
 /// The arguments of all commands that change a policy.
@@ -23,12 +24,8 @@ pub(crate) struct PolicyChange {
     /// Tenant of the policy. Default: the policy of all tenants that have none.
     #[arg(long, value_parser = tenant)]
     tenant: Option<TenantId>,
-    /// Only show what the policy would delete.
-    #[arg(long)]
-    dry_run: bool,
-    /// Do not ask for confirmation.
-    #[arg(long)]
-    yes: bool,
+    #[command(flatten)]
+    consent: Consent,
     #[command(flatten)]
     bucket: BucketChoice,
 }
@@ -120,7 +117,7 @@ pub(crate) async fn change(
     update: Update,
     output: Output,
 ) -> Result<CommandOutput, String> {
-    let PolicyChange { tenant, dry_run, yes, bucket } = options;
+    let PolicyChange { tenant, consent: Consent { dry_run, yes }, bucket } = options;
     if let Update::Set(entries) | Update::Add(entries) = &update
         && let Some(at) = (0..entries.len()).find(|at| entries[..*at].iter().any(|it| it.has_key_of(&entries[*at])))
     {
@@ -186,17 +183,16 @@ async fn preview(
         state.blocks.overlapping(tenant, TimeRange::ALL).map(|(_, it)| (day_of(it.range.start()), it.size_bytes)),
     );
     let mut lines = Vec::new();
-    let mut add_days =
-        |what: &str, is_lost: &dyn Fn(i64) -> bool| {
-            let lost = || stored.iter().filter(|(day, _)| is_lost(*day));
-            let (days, size) = (
-                lost().map(|(day, _)| *day).collect::<BTreeSet<_>>(),
-                ByteSize(lost().map(|(_, size)| size).sum()).rounded(),
-            );
-            lines.extend(days.last().map(|last| {
-                format!("{tenant}: {what} of {} days up to {}, which take {size}", days.len(), date(*last))
-            }));
-        };
+    let mut add_days = |what: &str, is_lost: &dyn Fn(i64) -> bool| {
+        let lost = || stored.iter().filter(|(day, _)| is_lost(*day));
+        let (days, size) = (
+            lost().map(|(day, _)| *day).collect::<BTreeSet<_>>(),
+            ByteSize(lost().map(|(_, size)| size).sum()).rounded(),
+        );
+        lines.extend(days.last().map(|last| {
+            format!("{tenant}: {what} of {} days up to {}, which take {size}", days.len(), date_of(*last))
+        }));
+    };
     let has_ended = |day| Policy::has_ended(policy.default_ms(), day, now_ms);
     add_days("all samples", &|day| filter.of_day(day).removes_all());
     add_days("the series without a longer period", &|day| has_ended(day) && !filter.of_day(day).removes_all());
@@ -209,18 +205,11 @@ async fn preview(
         let range = TimeRange::new(Timestamp::MIN, day_range(last_day).end());
         let metrics = matching(querier, tenant, (&rule.selector, &selectors[..at]), range).await?;
         let count: u64 = metrics.values().map(|(count, _)| count).sum();
-        lines.extend(
-            (count > 0).then(|| {
-                format!("{tenant}: the samples of {count} series of {} up to {}", rule.selector, date(last_day))
-            }),
-        );
+        lines.extend((count > 0).then(|| {
+            format!("{tenant}: the samples of {count} series of {} up to {}", rule.selector, date_of(last_day))
+        }));
     }
     Ok(lines)
-}
-
-fn date(day: i64) -> String {
-    let time = go_compat::format_rfc3339(day_range(day).start().as_ms(), go_compat::Decimals::Shortest);
-    time.trim_end_matches("T00:00:00Z").to_owned()
 }
 
 #[cfg(test)]

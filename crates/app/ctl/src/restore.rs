@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use stdx::{ByteSize, error_chain};
 
 use crate::backups::{BackupPlace, env_of};
-use crate::output::{CommandOutput, Output, confirm, progress};
+use crate::output::{CommandOutput, Consent, Output, confirm, progress};
 use crate::{BucketChoice, Cluster, Place, Table, until_interrupted};
 
 /// The arguments of `ringwood ctl restore`.
@@ -25,12 +25,8 @@ pub(crate) struct RestoreOptions {
     /// Also add what was restored before, because its samples were deleted since.
     #[arg(long)]
     again: bool,
-    /// Only show what would be done.
-    #[arg(long)]
-    dry_run: bool,
-    /// Skip the confirmation.
-    #[arg(long)]
-    yes: bool,
+    #[command(flatten)]
+    consent: Consent,
     #[command(flatten)]
     bucket: BucketChoice,
 }
@@ -55,9 +51,9 @@ pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output)
     progress(output, &format!("Backup {id}, of cluster {:032x}:\n{}", backup.cluster_id, text_of(&plan)));
 
     let mut faults: Vec<String> = plan.tenants.iter().filter_map(conflict_of).collect();
-    let is_restored = plan.has_work() && !options.dry_run;
+    let is_restored = plan.has_work() && !options.consent.dry_run;
     if is_restored {
-        confirm(options.yes, &format!("This is added to cluster {:032x}.", state.cluster_id))?;
+        confirm(options.consent.yes, &format!("This is added to cluster {:032x}.", state.cluster_id))?;
         let restoring = async {
             backup::restore(&env, &destination, &repository, &plan).await.map_err(|error| error_chain(&error))
         };
