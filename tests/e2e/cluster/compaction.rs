@@ -18,7 +18,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     files_with("rwb", folder)
 }
 
-fn files_with(ending: &str, folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn files_with(ending: &str, folder: &Path) -> Vec<PathBuf> {
     // The cluster deletes files meanwhile.
     let paths = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
     paths
@@ -65,6 +65,8 @@ fn blocks_become_runs_from_which_a_new_cluster_answers() {
     cluster.kill("scraper-2");
     cluster.wait_until_ready("querier");
     cluster.order(&["status", "--wait"]);
+    // A policy changes the catalog, but the cluster is still a new one.
+    cluster.order(&["retention", "set", "--tenant=other", "--yes", "raw: 30d"]);
     // The second time changes nothing.
     for _ in 0..2 {
         cluster.order(&["recover", "bucket", "--yes", "--bucket.url", &bucket]);

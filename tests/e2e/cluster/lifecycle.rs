@@ -2,13 +2,17 @@
 
 use std::fmt::Write;
 use std::net::SocketAddr;
+use std::os::unix::fs::FileExt;
 use std::process::Command;
 
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
+use crate::compaction::files_with;
+use crate::export::{FLAGS, data, days_ago, start_single};
 use crate::fleet::Fleet;
 use crate::http::{get_with, post_with};
+use crate::remote_write::write;
 
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
@@ -146,6 +150,11 @@ fn series_are_deleted_and_expire_while_aggregates_stay() {
     }
     assert_eq!(queries.map(|query| past.graph("b", query)), raw);
     assert_eq!(past.namespaces("b"), ["prod", "secret"]);
+    wait_until("days of aggregates are counted", TIMEOUT, || {
+        let stored = past.get("b", "status/storage")["data"].take();
+        // Only days with runs are sampled.
+        (stored["sampledDays"] == 0 && stored["days"] == 4).then_some(())
+    });
     let rounded = past.graph("b", "rate(old_total[2h15s])");
     assert!(rounded["infos"][0].as_str().unwrap().starts_with("approximate"), "{rounded}");
 
@@ -158,4 +167,36 @@ fn series_are_deleted_and_expire_while_aggregates_stay() {
     assert_eq!(queries.map(|query| past.graph("b", query)), raw);
     cluster.order(&["verify", &cluster.bucket_url()]);
     assert_eq!(cluster.status()["data"]["compaction"]["failedJobs"], 0);
+
+    // A job may still replace a damaged file by one that it has written meanwhile.
+    wait_until("damaged aggregates are found", TIMEOUT, || {
+        let paths = files_with("rwa", &cluster.path("bucket/runs"));
+        for file in paths.iter().filter_map(|path| std::fs::File::options().write(true).open(path).ok()) {
+            file.write_all_at(b"damaged", file.metadata().unwrap().len() / 2).unwrap();
+        }
+        let (code, found) = cluster.ctl(&["verify", &cluster.bucket_url()]);
+        let key = found["faults"][0]["file"].as_str()?;
+        (code == 1 && paths.iter().any(|path| path.ends_with(key))).then_some(())
+    });
+}
+
+#[test]
+fn exemplars_stay_hidden_when_their_deletion_is_completed() {
+    let folder = tempfile::tempdir().unwrap();
+    let more = ["--enable-feature=exemplar-storage", "--compaction.deletion-delay=2s"];
+    let (_server, port) = start_single(folder.path(), &[&FLAGS[..], &more].concat());
+    // The shard ships and drops a sample of this age at once.
+    let point = [(1.0, days_ago(1))];
+    assert_eq!(write(port, &[("__name__", "secret")], &point, &point).0, 204);
+    let exemplars = || data(port, "anonymous", "/api/v1/query_exemplars?query=secret");
+    assert_eq!(exemplars()[0]["exemplars"][0]["labels"]["trace_id"], "t");
+
+    let admin = |path: &str| post_with(port, &format!("/api/v1/admin/tsdb/{path}"), &[], b"").unwrap().0;
+    assert_eq!(admin(&format!("delete_series?match[]=secret&end={}", point[0].1 / 1000 + 1)), 204);
+    assert_eq!(exemplars(), json!([]));
+    assert_eq!(admin("clean_tombstones"), 204);
+    wait_until("the deletion is completed", TIMEOUT, || {
+        (data(port, "anonymous", "/api/v1/status/deletions") == json!([])).then_some(())
+    });
+    assert_eq!(exemplars(), json!([]));
 }

@@ -162,7 +162,12 @@ fn timed(tag: u8, value: f64, time: i64) -> Vec<u8> {
 }
 
 /// Sends a series by remote write 1.0.
-fn write(port: u16, labels: &[(&str, &str)], samples: &[(f64, i64)], exemplars: &[(f64, i64)]) -> (u16, String) {
+pub(crate) fn write(
+    port: u16,
+    labels: &[(&str, &str)],
+    samples: &[(f64, i64)],
+    exemplars: &[(f64, i64)],
+) -> (u16, String) {
     let mut series: Vec<u8> = labels.iter().flat_map(|(name, value)| field(1, &label(name, value))).collect();
     series.extend(samples.iter().flat_map(|(value, time)| field(2, &timed(1, *value, *time))));
     series.extend(

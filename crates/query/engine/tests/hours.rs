@@ -14,6 +14,8 @@ use series::{Aggregated, Budget, HOUR_MS, LabelQuery, QueryError, Queryable, Sam
 use stdx::{Clock, CpuPool, Rng};
 
 const HOURS: i64 = 60;
+/// From this hour on, every storage has raw samples.
+const FIRST_RAW_HOUR: i64 = 48;
 const FUNCTIONS: [&str; 13] = [
     "rate",
     "increase",
@@ -39,8 +41,8 @@ impl Queryable for Storage {
         self.0.select(select, budget)
     }
 
-    fn aggregated(&self, _: TimeRange) -> Aggregated {
-        self.1
+    fn aggregated(&self, range: TimeRange) -> Aggregated {
+        if range.start().as_ms() < FIRST_RAW_HOUR * HOUR_MS { self.1 } else { self.1.min(Aggregated::Yes) }
     }
 
     fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
@@ -158,5 +160,21 @@ async fn other_windows_are_rounded_only_on_request_or_without_raw_samples() {
         let points = points(&result);
         assert_eq!(points.len() as i64, (20 * HOUR_MS - 1234) / step_ms + 1, "{text}");
         assert!(points.values().all(|value| (value - expected).abs() < 1e-9), "{text}: {points:?}");
+    }
+}
+
+#[tokio::test]
+async fn an_instant_query_rounds_only_the_selectors_that_lack_raw_samples() {
+    // The present is at 50:30 h. A day earlier, the last full hour is 26:00 h.
+    for (text, is_rounded, expected_hours) in [
+        ("x_total - x_total offset 1d", true, 24.5),
+        ("max_over_time(x_total[5m]) - max_over_time(x_total[5m] offset 1d)", true, 24.5),
+        ("x_total - x_total offset 1h", false, 1.0),
+    ] {
+        let request = QueryRequest::instant(text, 50 * HOUR_MS + HOUR_MS / 2);
+        let (result, _) = run(&steady(Aggregated::Only), Resolution::Exact, request).await;
+        let Value::Vector(vector) = &result.value else { panic!("{text} is a vector") };
+        let model::Value::Float(seconds) = vector[0].value else { panic!("{text} is a float") };
+        assert_eq!((seconds / 3600.0, is_approximate(&result)), (expected_hours, is_rounded), "{text}");
     }
 }

@@ -1,16 +1,19 @@
 //! Files in OpenMetrics, and the export of a real VictoriaMetrics.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use super::pushed::{Kinds, push};
 use super::{DAY, HOUR, Ringwood, eventually, now, optional_tool, results};
 use crate::cluster::{TIMEOUT, wait_until};
+use crate::compaction::files_with;
 use crate::http::get;
 use crate::running::Running;
 
 #[test]
 fn a_file_is_imported_whole_or_not_at_all() {
-    let (ringwood, end) = (Ringwood::start(&[]), now() - HOUR);
+    // Only imports change the files of this bucket.
+    let (ringwood, end) = (Ringwood::start(&["--compaction.enabled=false"]), now() - HOUR);
     let lines: String = (0..72).map(|hour| format!("a{{b=\"c\"}} {hour} {}\n", end - hour * HOUR)).collect();
     fs::write(ringwood.folder.path().join("bad.txt"), format!("{lines}a 1\n# EOF\n")).unwrap();
     assert!(ringwood.import(&["bad.txt"], 1).contains("bad.txt, line 73: the sample has no timestamp"));
@@ -23,7 +26,21 @@ fn a_file_is_imported_whole_or_not_at_all() {
     let output = ringwood.import(&["good.txt"], 0);
     assert!(output.contains("Imported 72 samples") && output.contains("Left out 1 samples"), "{output}");
     ringwood.expect("anonymous", ("sum_over_time(a[9d])", end), "{b:d}=2556");
+    // The days of a file are written before the cluster can tell that it has them.
+    let stored = || BTreeSet::from_iter(files_with("rwb", &ringwood.folder.path().join("data/bucket/runs")));
+    let before = stored();
     assert!(!ringwood.import(&["good.txt"], 0).contains("samples imported"));
+    assert!(!before.is_empty() && stored() == before, "{before:?} and {:?}", stored());
+
+    for (labels, fault) in
+        [(r#""job":"x""#, "has no metric name"), (r#""__name__":"n","":"x""#, "a label without a name")]
+    {
+        let line = |labels| format!("{{\"metric\":{{{labels}}},\"values\":[1],\"timestamps\":[{end}000]}}\n");
+        fs::write(ringwood.folder.path().join("nameless"), line(labels) + &line(r#""__name__":"named""#)).unwrap();
+        let output = ringwood.import(&["nameless", "--tenant=names"], 1);
+        assert!(output.contains(fault) && output.contains("1 of its samples could be read"), "{output}");
+    }
+    ringwood.expect("names", ("named or {job='x'} or n", end), "{__name__:named}=1");
     assert!(ringwood.import(&["missing"], 1).contains("missing: No such file"));
 }
 

@@ -79,3 +79,17 @@ fn pages_have_each_group_once() {
         assert_eq!(block_on(server.get(&format!("/api/v1/rules?{query}"))).status, 400, "{query}");
     }
 }
+
+#[test]
+fn loaded_rules_and_the_function_info_count_as_usage() {
+    let rules = ["rate(a[5m])", "info(a) > b"].map(|query| Rule { query: query.to_owned(), ..record("x") }).into();
+    let rule_groups = vec![RuleGroup { rules, ..RuleGroup::default() }];
+    let server = Server::new(Process { rule_groups, ..Process::default() }, ApiConfig::default());
+    let metrics = [("a", 2), ("b", 1), ("target_info", 1)]
+        .map(|(name, count)| format!(r#"{{"name":"{name}","queries":{count},"lastQuery":600}}"#));
+    // The second request does not count them again.
+    for _ in 0..2 {
+        let expected = format!(r#"{{"since":600,"metrics":[{}],"patterns":[]}}"#, metrics.join(","));
+        server.check_data("/api/v1/status/metric_usage", &expected);
+    }
+}

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use cluster_state::{DAY_MS, Deletion, FOREVER_MS, LifecycleChange, Policy, PolicyRule, Selector, day_of};
-use model::{Labels, Matcher, ShardId, TimeRange, Timestamp, Value};
-use runs::{LeaderCatalog, Manifest, Manifests};
+use model::{BlockId, Labels, Matcher, ShardId, TimeRange, Timestamp, Value};
+use runs::{LeaderCatalog, Manifest, Manifests, RunKeys};
 use series::Samples;
 use stdx::{CpuPool, RealDisk};
 
-use super::cluster::{Cluster, Contents, HOUR_MS};
+use super::cluster::{CLUSTER, Cluster, Contents, DELAY, HOUR_MS};
 use super::{MINUTE, has_one_run_per_day, regular_contents, ship_window, tenant};
 use crate::{Settings, Sorter};
 
@@ -57,6 +57,26 @@ async fn a_deletion_waits_a_day_rewrites_only_its_files_and_leaves_no_object_wit
         assert_eq!((after.files.contains(file), keys.contains(&file.key)), (is_kept, is_kept), "{file:?}");
     }
     assert_eq!(cluster.keys("blocks").await, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deletion_waits_for_the_files_of_interrupted_jobs() {
+    let cluster = Cluster::start(4, Settings::default());
+    let unlisted = RunKeys::file(&RunKeys(CLUSTER).task(&tenant(), BlockId(1)), 1);
+    cluster.bucket.create(&unlisted, bytes::Bytes::new()).await.unwrap();
+    // The bucket dates the file by the real clock, so the deletion begins well after that.
+    let range = TimeRange::new(Timestamp::MIN, Timestamp(cluster.days_ago(5)));
+    let request = Deletion::request(1, tenant(), vec![selector("__name__", "m007")], range);
+    let deletion = Deletion { requested_ms: 1, due_ms: cluster.meta.now_ms() + HOUR_MS, ..request };
+    cluster.meta.change_lifecycle(LifecycleChange::Delete(deletion)).await.unwrap();
+    cluster.wait_until(|state| state.lifecycle.deletions.iter().any(|deletion| deletion.has_begun)).await;
+    cluster.clock.sleep(2 * DELAY).await;
+    assert_eq!(cluster.meta.state().lifecycle.last_completed, 0);
+
+    // Nothing else holds it up: the next check completes it.
+    cluster.bucket.delete(&unlisted).await.unwrap();
+    cluster.clock.sleep(10 * MINUTE).await;
+    assert_eq!(cluster.meta.state().lifecycle.last_completed, 1);
 }
 
 #[tokio::test(start_paused = true)]
