@@ -15,6 +15,8 @@ use crate::{Request, compacted, pages, recorded};
 const PATIENCE: Duration = Duration::from_secs(600);
 /// The timeout for the last scrape to be stored.
 const SETTLING: Duration = Duration::from_secs(3);
+/// How often both servers are started until they have stored the same samples.
+const ATTEMPTS: usize = 3;
 /// How often, once a second, it is checked whether all samples are compacted.
 const COMPACTION_CHECKS: usize = 300;
 
@@ -98,6 +100,10 @@ const FEATURES: &str = "search-api,exemplar-storage,promql-experimental-function
 /// # Errors
 /// If a server does not start, or does not store the samples.
 pub fn start_pair(programs: &Programs, now: i64, more_features: &str) -> Result<(Pair, i64), PairError> {
+    until_in_time(|| try_pair(programs, now, more_features))
+}
+
+fn try_pair(programs: &Programs, now: i64, more_features: &str) -> Result<(Pair, i64), PairError> {
     let end = now / 5 * 5;
     let start = end - pages::end_of(0);
     let exposer = Exposer::start(pages::pages(start), pages::VERSIONS);
@@ -114,6 +120,10 @@ pub fn start_pair(programs: &Programs, now: i64, more_features: &str) -> Result<
 /// # Errors
 /// If a server does not start, or does not store the samples.
 pub fn start_corpus(programs: &Programs, now: i64, storage: Storage) -> Result<(Pair, i64), PairError> {
+    until_in_time(|| try_corpus(programs, now, storage))
+}
+
+fn try_corpus(programs: &Programs, now: i64, storage: Storage) -> Result<(Pair, i64), PairError> {
     let recorded = recorded::recorded_pages(now);
     let scraped: Vec<_> = recorded.iter().map(|(job, page)| (job.clone(), page.path().to_owned())).collect();
     let pages = recorded.into_iter().map(|(_, page)| page).collect();
@@ -123,6 +133,13 @@ pub fn start_corpus(programs: &Programs, now: i64, storage: Storage) -> Result<(
     let end = recorded::end_of(now);
     let versions = Versions { end, count: recorded::VERSIONS, step: recorded::STEP_SECONDS };
     Ok((Pair::start(programs, exposer, versions, &config, FEATURES, storage)?, end))
+}
+
+/// Starts again if the servers have stored different samples, which they do if a busy machine lets scrapes time out. A server
+/// that always stores other samples still fails.
+fn until_in_time<T>(start: impl Fn() -> Result<T, PairError>) -> Result<T, PairError> {
+    let in_time = (1..ATTEMPTS).map(|_| start()).find(|started| !matches!(started, Err(PairError::Stored(..))));
+    in_time.unwrap_or_else(start)
 }
 
 impl Pair {
