@@ -28,6 +28,8 @@ impl Texts {
     pub fn union(mut all: Vec<Self>, limit: usize) -> Self {
         let is_cut = all.iter().any(|one| one.is_cut);
         all.retain(|one| !one.is_empty());
+        // Shards and blocks often have the same names.
+        all.dedup();
         let mut united = match all.len() {
             0 | 1 => all.pop().unwrap_or_default(),
             _ => {

@@ -71,7 +71,14 @@ impl Frame {
         own.extend_from_slice(times);
         let is_fixed = matches!(call.reference, Reference::At(_));
         let (mut first, mut end) = (0, 0);
-        for (step, time) in grid.times().enumerate() {
+        // Most series of a long query exist for only a few of its steps, and the other windows are empty.
+        let is_before = |time: &i64| times.first().is_none_or(|first| *first > call.window(*time).1);
+        let before = grid.times().take_while(is_before).count();
+        [&mut *from, to, fresh].into_iter().for_each(|column| column.resize(before, 0));
+        for (step, time) in grid.times().enumerate().skip(before) {
+            if first == times.len() {
+                break;
+            }
             let (after, until) = call.window(time);
             let last_end = end;
             first = advance(times, first, after);
@@ -87,6 +94,7 @@ impl Frame {
                 }
             });
         }
+        [from, to, fresh].into_iter().for_each(|column| column.resize(grid.len(), times.len()));
         if let Some(kind) = call.function.rate_kind().filter(|_| call.extension.is_none()) {
             self.extrapolate(call, grid, kind);
         }

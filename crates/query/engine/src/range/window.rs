@@ -192,6 +192,9 @@ impl Windows<'_> {
         let mut written = 0;
         let bounds = self.floats.from.iter().zip(&self.floats.to);
         for ((step, time), (from, to)) in self.grid.times().enumerate().zip(bounds) {
+            if from == to && self.histograms.is_none() {
+                continue;
+            }
             let floats = Points::new(&samples.float_times, &samples.floats, &samples.float_starts, (*from, *to));
             let histograms = match &self.histograms {
                 Some(frame) => {

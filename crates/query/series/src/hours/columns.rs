@@ -130,6 +130,37 @@ impl HourEncoder {
     }
 }
 
+type SetField = fn(&mut [Hour], &[i64], &[f64]);
+
+/// A function for each field, into which the compiler inlines those of the field.
+const SET_FIELD: [SetField; FIELDS.len()] = [
+    set_field::<0>,
+    set_field::<1>,
+    set_field::<2>,
+    set_field::<3>,
+    set_field::<4>,
+    set_field::<5>,
+    set_field::<6>,
+    set_field::<7>,
+    set_field::<8>,
+    set_field::<9>,
+    set_field::<10>,
+    set_field::<11>,
+    set_field::<12>,
+];
+
+/// Sets a field of all hours to its stored value, or else to its default.
+fn set_field<const AT: usize>(hours: &mut [Hour], times: &[i64], values: &[f64]) {
+    let (set, default) = const { (FIELDS[AT].set, FIELDS[AT].default) };
+    let mut next = 0;
+    for hour in hours {
+        let is_stored = times.get(next).is_some_and(|time_ms| *time_ms - AT as i64 == hour.start_ms);
+        let value = if is_stored { values[next] } else { default(hour) };
+        set(hour, value);
+        next += usize::from(is_stored);
+    }
+}
+
 /// Appends the aggregates of a range of whole hours. Those of midnights come last.
 pub(super) fn decode(chunks: &[Chunk], range: TimeRange, hours: &mut Vec<Hour>) -> Result<(), QueryError> {
     let corrupt = |error: chunk::DecodeError| QueryError::Corrupt(error.to_string());
@@ -144,7 +175,7 @@ pub(super) fn decode(chunks: &[Chunk], range: TimeRange, hours: &mut Vec<Hour>) 
         }
     }
     let (before, mut times, mut values) = (hours.len(), Vec::new(), Vec::<f64>::new());
-    for (at, (field, stored)) in FIELDS.iter().zip(fields).enumerate() {
+    for (at, stored) in fields.into_iter().enumerate() {
         times.clear();
         values.clear();
         if let Some((rows, bytes)) = stored {
@@ -154,11 +185,7 @@ pub(super) fn decode(chunks: &[Chunk], range: TimeRange, hours: &mut Vec<Hour>) 
         if at == 0 {
             hours.extend(times.iter().map(|start_ms| Hour { start_ms: *start_ms, ..Hour::default() }));
         }
-        let mut stored = times.iter().zip(&values).peekable();
-        for hour in &mut hours[before..] {
-            let own = stored.next_if(|(time_ms, _)| **time_ms - at as i64 == hour.start_ms);
-            (field.set)(hour, own.map_or_else(|| (field.default)(hour), |(_, value)| *value));
-        }
+        SET_FIELD[at](&mut hours[before..], &times, &values);
     }
     if !midnights.is_empty() {
         let mut samples = Samples::new();

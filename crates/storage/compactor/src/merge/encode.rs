@@ -4,8 +4,8 @@ use std::io::Write;
 use std::ops::Range;
 
 use block::{BlockWriter, ChunkRef, TimesRef};
-use chunk::{EncodeError, MAX_ROWS};
-use model::{Histogram, Labels};
+use chunk::{EncodeError, MAX_ROWS, Presence, Starts, State};
+use model::{Histogram, Labels, is_stale};
 use series::Samples;
 
 use super::MergeError;
@@ -35,11 +35,7 @@ impl Encoder {
         self.bytes.clear();
         self.chunks.clear();
         for rows in chunk_rows(&samples.float_times, MAX_ROWS) {
-            self.floats.clear();
-            for row in rows.clone() {
-                self.floats.push_started(Some(samples.floats[row]), start_of(&samples.float_starts, row));
-            }
-            self.floats.encode(&mut self.bytes);
+            self.floats(samples, rows.clone());
             self.end_chunk(writer, &samples.float_times[rows])?;
         }
         let mut pending = chunk_rows(&samples.histogram_times, HISTOGRAM_ROWS);
@@ -58,6 +54,21 @@ impl Encoder {
         let chunks =
             self.chunks.iter().map(|(times, place)| ChunkRef { times: *times, bytes: &self.bytes[place.clone()] });
         Ok(writer.add_series(labels, &chunks.collect::<Vec<_>>())?)
+    }
+
+    fn floats(&mut self, samples: &Samples, rows: Range<usize>) {
+        let values = &samples.floats[rows.clone()];
+        if samples.float_starts.is_empty() && !values.iter().copied().any(is_stale) {
+            let (mut presence, mut starts) = (Presence::default(), Starts::default());
+            presence.push(State::Present, values.len());
+            starts.push(0, values.len());
+            return chunk::encode_started_floats(&presence, &starts, values, &mut self.bytes);
+        }
+        self.floats.clear();
+        for row in rows {
+            self.floats.push_started(Some(samples.floats[row]), start_of(&samples.float_starts, row));
+        }
+        self.floats.encode(&mut self.bytes);
     }
 
     fn histograms(&mut self, samples: &Samples, rows: Range<usize>) -> Result<(), EncodeError> {
