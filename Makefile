@@ -13,7 +13,7 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -l
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint test-binaries kubernetes-short unit cluster-tests other-tests \
 	screenshots release s3-server alertmanager real-parts tools \
-	bench bench-history bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
+	bench bench-storage bench-history bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -189,7 +189,12 @@ promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: 
 
 ##@ Measure
 
-bench: release tools ## Compare CPU, memory and storage with the current Prometheus, for a synthetic fleet of exporters.
+bench: release tools ## Compare scraping a million series, and dashboard queries over them, with Prometheus: make bench WITH=--victoria=PATH.
+	cargo build --release --package ringwood-bench-query --package ringwood-fleet
+	$${CARGO_TARGET_DIR:-target}/release/bench-fleet --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
+		--fleet=$${CARGO_TARGET_DIR:-target}/release/fleet $(WITH)
+
+bench-storage: release tools ## Compare the bytes per sample in the log and at rest with Prometheus, and measure the cost of TLS between processes.
 	cargo build --release --package ringwood-fleet
 	tests/bench/scrape
 

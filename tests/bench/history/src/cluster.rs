@@ -42,7 +42,7 @@ impl<'a> Cluster<'a> {
         self.ingesters.clear();
         let start = async |(number, address)| {
             let listen = format!("--grpc.listen-address={address}");
-            let own = ["--role=ingester", "--cluster.bootstrap-expect=3", &listen];
+            let own = ["--role=ingester", "--cluster.bootstrap-expect=3", "--shards=64", &listen];
             self.start_process(&format!("ingester-{number}"), &[&own, flags].concat()).await
         };
         // None is ready before all have started.

@@ -115,6 +115,14 @@ impl System {
         self.memory("VmHWM:")
     }
 
+    /// Its resident memory in KiB: the anonymous pages, and those of mapped files, which the kernel can drop.
+    ///
+    /// # Errors
+    /// If it can't be read.
+    pub fn resident(&self) -> anyhow::Result<(u64, u64)> {
+        Ok((self.memory("RssAnon:")?, self.memory("RssFile:")?))
+    }
+
     fn memory(&self, name: &str) -> anyhow::Result<u64> {
         let status = read_to_string(format!("/proc/{}/status", self.child.id()))?;
         let line = status.lines().find_map(|line| line.strip_prefix(name));

@@ -1,5 +1,9 @@
 //! Synthetic series like those of node_exporter, for benchmarks.
 
+mod node;
+
+pub use node::node_page;
+
 /// A series of a page. Names and labels are as long as those of node_exporter, about 110 bytes a line.
 ///
 /// Two fifths of the values change from scrape to scrape: counters by uneven steps, gauges by steps of 4096 bytes or a
@@ -8,7 +12,7 @@ pub struct Series {
     /// The name of its metric.
     pub name: String,
     /// Its other labels, sorted by name.
-    pub labels: [(&'static str, String); 3],
+    pub labels: Vec<(&'static str, String)>,
     kind: Kind,
     value: f64,
 }
@@ -18,6 +22,10 @@ pub struct Series {
 enum Kind {
     Constant,
     Counter,
+    /// A counter of seconds, in hundredths.
+    Seconds,
+    /// The bucket of a histogram at this place, from 1.
+    Bucket(u16),
     Bytes,
     Fraction,
     Duration,
@@ -35,17 +43,22 @@ impl Series {
             3 => Kind::Duration,
             _ => Kind::Constant,
         };
-        let labels = [
+        let labels = vec![
             ("device", ["nvme0n1p1", "enp0s31f6"][member].to_owned()),
             ("mountpoint", "/var/lib/containers".to_owned()),
             ("state", format!("s{family}")),
         ];
+        Self::of_kind(format!("node_synthetic_subsystem_{family:03}_operations_total"), labels, kind, rng)
+    }
+
+    fn of_kind(name: String, labels: Vec<(&'static str, String)>, kind: Kind, rng: &mut fastrand::Rng) -> Self {
         let value = match kind {
+            Kind::Bucket(_) => 0.0,
             Kind::Bytes => f64::from(rng.u32(..)) * 4096.0,
             Kind::Fraction => f64::from(rng.u8(..)) / 4.0,
             _ => f64::from(rng.u16(..)),
         };
-        Self { name: format!("node_synthetic_subsystem_{family:03}_operations_total"), labels, kind, value }
+        Self { name, labels, kind, value }
     }
 
     /// Its value at the next scrape.
@@ -53,6 +66,9 @@ impl Series {
         match self.kind {
             Kind::Constant => {}
             Kind::Counter => self.value += f64::from(rng.u16(0..900)),
+            Kind::Seconds => self.value = (self.value * 100.0 + f64::from(rng.u16(0..1500))).round() / 100.0,
+            // A higher bucket grows by at least as much as a lower one.
+            Kind::Bucket(place) => self.value += f64::from(place * 20 + rng.u16(0..20)),
             Kind::Bytes => self.value = (self.value + f64::from(rng.i16(-64..64)) * 4096.0).max(0.0),
             Kind::Fraction => self.value = (self.value * 100.0 + f64::from(rng.i8(-9..10))).round() / 100.0,
             Kind::Duration => self.value = f64::from(rng.u32(..10_000_000)) / 1e9,

@@ -1,0 +1,28 @@
+//! Prints the figures as a table with a column for each system.
+
+use crate::Measured;
+use crate::queries::Query;
+
+/// Ratios are to the first system.
+pub(crate) fn print(all: &[Measured], queries: &[Query]) {
+    let Some(first) = all.first() else { return };
+    let row = |name: &str, cell: &dyn Fn(&Measured) -> String| {
+        let cells: Vec<String> = all.iter().map(|system| format!("{:>24}", cell(system))).collect();
+        println!("{name:<40}{}", cells.concat());
+    };
+    let with_ratio = |name: &str, figure: &dyn Fn(&Measured) -> f64| {
+        row(name, &|system| format!("{:.2} ({:.2})", figure(system), figure(system) / figure(first)));
+    };
+    row("", &|system| system.name.to_owned());
+    with_ratio("CPU s per million samples", &|system| system.cpu_seconds_per_million);
+    row("anonymous bytes per series", &|system| format!("{:.0}", system.anonymous_bytes));
+    row("mapped bytes per series", &|system| format!("{:.0}", system.mapped_bytes));
+    with_ratio("CPU ms of all queries", &|system| system.queries.iter().map(|cost| cost.cpu_ms).sum());
+    println!("\nms, CPU ms, and number of results:");
+    for (at, query) in queries.iter().enumerate() {
+        row(&query.name, &|system| {
+            let cost = system.queries[at];
+            format!("{:.1} {:>7.1} {:>6}", cost.wall_ms, cost.cpu_ms, cost.results)
+        });
+    }
+}
