@@ -49,6 +49,7 @@ mod receiver;
 mod reference;
 mod remote_storage;
 mod remote_write;
+mod reshard;
 mod rings;
 mod rule_objects;
 mod rules;

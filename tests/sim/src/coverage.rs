@@ -52,6 +52,10 @@ pub enum Event {
     SlotSent,
     /// A slot was moved to another shard.
     SlotMoved,
+    /// A shard was added.
+    ShardAdded,
+    /// A retired shard was removed.
+    ShardRemoved,
     /// A tenant was resized.
     TenantResized,
     /// The link of a ring to its gateway was cut.

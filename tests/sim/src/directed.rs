@@ -71,6 +71,10 @@ impl Bug {
             | "give before the adoption"
             | "give without a fence"
             | "take what was given away" => plan(seed, 25, slot_moves()),
+            "forget removed shards" | "remove a shard before it has shipped" => Plan {
+                local_retention: Duration::from_secs(3600),
+                ..plan(seed, 60, [at(2000, 0, Fault::Reshard { count: 2 })])
+            },
             "resize without a fence" => {
                 Plan { has_remote_ring: true, local_retention: Duration::from_secs(3600), ..plan(seed, 20, []) }
             }

@@ -8,6 +8,7 @@ mod disks;
 mod leaders;
 mod maps;
 mod replicas;
+mod shards;
 mod slots;
 mod snapshots;
 mod sums;
@@ -52,6 +53,7 @@ impl Watcher {
 
 /// Checks the invariants that must hold once all faults are over and the cluster has recovered.
 pub(crate) async fn check_at_end(shared: &Shared, cluster: &Cluster) {
+    shards::check(shared).await;
     if !read_and_check(shared, TimeRange::ALL, Consistency::Strong).await {
         shared.violated("the last read was not answered".to_owned());
     }

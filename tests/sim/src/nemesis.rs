@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use model::ShardId;
+use ring::ShardCount;
 
 use crate::cluster::{Cluster, End};
 use crate::plan::{Fault, Plan, Planned};
@@ -96,6 +97,13 @@ impl Nemesis {
                 cluster.wipe(*machine, lasts).await;
             }
             Fault::MoveSlot { target, shard } => self.move_slot(*target, *shard).await,
+            Fault::Reshard { count } => {
+                if let Err(error) =
+                    self.shared.outsider.client.set_shard_count(ShardCount::Fixed(*count), ORDER_LIMIT).await
+                {
+                    self.shared.trace.note(format!("the number of shards can't be set to {count}: {error}"));
+                }
+            }
             Fault::Scenario(scenario) => scenario.run(&self.shared, cluster).await,
             Fault::Rot { machine } => {
                 cluster.note(Event::Rot);

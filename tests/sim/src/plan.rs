@@ -61,6 +61,8 @@ pub enum Fault {
     Rot { machine: usize },
     /// An operator moves the slot of a target to another shard.
     MoveSlot { target: u32, shard: u32 },
+    /// An operator sets the number of shards.
+    Reshard { count: u32 },
     /// Faults that follow the state of the cluster, and decide themselves how long they last. No seed plans these.
     Scenario(Scenario),
 }
@@ -191,6 +193,13 @@ impl Plan {
             let at = whole_ms(rng.duration(Duration::from_secs(2), lasts - MIN_GAP));
             let fault = Fault::BucketFaults { percent: 10 + rng.below(40) };
             faults.push(Planned { at, lasts: (lasts - at).min(5 * MIN_GAP), fault });
+            faults.sort_by_key(|planned| planned.at);
+        }
+        if seed % 11 == 6 {
+            for count in [4 + rng.below(2) as u32, 2 + rng.below(2) as u32] {
+                let at = whole_ms(rng.duration(Duration::from_secs(2), lasts - MIN_GAP));
+                faults.push(Planned { at, lasts: MIN_GAP, fault: Fault::Reshard { count } });
+            }
             faults.sort_by_key(|planned| planned.at);
         }
         Self {
@@ -346,6 +355,6 @@ mod tests {
             .map(|planned| std::mem::discriminant(&planned.fault))
             .map(|kind| format!("{kind:?}"))
             .collect();
-        assert_eq!(kinds.len(), 15, "every kind of fault occurs");
+        assert_eq!(kinds.len(), 16, "every kind of fault occurs");
     }
 }

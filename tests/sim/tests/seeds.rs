@@ -85,7 +85,8 @@ fn the_first_seeds_pass() {
         Event::SeriesDeleted,
         Event::RawDropped,
     ];
-    assert!(of_compaction.iter().all(|event| tally.events.contains_key(event)), "{:?}", tally.events);
+    let events = of_compaction.into_iter().chain([Event::ShardAdded, Event::ShardRemoved]);
+    assert!(events.into_iter().all(|event| tally.events.contains_key(&event)), "{:?}", tally.events);
 }
 
 /// Lost votes also make openraft panic, after which no task may spin.

@@ -10,7 +10,8 @@ use distributor::{Config, Distributor, PushedSeries};
 use engine::{Engine, EngineOptions, PushDown, QueryRequest, Value};
 use model::{Labels, Matcher, RingName, Sample, ShardId, Slot, TenantId, TimeRange, Timestamp};
 use proto::entry::{Outcome, Record};
-use series::{Consistency, Samples};
+use ring::ShardCount;
+use series::{Budget, Consistency, Hints, QueryError, Samples, Select};
 use sim::{FakeTarget, Outsider, World, is_stored, virtual_clock};
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
@@ -102,6 +103,37 @@ async fn counters_are_continuous_while_their_slots_move_and_old_owners_ship_thei
     let state = outsider.client.state();
     let moved = state.shard_map.as_ref().unwrap().last_move;
     assert!(state.blocks.len() > 6 && moved > 30, "{} blocks, {moved} moves", state.blocks.len());
+    for node in nodes {
+        node.kill().await;
+    }
+    outsider.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_querier_that_does_not_know_a_new_shard_returns_no_gap() {
+    let clock = virtual_clock(START_MS);
+    let params = ClusterParams { shards: 1, replication: 1, block_window_ms: 7_200_000 };
+    let world = World::new(&["a"], params, clock.clone());
+    let nodes = world.start_all().await;
+    let (outsider, stale) = (world.outsider(), world.outsider());
+    let target = FakeTarget::new(0, 1);
+    assert!(is_stored(&stale.append(target.slot(), &target.scrape(clock.wall_ms(), &[1.0])).await));
+    let storage = stale.storage(Consistency::Strong);
+    let select =
+        Select { matchers: [Matcher::equal("job", "fake")].into(), range: TimeRange::ALL, hints: Hints::default() };
+    assert!(storage.select(select.clone(), &Budget::unlimited()).await.is_ok());
+    // Its client receives no further maps.
+    stale.stop().await;
+
+    outsider.client.set_shard_count(ShardCount::Fixed(2), LIMIT).await.unwrap();
+    let has_moved =
+        |state: &Arc<cluster_state::ClusterState>| state.shard_map.as_ref().is_some_and(|map| !map.moved.is_empty());
+    outsider.client.watch().wait_for(has_moved).await.unwrap();
+    let refused = storage.select(select, &Budget::unlimited()).await.err();
+    assert!(
+        matches!(&refused, Some(QueryError::Unavailable(why)) if why.contains("shard map with move")),
+        "{refused:?}"
+    );
     for node in nodes {
         node.kill().await;
     }

@@ -69,6 +69,9 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput, String> {
         CtlCommand::Rebuild { shard, node } => {
             orders::rebuild(&Cluster::connect(&place).await?, ShardId(shard), NodeId(node), output).await
         }
+        CtlCommand::Reshard { count } => {
+            crate::reshard::reshard(&Cluster::with_catalog(&place).await?, count, output).await
+        }
         CtlCommand::MoveSlot { slot, shard } => {
             slots::move_slot(&Cluster::connect(&place).await?, Slot(slot), ShardId(shard), output).await
         }

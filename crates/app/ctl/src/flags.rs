@@ -150,6 +150,11 @@ pub(crate) enum CtlCommand {
         /// Id of the new shard.
         shard: u32,
     },
+    /// Change the number of shards, and wait until their slots are moved. That continues if this command is interrupted.
+    Reshard {
+        /// Number of shards, or `auto`, which follows the ingesters and the series.
+        count: ring::ShardCount,
+    },
     /// Raise the cluster's feature level at once, if all processes support the next one. Older binaries are refused from then on.
     Finalize,
     /// Remove a ring whose scrapers were stopped for good. Its samples are kept.

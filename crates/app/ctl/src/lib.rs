@@ -13,6 +13,7 @@ mod orders;
 mod output;
 mod policy;
 mod recover;
+mod reshard;
 mod restore;
 mod saved_runs;
 mod slots;

@@ -150,6 +150,12 @@ fn summary_of_shards(status: &ClusterStatus) -> String {
         reports.filter(|replica| !replica.damage.is_empty()).count(),
         status.shards.iter().filter(changes).count(),
     );
+    let retired = status.shards.iter().filter(|shard| shard.stage == "retired").count();
+    if status.is_resharding {
+        text += &format!("resharding: slots are moving; the wanted number of shards is {}\n", status.wanted_shards);
+    } else if retired > 0 {
+        text += &format!("resharding: {retired} retired shards are removed when they have shipped their samples\n");
+    }
     if !leaderless.is_empty() {
         let named: Vec<String> = leaderless.iter().take(NAMED).map(u32::to_string).collect();
         let more = if leaderless.len() > NAMED { ", …" } else { "" };

@@ -109,7 +109,7 @@ fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> R
             }
         });
     }
-    Ok(Querier::new(QuerierEnv {
+    let querier = Querier::new(QuerierEnv {
         client: client.clone(),
         nodes: process.nodes.clone(),
         local: ingester.map(Ingester::local_shards),
@@ -118,7 +118,8 @@ fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> R
         clock: process.clock.clone(),
         rng: process.rng.fork(),
         registry: process.registry.clone(),
-    }))
+    });
+    Ok(querier.in_zone(&process.flags.cluster.zone))
 }
 
 fn distributor(process: &Process, client: &Client) -> Arc<Distributor> {

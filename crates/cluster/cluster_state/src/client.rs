@@ -11,7 +11,7 @@ use model::{NodeId, RingName, ShardId, Slot};
 use parking_lot::RwLock;
 use proto::meta;
 use proto::meta::meta_client::MetaClient;
-use ring::ShardMap;
+use ring::{ShardCount, ShardMap};
 use stdx::{Backoff, Clock, Instant, Rng, Tasks};
 use tokio::sync::watch;
 use tonic::{Response, Status};
@@ -285,6 +285,15 @@ impl Client {
         let request = meta::MoveSlotRequest { slot: u32::from(slot.0), to: to.0 };
         let ordered = self.ask(limit, |mut client| async move { client.move_slot(request).await });
         Ok(ordered.await?.version)
+    }
+
+    /// Sets the wanted number of shards, and returns the version of the state that has it.
+    ///
+    /// # Errors
+    /// If the request is rejected, or has no answer within `limit`.
+    pub async fn set_shard_count(&self, count: ShardCount, limit: Duration) -> Result<u64, RpcError> {
+        let request = wire::shard_count_to_proto(count);
+        Ok(self.ask(limit, |mut client| async move { client.set_shard_count(request).await }).await?.version)
     }
 
     /// Raises the feature level at once, and returns the cluster's level.

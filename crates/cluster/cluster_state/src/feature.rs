@@ -29,6 +29,8 @@ pub const RUNS: u32 = 5;
 pub const LIFECYCLE: u32 = 5;
 /// Since this level queriers have a ring, in which they share the slices of queries.
 pub const SHARED_SLICES: u32 = 5;
+/// Since this level the number of shards can change.
+pub const RESHARDING: u32 = 5;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

@@ -2,6 +2,7 @@
 
 mod lifecycle;
 mod runs;
+mod scaling;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ pub use runs::{
     history_from_proto, history_to_proto, manifest_from_proto, manifest_to_proto, range_from_proto, range_to_proto,
     replacement_from_proto, replacement_to_proto,
 };
+pub use scaling::{shard_count_from_proto, shard_count_to_proto};
 
 /// A message lacks a required field, or is inconsistent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -98,6 +100,7 @@ pub fn shard_to_proto(id: ShardId, shard: &Shard) -> meta::Shard {
         rebuilding: to_ids(&shard.rebuilding),
         by_hand: shard.by_hand,
         forced: shard.forced,
+        stage: scaling::stage_to_proto(shard.stage).into(),
     }
 }
 
@@ -110,6 +113,7 @@ pub fn shard_from_proto(message: &meta::Shard) -> (ShardId, Shard) {
         rebuilding: from_ids(&message.rebuilding),
         by_hand: message.by_hand,
         forced: message.forced,
+        stage: scaling::stage_from_proto(message.stage()),
     };
     (ShardId(message.shard), shard)
 }
@@ -125,6 +129,7 @@ pub fn shard_map_to_proto(map: &ShardMap) -> meta::ShardMap {
         forgotten_resize: map.forgotten_resize,
         tenants: map.tenants.iter().map(tenant_slots_to_proto).collect(),
         resizing: map.resizing.as_ref().map(|(tenant, slots)| tenant_slots_to_proto((tenant, slots))),
+        scaling: scaling::to_proto(map.scaling),
     }
 }
 
@@ -163,6 +168,7 @@ pub fn shard_map_from_proto(message: &meta::ShardMap) -> Result<ShardMap, WireEr
     map.forgotten_resize = message.forgotten_resize;
     map.tenants = message.tenants.iter().map(tenant_slots_from_proto).collect::<Result<_, _>>()?;
     map.resizing = message.resizing.as_ref().map(tenant_slots_from_proto).transpose()?;
+    map.scaling = scaling::from_proto(&message.scaling.unwrap_or_default())?;
     Ok(map)
 }
 

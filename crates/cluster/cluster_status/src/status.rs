@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster_state::NAMED_RINGS;
+use cluster_state::wire::shard_count_from_proto;
 use membership::WorkerRing;
 use model::{NodeId, ShardId};
 use proto::meta::{self as wire, NodeState, StatusReply};
@@ -47,6 +48,10 @@ pub struct ClusterStatus {
     pub nodes: Vec<NodeStatus>,
     /// The shards; shard 0 is meta.
     pub shards: Vec<ShardStatus>,
+    /// The wanted number of data shards, or `auto`; empty if their number stays as it is.
+    pub wanted_shards: String,
+    /// Whether slots are being spread over another number of shards.
+    pub is_resharding: bool,
     /// The moves of slots that are not finished.
     pub slot_moves: Vec<SlotMove>,
     /// How many moves of slots and resizes of tenants were ever ordered.
@@ -147,6 +152,8 @@ pub struct ShardStatus {
     pub pinned: bool,
     /// Whether the shard is being recovered after the loss of its majority.
     pub recovering: bool,
+    /// `starting`, `serving` or `retired`.
+    pub stage: String,
     /// How many slots it has.
     pub slots: usize,
 }
@@ -214,8 +221,10 @@ impl From<&StatusReply> for ClusterStatus {
             rebuilding: shard.rebuilding.clone(),
             pinned: shard.by_hand,
             recovering: shard.forced,
+            stage: shard.stage().as_str_name().to_lowercase(),
             slots: slots(shard.shard),
         });
+        let scaling = map.and_then(|map| map.scaling).unwrap_or_default();
         let moves = map.into_iter().flat_map(|map| &map.moves);
         let (rulers, scrapers): (Vec<_>, Vec<_>) = scrapers_of(reply)
             .into_iter()
@@ -236,6 +245,9 @@ impl From<&StatusReply> for ClusterStatus {
             warnings: warnings_of(&rings, &scrapers),
             nodes: reply.nodes.iter().filter_map(node_of).collect(),
             shards: shards.collect(),
+            // Meta has checked the number.
+            wanted_shards: shard_count_from_proto(&scaling.wanted.unwrap_or_default()).unwrap_or_default().to_string(),
+            is_resharding: scaling.is_balancing,
             slot_moves: moves.map(|it| SlotMove { slot: it.slot, from: it.from, to: it.to }).collect(),
             tenants: map.map(tenants_of).unwrap_or_default(),
             slot_moves_ordered: map.map_or(0, |map| map.last_move),

@@ -4,6 +4,7 @@ mod level;
 mod lifecycle;
 mod orders;
 mod quarantine;
+mod reshard;
 mod scrapers;
 mod shared_state;
 mod slots;
@@ -67,6 +68,8 @@ pub struct PlacementDelays {
     pub finalize_after: Duration,
     /// When tenants are resized.
     pub tenants: TenantSizing,
+    /// The memory limit of the heads of a node, near which no slots are spread; `None`: there is none.
+    pub memory_limit_bytes: Option<u64>,
 }
 
 /// The leader's unreplicated observations: heartbeats and leases. Every metadata node has this object, but only the leader uses
@@ -93,6 +96,10 @@ struct LeaderObservations {
     small_since: BTreeMap<TenantId, Instant>,
     /// The tenants in the shard map that no shard has, and since when.
     idle_since: BTreeMap<TenantId, Instant>,
+    /// The delay before `auto` changes the number of shards, and since when it needs another one.
+    other_count_since: Option<(Duration, Instant)>,
+    /// Whether it was logged that a change of the number of shards waits for memory.
+    waits_for_memory: bool,
     heartbeats: BTreeMap<NodeId, Heartbeat>,
     /// When this node, as the leader, first saw each ingester.
     known_since: BTreeMap<NodeId, Instant>,
@@ -140,6 +147,7 @@ impl Leader {
                 let state = self.group.view().await.1.into_state();
                 self.send_hot_slots(&state).await;
                 self.begin_resize(&state).await;
+                self.reshard(&state).await;
                 self.step_slots(&state).await;
             }
         }

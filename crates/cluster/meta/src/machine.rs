@@ -2,15 +2,17 @@
 
 mod catalog;
 mod lifecycle;
+mod reshard;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::mem::discriminant;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster_state::{
-    Change, ClusterState, FEATURE_LEVEL, Lifecycle, Node, NodeState, SHARED_STATE, ScraperId, ScraperMember, Scrapers,
-    wire,
+    Change, ClusterState, FEATURE_LEVEL, Lifecycle, Node, NodeState, RESHARDING, SHARED_STATE, ScraperId,
+    ScraperMember, Scrapers, wire,
 };
 use consensus::{SnapshotReader, SnapshotWriter, StateMachine, TooNew};
 use model::{NodeId, ShardId};
@@ -60,7 +62,7 @@ impl MetaView {
         self.0.shared_state
     }
 
-    /// The changes after `version`, one list for each later version; `None` if some of them are not kept any more.
+    /// The changes after `version`, one list for each later version, without those that a later one replaces; `None` if some of them are not kept any more.
     pub(crate) fn changes_since(&self, version: u64) -> Option<Vec<Arc<[Change]>>> {
         let known_from = self.0.recent.front().map_or(self.0.state.version, |(first, _)| first - 1);
         if version < known_from || version > self.0.state.version {
@@ -137,9 +139,23 @@ impl MetaMachine {
         let version = self.state.version + 1;
         let changes: Arc<[Change]> = changes.into();
         self.state.apply(version, changes.iter().cloned());
+        changes.iter().for_each(|change| self.forget_replaced(change));
         self.recent.push_back((version, changes));
         if self.recent.len() > RECENT {
             self.recent.pop_front();
+        }
+    }
+
+    /// Removes the earlier map or membership from the recent changes. These are large, and a watcher that is behind needs only the
+    /// newest one.
+    fn forget_replaced(&mut self, new: &Change) {
+        if !matches!(new, Change::ShardMap(_) | Change::Scrapers(_)) {
+            return;
+        }
+        let is_replaced = |old: &Change| discriminant(old) == discriminant(new);
+        if let Some(at) = self.recent.iter().rposition(|(_, changes)| changes.iter().any(is_replaced)) {
+            let changes = &mut self.recent[at].1;
+            *changes = changes.iter().filter(|old| !is_replaced(old)).cloned().collect();
         }
     }
 
@@ -172,6 +188,7 @@ impl MetaMachine {
                 let (tenant, slots) = wire::tenant_slots_from_proto(&request).map_err(|error| error.to_string())?;
                 Ok(self.with_map(|map| map.begin_resize(tenant, slots.count().into())))
             }
+            Command::Reshard(command) => self.reshard(command),
             Command::TenantResized(id) => Ok(self.with_map(|map| map.end_resize(id))),
             Command::ForgetTenant(tenant) => Ok(self.with_map(|map| map.forget_tenant(&tenant))),
         }
@@ -202,7 +219,9 @@ impl MetaMachine {
             let node = Node { address, zone, incarnation: 0, state: NodeState::Up, nonce: 0 };
             Change::Node(NodeId(node_id), node)
         }));
-        changes.push(Change::ShardMap(Arc::new(ShardMap::initial(shards))));
+        let mut map = ShardMap::initial(shards);
+        map.scaling.is_new = bootstrap.feature_level >= RESHARDING;
+        changes.push(Change::ShardMap(Arc::new(map)));
         changes.extend(self.raise_feature_level(bootstrap.feature_level, Table::of_new_cluster));
         Ok((changes, None))
     }
@@ -296,12 +315,12 @@ impl MetaMachine {
         (map.into_iter().collect(), None)
     }
 
-    /// The change of one shard in the map.
+    /// The change of one shard's replicas in the map.
     fn with_shard(&self, id: ShardId, shard: Shard) -> Vec<Change> {
         let map = self.state.shard_map.as_ref().map(|map| {
             let mut map = ShardMap::clone(map);
             map.epoch += 1;
-            map.shards.insert(id, shard);
+            map.shards.entry(id).and_modify(|old| *old = Shard { stage: old.stage, ..shard });
             Change::ShardMap(Arc::new(map))
         });
         map.into_iter().collect()

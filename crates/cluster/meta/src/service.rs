@@ -403,6 +403,16 @@ impl Meta for MetaService {
         Ok(Response::new(replica.leader.move_slot(&state, request.into_inner()).await?))
     }
 
+    async fn set_shard_count(
+        &self,
+        request: Request<meta::ShardCount>,
+    ) -> Result<Response<meta::SetShardCountReply>, Status> {
+        let replica = self.leading().await?;
+        let state = replica.group.view().await.1.into_state();
+        let version = replica.leader.set_shard_count(&state, request.into_inner()).await?;
+        Ok(Response::new(meta::SetShardCountReply { version }))
+    }
+
     async fn status(&self, request: Request<meta::StatusRequest>) -> Result<Response<meta::StatusReply>, Status> {
         let replica = self.replica()?;
         if request.get_ref().stale_ok && !contact::leads(&replica.group).await {

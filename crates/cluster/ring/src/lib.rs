@@ -5,11 +5,13 @@
 //! node.
 
 mod place;
+mod scaling;
 mod scrapers;
 mod shard_map;
 mod tenant_slots;
 
 pub use place::{Host, place};
+pub use scaling::{InvalidShardCount, Scaling, ShardCount, Stage};
 pub use scrapers::ScraperRing;
 pub use shard_map::{
     Phase, Shard, ShardMap, ShardMapError, SlotMove, part_of, slot_of_labels, slot_of_series, slot_of_target,

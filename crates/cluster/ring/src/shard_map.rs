@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{BUCKET_LABEL, Labels, LabelsRef, METRIC_NAME, NodeId, SLOT_COUNT, ShardId, Slot, TargetId, TenantId};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::TenantSlots;
+use crate::{Scaling, Stage, TenantSlots};
 
 /// The slot of one part of a target, if its tenant has all slots: see [`TenantSlots::slot`].
 pub fn slot_of_target(target: TargetId, part: u32) -> Slot {
@@ -72,6 +72,8 @@ pub struct Shard {
     pub by_hand: bool,
     /// Whether the only replica listed here has to continue without the others, because the majority is lost permanently.
     pub forced: bool,
+    /// Whether it is new or retired.
+    pub stage: Stage,
 }
 
 /// How the replicas of a shard are changing.
@@ -99,6 +101,7 @@ impl Shard {
             rebuilding: Vec::new(),
             by_hand: false,
             forced: false,
+            stage: Stage::Serving,
         }
     }
 
@@ -159,6 +162,8 @@ pub struct ShardMap {
     pub forgotten_resize: u64,
     /// The tenant that is being resized, and its new slots. Moves that were ordered meanwhile wait for its end.
     pub resizing: Option<(TenantId, TenantSlots)>,
+    /// The wanted number of shards.
+    pub scaling: Scaling,
 }
 
 /// Why a map is invalid.
@@ -185,8 +190,8 @@ impl ShardMap {
     }
 
     fn unmoved(epoch: u64, slots: Vec<ShardId>, shards: BTreeMap<ShardId, Shard>) -> Self {
-        let (moves, moved, tenants) = Default::default();
-        Self { epoch, slots, shards, moves, moved, last_move: 0, tenants, forgotten_resize: 0, resizing: None }
+        let (moves, moved, tenants, scaling) = Default::default();
+        Self { epoch, slots, shards, moves, moved, last_move: 0, tenants, forgotten_resize: 0, resizing: None, scaling }
     }
 
     /// A map from its parts.
@@ -213,9 +218,12 @@ impl ShardMap {
         &self.slots
     }
 
-    /// The data shards, ascending.
+    /// The shards that may have samples, ascending.
     pub fn data_shards(&self) -> impl Iterator<Item = ShardId> {
-        self.shards.keys().copied().filter(|id| *id != ShardId::META)
+        self.shards
+            .iter()
+            .filter(|(id, shard)| **id != ShardId::META && shard.stage != Stage::Starting)
+            .map(|(id, _)| *id)
     }
 
     /// The shard that owns a slot.

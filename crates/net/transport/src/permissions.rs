@@ -7,7 +7,7 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 40] = [
+pub const METHODS: [(&str, &[Role]); 41] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -23,6 +23,7 @@ pub const METHODS: [(&str, &[Role]); 40] = [
     ("ringwood.meta.v1.Meta/Remove", &[Operator]),
     ("ringwood.meta.v1.Meta/Place", &[Operator]),
     ("ringwood.meta.v1.Meta/MoveSlot", &[Operator]),
+    ("ringwood.meta.v1.Meta/SetShardCount", &[Operator]),
     ("ringwood.meta.v1.Meta/Finalize", &[Operator]),
     ("ringwood.meta.v1.Meta/RemoveRing", &[Operator]),
     ("ringwood.meta.v1.Meta/Status", &[Ingester, Querier, Scraper, Gateway, Compactor, Operator]),

@@ -14,6 +14,7 @@ use series::{
 use tokio::sync::Semaphore;
 
 use crate::reading::{Answered, Heads, Opened, Reading};
+use crate::resharding::removed_until_ms;
 use crate::shard_stream::Held;
 use crate::storage::{Querier, data_shards};
 
@@ -30,12 +31,24 @@ pub(crate) async fn history(
     let shards = data_shards(&state);
     let end = match known {
         Some(end) => Some(end),
-        None => end_of(&querier.held(tenant, consistency).await?.into_iter().map(|(_, held)| held).collect::<Vec<_>>()),
+        None => {
+            let end =
+                end_of(&querier.held(tenant, consistency).await?.into_iter().map(|(_, held)| held).collect::<Vec<_>>());
+            // A shard that was removed reports no version.
+            let newest = querier.state()?;
+            let of_removed = if removed_until_ms(&newest) > i64::MIN { newest.version } else { 0 };
+            end.map(|end| HistoryEnd { catalog_version: end.catalog_version.max(of_removed), ..end })
+        }
     };
     let Some(end) = end else { return Ok(None) };
     let HistoryEnd { time_ms, catalog_version } = end;
-    let held =
-        Held { from_ms: i64::MAX, catalog_version, oldest_ms: Some(time_ms), deletions_version: catalog_version };
+    let held = Held {
+        from_ms: i64::MAX,
+        catalog_version,
+        oldest_ms: Some(time_ms),
+        deletions_version: catalog_version,
+        last_move: 0,
+    };
     Ok(Some(Arc::new(BucketStorage {
         querier: querier.clone(),
         cluster_id: state.cluster_id,
@@ -136,7 +149,13 @@ mod tests {
 
     #[test]
     fn there_is_no_history_unless_all_shards_report_their_oldest_sample() {
-        let held = |oldest_ms, catalog_version| Held { from_ms: 0, catalog_version, oldest_ms, deletions_version: 0 };
+        let held = |oldest_ms, catalog_version| Held {
+            from_ms: 0,
+            catalog_version,
+            oldest_ms,
+            deletions_version: 0,
+            last_move: 0,
+        };
         let all = [held(Some(7), 5), held(Some(-3), 4), held(Some(i64::MAX), 0), held(None, 5)];
         assert_eq!(end_of(&all[..3]), Some(HistoryEnd { time_ms: -3, catalog_version: 5 }));
         assert_eq!(end_of(&all), None);

@@ -12,9 +12,10 @@ use transport::Client as Connection;
 
 use crate::exemplars::MESSAGE_BYTES;
 use crate::reading::Answered;
+use crate::resharding::last_move;
 use crate::shard_stream::{Held, held_of};
 use crate::shards::{GROUPED_TIMEOUT, ReplicaError, Shards, to_wire};
-use crate::storage::{Querier, data_shards};
+use crate::storage::Querier;
 
 /// The largest answer of a shard that is sent together with those of others.
 const GROUPED_BYTES: u64 = 256 << 10;
@@ -33,8 +34,11 @@ impl Querier {
         let matcher = Matcher::new(MatchOp::Regex, METRIC_NAME, "up").expect("the expression is valid");
         let query = LabelQuery { matchers: [matcher].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 0 };
         let source = LabelSource { shards: &self.shards, tenant, consistency, name: Some(METRIC_NAME) };
-        let answers = source.several(&data_shards(&*self.state()?), &query).await?;
-        Ok(answers.into_iter().map(|(_, held)| held).collect())
+        let (source, query) = (&source, &query);
+        let ask = |shards: Vec<ShardId>| async move {
+            Ok(source.several(&shards, query).await?.into_iter().map(|(_, held)| held).collect::<Vec<_>>())
+        };
+        self.read_all_shards(consistency, ask, |held| last_move(held)).await
     }
 }
 
@@ -50,17 +54,17 @@ pub(crate) struct LabelSource<'a> {
 impl LabelSource<'_> {
     async fn one(&self, shard: ShardId, query: &LabelQuery) -> Result<Answer, QueryError> {
         let ask = |_, connection| async move {
-            read(self.send(connection, &[shard], query).await?.pop().ok_or_else(malformed)?, query)
+            read(self.send(connection, &[shard], query, false).await?.pop().ok_or_else(malformed)?, query)
         };
         self.shards.ask(shard, self.consistency, ask).await
     }
 
     /// The answer of each shard.
     pub(crate) async fn several(&self, shards: &[ShardId], query: &LabelQuery) -> Result<Vec<Answer>, QueryError> {
-        self.each(shards, query, Ok).await
+        self.each(shards, query, false, Ok).await
     }
 
-    /// The same, charged to a budget.
+    /// What each shard holds, and the texts of all, charged to a budget.
     pub(crate) async fn charged(
         &self,
         shards: &[ShardId],
@@ -68,25 +72,29 @@ impl LabelSource<'_> {
         budget: &Budget,
     ) -> Result<Answered, QueryError> {
         let charged = |(texts, held): Answer| query.charge(budget, &texts).map(|charge| (held, texts, charge));
-        Ok(self.each(shards, query, charged).await?.into_iter().collect())
+        Ok(self.each(shards, query, true, charged).await?.into_iter().collect())
     }
 
-    /// What `take` makes of the answer of each shard. Small answers come with one request per node.
+    /// What `take` makes of the answer of each shard, with one request per node. If it `merges`, one answer of each node has the
+    /// texts of all its shards. Otherwise only small answers come with that request.
     async fn each<T>(
         &self,
         shards: &[ShardId],
         query: &LabelQuery,
+        merges: bool,
         take: impl Fn(Answer) -> Result<T, QueryError>,
     ) -> Result<Vec<T>, QueryError> {
         let limit_bytes = if query.limit_bytes == 0 { GROUPED_BYTES } else { query.limit_bytes.min(GROUPED_BYTES) };
-        let small = &LabelQuery { limit_bytes, ..query.clone() };
+        let of_node =
+            &LabelQuery { limit_bytes: if merges { query.limit_bytes } else { limit_bytes }, ..query.clone() };
         let grouped = self.shards.by_node(shards, self.consistency).into_iter().map(|(node, shards)| async move {
-            let connection = self.shards.nodes.short_client(node)?;
-            self.shards.clock.timeout(GROUPED_TIMEOUT, self.send(connection, &shards, small)).await?.ok()
+            let sent = self.send(self.shards.nodes.short_client(node)?, &shards, of_node, merges);
+            let replies = self.shards.clock.timeout(GROUPED_TIMEOUT, sent).await?.ok()?;
+            let answers = replies.into_iter().map(|reply| Some((ShardId(reply.shard), read(reply, of_node).ok()?)));
+            // An error in a merged reply may stand for the texts of all shards.
+            if merges { answers.collect() } else { Some(answers.flatten().collect::<Vec<_>>()) }
         });
-        let replies = join_all(grouped).await.into_iter().flatten().flatten();
-        let mut known: BTreeMap<ShardId, Answer> =
-            replies.filter_map(|reply| Some((ShardId(reply.shard), read(reply, small).ok()?))).collect();
+        let mut known: BTreeMap<ShardId, Answer> = join_all(grouped).await.into_iter().flatten().flatten().collect();
         // Shards without an answer are asked by themselves, which tries other replicas and reports errors.
         let answers: Vec<_> =
             shards.iter().map(|shard| self.complete(*shard, known.remove(shard), query, &take)).collect();
@@ -111,6 +119,7 @@ impl LabelSource<'_> {
         connection: Connection,
         shards: &[ShardId],
         query: &LabelQuery,
+        merges: bool,
     ) -> Result<Vec<wire::ShardLabels>, ReplicaError> {
         let request = wire::LabelsRequest {
             shards: shards.iter().map(|shard| shard.0).collect(),
@@ -123,6 +132,7 @@ impl LabelSource<'_> {
             limit: query.limit as u64,
             limit_bytes: query.limit_bytes,
             takes_joined: true,
+            merges,
         };
         let mut client = SelectClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
         let reply = match self.name {

@@ -1,6 +1,6 @@
 //! Reads replicas of the same process.
 //!
-//! Most selectors of rules find few series or none, and a request costs many times more than reading them.
+//! Most selectors find few series or none, and a request costs many times more than reading them.
 
 use std::sync::Arc;
 
@@ -12,13 +12,14 @@ use tokio::sync::OnceCell;
 
 use crate::shards::GROUPED_TIMEOUT;
 
-type Opened = Vec<(ShardId, Arc<dyn LocalShard>)>;
+/// A replica that has caught up.
+pub(crate) type Replica = (ShardId, Arc<dyn LocalShard>);
 
 /// The local replicas for a batch of queries, which wait for the required consistency only once.
 pub(crate) struct LocalReplicas {
     shards: Arc<dyn LocalShards>,
     consistency: Consistency,
-    opened: OnceCell<Option<Opened>>,
+    opened: OnceCell<Option<Vec<Replica>>>,
 }
 
 impl LocalReplicas {
@@ -27,18 +28,25 @@ impl LocalReplicas {
     }
 
     /// The replicas of these shards. `None` unless all of them could be opened at the first call.
-    pub(crate) async fn of(&self, shards: &[ShardId], clock: &Clock) -> Option<&[(ShardId, Arc<dyn LocalShard>)]> {
-        let opened = self.opened.get_or_init(|| self.open(shards, clock)).await.as_deref()?;
+    pub(crate) async fn of(&self, shards: &[ShardId], clock: &Clock) -> Option<&[Replica]> {
+        let opened =
+            self.opened.get_or_init(|| open_all(&*self.shards, shards, self.consistency, clock)).await.as_deref()?;
         // Shards may have been added or retired since then.
         opened.iter().map(|(shard, _)| shard).eq(shards).then_some(opened)
     }
+}
 
-    async fn open(&self, shards: &[ShardId], clock: &Clock) -> Option<Opened> {
-        if !shards.iter().all(|shard| self.shards.has(*shard)) {
-            return None;
-        }
-        let opening = shards.iter().map(|shard| self.shards.open(*shard, self.consistency));
-        let opened = clock.timeout(GROUPED_TIMEOUT, join_all(opening)).await?;
-        shards.iter().zip(opened).map(|(shard, replica)| Some((*shard, replica?))).collect()
+/// The replicas of these shards. `None` unless all of them are in this process, and catch up in time.
+pub(crate) async fn open_all(
+    local: &dyn LocalShards,
+    shards: &[ShardId],
+    consistency: Consistency,
+    clock: &Clock,
+) -> Option<Vec<Replica>> {
+    if !shards.iter().all(|shard| local.has(*shard)) {
+        return None;
     }
+    let opening = shards.iter().map(|shard| local.open(*shard, consistency));
+    let opened = clock.timeout(GROUPED_TIMEOUT, join_all(opening)).await?;
+    shards.iter().zip(opened).map(|(shard, replica)| Some((*shard, replica?))).collect()
 }

@@ -12,7 +12,6 @@ use transport::{ErrorKind, RpcError};
 
 use crate::Querier;
 use crate::blocks::Listed;
-use crate::shard_stream::ShardStream;
 
 /// How long a change of deletions may take to reach meta, and then the shards: longer than an election takes.
 const CHANGE_LIMIT: Duration = Duration::from_secs(30);
@@ -107,7 +106,7 @@ impl Querier {
         blocks.sort_by_key(|(id, block)| block.rank(*id));
         let blocks: Vec<_> = blocks.into_iter().map(|(id, block)| Listed::Block(id, block.clone())).collect();
         let mut streams = self.blocks.select(&blocks, &select, budget).await?;
-        streams.extend(opened.into_iter().map(ShardStream::into_series));
+        streams.extend(opened);
         Ok(merge(streams))
     }
 }

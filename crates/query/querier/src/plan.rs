@@ -12,10 +12,11 @@ use series::{Aggregated, Hour, QueryError};
 use crate::Querier;
 use crate::blocks::Listed;
 use crate::deleted::Mask;
+use crate::resharding::removed_until_ms;
 use crate::shard_stream::Held;
 
 /// How long a query waits for the version of the catalog that a shard requires.
-const CATALOG_LIMIT: Duration = Duration::from_secs(5);
+pub(crate) const CATALOG_LIMIT: Duration = Duration::from_secs(5);
 
 /// What a query needs of the bucket.
 #[derive(Clone, Copy)]
@@ -60,7 +61,8 @@ impl Querier {
         let Need { tenant, matchers, range, .. } = need;
         let before = |end_ms: i64| range.intersection(TimeRange::new(Timestamp::MIN, Timestamp(end_ms)));
         // A run has samples of all shards.
-        let dropped = before(held.iter().map(|(_, held)| held.from_ms).max().unwrap_or(i64::MIN));
+        let dropped =
+            before(held.iter().map(|(_, held)| held.from_ms).fold(removed_until_ms(&*self.state()?), i64::max));
         if dropped.is_empty() && !self.has_backfilled_samples(tenant, range)? {
             return Ok(Vec::new());
         }
@@ -95,8 +97,11 @@ impl Querier {
             listed.extend(files.map(|file| Listed::Hours(file.clone(), days.clone())));
         }
 
-        let from: BTreeMap<ShardId, i64> = held.iter().map(|(shard, held)| (*shard, held.from_ms)).collect();
-        // A block may be of no shard, or of one that only an adopted cluster had.
+        // A new shard may have the id of one of an adopted cluster.
+        let adopted_ms = state.adopted_before_ms.unwrap_or(i64::MIN);
+        let from: BTreeMap<ShardId, i64> =
+            held.iter().map(|(shard, held)| (*shard, held.from_ms.max(adopted_ms))).collect();
+        // A block may be of no shard, of a removed one, or of one that only an adopted cluster had.
         let wanted =
             |block: &Block| block.range.overlaps(before(from.get(&block.shard).map_or(i64::MAX, |from| *from)));
         let mut blocks: Vec<_> = state.blocks.overlapping(tenant, range).filter(|(_, block)| wanted(block)).collect();

@@ -12,13 +12,13 @@ use crate::Querier;
 use crate::blocks::Listed;
 use crate::deleted::{Mask, Unmasked};
 use crate::plan::Need;
-use crate::shard_stream::{Held, ShardStream};
+use crate::shard_stream::Held;
 
 /// How many of the blocks that a selection opens at once count against [`Heads::opening`] at most.
 const OPENING_PER_SELECTION: usize = 64;
 
-/// What each shard holds, and the responses of those that may have series.
-pub(crate) type Opened = (Vec<(ShardId, Held)>, Vec<ShardStream>);
+/// What each shard holds, and the series of the shards.
+pub(crate) type Opened = (Vec<(ShardId, Held)>, Vec<SeriesStream>);
 /// What each shard holds, and its label names or values.
 pub(crate) type Answered = (Vec<(ShardId, Held)>, Vec<Texts>, Vec<series::Charge>);
 
@@ -122,7 +122,7 @@ impl Reading<'_> {
             }
         }
         let mut streams = self.querier.blocks.select(&blocks, select, budget).await?;
-        streams.extend(opened.into_iter().map(ShardStream::into_series));
+        streams.extend(opened);
         Ok(merge(streams))
     }
 

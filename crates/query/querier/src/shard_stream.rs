@@ -11,7 +11,7 @@ use select_wire::keys_to_wire;
 use series::{Budget, Consistency, KeyRange, QueryError, Series, SeriesStream, Source};
 
 use crate::batches::{self, Batches};
-use crate::frames::{Begun, Frames};
+use crate::frames::Frames;
 use crate::shards::{ReplicaError, Shards, to_wire};
 use crate::timer::Timer;
 
@@ -26,8 +26,6 @@ pub(crate) struct ShardSelection {
     pub(crate) labels_only: bool,
     pub(crate) newest_only: bool,
     pub(crate) consistency: Consistency,
-    /// Whether the shards of a node are asked together first.
-    pub(crate) is_grouped: bool,
     pub(crate) budget: Budget,
 }
 
@@ -42,6 +40,8 @@ pub(crate) struct Held {
     pub(crate) oldest_ms: Option<i64>,
     /// The first version of the cluster state that has all deletions that the replica knows.
     pub(crate) deletions_version: u64,
+    /// The highest number of a move of a slot that the replica took part in.
+    pub(crate) last_move: u64,
 }
 
 impl Held {
@@ -74,23 +74,24 @@ enum Next {
 
 impl ShardStream {
     /// Tries replicas until one responds, which reports the time from which on it holds all samples.
-    pub(crate) async fn open(
-        shards: Shards,
-        selection: ShardSelection,
-        prefetched: Option<Begun>,
-    ) -> Result<(Held, Self), QueryError> {
-        let (header, frames) = match prefetched {
-            Some(begun) => begun,
-            None => {
-                let started = shards.clock.now();
-                let begun = Frames::begin(&shards, &selection, &selection.to_wire(None)).await?;
-                shards.metrics.header_seconds.observe((shards.clock.now() - started).as_secs_f64());
-                selection.budget.trace().add_read(&Source::Shard(selection.shard), shards.clock.now() - started, 0);
-                begun
-            }
-        };
+    pub(crate) async fn open(shards: Shards, selection: ShardSelection) -> Result<(Held, Self), QueryError> {
+        let started = shards.clock.now();
+        let (header, frames) = Frames::begin(&shards, &selection, &selection.to_wire(None)).await?;
+        shards.metrics.header_seconds.observe((shards.clock.now() - started).as_secs_f64());
+        selection.budget.trace().add_read(&Source::Shard(selection.shard), shards.clock.now() - started, 0);
         let held = held_of(&header);
         Ok((held, Self { shards, selection, held, response: Response::Remote(frames, Batches::default()), last: None }))
+    }
+
+    /// Continues after the series `last` of a response that has failed, and whose replica has reported `held`.
+    pub(crate) async fn resume(
+        shards: Shards,
+        selection: ShardSelection,
+        held: Held,
+        last: Option<Labels>,
+    ) -> Result<Self, QueryError> {
+        let response = Response::repeat(&shards, &selection, held).await?;
+        Ok(Self { shards, selection, held, response, last })
     }
 
     /// Reads the series of a replica in this process. If that fails, other replicas are asked for the rest.
@@ -152,7 +153,7 @@ impl ShardStream {
                 Err(ReplicaError::of_shard(&error, self.selection.budget.limit(), || self.selection.to_string()))
             }
             Frame::Header(_) => Err(ReplicaError::Replica("the response has two headers".to_owned())),
-            Frame::Groups(_) | Frame::Partial(_) | Frame::Declined(_) | Frame::Working(_) => {
+            Frame::Headers(_) | Frame::Groups(_) | Frame::Partial(_) | Frame::Declined(_) | Frame::Working(_) => {
                 Err(ReplicaError::Replica("the response is for another request".to_owned()))
             }
         }
@@ -162,22 +163,28 @@ impl ShardStream {
     async fn fail_over(&mut self, why: &str) -> Result<(), QueryError> {
         tracing::info!(shard = %self.selection.shard, why, "a replica failed in the middle of a response");
         self.shards.metrics.failovers.inc();
-        let (header, frames) = Frames::begin(&self.shards, &self.selection, &self.selection.to_wire(None)).await?;
+        self.response = Response::repeat(&self.shards, &self.selection, self.held).await?;
+        Ok(())
+    }
+}
+
+impl Response {
+    /// Another response with all samples that a replica had which has reported `before`.
+    async fn repeat(shards: &Shards, selection: &ShardSelection, before: Held) -> Result<Self, QueryError> {
+        let (header, frames) = Frames::begin(shards, selection, &selection.to_wire(None)).await?;
         let held = held_of(&header);
-        if held.from_ms > self.held.from_ms && held.from_ms > self.selection.range.start().as_ms() {
-            let shard = self.selection.shard;
-            let message = format!("shard {shard} dropped data while it was read: retry the query");
+        if held.from_ms > before.from_ms && held.from_ms > selection.range.start().as_ms() {
+            let message = format!("shard {} dropped data while it was read: retry the query", selection.shard);
             return Err(QueryError::Unavailable(message));
         }
-        self.response = Response::Remote(frames, Batches::default());
-        Ok(())
+        Ok(Self::Remote(frames, Batches::default()))
     }
 }
 
 pub(crate) fn held_of(header: &wire::Header) -> Held {
     let from_ms = if stdx::bug_injected("read no blocks") { i64::MIN } else { header.held_from_ms };
-    let wire::Header { catalog_version, oldest_ms, deletions_version, .. } = *header;
-    Held { from_ms, catalog_version, oldest_ms, deletions_version }
+    let wire::Header { catalog_version, oldest_ms, deletions_version, last_move, .. } = *header;
+    Held { from_ms, catalog_version, oldest_ms, deletions_version, last_move }
 }
 
 impl ShardSelection {
@@ -195,6 +202,7 @@ impl ShardSelection {
             push_down: push_down.cloned(),
             newest_only: self.newest_only,
             takes_joined: true,
+            merges: false,
             keys: (!self.keys.is_all()).then(|| keys_to_wire(&self.keys)),
         }
     }

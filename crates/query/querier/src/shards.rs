@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::Client;
+use cluster_state::{Client, ClusterState};
 use model::{NodeId, ShardId};
 use proto::select as wire;
 use proto::select::shard_error::Kind;
@@ -39,6 +40,8 @@ pub(crate) struct Shards {
     pub(crate) clock: Clock,
     pub(crate) rng: Rng,
     pub(crate) metrics: Metrics,
+    /// The availability zone of this process; empty if it has none.
+    pub(crate) zone: Arc<str>,
 }
 
 /// Why a replica did not respond successfully.
@@ -87,7 +90,12 @@ impl Shards {
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE, self.rng.fork());
         let mut failures = Failures::default();
         loop {
-            for node in self.candidates(shard, consistency) {
+            if self.is_removed(shard) {
+                return Err(QueryError::Unavailable(format!(
+                    "shard {shard} was removed while it was read: retry the query"
+                )));
+            }
+            for node in self.candidates(&self.client.state(), shard, consistency) {
                 let Some(connection) = self.nodes.short_client(node) else { continue };
                 // A replica that hangs must leave time for others, and for a newer shard map.
                 let limit = deadline.saturating_duration_since(self.clock.now()) / 2;
@@ -109,28 +117,37 @@ impl Shards {
         }
     }
 
-    /// Groups shards by the node to ask first, with as few nodes as the consistency allows.
+    pub(crate) fn is_removed(&self, shard: ShardId) -> bool {
+        self.client.state().shard_map.as_ref().is_some_and(|map| map.has_removed(shard))
+    }
+
+    /// Groups shards by the node to ask first, with as few nodes as the consistency and the zone allow.
     pub(crate) fn by_node(&self, shards: &[ShardId], consistency: Consistency) -> BTreeMap<NodeId, Vec<ShardId>> {
-        let mut grouped: BTreeMap<NodeId, Vec<ShardId>> = BTreeMap::new();
+        let (state, mut grouped) = (self.client.state(), BTreeMap::<NodeId, Vec<ShardId>>::new());
         for shard in shards {
-            let candidates = self.candidates(*shard, consistency);
-            let used = candidates.iter().find(|node| consistency != Consistency::Strong && grouped.contains_key(node));
-            if let Some(node) = used.or(candidates.first()) {
-                grouped.entry(*node).or_default().push(*shard);
-            }
+            let candidates = self.candidates(&state, *shard, consistency);
+            let Some(first) = candidates.first() else { continue };
+            let is_as_near = |node: &&NodeId| self.is_in_zone(&state, **node) == self.is_in_zone(&state, *first);
+            let mut alike = candidates.iter().filter(|_| consistency != Consistency::Strong).filter(is_as_near);
+            let node = *alike.find(|node| grouped.contains_key(node)).unwrap_or(first);
+            grouped.entry(node).or_default().push(*shard);
         }
         grouped
     }
 
+    fn is_in_zone(&self, state: &ClusterState, node: NodeId) -> bool {
+        !self.zone.is_empty() && state.nodes.get(&node).is_some_and(|node| node.zone == *self.zone)
+    }
+
     /// The replicas of a shard in the order in which they are tried: for strong reads the leader first, which needs no
-    /// other replica to respond; otherwise in random order, to spread the load.
-    fn candidates(&self, shard: ShardId, consistency: Consistency) -> Vec<NodeId> {
-        let state = self.client.state();
+    /// other replica to respond; then those in the zone of this process; otherwise in random order, to spread the load.
+    fn candidates(&self, state: &ClusterState, shard: ShardId, consistency: Consistency) -> Vec<NodeId> {
         let mut replicas = state.shard_map.as_ref().map_or_else(Vec::new, |map| map.replicas(shard).to_vec());
         if !replicas.is_empty() {
             let first = self.rng.below(replicas.len() as u64) as usize;
             replicas.rotate_left(first);
         }
+        replicas.sort_by_key(|node| !self.is_in_zone(state, *node));
         if consistency == Consistency::Strong
             && let Some(leader) = self.client.leader_hint(shard)
         {

@@ -1,8 +1,8 @@
 //! The storage of one tenant: all shards and the bucket.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use bucket::Bucket;
 use cluster_state::{Client, ClusterState};
@@ -14,8 +14,8 @@ use proto::select::select_client::SelectClient;
 use runs::Manifests;
 use series::{
     Aggregated, Budget, Consistency, CountParts, CountRequest, DivideRequest, Division, ExemplarQuery, History,
-    HistoryEnd, LabelQuery, LocalSelection, LocalShard, LocalShards, PartialAggregates, PushDownRequest, QueryError,
-    Queryable, Select, SeriesExemplars, SeriesStream, Texts,
+    HistoryEnd, LabelQuery, LocalSelection, LocalShards, PartialAggregates, PushDownRequest, QueryError, Queryable,
+    Select, SeriesExemplars, SeriesStream, Source, Texts,
 };
 use stdx::{Clock, Rng};
 use telemetry::Registry;
@@ -25,15 +25,17 @@ use crate::blocks::{Blocks, CacheLimits, DEADLINE};
 use crate::deleted::Mask;
 use crate::divide::Dropped;
 use crate::exemplars::exemplars;
-use crate::frames::prefetch;
 use crate::history::history;
 use crate::labels::LabelSource;
-use crate::local::LocalReplicas;
+use crate::local::{LocalReplicas, Replica, open_all};
 use crate::metric_locations::MetricLocations;
 use crate::metrics::Metrics;
+use crate::node_stream::{NodeStream, ask_nodes};
 use crate::reading::{Answered, Heads, Opened, Reading};
+use crate::resharding::{last_move, removed_until_ms};
 use crate::shard_stream::{Held, ShardSelection, ShardStream};
 use crate::shards::{ReplicaError, Shards};
+use crate::timer::Timer;
 
 /// The dependencies of a querier.
 pub struct QuerierEnv {
@@ -71,14 +73,21 @@ impl Querier {
         let manifests = Manifests::new(bucket.with_deadline(DEADLINE));
         let blocks = Blocks::new(bucket, cache, clock.clone(), &registry);
         Self {
-            shards: Shards { client, nodes, clock, rng, metrics: Metrics::new(&registry) },
+            shards: Shards { client, nodes, clock, rng, metrics: Metrics::new(&registry), zone: "".into() },
             local,
             blocks,
             manifests,
         }
     }
 
-    /// The storage of a tenant.
+    /// Makes it prefer the replicas in an availability zone.
+    #[must_use]
+    pub fn in_zone(mut self, zone: &str) -> Self {
+        self.shards.zone = zone.into();
+        self
+    }
+
+    /// The storage of a tenant. If all shards have replicas in this process, their series are read directly.
     pub fn storage(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
         Arc::new(self.plain_storage(tenant, consistency))
     }
@@ -86,8 +95,7 @@ impl Querier {
     /// The same for a batch of queries that select these metrics, among others. The consistency holds as of the first query,
     /// so the storage must not be kept for later ones.
     ///
-    /// If all shards have replicas in this process, these are read directly. Otherwise a shard that does not have a metric at the
-    /// first query is not asked for it.
+    /// A shard in another process that does not have a metric at the first query is not asked for it.
     pub fn storage_for(
         &self,
         tenant: &TenantId,
@@ -96,14 +104,13 @@ impl Querier {
     ) -> Arc<dyn Queryable> {
         let local = self.local.clone().map(|shards| LocalReplicas::new(shards, consistency));
         let locations = MetricLocations::new(metrics);
-        Arc::new(Storage { is_batch: true, locations, local, ..self.plain_storage(tenant, consistency) })
+        Arc::new(Storage { locations, local, ..self.plain_storage(tenant, consistency) })
     }
 
     pub(crate) fn plain_storage(&self, tenant: &TenantId, consistency: Consistency) -> Storage {
         let locations = MetricLocations::new(BTreeSet::new());
         let (querier, tenant, dropped) = (self.clone(), tenant.clone(), Dropped::default());
-        let is_sliced = AtomicBool::new(false);
-        Storage { querier, tenant, consistency, is_batch: false, is_sliced, locations, local: None, dropped }
+        Storage { querier, tenant, consistency, locations, local: None, dropped }
     }
 
     /// The metadata of metric families from the scrapes of a tenant's targets; of one family, if `metric` names it.
@@ -115,9 +122,7 @@ impl Querier {
         tenant: &TenantId,
         metric: Option<&str>,
     ) -> Result<BTreeMap<Box<str>, BTreeSet<Metadata>>, QueryError> {
-        let state = self.state()?;
-        let shards = data_shards(&state);
-        let replies = shards.into_iter().map(|shard| {
+        let of_shard = |shard: ShardId| {
             let request = wire::MetadataRequest {
                 shards: vec![shard.0],
                 tenant: tenant.as_str().to_owned(),
@@ -136,9 +141,11 @@ impl Querier {
                 };
                 self.shards.ask(shard, Consistency::StaleOk, ask).await
             }
-        });
+        };
+        let of_all = |shards: Vec<ShardId>| try_join_all(shards.into_iter().map(of_shard).collect::<Vec<_>>());
+        let replies = self.read_all_shards(Consistency::StaleOk, of_all, |_| 0).await?;
         let mut said: BTreeMap<Box<str>, BTreeSet<Metadata>> = BTreeMap::new();
-        for family in try_join_all(replies).await?.into_iter().flat_map(|reply| reply.families) {
+        for family in replies.into_iter().flat_map(|reply| reply.families) {
             let Ok(metric_type) = family.metric_type.parse() else { continue };
             let metadata = Metadata { metric_type, help: family.help.into(), unit: family.unit.into() };
             said.entry(family.name.into()).or_default().insert(metadata);
@@ -176,11 +183,8 @@ pub(crate) struct Storage {
     querier: Querier,
     tenant: TenantId,
     consistency: Consistency,
-    /// Whether it serves a batch of queries, most of which read little.
-    is_batch: bool,
-    /// Whether it serves a query in slices, for which the shards have only a few hours of a long range.
-    is_sliced: AtomicBool,
     locations: MetricLocations,
+    /// Only for a batch of queries.
     local: Option<LocalReplicas>,
     dropped: Dropped,
 }
@@ -193,10 +197,10 @@ impl Storage {
     /// The request to each shard that may have series, and the other shards.
     async fn selections(
         &self,
+        mut shards: Vec<ShardId>,
         select: &Select,
         budget: &Budget,
     ) -> Result<(Vec<ShardSelection>, Vec<(ShardId, Held)>), QueryError> {
-        let mut shards = data_shards(&*self.querier.state()?);
         let skipped = self.locations.without(&select.matchers, &shards, self.label_source(Some(METRIC_NAME))).await?;
         shards.retain(|shard| skipped.binary_search_by_key(shard, |(shard, _)| *shard).is_err());
         Ok((shards.into_iter().map(|shard| self.selection(shard, select, budget)).collect(), skipped))
@@ -212,50 +216,114 @@ impl Storage {
             labels_only: select.hints.labels_only,
             newest_only: select.hints.newest_only,
             consistency: self.consistency,
-            is_grouped: self.is_batch,
             budget: budget.clone(),
         }
     }
 
-    /// The replicas of all shards, if they are read in this process.
-    async fn local_replicas(&self) -> Result<Option<&[(ShardId, Arc<dyn LocalShard>)]>, QueryError> {
-        let Some(local) = &self.local else { return Ok(None) };
-        let shards = data_shards(&*self.querier.state()?);
-        Ok(local.of(&shards, &self.querier.shards.clock).await)
+    /// The replicas of these shards, if they are read in this process.
+    async fn local_replicas(&self, shards: &[ShardId]) -> Option<Cow<'_, [Replica]>> {
+        let clock = &self.querier.shards.clock;
+        match &self.local {
+            Some(opened_once) => opened_once.of(shards, clock).await.map(Cow::Borrowed),
+            None => open_all(&**self.querier.local.as_ref()?, shards, self.consistency, clock).await.map(Cow::Owned),
+        }
     }
 
-    /// What each shard holds, and the responses of those that may have series.
+    /// What each shard holds, and the series of the shards.
     pub(crate) async fn open_shards(&self, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
-        let Some(replicas) = self.local_replicas().await? else { return self.ask_shards(select, budget).boxed().await };
+        let open = |shards| self.open_these(shards, select, budget).boxed();
+        self.querier.read_all_shards(self.consistency, open, |(held, _)| last_move(held)).await
+    }
+
+    async fn open_these(&self, shards: Vec<ShardId>, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
+        // Aggregates are read only up to the oldest sample of the shards, which local replicas do not report.
+        let local = if select.hints.hourly && self.local.is_none() { None } else { self.local_replicas(&shards).await };
+        let Some(replicas) = local else {
+            return self.ask_shards(shards, select, budget).boxed().await;
+        };
         let (mut all_held, mut streams) = (Vec::with_capacity(replicas.len()), Vec::new());
-        for (shard, replica) in replicas {
-            let LocalSelection { held_from_ms, catalog_version, series } = replica.select(&self.tenant, select).await;
-            let deletions_version = replica.deletions_version();
-            let held = Held { from_ms: held_from_ms, catalog_version, oldest_ms: None, deletions_version };
+        for (shard, replica) in replicas.iter() {
+            let timer = Timer::new(&self.querier.shards.clock, budget, Source::Shard(*shard));
+            let LocalSelection { held_from_ms, catalog_version, series } =
+                timer.wait(replica.select(&self.tenant, select)).await;
+            let (deletions_version, last_move) = (replica.deletions_version(), replica.last_move());
+            let held = Held { from_ms: held_from_ms, catalog_version, oldest_ms: None, deletions_version, last_move };
             all_held.push((*shard, held));
             streams.extend(series.map(|series| {
-                ShardStream::local(self.querier.shards.clone(), self.selection(*shard, select, budget), held, series)
+                let selection = self.selection(*shard, select, budget);
+                ShardStream::local(self.querier.shards.clone(), selection, held, series).into_series()
             }));
         }
         Ok((all_held, streams))
     }
 
-    async fn ask_shards(&self, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
-        let (mut selections, mut held) = self.selections(select, budget).await?;
-        if self.is_sliced.load(Ordering::Relaxed) {
-            selections.iter_mut().for_each(|selection| selection.is_grouped = true);
+    async fn ask_shards(&self, shards: Vec<ShardId>, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
+        let (mut selections, mut held) = self.selections(shards, select, budget).await?;
+        let (shards, mut streams) = (&self.querier.shards, Vec::new());
+        for response in ask_nodes(shards, &selections, None).await {
+            let answered = selections.extract_if(.., |selection| response.headers.contains_key(&selection.shard));
+            let Some(any) = answered.last() else { continue };
+            let node = NodeStream::new(shards.clone(), any, response);
+            held.extend(node.held());
+            streams.push(node.into_series());
         }
-        let mut prefetched = prefetch(&self.querier.shards, &selections, None).await;
-        let opening = selections.into_iter().map(|selection| {
+        let opening = selections.into_iter().map(|selection| async move {
             let shard = selection.shard;
-            let (shards, prefetched) = (self.querier.shards.clone(), prefetched.remove(&shard));
-            async move {
-                ShardStream::open(shards, selection, prefetched).await.map(|(held, stream)| ((shard, held), stream))
-            }
+            ShardStream::open(shards.clone(), selection).await.map(|(held, stream)| ((shard, held), stream))
         });
-        let (asked, streams): (Vec<_>, Vec<_>) = try_join_all(opening).await?.into_iter().unzip();
-        held.extend(asked);
+        for (of_shard, stream) in try_join_all(opening).await? {
+            held.push(of_shard);
+            streams.push(stream.into_series());
+        }
         Ok((held, streams))
+    }
+
+    /// See [`Queryable::push_down`]. Also returns the last move of a slot that the shards took part in.
+    async fn push_down_to(
+        &self,
+        shards: Vec<ShardId>,
+        request: &PushDownRequest,
+        budget: &Budget,
+    ) -> Result<Option<(PartialAggregates, u64)>, QueryError> {
+        // Nothing is sent that partial aggregates could make smaller. A single query gains from them by using several threads.
+        if self.local.is_some() && self.local_replicas(&shards).await.is_some() {
+            return Ok(None);
+        }
+        let (selections, skipped) = self.selections(shards, &request.select, budget).await?;
+        let start_ms = request.select.range.start().as_ms();
+        let fits =
+            |version: &u64| skipped.iter().all(|(_, it)| it.from_ms <= start_ms && it.deletions_version <= *version);
+        let Some(version) = self.only_in_shards(&request.select)?.filter(fits) else {
+            self.dropped.note(request.select.range.end().as_ms());
+            return Ok(None);
+        };
+        let answer = crate::push_down::push_down(&self.querier.shards, selections, request, (&self.dropped, version));
+        Ok(answer.await?.map(|(partials, of_asked)| (partials, last_move(&skipped).max(of_asked))))
+    }
+
+    /// See [`Queryable::count`]. Also returns the last move of a slot that the shards took part in.
+    async fn count_in(
+        &self,
+        shards: Vec<ShardId>,
+        request: &CountRequest,
+        budget: &Budget,
+    ) -> Result<Option<(CountParts, u64)>, QueryError> {
+        let Some(replicas) = self.local_replicas(&shards).await else { return Ok(None) };
+        let knows_deletions = |version| replicas.iter().all(|(_, replica)| replica.deletions_version() <= version);
+        if !self.only_in_shards(&request.select)?.is_some_and(knows_deletions) {
+            return Ok(None);
+        }
+        let (mut parts, mut charge, mut last_move) = (Vec::new(), budget.charge(0, String::new)?, 0);
+        for (_, replica) in replicas.iter() {
+            let Some(part) = replica.count(&self.tenant, request).await else { return Ok(None) };
+            // The parts are copied when they are merged. Series that are streamed may need less memory.
+            if charge.grow(2 * part.size_bytes() as u64, String::new).is_err() {
+                return Ok(None);
+            }
+            parts.push(part);
+            last_move = replica.last_move().max(last_move);
+        }
+        Ok(Some((CountParts { parts, charge }, last_move)))
     }
 
     fn reading(&self) -> Reading<'_> {
@@ -266,6 +334,7 @@ impl Storage {
     fn only_in_shards(&self, Select { matchers, range, .. }: &Select) -> Result<Option<u64>, QueryError> {
         let state = self.querier.state()?;
         let is_whole = Mask::new(&state, &self.tenant, matchers, *range).is_empty()
+            && removed_until_ms(&state) <= range.start().as_ms()
             && !self.querier.has_backfilled_samples(&self.tenant, *range)?;
         Ok(is_whole.then_some(state.version))
     }
@@ -283,8 +352,9 @@ impl Heads for Storage {
         budget: &'a Budget,
     ) -> BoxFuture<'a, Result<Answered, QueryError>> {
         Box::pin(async move {
-            let shards = data_shards(&*self.querier.state()?);
-            self.label_source(name).charged(&shards, query, budget).await
+            let ask =
+                |shards: Vec<ShardId>| async move { self.label_source(name).charged(&shards, query, budget).await };
+            self.querier.read_all_shards(self.consistency, ask, |(held, ..)| last_move(held)).await
         })
     }
 }
@@ -295,7 +365,6 @@ impl Queryable for Storage {
     }
 
     fn history(&self, known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
-        self.is_sliced.store(true, Ordering::Relaxed);
         Box::pin(async move {
             let history = history(&self.querier, (&self.tenant, self.consistency), known).await?;
             Ok(history.inspect(|history| self.dropped.note(history.end().time_ms)))
@@ -309,22 +378,9 @@ impl Queryable for Storage {
     ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
         let budget = budget.clone();
         Box::pin(async move {
-            // Nothing is sent that partial aggregates could make smaller.
-            if self.local_replicas().await?.is_some() {
-                return Ok(None);
-            }
-            let (selections, skipped) = self.selections(&request.select, &budget).await?;
-            let start_ms = request.select.range.start().as_ms();
-            let fits = |version: &u64| {
-                skipped.iter().all(|(_, it)| it.from_ms <= start_ms && it.deletions_version <= *version)
-            };
-            let Some(version) = self.only_in_shards(&request.select)?.filter(fits) else {
-                self.dropped.note(request.select.range.end().as_ms());
-                return Ok(None);
-            };
-            crate::push_down::push_down(&self.querier.shards, selections, &request, (&self.dropped, version))
-                .boxed()
-                .await
+            let ask = |shards| self.push_down_to(shards, &request, &budget).boxed();
+            let answer = self.querier.read_all_shards(self.consistency, ask, |it| it.as_ref().map_or(0, |it| it.1));
+            Ok(answer.await?.map(|(partials, _)| partials))
         })
     }
 
@@ -336,21 +392,9 @@ impl Queryable for Storage {
     fn count(&self, request: CountRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
         let budget = budget.clone();
         Box::pin(async move {
-            let Some(replicas) = self.local_replicas().await? else { return Ok(None) };
-            let knows_deletions = |version| replicas.iter().all(|(_, replica)| replica.deletions_version() <= version);
-            if !self.only_in_shards(&request.select)?.is_some_and(knows_deletions) {
-                return Ok(None);
-            }
-            let (mut parts, mut charge) = (Vec::new(), budget.charge(0, String::new)?);
-            for (_, replica) in replicas {
-                let Some(part) = replica.count(&self.tenant, &request).await else { return Ok(None) };
-                // The parts are copied when they are merged. Series that are streamed may need less memory.
-                if charge.grow(2 * part.size_bytes() as u64, String::new).is_err() {
-                    return Ok(None);
-                }
-                parts.push(part);
-            }
-            Ok(Some(CountParts { parts, charge }))
+            let count = |shards| self.count_in(shards, &request, &budget).boxed();
+            let answer = self.querier.read_all_shards(self.consistency, count, |it| it.as_ref().map_or(0, |it| it.1));
+            Ok(answer.await?.map(|(parts, _)| parts))
         })
     }
 
@@ -377,7 +421,8 @@ impl Queryable for Storage {
             let state =
                 self.querier.state_with_deletions(&self.querier.held(&self.tenant, self.consistency).await?).await?;
             let reader = (&self.tenant, self.consistency);
-            let mut found = exemplars(&self.querier.shards, data_shards(&state), reader, &query, &budget).await?;
+            let ask = |shards| exemplars(&self.querier.shards, shards, reader, &query, &budget);
+            let mut found = self.querier.read_all_shards(self.consistency, ask, |_| 0).await?;
             Mask::new(&state, &self.tenant, &[], TimeRange::ALL).apply_to_exemplars(&mut found);
             Ok(found)
         })

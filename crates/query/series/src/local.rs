@@ -21,6 +21,9 @@ pub trait LocalShard: Send + Sync {
     /// The version of the catalog whose deletions the reader must know.
     fn deletions_version(&self) -> u64;
 
+    /// The highest number of a move of a slot that the replica had taken part in when it was opened.
+    fn last_move(&self) -> u64;
+
     /// Selects series from what the replica has applied.
     fn select<'a>(&'a self, tenant: &'a TenantId, select: &'a Select) -> BoxFuture<'a, LocalSelection>;
 

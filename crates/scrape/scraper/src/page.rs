@@ -12,7 +12,7 @@ mod report;
 use distributor::PushedSeries;
 use exposition::{Format, PageReader, ParseError, Shape};
 use model::Labels;
-use row_writer::{NumberedExemplar, Numbers, PartRow, ResultSeries, Scratch, Stamp, TargetRows};
+use row_writer::{KnownFamilies, NumberedExemplar, Numbers, PartRow, ResultSeries, Scratch, Stamp, TargetRows};
 
 pub(crate) use report::Report;
 
@@ -27,6 +27,7 @@ use report::report_series;
 pub(crate) struct Tools {
     reader: PageReader,
     scratch: Scratch,
+    families: KnownFamilies,
 }
 
 /// The sample counts of a page.
@@ -92,7 +93,7 @@ pub(crate) struct Pages {
 impl Tools {
     /// Tools with the same seed can use each other's shapes.
     pub(crate) fn new(seed: u64) -> Self {
-        Self { reader: PageReader::new(seed), scratch: Scratch::default() }
+        Self { reader: PageReader::new(seed), scratch: Scratch::default(), families: KnownFamilies::default() }
     }
 }
 
@@ -132,7 +133,7 @@ impl Pages {
             let parts = self.empty_rows(page.job, page.target, &report, tools);
             return PageRows { parts, separate: Vec::new(), counts, result: Ok(()) };
         }
-        let Tools { reader, scratch } = tools;
+        let Tools { reader, scratch, families: known_families } = tools;
         if let Some((_, shape)) = self.shape.filter(|(format, _)| *format == page.format)
             && self.layouts.has_placed_series()
             && let Some(columns) = reader.read(page.body, &shape)
@@ -164,6 +165,7 @@ impl Pages {
                     families,
                     report: &report_series(page.job, page.target),
                 });
+                self.layouts.share_families(known_families);
                 let mut counts = Counts { added, ..parsed.counts };
                 let numbers = parsed.numbers();
                 let (separate, out_of_bounds) = numbers.separate(stamp);

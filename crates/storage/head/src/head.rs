@@ -116,6 +116,8 @@ pub struct Head {
     pub(crate) exemplars: Exemplars,
     /// Slots that were ever moved away from or to this head.
     pub(crate) slots: OrdMap<Slot, SlotState>,
+    /// The highest number of those moves.
+    pub(crate) last_move: u64,
     /// Tenants in whose resizes this head has taken part.
     pub(crate) resizes: OrdMap<TenantId, Resize>,
     /// All resizes up to this number are over, and may be missing from `resizes`.

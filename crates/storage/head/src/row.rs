@@ -43,6 +43,11 @@ impl Row {
         }
     }
 
+    /// Whether a column has a value without a start timestamp, as most have.
+    pub(crate) fn is_plain(&self, column: usize) -> bool {
+        self.states.is_none() && self.starts.is_empty() && column < self.values.len()
+    }
+
     pub(crate) fn size_bytes(&self) -> usize {
         let states =
             self.states.as_ref().map_or(0, |states| states.present.size_bytes() + states.stale.size_bytes() + 64);
@@ -82,7 +87,12 @@ pub(crate) fn encode_column(
     values.clear();
     let mut presence = Presence::default();
     let (mut starts, mut starts_of) = (StartsColumn::default(), StartsOf::new(series));
-    for row in rows {
+    // The values are in different cache lines. Without other work between them, the processor loads many at once.
+    let plain = rows.iter().take_while(|row| row.is_plain(column)).count();
+    values.extend(rows[..plain].iter().map(|row| row.values[column]));
+    presence.push(State::Present, plain);
+    starts.push(0, plain);
+    for row in &rows[plain..] {
         let state = row.state(column);
         presence.push(state, 1);
         if state == State::Present {

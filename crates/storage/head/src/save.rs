@@ -182,6 +182,7 @@ fn from_proto(saved: head::Head, segments: imbl::Vector<Arc<Segment>>) -> Result
         held_version: saved.held_version,
         deletions_version: saved.deletions_version,
         exemplars: exemplars_from_proto(saved.exemplars.unwrap_or_default())?,
+        last_move: saved.slots.iter().map(|slot| slot.r#move).max().unwrap_or(0),
         slots: saved.slots.iter().map(slots::from_proto).collect::<Result<_, _>>()?,
         resizes: saved.resizes.iter().map(resizes::from_proto).collect::<Result<_, _>>()?,
         resizes_over: saved.resizes_over,

@@ -68,6 +68,7 @@ impl Head {
             return false;
         }
         self.slots.insert(slot, SlotState { last_move: by, is_gone: true, adopting: None });
+        self.last_move = self.last_move.max(by);
         true
     }
 
@@ -98,6 +99,7 @@ impl Head {
             SlotState { adopting: Some(Adopting { by: piece.by, export: piece.export, next }), ..state }
         };
         self.slots.insert(piece.slot, state);
+        self.last_move = self.last_move.max(state.last_move);
         Ok(true)
     }
 
@@ -112,6 +114,11 @@ impl Head {
 }
 
 impl HeadView {
+    /// The highest number of a move that this head took part in; 0 if there was none.
+    pub fn last_move_of_all(&self) -> u64 {
+        self.0.last_move
+    }
+
     /// The last move of a slot that this head took part in, and whether the slot was moved away by it; `None` if the slot was
     /// never moved from or to this head.
     pub fn last_move(&self, slot: Slot) -> Option<(u64, bool)> {

@@ -21,6 +21,10 @@ impl Starts {
         Self((!known.is_empty()).then(|| known.into()))
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
     /// The start timestamp of a series, in ms; 0: unknown.
     pub(crate) fn of(&self, series: u32) -> i64 {
         let Some(known) = &self.0 else { return 0 };

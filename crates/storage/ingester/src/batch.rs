@@ -21,8 +21,8 @@ use crate::loads::{Loads, slot_of};
 use crate::metrics::Metrics;
 use crate::time::ClusterTime;
 
-/// How long the first record of an entry waits for others to share the entry, and its fsync.
-const LINGER: Duration = Duration::from_millis(20);
+/// Entries are proposed at multiples of this time in ms, so that records share an entry, and all shards of a node a sync.
+const PERIOD_MS: i64 = 20;
 /// An entry of this size is proposed without waiting longer.
 const ENTRY_BYTES: usize = 256 << 10;
 /// The most bytes of records that may be pending in one shard.
@@ -132,7 +132,8 @@ impl Batching {
         while let Some(first) = requests.recv().await {
             let leads = self.group.role() == RaftRole::Leader;
             // The first records for a new leader have waited already, and a replica that does not lead rejects at once.
-            let due = self.clock.now() + if led && leads { LINGER } else { Duration::ZERO };
+            let wait_ms = if led && leads { PERIOD_MS - self.clock.wall_ms().rem_euclid(PERIOD_MS) } else { 0 };
+            let due = self.clock.now() + Duration::from_millis(wait_ms.unsigned_abs());
             led = leads;
             let mut bytes = first.bytes;
             let mut batch = vec![first];

@@ -11,7 +11,9 @@ use futures::future::join_all;
 use meta::{MetaMachine, MetaService};
 use model::{NodeId, ShardId};
 use proto::meta as wire;
+use ring::ShardCount;
 use stdx::Throttle;
+use tokio::sync::watch;
 use transport::ErrorKind;
 
 use crate::bucket_status::BucketStatus;
@@ -40,6 +42,8 @@ pub(crate) struct Heartbeats {
     /// Limits the rate of received snapshots.
     pub(crate) receiving: Throttle,
     pub(crate) bucket: BucketStatus,
+    /// See [`crate::Ingester::configure_shards`].
+    pub(crate) configured_shards: watch::Receiver<Option<(ShardCount, bool)>>,
 }
 
 impl Heartbeats {
@@ -58,6 +62,7 @@ impl Heartbeats {
             if meta_status.voters.contains(&self.own) || meta_status.learners.contains(&self.own) {
                 reports.push(report(ShardId::META, meta_status));
             }
+            let configured = *self.configured_shards.borrow();
             let request = wire::HeartbeatRequest {
                 node_id: self.own.0,
                 incarnation: self.incarnation,
@@ -67,6 +72,8 @@ impl Heartbeats {
                 received_bytes: self.receiving.taken_bytes(),
                 receives_bytes_per_second: self.receives_bytes_per_second(),
                 bucket: self.bucket.message(),
+                configured_shards: configured.map(|(count, _)| cluster_state::wire::shard_count_to_proto(count)),
+                configured_shards_are_new: configured.is_some_and(|(_, may_be_left_over)| !may_be_left_over),
                 dropped: replicas.dropped().into_iter().map(|shard| shard.0).collect(),
                 feature_level: cluster_state::FEATURE_LEVEL,
                 watchers_level: self.meta_service.watchers_level(),

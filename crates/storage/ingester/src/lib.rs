@@ -23,6 +23,7 @@ mod node;
 mod replica;
 mod replicas;
 mod resizes;
+mod retirement;
 mod scrub;
 mod select_service;
 mod shard_steps;

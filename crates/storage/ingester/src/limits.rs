@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_state::ClusterParams;
+use cluster_state::{Client, ClusterParams, ClusterState};
 use consensus::RaftRole;
 use head::HeadLimits;
 use prost::Message;
@@ -40,11 +40,17 @@ fn share(max_exemplars: u64, shards: u32) -> u64 {
 /// Writes the configured limits into the shard whenever this node leads and the shard's limits differ. Runs until the group
 /// stops.
 ///
-/// `max_exemplars` is how many all `shards` keep together; while it is `None`, nothing is written.
-pub(crate) async fn keep_limits(replica: Arc<Replica>, mut max_exemplars: watch::Receiver<Option<u64>>, shards: u32) {
+/// `max_exemplars` is how many all shards keep together; while it is `None`, nothing is written.
+pub(crate) async fn keep_limits(
+    replica: Arc<Replica>,
+    mut max_exemplars: watch::Receiver<Option<u64>>,
+    client: Client,
+) {
+    let count_of = |state: &ClusterState| state.shard_map.as_ref().map_or(1, |map| map.shard_count());
+    let mut states = client.watch();
     loop {
         let Some(led) = replica.group.wait_for(|status| status.role == RaftRole::Leader).await else { return };
-        let wanted = *max_exemplars.borrow_and_update();
+        let (wanted, shards) = (*max_exemplars.borrow_and_update(), count_of(&client.state()));
         if let Some(wanted) = wanted.map(|wanted| share(wanted, shards))
             && !write(&replica, wanted).await
         {
@@ -61,6 +67,7 @@ pub(crate) async fn keep_limits(replica: Arc<Replica>, mut max_exemplars: watch:
         tokio::select! {
             status = left => if status.is_none() { return },
             () = changed => {}
+            true = async { states.wait_for(|state| count_of(state) != shards).await.is_ok() } => {}
         }
     }
 }

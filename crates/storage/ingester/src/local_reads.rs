@@ -39,8 +39,9 @@ impl LocalShards for LocalReads {
             let replica = self.0.get(shard)?;
             let caught_up = replica.catch_up(consistency).await;
             caught_up.inspect_err(|error| tracing::debug!(%shard, %error, "can't read the local replica")).ok()?;
-            let deletions_version = replica.group.view().await.1.deletions_version();
-            Some(Arc::new(Opened { replica, reading: self.0.reading().clone(), deletions_version })
+            let (_, view) = replica.group.view().await;
+            let (deletions_version, last_move) = (view.deletions_version(), view.last_move_of_all());
+            Some(Arc::new(Opened { replica, reading: self.0.reading().clone(), deletions_version, last_move })
                 as Arc<dyn LocalShard>)
         }
         .boxed()
@@ -52,11 +53,16 @@ struct Opened {
     replica: Arc<Replica>,
     reading: CpuPool,
     deletions_version: u64,
+    last_move: u64,
 }
 
 impl LocalShard for Opened {
     fn deletions_version(&self) -> u64 {
         self.deletions_version
+    }
+
+    fn last_move(&self) -> u64 {
+        self.last_move
     }
 
     fn select<'a>(&'a self, tenant: &'a TenantId, select: &'a Select) -> BoxFuture<'a, LocalSelection> {

@@ -21,6 +21,7 @@ use proto::meta as wire;
 use proto::select::select_server::SelectServer;
 use raftlog::LogDevice;
 use retention::Limits;
+use ring::{ShardCount, Stage};
 use stdx::{Clock, CpuPool, Disk, Rng, Tasks, Throttle};
 use telemetry::Registry;
 use tokio::sync::{mpsc, watch};
@@ -158,6 +159,7 @@ pub struct Ingester {
     clock: Clock,
     tasks: Tasks,
     fatal_errors: FatalErrors,
+    configured_shards: watch::Sender<Option<(ShardCount, bool)>>,
 }
 
 impl Ingester {
@@ -221,6 +223,7 @@ impl Ingester {
             move_slots_after: config.move_slots_after,
             finalize_after: config.finalize_after,
             tenants: config.tenants,
+            memory_limit_bytes: Some(config.memory_limit_bytes),
         };
         let leader = Arc::new(Leader::new(meta_group.clone(), env.clock.clone(), steps, delays));
         service.serve(meta_group.clone(), leader.clone());
@@ -263,6 +266,7 @@ impl Ingester {
         let bucket = BucketStatus::default();
         let asking = bucket.clone().follow(env.bucket.clone(), identity.node, bootstrap.incarnation, env.clock.clone());
         env.tasks.spawn_until_stopped("bucket-probe", asking);
+        let configured_shards = watch::Sender::new(None);
         let heartbeats = Heartbeats {
             own: identity.node,
             incarnation: bootstrap.incarnation,
@@ -273,12 +277,14 @@ impl Ingester {
             time,
             receiving,
             bucket,
+            configured_shards: configured_shards.subscribe(),
         };
         let (noted, reported) = (fatal_errors.clone(), replicas.clone());
         env.tasks.spawn_until_stopped("heartbeats", async move {
             noted.note(FatalError::NotWanted(heartbeats.run(reported).await));
         });
-        Ok(Self { identity, meta_group, replicas, client, nodes, clock: env.clock, tasks: env.tasks, fatal_errors })
+        let IngesterEnv { clock, tasks, .. } = env;
+        Ok(Self { identity, meta_group, replicas, client, nodes, clock, tasks, fatal_errors, configured_shards })
     }
 
     /// The identity of this node.
@@ -307,6 +313,12 @@ impl Ingester {
         async move { fatal_errors.noted().await }.boxed()
     }
 
+    /// Reports the number of shards in this node's configuration to meta, which acts on it when it changes and all ingesters
+    /// agree. A setting that `may_be_left_over` from an earlier release is not applied at the upgrade.
+    pub fn configure_shards(&self, count: ShardCount, may_be_left_over: bool) {
+        self.configured_shards.send_replace(Some((count, may_be_left_over)));
+    }
+
     /// Checks that every shard that the map assigns to this node is open and has a leader.
     ///
     /// # Errors
@@ -315,7 +327,7 @@ impl Ingester {
         let state = self.client.state();
         let Some(map) = &state.shard_map else { return Err("the shard map is not loaded yet".to_owned()) };
         for (shard, held) in map.shards.iter().filter(|(shard, _)| **shard != ShardId::META) {
-            if !held.replicas.contains(&self.identity.node) {
+            if !held.replicas.contains(&self.identity.node) || held.stage == Stage::Starting {
                 continue;
             }
             let replica = self.replicas.get(*shard).ok_or_else(|| format!("shard {shard} is not open yet"))?;

@@ -1,7 +1,7 @@
 //! One replica on this node.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -40,6 +40,8 @@ pub(crate) struct Replica {
     pub(crate) group: Group<ShardMachine>,
     pub(crate) batcher: Batcher,
     pub(crate) damage: DamageReporter,
+    /// Set when the shard is retired and has shipped all its samples: the time just after the newest one, in ms.
+    pub(crate) shipped_until_ms: OnceLock<i64>,
     digest: Mutex<Option<Digest>>,
     counts: Mutex<HeadCounts>,
     nodes: Nodes,
@@ -64,8 +66,19 @@ impl Replica {
         clock: Clock,
         tasks: Tasks,
     ) -> Arc<Self> {
-        let (digest, counts) = Default::default();
-        Arc::new(Self { shard: group.id(), group, batcher, damage, digest, counts, nodes, clock, tasks })
+        let (shipped_until_ms, digest, counts) = Default::default();
+        Arc::new(Self {
+            shard: group.id(),
+            group,
+            batcher,
+            damage,
+            shipped_until_ms,
+            digest,
+            counts,
+            nodes,
+            clock,
+            tasks,
+        })
     }
 
     pub(crate) fn leads(&self) -> bool {
@@ -162,6 +175,7 @@ impl Replica {
         meta::ReplicaStatus {
             tenants,
             default_extent,
+            shipped_until_ms: self.shipped_until_ms.get().copied(),
             samples_per_second,
             hottest_slots,
             series_count: view.series_count(),

@@ -31,6 +31,7 @@ use crate::limits::{keep_limits, limits_of};
 use crate::metrics::Metrics;
 use crate::replica::Replica;
 use crate::resizes::forget_fences;
+use crate::retirement::note_when_shipped;
 use crate::scrub::scrub;
 use crate::ship::Shipper;
 use crate::snapshots::{ReplayLimit, take_snapshots};
@@ -272,11 +273,12 @@ impl Replicas {
         );
         let scrubbing = scrub(replica.clone(), env.scrub_every, env.reading.clone());
         tasks.spawn_until_stopped("shard-scrub", scrubbing);
-        let limiting = keep_limits(replica.clone(), env.max_exemplars.clone(), params.shards);
+        let limiting = keep_limits(replica.clone(), env.max_exemplars.clone(), env.client.clone());
         tasks.spawn_until_stopped("shard-limits", limiting);
         tasks.spawn_until_stopped("shard-fences", forget_fences(replica.clone(), env.shipper.client.clone()));
         let (client, clock) = (env.shipper.client.clone(), env.shipper.clock.clone());
         tasks.spawn_until_stopped("shard-deletions", crate::deletions::announce(replica.clone(), client, clock));
+        tasks.spawn_until_stopped("shard-retirement", note_when_shipped(replica.clone(), env.client.clone()));
         tasks.spawn_until_stopped("shard-ship", env.shipper.clone().run(replica.clone()));
         self.open.write().insert(id, replica);
         tracing::info!(shard = %id, "replica opened");
@@ -339,7 +341,9 @@ impl Replicas {
     /// The shards that have data on disk.
     async fn stored(&self, map: &ShardMap) -> io::Result<BTreeSet<ShardId>> {
         let (disk, log, folder) = (self.env.group.disk.clone(), self.env.group.log.clone(), self.env.folder.clone());
-        let shards: Vec<ShardId> = map.shards.keys().copied().filter(|id| *id != ShardId::META).collect();
+        // A shard may have been removed while this node was down.
+        let last = map.shards.keys().last().map_or(0, |id| id.0).max(map.scaling.last_removed);
+        let shards: Vec<ShardId> = (1..=last).map(ShardId).collect();
         let look = move || {
             let folders: BTreeSet<String> = disk.entries(&folder)?.into_iter().map(|entry| entry.name).collect();
             let mut stored = BTreeSet::new();

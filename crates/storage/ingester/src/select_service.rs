@@ -4,6 +4,7 @@ mod batches;
 mod cancel_guard;
 mod exemplars;
 mod labels;
+mod merged;
 mod push_down;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,11 +29,13 @@ use transport::{ErrorKind, RpcError};
 
 use self::batches::{Batches, ReplyFormat};
 pub(crate) use self::cancel_guard::CancelGuard;
-use crate::replica::{BOUND, Consistency};
+use crate::replica::{BOUND, Consistency, Replica};
 use crate::replicas::Replicas;
 
 /// The most frames that are queued for the connection.
 const FRAMES: usize = 16;
+/// The small selections of this many shards are read in the task of their request.
+const SHORT_SHARDS: usize = 2;
 
 /// The service. Cheap to clone.
 #[derive(Clone)]
@@ -50,6 +53,13 @@ struct ReadScope {
     consistency: Consistency,
 }
 
+/// A replica as a request reads it.
+struct Viewed {
+    replica: Arc<Replica>,
+    view: ShardView,
+    header: select::Header,
+}
+
 #[tonic::async_trait]
 impl Select for SelectService {
     type SelectStream = Pin<Box<dyn Stream<Item = Result<select::SelectFrame, Status>> + Send>>;
@@ -63,8 +73,11 @@ impl Select for SelectService {
             scope.keys = keys_of_wire(keys).ok_or_else(refused)?;
         }
         let (sender, frames) = mpsc::channel(FRAMES);
-        let selecting = select(self.0.clone(), request, Arc::new(scope), sender);
-        self.0.tasks().spawn_until_stopped("select", selecting);
+        let (replicas, scope) = (self.0.clone(), Arc::new(scope));
+        match request.merges {
+            true => self.0.tasks().spawn_until_stopped("select", merged::select(replicas, request, scope, sender)),
+            false => self.0.tasks().spawn_until_stopped("select", select(replicas, request, scope, sender)),
+        };
         Ok(Response::new(Box::pin(ReceiverStream::new(frames))))
     }
 
@@ -138,6 +151,9 @@ impl SelectService {
         let consistency = consistency_of(request.consistency());
         let scope = scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency)?;
         let scope = Arc::new(scope);
+        if request.merges {
+            return Ok(Response::new(merged::labels(&self.0, request, scope, read).await));
+        }
         let form = labels::ReplyFormat::of(&request);
         let shards = request.shards.iter().map(|shard| {
             let (scope, read, name) = (scope.clone(), read.clone(), request.name.clone());
@@ -223,6 +239,7 @@ fn header(applied_count: u64, view: &ShardView, tenant: &TenantId) -> select::He
         catalog_version,
         oldest_ms,
         deletions_version: view.deletions_version(),
+        last_move: view.last_move_of_all(),
     }
 }
 
@@ -235,28 +252,25 @@ fn shard_error(error: &RpcError) -> select::ShardError {
     select::ShardError { kind: kind.into(), message: error.message.clone() }
 }
 
-/// Reads all shards concurrently; their frames interleave.
+/// Reads each shard by itself; their frames interleave.
 async fn select(replicas: Arc<Replicas>, request: select::SelectRequest, scope: Arc<ReadScope>, frames: Frames) {
-    let (push_down, form) = (request.push_down.as_ref(), ReplyFormat::of(&request));
-    let shards = request.shards.iter().map(|shard| {
-        let (replicas, scope, frames) = (replicas.clone(), scope.clone(), frames.clone());
-        async move {
-            let id = ShardId(*shard);
-            let damage = replicas.get(id).map(|replica| replica.damage.clone());
-            let last = match push_down {
-                Some(query) => {
-                    push_down::aggregate_shard(&replicas, id, &scope, query, form.limit_bytes, &frames).await
+    let shards = request.shards.iter().map(|shard| async {
+        let viewed = async {
+            let replica = replicas.require(ShardId(*shard))?;
+            let (count, view) = replica.view(scope.consistency).await?;
+            Ok::<_, RpcError>(Viewed { header: header(count, &view, &scope.tenant), replica, view })
+        };
+        let last = match viewed.await {
+            Ok(viewed) if !send(&frames, *shard, Frame::Header(viewed.header)).await => return,
+            Ok(viewed) => match &request.push_down {
+                Some(query) => push_down::aggregate_shard(&replicas, viewed, &scope, (query, &request), &frames).await,
+                None => {
+                    send_series(&replicas, vec![viewed], &scope, ReplyFormat::of(&request), (&frames, *shard)).await
                 }
-                None => select_shard(&replicas, id, &scope, form, &frames).await,
-            };
-            if let Err(error) = &last
-                && error.kind() == Kind::Corrupt
-                && let Some(damage) = damage
-            {
-                damage.report(&error.message);
-            }
-            send(&frames, *shard, last.unwrap_or_else(Frame::Error)).await;
-        }
+            },
+            Err(error) => Frame::Error(shard_error(&error)),
+        };
+        send(&frames, *shard, last).await;
     });
     until_disconnected(&frames, join_all(shards)).await;
 }
@@ -271,36 +285,33 @@ async fn send(frames: &Frames, shard: u32, frame: Frame) -> bool {
     frames.send(Ok(select::SelectFrame { shard, frame: Some(frame) })).await.is_ok()
 }
 
-/// Sends the series of a shard, and returns the last frame.
-async fn select_shard(
+/// Sends the merged series of some shards in frames for the shard `id`, and returns the last frame.
+async fn send_series(
     replicas: &Arc<Replicas>,
-    shard: ShardId,
+    views: Vec<Viewed>,
     scope: &Arc<ReadScope>,
     form: ReplyFormat,
-    frames: &Frames,
-) -> Result<Frame, select::ShardError> {
+    (frames, id): (&Frames, u32),
+) -> Frame {
     let end = Frame::End(select::End {});
     let started = replicas.clock().now();
-    let replica = replicas.require(shard).map_err(|error| shard_error(&error))?;
-    let (count, view) = replica.view(scope.consistency).await.map_err(|error| shard_error(&error))?;
-    if !send(frames, shard.0, Frame::Header(header(count, &view, &scope.tenant))).await {
-        return Ok(end);
-    }
-    let scope = scope.clone();
-    let guard = CancelGuard::default();
+    let (scope, guard) = (scope.clone(), CancelGuard::default());
     let is_wanted = guard.is_wanted();
-    let is_short = view.is_small_selection(&scope.tenant, &scope.matchers, scope.range);
+    let is_small = |it: &Viewed| it.view.is_small_selection(&scope.tenant, &scope.matchers, scope.range);
+    let is_short = views.len() <= SHORT_SHARDS && views.iter().all(is_small);
     let beginning = move || {
-        let mut batches = Batches::find(&view, &scope, form, &is_wanted)?;
+        let mut batches = Batches::find(views, &scope, form, &is_wanted)?;
         Some((batches.next(), batches))
     };
-    let Some((mut batch, mut batches)) = replicas.reading().run_unless(is_short, beginning).await else {
-        return Ok(end);
-    };
+    let Some((mut batch, mut batches)) = replicas.reading().run_unless(is_short, beginning).await else { return end };
     let mut reading = replicas.clock().now() - started;
     loop {
-        let Some(series) = batch.map_err(|error| error.to_wire(shard))? else { break };
-        if !send(frames, shard.0, Frame::Series(series)).await || batches.are_over() {
+        let series = match batch {
+            Ok(Some(series)) => series,
+            Ok(None) => break,
+            Err(error) => return Frame::Error(error),
+        };
+        if !send(frames, id, Frame::Series(series)).await || batches.are_over() {
             break;
         }
         let resumed = replicas.clock().now();
@@ -308,7 +319,7 @@ async fn select_shard(
         reading += replicas.clock().now() - resumed;
     }
     replicas.metrics().select_seconds.observe(reading.as_secs_f64());
-    Ok(end)
+    end
 }
 
 #[cfg(test)]

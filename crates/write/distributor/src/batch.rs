@@ -1,10 +1,14 @@
 //! Records in delivery, and their outcome.
 
+use std::sync::Arc;
+
 use model::Slot;
 use prost::Message;
 use proto::entry::{Outcome, Record, RecordAnswer};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
+
+use crate::slot_order::Queued;
 
 /// A record to be delivered.
 #[derive(Clone, Debug)]
@@ -53,12 +57,14 @@ impl Dropped {
 pub const RECORD_OVERHEAD: usize = 1 << 10;
 
 /// How the shard of a record was chosen.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Routed {
     /// The slot of the record; `None`: its series may belong to several slots.
     pub(crate) slot: Option<Slot>,
     /// The version of the shard map.
     pub(crate) by: u64,
+    /// Makes later records of the slot follow this one.
+    pub(crate) queued: Option<Arc<Queued>>,
 }
 
 /// A record that waits for its answer.
@@ -71,6 +77,8 @@ pub(crate) struct Waiting {
     pub(crate) bytes: usize,
     /// When it was appended.
     pub(crate) since: Instant,
+    /// When it is sent at the latest, unless a batch of its shard is in flight.
+    pub(crate) due: Instant,
     answer: oneshot::Sender<Delivery>,
 }
 
@@ -79,11 +87,11 @@ impl Waiting {
         routed: Routed,
         record: Record,
         samples: u32,
-        since: Instant,
+        (since, due): (Instant, Instant),
     ) -> (Self, oneshot::Receiver<Delivery>) {
         let (answer, delivery) = oneshot::channel();
         let bytes = record.encoded_len();
-        (Self { routed, record, samples, bytes, since, answer }, delivery)
+        (Self { routed, record, samples, bytes, since, due, answer }, delivery)
     }
 
     /// Its approximate size in memory.

@@ -43,7 +43,9 @@ struct Queue {
     /// Sorted by age, the oldest in front.
     records: VecDeque<Waiting>,
     bytes: usize,
-    /// When the oldest record of the batch in flight was appended.
+    /// The earliest time at which a record was due since the queue was empty.
+    due: Option<Instant>,
+    /// When the batch in flight was due.
     in_flight_since: Option<Instant>,
     /// Notified when there may be a new batch.
     changed: Arc<Notify>,
@@ -67,7 +69,7 @@ impl Buffer {
         self.state.lock().held_bytes as f64 / self.config.buffer.bytes().max(1) as f64
     }
 
-    /// How long the oldest record that is being sent has waited for its answer.
+    /// How long the oldest record that is being sent has waited for its answer since it was due.
     pub(crate) fn longest_wait(&self) -> Duration {
         let oldest = self.state.lock().shards.values().filter_map(|queue| queue.in_flight_since).min();
         oldest.map_or(Duration::ZERO, |since| self.clock.now().duration_since(since))
@@ -103,9 +105,7 @@ impl Buffer {
         self.metrics.count_in(&waiting);
         let is_new = !state.shards.contains_key(&shard);
         let queue = state.shards.entry(shard).or_default();
-        queue.bytes += waiting.bytes;
-        queue.records.push_back(waiting);
-        queue.changed.notify_waiters();
+        queue.insert(queue.records.len(), waiting, &self.config);
         is_new
     }
 
@@ -160,10 +160,8 @@ impl Buffer {
         }
         let is_new = !state.shards.contains_key(&shard);
         let queue = state.shards.entry(shard).or_default();
-        queue.bytes += waiting.bytes;
         let place = queue.records.partition_point(|other| other.since <= waiting.since);
-        queue.records.insert(place, waiting);
-        queue.changed.notify_waiters();
+        queue.insert(place, waiting, &self.config);
         is_new
     }
 
@@ -178,8 +176,7 @@ impl Buffer {
     pub(crate) fn give_back(&self, shard: ShardId, batch: Batch) {
         let mut state = self.state.lock();
         let queue = state.shards.entry(shard).or_default();
-        queue.bytes += batch.bytes;
-        batch.records.into_iter().rev().for_each(|waiting| queue.records.push_front(waiting));
+        batch.records.into_iter().rev().for_each(|waiting| queue.insert(0, waiting, &self.config));
     }
 
     /// Waits until every record has its answer.
@@ -227,11 +224,26 @@ impl Queue {
         self.records.front().map(|waiting| waiting.since)
     }
 
+    /// Adds a record, and wakes the sender if the next batch is due earlier now.
+    fn insert(&mut self, place: usize, waiting: Waiting, config: &Config) {
+        self.bytes += waiting.bytes;
+        let is_earlier = self.due.is_none_or(|due| waiting.due < due);
+        if is_earlier {
+            self.due = Some(waiting.due);
+        }
+        self.records.insert(place, waiting);
+        if is_earlier || self.bytes >= config.batch.bytes() as usize {
+            self.changed.notify_waiters();
+        }
+    }
+
     /// The next batch. It is requested when the one before is answered.
     fn next_batch(&mut self, now: Instant, config: &Config) -> NextBatch {
         self.in_flight_since = None;
-        let Some(since) = self.oldest() else { return NextBatch::None };
-        let due = since + config.linger;
+        let Some(due) = self.due.filter(|_| !self.records.is_empty()) else {
+            self.due = None;
+            return NextBatch::None;
+        };
         if self.bytes < config.batch.bytes() as usize && now < due {
             return NextBatch::At(due);
         }
@@ -244,7 +256,10 @@ impl Queue {
             batch.records.reserve(self.records.len().min(64));
             batch.push(self.records.pop_front().expect("the queue has a front"));
         }
-        self.in_flight_since = Some(since);
+        self.in_flight_since = batch.records.iter().map(|waiting| waiting.due.min(now)).min();
+        if self.records.is_empty() {
+            self.due = None;
+        }
         NextBatch::Ready(batch)
     }
 }

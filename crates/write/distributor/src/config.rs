@@ -11,7 +11,7 @@ pub struct Config {
     pub buffer: ByteSize,
     /// The maximum size of a batch. A larger record is sent alone.
     pub batch: ByteSize,
-    /// How long the first record of a batch waits for others.
+    /// How long the first record of a batch waits for others, unless its producer allows more.
     pub linger: Duration,
     /// The timeout of a batch, after which its outcome is unknown and it is sent again.
     pub deadline: Duration,
@@ -24,6 +24,8 @@ impl Config {
     pub const BATCH: ByteSize = ByteSize::kib(256);
     /// Short compared with the 20 ms for which a leader gathers records.
     pub const LINGER: Duration = Duration::from_millis(5);
+    /// The longest period at which records are sent together. With the time for a commit, they are readable within a second.
+    pub const PERIOD: Duration = Duration::from_millis(800);
     /// Well above an election with its fsyncs, well below the shortest sensible scrape interval.
     pub const DEADLINE: Duration = Duration::from_secs(2);
 }

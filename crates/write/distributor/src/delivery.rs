@@ -6,13 +6,15 @@ use std::time::Duration;
 use model::{NodeId, ShardId};
 use proto::entry::RecordAnswer;
 use stdx::{Backoff, Clock, Rng, Tasks};
+use tokio::sync::oneshot;
 
 use crate::batch::Batch;
 use crate::buffer::Buffer;
 use crate::link::{Failure, Links};
 use crate::metrics::Metrics;
-use crate::moved::follow;
+use crate::moved::{follow, moved_answers};
 use crate::route::{Round, Routes};
+use crate::slot_order::SlotOrder;
 
 /// The pauses between retries. The shortest is about the time to commit an entry.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
@@ -23,6 +25,7 @@ pub(crate) struct Shared {
     pub(crate) buffer: Buffer,
     pub(crate) links: Arc<Links>,
     pub(crate) routes: Arc<dyn Routes>,
+    pub(crate) order: SlotOrder,
     pub(crate) metrics: Metrics,
     pub(crate) clock: Clock,
     pub(crate) tasks: Tasks,
@@ -36,12 +39,14 @@ pub(crate) struct Sender {
     round: Round,
     backoff: Backoff,
     rng: Rng,
+    /// Closed when the last records that the shard has refused are queued again.
+    following: Option<oneshot::Receiver<()>>,
 }
 
 impl Sender {
     pub(crate) fn new(shared: Arc<Shared>, shard: ShardId, rng: Rng) -> Self {
         let backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, rng.fork());
-        Self { shared, shard, round: Round::default(), backoff, rng }
+        Self { shared, shard, round: Round::default(), backoff, rng, following: None }
     }
 
     /// Delivers one batch after another until the distributor stops.
@@ -60,12 +65,16 @@ impl Sender {
     }
 
     /// Handles the answers to a batch. Records of moved slots are sent to the new owners.
-    fn finish(&self, mut batch: Batch, mut answers: Vec<RecordAnswer>) {
+    fn finish(&mut self, mut batch: Batch, mut answers: Vec<RecordAnswer>) {
         let moved = batch.take_moved(&mut answers);
         self.shared.buffer.finish(batch, answers);
         if !moved.is_empty() {
-            let following = follow(self.shared.clone(), self.rng.fork(), moved);
-            self.shared.tasks.spawn("append-moved", following);
+            let (done, closed) = oneshot::channel();
+            let following = follow(self.shared.clone(), self.rng.fork(), moved, self.following.replace(closed));
+            self.shared.tasks.spawn("append-moved", async move {
+                following.await;
+                drop(done);
+            });
         }
     }
 
@@ -74,11 +83,15 @@ impl Sender {
         let shared = self.shared.clone();
         let start = shared.clock.now();
         loop {
+            let map = shared.routes.shard_map();
+            if map.as_ref().is_some_and(|map| map.has_removed(self.shard)) {
+                return moved_answers(batch.records.len());
+            }
             let Some(node) = self.round.next(&*shared.routes, self.shard) else {
                 shared.clock.sleep(self.backoff.next_pause()).await;
                 continue;
             };
-            let map_epoch = shared.routes.shard_map().map_or(0, |map| map.epoch);
+            let map_epoch = map.map_or(0, |map| map.epoch);
             let failure =
                 match shared.links.append(node, self.shard, map_epoch, (batch.bytes, batch.to_records())).await {
                     Ok(answers) => {

@@ -24,12 +24,14 @@ use crate::metrics::Metrics;
 use crate::moved::start_sender;
 use crate::pushed::{self, Envelope, PushSettings, PushedSeries};
 use crate::route::Routes;
+use crate::slot_order::SlotOrder;
 
 /// Delivers records to the leaders of their shards. Cheap to clone; clones share one buffer.
 #[derive(Clone)]
 pub struct Distributor {
     shared: Arc<Shared>,
     rng: Rng,
+    linger: Duration,
 }
 
 /// A future of the outcomes of several records, in their order.
@@ -59,11 +61,12 @@ impl Distributor {
             buffer: Buffer::new(config, clock.clone(), metrics.clone()),
             links: Links::new(nodes, clock.clone(), config, tasks.clone()),
             routes,
+            order: SlotOrder::new(),
             metrics,
             clock,
             tasks,
         };
-        Self { shared: Arc::new(shared), rng }
+        Self { shared: Arc::new(shared), rng, linger: config.linger }
     }
 
     /// Whether the shard map is loaded. Before that, records are dropped.
@@ -88,13 +91,24 @@ impl Distributor {
     /// [`Outcome::UnknownLayout`](proto::entry::Outcome::UnknownLayout) are answers: the caller has to send such a record again
     /// with the missing data.
     pub fn append(&self, records: Vec<Outgoing>) -> Appended {
+        self.append_within(records, Duration::ZERO)
+    }
+
+    /// Like [`Self::append`], for records that may wait up to `limit` before they are sent.
+    ///
+    /// They wait for the next multiple of a period by the wall clock. So the records of all shards and of all processes arrive
+    /// together, and share messages, Raft entries and syncs.
+    pub fn append_within(&self, records: Vec<Outgoing>, limit: Duration) -> Appended {
         let map = self.shared.routes.shard_map();
-        let by = map.as_ref().map_or(0, |map| map.epoch);
         let routed = |Outgoing { slot, mut record, samples }| {
-            let shard = map.as_ref().map(|map| record::route(&mut record, slot, map));
-            (shard, Routed { slot: Some(slot), by }, (record, samples))
+            let queued = map.as_ref().map(|map| {
+                let owner = record::route(&mut record, slot, map);
+                self.shared.order.join(map.slots_of(&record.tenant).slot(&record.tenant, slot), owner, map.epoch)
+            });
+            let (shard, by) = queued.as_ref().map(|queued| (queued.shard, queued.map_epoch)).unzip();
+            (shard, Routed { slot: Some(slot), by: by.unwrap_or(0), queued }, (record, samples))
         };
-        self.deliver(records.into_iter().map(routed))
+        self.deliver(records.into_iter().map(routed), limit)
     }
 
     /// Queues pushed samples for delivery, in one record for each shard if they fit. Otherwise like [`Self::append`]. `ring` is that
@@ -119,23 +133,30 @@ impl Distributor {
     ) -> Result<Appended, EncodeError> {
         let envelope = Envelope { tenant, ring: ring.as_str(), settings };
         let map = self.shared.routes.shard_map();
-        let routed = Routed { slot: None, by: map.as_ref().map_or(0, |map| map.epoch) };
+        let routed = Routed { slot: None, by: map.as_ref().map_or(0, |map| map.epoch), queued: None };
         Ok(match map {
             Some(map) => {
                 let records = pushed::routed(envelope, series, &map)?.into_iter();
-                self.deliver(records.map(|(shard, counted)| (Some(shard), routed, counted)))
+                self.deliver(records.map(|(shard, counted)| (Some(shard), routed.clone(), counted)), Duration::ZERO)
             }
-            None => self
-                .deliver(pushed::records(envelope, series.iter())?.into_iter().map(|counted| (None, routed, counted))),
+            None => {
+                let records = pushed::records(envelope, series.iter())?.into_iter();
+                self.deliver(records.map(|counted| (None, routed.clone(), counted)), Duration::ZERO)
+            }
         })
     }
 
     /// Queues records for their shards. Records without a known shard are dropped.
-    fn deliver(&self, records: impl ExactSizeIterator<Item = (Option<ShardId>, Routed, (Record, u32))>) -> Appended {
+    fn deliver(
+        &self,
+        records: impl ExactSizeIterator<Item = (Option<ShardId>, Routed, (Record, u32))>,
+        limit: Duration,
+    ) -> Appended {
         let now = self.shared.clock.now();
+        let due = now + delay(self.shared.clock.wall_ms(), self.linger, limit);
         let mut pending = Vec::with_capacity(records.len());
         for (shard, routed, (record, samples)) in records {
-            let (waiting, delivery) = Waiting::new(routed, record, samples, now);
+            let (waiting, delivery) = Waiting::new(routed, record, samples, (now, due));
             pending.push(delivery);
             let Some(shard) = shard else {
                 self.shared.buffer.drop_record(waiting, Dropped::NoShardMap);
@@ -161,6 +182,15 @@ impl Distributor {
         tasks.wait().await;
         buffer.stop();
     }
+}
+
+/// The time from `wall_ms` to the end of the longest period within `limit`; `linger` if there is none. Each period is half of the
+/// one before, so that records with different limits are sent together too.
+fn delay(wall_ms: i64, linger: Duration, limit: Duration) -> Duration {
+    let periods = [1, 2, 4, 8, 16].map(|share| Config::PERIOD / share);
+    let Some(period) = periods.into_iter().find(|period| *period <= limit) else { return linger };
+    let period_ms = period.as_millis() as i64;
+    Duration::from_millis((period_ms - wall_ms.rem_euclid(period_ms)).unsigned_abs())
 }
 
 impl Appended {

@@ -18,6 +18,7 @@ mod moved;
 mod pushed;
 mod relay;
 mod route;
+mod slot_order;
 mod window;
 
 pub use batch::{Delivery, Dropped, Outgoing, RECORD_OVERHEAD};

@@ -7,6 +7,7 @@ use model::ShardId;
 use proto::entry::RecordAnswer;
 use ring::ShardMap;
 use stdx::Rng;
+use tokio::sync::oneshot;
 
 use crate::batch::{Dropped, Waiting};
 use crate::delivery::{Sender, Shared};
@@ -19,19 +20,30 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const LONGEST_WAIT: Duration = Duration::from_secs(2);
 
 /// Sends records to the new owners of their slots, once there is a newer shard map than the one by which they were routed. If
-/// that map does not have the move yet, the old owners reject the records again.
-pub(crate) async fn follow(shared: Arc<Shared>, rng: Rng, moved: Vec<Waiting>) {
+/// that map does not have the move yet, the old owners reject the records again. They stay behind the records of the
+/// same shard that were refused `earlier`.
+pub(crate) async fn follow(shared: Arc<Shared>, rng: Rng, moved: Vec<Waiting>, earlier: Option<oneshot::Receiver<()>>) {
     shared.metrics.count_retry("moved");
     let oldest = moved.iter().map(|waiting| waiting.routed.by).min().unwrap_or(0);
     tokio::select! {
         () = newer_map(&shared, oldest) => {}
         () = shared.tasks.stopped() => {}
     }
+    if let Some(earlier) = earlier {
+        // Nothing is sent: the channel is closed.
+        earlier.await.ok();
+    }
     let map = shared.routes.shard_map().expect("routed records have a shard map");
     for mut waiting in moved {
         waiting.routed.by = map.epoch;
         match waiting.routed.slot {
-            Some(slot) => send_again(&shared, &rng, record::route(&mut waiting.record, slot, &map), waiting),
+            Some(slot) => {
+                let shard = record::route(&mut waiting.record, slot, &map);
+                let queued = waiting.routed.queued.take_if(|queued| queued.shard != shard);
+                send_again(&shared, &rng, shard, waiting);
+                // Only now may new records go to the new owner.
+                drop(queued);
+            }
             None => split_by_shard(&shared, &rng, &map, waiting),
         }
     }
@@ -64,7 +76,7 @@ fn split_by_shard(shared: &Arc<Shared>, rng: &Rng, map: &ShardMap, waiting: Wait
     };
     let mut pending = Vec::with_capacity(parts.len());
     for (shard, (record, samples)) in parts {
-        let (part, delivery) = Waiting::new(waiting.routed, record, samples, waiting.since);
+        let (part, delivery) = Waiting::new(waiting.routed.clone(), record, samples, (waiting.since, waiting.due));
         pending.push(delivery);
         if shared.buffer.push(shard, part) {
             start_sender(shared, rng, shard);
@@ -99,6 +111,11 @@ pub(crate) fn merge(one: RecordAnswer, other: RecordAnswer) -> RecordAnswer {
         rejected: one.rejected.into_iter().chain(other.rejected).collect(),
         ..RecordAnswer::default()
     }
+}
+
+/// The answers to records for a shard that was removed, which would have refused them too.
+pub(crate) fn moved_answers(count: usize) -> Vec<RecordAnswer> {
+    vec![RecordAnswer { outcome: proto::entry::Outcome::Moved.into(), ..RecordAnswer::default() }; count]
 }
 
 /// The answer to an invalid record, which its shard would have rejected, too.

@@ -16,7 +16,7 @@ use transport::Nodes;
 
 use crate::config::Config;
 use crate::link::{Failure, Links};
-use crate::moved::{malformed, merge};
+use crate::moved::{malformed, merge, moved_answers};
 use crate::pushed;
 use crate::route::{Round, Routes};
 
@@ -83,6 +83,9 @@ impl Relay {
         let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(200), self.rng.fork());
         let mut round = Round::default();
         while self.clock.now() < until {
+            if self.routes.shard_map().is_some_and(|map| map.has_removed(shard)) {
+                return Reply::Answer(Answer { records: moved_answers(records.len()) });
+            }
             let Some(node) = round.next(&*self.routes, shard) else {
                 self.clock.sleep(backoff.next_pause()).await;
                 continue;

@@ -108,6 +108,7 @@ impl Meta for MetaService {
         remove: meta::RemoveRequest => meta::RemoveReply;
         place: meta::PlaceRequest => meta::PlaceReply;
         move_slot: meta::MoveSlotRequest => meta::MoveSlotReply;
+        set_shard_count: meta::ShardCount => meta::SetShardCountReply;
         finalize: meta::FinalizeRequest => meta::FinalizeReply;
         remove_ring: meta::RemoveRingRequest => meta::RemoveRingReply;
         status: meta::StatusRequest => meta::StatusReply;

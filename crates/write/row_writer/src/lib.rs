@@ -16,6 +16,7 @@
 mod computed;
 mod definition;
 mod disk_buffer;
+mod families;
 mod handshake;
 mod metrics;
 mod numbers;
@@ -29,6 +30,7 @@ mod target_rows;
 
 pub use computed::{BufferedSeries, ComputedSeries, ComputedTick, NotStored, Stored};
 pub use disk_buffer::DiskBufferConfig;
+pub use families::{Families, KnownFamilies};
 pub use metrics::DeliveryMetrics;
 pub use numbers::{NumberedExemplar, Numbers, Stamp};
 pub use outbox::Outbox;
@@ -36,4 +38,4 @@ pub use row::{PartRow, Scratch};
 pub use several::Several;
 pub use shipment::{Header, PartOrder, Shipment, Shipped, ship};
 pub use sink::Sink;
-pub use target_rows::{Families, ResultSeries, TargetRows};
+pub use target_rows::{ResultSeries, TargetRows};

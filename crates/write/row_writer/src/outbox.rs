@@ -12,7 +12,7 @@ use stdx::{Clock, CpuPool, Tasks};
 
 use crate::disk_buffer::{DiskBuffer, DiskBufferConfig};
 use crate::metrics::DeliveryMetrics;
-use crate::shipment::{PartOrder, Shipment, Shipped, ship};
+use crate::shipment::{PartOrder, Shipment, Shipped, ship_scrape};
 use crate::sink::Sink;
 
 /// How long a scrape may wait for its answer in memory, if there is a disk buffer: longer than an election takes. A process
@@ -87,7 +87,7 @@ impl Outbox {
 
     /// Sends the parts of a scrape: the first ones are being sent, or kept, when this returns.
     pub fn send(&self, shipments: Vec<Shipment>, part_order: PartOrder) -> BoxFuture<'static, Vec<Shipped>> {
-        let Some(disk) = self.disk.clone() else { return ship(self.sink.clone(), shipments, part_order) };
+        let Some(disk) = self.disk.clone() else { return ship_scrape(self.sink.clone(), shipments, part_order) };
         let own = shipments.iter().map(|shipment| shipment.size_bytes() as u64).sum();
         if !self.sink.is_ready() || self.waiting_bytes.load(Ordering::Relaxed) + own > disk.memory_limit() {
             disk.begin();
@@ -98,7 +98,7 @@ impl Outbox {
         };
         self.waiting_bytes.fetch_add(own, Ordering::Relaxed);
         let waiting = WaitingBytes { total: self.waiting_bytes.clone(), own };
-        let mut sent = ship(self.sink.clone(), shipments, part_order);
+        let mut sent = ship_scrape(self.sink.clone(), shipments, part_order);
         let clock = self.clock.clone();
         async move {
             tokio::select! {

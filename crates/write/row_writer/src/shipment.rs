@@ -5,6 +5,7 @@ mod stored;
 mod tree;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use distributor::{Delivery, Dropped, Outgoing};
@@ -179,9 +180,28 @@ impl Shipment {
 
 /// Sends the parts of a result: the first ones are being sent when this returns.
 pub fn ship(sink: Arc<dyn Sink>, shipments: Vec<Shipment>, part_order: PartOrder) -> BoxFuture<'static, Vec<Shipped>> {
+    ship_within(sink, shipments, part_order, Duration::ZERO)
+}
+
+/// Like [`ship`] for a scrape, whose first parts may wait for those of other scrapes for a quarter of its interval.
+pub(crate) fn ship_scrape(
+    sink: Arc<dyn Sink>,
+    shipments: Vec<Shipment>,
+    part_order: PartOrder,
+) -> BoxFuture<'static, Vec<Shipped>> {
+    let interval_ms = shipments.first().map_or(0, |shipment| shipment.header.interval_ms);
+    ship_within(sink, shipments, part_order, Duration::from_millis(interval_ms.unsigned_abs() / 4))
+}
+
+fn ship_within(
+    sink: Arc<dyn Sink>,
+    shipments: Vec<Shipment>,
+    part_order: PartOrder,
+    limit: Duration,
+) -> BoxFuture<'static, Vec<Shipped>> {
     let is_due = |shipment: &Shipment| part_order == PartOrder::Together || tree::parent(shipment.part).is_none();
     let (due, waiting): (Vec<Shipment>, Vec<Shipment>) = shipments.into_iter().partition(is_due);
-    let first = append(&*sink, &due);
+    let first = sink.append_within(records_of(&due), limit);
     async move {
         let answered = due.into_iter().zip(first.await).collect();
         Shipping { sink, answered, waiting, shipped: Vec::new() }.finish().await
@@ -225,7 +245,7 @@ impl Shipping {
 
     async fn send(&mut self, due: Vec<Shipment>) {
         if !due.is_empty() {
-            let deliveries = append(&*self.sink, &due).await;
+            let deliveries = self.sink.append(records_of(&due)).await;
             self.answered.extend(due.into_iter().zip(deliveries));
         }
     }
@@ -243,8 +263,8 @@ impl Shipping {
     }
 }
 
-fn append(sink: &dyn Sink, shipments: &[Shipment]) -> BoxFuture<'static, Vec<Delivery>> {
-    sink.append(shipments.iter().map(|shipment| shipment.outgoing.clone()).collect())
+fn records_of(shipments: &[Shipment]) -> Vec<Outgoing> {
+    shipments.iter().map(|shipment| shipment.outgoing.clone()).collect()
 }
 
 fn outgoing(header: &Header, scrape: entry::Scrape, samples: u32) -> Outgoing {

@@ -15,6 +15,11 @@ pub trait Sink: Send + Sync + 'static {
     /// Accepts records, which are being sent when this returns. The future returns their outcomes, in the same order.
     fn append(&self, records: Vec<Outgoing>) -> BoxFuture<'static, Vec<Delivery>>;
 
+    /// Like [`Self::append`], for records that may wait up to `limit` for others.
+    fn append_within(&self, records: Vec<Outgoing>, _limit: Duration) -> BoxFuture<'static, Vec<Delivery>> {
+        self.append(records)
+    }
+
     /// Accepts samples that do not fit into rows, like [`Self::append`]. Their histograms are valid.
     fn push(&self, tenant: &TenantId, ring: &RingName, series: &[PushedSeries]) -> BoxFuture<'static, Vec<Delivery>>;
 
@@ -35,6 +40,10 @@ pub trait Sink: Send + Sync + 'static {
 impl Sink for Distributor {
     fn append(&self, records: Vec<Outgoing>) -> BoxFuture<'static, Vec<Delivery>> {
         Distributor::append(self, records).boxed()
+    }
+
+    fn append_within(&self, records: Vec<Outgoing>, limit: Duration) -> BoxFuture<'static, Vec<Delivery>> {
+        Distributor::append_within(self, records, limit).boxed()
     }
 
     fn push(&self, tenant: &TenantId, ring: &RingName, series: &[PushedSeries]) -> BoxFuture<'static, Vec<Delivery>> {

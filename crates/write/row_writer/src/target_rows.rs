@@ -1,12 +1,12 @@
 //! The parts of a target, and the assignment of its series to them.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 
 use model::{Labels, Metadata};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::definition::families_hash;
+use crate::families::{Families, KnownFamilies};
 use crate::numbers::{Numbers, Stamp};
 use crate::part::{Part, Placing};
 use crate::row::{PartRow, Scratch};
@@ -14,9 +14,6 @@ use crate::shipment::{PartOrder, Shipped};
 
 /// A target is split when it has more series than this for each part.
 const MAX_PART_SERIES: usize = 8192;
-
-/// The metadata of metric families, in the order of their result: their names as written there, types, help texts and units.
-pub type Families = Arc<[(Box<str>, Metadata)]>;
 
 /// The series of a result.
 #[derive(Clone, Copy, Debug, Default)]
@@ -72,6 +69,11 @@ impl TargetRows {
     /// The metric families of the last result that had series.
     pub fn families(&self) -> &Families {
         &self.families
+    }
+
+    /// Uses one copy of its families with the other targets that have the same.
+    pub fn share_families(&mut self, known: &mut KnownFamilies) {
+        known.share(self.families_hash, &mut self.families);
     }
 
     /// The known number of parts of the target; 0 before the first [`Self::set_series`].

@@ -85,8 +85,8 @@ fn a_single_process_becomes_a_cluster_with_all_its_samples() {
 
     let flag = site.page.quote("--cluster.bootstrap-expect=3");
     let _processes = site.form_cluster(|command| command.replace(flag, ""));
+    wait_until("the number of shards follows the flag", TIMEOUT, || (site.shard_count() == 6).then_some(()));
     site.wait_until_settled(3, 0);
-    assert_eq!(site.shard_count(), 4);
     wait_until_up(querier_port, 5);
     let after = samples(querier_port);
     assert!(after.starts_with(&before), "{before:?} became {after:?}");
@@ -158,7 +158,7 @@ impl Site {
 
     /// Without meta.
     fn shard_count(&self) -> usize {
-        list(&self.status()["shards"]).len() - 1
+        list(&self.status()["shards"]).len().saturating_sub(1)
     }
 }
 

@@ -76,8 +76,9 @@ async fn unfinished(shared: &Shared, cluster: &Cluster) -> Option<String> {
         let hardware = shared.world.machine(name);
         let entries = hardware.disk.open().entries(&Path::new(name).join("shards"));
         let folders: BTreeSet<String> = entries.unwrap_or_default().into_iter().map(|entry| entry.name).collect();
-        for (shard, held) in map.shards.iter().filter(|(shard, _)| **shard != ShardId::META) {
-            let is_here = held.replicas.contains(&node) || held.joining.contains(&node);
+        for shard in map.data_shards().chain((1..=map.scaling.last_removed).map(ShardId)) {
+            let is_here =
+                map.shards.get(&shard).is_some_and(|it| it.replicas.contains(&node) || it.joining.contains(&node));
             let is_left = folders.contains(&shard.to_string()) || hardware.log.durable_count(shard.0) > 0;
             if !is_here && is_left {
                 return Some(format!("{name} still has files or entries of shard {shard}, from which it was removed"));

@@ -29,7 +29,7 @@ pub(crate) struct ClusterFlags {
         value_parser = duration
     )]
     pub(crate) finalize_after: Duration,
-    /// Availability zone of this process. The replicas of a shard are spread over zones.
+    /// Availability zone of this process. The replicas of a shard are spread over zones, and queries prefer those in their own zone.
     #[arg(long = "cluster.zone", env = "RINGWOOD_CLUSTER_ZONE", default_value = "")]
     pub(crate) zone: String,
     /// gRPC address that other processes connect to, if it is not that of `--grpc.listen-address`.

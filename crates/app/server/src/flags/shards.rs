@@ -3,15 +3,17 @@
 use std::time::Duration;
 
 use clap::Args;
+use ring::ShardCount;
 use shared_flags::duration;
 use stdx::ByteSize;
 
 /// The flags for shards and their placement.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ShardFlags {
-    /// Number of shards of a new cluster, which can't be changed later. Default: 64, or 4 for a single-process cluster.
+    /// Number of shards, or `auto`, which follows the ingesters and the series. A cluster is resharded when the value changes on all
+    /// ingesters. Default: `auto` for a new cluster.
     #[arg(long = "shards", env = "RINGWOOD_SHARDS")]
-    pub(crate) count: Option<u32>,
+    pub(crate) count: Option<ShardCount>,
     /// Number of replicas of each shard of a new cluster, limited by the number of nodes.
     #[arg(
         long = "replication-factor",

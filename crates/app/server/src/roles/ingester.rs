@@ -14,6 +14,7 @@ use std::time::Duration;
 use cluster_state::ClusterParams;
 use consensus::{GroupError, LOG_TAIL, Timing};
 use ingester::{CompactionConfig, Ingester, IngesterConfig, IngesterEnv, IngesterError};
+use ring::ShardCount;
 use rocks_device::{LogMetrics, OpenError, RocksDevice};
 use stdx::{CpuPool, RealDisk};
 use transport::{Role, Socket};
@@ -23,9 +24,6 @@ use crate::addresses::grpc_address;
 use crate::process::Process;
 use crate::prometheus_import::{self, ImportNotice};
 
-/// The default number of shards, and that of a single-process cluster.
-const SHARDS: u32 = 64;
-const SINGLE_PROCESS_SHARDS: u32 = 4;
 /// How often the replicas of a shard compare hashes of their state, which walks over all heads.
 const DIGEST_EVERY: Duration = Duration::from_secs(300);
 /// The interval in which all files are verified once.
@@ -50,9 +48,15 @@ impl IngesterRole {
         let scaling = Scaling::of(process)?.map(Arc::new);
         let decision = prometheus_import::decide(process, &process.flags.storage.path.join("node"))?;
         let ingester = Arc::new(join_cluster(process, scaling.as_deref()).await?);
-        if let Some(scaling) = scaling.clone() {
-            let ingester = ingester.clone();
-            process.tasks.spawn_until_stopped("return-node", async move { scaling.return_node(&ingester).await });
+        let shards = process.flags.shards.count.unwrap_or_default();
+        match scaling.clone() {
+            Some(scaling) => {
+                let ingester = ingester.clone();
+                process.tasks.spawn_until_stopped("statefulset", async move {
+                    tokio::join!(scaling.return_node(&ingester), scaling.follow_shard_count(&ingester, shards));
+                });
+            }
+            None => ingester.configure_shards(shards, true),
         }
         if process.flags.is_single_process() {
             let socket = Socket(process.flags.storage.path.clone());
@@ -90,11 +94,10 @@ async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<In
         peers: if flags.is_single_process() { vec![IN_MEMORY_ADDRESS.to_owned()] } else { flags.cluster.peers.clone() },
         expect: scaling.map_or(expect, |scaling| scaling.founders(expect)),
         params: ClusterParams {
-            shards: flags.shards.count.unwrap_or(if flags.is_single_process() {
-                SINGLE_PROCESS_SHARDS
-            } else {
-                SHARDS
-            }),
+            shards: match flags.shards.count {
+                Some(ShardCount::Fixed(count)) => count,
+                _ => ShardCount::needed(expect as usize, 0),
+            },
             replication: flags.shards.replication_factor,
             block_window_ms: flags.shards.block_duration.as_millis() as i64,
         },

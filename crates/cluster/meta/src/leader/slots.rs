@@ -2,13 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
-use cluster_state::{ClusterState, MOVING_SLOTS, how_to_raise, level_of, wire};
-use futures::future::{BoxFuture, join_all};
+use cluster_state::{ClusterState, MOVING_SLOTS, RESHARDING, how_to_raise, level_of, wire};
+use futures::StreamExt;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
 use model::{NodeId, ShardId};
 use proto::ingest::GiveSlotRequest;
 use proto::meta;
 use proto::meta::command::Command;
+use proto::meta::reshard::{SlotsMoved, Step};
 use ring::{ShardMap, SlotMove};
 use transport::{ErrorKind, RpcError};
 
@@ -17,7 +21,10 @@ use crate::placement;
 use crate::placement::ShardLoad;
 
 /// How many slots move at once. A copy takes only a few entries, but the slot's writers wait for it.
-const SLOT_MOVES: usize = 4;
+pub(super) const SLOT_MOVES: usize = 128;
+
+/// How long a move that is done waits for others. Each end is sent to all processes with the whole map, so they share one.
+const END_LINGER: Duration = Duration::from_millis(250);
 
 /// Asks the leader of a slot's old owner to hand the slot to its new owner.
 pub type GiveSlot = Arc<dyn Fn(NodeId, GiveSlotRequest) -> BoxFuture<'static, Result<(), RpcError>> + Send + Sync>;
@@ -102,10 +109,42 @@ impl Leader {
         }
         let leaders = self.shard_leaders();
         let can_go = map.moves.iter().filter_map(|it| Some((*it, *leaders.get(&it.from)?, *leaders.get(&it.to)?)));
-        join_all(can_go.take(SLOT_MOVES).map(|(it, from, to)| self.step_slot(map, it, from, to))).await;
+        let mut giving: FuturesUnordered<_> =
+            can_go.take(SLOT_MOVES).map(|(it, from, to)| self.give(map, it, from, to)).collect();
+        while let Some(first) = giving.next().await {
+            let mut moves = Vec::from_iter(first);
+            let others = async {
+                while let Some(next) = giving.next().await {
+                    moves.extend(next);
+                }
+            };
+            if state.feature_level >= RESHARDING {
+                self.clock.timeout(END_LINGER, others).await;
+            }
+            self.end_moves(map, moves).await;
+        }
     }
 
-    async fn step_slot(&self, map: &ShardMap, it: SlotMove, from: NodeId, to: NodeId) {
+    async fn end_moves(&self, map: &ShardMap, moves: Vec<SlotMove>) {
+        let at_ms = self.wall_ms();
+        let ended = |it: &SlotMove| meta::SlotMoved { r#move: it.id, at_ms };
+        let command = match &moves[..] {
+            [] => return,
+            [only] => Command::SlotMoved(ended(only)),
+            all => {
+                let step = Step::Moved(SlotsMoved { moves: all.iter().map(ended).collect() });
+                Command::Reshard(meta::Reshard { step: Some(step), map_epoch: map.epoch })
+            }
+        };
+        if self.try_propose(command).await && !map.scaling.is_balancing {
+            for SlotMove { slot, from, to, .. } in moves {
+                tracing::info!(%slot, %from, %to, "a slot has moved");
+            }
+        }
+    }
+
+    /// Returns the move if the new owner has the slot's state.
+    async fn give(&self, map: &ShardMap, it: SlotMove, from: NodeId, to: NodeId) -> Option<SlotMove> {
         let SlotMove { id, slot, .. } = it;
         let request = GiveSlotRequest {
             r#move: id,
@@ -115,14 +154,7 @@ impl Leader {
             to_leader: to.0,
             tenants: map.tenants.iter().map(wire::tenant_slots_to_proto).collect(),
         };
-        match (self.steps.give_slot)(from, request).await {
-            Ok(()) => {
-                let moved = meta::SlotMoved { r#move: id, at_ms: self.wall_ms() };
-                if self.try_propose(Command::SlotMoved(moved)).await {
-                    tracing::info!(%slot, from = %it.from, to = %it.to, "a slot has moved");
-                }
-            }
-            Err(error) => tracing::info!(%slot, %error, "a slot could not be moved yet"),
-        }
+        let given = (self.steps.give_slot)(from, request).await;
+        given.inspect_err(|error| tracing::info!(%slot, %error, "a slot could not be moved yet")).ok().map(|()| it)
     }
 }

@@ -68,7 +68,7 @@ impl Leader {
     /// The next tenant to resize, and its new number of slots. Tenants that grow come first.
     fn due_resize(&self, map: &ShardMap, series: BTreeMap<TenantId, u64>) -> Option<(TenantId, u16)> {
         let TenantSizing { series_per_slot, shrink_after } = self.delays.tenants;
-        let (now, shards) = (self.clock.now(), map.data_shards().count());
+        let (now, shards) = (self.clock.now(), map.shard_count() as usize);
         let mut observed = self.observed.lock();
         let before = std::mem::take(&mut observed.small_since);
         let (mut growing, mut shrinking) = (None, None);

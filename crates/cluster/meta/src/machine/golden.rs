@@ -30,6 +30,7 @@ fn golden() -> meta::State {
         rebuilding: vec![1],
         by_hand: true,
         forced,
+        stage: 0,
     };
     let under_way = meta::SlotMove { r#move: 6, slot: 4095, from: 2, to: 1, since_ms: 0 };
     let shard_map = meta::ShardMap {
@@ -40,6 +41,7 @@ fn golden() -> meta::State {
         moved: vec![meta::SlotMove { r#move: 5, slot: 0, from: 2, to: 1, since_ms: 1_700_000_000_000 }],
         last_move: 6,
         forgotten_resize: 2,
+        scaling: None,
         tenants: vec![meta::Tenant { name: "team-a".to_owned(), resize: 3, slot_count: 2 }],
         resizing: Some(meta::Tenant { name: "team-b".to_owned(), resize: 4, slot_count: 1 }),
     };

@@ -285,3 +285,33 @@ fn watchers_get_changes_and_a_snapshot_has_the_whole_state() {
     assert!(restored.view().changes_since(1).is_none());
     assert_eq!(ask(&mut restored, register("newer:1", 0, 101)).node_id, 4);
 }
+
+#[test]
+fn a_watcher_that_is_behind_gets_only_the_newest_map() {
+    let mut machine = formed(3);
+    let mut watched = machine.state.clone();
+    for slot in 0..3 {
+        ask(&mut machine, Command::MoveSlot(meta::MoveSlotRequest { slot, to: 4 }));
+        ask(&mut machine, register(&format!("new:{slot}"), 0, 90 + u64::from(slot)));
+    }
+    let changes: Vec<Change> =
+        machine.view().changes_since(watched.version).unwrap().iter().flat_map(|it| it.to_vec()).collect();
+    assert_eq!(changes.iter().filter(|change| matches!(change, Change::ShardMap(_))).count(), 1);
+    watched.apply(machine.state.version, changes);
+    assert_eq!(watched, machine.state);
+}
+
+#[test]
+fn a_retired_shard_takes_no_slots_and_is_removed_only_without_them() {
+    use meta::reshard::{Remove, Step};
+    let mut machine = formed(3);
+    let step = |step, map_epoch| Command::Reshard(meta::Reshard { step: Some(step), map_epoch });
+    assert_eq!(ask(&mut machine, step(Step::Resize(3), 7)).refused, "the shard map has changed");
+    assert_eq!(ask(&mut machine, step(Step::Resize(3), 1)).refused, "");
+    let refused = ask(&mut machine, Command::MoveSlot(meta::MoveSlotRequest { slot: 0, to: 4 })).refused;
+    assert_eq!(refused, "shard 4 is starting or retired, and takes no slots");
+    ask(&mut machine, step(Step::Remove(Remove { shard: 4, shipped_until_ms: 5 }), 0));
+    let map = machine.state.shard_map.clone().unwrap();
+    assert_eq!((map.shard_count(), map.data_shards().count(), map.scaling.is_balancing), (3, 4, true));
+    assert_eq!(MetaMachine::from_proto(machine.to_proto()).unwrap().state, machine.state);
+}

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cluster_state::ClusterState;
 use model::{ShardId, Slot};
 use proto::meta;
-use ring::ShardMap;
+use ring::{ShardMap, Stage};
 
 /// The map after an order to move a slot; `None` if the slot is on that shard, or moving there. Pure.
 ///
@@ -15,6 +15,9 @@ pub(crate) fn ordered(state: &ClusterState, slot: Slot, to: ShardId) -> Result<O
     let map = state.shard_map.as_ref().ok_or("the cluster is not formed yet")?;
     if to == ShardId::META || !map.shards.contains_key(&to) {
         return Err(format!("there is no shard {to} for samples"));
+    }
+    if map.shards[&to].stage != Stage::Serving {
+        return Err(format!("shard {to} is starting or retired, and takes no slots"));
     }
     if let Some(under_way) = map.moves.iter().find(|it| it.slot == slot) {
         return match under_way.to == to {
@@ -85,7 +88,7 @@ pub(crate) fn settled(map: &ShardMap, loads: &BTreeMap<ShardId, ShardLoad>) -> B
 /// The overloaded shards. None while the load of some shard is unknown. Pure.
 pub(crate) fn hot_shards(map: &ShardMap, loads: &BTreeMap<ShardId, ShardLoad>) -> BTreeSet<ShardId> {
     let all: Option<Vec<(ShardId, f64)>> =
-        map.data_shards().map(|shard| Some((shard, loads.get(&shard)?.all))).collect();
+        map.shards_in(Stage::Serving).map(|shard| Some((shard, loads.get(&shard)?.all))).collect();
     let all = all.unwrap_or_default();
     let mean = all.iter().map(|(_, load)| load).sum::<f64>() / all.len().max(1) as f64;
     all.into_iter()
@@ -106,12 +109,12 @@ pub(crate) fn slot_to_move(
         map.shards.get(&shard).is_some_and(|it| it.is_stable())
             && map.moves.iter().all(|it| it.from != shard && it.to != shard)
     };
-    if map.moves.len() >= MAX_MOVES || !is_free(from) {
+    if map.moves.len() >= MAX_MOVES || map.scaling.is_balancing || !is_free(from) {
         return None;
     }
     let load = loads.get(&from)?;
     // The metadata shard has no slots, although its leader reports a load.
-    let others = map.data_shards().filter(|shard| *shard != from && is_free(*shard));
+    let others = map.shards_in(Stage::Serving).filter(|shard| *shard != from && is_free(*shard));
     let others = others.filter_map(|shard| Some((shard, loads.get(&shard)?)));
     let (to, least) = others.min_by(|(_, a), (_, b)| a.all.total_cmp(&b.all))?;
     let rests =

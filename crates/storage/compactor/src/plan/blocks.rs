@@ -73,7 +73,7 @@ impl Planner {
     /// Whether all shards have shipped a window, or it has waited long enough for the others.
     fn is_due(&self, window: &[Entry]) -> bool {
         let shards: BTreeSet<_> = window.iter().map(|(_, block)| block.shard).filter(|it| *it != NO_SHARD).collect();
-        self.state.params.is_some_and(|params| shards.len() >= params.shards as usize)
+        self.state.shard_map.as_ref().is_some_and(|map| shards.len() >= map.data_shards().count())
             || window.iter().any(|(_, block)| block.added_version <= self.settled_version)
     }
 

@@ -2,7 +2,8 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::Arc;
+use std::ops::Range;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use chunk::State;
@@ -44,20 +45,36 @@ pub(super) struct Column {
 enum Part {
     /// Encoded rows, parsed once for all series.
     Piece(Column, OpenPiece),
-    /// Raw rows.
-    Rows(Column, Vec<Arc<Row>>),
+    /// The positions of raw rows in their target, and their timestamp column.
+    Rows(Range<usize>, LazyColumn),
+}
+
+/// The timestamp column of raw rows, which is encoded only if a chunk is.
+pub(super) struct LazyColumn {
+    id: u64,
+    column: OnceLock<Column>,
+}
+
+impl LazyColumn {
+    fn of(&self, rows: &[Arc<Row>]) -> &Column {
+        self.column.get_or_init(|| {
+            let (times, mut encoded): (Vec<i64>, _) = (rows.iter().map(|row| row.time).collect(), Vec::new());
+            chunk::times::encode(&times, &mut encoded);
+            Column { id: self.id, times: Arc::new(Times::new(encoded.into())) }
+        })
+    }
 }
 
 impl Part {
-    /// Adds the chunks of a series, given its id, its float column and its member.
-    fn push<C: ChunkForm>(&self, (series, column, member): (u32, u32, u32), chunks: &mut Vec<C>) {
+    /// Adds the chunks of a series, given the raw rows of its target, its id, its float column and its member.
+    fn push<C: ChunkForm>(&self, raw: &[Arc<Row>], (series, column, member): (u32, u32, u32), chunks: &mut Vec<C>) {
         let (times, rows) = match self {
             Self::Piece(times, OpenPiece { floats, histograms, .. }) => {
                 let found = [floats, histograms].into_iter().filter_map(|section| section.find(series));
                 chunks.extend(found.map(|chunk| C::encoded(times, chunk)));
                 return;
             }
-            Self::Rows(times, rows) => (times, rows),
+            Self::Rows(rows, times) => (times, &raw[rows.clone()]),
         };
         if column != NONE {
             chunks.extend(C::of_rows(times, rows, (series, column)));
@@ -66,7 +83,7 @@ impl Part {
             let mut chunk = Vec::new();
             let encoded = encode_histograms(rows, (series, member), &mut chunk);
             if encoded.expect("an accepted histogram is valid") {
-                chunks.push(C::encoded(times, chunk.into()));
+                chunks.push(C::encoded(times.of(rows), chunk.into()));
             }
         }
     }
@@ -78,7 +95,7 @@ pub(super) trait ChunkForm: Sized {
     fn encoded(column: &Column, chunk: Bytes) -> Self;
 
     /// Converts the float column of a series in raw rows; `None` if no row has a value or a marker for it.
-    fn of_rows(times: &Column, rows: &[Arc<Row>], column: (u32, u32)) -> Option<Self>;
+    fn of_rows(times: &LazyColumn, rows: &[Arc<Row>], column: (u32, u32)) -> Option<Self>;
 
     /// Wraps floats of a standalone series, if this form can hold them without encoding.
     fn of_floats(_samples: &[Timed]) -> Option<Self> {
@@ -87,7 +104,8 @@ pub(super) trait ChunkForm: Sized {
 
     /// Converts the value or the marker of a series in one raw row.
     fn of_row(times: impl FnOnce() -> Column, row: &Arc<Row>, column: (u32, u32)) -> Option<Self> {
-        Self::of_rows(&times(), std::slice::from_ref(row), column)
+        let times = times();
+        Self::of_rows(&LazyColumn { id: times.id, column: times.into() }, std::slice::from_ref(row), column)
     }
 }
 
@@ -97,9 +115,9 @@ impl ChunkForm for SelectedChunk {
         Self { times_id: column.id, times: column.times.encoded().clone(), chunk }
     }
 
-    fn of_rows(times: &Column, rows: &[Arc<Row>], column: (u32, u32)) -> Option<Self> {
-        let mut chunk = Vec::new();
-        encode_column(rows, column, &mut Vec::new(), &mut chunk).then(|| Self::encoded(times, chunk.into()))
+    fn of_rows(times: &LazyColumn, rows: &[Arc<Row>], column: (u32, u32)) -> Option<Self> {
+        let (mut values, mut chunk) = (Vec::with_capacity(rows.len()), Vec::with_capacity(16 + 2 * rows.len()));
+        encode_column(rows, column, &mut values, &mut chunk).then(|| Self::encoded(times.of(rows), chunk.into()))
     }
 }
 
@@ -109,10 +127,13 @@ impl ChunkForm for Chunk {
         Self::Encoded { times: column.times.clone(), bytes: chunk }
     }
 
-    fn of_rows(_: &Column, rows: &[Arc<Row>], (series, column): (u32, u32)) -> Option<Self> {
+    fn of_rows(_: &LazyColumn, rows: &[Arc<Row>], (series, column): (u32, u32)) -> Option<Self> {
         let mut samples = room_for_floats(rows.len());
         let mut starts_of = StartsOf::new(series);
-        for row in rows {
+        let (plain, others) = rows.split_at(rows.iter().take_while(|row| row.is_plain(column as usize)).count());
+        samples.floats.extend(plain.iter().map(|row| row.values[column as usize]));
+        samples.float_times.extend(plain.iter().map(|row| row.time));
+        for row in others {
             if let Some((value, start_ms)) = float_of(row, column, &mut starts_of) {
                 samples.push(&Sample { timestamp: Timestamp(row.time), value: Value::Float(value) }, start_ms);
             }
@@ -242,7 +263,7 @@ impl Reading {
         let column = target.members.columns[member as usize];
         chunks.reserve(parts.len());
         for part in parts.iter() {
-            part.push((series, column, member), chunks);
+            part.push(&target.rows, (series, column, member), chunks);
         }
         Ok(())
     }
@@ -257,10 +278,11 @@ impl Reading {
             parts.push(self.open(&frame.bytes)?);
         }
         // Only the rows in the range, because they are processed for each series.
-        let rows: Vec<_> = target.rows.iter().filter(|row| range.contains(Timestamp(row.time))).cloned().collect();
-        if !rows.is_empty() {
-            let times: Vec<i64> = rows.iter().map(|row| row.time).collect();
-            parts.push(Part::Rows(self.encode_times(&times), rows));
+        let is_wanted = |row: &Arc<Row>| range.contains(Timestamp(row.time));
+        if let Some((first, last)) = target.rows.iter().position(is_wanted).zip(target.rows.iter().rposition(is_wanted))
+        {
+            self.next_times_id += 1;
+            parts.push(Part::Rows(first..last + 1, LazyColumn { id: self.next_times_id, column: OnceLock::new() }));
         }
         for frame in target.late.iter().filter(|frame| frame.range().overlaps(range)) {
             parts.push(self.open(&frame.bytes)?);
@@ -277,7 +299,7 @@ impl Reading {
         let (range, head) = (self.range, self.head.clone());
         let Some(standalone) = head.standalone.get(at) else { return Ok(()) };
         let mut push = |bytes: &Bytes, chunks: &mut Vec<C>| {
-            self.open(bytes)?.push((series, NONE, NONE), chunks);
+            self.open(bytes)?.push(&[], (series, NONE, NONE), chunks);
             Ok::<_, SegmentError>(())
         };
         for granule in standalone.granules().iter().filter(|granule| granule.range().overlaps(range)) {

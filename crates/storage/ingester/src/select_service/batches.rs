@@ -1,28 +1,57 @@
-//! The series of a shard, in messages of a moderate size.
+//! The merged series of some shards, in messages of a moderate size.
 
-use std::collections::BTreeMap;
+use std::cmp::{Ordering, Reverse};
+use std::collections::{BTreeMap, BinaryHeap};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use head::{IsWanted, SegmentError, Selected, Selection};
-use model::{Labels, ShardId};
+use head::{IsWanted, SegmentError, Selected, SelectedChunk, Selection};
+use model::Labels;
 use proto::select;
 use proto::select::shard_error::Kind;
-use shard::ShardView;
 
-use super::ReadScope;
+use super::{ReadScope, Viewed};
+use crate::replica::Replica;
 
 /// The most series in a message.
 const BATCH_SERIES: usize = 512;
 /// A message of this size is sent.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// The selected series, which are read as they are sent: at most one message is in memory at a time.
+/// The selected series, which are read as they are sent: one message and one series of each shard are in memory at a time.
 pub(super) struct Batches {
+    sources: Vec<Source>,
+    /// The next series of each source that is not in `taken`.
+    ready: BinaryHeap<Reverse<Next>>,
+    /// The sources whose next series must be read before the merge can continue.
+    taken: Vec<usize>,
+    /// How many timestamp columns were sent.
+    times: u32,
+    form: ReplyFormat,
+}
+
+/// The series of one shard.
+struct Source {
+    replica: Arc<Replica>,
     found: Found,
     /// The number of each timestamp column in the whole reply, by its id.
     times: BTreeMap<u64, u32>,
     left_bytes: usize,
-    joins_labels: bool,
+}
+
+/// The next series of a source. Of equal labels, that of the first source comes first.
+struct Next {
+    series: Selected,
+    source: usize,
+}
+
+/// A message that is being filled.
+#[derive(Default)]
+struct Filling {
+    batch: select::SeriesBatch,
+    labels: Vec<u8>,
+    count: usize,
+    bytes: usize,
 }
 
 /// The format of a reply.
@@ -31,7 +60,7 @@ pub(super) struct ReplyFormat {
     what: What,
     /// Whether the labels of all series of a message are in one buffer.
     joins_labels: bool,
-    /// The most bytes of a reply.
+    /// The most bytes for each shard.
     pub(super) limit_bytes: usize,
 }
 
@@ -49,22 +78,6 @@ enum Found {
     Series(Box<Selection>),
 }
 
-/// Why a reply ends early.
-pub(super) enum ReplyError {
-    Damaged(SegmentError),
-    TooLarge,
-}
-
-impl ReplyError {
-    pub(super) fn to_wire(&self, shard: ShardId) -> select::ShardError {
-        let (kind, message) = match self {
-            Self::Damaged(error) => (Kind::Corrupt, format!("shard {shard}: {error}")),
-            Self::TooLarge => (Kind::TooLarge, "the response exceeds the size limit".to_owned()),
-        };
-        select::ShardError { kind: kind.into(), message }
-    }
-}
-
 impl ReplyFormat {
     pub(super) fn of(request: &select::SelectRequest) -> Self {
         let what = match (request.labels_only, request.newest_only) {
@@ -80,72 +93,112 @@ impl ReplyFormat {
 impl Batches {
     /// Finds the requested series. `None` if the request was cancelled.
     pub(super) fn find(
-        view: &ShardView,
+        views: Vec<Viewed>,
         scope: &ReadScope,
         form: ReplyFormat,
         is_wanted: IsWanted<'_>,
     ) -> Option<Self> {
         let ReadScope { tenant, matchers, range, keys, .. } = scope;
-        let series = || Some(view.select_while(tenant, matchers, *range, is_wanted)?.within(keys.clone()));
-        let found = match form.what {
-            What::Labels => Found::Labels(view.select_labels(tenant, matchers, *range, is_wanted)?.into_iter()),
-            What::Newest => Found::Series(Box::new(series()?.newest_only())),
-            What::Samples => Found::Series(Box::new(series()?)),
+        let source = |Viewed { replica, view, .. }| {
+            let series = || Some(view.select_while(tenant, matchers, *range, is_wanted)?.within(keys.clone()));
+            let found = match form.what {
+                What::Labels => Found::Labels(view.select_labels(tenant, matchers, *range, is_wanted)?.into_iter()),
+                What::Newest => Found::Series(Box::new(series()?.newest_only())),
+                What::Samples => Found::Series(Box::new(series()?)),
+            };
+            Some(Source { replica, found, times: BTreeMap::new(), left_bytes: form.limit_bytes })
         };
-        let ReplyFormat { joins_labels, limit_bytes, .. } = form;
-        Some(Self { found, times: BTreeMap::new(), left_bytes: limit_bytes, joins_labels })
+        let sources: Vec<Source> = views.into_iter().map(source).collect::<Option<_>>()?;
+        Some(Self { taken: (0..sources.len()).collect(), sources, ready: BinaryHeap::new(), times: 0, form })
     }
 
     /// The next message; `None` at the end.
     ///
     /// # Errors
-    /// If data are damaged, or the reply gets too large.
-    pub(super) fn next(&mut self) -> Result<Option<select::SeriesBatch>, ReplyError> {
-        let mut batch = select::SeriesBatch::default();
-        let mut labels = Vec::new();
-        let (mut count, mut bytes) = (0, 0);
-        while count < BATCH_SERIES && bytes < BATCH_BYTES {
-            let Some(series) = self.found.next() else { break };
-            bytes += self.add(series.map_err(ReplyError::Damaged)?, &mut batch, &mut labels);
-            count += 1;
+    /// If data are damaged, which is reported to meta, or if the series of a shard get too large.
+    pub(super) fn next(&mut self) -> Result<Option<select::SeriesBatch>, select::ShardError> {
+        let mut message = Filling::default();
+        self.refill()?;
+        while message.count < BATCH_SERIES
+            && message.bytes < BATCH_BYTES
+            && let Some(Reverse(Next { series, source })) = self.ready.pop()
+        {
+            let Selected { labels, chunks: own } = series;
+            let mut chunks = Vec::with_capacity(own.len());
+            self.add_chunks(source, (&labels, own), &mut chunks, &mut message)?;
+            // A series whose slot has moved is in two shards.
+            while self.ready.peek().is_some_and(|next| next.0.series.labels == labels)
+                && let Some(Reverse(same)) = self.ready.pop()
+            {
+                self.add_chunks(same.source, (&labels, same.series.chunks), &mut chunks, &mut message)?;
+            }
+            message.add(&labels, chunks, self.form);
+            self.refill()?;
         }
-        self.left_bytes = self.left_bytes.checked_sub(bytes).ok_or(ReplyError::TooLarge)?;
-        batch.joined_labels = labels.into();
-        Ok((count > 0).then_some(batch))
+        message.batch.joined_labels = message.labels.into();
+        Ok((message.count > 0).then_some(message.batch))
     }
 
     /// Whether all series were returned.
     pub(super) fn are_over(&self) -> bool {
-        match &self.found {
-            Found::Labels(labels) => labels.len() == 0,
-            Found::Series(selection) => selection.is_over(),
-        }
+        self.ready.is_empty() && self.taken.is_empty()
     }
 
-    /// Adds a series to a message, and returns by how many bytes the message grew.
-    fn add(&mut self, series: Selected, batch: &mut select::SeriesBatch, joined: &mut Vec<u8>) -> usize {
-        let labels = series.labels.canonical_bytes();
-        let mut bytes = labels.len() + series.chunks.iter().map(|chunk| chunk.chunk.len() + 8).sum::<usize>();
-        let mut chunks = Vec::with_capacity(series.chunks.len());
-        for chunk in series.chunks {
-            let next = self.times.len() as u32;
-            let times = *self.times.entry(chunk.times_id).or_insert_with(|| {
+    fn refill(&mut self) -> Result<(), select::ShardError> {
+        while let Some(source) = self.taken.pop() {
+            let Source { replica, found, .. } = &mut self.sources[source];
+            let series = found.next().transpose().map_err(|error| {
+                let message = format!("shard {}: {error}", replica.shard);
+                replica.damage.report(&message);
+                select::ShardError { kind: Kind::Corrupt.into(), message }
+            })?;
+            self.ready.extend(series.map(|series| Reverse(Next { series, source })));
+        }
+        Ok(())
+    }
+
+    /// Adds the chunks that a source has of a series to `chunks`, and their new timestamp columns to the message.
+    fn add_chunks(
+        &mut self,
+        source: usize,
+        (labels, own): (&Labels, Vec<SelectedChunk>),
+        chunks: &mut Vec<select::Chunk>,
+        message: &mut Filling,
+    ) -> Result<(), select::ShardError> {
+        self.taken.push(source);
+        let source = &mut self.sources[source];
+        let mut bytes = labels.canonical_bytes().len();
+        for chunk in own {
+            bytes += chunk.chunk.len() + 8;
+            let times = *source.times.entry(chunk.times_id).or_insert_with(|| {
                 bytes += chunk.times.len();
-                batch.times.push(chunk.times);
-                next
+                message.batch.times.push(chunk.times);
+                self.times += 1;
+                self.times - 1
             });
             chunks.push(select::Chunk { times, chunk: chunk.chunk });
         }
-        if !self.joins_labels {
-            batch.series.push(select::Series { labels: Bytes::copy_from_slice(labels), chunks });
-            return bytes;
+        message.bytes += bytes;
+        source.left_bytes = source.left_bytes.checked_sub(bytes).ok_or_else(|| select::ShardError {
+            kind: Kind::TooLarge.into(),
+            message: "the response exceeds the size limit".to_owned(),
+        })?;
+        Ok(())
+    }
+}
+
+impl Filling {
+    fn add(&mut self, labels: &Labels, chunks: Vec<select::Chunk>, form: ReplyFormat) {
+        let labels = labels.canonical_bytes();
+        self.count += 1;
+        if !form.joins_labels {
+            return self.batch.series.push(select::Series { labels: Bytes::copy_from_slice(labels), chunks });
         }
-        joined.extend_from_slice(labels);
-        batch.label_lengths.push(labels.len() as u32);
-        if !matches!(self.found, Found::Labels(_)) {
-            batch.series.push(select::Series { labels: Bytes::new(), chunks });
+        self.labels.extend_from_slice(labels);
+        self.batch.label_lengths.push(labels.len() as u32);
+        if form.what != What::Labels {
+            self.batch.series.push(select::Series { labels: Bytes::new(), chunks });
         }
-        bytes
     }
 }
 
@@ -157,3 +210,23 @@ impl Found {
         }
     }
 }
+
+impl Ord for Next {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.series.labels.cmp(&other.series.labels).then(self.source.cmp(&other.source))
+    }
+}
+
+impl PartialOrd for Next {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Next {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Next {}

@@ -10,7 +10,7 @@ use super::exemplars::MAX_REPLY_BYTES;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReplyFormat {
     /// The most names or values; 0: unlimited.
-    limit: usize,
+    pub(super) limit: usize,
     /// The most bytes; a larger reply is an error.
     limit_bytes: u64,
     /// Whether all texts are in one buffer.

@@ -19,7 +19,7 @@ use series::{
 use shard::ShardView;
 use stdx::{Clock, CpuPool};
 
-use super::{Frames, ReadScope, header, send, shard_error};
+use super::{Frames, ReadScope, ReplyFormat, Viewed, send};
 use crate::local_reads::series_of;
 use crate::replicas::Replicas;
 
@@ -31,34 +31,29 @@ const BATCH_BYTES: usize = 1 << 17;
 /// Aggregates the series of a shard, sends the groups, and returns the last frame.
 pub(super) async fn aggregate_shard(
     replicas: &Arc<Replicas>,
-    shard: ShardId,
+    Viewed { replica, view, .. }: Viewed,
     scope: &ReadScope,
-    query: &wire::PushDownQuery,
-    limit: usize,
+    (query, request): (&wire::PushDownQuery, &wire::SelectRequest),
     frames: &Frames,
-) -> Result<Frame, wire::ShardError> {
+) -> Frame {
     let declined = Frame::Declined(wire::Declined {});
-    let replica = replicas.require(shard).map_err(|error| shard_error(&error))?;
-    let (count, view) = replica.view(scope.consistency).await.map_err(|error| shard_error(&error))?;
-    let (held_from_ms, _) = view.held_from();
-    if !send(frames, shard.0, Frame::Header(header(count, &view, &scope.tenant))).await {
-        return Ok(declined);
+    if view.held_from().0 > scope.range.start().as_ms() {
+        return declined;
     }
-    if held_from_ms > scope.range.start().as_ms() {
-        return Ok(declined);
-    }
+    let budget = Budget::new(ReplyFormat::of(request).limit_bytes as u64);
     let select = Select { matchers: scope.matchers.as_slice().into(), range: scope.range, hints: Default::default() };
     let request = PushDownRequest { select, query: query_of_wire(query) };
     let local = ShardStorage { view, tenant: scope.tenant.clone(), reading: replicas.reading().clone() };
     let (clock, reading) = (replicas.clock(), replicas.reading().clone());
-    let aggregating =
-        engine::evaluate_push_down(&request, Arc::new(local), Budget::new(limit as u64), clock.clone(), reading);
-    let partial = with_keep_alives(clock, shard, frames, aggregating).await;
-    match partial {
-        Ok(Some(partial)) => send_partial(shard, partial, frames).await,
-        Err(QueryError::Corrupt(message)) => Err(wire::ShardError { kind: Kind::Corrupt.into(), message }),
+    let aggregating = engine::evaluate_push_down(&request, Arc::new(local), budget, clock.clone(), reading);
+    match with_keep_alives(clock, replica.shard, frames, aggregating).await {
+        Ok(Some(partial)) => send_partial(replica.shard, partial, frames).await,
+        Err(QueryError::Corrupt(message)) => {
+            replica.damage.report(&message);
+            Frame::Error(wire::ShardError { kind: Kind::Corrupt.into(), message })
+        }
         // The querier then selects the series itself, meets the same error, and can report it in the context of the query.
-        Ok(None) | Err(_) => Ok(declined),
+        Ok(None) | Err(_) => declined,
     }
 }
 
@@ -73,11 +68,7 @@ async fn with_keep_alives<T>(clock: &Clock, shard: ShardId, frames: &Frames, wor
     }
 }
 
-async fn send_partial(
-    shard: ShardId,
-    mut partial: PartialAggregate,
-    frames: &Frames,
-) -> Result<Frame, wire::ShardError> {
+async fn send_partial(shard: ShardId, mut partial: PartialAggregate, frames: &Frames) -> Frame {
     let (mut batch, mut bytes) = (Vec::new(), 0);
     for group in std::mem::take(&mut partial.groups) {
         let group = group_to_wire(&group);
@@ -94,7 +85,7 @@ async fn send_partial(
     if !batch.is_empty() {
         send(frames, shard.0, Frame::Groups(wire::GroupBatch { groups: batch })).await;
     }
-    Ok(Frame::Partial(partial_to_wire(partial)))
+    Frame::Partial(partial_to_wire(partial))
 }
 
 fn query_of_wire(query: &wire::PushDownQuery) -> PushDownQuery {

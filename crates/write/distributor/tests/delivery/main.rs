@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use proptest::prelude::*;
 use proto::entry::{Outcome, Record, Scrape, record};
 use ring::ShardMap;
-use stdx::{ByteSize, Clock, Rng, Tasks};
+use stdx::{ByteSize, Clock, Instant, Rng, Tasks, TimeSource};
 use telemetry::Registry;
 
 /// The memory of a record in addition to its encoded size.
@@ -32,6 +32,15 @@ fn outgoing(slot: u16, tick_ms: i64) -> Outgoing {
         feature_level: 0,
     };
     Outgoing { slot: Slot(slot), record, samples: 10 }
+}
+
+/// A wall clock that begins at 0, and follows tokio's time.
+struct VirtualTime(Instant);
+
+impl TimeSource for VirtualTime {
+    fn wall_ms(&self) -> i64 {
+        self.0.elapsed().as_millis() as i64
+    }
 }
 
 struct Test {
@@ -52,8 +61,8 @@ impl Test {
         let map = Some(Arc::new(shard_map(shards, &[1, 2, 3])));
         let routes = Arc::new(FakeRoutes { map: Mutex::new(map), hints: Mutex::default() });
         let registry = Registry::new();
-        let rng = Rng::from_seed(seed);
-        let distributor = Distributor::new(config, nodes, routes.clone(), Clock::system(), rng, &registry, &tasks);
+        let (clock, rng) = (Clock::new(VirtualTime(Clock::system().now())), Rng::from_seed(seed));
+        let distributor = Distributor::new(config, nodes, routes.clone(), clock, rng, &registry, &tasks);
         Self { world, routes, distributor, registry, tasks }
     }
 
@@ -83,6 +92,47 @@ async fn records_reach_the_leader_in_order_and_in_few_batches() {
     assert_eq!(world.order, (0..500).collect::<Vec<_>>());
     assert_eq!(world.asked, [1]);
     assert_eq!((test.metric("records_total"), test.metric("buffer_bytes")), (500, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn records_that_may_wait_share_a_batch_and_delay_no_other_record() {
+    let (test, clock) = (Test::new(1, Config::default(), Faults::default(), 1).await, Clock::system());
+    let (limit, began) = (Duration::from_secs(4), clock.now());
+    let first = test.distributor.append_within(vec![outgoing(0, 1)], limit);
+    clock.sleep(Duration::from_millis(700)).await;
+    let second = test.distributor.append_within(vec![outgoing(0, 2)], limit);
+    assert!(test.world.lock().asked.is_empty());
+    tokio::join!(first, second);
+    assert_eq!((test.world.lock().asked.len(), (clock.now() - began).as_millis() / 100), (1, 8));
+
+    let began = clock.now();
+    let waiting = test.distributor.append_within(vec![outgoing(0, 3)], limit);
+    tokio::join!(waiting, test.distributor.append(vec![outgoing(0, 4)]));
+    assert!(clock.now() - began < Duration::from_millis(100));
+    assert_eq!(test.world.lock().order, [1, 2, 3, 4]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn records_for_a_removed_shard_reach_the_new_owner_of_their_slot() {
+    let test = Test::new(2, Config::default(), Faults::default(), 1).await;
+    let waiting = test.distributor.append(vec![outgoing(1, 1)]);
+    let mut map = shard_map(1, &[1, 2, 3]);
+    (map.epoch, map.scaling.last_removed) = (9, 2);
+    *test.routes.map.lock() = Some(Arc::new(map));
+    assert_eq!(outcome(&waiting.await[0]), Outcome::Stored);
+    assert_eq!(test.routes.hints.lock().keys().collect::<Vec<_>>(), [&ShardId(1)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_records_do_not_overtake_the_backlog_of_a_moved_slot() {
+    let test = Test::new(2, Config { batch: ByteSize::kib(1), ..Config::default() }, Faults::default(), 1).await;
+    // They wait for the old shard until the period ends, as in an outage.
+    let backlog = test.distributor.append_within((0..5).map(|tick| outgoing(1, tick)).collect(), Config::PERIOD);
+    let mut map = shard_map(1, &[1, 2, 3]);
+    (map.epoch, map.scaling.last_removed) = (9, 2);
+    *test.routes.map.lock() = Some(Arc::new(map));
+    tokio::join!(backlog, test.distributor.append((5..50).map(|tick| outgoing(1, tick)).collect()));
+    assert_eq!(test.world.lock().order, (0..50).collect::<Vec<_>>());
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,4 +1,5 @@
-//! Ingesters in a StatefulSet of Kubernetes: those that are removed by scaling down move their data to the others first.
+//! Ingesters in a StatefulSet of Kubernetes: those that are removed by scaling down move their data to the others first, and an
+//! annotation sets the number of shards.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -8,6 +9,7 @@ use cluster_state::{Client, NodeState};
 use ingester::Ingester;
 use kubernetes::Requests;
 use model::NodeId;
+use ring::ShardCount;
 use serde_json::Value;
 use stdx::Clock;
 
@@ -19,8 +21,10 @@ const READ_LIMIT: Duration = Duration::from_secs(10);
 const ORDER_LIMIT: Duration = Duration::from_secs(5);
 /// The pause before a failed request is repeated.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
-/// How often a pod that moves its data asks whether it is still removed.
+/// How often the StatefulSet is read.
 const CHECK_INTERVAL: Duration = Duration::from_secs(15);
+/// The annotation of the StatefulSet with the number of shards. Unlike a flag, it changes without a restart of the pods.
+const SHARDS: &str = "ringwood/shards";
 /// The file that exists while the data of this node are being moved.
 const DRAINING: &str = "removed-by-scaling";
 /// The name of that file when the node has no replicas, and the cluster has removed it.
@@ -127,6 +131,29 @@ impl Scaling {
                 tracing::error!(%error, file = %mark.display(), "cannot remove the file");
             }
             _ => tracing::info!("the StatefulSet has this pod again, and the node takes replicas"),
+        }
+    }
+
+    /// Reports the number of shards in the StatefulSet's annotation. The `flag` counts only for a new cluster: otherwise a left-over
+    /// one would apply when the annotation is removed.
+    pub(super) async fn follow_shard_count(&self, ingester: &Ingester, flag: ShardCount) {
+        let (mut states, mut last_failure) = (ingester.client().watch(), None);
+        while let Ok(Some(map)) = states.wait_for(|it| it.shard_map.is_some()).await.map(|it| it.shard_map.clone()) {
+            let flag = if map.scaling.configured.is_none() { flag } else { ShardCount::Unset };
+            let annotated = self.read(&self.path).await.and_then(|set| {
+                let set = set.ok_or("it does not exist")?;
+                let count = set["metadata"]["annotations"][SHARDS].as_str().map(str::parse::<ShardCount>);
+                count.transpose().map_err(|error| format!("annotation {SHARDS}: {error}"))
+            });
+            match &annotated {
+                Ok(count) => ingester.configure_shards(count.unwrap_or(flag), count.is_none()),
+                Err(why) if last_failure.as_ref() == Some(why) => {}
+                Err(why) => {
+                    tracing::warn!(why, "cannot read the number of shards from the StatefulSet; it stays as it is")
+                }
+            }
+            last_failure = annotated.err();
+            self.clock.sleep(CHECK_INTERVAL).await;
         }
     }
 

@@ -1,0 +1,64 @@
+//! The steps towards another number of shards.
+
+use std::sync::Arc;
+
+use cluster_state::{Change, wire};
+use model::ShardId;
+use proto::meta;
+use proto::meta::reshard::Step;
+use ring::{Host, ShardMap, Stage, place};
+
+use super::{Decision, MetaMachine};
+
+impl MetaMachine {
+    pub(super) fn reshard(&self, command: meta::Reshard) -> Decision {
+        let before = self.state.shard_map.as_deref().ok_or("the cluster is not formed yet")?;
+        let count_of = |count: &meta::ShardCount| wire::shard_count_from_proto(count).map_err(|it| it.to_string());
+        let mut map = before.clone();
+        match command.step.ok_or("this version does not support the step")? {
+            Step::Resize(_) | Step::Balance(_) if command.map_epoch != map.epoch => {
+                return Err("the shard map has changed".to_owned());
+            }
+            Step::Want(count) => map.scaling.wanted = count_of(&count)?,
+            Step::Configured(it) => map.scaling.configure(count_of(&it.count.unwrap_or_default())?, !it.is_new),
+            Step::Resize(count) => self.resize(&mut map, count)?,
+            Step::Start(started) => {
+                let named = map.shards.iter_mut().filter(|(id, _)| started.shards.contains(&id.0));
+                named.filter(|(_, it)| it.stage == Stage::Starting).for_each(|(_, it)| it.stage = Stage::Serving);
+            }
+            Step::Balance(moves) => {
+                map.scaling.is_balancing = !moves.orders.is_empty();
+                for order in moves.orders {
+                    let slot = wire::slot_from_proto(order.slot).map_err(|error| error.to_string())?;
+                    map.begin_move(slot, ShardId(order.to));
+                }
+            }
+            Step::Moved(ended) => ended.moves.iter().for_each(|it| _ = map.end_move(it.r#move, it.at_ms)),
+            Step::Remove(it) if map.is_drained(ShardId(it.shard)) => {
+                // A shard that was rebuilt empty does not know its earlier blocks.
+                let in_catalog = self.state.shipped_until_ms(ShardId(it.shard));
+                map.remove_shard(ShardId(it.shard), in_catalog.max(Some(it.shipped_until_ms)));
+            }
+            Step::Remove(_) => {}
+        }
+        if map == *before {
+            return Ok((Vec::new(), None));
+        }
+        map.epoch = before.epoch + 1;
+        Ok((vec![Change::ShardMap(Arc::new(map))], None))
+    }
+
+    fn resize(&self, map: &mut ShardMap, count: u32) -> Result<(), String> {
+        if !map.moves.is_empty() || map.resizing.is_some() {
+            return Err("slots are moving".to_owned());
+        }
+        let Some(more) = count.checked_sub(map.shard_count()) else {
+            map.retire_shards(count);
+            return Ok(());
+        };
+        let hosts: Vec<Host> = self.state.nodes_up().map(|(node, it)| Host { node, zone: it.zone.clone() }).collect();
+        let params = self.state.params.filter(|_| !hosts.is_empty()).ok_or("no node is up")?;
+        map.add_shards(place(more, params.replication as usize, &hosts).into_values());
+        Ok(())
+    }
+}

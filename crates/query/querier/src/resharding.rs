@@ -1,0 +1,63 @@
+//! Keeps a read complete while shards are added and removed: see ADR 13.
+
+use std::sync::Arc;
+
+use cluster_state::ClusterState;
+use model::ShardId;
+use series::{Consistency, QueryError};
+
+use crate::Querier;
+use crate::plan::CATALOG_LIMIT;
+use crate::shard_stream::Held;
+use crate::storage::data_shards;
+
+/// The last move of a slot that any of these shards took part in.
+pub(crate) fn last_move(held: &[(ShardId, Held)]) -> u64 {
+    held.iter().map(|(_, held)| held.last_move).max().unwrap_or(0)
+}
+
+/// The time in ms before which the bucket may have samples of removed shards.
+pub(crate) fn removed_until_ms(state: &ClusterState) -> i64 {
+    let known = state.shard_map.as_ref().and_then(|map| map.scaling.removed_until_ms);
+    known.filter(|_| !stdx::bug_injected("forget removed shards")).unwrap_or(i64::MIN)
+}
+
+impl Querier {
+    /// Reads all data shards, and again if they turn out not to be all. `last_move` is that of the shards in an answer.
+    pub(crate) async fn read_all_shards<T, F: Future<Output = Result<T, QueryError>>>(
+        &self,
+        consistency: Consistency,
+        read: impl Fn(Vec<ShardId>) -> F,
+        last_move: fn(&T) -> u64,
+    ) -> Result<T, QueryError> {
+        loop {
+            let asked = data_shards(&*self.state()?);
+            match read(asked.clone()).await {
+                Ok(answer) => {
+                    let last_move = last_move(&answer);
+                    if self.are_all(&asked, last_move, consistency).await? {
+                        return Ok(answer);
+                    }
+                }
+                Err(QueryError::Unavailable(_)) if asked.iter().any(|shard| self.shards.is_removed(*shard)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Whether no other shard can have samples that the `asked` ones lack. A slot may have moved to a shard that this querier
+    /// does not know, so it waits for a map that has their last move.
+    async fn are_all(&self, asked: &[ShardId], last_move: u64, consistency: Consistency) -> Result<bool, QueryError> {
+        let has_move =
+            |state: &Arc<ClusterState>| state.shard_map.as_ref().is_some_and(|map| map.last_move >= last_move);
+        if consistency != Consistency::StaleOk && !has_move(&self.shards.client.state()) {
+            let mut states = self.shards.client.watch();
+            let waiting = async { states.wait_for(has_move).await.is_ok() };
+            if self.shards.clock.timeout(CATALOG_LIMIT, waiting).await != Some(true) {
+                let message = format!("the querier has not received the shard map with move {last_move} yet");
+                return Err(QueryError::Unavailable(message));
+            }
+        }
+        Ok(data_shards(&*self.state()?).iter().all(|shard| asked.binary_search(shard).is_ok()))
+    }
+}
