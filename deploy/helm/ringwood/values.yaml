@@ -136,6 +136,9 @@ serviceAccount:
 ingester:
   # Ingesters keep recent samples on their volumes. 3 or more for a cluster that survives the loss of a node.
   replicas: 3
+  # The number of shards, or auto, which follows the ingesters and the series. A change moves the series while the pods keep running.
+  # Empty: a new cluster has auto, and an existing one keeps its setting.
+  shards: ""
   persistentVolume:
     # Above 80 % of it, new series are refused. A size below 1Gi is taken as nominal, and limits nothing.
     size: 20Gi
@@ -150,7 +153,7 @@ ingester:
   nodeZoneLabel: topology.kubernetes.io/zone
   # A label of the pods that is used instead.
   zoneLabel: ""
-  # Further flags, such as --shards=128.
+  # Further flags, such as --block.duration=1h.
   extraArgs: []
   # Further environment variables, as in the spec of a container.
   extraEnv: []
@@ -164,8 +167,8 @@ ingester:
   podDisruptionBudget: {enabled: true, maxUnavailable: 1}
 
 scraper:
-  # Scrapers divide the targets among themselves.
-  replicas: 2
+  # Scrapers divide the targets among themselves. Default: prometheus.prometheusSpec.shards, and at least 2.
+  replicas: null
   # Whether scrapers may read Secrets and ConfigMaps, which monitors refer to for credentials.
   readSecrets: true
   # Keeps samples on disk while ingesters are not reachable. Scrapers fill 80 % of it, and then drop the oldest.

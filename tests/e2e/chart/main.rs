@@ -12,6 +12,7 @@ mod packaging;
 mod pods;
 mod release;
 mod scraping;
+mod shards;
 mod start;
 mod storage;
 mod values_page;

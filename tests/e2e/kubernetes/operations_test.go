@@ -35,6 +35,7 @@ func TestOperations(t *testing.T) {
 		// Until they are replaced, queriers look for blocks in the stand-in.
 		{"bucket", r.nameBucket, tolerance{failedRequests: true}},
 		{"edge", r.addEdge, tolerance{}},
+		{"shards", r.changeShards, tolerance{}},
 		{"ingesters", r.scaleIngesters, tolerance{}},
 		// The Service has the querier of a lost node until Kubernetes notices the loss.
 		{"lost_node", r.loseNode, tolerance{failedRequests: true, missedScrapes: 1}},
@@ -61,6 +62,25 @@ func (r *release) scaleScrapers(t *testing.T) {
 	for _, count := range []int{1, 4, 2} {
 		r.upgrade(t, fmt.Sprint("scraper.replicas=", count))
 		r.waitFor(t, fmt.Sprintf(`sum(up{component="scraper"} and timestamp(up) > %d)`, time.Now().Unix()), count)
+	}
+}
+
+// changeShards waits until the retired shards are removed, too.
+func (r *release) changeShards(t *testing.T) {
+	pod := r.field(t, "pod/ringwood-ingester-0", ".metadata.uid")
+	for _, count := range []int{8, 32, 8} {
+		r.upgrade(t, fmt.Sprint("ingester.shards=", count))
+		cluster.Wait(t, fmt.Sprint("there are ", count, " shards"), func() error {
+			status, err := r.status()
+			// Meta is listed as a shard.
+			if err == nil && (status.IsResharding || len(status.Shards) != count+1) {
+				return fmt.Errorf("there are %d", len(status.Shards)-1)
+			}
+			return err
+		})
+	}
+	if r.field(t, "pod/ringwood-ingester-0", ".metadata.uid") != pod {
+		t.Error("the ingesters were restarted")
 	}
 }
 

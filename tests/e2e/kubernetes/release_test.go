@@ -85,8 +85,9 @@ type status struct {
 		ID                   int
 		Address, Zone, State string
 	}
-	Shards []struct{ Replicas, Joining, Leaving []int }
-	Blocks struct{ Count int }
+	Shards       []struct{ Replicas, Joining, Leaving []int }
+	IsResharding bool
+	Blocks       struct{ Count int }
 }
 
 func (s server) status() (status, error) {

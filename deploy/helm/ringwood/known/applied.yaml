@@ -24,7 +24,7 @@ first:
   grafana.persistence: [accessModes, enabled, size, storageClassName]
   image: *image
   ingester: [affinity, extraArgs, extraEnv, nodeSelector, nodeZoneLabel, podAnnotations, podDisruptionBudget, podLabels,
-    priorityClassName, replicas, resources, terminationGracePeriodSeconds, tolerations, topologySpreadConstraints, zoneLabel]
+    priorityClassName, replicas, resources, shards, terminationGracePeriodSeconds, tolerations, topologySpreadConstraints, zoneLabel]
   ingester.persistentVolume: &volume [size, storageClassName]
   kubeApiServer: *switch
   kubeApiServer.serviceMonitor: [metricRelabelings]
@@ -127,7 +127,7 @@ second:
   prometheus-node-exporter.service: [listenOnAllInterfaces, port]
   prometheus.ingress: [extraPaths]
   prometheus.prometheusSpec: [affinity, disableAlerting, dnsConfig, dnsPolicy, hostAliases, imagePullSecrets, nodeSelector, otlp,
-    podAntiAffinity, podAntiAffinityTopologyKey, podMetadata, priorityClassName, resources, ruleQueryOffset, schedulerName, tolerations,
+    podAntiAffinity, podAntiAffinityTopologyKey, podMetadata, priorityClassName, resources, ruleQueryOffset, schedulerName, shards, tolerations,
     topologySpreadConstraints]
   prometheus.prometheusSpec.storageSpec.volumeClaimTemplate.spec: [selector, volumeName]
   prometheus.route.*: *route
@@ -160,7 +160,6 @@ instead:
   prometheus.prometheusSpec.image: see image
   prometheus.prometheusSpec.replicas: ingesters replicate samples; see ingester.replicas
   prometheus.prometheusSpec.ruleNamespaceSelector: the rules of all namespaces are evaluated
-  prometheus.prometheusSpec.shards: scrapers share all targets; see scraper.replicas
   prometheus.prometheusSpec.storageSpec.emptyDir: samples are always on claims
   prometheus.prometheusSpec.thanos: blocks are in object storage; see objectStorage, and import.thanos for the history
   prometheusOperator: there is no operator

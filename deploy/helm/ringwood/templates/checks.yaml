@@ -10,6 +10,9 @@
 {{- if and (eq .Values.mode "edge") (or (not .Values.edge.gateway) (not .Values.clusterName)) }}
 {{- fail "mode: edge needs edge.gateway, the address of the gateway, and clusterName, which tells the clusters apart" }}
 {{- end }}
+{{- if gt (int .Values.ingester.shards) 4096 }}
+{{- fail "ingester.shards: there are only 4096 slots" }}
+{{- end }}
 {{- if and (eq .Values.mode "cluster") (eq (int .Values.ingester.replicas) 2) }}
 {{- fail "ingester.replicas: with 2, the loss of one stops the cluster. Use 1, or 3 or more" }}
 {{- end }}

@@ -52,6 +52,10 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "ringwood.metadata" $object | nindent 2 }}
+  {{- with $own.shards }}
+  annotations:
+    ringwood/shards: {{ toString . | quote }}
+  {{- end }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ $own.replicas }}

@@ -110,7 +110,7 @@ kind: Role
 metadata:
   {{- include "ringwood.metadata" $object | nindent 2 }}
 rules:
-  # A pod that stops asks whether it was removed by scaling down.
+  # Ingesters read the number of shards, and a pod that stops asks whether it was removed by scaling down.
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch]

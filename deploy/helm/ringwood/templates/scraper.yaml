@@ -2,7 +2,8 @@
 {{- $set := include "ringwood.scraperSet" . }}
 {{- $name := printf "%s-%s" (include "ringwood.fullname" .) $set }}
 {{- $service := printf "%s-scraper" (include "ringwood.fullname" .) }}
-{{- $own := .Values.scraper }}
+{{- $own := deepCopy .Values.scraper }}
+{{- if kindIs "invalid" $own.replicas }}{{ $_ := set $own "replicas" (max 2 (int .Values.prometheus.prometheusSpec.shards)) }}{{ end }}
 {{- $object := dict "root" . "component" "scraper" "name" $name "own" $own }}
 {{- $args := list
   "--role=scraper"
