@@ -120,7 +120,9 @@ async fn measure(flags: &Flags, contender: Contender<'_>, queries: &[Query]) -> 
     let answer = system.get_json(&format!("/api/v1/query?query={count}&time={}", end_ms / 1000)).await?;
     let stored: f64 = answer["data"]["result"][0]["value"][1].as_str().context("nothing is stored")?.parse()?;
     let offered = flags.targets as f64 * f64::from(flags.intervals);
-    ensure!(stored >= 0.995 * offered, "only {stored} of {offered} scrapes are stored");
+    // Prometheus on one core misses a few. The CPU time is divided by the samples that are stored.
+    ensure!(stored >= 0.97 * offered, "only {stored} of {offered} scrapes are stored");
+    eprintln!("{}: {stored} of {offered} scrapes are stored", contender.name());
 
     eprintln!("{}: querying", contender.name());
     let mut costs = Vec::new();
@@ -130,7 +132,7 @@ async fn measure(flags: &Flags, contender: Contender<'_>, queries: &[Query]) -> 
     }
     let measured = Measured {
         name: contender.name(),
-        cpu_seconds_per_million: cpu_ms * 1000.0 / (series * f64::from(flags.intervals)),
+        cpu_seconds_per_million: cpu_ms * 1000.0 / (stored * f64::from(flags.series)),
         anonymous_bytes: resident.iter().map(|it| it.0).sum::<u64>() as f64 * 1024.0 / series,
         mapped_bytes: resident.iter().map(|it| it.1).sum::<u64>() as f64 * 1024.0 / series,
         queries: costs,
