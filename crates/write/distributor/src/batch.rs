@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use model::Slot;
 use prost::Message;
-use proto::entry::{Outcome, Record, RecordAnswer};
+use proto::entry::{Outcome, Record, RecordAnswer, Scrape, record};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use crate::repair::Repair;
 use crate::slot_order::Queued;
 
 /// A record to be delivered.
@@ -19,6 +20,8 @@ pub struct Outgoing {
     pub record: Record,
     /// The number of its samples, to count dropped ones.
     pub samples: u32,
+    /// For a scrape that must be stored before later ones of its target, even if its shard lacks its layout or reference.
+    pub repair: Option<Arc<dyn Repair>>,
 }
 
 /// The outcome of a record: the answer of its shard, or why it was dropped.
@@ -53,6 +56,9 @@ impl Dropped {
     }
 }
 
+/// Half of the largest message that an ingester accepts. A larger record would break every stream that it is sent on.
+pub(crate) const MAX_RECORD_BYTES: usize = 32 << 20;
+
 /// The memory of a record in addition to its encoded size, including the memory of the caller that waits for its answer.
 pub const RECORD_OVERHEAD: usize = 1 << 10;
 
@@ -73,8 +79,12 @@ pub(crate) struct Waiting {
     pub(crate) routed: Routed,
     pub(crate) record: Record,
     pub(crate) samples: u32,
+    /// See [`Outgoing::repair`].
+    pub(crate) repair: Option<Arc<dyn Repair>>,
     /// The encoded size.
     pub(crate) bytes: usize,
+    /// The encoded size before repairs, which only add what the producer keeps anyway.
+    first_bytes: usize,
     /// When it was appended.
     pub(crate) since: Instant,
     /// When it is sent at the latest, unless a batch of its shard is in flight.
@@ -91,12 +101,36 @@ impl Waiting {
     ) -> (Self, oneshot::Receiver<Delivery>) {
         let (answer, delivery) = oneshot::channel();
         let bytes = record.encoded_len();
-        (Self { routed, record, samples, bytes, since, due, answer }, delivery)
+        (Self { routed, record, samples, repair: None, bytes, first_bytes: bytes, since, due, answer }, delivery)
     }
 
     /// Its approximate size in memory.
     pub(crate) fn held_bytes(&self) -> usize {
-        self.bytes + RECORD_OVERHEAD
+        self.first_bytes + RECORD_OVERHEAD
+    }
+
+    /// The record, if it is a scrape.
+    pub(crate) fn scrape(&self) -> Option<&Scrape> {
+        match &self.record.record {
+            Some(record::Record::Scrape(scrape)) => Some(scrape),
+            _ => None,
+        }
+    }
+
+    /// Adds to the record what its shard lacks. Returns whether it has to be sent again.
+    pub(crate) fn repair(&mut self, outcome: Outcome) -> bool {
+        let (Some(repair), Some(record::Record::Scrape(scrape))) = (&self.repair, &mut self.record.record) else {
+            return false;
+        };
+        if !repair.repair(outcome, scrape) {
+            return false;
+        }
+        let bytes = self.record.encoded_len();
+        let fits = bytes <= MAX_RECORD_BYTES;
+        if fits {
+            self.bytes = bytes;
+        }
+        fits
     }
 
     /// Sends the outcome to the caller, which may have stopped waiting.
@@ -128,25 +162,27 @@ impl Batch {
         self.records.iter().map(|waiting| waiting.record.clone()).collect()
     }
 
-    /// Removes the records whose slots were moved to another shard, and their answers.
-    pub(crate) fn take_moved(&mut self, answers: &mut Vec<RecordAnswer>) -> Vec<Waiting> {
-        let mut moved = Vec::new();
-        let has_moved = |answer: &RecordAnswer| answer.outcome() == Outcome::Moved;
-        if !answers.iter().any(has_moved) {
-            return moved;
+    /// Removes the records that are not finished by their outcomes, and their answers.
+    pub(crate) fn take_if(
+        &mut self,
+        answers: &mut Vec<RecordAnswer>,
+        mut is_taken: impl FnMut(&mut Waiting, Outcome) -> bool,
+    ) -> Vec<Waiting> {
+        let mut taken = Vec::new();
+        if answers.iter().all(|answer| answer.outcome() == Outcome::Stored) {
+            return taken;
         }
-        let outcomes: Vec<bool> = answers.iter().map(has_moved).collect();
-        let mut outcomes = outcomes.into_iter().chain(std::iter::repeat(false));
-        answers.retain(|answer| !has_moved(answer));
-        for waiting in std::mem::take(&mut self.records) {
-            if outcomes.next().unwrap_or(false) {
-                self.bytes -= waiting.bytes;
-                moved.push(waiting);
-            } else {
-                self.records.push(waiting);
+        let mut given = std::mem::take(answers).into_iter();
+        for mut waiting in std::mem::take(self).records {
+            match given.next() {
+                Some(answer) if is_taken(&mut waiting, answer.outcome()) => taken.push(waiting),
+                answer => {
+                    answers.extend(answer);
+                    self.push(waiting);
+                }
             }
         }
-        moved
+        taken
     }
 
     /// Sends the answers of a shard to the callers.

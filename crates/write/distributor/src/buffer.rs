@@ -10,12 +10,10 @@ use stdx::Clock;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::batch::{Batch, Dropped, Waiting};
+use crate::batch::{Batch, Dropped, MAX_RECORD_BYTES, Waiting};
 use crate::config::Config;
 use crate::metrics::Metrics;
-
-/// Half of the largest message that an ingester accepts. A larger record would break every stream that it is sent on.
-const MAX_RECORD_BYTES: usize = 32 << 20;
+use crate::repair::Repairable;
 
 /// The queued and in-flight records of all shards, bounded in bytes.
 #[derive(Debug)]
@@ -172,11 +170,11 @@ impl Buffer {
         self.emptied.notify_waiters();
     }
 
-    /// Returns a batch that could not be sent before the distributor stopped: see [`Self::stop`].
-    pub(crate) fn give_back(&self, shard: ShardId, batch: Batch) {
+    /// Returns records of a batch to the front of their queue: they were repaired, or the distributor stops.
+    pub(crate) fn give_back(&self, shard: ShardId, records: Vec<Waiting>) {
         let mut state = self.state.lock();
         let queue = state.shards.entry(shard).or_default();
-        batch.records.into_iter().rev().for_each(|waiting| queue.insert(0, waiting, &self.config));
+        records.into_iter().rev().for_each(|waiting| queue.insert(0, waiting, &self.config));
     }
 
     /// Waits until every record has its answer.
@@ -247,10 +245,18 @@ impl Queue {
         if self.bytes < config.batch.bytes() as usize && now < due {
             return NextBatch::At(due);
         }
-        let mut batch = Batch::default();
+        let (mut batch, mut repairable) = (Batch::default(), Repairable::default());
         while let Some(next) = self.records.front() {
             if !batch.records.is_empty() && batch.bytes + next.bytes > config.batch.bytes() as usize {
                 break;
+            }
+            if let Some(scrape) = next.scrape() {
+                if repairable.could_be_overtaken_by(scrape) {
+                    break;
+                }
+                if next.repair.is_some() {
+                    repairable.add(scrape);
+                }
             }
             self.bytes -= next.bytes;
             batch.records.reserve(self.records.len().min(64));

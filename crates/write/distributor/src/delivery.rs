@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{NodeId, ShardId};
-use proto::entry::RecordAnswer;
+use proto::entry::{Outcome, RecordAnswer};
 use stdx::{Backoff, Clock, Rng, Tasks};
 use tokio::sync::oneshot;
 
@@ -59,14 +59,24 @@ impl Sender {
             };
             tokio::select! {
                 answers = self.deliver(&batch) => self.finish(batch, answers),
-                () = shared.tasks.stopped() => return shared.buffer.give_back(self.shard, batch),
+                () = shared.tasks.stopped() => return shared.buffer.give_back(self.shard, batch.records),
             }
         }
     }
 
-    /// Handles the answers to a batch. Records of moved slots are sent to the new owners.
+    /// Handles the answers to a batch. Records of moved slots are sent to the new owners, and repaired ones are sent next.
     fn finish(&mut self, mut batch: Batch, mut answers: Vec<RecordAnswer>) {
-        let moved = batch.take_moved(&mut answers);
+        let moved = batch.take_if(&mut answers, |_, outcome| outcome == Outcome::Moved);
+        let repaired = batch.take_if(&mut answers, |waiting, outcome| {
+            let is_repaired = waiting.repair(outcome);
+            if is_repaired {
+                self.shared.metrics.count_outcome(outcome);
+            }
+            is_repaired
+        });
+        if !repaired.is_empty() {
+            self.shared.buffer.give_back(self.shard, repaired);
+        }
         self.shared.buffer.finish(batch, answers);
         if !moved.is_empty() {
             let (done, closed) = oneshot::channel();

@@ -23,6 +23,7 @@ use crate::link::Links;
 use crate::metrics::Metrics;
 use crate::moved::start_sender;
 use crate::pushed::{self, Envelope, PushSettings, PushedSeries};
+use crate::repair::Repair;
 use crate::route::Routes;
 use crate::slot_order::SlotOrder;
 
@@ -89,7 +90,7 @@ impl Distributor {
     ///
     /// Records of one slot are first sent in the order in which they were appended. Outcomes such as
     /// [`Outcome::UnknownLayout`](proto::entry::Outcome::UnknownLayout) are answers: the caller has to send such a record again
-    /// with the missing data.
+    /// with the missing data, unless it has an [`Outgoing::repair`].
     pub fn append(&self, records: Vec<Outgoing>) -> Appended {
         self.append_within(records, Duration::ZERO)
     }
@@ -100,13 +101,13 @@ impl Distributor {
     /// together, and share messages, Raft entries and syncs.
     pub fn append_within(&self, records: Vec<Outgoing>, limit: Duration) -> Appended {
         let map = self.shared.routes.shard_map();
-        let routed = |Outgoing { slot, mut record, samples }| {
+        let routed = |Outgoing { slot, mut record, samples, repair }| {
             let queued = map.as_ref().map(|map| {
                 let owner = record::route(&mut record, slot, map);
                 self.shared.order.join(map.slots_of(&record.tenant).slot(&record.tenant, slot), owner, map.epoch)
             });
             let (shard, by) = queued.as_ref().map(|queued| (queued.shard, queued.map_epoch)).unzip();
-            (shard, Routed { slot: Some(slot), by: by.unwrap_or(0), queued }, (record, samples))
+            (shard, Routed { slot: Some(slot), by: by.unwrap_or(0), queued }, (record, samples), repair)
         };
         self.deliver(records.into_iter().map(routed), limit)
     }
@@ -137,11 +138,14 @@ impl Distributor {
         Ok(match map {
             Some(map) => {
                 let records = pushed::routed(envelope, series, &map)?.into_iter();
-                self.deliver(records.map(|(shard, counted)| (Some(shard), routed.clone(), counted)), Duration::ZERO)
+                self.deliver(
+                    records.map(|(shard, counted)| (Some(shard), routed.clone(), counted, None)),
+                    Duration::ZERO,
+                )
             }
             None => {
                 let records = pushed::records(envelope, series.iter())?.into_iter();
-                self.deliver(records.map(|counted| (None, routed.clone(), counted)), Duration::ZERO)
+                self.deliver(records.map(|counted| (None, routed.clone(), counted, None)), Duration::ZERO)
             }
         })
     }
@@ -149,14 +153,15 @@ impl Distributor {
     /// Queues records for their shards. Records without a known shard are dropped.
     fn deliver(
         &self,
-        records: impl ExactSizeIterator<Item = (Option<ShardId>, Routed, (Record, u32))>,
+        records: impl ExactSizeIterator<Item = (Option<ShardId>, Routed, (Record, u32), Option<Arc<dyn Repair>>)>,
         limit: Duration,
     ) -> Appended {
         let now = self.shared.clock.now();
         let due = now + delay(self.shared.clock.wall_ms(), self.linger, limit);
         let mut pending = Vec::with_capacity(records.len());
-        for (shard, routed, (record, samples)) in records {
-            let (waiting, delivery) = Waiting::new(routed, record, samples, (now, due));
+        for (shard, routed, (record, samples), repair) in records {
+            let (mut waiting, delivery) = Waiting::new(routed, record, samples, (now, due));
+            waiting.repair = repair;
             pending.push(delivery);
             let Some(shard) = shard else {
                 self.shared.buffer.drop_record(waiting, Dropped::NoShardMap);

@@ -137,7 +137,12 @@ impl Writer {
         let outgoing = |body| {
             let (tenant, ring) = (tenant.as_str().to_owned(), RECEIVERS.to_owned());
             let record = Record { tenant, ring, record: Some(body), ..Record::default() };
-            Outgoing { slot: record::key_slot(&record).expect("claims and metadata have a slot"), record, samples: 0 }
+            Outgoing {
+                slot: record::key_slot(&record).expect("claims and metadata have a slot"),
+                record,
+                samples: 0,
+                repair: None,
+            }
         };
         answers(self.distributor.append(bodies.into_iter().map(outgoing).collect())).await
     }

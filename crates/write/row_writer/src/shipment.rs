@@ -1,5 +1,6 @@
 //! The rows of a result on their way to their shards.
 
+mod repair;
 mod split;
 mod stored;
 mod tree;
@@ -8,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use distributor::{Delivery, Dropped, Outgoing};
+use distributor::{Delivery, Dropped, Outgoing, Repair};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, LayoutHash, RingName, TargetId, TenantId};
@@ -17,14 +18,12 @@ use proto::entry::{self, Outcome, Record, RecordAnswer, ScrapeKind, record};
 pub(crate) use stored::{InvalidRecord, StoredRecord, layout_of};
 pub(crate) use tree::ReportedParts;
 
+use self::repair::{QueuedExchange, REPAIRS};
 use crate::definition::{Definition, LayoutState};
 use crate::handshake::{Exchange, Reply};
 use crate::numbers::Stamp;
 use crate::row::PartRow;
 use crate::sink::Sink;
-
-/// How often a record is resent with data that its shard lacked: the layout, the reference, each once more.
-const REPAIRS: u32 = 4;
 
 /// The common header of all parts of a result.
 #[derive(Clone, Debug)]
@@ -67,6 +66,8 @@ pub struct Shipment {
     outgoing: Outgoing,
     /// `None` for a final record.
     exchange: Option<Exchange>,
+    /// Set while a row with timestamps of its own is being sent.
+    queued: Option<Arc<QueuedExchange>>,
 }
 
 /// The outcome of a part of a result.
@@ -104,7 +105,7 @@ impl Shipment {
 
     fn row(header: &Header, part: u32, parts: u32, row: PartRow) -> Self {
         let outgoing = outgoing(header, scrape_of_row(header, part, parts, &row), row.samples);
-        Self { header: header.clone(), part, parts, outgoing, exchange: Some(Exchange::new(row)) }
+        Self { header: header.clone(), part, parts, outgoing, exchange: Some(Exchange::new(row)), queued: None }
     }
 
     /// The records that end the series of all parts of a target, except for those that another target continues.
@@ -114,7 +115,14 @@ impl Shipment {
         let shipment = |(part, continued): (u32, Vec<&Labels>)| {
             let definition = (!continued.is_empty()).then(|| Definition::new(&continued, &[]).message);
             let scrape = entry::Scrape { kind: ScrapeKind::Final.into(), definition, ..scrape(header, part, parts) };
-            Self { header: header.clone(), part, parts, outgoing: outgoing(header, scrape, 0), exchange: None }
+            Self {
+                header: header.clone(),
+                part,
+                parts,
+                outgoing: outgoing(header, scrape, 0),
+                exchange: None,
+                queued: None,
+            }
         };
         (0..).zip(of_parts).map(shipment).collect()
     }
@@ -125,9 +133,24 @@ impl Shipment {
         (record, self.shipped(Ok(RecordAnswer { outcome: Outcome::Stored.into(), ..RecordAnswer::default() })))
     }
 
+    /// The record to send. Samples with timestamps of their own must be stored in order, so the sink may repair their row itself.
+    fn begin_sending(&mut self) -> Outgoing {
+        let has_timestamps = matches!(
+            &self.outgoing.record.record,
+            Some(record::Record::Scrape(scrape)) if !scrape.timed_slots.is_empty()
+        );
+        let exchange = self.exchange.as_ref().filter(|_| has_timestamps);
+        self.queued = exchange.map(|exchange| Arc::new(QueuedExchange::new(exchange.clone())));
+        Outgoing { repair: self.queued.clone().map(|queued| queued as Arc<dyn Repair>), ..self.outgoing.clone() }
+    }
+
     /// Resends the record with the data that its shard lacked, up to the limit. Returns the last outcome.
     async fn repair(&mut self, mut delivery: Delivery, sink: &dyn Sink) -> Delivery {
-        for _ in 0..REPAIRS {
+        let made = match (self.queued.take(), &mut self.exchange, &mut self.outgoing.record.record) {
+            (Some(queued), Some(exchange), Some(record::Record::Scrape(scrape))) => queued.replay(exchange, scrape),
+            _ => 0,
+        };
+        for _ in made..REPAIRS {
             let Ok(outcome) = delivery.as_ref().map(RecordAnswer::outcome) else { break };
             let Some(exchange) = &mut self.exchange else { break };
             let Some(record::Record::Scrape(scrape)) = &mut self.outgoing.record.record else { break };
@@ -200,8 +223,8 @@ fn ship_within(
     limit: Duration,
 ) -> BoxFuture<'static, Vec<Shipped>> {
     let is_due = |shipment: &Shipment| part_order == PartOrder::Together || tree::parent(shipment.part).is_none();
-    let (due, waiting): (Vec<Shipment>, Vec<Shipment>) = shipments.into_iter().partition(is_due);
-    let first = sink.append_within(records_of(&due), limit);
+    let (mut due, waiting): (Vec<Shipment>, Vec<Shipment>) = shipments.into_iter().partition(is_due);
+    let first = sink.append_within(records_of(&mut due), limit);
     async move {
         let answered = due.into_iter().zip(first.await).collect();
         Shipping { sink, answered, waiting, shipped: Vec::new() }.finish().await
@@ -243,9 +266,9 @@ impl Shipping {
         self.shipped
     }
 
-    async fn send(&mut self, due: Vec<Shipment>) {
+    async fn send(&mut self, mut due: Vec<Shipment>) {
         if !due.is_empty() {
-            let deliveries = self.sink.append(records_of(&due)).await;
+            let deliveries = self.sink.append(records_of(&mut due)).await;
             self.answered.extend(due.into_iter().zip(deliveries));
         }
     }
@@ -263,8 +286,8 @@ impl Shipping {
     }
 }
 
-fn records_of(shipments: &[Shipment]) -> Vec<Outgoing> {
-    shipments.iter().map(|shipment| shipment.outgoing.clone()).collect()
+fn records_of(shipments: &mut [Shipment]) -> Vec<Outgoing> {
+    shipments.iter_mut().map(Shipment::begin_sending).collect()
 }
 
 fn outgoing(header: &Header, scrape: entry::Scrape, samples: u32) -> Outgoing {
@@ -278,7 +301,7 @@ fn outgoing(header: &Header, scrape: entry::Scrape, samples: u32) -> Outgoing {
         verdict: None,
         feature_level: header.feature_level,
     };
-    Outgoing { slot, record, samples }
+    Outgoing { slot, record, samples, repair: None }
 }
 
 fn scrape(header: &Header, part: u32, parts: u32) -> entry::Scrape {

@@ -231,6 +231,6 @@ fn records(scrapes: &Scrapes) -> impl Iterator<Item = Outgoing> {
             verdict: None,
             feature_level: 0,
         };
-        Outgoing { slot: ring::slot_of_target(TargetId(hash), 0), record, samples: values.len() as u32 }
+        Outgoing { slot: ring::slot_of_target(TargetId(hash), 0), record, samples: values.len() as u32, repair: None }
     })
 }

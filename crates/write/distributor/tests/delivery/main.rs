@@ -7,12 +7,12 @@ mod node;
 use std::sync::Arc;
 use std::time::Duration;
 
-use distributor::{Config, Delivery, Distributor, Dropped, Outgoing};
+use distributor::{Config, Delivery, Distributor, Dropped, Outgoing, Repair};
 use model::{ShardId, Slot};
 use node::{FakeRoutes, Faults, World, shard_map, start};
 use parking_lot::Mutex;
 use proptest::prelude::*;
-use proto::entry::{Outcome, Record, Scrape, record};
+use proto::entry::{LayoutDefinition, Outcome, Record, Scrape, record};
 use ring::ShardMap;
 use stdx::{ByteSize, Clock, Instant, Rng, Tasks, TimeSource};
 use telemetry::Registry;
@@ -31,7 +31,7 @@ fn outgoing(slot: u16, tick_ms: i64) -> Outgoing {
         verdict: None,
         feature_level: 0,
     };
-    Outgoing { slot: Slot(slot), record, samples: 10 }
+    Outgoing { slot: Slot(slot), record, samples: 10, repair: None }
 }
 
 /// A wall clock that begins at 0, and follows tokio's time.
@@ -133,6 +133,37 @@ async fn new_records_do_not_overtake_the_backlog_of_a_moved_slot() {
     *test.routes.map.lock() = Some(Arc::new(map));
     tokio::join!(backlog, test.distributor.append((5..50).map(|tick| outgoing(1, tick)).collect()));
     assert_eq!(test.world.lock().order, (0..50).collect::<Vec<_>>());
+}
+
+/// Adds a definition to a scrape whose layout is unknown.
+#[derive(Debug)]
+struct Define;
+
+impl Repair for Define {
+    fn repair(&self, outcome: Outcome, scrape: &mut Scrape) -> bool {
+        scrape.definition = Some(LayoutDefinition::default());
+        outcome == Outcome::UnknownLayout
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_record_with_an_unknown_layout_is_repaired_before_later_ones_are_stored() {
+    for batch in [ByteSize::kib(1), ByteSize::mib(1)] {
+        let test = Test::new(1, Config { batch, ..Config::default() }, Faults::default(), 1).await;
+        // The layout changes every 15 ticks. Only the first row of every second layout has its definition.
+        let with_layout = |tick: i64| {
+            let mut outgoing = Outgoing { repair: Some(Arc::new(Define)), ..outgoing(0, tick) };
+            let Some(record::Record::Scrape(scrape)) = &mut outgoing.record.record else { unreachable!() };
+            scrape.layout = vec![(tick / 15) as u8].into();
+            scrape.definition = (tick % 30 == 15).then(LayoutDefinition::default);
+            outgoing
+        };
+        let answers = test.distributor.append((0..60).map(with_layout).collect()).await;
+        assert!(answers.iter().all(|answer| outcome(answer) == Outcome::Stored));
+        assert_eq!(test.world.lock().order, (0..60).collect::<Vec<_>>(), "batches of {batch}");
+        assert!(test.metric("records_total{outcome=\"unknown_layout\"}") >= 2);
+        assert_eq!(test.metric("buffer_bytes"), 0);
+    }
 }
 
 #[tokio::test(start_paused = true)]

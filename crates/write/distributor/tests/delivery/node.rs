@@ -53,6 +53,8 @@ pub(crate) struct World {
     pub(crate) frozen: bool,
     /// A shard that rejects odd ticks as moved.
     pub(crate) fenced: Option<u32>,
+    /// The layouts that were defined. A record without a layout needs none.
+    pub(crate) layouts: BTreeSet<Vec<u8>>,
 }
 
 #[derive(Clone)]
@@ -158,6 +160,12 @@ impl World {
         let Some(record::Record::Scrape(scrape)) = &record.record else { panic!("tests send scrapes") };
         if self.fenced == Some(shard) && scrape.tick_ms % 2 == 1 {
             return RecordAnswer { outcome: Outcome::Moved.into(), ..RecordAnswer::default() };
+        }
+        if scrape.definition.is_some() {
+            self.layouts.insert(scrape.layout.to_vec());
+        }
+        if !scrape.layout.is_empty() && !self.layouts.contains(&scrape.layout[..]) {
+            return RecordAnswer { outcome: Outcome::UnknownLayout.into(), ..RecordAnswer::default() };
         }
         let times = self.stored.entry((shard, scrape.tick_ms)).or_default();
         *times += 1;

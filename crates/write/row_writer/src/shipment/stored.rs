@@ -108,7 +108,7 @@ impl Shipment {
             })
         });
         let (part, parts) = (scrape.part, scrape.parts);
-        Ok(Self { part, parts, outgoing: outgoing(&header, scrape, samples), header, exchange })
+        Ok(Self { part, parts, outgoing: outgoing(&header, scrape, samples), header, exchange, queued: None })
     }
 
     /// Its size in the distributor's buffer.
