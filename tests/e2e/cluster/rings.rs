@@ -105,14 +105,17 @@ fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
     let range = OUTAGE.as_secs();
     let counts = format!("count_over_time(up{{job=\"fleet\",cluster=\"east\"}}[{range}s] @ {end})");
     // A scrape may be missed on a busy machine: the scrapers count these.
-    let missed = || cluster.sum("scraper-east-2", "ringwood_scraper_missed_scrapes_total") - missed_before;
+    let missed_by = |scraper| cluster.sum(scraper, "ringwood_scraper_missed_scrapes_total");
+    let missed = || missed_by("scraper-east-1") + missed_by("scraper-east-2") - missed_before;
     let lost = LOST_SECONDS as f64 * killed_targets;
     wait_until("all scrapes of the outage are stored", TIMEOUT, || {
         let expected = (range as usize * TARGETS) as f64 - missed() - lost;
         (value(&cluster, &format!("sum({counts})")) >= expected).then_some(())
     });
-    let least = value(&cluster, &format!("min({counts})"));
-    assert!(least >= (range - LOST_SECONDS) as f64, "a target has {least} of {range} scrapes");
+    // Each shard receives its backlog at its own pace.
+    wait_until("each target has its scrapes", TIMEOUT, || {
+        (value(&cluster, &format!("min({counts})")) >= (range - LOST_SECONDS) as f64).then_some(())
+    });
     assert!(value(&cluster, &format!("max({counts})")) <= range as f64, "no scrape is stored twice");
 }
 

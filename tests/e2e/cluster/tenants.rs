@@ -80,7 +80,7 @@ fn ask(port: u16, tenant: &str, method: &str, path: &str) -> (u16, String) {
 }
 
 /// Gives the owners pushed groups and past queries, and waits for their targets. Returns the name of the scraper at its gateway.
-fn fill(store: u16) -> String {
+fn fill(store: u16, shows_owners: impl Fn(&str) -> bool) -> String {
     for owner in OWNERS {
         let pushed = format!("# HELP {MARK}_pushed {MARK}\n{MARK}_pushed 1\n");
         let group = format!("/metrics/job/{MARK}");
@@ -92,6 +92,11 @@ fn fill(store: u16) -> String {
         wait_until("the tenant has series, and targets behind the gateway", TIMEOUT, || {
             let is_scraped = has("/api/v1/query?query=up", "-east") && has("/api/v1/targets?owners=true", "-east");
             (is_scraped && has(&format!("/api/v1/query?query={MARK}_pushed"), MARK)).then_some(())
+        });
+    }
+    for route in ["rules", "alerts", "alertmanagers", "metadata", "status/tsdb", "status/metric_usage"] {
+        wait_until(&format!("{route} shows the data of the default tenant"), TIMEOUT, || {
+            shows_owners(&ask(store, OWNERS[0], "GET", &format!("/api/v1/{route}?{EVERYTHING}")).1).then_some(())
         });
     }
     let status = get_json(store, "/api/v1/status/cluster").unwrap();
@@ -114,7 +119,6 @@ fn no_route_shows_the_data_of_other_tenants() {
     let _processes =
         [(("store", store), of_store), (("gateway", gateway), of_gateway), (("east", scraper), of_scraper)]
             .map(|(process, flags)| start(folder.path(), &fleet, process, &flags));
-    let key = fill(store);
 
     let now_seconds = stdx::Clock::system().wall_ms() / 1000;
     let everything = format!("{EVERYTHING}&start={}&end={}&step=5", now_seconds - 60, now_seconds + 60);
@@ -125,6 +129,7 @@ fn no_route_shows_the_data_of_other_tenants() {
             .iter()
             .any(|sign| body.contains(sign))
     };
+    let key = fill(store, shows_owners);
     let mut filled = BTreeSet::new();
     for Endpoint { path: route, scope, .. } in subjects().into_iter().flat_map(|subject| subject.endpoints) {
         let parameters = [("{scraper}", &*key), ("{name}", "job"), ("{id}", "0"), ("{*group}", "job/own")];
