@@ -160,6 +160,11 @@ pub(crate) fn advance(times: &[i64], mut at: usize, bound: i64) -> usize {
 
 /// Makes the last values of aggregates, and their staleness markers, the floats of a series. Keeps the aggregates that have values.
 pub(crate) fn add_last_values(hours: &mut Vec<Hour>, samples: &mut Samples) {
+    if hours.iter().all(|hour| hour.count > 0 && hour.stale_ms.is_none() && hour.last.start_ms == 0) {
+        samples.float_times.extend(hours.iter().map(|hour| hour.last.time_ms));
+        samples.floats.extend(hours.iter().map(|hour| hour.last.value));
+        return;
+    }
     let float = |time_ms, value| Sample { timestamp: Timestamp(time_ms), value: Value::Float(value) };
     for Hour { count, last, stale_ms, .. } in &*hours {
         if *count > 0 {

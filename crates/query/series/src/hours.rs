@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use model::{CompensatedSum, Labels, TimeRange, Timestamp, is_stale};
 
-pub use self::columns::{HourColumn, HourEncoder};
+pub use self::columns::{HourColumn, HourEncoder, HourFields};
 use crate::start_time::{SampleStart, is_reset};
 use crate::{Chunk, QueryError, Samples, Series};
 
@@ -172,10 +172,24 @@ impl Series {
     /// # Errors
     /// [`QueryError::Corrupt`] if a chunk does not decode.
     pub fn read_hours(&self, range: TimeRange, hours: &mut Vec<Hour>, samples: &mut Samples) -> Result<(), QueryError> {
+        self.read_hour_fields(range, HourFields::ALL, hours, samples)
+    }
+
+    /// Like [`Self::read_hours`], for a reader that uses only some fields. The others mean nothing.
+    ///
+    /// # Errors
+    /// As [`Self::read_hours`].
+    pub fn read_hour_fields(
+        &self,
+        range: TimeRange,
+        fields: HourFields,
+        hours: &mut Vec<Hour>,
+        samples: &mut Samples,
+    ) -> Result<(), QueryError> {
         hours.clear();
         let stored = || self.chunks.iter().filter_map(|it| if let Chunk::Hourly(it) = it { Some(&**it) } else { None });
         for hourly in stored() {
-            hourly.append_to(range, hours)?;
+            hourly.append_to(range, fields, hours)?;
         }
         self.read(range, samples)?;
         aggregate(samples, |time| !stored().any(|hourly| hourly.has(time)), hours);
@@ -194,9 +208,15 @@ impl Hourly {
         self.days.iter().any(|days| days.contains(time))
     }
 
-    fn append_to(&self, range: TimeRange, hours: &mut Vec<Hour>) -> Result<(), QueryError> {
+    fn append_to(&self, range: TimeRange, fields: HourFields, hours: &mut Vec<Hour>) -> Result<(), QueryError> {
         let before = hours.len();
-        columns::decode(&self.chunks, range, hours)?;
+        let fields = if self.deleted.is_empty() { fields } else { fields | HourFields::FIRST };
+        columns::decode(&self.chunks, range, fields, hours)?;
+        let ([first, .., last] | [first @ last]) = &hours[before..] else { return Ok(()) };
+        let has_all = |days: &TimeRange| [first, last].iter().all(|hour| days.contains(Timestamp(hour.start_ms)));
+        if self.deleted.is_empty() && self.days.iter().any(has_all) {
+            return Ok(());
+        }
         let is_deleted = |hour: &Hour| self.deleted.iter().any(|deleted| deleted.overlaps(hour.range()));
         hours.extract_if(before.., |hour| !self.has(Timestamp(hour.start_ms)) || is_deleted(hour)).for_each(drop);
         Ok(())

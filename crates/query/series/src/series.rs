@@ -142,6 +142,11 @@ impl Chunk {
         })
     }
 
+    /// Appends its samples in a range as they are stored.
+    pub(crate) fn append_stored(&self, range: TimeRange, samples: &mut Samples) -> Result<(), QueryError> {
+        self.append_to(range, ResetHints::Stored, samples)
+    }
+
     fn append_to(&self, range: TimeRange, hints: ResetHints, samples: &mut Samples) -> Result<(), QueryError> {
         match self {
             &Self::Float { time_ms, value, start_ms } => {

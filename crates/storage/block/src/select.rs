@@ -285,11 +285,18 @@ impl Reading {
     }
 
     fn series(&self, pick: &Pick, pages: &HashMap<u32, Bytes, FixedState>, times: &Columns) -> Series {
-        let chunk = |chunk: &PlannedChunk| Chunk::Encoded {
-            times: times.0[&(chunk.column as usize)].clone(),
-            bytes: self.reads.part(&pages[&chunk.page], chunk.bytes.start as usize..chunk.bytes.end as usize),
-        };
-        Series { labels: pick.labels(&self.index), chunks: pick.chunks(&self.plan).iter().map(chunk).collect() }
+        let planned = pick.chunks(&self.plan);
+        let mut chunks = Vec::with_capacity(planned.len());
+        // Adjacent chunks share one copy.
+        for adjacent in planned.chunk_by(|one, next| one.page == next.page && one.bytes.end == next.bytes.start) {
+            let (first, last) = (&adjacent[0], &adjacent[adjacent.len() - 1]);
+            let mut rest = self.reads.part(&pages[&first.page], first.bytes.start as usize..last.bytes.end as usize);
+            chunks.extend(adjacent.iter().map(|chunk| Chunk::Encoded {
+                times: times.0[&(chunk.column as usize)].clone(),
+                bytes: rest.split_to(chunk.bytes.len()),
+            }));
+        }
+        Series { labels: pick.labels(&self.index), chunks }
     }
 }
 

@@ -203,8 +203,10 @@ impl<'a> Chunk<'a> {
         }
         let mut at = out_values.len();
         self.values(out_values)?;
-        out_values.truncate(at + self.presence.values_before(rows.end));
-        out_values.drain(at..at + self.presence.values_before(rows.start));
+        if rows.len() < times.len() {
+            out_values.truncate(at + self.presence.values_before(rows.end));
+            out_values.drain(at..at + self.presence.values_before(rows.start));
+        }
         for (state, run) in self.presence.runs_within(rows) {
             match (state, markers) {
                 (State::Present, _) => {}
@@ -254,6 +256,9 @@ impl<'a> Chunk<'a> {
         let rows = self.presence.rows();
         if times.len() != rows {
             return Err(DecodeError::Mismatch { what: "a chunk's number of rows", found: rows, expected: times.len() });
+        }
+        if [times.first(), times.last()].into_iter().flatten().all(|time| range.contains(Timestamp(*time))) {
+            return Ok(0..rows);
         }
         let first_not_before = |time: Timestamp| times.partition_point(|t| *t < time.as_ms());
         Ok(first_not_before(range.start())..first_not_before(range.end()))

@@ -1,6 +1,7 @@
 //! The positions of steps' windows among timestamps.
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use foldhash::fast::RandomState;
 
@@ -17,6 +18,8 @@ const REMEMBERED: usize = 64;
 #[derive(Debug, Default)]
 pub(super) struct Frame {
     times: Vec<i64>,
+    /// The windows of all other steps are empty. Most series of a long query exist for only a few of its steps.
+    pub(super) steps: Range<usize>,
     /// For each step, the begin and end of its window.
     pub(super) from: Vec<usize>,
     pub(super) to: Vec<usize>,
@@ -71,15 +74,13 @@ impl Frame {
         own.extend_from_slice(times);
         let is_fixed = matches!(call.reference, Reference::At(_));
         let (mut first, mut end) = (0, 0);
-        // Most series of a long query exist for only a few of its steps, and the other windows are empty.
-        let is_before = |time: &i64| times.first().is_none_or(|first| *first > call.window(*time).1);
-        let before = grid.times().take_while(is_before).count();
+        let before = times.first().map_or(grid.len(), |first| steps_before(call, grid, *first));
         [&mut *from, to, fresh].into_iter().for_each(|column| column.resize(before, 0));
-        for (step, time) in grid.times().enumerate().skip(before) {
+        for step in before..grid.len() {
             if first == times.len() {
                 break;
             }
-            let (after, until) = call.window(time);
+            let (after, until) = call.window(grid.time(step));
             let last_end = end;
             first = advance(times, first, after);
             end = advance(times, end.max(first), until);
@@ -94,6 +95,7 @@ impl Frame {
                 }
             });
         }
+        self.steps = before..from.len();
         [from, to, fresh].into_iter().for_each(|column| column.resize(grid.len(), times.len()));
         if let Some(kind) = call.function.rate_kind().filter(|_| call.extension.is_none()) {
             self.extrapolate(call, grid, kind);
@@ -102,19 +104,31 @@ impl Frame {
 
     fn extrapolate(&mut self, call: &RangeCall, grid: Grid, kind: RateKind) {
         let range_seconds = call.range_seconds();
-        let windows = self.from.iter().zip(&self.to).zip(grid.times());
-        let extrapolations = windows.map(|((from, to), time)| {
-            let [first, .., last] = self.times[*from..*to] else { return Extrapolation::default() };
-            let (start, end) = call.window(time);
-            Sampled { start, end, first, last, gaps: to - from - 1 }.extrapolation(kind, range_seconds, None)
-        });
-        self.extrapolations = extrapolations.collect();
+        self.extrapolations.clear();
+        self.extrapolations.resize(grid.len(), Extrapolation::default());
+        for step in self.steps.clone() {
+            let (from, to) = (self.from[step], self.to[step]);
+            let [first, .., last] = self.times[from..to] else { continue };
+            let (start, end) = call.window(grid.time(step));
+            let sampled = Sampled { start, end, first, last, gaps: to - from - 1 };
+            self.extrapolations[step] = sampled.extrapolation(kind, range_seconds, None);
+        }
     }
 
     fn size_bytes(&self) -> usize {
         let positions = (self.times.len() + 3 * self.from.len()) * size_of::<usize>();
         positions + self.extrapolations.len() * size_of::<Extrapolation>()
     }
+}
+
+/// The number of steps whose windows end before a time.
+fn steps_before(call: &RangeCall, grid: Grid, time: i64) -> usize {
+    let (mut low, mut high) = (0, grid.len());
+    while low < high {
+        let middle = low.midpoint(high);
+        if call.window(grid.time(middle)).1 < time { low = middle + 1 } else { high = middle }
+    }
+    low
 }
 
 /// The position of the first sample of a window after a time, which is the end of the previous window if that moves.

@@ -4,7 +4,7 @@
 //! all functions of histograms, are those for raw samples.
 
 use model::CompensatedSum;
-use series::Hour;
+use series::{Hour, HourFields};
 
 use super::extrapolation::Sampled;
 use super::window::{Outcome, Window};
@@ -16,6 +16,19 @@ impl RangeFunction {
     /// Whether its result is proportional to the length of the window.
     pub(crate) fn grows_with_window(self) -> bool {
         matches!(self, Self::Rate(RateKind::Increase | RateKind::Delta) | Self::SumOverTime | Self::CountOverTime)
+    }
+
+    /// What it reads of an aggregate.
+    pub(crate) fn hour_fields(self) -> HourFields {
+        use RangeFunction as F;
+        match self {
+            F::Rate(_) => HourFields::RESETS,
+            F::FirstOverTime | F::TsOfFirstOverTime => HourFields::FIRST,
+            F::MinOverTime => HourFields::MIN,
+            F::MaxOverTime => HourFields::MAX,
+            F::SumOverTime | F::AvgOverTime => HourFields::SUM,
+            _ => HourFields::LAST,
+        }
     }
 
     /// Whether it needs more of an aggregate than its last value.

@@ -1,5 +1,6 @@
 //! Windows of samples that move with the steps.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use model::Histogram;
@@ -149,19 +150,26 @@ pub(super) struct Windows<'a> {
 }
 
 impl Windows<'_> {
+    /// The steps whose windows may have samples.
+    fn steps(&self) -> Range<usize> {
+        if self.histograms.is_some() { 0..self.grid.len() } else { self.floats.steps.clone() }
+    }
+
     /// Counts the samples of all windows as read, if there is a counter. Returns the size of the largest window and of
     /// the last one.
     fn count(&self, reads: Option<&mut Reads>) -> MemoryUse {
+        let steps = self.steps();
         let Frame { from, to, fresh, .. } = self.floats;
+        let [from, to, fresh] = [from, to, fresh].map(|column| &column[steps.clone()]);
         let weights = self.histograms.as_ref().map(|frame| (frame, Weights::new(self.samples)));
         if let Some(reads) = reads {
             if reads.queryable.is_empty() {
                 *reads = Reads::none(self.grid);
             }
-            for ((queryable, from), to) in reads.queryable.iter_mut().zip(from).zip(to) {
+            for ((queryable, from), to) in reads.queryable[steps.clone()].iter_mut().zip(from).zip(to) {
                 *queryable += (to - from) as u64;
             }
-            for ((new, fresh), to) in reads.new.iter_mut().zip(fresh).zip(to) {
+            for ((new, fresh), to) in reads.new[steps.clone()].iter_mut().zip(fresh).zip(to) {
                 *new += (to - fresh) as u64;
             }
             if let Some((frame, weights)) = &weights {
@@ -174,7 +182,7 @@ impl Windows<'_> {
         let floats = from.iter().zip(to).map(|(from, to)| (to - from) as u64);
         let see = |own: MemoryUse, size: u64| MemoryUse { peak: own.peak.max(size), rest: size };
         match weights {
-            None => floats.fold(MemoryUse::default(), see),
+            None => floats.chain((steps.end < self.grid.len()).then_some(0)).fold(MemoryUse::default(), see),
             Some((frame, weights)) => {
                 let histograms = frame.from.iter().zip(&frame.to).map(|(from, to)| weights.of(*from, *to));
                 floats.zip(histograms).map(|(floats, histograms)| floats + histograms).fold(MemoryUse::default(), see)
@@ -190,8 +198,9 @@ impl Windows<'_> {
     ) -> Result<u64, QueryError> {
         let Self { samples, .. } = self;
         let mut written = 0;
-        let bounds = self.floats.from.iter().zip(&self.floats.to);
-        for ((step, time), (from, to)) in self.grid.times().enumerate().zip(bounds) {
+        let steps = self.steps();
+        let bounds = self.floats.from[steps.clone()].iter().zip(&self.floats.to[steps.clone()]);
+        for (step, (from, to)) in steps.zip(bounds) {
             if from == to && self.histograms.is_none() {
                 continue;
             }
@@ -206,6 +215,7 @@ impl Windows<'_> {
             if floats.is_empty() && histograms.is_empty() {
                 continue;
             }
+            let time = self.grid.time(step);
             let end = self.call.reference.time(time);
             let start = end.saturating_sub(self.call.range);
             match function(Window { floats, histograms, start, end, step, time })? {

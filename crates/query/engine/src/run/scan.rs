@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use model::TimeRange;
-use series::{Budget, Charge, Hour, PartialAggregate, QueryError, Samples, Series, SeriesStream};
+use series::{Budget, Charge, Hour, HourFields, PartialAggregate, QueryError, Samples, Series, SeriesStream};
 
 use super::Run;
 use super::outputs::Charged;
@@ -208,6 +208,8 @@ impl Scan {
         let (mut samples, mut hours) = (Samples::new(), self.selection.hints.hourly.then(Vec::new));
         let mut charge = self.budget.charge(0, String::new)?;
         let (mut hashes, mut is_mergeable) = (Vec::new(), true);
+        let hour_range = Hour::around(self.selection.range);
+        let hour_fields = self.stages.iter().fold(HourFields::LAST, |fields, stage| fields | stage.hour_fields());
         for (at, series) in piece.iter().enumerate() {
             let is_checked = !self.selection.hints.newest_only || at % SAMPLES_PER_CHECK == 0 || at + 1 == piece.len();
             if is_checked {
@@ -215,7 +217,7 @@ impl Scan {
             }
             match &mut hours {
                 Some(hours) => {
-                    series.read_hours(Hour::around(self.selection.range), hours, &mut samples)?;
+                    series.read_hour_fields(hour_range, hour_fields, hours, &mut samples)?;
                     add_last_values(hours, &mut samples);
                 }
                 None => series.read(self.selection.range, &mut samples)?,

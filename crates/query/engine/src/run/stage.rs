@@ -5,7 +5,7 @@ mod partial;
 use std::sync::Arc;
 
 use model::{CounterReset, Histogram};
-use series::{Budget, Charge, Hour, QueryError, Samples};
+use series::{Budget, Charge, Hour, HourFields, QueryError, Samples};
 
 use super::outputs::Outputs;
 use crate::aggregate::Parameter;
@@ -122,6 +122,14 @@ impl ReadyStage {
         match &self.stage().source {
             Source::Select { reader, .. } => reader.sees_staleness(),
             _ => false,
+        }
+    }
+
+    /// What it reads of aggregates.
+    pub(super) fn hour_fields(&self) -> HourFields {
+        match &self.stage().source {
+            Source::Select { reader: Reader::Range(call), .. } => call.function.hour_fields(),
+            _ => HourFields::LAST,
         }
     }
 

@@ -3,11 +3,13 @@
 //! Each field is a chunk with a row for each hour, whose timestamp is the first ms of the hour plus the number of the field. A field
 //! that has its default is absent. Samples at midnight are a further chunk, as they are.
 
-use chunk::Markers;
-use model::{Labels, STALE_NAN, TimeRange};
+use std::ops::BitOr;
 
-use super::{DAY_MS, HOUR_MS, Hour, aggregate};
-use crate::{Chunk, QueryError, Samples, Series};
+use chunk::Markers;
+use model::{STALE_NAN, TimeRange};
+
+use super::{DAY_MS, HOUR_MS, Hour};
+use crate::{Chunk, QueryError, Samples};
 
 /// A field is stored in all rows if more than one in this many differs from its default: gaps take room too.
 const SPARSE: usize = 5;
@@ -61,6 +63,54 @@ const FIELDS: [Field; 13] = [
         default: |it| it.first.start_ms as f64,
     },
 ];
+
+/// Some fields of an [`Hour`]. Each set has those from which their defaults are computed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HourFields(u16);
+
+/// The fields whose default is not that of a new [`Hour`].
+const COMPUTED_DEFAULTS: HourFields = HourFields::at(&[3, 5, 6, 7, 12]);
+
+impl HourFields {
+    /// The count, the last value, the staleness marker and the start timestamps.
+    pub const LAST: Self = Self::at(&[0, 1, 2, 9, 11, 12]);
+    /// Also the first value.
+    pub const FIRST: Self = Self::LAST.with(&[3, 4]);
+    /// Also the first value, and the corrections for resets.
+    pub const RESETS: Self = Self::FIRST.with(&[8, 10]);
+    /// Also the smallest value.
+    pub const MIN: Self = Self::LAST.with(&[3, 5]);
+    /// Also the largest value.
+    pub const MAX: Self = Self::LAST.with(&[6]);
+    /// Also the sum.
+    pub const SUM: Self = Self::LAST.with(&[7]);
+    /// All fields.
+    pub const ALL: Self = Self(u16::MAX);
+
+    /// The fields at these positions of [`FIELDS`].
+    const fn at(positions: &[usize]) -> Self {
+        Self(0).with(positions)
+    }
+
+    const fn with(self, positions: &[usize]) -> Self {
+        match positions {
+            [] => self,
+            [first, rest @ ..] => Self(self.0 | 1 << *first).with(rest),
+        }
+    }
+
+    fn has(self, position: usize) -> bool {
+        self.0 >> position & 1 == 1
+    }
+}
+
+impl BitOr for HourFields {
+    type Output = Self;
+
+    fn bitor(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
+}
 
 /// A chunk of aggregates.
 #[derive(Clone, Copy, Debug)]
@@ -161,21 +211,29 @@ fn set_field<const AT: usize>(hours: &mut [Hour], times: &[i64], values: &[f64])
     }
 }
 
-/// Appends the aggregates of a range of whole hours. Those of midnights come last.
-pub(super) fn decode(chunks: &[Chunk], range: TimeRange, hours: &mut Vec<Hour>) -> Result<(), QueryError> {
+/// Appends the aggregates of a range of whole hours, in order.
+pub(super) fn decode(
+    chunks: &[Chunk],
+    range: TimeRange,
+    wanted: HourFields,
+    hours: &mut Vec<Hour>,
+) -> Result<(), QueryError> {
     let corrupt = |error: chunk::DecodeError| QueryError::Corrupt(error.to_string());
-    let (mut fields, mut midnights) = ([None; FIELDS.len()], Vec::new());
+    let (mut fields, mut midnights) = ([None; FIELDS.len()], Samples::new());
     for chunk in chunks {
         let Chunk::Encoded { times, bytes } = chunk else { continue };
         let times = times.get()?;
         match times.first().map_or(0, |first| first.rem_euclid(HOUR_MS)) as usize {
-            0 => midnights.push(chunk.clone()),
+            0 => chunk.append_stored(range, &mut midnights)?,
             // Later versions may have more fields.
             number => fields.get_mut(number - 1).into_iter().for_each(|field| *field = Some((times, bytes))),
         }
     }
     let (before, mut times, mut values) = (hours.len(), Vec::new(), Vec::<f64>::new());
     for (at, stored) in fields.into_iter().enumerate() {
+        if !wanted.has(at) || stored.is_none() && !COMPUTED_DEFAULTS.has(at) {
+            continue;
+        }
         times.clear();
         values.clear();
         if let Some((rows, bytes)) = stored {
@@ -183,14 +241,24 @@ pub(super) fn decode(chunks: &[Chunk], range: TimeRange, hours: &mut Vec<Hour>) 
             chunk.read_into(rows, range, Markers::Keep, &mut times, &mut values).map_err(corrupt)?;
         }
         if at == 0 {
+            hours.reserve(times.len() + midnights.len());
             hours.extend(times.iter().map(|start_ms| Hour { start_ms: *start_ms, ..Hour::default() }));
         }
         SET_FIELD[at](&mut hours[before..], &times, &values);
     }
-    if !midnights.is_empty() {
-        let mut samples = Samples::new();
-        Series { labels: Labels::empty(), chunks: midnights }.read(range, &mut samples)?;
-        aggregate(&samples, |_| true, hours);
-    }
+    insert_midnights(&midnights, hours, before);
     Ok(())
+}
+
+/// Merges the samples at midnight into the ascending aggregates from a position on. Each of these is moved once at most.
+fn insert_midnights(midnights: &Samples, hours: &mut Vec<Hour>, from: usize) {
+    let mut end = hours.len();
+    hours.resize(end + midnights.floats.len(), Hour::default());
+    for (at, time_ms) in midnights.float_times.iter().enumerate().rev() {
+        let place = from + hours[from..end].partition_point(|hour| hour.start_ms < *time_ms);
+        hours.copy_within(place..end, place + at + 1);
+        let starts = midnights.float_starts.get(at..=at).unwrap_or_default();
+        hours[place + at] = Hour::of(*time_ms, &[*time_ms], &midnights.floats[at..=at], starts);
+        end = place;
+    }
 }

@@ -3,6 +3,9 @@ use model::{STALE_NAN, Sample, Value};
 use super::*;
 use crate::Times;
 
+/// Some fields of an aggregate.
+type Values = fn(&Hour) -> [f64; 3];
+
 fn raw(samples: impl IntoIterator<Item = (i64, f64, i64)>) -> Series {
     let mut all = Samples::new();
     for (time_ms, value, start_ms) in samples {
@@ -67,6 +70,25 @@ fn stored_aggregates_equal_those_of_the_raw_samples() {
         let raw = raw(samples.collect::<Vec<_>>());
         let all = hours_of(&raw, TimeRange::ALL);
         assert_eq!(bits(&hours_of(&stored(&all, TimeRange::ALL), TimeRange::ALL)), bits(&all), "seed {seed}");
+
+        let of_fields: [(HourFields, Values); 6] = [
+            (HourFields::LAST, |it| {
+                [it.last.time_ms as f64, it.last.start_ms as f64, it.stale_ms.unwrap_or(-1) as f64]
+            }),
+            (HourFields::FIRST, |it| [it.first.value, it.first.time_ms as f64, it.first.start_ms as f64]),
+            (HourFields::RESETS, |it| [it.first.value, it.resets, it.restarts]),
+            (HourFields::MIN, |it| [it.min, it.last.value, it.count.into()]),
+            (HourFields::MAX, |it| [it.max, it.last.value, it.count.into()]),
+            (HourFields::SUM, |it| [it.sum, it.last.value, it.count.into()]),
+        ];
+        for (fields, values) in of_fields {
+            let mut some = Vec::new();
+            stored(&all, TimeRange::ALL)
+                .read_hour_fields(TimeRange::ALL, fields, &mut some, &mut Samples::new())
+                .unwrap();
+            let bits = |hours: &[Hour]| hours.iter().map(|hour| values(hour).map(f64::to_bits)).collect::<Vec<_>>();
+            assert_eq!(bits(&some), bits(&all), "seed {seed}, {fields:?}");
+        }
 
         // The second day is read from aggregates, and the others from raw samples.
         let mut both = stored(&all, TimeRange::new(Timestamp(DAY_MS), Timestamp(2 * DAY_MS)));
