@@ -31,7 +31,7 @@ fn backfill(cluster: &Cluster, flags: &[&str]) -> (i32, String) {
 /// The values of an expression from one second to another, in steps of a second.
 fn values(cluster: &Cluster, expression: &str, (start, end): (i64, i64)) -> Vec<Value> {
     let path = format!("/api/v1/query_range?query={expression}&start={start}&end={end}&step=1");
-    let answer = get_json(cluster.querier_port, &path).unwrap_or_default();
+    let answer = wait_until("the query is answered", TIMEOUT, || get_json(cluster.querier_port, &path));
     let values = answer["data"]["result"][0]["values"].as_array().cloned().unwrap_or_default();
     values.into_iter().map(|value| value[1].clone()).collect()
 }
@@ -43,11 +43,15 @@ fn rules_are_evaluated_over_the_past() {
     let options = Options { block_window: "20s", local_retention: "0s", ..Options::default() };
     let cluster = Cluster::start(&fleet, options);
     cluster.wait_for_scraping(5);
+    cluster.wait_for_all_targets(i64::MIN);
     let start = cluster.newest_scrape().unwrap() / 1000;
     wait_until("a block is shipped", TIMEOUT, || {
         (cluster.status()["data"]["blocks"]["count"].as_u64()? > 0).then_some(())
     });
-    let end = cluster.newest_scrape().unwrap() / 1000 - 2;
+    // The block may have been shipped before the start.
+    let end = wait_until("the range has several steps", TIMEOUT, || {
+        Some(cluster.newest_scrape()? / 1000 - 2).filter(|end| *end > start + 1)
+    });
     std::fs::write(cluster.path("past.yml"), RULES).unwrap();
     let range = [format!("--start={start}"), format!("--end={end}")];
     let (code, output) = backfill(&cluster, &["past.yml", &range[0], &range[1]]);
@@ -94,18 +98,27 @@ fn the_api_backfills_a_rule_and_those_that_it_needs() {
     std::fs::write(folder.path().join("rules.yml"), rules).unwrap();
     std::fs::write(folder.path().join("own.yml"), "rule_files: [rules.yml]").unwrap();
     let (_running, port) = Running::single(folder.path(), &["--config.file=own.yml", "--rules.enable-backfill"]);
-    let backfill = |record: &str| {
-        post_with(port, &format!("/api/v1/rules/backfill?record={record}&start={start}&end={end}"), &[], b"").unwrap().1
+    let backfill_from = |record: &str, from: &str| {
+        post_with(port, &format!("/api/v1/rules/backfill?record={record}&start={from}&end={end}"), &[], b"").unwrap().1
     };
+    let backfill = |record: &str| backfill_from(record, &start.to_string());
+    wait_until("the ruler has its groups", TIMEOUT, || (!backfill("own").contains("no rule records")).then_some(()));
     let value = |expression: &str, time: i64| {
-        get_json(port, &format!("/api/v1/query?query={expression}&time={time}")).unwrap()["data"]["result"][0]["value"]
-            [1]
-        .clone()
+        let answer = get_json(port, &format!("/api/v1/query?query={expression}&time={time}"))?;
+        Some(answer["data"]["result"][0]["value"][1].clone())
     };
     for _ in 0..2 {
-        assert_eq!(backfill("double"), r#"{"status":"success","data":{"samples":602}}"#);
-        wait_until("the results", TIMEOUT, || (value("sum_over_time(double[1d])", end) == "2400").then_some(()));
-        wait_until("the end of the series", TIMEOUT, || value("double", last + 130).is_null().then_some(()));
+        // A request that takes long ends early, and tells where to continue.
+        let (mut samples, mut next) = (0, Some(start.to_string()));
+        while let Some(from) = next {
+            let answer: Value = serde_json::from_str(&backfill_from("double", &from)).unwrap();
+            assert_eq!(answer["status"], "success", "{answer}");
+            samples += answer["data"]["samples"].as_u64().unwrap();
+            next = answer["data"].get("next").map(|time| time.as_str().unwrap().to_owned());
+        }
+        assert_eq!(samples, 602);
+        wait_until("the results", TIMEOUT, || (value("sum_over_time(double[1d])", end)? == "2400").then_some(()));
+        wait_until("the end of the series", TIMEOUT, || value("double", last + 130)?.is_null().then_some(()));
     }
     assert!(backfill("own").contains("needs its own results") && backfill("none").contains("no rule records"));
 }

@@ -7,6 +7,7 @@ use processes::free_ports;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
+use crate::compaction::is_idle;
 use crate::export::{DAY_MS, FLAGS, answer, data, days_ago, floats, run, start_single, three_days, write};
 use crate::fleet::Fleet;
 use crate::http::{get, get_json, post_with, query};
@@ -28,10 +29,15 @@ fn order(folder: &Path, port: u16, arguments: &[&str]) -> Value {
 }
 
 fn wait_until_merged(port: u16) {
+    // Before the shards have reported the samples and shipped some, there are neither series nor blocks.
+    wait_until("samples are shipped", TIMEOUT, || {
+        (data(port, "team", "/api/v1/status/storage")["days"] == 3).then_some(())
+    });
     wait_until("all samples are in runs", TIMEOUT, || {
-        let compaction = &get_json(port, "/api/v1/status/cluster")?["data"]["compaction"];
+        // Samples move from the shards to blocks, so these are asked in that order.
         let has_no_series = get_json(port, "/api/v1/status/tsdb")?["data"]["headStats"]["numSeries"] == 0;
-        (has_no_series && compaction["blocks"] == 0).then_some(())
+        let status = get_json(port, "/api/v1/status/cluster")?;
+        (has_no_series && is_idle(&status["data"]["compaction"])).then_some(())
     });
 }
 
@@ -87,7 +93,10 @@ fn a_new_cluster_answers_as_the_old_one_did() {
 
     for (tenant, count) in [("team", 42), ("new", 1)] {
         let samples = |port| answer(port, tenant, r#"{__name__=~".+"}[5d]"#, end_ms);
-        assert!(samples(old).len() == count && samples(new) == samples(old), "{tenant}");
+        let expected = samples(old);
+        assert_eq!(expected.len(), count, "{tenant}");
+        // The querier gets the catalog a moment after meta has changed it.
+        wait_until(&format!("tenant {tenant} is restored"), TIMEOUT, || (samples(new) == expected).then_some(()));
     }
     let deletions = |port| data(port, "team", "/api/v1/status/deletions").to_string();
     assert!(deletions(new).contains(rest["plan"]["tenants"][0]["deletions"][0].as_str().unwrap()));
@@ -120,7 +129,8 @@ fn days_that_have_only_aggregates_are_restored_and_not_exported() {
     }
     for query in ["max_over_time(requests_total[3d])", "count_over_time(latency[3d])"] {
         let ask = |port| answer(port, "team", query, start_ms + 3 * DAY_MS);
-        assert!(!ask(old).is_empty() && ask(new) == ask(old), "{query}");
+        assert!(!ask(old).is_empty(), "{query}");
+        wait_until(&format!("{query} has the same result"), TIMEOUT, || (ask(new) == ask(old)).then_some(()));
     }
 }
 
@@ -137,10 +147,11 @@ fn a_backup_has_all_samples_while_they_move_and_usage_survives_restarts() {
     });
     wait_until("the other querier answers", TIMEOUT, || query(other, "counted").as_object().map(drop));
     cluster.end("counter");
-    let usage = cluster.ports().find_map(|port| {
-        get_json(port, "/api/v1/status/metric_usage").filter(|usage| usage.to_string().contains(r#""counted""#))
+    wait_until("another process knows the query", TIMEOUT, || {
+        cluster.ports().find_map(|port| {
+            get_json(port, "/api/v1/status/metric_usage").filter(|usage| usage.to_string().contains(r#""counted""#))
+        })
     });
-    assert!(usage.is_some(), "another process knows the query");
 
     let before = readable(&cluster);
     cluster.order(&["backup", &backups]);

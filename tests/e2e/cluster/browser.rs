@@ -7,7 +7,7 @@ use std::process::Command;
 use processes::free_ports;
 
 use crate::cluster::{TIMEOUT, wait_until};
-use crate::http::get_json;
+use crate::http::{get, get_json};
 use crate::running::{Running, alertmanager_flags};
 
 const EXPORTER: &str = "/usr/bin/prometheus-node-exporter";
@@ -82,6 +82,7 @@ scrape_configs:
         let answer = get_json(port, &format!("/below/api/v1/query?query={query}"))?;
         (answer["data"]["result"][0]["value"][1] == "3").then_some(())
     });
+    wait_until("Alertmanager is ready", TIMEOUT, || get(alerting, "/-/ready").filter(|(status, _)| *status == 200));
 
     let tests = Command::new("node")
         .arg("tests/browser.js")

@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::chaos::number;
-use crate::cluster::{Cluster, Options, wait_until};
+use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::journal::{check, check_once};
 use crate::queries::Queries;
@@ -67,11 +67,12 @@ fn bucket_faults_lose_no_data_and_are_reported_by_queries() {
     };
     let mut cluster = Cluster::start(&fleet, options);
     wait_for_blocks(&cluster, 4);
+    cluster.wait_for_all_targets(i64::MIN);
     let queries = Queries::ask_for(cluster.querier_port, RECENT, TARGETS);
     cluster.add_querier(FRESH);
     for round in 0..form.rounds {
         for (fault, windows) in form.faults {
-            let before = blocks(&cluster).unwrap();
+            let before = wait_until("the status has the blocks", TIMEOUT, || blocks(&cluster));
             let errors = inject_fault(&mut cluster, &fleet, fault, windows * form.window_seconds);
             let affected = cluster.store().set(StoreFault::Nothing);
             let unanswered = errors.len();
@@ -102,11 +103,13 @@ fn inject_fault(cluster: &mut Cluster, fleet: &Fleet, fault: StoreFault, seconds
     cluster.wait_until_ready(FRESH);
     let began = cluster.newest_scrape().unwrap();
     let mut errors = Vec::new();
-    while cluster.newest_scrape().unwrap() < began + seconds * 1000 {
+    loop {
         cluster.wait_for_more_scrapes(TARGETS);
         errors.extend(check_once(cluster, fleet).err());
+        if cluster.newest_scrape().unwrap() >= began + seconds * 1000 {
+            return errors;
+        }
     }
-    errors
 }
 
 /// Waits until there are this many blocks, and all cuts are shipped.

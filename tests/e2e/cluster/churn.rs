@@ -85,9 +85,8 @@ fn nothing_is_kept_of_former_targets_tenants_groups_and_rings() {
         let web = format!("--web.listen-address=127.0.0.1:{}", free_ports(1)[0]);
         let scraper = start(&of_ring, &format!("--role=scraper --scrape.ring={ring} --cluster.peers={grpc} {web}"));
         names.iter().for_each(|name| has_samples(name, "up"));
-        let shown = shown(port);
         for part in [&ring, &format!("rules.yml;{}", names[0])] {
-            assert!(shown.contains(part), "{part} is not in {shown}");
+            wait_until(&format!("{part} is shown"), TIMEOUT, || shown(port).contains(part).then_some(()));
         }
         drop(scraper);
         wait_until("the ring is removed", TIMEOUT, || {

@@ -1,6 +1,6 @@
 //! The processes of a cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -75,6 +75,8 @@ pub(crate) struct Cluster {
     exporter: Option<Child>,
     /// The number of nodes that have lost their identity, with their disk or by a command.
     gone: usize,
+    /// The number of targets of the fleet.
+    targets: usize,
 }
 
 struct Process {
@@ -131,6 +133,7 @@ impl Cluster {
             querier_port: ports[9],
             exporter,
             gone: 0,
+            targets: fleet.targets,
         };
         for ((at, zone), prefix) in ["a", "b", "c"].into_iter().enumerate().zip(prefixes) {
             let flags = vec![
@@ -172,19 +175,19 @@ impl Cluster {
 
     /// The node ID of an ingester.
     pub(crate) fn node_of(&self, name: &str) -> u64 {
-        self.joined(name).unwrap()
+        wait_until(&format!("{name} has joined"), TIMEOUT, || self.joined(name))
     }
 
     /// The same, once it has joined.
     pub(crate) fn joined(&self, name: &str) -> Option<u64> {
         let mut flags = self.processes[name].flags.iter();
         let address = flags.find_map(|flag| flag.strip_prefix("--grpc.listen-address="))?;
-        node_at(&self.order(&["nodes"]), address)
+        node_at(&self.current("nodes"), address)
     }
 
     /// The nodes that hold a replica of a shard, in order; meta is shard 0.
     pub(crate) fn holders(&self, shard: u64) -> Vec<u64> {
-        let shards = self.order(&["shards"]);
+        let shards = self.current("shards");
         let shard = shards["shards"].as_array().unwrap().iter().find(|known| known["shard"] == shard).unwrap().clone();
         let mut holders: Vec<u64> =
             shard["replicas"].as_array().unwrap().iter().map(|node| node.as_u64().unwrap()).collect();
@@ -212,6 +215,14 @@ impl Cluster {
         let (code, answer) = self.ctl(arguments);
         assert_eq!(code, 0, "{arguments:?}: {answer}");
         answer
+    }
+
+    /// The output of a command that shows the state of the cluster. These commands fail while meta has no leader.
+    fn current(&self, command: &str) -> Value {
+        wait_until(&format!("`ctl {command}` shows the current state"), TIMEOUT, || {
+            let (code, answer) = self.ctl(&[command]);
+            (code == 0).then_some(answer)
+        })
     }
 
     pub(crate) fn bucket_url(&self) -> String {
@@ -445,7 +456,7 @@ impl Cluster {
 
     /// The cluster's feature level, as reported by meta; 0 if it has none.
     pub(crate) fn feature_level(&self) -> u64 {
-        self.order(&["status"])["featureLevel"].as_u64().unwrap()
+        self.current("status")["featureLevel"].as_u64().unwrap()
     }
 
     /// Waits until the cluster has this feature level.
@@ -483,7 +494,7 @@ impl Cluster {
 
     /// Waits until the fleet was scraped for this much longer.
     pub(crate) fn wait_for_scraping(&self, seconds: i64) {
-        let before = self.newest_scrape().unwrap();
+        let before = wait_until("a scrape is acknowledged", TIMEOUT, || self.newest_scrape());
         wait_until("scrapes go on", TIMEOUT, || (self.newest_scrape()? >= before + seconds * 1000).then_some(()));
     }
 
@@ -502,8 +513,22 @@ impl Cluster {
         std::fs::read_to_string(self.path(&format!("{scraper}.journal"))).unwrap_or_default()
     }
 
-    /// Waits until this many scrapes of the fleet were acknowledged, in total.
+    /// Waits until this many scrapes of the fleet were acknowledged, in total, and at least one of each target.
     pub(crate) fn wait_for_scrapes(&self, count: usize) {
+        self.wait_for_total(count);
+        self.wait_for_all_targets(i64::MIN);
+    }
+
+    /// Waits until each target of the fleet has an acknowledged scrape that is later than a time, in ms.
+    pub(crate) fn wait_for_all_targets(&self, after_ms: i64) {
+        wait_until("all targets are scraped", TIMEOUT, || {
+            let later = journal::acknowledged(&self.journals()).into_iter().filter(|(_, time)| *time > after_ms);
+            let scraped: BTreeSet<usize> = later.map(|(target, _)| target).collect();
+            (scraped.len() == self.targets).then_some(())
+        });
+    }
+
+    fn wait_for_total(&self, count: usize) {
         wait_until("scrapes are acknowledged", TIMEOUT, || {
             (journal::acknowledged(&self.journals()).len() >= count).then_some(())
         });
@@ -512,7 +537,7 @@ impl Cluster {
     /// Waits until this many more scrapes of the fleet were acknowledged.
     pub(crate) fn wait_for_more_scrapes(&self, count: usize) {
         let before = journal::acknowledged(&self.journals()).len();
-        self.wait_for_scrapes(before + count);
+        self.wait_for_total(before + count);
     }
 }
 

@@ -13,6 +13,11 @@ fn compaction(cluster: &Cluster) -> Value {
     cluster.status()["data"]["compaction"].clone()
 }
 
+/// Whether a status of compaction has neither blocks to merge nor jobs.
+pub(crate) fn is_idle(compaction: &Value) -> bool {
+    ["blocks", "queuedJobs", "runningJobs"].into_iter().all(|count| compaction[count] == 0)
+}
+
 /// The files of blocks or of runs below a folder.
 fn files(folder: &Path) -> Vec<PathBuf> {
     files_with("rwb", folder)
@@ -38,7 +43,10 @@ fn blocks_become_runs_from_which_a_new_cluster_answers() {
     let (bucket, blocks) = (cluster.bucket_url(), cluster.path("bucket/blocks"));
     let first = wait_until("a block is shipped", TIMEOUT, || files(&blocks).pop());
     wait_until("it is merged and deleted", TIMEOUT, || (!first.try_exists().unwrap()).then_some(()));
-    assert!(cluster.sum("compactor", "ringwood_compactor_samples_total") > 0.0);
+    // Ingesters merge blocks as long as the compactor has not reported.
+    wait_until("the compactor merges blocks", TIMEOUT, || {
+        (cluster.sum("compactor", "ringwood_compactor_samples_total") > 0.0).then_some(())
+    });
     check(&cluster, &fleet);
     let verified = cluster.order(&["verify", &bucket]);
     assert!(verified["counts"]["runs"].as_u64().unwrap() > 0, "{verified}");
@@ -52,11 +60,11 @@ fn blocks_become_runs_from_which_a_new_cluster_answers() {
     cluster.end("scraper-1");
     cluster.end("scraper-2");
     let newest_ms = before.keys().map(|(_, time)| *time).max().unwrap();
-    wait_until("all samples are only in runs", TIMEOUT, || {
+    let status = wait_until("all samples are only in runs", TIMEOUT, || {
         let has_aged = stdx::Clock::system().wall_ms() > newest_ms + 40_000;
-        (has_aged && compaction(&cluster)["blocks"] == 0 && files(&blocks).is_empty()).then_some(())
+        has_aged.then(|| compaction(&cluster)).filter(|status| is_idle(status) && files(&blocks).is_empty())
     });
-    assert_eq!(compaction(&cluster)["failedJobs"], 0);
+    assert_eq!(status["failedJobs"], 0, "{status}");
 
     // The new cluster does not merge, so that the files below stay the same.
     cluster.add_flag("--compaction.enabled=false");

@@ -86,8 +86,10 @@ fn scaling_scrapers_misses_no_tick() {
             cluster.end(&scrapers.remove(rng.below(scrapers.len() as u64) as usize));
         }
         cluster.wait_for_scraping(pause_seconds);
+        cluster.wait_for_all_targets(began + INTERVAL.1);
+        scrapers.iter().for_each(|name| cluster.wait_until_ready(name));
         // Includes the previous round, in which a gap may have started.
-        let readable = readable_since(&cluster, Minutes(3));
+        let readable = handover::at_ticks(&cluster, readable_since(&cluster, Minutes(3)), INTERVAL.1);
         longest = longest.max(handover::no_gap_is_longer(&readable, targets, (began, INTERVAL.1 * 3 / 2)));
         check_since(&cluster, &fleet, Minutes(2));
         began = next;

@@ -26,7 +26,7 @@ use telemetry::Registry;
 use verify::{NodeCheck, check_node};
 
 use crate::chaos::number;
-use crate::cluster::{Cluster, Options, wait_until};
+use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 
 /// The number of flipped bits, unless the variable `CHAOS_ROUNDS` is set.
@@ -165,7 +165,7 @@ fn leave_behind(folder: &Path) {
     cluster.restart(NODE);
     cluster.wait_until_settled();
     let shards = cluster.path(NODE).join("node/shards");
-    wait_until("snapshots have segments", Duration::from_secs(60), || {
+    wait_until("snapshots have segments", TIMEOUT, || {
         files_below(&shards).iter().any(|path| path.extension().is_some_and(|it| it == "seg")).then_some(())
     });
     cluster.wait_for_more_scrapes(5 * fleet.targets);

@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cluster::{Cluster, Options};
+use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::http::get_json;
-use crate::journal::{Samples, acknowledged, check, readable};
+use crate::journal::{Samples, acknowledged, check, readable, ticks};
 
 const TARGETS: usize = 24;
+const SCRAPERS: [&str; 3] = ["scraper-1", "scraper-2", "scraper-3"];
 const INTERVAL_MS: i64 = 1_000;
-/// A longer gap between samples means a missed tick. Scrapes start late on a busy machine.
+/// A longer gap between the ticks of samples means a missed one.
 const MISSED_MS: i64 = INTERVAL_MS * 3 / 2;
 /// The longest gap after the loss of a scraper: its lease and a second, which is longer than an interval here.
 const LOSS_MS: i64 = 3_000;
@@ -23,8 +24,9 @@ fn no_tick_is_missed_when_scrapers_are_added_and_stopped() {
     let rounds = std::env::var("HANDOVER_ROUNDS").ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(2);
     cluster.add_scraper("scraper-3");
     for _ in 0..rounds {
-        for name in ["scraper-1", "scraper-2", "scraper-3"] {
+        for name in SCRAPERS {
             cluster.wait_for_more_scrapes(3 * TARGETS);
+            SCRAPERS.into_iter().for_each(|scraper| cluster.wait_until_ready(scraper));
             cluster.end(name);
             cluster.wait_for_more_scrapes(3 * TARGETS);
             cluster.restart(name);
@@ -43,15 +45,18 @@ fn killed_scrapers_interrupt_only_their_own_targets_for_their_lease() {
     let mut cluster = Cluster::start(&fleet, Options::default());
     cluster.add_scraper("scraper-3");
     cluster.wait_for_more_scrapes(6 * TARGETS);
+    cluster.wait_for_all_targets(i64::MIN);
     for name in ["scraper-1", "scraper-2"] {
+        SCRAPERS.into_iter().for_each(|scraper| cluster.wait_until_ready(scraper));
         let began = newest(&cluster);
         cluster.wait_for_more_scrapes(3 * TARGETS);
+        cluster.wait_for_all_targets(began + INTERVAL_MS);
         cluster.kill(name);
         let own: BTreeSet<usize> =
             acknowledged(&cluster.journal(name)).into_iter().filter(|(_, at)| *at > began).map(|(it, _)| it).collect();
         assert!(!own.is_empty() && own.len() < TARGETS, "{name} had {own:?}");
         cluster.wait_for_more_scrapes(8 * TARGETS);
-        let gaps = gaps(&readable(&cluster), began);
+        let gaps = gaps(&at_ticks(&cluster, readable(&cluster), INTERVAL_MS), began);
         let longest = |of_own: bool| {
             let those = gaps.iter().filter(|(target, _)| own.contains(target) == of_own);
             those.map(|(_, longest)| *longest).max().unwrap()
@@ -71,7 +76,24 @@ fn killed_scrapers_interrupt_only_their_own_targets_for_their_lease() {
 
 /// No tick of any target was missed since `began`. Returns the longest gap between samples, in ms.
 pub(crate) fn nothing_is_missed(cluster: &Cluster, targets: usize, began: i64) -> i64 {
-    no_gap_is_longer(&readable(cluster), targets, (began, MISSED_MS))
+    cluster.wait_for_all_targets(began + INTERVAL_MS);
+    no_gap_is_longer(&at_ticks(cluster, readable(cluster), INTERVAL_MS), targets, (began, MISSED_MS))
+}
+
+/// Moves samples to the times of their ticks. On a busy machine a scrape starts late, and its samples have that later time.
+pub(crate) fn at_ticks(cluster: &Cluster, samples: Samples, interval_ms: i64) -> Samples {
+    let known = ticks(&cluster.journals());
+    let tick_of = |series: &str, time: i64| -> Option<i64> {
+        let target: usize = series.rsplit_once('/')?.1.trim_matches('"').parse().ok()?;
+        let (&(_, logged), &tick) = known.range((target, i64::MIN)..=(target, time)).next_back()?;
+        // A sample can be read before it is in a journal. An earlier scrape tells the phase of its target.
+        Some(if logged == time { tick } else { time - (time - tick).rem_euclid(interval_ms) })
+    };
+    let moved = samples.into_iter().map(|((series, time), value)| {
+        let tick = tick_of(&series, time).unwrap_or(time);
+        ((series, tick), value)
+    });
+    moved.collect()
 }
 
 /// All targets were scraped since `began`, without a gap of `missed_ms`. Returns the longest gap between samples.
@@ -106,7 +128,7 @@ fn nothing_ended(cluster: &Cluster, began: i64) {
     let (start, end) = (began as f64 / 1000.0, newest(cluster) as f64 / 1000.0);
     for expression in ["count(fleet_0)", "sum(up%7Bfleet=~%22.%2B%22%7D)"] {
         let path = format!("/api/v1/query_range?query={expression}&start={start}&end={end}&step=0.1");
-        let answer = get_json(cluster.querier_port, &path).unwrap();
+        let answer = wait_until("the query is answered", TIMEOUT, || get_json(cluster.querier_port, &path));
         for value in answer["data"]["result"][0]["values"].as_array().unwrap() {
             assert_eq!(value[1].as_str(), Some(TARGETS.to_string().as_str()), "{expression} at {}", value[0]);
         }

@@ -4,12 +4,11 @@
 //! chaos ROUNDS=50` runs for a long time.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use stdx::Rng;
 
 use crate::chaos::number;
-use crate::cluster::{Cluster, Options, wait_until};
+use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::flips::files_below;
 use crate::journal::check;
@@ -108,7 +107,13 @@ impl Testbed {
         };
         let name = name_of(machine);
         let offset = self.cluster.path(&format!("{name}.clock"));
-        std::fs::write(&offset, "+0").unwrap();
+        // The process reads the file whenever it reads its clock, and must never find it empty.
+        let set_offset = |seconds: i64| {
+            let next = offset.with_extension("next");
+            std::fs::write(&next, format!("{seconds:+}")).unwrap();
+            std::fs::rename(&next, &offset).unwrap();
+        };
+        set_offset(0);
         let environment = [
             format!("LD_PRELOAD={}", library.display()),
             format!("FAKETIME_TIMESTAMP_FILE={}", offset.display()),
@@ -118,13 +123,13 @@ impl Testbed {
         self.cluster.end(&name);
         self.cluster.restart_under(&name, ["env".to_owned()].into_iter().chain(environment).collect());
         self.cluster.wait_until_settled();
-        std::fs::write(&offset, format!("{by_seconds:+}")).unwrap();
-        wait_until("the ingester detects its clock offset", Duration::from_secs(20), || {
+        set_offset(by_seconds);
+        wait_until("the ingester detects its clock offset", TIMEOUT, || {
             let ahead = self.cluster.metric(&name, "ringwood_ingester_clock_offset_seconds")?;
             ((ahead - by_seconds as f64).abs() < 5.0).then_some(())
         });
         self.wait_for_fault();
-        std::fs::write(&offset, "+0").unwrap();
+        set_offset(0);
         self.wait_for_fault();
         self.cluster.end(&name);
         self.cluster.restart(&name);

@@ -6,6 +6,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+/// How long a response may take: longer than the server's own limits for reads and writes, even if it stalls meanwhile.
+const RESPONSE_LIMIT: Duration = Duration::from_secs(60);
+
 /// The status and body of a GET request to a local port; `None` without a response.
 pub(crate) fn get(port: u16, path: &str) -> Option<(u16, String)> {
     get_at(SocketAddr::from((Ipv4Addr::LOCALHOST, port)), path)
@@ -56,7 +59,7 @@ pub(crate) fn delete(port: u16, path: &str) -> Option<(u16, String)> {
 
 fn send(address: SocketAddr, request: &[u8]) -> Option<(u16, String)> {
     let mut stream = TcpStream::connect_timeout(&address, Duration::from_secs(5)).ok()?;
-    stream.set_read_timeout(Some(Duration::from_secs(20))).ok()?;
+    stream.set_read_timeout(Some(RESPONSE_LIMIT)).ok()?;
     stream.write_all(request).ok()?;
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer).ok()?;

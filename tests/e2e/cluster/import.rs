@@ -67,8 +67,11 @@ impl Ringwood {
 fn results(port: u16, tenant: &str, query: &str, time: i64) -> Vec<Value> {
     let encoded: String = query.bytes().map(|byte| format!("%{byte:02X}")).collect();
     let path = format!("/api/v1/query?query={encoded}&time={time}");
-    let (status, body) =
-        get_with(SocketAddr::from(([127, 0, 0, 1], port)), &path, &[("X-Scope-OrgID", tenant)]).unwrap();
+    // A new cluster is ready before its shards have started.
+    let (status, body) = wait_until("the shards are available", TIMEOUT, || {
+        get_with(SocketAddr::from(([127, 0, 0, 1], port)), &path, &[("X-Scope-OrgID", tenant)])
+            .filter(|(status, _)| *status != 503)
+    });
     assert_eq!(status, 200, "{query}: {body}");
     let mut rows = serde_json::from_str::<Value>(&body).unwrap()["data"]["result"].as_array().unwrap().clone();
     rows.sort_by_key(|row| row["metric"].to_string());
@@ -79,7 +82,7 @@ fn results(port: u16, tenant: &str, query: &str, time: i64) -> Vec<Value> {
 #[track_caller]
 fn eventually<T: PartialEq + std::fmt::Debug>(expected: &T, ask: impl Fn() -> T) {
     let clock = stdx::Clock::system();
-    let until = clock.now() + TIMEOUT / 4;
+    let until = clock.now() + TIMEOUT / 2;
     let found =
         wait_until("an answer", TIMEOUT, || Some(ask()).filter(|found| found == expected || clock.now() > until));
     assert_eq!(&found, expected);

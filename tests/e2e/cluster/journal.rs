@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::cluster::{Cluster, wait_until};
+use crate::cluster::{Cluster, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::http::{get_json, get_with};
 
@@ -36,6 +36,16 @@ pub(crate) fn acknowledged(journals: &str) -> BTreeSet<(usize, i64)> {
         Some((target, line["timestamp_ms"].as_i64()?))
     })
     .collect()
+}
+
+/// (target, time in ms) → the tick of that scrape, which is earlier if the scrape has started late.
+pub(crate) fn ticks(journals: &str) -> BTreeMap<(usize, i64), i64> {
+    let lines = journals.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let ticks = lines.filter_map(|line| {
+        let target: usize = line["labels"]["fleet"].as_str()?.parse().ok()?;
+        Some(((target, line["timestamp_ms"].as_i64()?), line["tick_ms"].as_i64()?))
+    });
+    ticks.collect()
 }
 
 /// The read consistency, as in the header `X-Read-Consistency`.
@@ -98,7 +108,7 @@ pub(crate) fn readable_since(cluster: &Cluster, since: Minutes) -> Samples {
 }
 
 fn read(cluster: &Cluster, since: Minutes, freshness: Freshness) -> Samples {
-    let answer = wait_until("the query is answered", Duration::from_secs(60), || {
+    let answer = wait_until("the query is answered", TIMEOUT, || {
         let (status, body) = ask(cluster, since, freshness)?;
         (status == 200).then(|| serde_json::from_str(&body).unwrap())
     });
@@ -127,7 +137,7 @@ fn samples_of(answer: &Value) -> Samples {
 /// The value of an instant query with one result; the expression is percent-encoded.
 pub(crate) fn query_value(cluster: &Cluster, expression: &str) -> f64 {
     let path = format!("/api/v1/query?query={expression}");
-    wait_until("the query has a result", Duration::from_secs(60), || {
+    wait_until("the query has a result", TIMEOUT, || {
         let answer = get_json(cluster.querier_port, &path)?;
         answer["data"]["result"][0]["value"][1].as_str()?.parse().ok()
     })

@@ -53,7 +53,11 @@ impl Past {
 
     fn get(&self, tenant: &str, path: &str) -> Value {
         let address = SocketAddr::from(([127, 0, 0, 1], self.cluster.querier_port));
-        let (_, body) = get_with(address, &format!("/api/v1/{}", encoded(path)), &[("X-Scope-OrgID", tenant)]).unwrap();
+        // A shard without a leader, or a querier whose catalog is late, says nothing about deletions.
+        let (_, body) = wait_until(&format!("{path} is available"), TIMEOUT, || {
+            get_with(address, &format!("/api/v1/{}", encoded(path)), &[("X-Scope-OrgID", tenant)])
+                .filter(|(status, _)| *status != 503)
+        });
         serde_json::from_str(&body).unwrap_or_else(|error| panic!("{path}: {error}: {body}"))
     }
 
@@ -109,7 +113,9 @@ fn series_are_deleted_and_expire_while_aggregates_stay() {
     // A deletion hides samples at once, also from cached slices and from the shards, and can be taken back.
     cluster.wait_for_scrapes(4);
     assert_eq!(past.admin("anonymous", "delete_series?match[]=up"), 204);
-    let deletion = &past.get("anonymous", "status/deletions")["data"][0];
+    let deletion = wait_until("the deletion is listed", TIMEOUT, || {
+        past.get("anonymous", "status/deletions")["data"].get(0).cloned()
+    });
     let at_its_end = format!("query?query=count(up)&time={}", deletion["endMs"].as_f64().unwrap() / 1000.0);
     assert_eq!(past.get("anonymous", &at_its_end)["data"]["result"], json!([]));
     cluster.order(&["deletions", "cancel", deletion["id"].as_str().unwrap()]);
@@ -166,7 +172,8 @@ fn series_are_deleted_and_expire_while_aggregates_stay() {
     assert_eq!(past.namespaces("b"), ["prod"]);
     assert_eq!(queries.map(|query| past.graph("b", query)), raw);
     cluster.order(&["verify", &cluster.bucket_url()]);
-    assert_eq!(cluster.status()["data"]["compaction"]["failedJobs"], 0);
+    let failed_jobs = || cluster.status()["data"]["compaction"]["failedJobs"].as_u64();
+    assert_eq!(wait_until("meta reports the compaction", TIMEOUT, failed_jobs), 0);
 
     // A job may still replace a damaged file by one that it has written meanwhile.
     wait_until("damaged aggregates are found", TIMEOUT, || {

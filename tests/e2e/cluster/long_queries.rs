@@ -91,7 +91,10 @@ fn cached_results_show_late_samples_at_once() {
     let (days, other) = (Days::of("team-a"), Days::of("team-b"));
     days.write(port, "first", 0..120, 1);
     other.write(port, "first", 0..120, 2);
-    assert_eq!(days.wait_until_cached(port, "sum(disk_used)", 120)["bucketRequests"], 0);
+    // The first query after a merge reads the new manifest.
+    wait_until("a cached query does not read the bucket", TIMEOUT, || {
+        (days.wait_until_cached(port, "sum(disk_used)", 120)["bucketRequests"] == 0).then_some(())
+    });
     other.wait_until_cached(port, "sum(disk_used)", 240);
 
     let (_, work) = days.compare(port, "disk_used");
@@ -154,15 +157,21 @@ fn queriers_share_a_query_and_survive_the_loss_of_one() {
         ports[3..].iter().all(|port| count(*port, "slices") > 0).then_some(())
     });
 
-    // Whichever querier is asked finds the results in the caches of all.
-    let (_, first) = days.compare(ports[2], "disk_used");
-    let (sum, second) = days.compare(ports[3], "disk_used");
-    assert!(first["cachedSlices"] == 0 && first["sharedSlices"].as_u64() >= Some(11), "{first}");
-    assert_eq!((sum, &second["cachedSlices"]), (120, &20.into()));
     assert_eq!(other.compare(ports[4], "disk_used").0, 240);
 
+    // Whichever querier is asked finds the results in the caches of all, if both know the same members. Each attempt needs a
+    // query that is in no cache.
+    let mut queries = (0_u32..).map(|number| format!("disk_used%7Bname!=%22{number}%22%7D"));
+    let query = wait_until("a querier finds the slices that another one has shared", TIMEOUT, || {
+        let query = queries.next()?;
+        let (_, first) = days.compare(ports[2], &query);
+        let (sum, second) = days.compare(ports[3], &query);
+        assert!(first["cachedSlices"] == 0 && sum == 120, "{first}, {sum}");
+        (first["sharedSlices"].as_u64() >= Some(11) && second["cachedSlices"] == 20).then_some(query)
+    });
+
     drop(c);
-    let (sum, work) = days.compare(ports[2], "disk_used");
+    let (sum, work) = days.compare(ports[2], &query);
     assert!(sum == 120 && work["slices"] == 20 && work["cachedSlices"] != 20 && work["sharedSlices"] != 0, "{work}");
     assert!(count(ports[2], "sharing_failures") > 0);
 }
@@ -178,21 +187,26 @@ fn queriers_divide_an_aggregation_and_survive_the_loss_of_one() {
     }
     let sum = (107..=118).sum();
     days.wait_until_cached(ports[2], "sum(disk_used)", sum);
-    let work = wait_until("all queriers get a key range", TIMEOUT, || {
-        Some(days.check_sum(ports[2], "", sum)).filter(|work| work["keyRanges"] == 3)
+    wait_until("all queriers get a key range", TIMEOUT, || {
+        Some(days.check_sum(ports[2], "", sum)).filter(|work| work["keyRanges"] == 3 && work["sharedKeyRanges"] == 2)
     });
-    assert_eq!(work["sharedKeyRanges"], 2);
     assert!(ports[2..].iter().all(|port| count(*port, "key_ranges") > 0));
     assert_eq!(days.check_sum(ports[2], "%7Bname=%22disk00%22%7D", 118)["keyRanges"], 0);
     other.check_sum(ports[3], "", 2 * 12 * 118);
 
     // These samples are in shards at first: those of series in the bucket, and of new ones beyond both ends.
-    ["a", "disk00", "disk06", "disk11", "z"].into_iter().for_each(|name| days.write(ports[1], name, 119..120, 1000));
-    assert_eq!(days.check_sum(ports[2], "", sum + 5000)["keyRanges"], 3);
+    // If a querier has lost its lease, the next attempt writes them again, because they soon leave the shards.
+    wait_until("all queriers get a key range with samples in shards", TIMEOUT, || {
+        ["a", "disk00", "disk06", "disk11", "z"]
+            .into_iter()
+            .for_each(|name| days.write(ports[1], name, 119..120, 1000));
+        (days.check_sum(ports[2], "", sum + 5000)["keyRanges"] == 3).then_some(())
+    });
 
+    let failures = count(ports[2], "sharing_failures");
     drop(c);
     assert_eq!(days.check_sum(ports[2], "", sum + 5000)["keyRanges"], 3);
-    assert_eq!(count(ports[2], "sharing_failures"), 1);
+    assert_eq!(count(ports[2], "sharing_failures"), failures + 1);
     assert_eq!(days.check_sum(ports[2], "", sum + 5000)["keyRanges"], 2);
 }
 

@@ -2,9 +2,8 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
-use std::time::Duration;
 
-use crate::cluster::{Cluster, Options, wait_until};
+use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::http::post_with;
 use crate::journal::check;
@@ -30,7 +29,7 @@ fn excess_series_are_rejected_and_existing_ones_continue() {
     let before = resident(&cluster);
 
     cluster.scrape_also("crowd", start_crowd());
-    wait_until("new series are refused", Duration::from_secs(60), || has_refused(&cluster).then_some(()));
+    wait_until("new series are refused", TIMEOUT, || has_refused(&cluster).then_some(()));
     for _ in 0..5 {
         cluster.wait_for_more_scrapes(2 * TARGETS);
         heads_stay_small(&cluster, stored(&cluster));
@@ -53,7 +52,9 @@ fn excess_series_are_rejected_and_existing_ones_continue() {
     check(&cluster, &fleet);
     // The leaders of the shards with the excess series reject them.
     let is_logged = |name: &&str| cluster.log(name).contains("memory for new series");
-    assert!(["ingester-1", "ingester-2", "ingester-3"].iter().any(is_logged), "the rejection is logged");
+    wait_until("the rejection is logged", TIMEOUT, || {
+        ["ingester-1", "ingester-2", "ingester-3"].iter().any(is_logged).then_some(())
+    });
 }
 
 #[test]
@@ -67,9 +68,8 @@ fn above_the_disk_limit_only_known_series_are_stored() {
     let (_running, port) =
         Running::single(folder.path(), &["--web.enable-influx-receiver", "--storage.disk-limit=1KiB"]);
     let mut lines = (0..).map(|number| format!("new{number} value=1"));
-    let (_, why) = wait_until("a refusal", Duration::from_secs(60), || {
-        Some(write(port, &lines.next()?)).filter(|(status, _)| *status == 400)
-    });
+    let (_, why) =
+        wait_until("a refusal", TIMEOUT, || Some(write(port, &lines.next()?)).filter(|(status, _)| *status == 400));
     assert!(why.contains("raise --storage.disk-limit"), "{why}");
     assert_eq!(write(port, "known value=2").0, 204);
 }

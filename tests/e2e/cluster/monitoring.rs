@@ -8,7 +8,7 @@ use std::process::Command;
 use promql::ParseOptions;
 use serde_json::Value;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, TIMEOUT, wait_until};
 use crate::http::get;
 
 fn rules() -> String {
@@ -47,8 +47,10 @@ fn values<'a>(text: &'a str, key: &str) -> BTreeSet<&'a str> {
 /// Checks that some process exposes each of Ringwood's metrics in the alerts and dashboards: those about rules if there are
 /// rulers, the others otherwise.
 pub(crate) fn check_metrics(cluster: &Cluster, has_rulers: bool) {
-    let pages: Vec<String> =
-        cluster.ports().map(|port| get(port, "/metrics").expect("it answers /metrics").1).collect();
+    let load = || -> Vec<String> {
+        cluster.ports().map(|port| get(port, "/metrics").expect("it answers /metrics").1).collect()
+    };
+    let mut pages = load();
     let queries = rule_queries().into_iter().chain(dashboard_queries().into_iter().map(|(_, query)| query));
     let queries: Vec<String> = queries.collect();
     let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
@@ -61,7 +63,14 @@ pub(crate) fn check_metrics(cluster: &Cluster, has_rulers: bool) {
         let has = |page: &String| {
             page.lines().any(|line| line.strip_prefix(name).is_some_and(|rest| !rest.starts_with(is_name)))
         };
-        assert!(pages.iter().any(has), "an alert or a dashboard uses {name}, which no process exposes");
+        // A metric with labels appears with its first series.
+        wait_until(&format!("a process exposes {name}, which an alert or a dashboard uses"), TIMEOUT, || {
+            if pages.iter().any(has) {
+                return Some(());
+            }
+            pages = load();
+            None
+        });
     }
 }
 

@@ -3,9 +3,8 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
-use crate::cluster::wait_until;
+use crate::cluster::{TIMEOUT, wait_until};
 
 /// Set for a test that already runs in its own namespaces.
 const INSIDE: &str = "RINGWOOD_TEST_HAS_A_NET";
@@ -73,7 +72,7 @@ impl Net {
         let own = std::fs::read_link("/proc/self/ns/net").unwrap();
         let holder = Command::new("unshare").args(["--net", "--", "sleep", "infinity"]).spawn().unwrap();
         let pid = holder.id().to_string();
-        wait_until("a namespace is there", Duration::from_secs(20), || {
+        wait_until("a namespace is there", TIMEOUT, || {
             std::fs::read_link(format!("/proc/{pid}/ns/net")).ok().filter(|of| *of != own)
         });
         self.holders.push(holder);

@@ -51,13 +51,15 @@ fn start(folder: &Path, mut command: Vec<String>, flags: &str) -> Running {
 /// The result of a query of the tenant; 0 if there is none.
 fn value(query: &str) -> f64 {
     let path = format!("/api/v1/query?query={query}");
-    let (_, body) = get_with(([127, 0, 0, 1], WEB).into(), &path, &[("X-Scope-OrgID", "team")]).unwrap_or_default();
-    let answer: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
+    let (_, body) = wait_until(&format!("{query} is answered"), TIMEOUT, || {
+        get_with(([127, 0, 0, 1], WEB).into(), &path, &[("X-Scope-OrgID", "team")]).filter(|(status, _)| *status == 200)
+    });
+    let answer: serde_json::Value = serde_json::from_str(&body).unwrap();
     answer["data"]["result"][0]["value"][1].as_str().map_or(0.0, |value| value.parse().unwrap())
 }
 
 fn wait_for_scrapes(ring: &str, count: f64) {
-    let end = value("vector(time())") + count;
+    let end = stdx::Clock::system().wall_ms() as f64 / 1000.0 + count;
     let newest = || value(&format!("timestamp(up{{cluster='{ring}'}})"));
     wait_until(&format!("ring {ring} is scraped"), TIMEOUT, || (newest() > end).then_some(()));
 }
@@ -82,8 +84,8 @@ fn a_cut_link_and_killed_gateways_lose_no_scrape() {
     let gateways = GATEWAYS.map(gateway);
     start_balancer();
     let scraper = |machine, ring, store: &str| {
-        let flags =
-            format!("--role=scraper --config.file=scrape.yml --scrape.tenant=team --scrape.ring={ring} {store}");
+        let common = "--role=scraper --config.file=scrape.yml --scrape.journal=journal --scrape.tenant=team";
+        let flags = format!("{common} --scrape.ring={ring} {store}");
         start(&path(ring), net.prefix(machine), &flags)
     };
     let _scrapers =
@@ -102,9 +104,13 @@ fn a_cut_link_and_killed_gateways_lose_no_scrape() {
     wait_for_scrapes("east", 1.0);
 
     let up = "up{cluster='east'}";
-    let span = format!("timestamp({up})-min_over_time(timestamp({up})[5m:100ms])");
+    // The first sample is later than its tick if its scrape has started late.
+    let journal = fs::read_to_string(path("east").join("journal")).unwrap();
+    let lines = journal.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
+    let first_tick_ms = lines.filter_map(|line| line["tick_ms"].as_i64()).min().unwrap();
+    let span = format!("timestamp({up})-{}", first_tick_ms as f64 / 1000.0);
     // A scrape may be missed on a busy machine: the scraper counts these.
-    let missing = format!("{span}-count_over_time({up}[5m])-ringwood_scraper_missed_scrapes_total");
+    let missing = format!("{span}-count_over_time({up}[1h])-ringwood_scraper_missed_scrapes_total");
     wait_until("every scrape is stored once", TIMEOUT, || (value(&missing).round() == -1.0).then_some(()));
     assert_eq!(value("count(up{instance='127.0.0.1:9090'})"), 2.0);
 }
