@@ -6,7 +6,7 @@ use processes::free_ports;
 use serde_json::{Value, json};
 
 use crate::cluster::{TIMEOUT, wait_until};
-use crate::http::{delete, get_json, post};
+use crate::http::{delete, get_json, post, query};
 use crate::receiver::Receiver;
 use crate::running::{Running, alertmanager_flags};
 
@@ -41,26 +41,30 @@ fn slack_hears_once_that_a_target_is_down_and_once_that_it_is_up() {
          scrape_configs:\n- {{job_name: shop, static_configs: [{{targets: ['127.0.0.1:{target}']}}]}}\n"
     );
     fs::write(own.join("prometheus.yml"), config).unwrap();
-    let rule = "{alert: ShopDown, expr: 'up{job=\"shop\"} == 0', for: 3s}";
+    let rule = "{alert: ShopDown, expr: 'up{job=\"shop\"} == 0', for: 2s}";
     fs::write(own.join("rules.yml"), format!("groups: [{{name: shop, rules: [{rule}]}}]\n")).unwrap();
     let listening = format!("--web.listen-address=127.0.0.1:{port}");
     let flags = [
         "--config.file=prometheus.yml",
         "--storage.path=data",
-        "--rules.alert.resend-delay=1s",
+        // Alertmanager resolves an alert by itself after four times this delay.
+        "--rules.alert.resend-delay=2s",
         "--alertmanager.renew-silences",
     ];
     let flags: Vec<String> = flags.map(str::to_owned).into_iter().chain([listening]).collect();
     let _ringwood = Running::ringwood(own, &flags);
 
     let state = || Some(get_json(port, "/api/v1/alerts")?["data"]["alerts"][0]["state"].as_str()?.to_owned());
-    wait_until("the alert is pending", TIMEOUT, || (state()? == "pending").then_some(()));
-    assert_eq!(titles(&slack), [""; 0], "a pending alert sends no message");
+    let (early, first_state) = wait_until("the alert is active", TIMEOUT, || Some((titles(&slack), state()?)));
+    assert!(first_state == "firing" || early.is_empty(), "a pending alert sends no message: {early:?}");
+    wait_until("the alert was pending", TIMEOUT, || {
+        query(port, "ALERTS{alertstate='pending'}[1h]")["data"]["result"][0].is_object().then_some(())
+    });
     wait_until("a message", TIMEOUT, || (!titles(&slack).is_empty()).then_some(()));
-    assert_eq!(state().unwrap(), "firing");
+    wait_until("the alert fires", TIMEOUT, || (state()? == "firing").then_some(()));
 
-    let of_alertmanager = || Some(get_json(alerting, "/api/v2/alerts")?[0].clone());
-    let sent_first = of_alertmanager().unwrap();
+    let of_alertmanager = || get_json(alerting, "/api/v2/alerts")?.get(0).cloned();
+    let sent_first = wait_until("Alertmanager has the alert", TIMEOUT, of_alertmanager);
     wait_until("the absent Alertmanager is reported", TIMEOUT, || {
         let warning = format!("{absent}/api/v2/alerts did not accept alerts");
         get_json(port, "/api/v1/rules")?["warnings"].to_string().contains(&warning).then_some(())

@@ -4,12 +4,11 @@
 //! bucket. All later versions must be able to read them. Each includes the response of that process to a query for all samples.
 
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use processes::free_ports;
 use serde_json::Value;
 
-use crate::cluster::{binary, wait_until};
+use crate::cluster::{TIMEOUT, binary, wait_until};
 use crate::http::{get, get_json};
 
 /// The end of a query for all samples, behind the name of the version.
@@ -54,10 +53,12 @@ fn check(version: &str, time: i64) {
         .stdout(Stdio::null())
         .spawn();
     let _server = Server(server.unwrap());
-    wait_until("it is ready", Duration::from_secs(60), || get(port, "/-/ready").filter(|(status, _)| *status == 200));
+    wait_until("it is ready", TIMEOUT, || get(port, "/-/ready").filter(|(status, _)| *status == 200));
     let expected: Value =
         serde_json::from_str(&std::fs::read_to_string(folder.path().join(format!("{version}.json"))).unwrap()).unwrap();
-    let read = get_json(port, &format!("/api/v1/query?query=%7Bof=%22{version}{REST}{time}")).unwrap();
+    let path = format!("/api/v1/query?query=%7Bof=%22{version}{REST}{time}");
+    // A process is ready before its replicas have applied their logs.
+    let read = wait_until("the query is answered", TIMEOUT, || get_json(port, &path));
     let (expected, read) = (series_of(&expected), series_of(&read));
     assert_eq!(expected.len(), 4);
     assert_eq!(read, expected);

@@ -1,13 +1,23 @@
 //! Operations with `ringwood ctl`, on clusters of real processes.
 
 use std::path::Path;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Options, wait_until};
+use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
 use crate::journal::{check, readable};
+
+/// Parts of the messages with which meta refuses an order during an election, or while a heartbeat is late.
+const NOT_YET: [&str; 5] = [
+    "has no leader: nothing can be changed",
+    "sends no heartbeats",
+    "has not opened its replica",
+    "entries of shard",
+    "is unreachable, or has no intact replica",
+];
+/// A part of the message with which meta refuses a rebuild while other replicas are silent.
+const OTHERS_ARE_SILENT: &str = "for a majority: replicas on";
 
 #[test]
 fn replicas_and_leaders_can_be_moved() {
@@ -15,7 +25,7 @@ fn replicas_and_leaders_can_be_moved() {
     let mut cluster = Cluster::start(&fleet, Options::default());
     cluster.add_ingester("ingester-4", "b");
     cluster.wait_for_scrapes(8);
-    wait_until("node 4 is filled", Duration::from_secs(60), || {
+    wait_until("node 4 is filled", TIMEOUT, || {
         let nodes = cluster.order(&["nodes"]);
         let node = nodes["nodes"].as_array()?.iter().find(|node| node["id"] == 4)?;
         (!node["replicas"].as_array()?.is_empty()).then_some(())
@@ -30,26 +40,27 @@ fn replicas_and_leaders_can_be_moved() {
     let outside = [1, 2, 3].into_iter().find(|node| *node != other).unwrap();
     let (code, refused) = cluster.ctl(&["move", of, "--from", &outside.to_string(), "--to", "4"]);
     assert!(code == 1 && refused["error"].as_str().unwrap().contains("zone \"b\""), "{refused}");
-    let moved = cluster.order(&["move", of, "--from", &other.to_string(), "--to", "4"]);
+    let moved = order_when_possible(&cluster, &["move", of, "--from", &other.to_string(), "--to", "4"]);
     assert!(moved["replicas"].as_array().unwrap().contains(&json!(4)), "{moved}");
     let (code, again) = cluster.ctl(&["move", of, "--from", &other.to_string(), "--to", "4"]);
     assert_eq!((code, &again["replicas"]), (0, &moved["replicas"]), "the same command has no further effect");
 
-    let led = cluster.order(&["transfer-leader", of, "4"]);
+    let led = order_when_possible(&cluster, &["transfer-leader", of, "4"]);
     assert_eq!(led["leader"], 4);
-    let rebuilt = cluster.order(&["rebuild", of, "4"]);
+    let rebuilt = order_when_possible(&cluster, &["rebuild", of, "4"]);
     assert!(rebuilt["replicas"].as_array().unwrap().contains(&json!(4)));
     let (code, unknown) = cluster.ctl(&["rebuild", of, "77"]);
     assert!(code == 1 && unknown["error"].as_str().unwrap().contains("never part"), "{unknown}");
-    cluster.order(&["release", of]);
 
     // A replica that the others need for a majority is not dropped.
     let lost = [outside, if outside == 1 { 2 } else { 1 }].into_iter().find(|node| *node != other).unwrap();
     let name = format!("ingester-{}", ingester_of(&cluster, lost));
     cluster.kill(&name);
     wait_until_silent(&cluster, &[lost]);
-    let (code, refused) = cluster.ctl(&["rebuild", of, "4"]);
+    let (code, refused) = ctl_until_decided(&cluster, &["rebuild", of, "4"], &NOT_YET);
     assert!(code == 1 && refused["error"].as_str().unwrap().contains("for a majority"), "{refused}");
+    // This comes last, because placement may then move the shard away from node 4.
+    order_when_possible(&cluster, &["release", of]);
     check(&cluster, &fleet);
 }
 
@@ -59,7 +70,7 @@ fn shards_can_be_recovered_without_a_majority() {
     let mut cluster = Cluster::start(&fleet, Options::default());
     cluster.add_ingester("ingester-4", "b");
     cluster.wait_for_scrapes(8);
-    wait_until("node 4 is filled", Duration::from_secs(60), || (!shards_of(&cluster, 4).is_empty()).then_some(()));
+    wait_until("node 4 is filled", TIMEOUT, || (!shards_of(&cluster, 4).is_empty()).then_some(()));
     cluster.wait_until_settled();
 
     // Node 4 and another node of the same shard are lost: meta still has two of its three replicas, the shard has one.
@@ -81,12 +92,12 @@ fn shards_can_be_recovered_without_a_majority() {
     let (code, asked) = cluster.ctl(&["recover", "shard", id, "--survivor", node]);
     assert!(code == 1 && asked["error"].as_str().unwrap().contains("--yes"), "{asked}");
     for (id, node) in &survivors {
-        let recovered = cluster.order(&["recover", "shard", id, "--survivor", node, "--yes"]);
+        let recovered = order_when_possible(&cluster, &["recover", "shard", id, "--survivor", node, "--yes"]);
         assert_eq!(recovered["leader"].to_string(), *node);
     }
     // Every target is scraped and acknowledged again, and the other node is let in.
     cluster.wait_for_more_scrapes(10 * 8);
-    wait_until("the shards have two replicas again", Duration::from_secs(60), || {
+    wait_until("the shards have two replicas again", TIMEOUT, || {
         of.iter().all(|id| cluster.holders(*id).len() == 2).then_some(())
     });
     assert!(!readable(&cluster).is_empty());
@@ -101,7 +112,7 @@ fn shards_without_replicas_can_be_recreated() {
         cluster.add_ingester(name, zone);
     }
     cluster.wait_for_scrapes(8);
-    let lost = wait_until("the newcomers have joined", Duration::from_secs(60), || {
+    let lost = wait_until("the newcomers have joined", TIMEOUT, || {
         newcomers.iter().map(|(name, _)| cluster.joined(name)).collect::<Option<Vec<_>>>()
     });
 
@@ -111,7 +122,7 @@ fn shards_without_replicas_can_be_recreated() {
         for shard in 1..=4 {
             let order = ["move", &shard.to_string(), "--from", &from.to_string(), "--to", &to.to_string()];
             // A move that is in progress has to finish first.
-            wait_until("a shard has moved", Duration::from_secs(60), || {
+            wait_until("a shard has moved", TIMEOUT, || {
                 (cluster.holders(shard).contains(to) || cluster.ctl(&order).0 == 0).then_some(())
             });
         }
@@ -125,10 +136,11 @@ fn shards_without_replicas_can_be_recreated() {
     // Their initial members do not depend on the lost nodes. A shard that was moved there automatically may be moving back.
     let mut recreated = 0;
     for shard in 1..=4 {
-        let (code, answer) = wait_until("the former replicas are removed", Duration::from_secs(60), || {
-            let (code, answer) = cluster.ctl(&["recover", "shard", &shard.to_string(), "--empty", "--yes"]);
-            (!answer.to_string().contains("is still removing")).then_some((code, answer))
-        });
+        let (code, answer) = ctl_until_decided(
+            &cluster,
+            &["recover", "shard", &shard.to_string(), "--empty", "--yes"],
+            &["is still removing"],
+        );
         if code == 0 {
             assert!(answer["leader"].as_u64().is_some_and(|leader| !lost.contains(&leader)), "{answer}");
             recreated += 1;
@@ -147,7 +159,7 @@ fn damage_is_detected_and_new_clusters_recover_the_bucket() {
         Options { block_window: "20s", local_retention: "0s", snapshot_bytes: "4KiB", ..Options::without_compaction() };
     let mut cluster = Cluster::start(&fleet, options);
     let bucket = cluster.bucket_url();
-    wait_until("every shard has shipped a block", Duration::from_secs(120), || {
+    wait_until("every shard has shipped a block", TIMEOUT, || {
         let status = cluster.status();
         (status["data"]["blocks"]["count"].as_u64()? >= 8).then_some(())
     });
@@ -156,7 +168,7 @@ fn damage_is_detected_and_new_clusters_recover_the_bucket() {
 
     let folder = cluster.path("ingester-3");
     // Of any shard with targets.
-    let manifest = wait_until("a snapshot is taken", Duration::from_secs(60), || {
+    let manifest = wait_until("a snapshot is taken", TIMEOUT, || {
         let mut manifests = (1..=4).map(|shard| folder.join(format!("node/shards/{shard}/MANIFEST")));
         manifests.find(|manifest| manifest.try_exists().unwrap())
     });
@@ -185,14 +197,18 @@ fn damage_is_detected_and_new_clusters_recover_the_bucket() {
     let shipped_before = cluster.order(&["status"])["blocks"]["count"].as_u64().unwrap();
     let before = readable(&cluster);
     cluster.lose_all_ingesters();
+    // A cluster that has shipped a block is not a new one, and with these short windows that takes only seconds.
+    let scrapers = ["scraper-1", "scraper-2"];
+    scrapers.iter().for_each(|name| cluster.kill(name));
     cluster.wait_until_settled();
     let (code, asked) = cluster.ctl(&["recover", "bucket", "--bucket.url", &bucket]);
     assert!(code == 1 && asked["error"].as_str().unwrap().contains("--yes"), "{asked}");
     let recovered = cluster.order(&["recover", "bucket", "--yes", "--bucket.url", &bucket]);
     assert!(recovered["blocks"].as_u64().unwrap() >= shipped_before, "{recovered}");
+    scrapers.iter().for_each(|name| cluster.restart(name));
     // All data are back, except those that the shards reported as lost.
     let first_lost = first_lost(&recovered);
-    wait_until("what was shipped can be read", Duration::from_secs(60), || {
+    wait_until("what was shipped can be read", TIMEOUT, || {
         let after = readable(&cluster);
         let kept = before.iter().filter(|((_, time), _)| *time < first_lost);
         kept.into_iter().all(|(key, value)| after.get(key) == Some(value)).then_some(())
@@ -200,10 +216,29 @@ fn damage_is_detected_and_new_clusters_recover_the_bucket() {
     assert!(before.keys().any(|(_, time)| *time < first_lost), "nothing was to be recovered");
 }
 
+/// Repeats a command while it is refused with one of the `temporary` messages. Returns its exit code and its output.
+fn ctl_until_decided(cluster: &Cluster, arguments: &[&str], temporary: &[&str]) -> (i32, Value) {
+    wait_until(&format!("meta decides on {arguments:?}"), TIMEOUT, || {
+        let (code, answer) = cluster.ctl(arguments);
+        let error = answer["error"].as_str().unwrap_or_default();
+        let is_temporary = temporary.iter().any(|&message| error.contains(message));
+        (!is_temporary).then_some((code, answer))
+    })
+}
+
+/// Runs a command that must succeed once the shard has a leader and meta has recent heartbeats.
+fn order_when_possible(cluster: &Cluster, arguments: &[&str]) -> Value {
+    let temporary: Vec<&str> = NOT_YET.into_iter().chain([OTHERS_ARE_SILENT]).collect();
+    let (code, answer) = ctl_until_decided(cluster, arguments, &temporary);
+    assert_eq!(code, 0, "{arguments:?}: {answer}");
+    answer
+}
+
 /// Waits until meta reports these nodes as silent, and no others: a new leader of meta has not received any heartbeat yet (-1).
 fn wait_until_silent(cluster: &Cluster, lost: &[u64]) {
-    wait_until("the silence is noticed", Duration::from_secs(30), || {
-        let nodes = cluster.order(&["nodes"]);
+    wait_until("the silence is noticed", TIMEOUT, || {
+        // The command fails until meta has a leader again.
+        let (_, nodes) = Some(cluster.ctl(&["nodes"])).filter(|(code, _)| *code == 0)?;
         let is_as_expected = |known: &Value| {
             let silence = known["silentMs"].as_i64().unwrap_or(-1);
             let is_lost = lost.iter().any(|node| known["id"] == *node);
@@ -223,7 +258,7 @@ fn shards_of(cluster: &Cluster, node: u64) -> Vec<u64> {
 
 /// A shard whose replicas do not move, held by three of these nodes.
 fn settled_shard(cluster: &Cluster, nodes: &Value) -> String {
-    wait_until("a shard is at rest", Duration::from_secs(60), || {
+    wait_until("a shard is at rest", TIMEOUT, || {
         let shards = cluster.order(&["shards"]);
         let mut nodes = nodes.as_array()?.clone();
         nodes.sort_by_key(Value::as_u64);

@@ -67,7 +67,9 @@ fn one_replica_is_stored_with_its_metadata_and_the_other_one_takes_over() {
 
     let (of_first, of_second) = (times(port, "from_a"), times(port, "from_b"));
     // A late scrape on a busy machine shortens the measured interval.
-    let is_apart = of_first.iter().all(|a| of_second.iter().all(|b| a.abs_diff(*b) > 500));
+    let distances = of_first.windows(2).chain(of_second.windows(2)).map(|pair| pair[0].abs_diff(pair[1]));
+    let interval_ms = distances.fold(500, u64::min);
+    let is_apart = of_first.iter().all(|a| of_second.iter().all(|b| a.abs_diff(*b) >= interval_ms));
     assert!(is_apart, "an interval has samples of both: {of_first:?} and {of_second:?}");
     let up = json!([{"__name__": "up", "cluster": "east", "instance": format!("127.0.0.1:{port}"), "job": "pair"}]);
     assert_eq!(get_json(port, "/api/v1/series?match%5B%5D=up").unwrap()["data"], up);

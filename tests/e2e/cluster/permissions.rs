@@ -24,7 +24,12 @@ fn call(folder: &Path, port: u16, client: Option<&str>, method: &str, message: &
     call_for_reply(folder, port, client, method, message).map(|(status, _)| status)
 }
 
-/// The same with the first reply.
+/// The status of a call with a valid certificate. A server that stalls closes the connection when the handshake times out.
+fn status_of(folder: &Path, port: u16, client: &str, method: &str, message: &[u8]) -> u32 {
+    wait_until("the connection is accepted", TIMEOUT, || call(folder, port, Some(client), method, message))
+}
+
+/// Like [`call`], with the first reply.
 fn call_for_reply(
     folder: &Path,
     port: u16,
@@ -104,7 +109,7 @@ fn every_method_needs_a_certificate_for_its_role_ring_and_tenant() {
 
     for port in [ports[0], ports[1]] {
         let is_denied = |client, (method, message): &(&str, Vec<u8>)| {
-            call(folder, port, Some(client), method, message).expect("the connection is accepted") == PERMISSION_DENIED
+            status_of(folder, port, client, method, message) == PERMISSION_DENIED
         };
         for (method, roles) in METHODS {
             assert_eq!(call(folder, port, None, method, &[]), None, "{method} without a certificate");
@@ -125,7 +130,8 @@ fn every_method_needs_a_certificate_for_its_role_ring_and_tenant() {
         let [(method, append), ..] = writes("west", "team-b");
         let answer = wait_until("the shard answers", TIMEOUT, || {
             let (_, reply) = call_for_reply(folder, port, Some("west"), method, &append)?;
-            match ingest::AppendReply::decode(&reply[GRPC_PREFIX_BYTES..]).unwrap().reply? {
+            // There is no reply while the shard has no leader.
+            match ingest::AppendReply::decode(reply.get(GRPC_PREFIX_BYTES..)?).unwrap().reply? {
                 ingest::append_reply::Reply::Answer(answer) => answer.records.into_iter().next(),
                 _ => None,
             }
@@ -139,7 +145,7 @@ fn every_method_needs_a_certificate_for_its_role_ring_and_tenant() {
     for (method, message) in
         [("gateway.v1.Gateway/Serve", hello.encode_to_vec()), ("meta.v1.Meta/Watch", watch.encode_to_vec())]
     {
-        let response = call(folder, ports[1], Some("west"), &format!("ringwood.{method}"), &message);
-        assert_eq!(response, Some(PERMISSION_DENIED), "{method}");
+        let response = status_of(folder, ports[1], "west", &format!("ringwood.{method}"), &message);
+        assert_eq!(response, PERMISSION_DENIED, "{method}");
     }
 }

@@ -71,6 +71,7 @@ fn three_replicas_count_once() {
     let port = free_ports(1)[0];
     cluster.add("receiver-1", port, vec!["--role=receiver".to_owned()]);
     cluster.wait_until_ready("receiver-1");
+    cluster.wait_for_scrapes(1);
     cluster.wait_for_scraping(2);
     let now_ms = stdx::Clock::system().wall_ms();
     let (first_ms, last_ms) = (now_ms - 60_000, now_ms - 30_000);

@@ -1,19 +1,24 @@
 //! Metrics of batch jobs: a push that was answered survives its receiver, and ends when it is deleted.
 
-use std::time::Duration;
-
 use processes::free_ports;
 
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
-use crate::http::{delete, get_json, request};
+use crate::http::{get_json, request};
 
 const GROUP: &str = "/metrics/job/backup/instance@base64/L3Zhci9saWI";
 
-/// The value of an instant query; `None` without a result.
-fn value(cluster: &Cluster, query: &str) -> Option<f64> {
+/// The values of an instant query; `None` if it fails.
+fn values(cluster: &Cluster, query: &str) -> Option<Vec<f64>> {
     let answer = get_json(cluster.querier_port, &format!("/api/v1/query?query={query}"))?;
-    answer["data"]["result"][0]["value"][1].as_str()?.parse().ok()
+    answer["data"]["result"].as_array()?.iter().map(|series| series["value"][1].as_str()?.parse::<f64>().ok()).collect()
+}
+
+/// Sends a request for the group. It is repeated on a 503, which a receiver returns while meta is slow or has no leader.
+fn push(port: u16, method: &str, metrics: &str) -> (u16, String) {
+    wait_until("meta is available", TIMEOUT, || {
+        request(port, (method, GROUP), &[], metrics.as_bytes()).filter(|(status, _)| *status != 503)
+    })
 }
 
 #[test]
@@ -26,12 +31,13 @@ fn a_push_survives_its_receiver_until_it_is_deleted() {
         cluster.add(name, *port, flags.map(str::to_owned).to_vec());
         cluster.wait_until_ready(name);
     }
-    let push = |port: u16, method: &str, metrics: &str| request(port, (method, GROUP), &[], metrics.as_bytes());
-    let stored = Some((200, String::new()));
+    let stored = (200, String::new());
     assert_eq!(push(ports[0], "PUT", "# TYPE done counter\ndone 1\nsize{part=\"a\"} 5\n"), stored);
     cluster.kill("receiver-1");
     let wait = |cluster: &Cluster, query: &str, expected: Option<f64>| {
-        wait_until(&format!("{query} is {expected:?}"), TIMEOUT, || (value(cluster, query) == expected).then_some(()));
+        wait_until(&format!("{query} is {expected:?}"), TIMEOUT, || {
+            (values(cluster, query)?.first().copied() == expected).then_some(())
+        });
     };
     wait(&cluster, "done%7Bjob=%22backup%22,instance=%22/var/lib%22%7D", Some(1.0));
     wait(&cluster, "size", Some(5.0));
@@ -42,7 +48,7 @@ fn a_push_survives_its_receiver_until_it_is_deleted() {
     assert_eq!(push(ports[1], "POST", "size 7\n"), stored);
     wait(&cluster, "size", Some(7.0));
     wait(&cluster, "done", Some(1.0));
-    let failed = push(ports[0], "POST", "size 7 1000\n").unwrap();
+    let failed = push(ports[0], "POST", "size 7 1000\n");
     assert_eq!(failed, (400, "pushed metrics must not have timestamps: size\n".to_owned()));
     wait(&cluster, "push_failure_time_seconds%3Ebool+push_time_seconds", Some(1.0));
     assert_eq!(push(ports[0], "PUT", "size 8\n"), stored);
@@ -53,12 +59,16 @@ fn a_push_survives_its_receiver_until_it_is_deleted() {
     assert_eq!(groups["data"][0]["size"]["metrics"][0]["value"], "8");
 
     // Exactly one receiver stores the values of each second.
+    cluster.wait_for_scrapes(1);
     cluster.wait_for_scraping(10);
-    let count = value(&cluster, "count_over_time(size%5B10s%5D)").unwrap();
-    assert!((8.0..=10.0).contains(&count), "{count} samples in ten seconds");
+    // A receiver that stalls leaves intervals out, and the newest samples may be on their way.
+    wait_until("ten seconds have at least eight samples", TIMEOUT, || {
+        let count = *values(&cluster, "count_over_time(size%5B10s%5D)")?.first()?;
+        assert!(count <= 10.0, "{count} samples in ten seconds");
+        (count >= 8.0).then_some(())
+    });
 
-    assert_eq!(delete(ports[1], GROUP), Some((202, String::new())));
-    let soon = Duration::from_secs(60);
-    wait_until("the series end", soon, || value(&cluster, "size").is_none().then_some(()));
-    assert_eq!(value(&cluster, "push_time_seconds"), None);
+    assert_eq!(push(ports[1], "DELETE", ""), (202, String::new()));
+    wait(&cluster, "size", None);
+    wait(&cluster, "push_time_seconds", None);
 }

@@ -92,6 +92,7 @@ fn queriers_share_the_sending_and_outages_lose_nothing() {
     });
     let (querier, start_time) = (cluster.querier_port, now(cluster.querier_port) + 1);
     let delivered = || wait_for_delivery(querier, receiver, "__name__=~'fleet_.*|up|scrape_.*'", start_time);
+    cluster.wait_for_scrapes(1);
     cluster.wait_for_scraping(3);
     delivered();
 
@@ -153,14 +154,14 @@ fn histograms_are_written_and_read_and_a_loop_is_refused() {
     let (_, error) = reload(&config.replace("{name: v2,", "{headers: {'a b': c},"));
     assert!(error.contains("remote_write[1]: invalid value for header a b"), "{error}");
     let has_progress = || {
-        let (_, page) = get(own, "/metrics").unwrap();
+        let (_, page) = get(own, "/metrics")?;
         let usage = page
             .lines()
             .find_map(|line| line.strip_prefix(r#"ringwood_shared_state_usage_ratio{space="remote_write"} "#));
-        usage.unwrap().parse::<f64>().unwrap() > 0.0
+        Some(usage?.parse::<f64>().unwrap() > 0.0)
     };
-    wait_until("the progress is saved", TIMEOUT, || has_progress().then_some(()));
+    wait_until("the progress is saved", TIMEOUT, || has_progress()?.then_some(()));
     assert_eq!(reload(&reading).0, 200);
-    wait_until("the progress is deleted", TIMEOUT, || (!has_progress()).then_some(()));
+    wait_until("the progress is deleted", TIMEOUT, || (!has_progress()?).then_some(()));
     assert!(!folders[1].path().join("data/bucket/remote-write").try_exists().unwrap());
 }

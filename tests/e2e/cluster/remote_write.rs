@@ -76,10 +76,11 @@ fn samples(port: u16, matcher: &str, time: f64) -> BTreeMap<(String, i64), Strin
     samples
 }
 
-/// The native histogram of the sender's own requests at a time.
+/// The native histogram of the sender's own requests, from its last successful scrape up to a time.
 fn histogram(port: u16, matcher: &str, time: f64) -> Value {
     let metric = "prometheus_http_request_duration_seconds%7Bhandler%3D%22%2Fmetrics%22";
-    let answer = get_json(port, &format!("/api/v1/query?query={metric}{matcher}%7D&time={time}")).unwrap_or_default();
+    let query = format!("last_over_time({metric}{matcher}%7D%5B10m%5D)");
+    let answer = get_json(port, &format!("/api/v1/query?query={query}&time={time}")).unwrap_or_default();
     answer["data"]["result"][0]["histogram"][1].clone()
 }
 
@@ -115,6 +116,10 @@ fn a_real_sender_loses_nothing_while_processes_are_killed() {
         cluster.wait_until_settled();
     }
     let end = value(sender, "vector(time())");
+    // A scrape that is in progress has an earlier timestamp.
+    wait_until("the sender has stored all scrapes until then", TIMEOUT, || {
+        (value(sender, "min(timestamp(up))") > end).then_some(())
+    });
     let (expected, requests) = (samples(sender, "", end), histogram(sender, "", end));
     assert!(requests["count"].is_string(), "{requests}");
     for protocol in ["v1", "v2"] {
@@ -124,7 +129,10 @@ fn a_real_sender_loses_nothing_while_processes_are_killed() {
             assert!(stored.iter().all(|(key, value)| expected.get(key) == Some(value)), "{protocol}");
             (stored.len() == expected.len()).then_some(())
         });
-        assert_eq!(histogram(cluster.querier_port, &matcher, end), requests, "{protocol}");
+        // It may be in another request than the samples of the fleet.
+        wait_until(&format!("{requests} is stored by {protocol}"), TIMEOUT, || {
+            (histogram(cluster.querier_port, &matcher, end) == requests).then_some(())
+        });
     }
     let (_, metrics) = get(sender, "/metrics").unwrap();
     for kind in ["samples", "histograms", "exemplars"] {

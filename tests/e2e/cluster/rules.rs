@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::chaos::number;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
-use crate::http::get_json;
+use crate::http::{get_json, query};
 use crate::monitoring;
 use crate::receiver::Receiver;
 
@@ -55,6 +55,11 @@ fn is_complete(cluster: &Cluster, metric: &str) -> bool {
 
 /// Starts two rulers, which send alerts to `receiver`.
 fn add_rulers(cluster: &mut Cluster, receiver: &Receiver, flags: &[&str]) {
+    // The alerts have the number of targets in their summary.
+    wait_until("all targets are scraped", TIMEOUT, || {
+        (query(cluster.querier_port, "count(up{job='fleet'})")["data"]["result"][0]["value"][1] == "4").then_some(())
+    });
+    cluster.wait_for_scrapes(1);
     std::fs::write(cluster.path("rules.yml"), rules()).unwrap();
     let mut config = File::options().append(true).open(cluster.path("prometheus.yml")).unwrap();
     let alertmanager = format!("{{static_configs: [{{targets: ['127.0.0.1:{}']}}]}}", receiver.port);
@@ -77,13 +82,15 @@ fn a_killed_ruler_misses_no_evaluation_and_resolves_no_alert() {
     let (fleet, receiver) = (Fleet::start(4), Receiver::start());
     let mut cluster = Cluster::start(&fleet, Options::default());
     add_rulers(&mut cluster, &receiver, &[]);
+    wait_until("each ruler has some groups", TIMEOUT, || {
+        let status = cluster.status();
+        let rulers = status["data"]["rulers"].as_array()?;
+        (rulers.len() == 2 && rulers.iter().all(|ruler| ruler["targets"].as_u64() > Some(0))).then_some(())
+    });
     let before = wait_until("all alerts fire", TIMEOUT, || {
         let firing = firing(&cluster);
         (firing.len() == GROUPS).then_some(firing)
     });
-    let shares = cluster.status()["data"]["rulers"].as_array().unwrap().clone();
-    let shares: Vec<u64> = shares.iter().map(|ruler| ruler["targets"].as_u64().unwrap()).collect();
-    assert!(shares.len() == 2 && shares.iter().all(|share| *share > 0), "each has some groups: {shares:?}");
 
     monitoring::check_metrics(&cluster, true);
 
@@ -108,7 +115,7 @@ fn a_killed_ruler_misses_no_evaluation_and_resolves_no_alert() {
     // Three intervals, during which the other ruler takes over.
     cluster.wait_for_scraping(3 * INTERVAL as i64);
     wait_until_complete(&cluster);
-    assert_eq!(firing(&cluster), before, "alerts go on");
+    wait_until("alerts go on", TIMEOUT, || (firing(&cluster) == before).then_some(()));
 
     cluster.kill("ruler-2");
     cluster.wait_for_scraping(4 * INTERVAL as i64);
@@ -163,13 +170,14 @@ fn alerts_go_on_without_ingesters_and_one_tells_about_it() {
         (groups.len() == GROUPS).then_some(())
     });
 
+    let (_, mut seen) = since(0, ABOUT_IT);
     ingesters.iter().for_each(|name| cluster.restart(name));
     wait_until("the alert about the outage is resolved", TIMEOUT, || {
-        let (alerts, _) = since(0, ABOUT_IT);
-        let ends = |alert: &Value| alert["endsAt"].as_str().unwrap().to_owned();
-        // It was sent as firing with a later end before.
-        let last = ends(alerts.last()?);
-        alerts.iter().any(|alert| ends(alert) > last).then_some(())
+        let (alerts, count) = since(seen, ABOUT_IT);
+        seen = count;
+        // A firing alert arrives with an end that is eight seconds ahead, a resolved one with an end that has passed.
+        let now = api::rfc3339(model::Timestamp(stdx::Clock::system().wall_ms()));
+        alerts.iter().any(|alert| alert["endsAt"].as_str().unwrap()[..19] <= now[..19]).then_some(())
     });
     wait_until_complete(&cluster);
 }

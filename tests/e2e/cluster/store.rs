@@ -10,7 +10,7 @@ use std::time::Duration;
 use processes::free_ports;
 use tempfile::TempDir;
 
-use crate::cluster::wait_until;
+use crate::cluster::{TIMEOUT, wait_until};
 
 const ACCESS_KEY: &str = "a-key-to-test-with";
 const SECRET_KEY: &str = "a-secret-to-test-with";
@@ -62,7 +62,7 @@ impl Store {
             .stdout(Stdio::null())
             .spawn()
             .unwrap();
-        wait_until("the S3 server listens", Duration::from_secs(20), || TcpStream::connect(behind).ok());
+        wait_until("the S3 server listens", TIMEOUT, || TcpStream::connect(behind).ok());
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
         let fault = Arc::new(Mutex::new((StoreFault::Nothing, 0)));

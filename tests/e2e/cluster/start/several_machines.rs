@@ -48,7 +48,7 @@ fn three_machines_form_a_cluster_and_an_ingester_joins_and_leaves() {
     let port = site.machines[0].querier_port;
     wait_until_up(port, 5);
     site.wait_until_settled(3, 0);
-    assert_eq!(site.shard_count(), 6);
+    wait_until("the number of shards follows the flag", TIMEOUT, || (site.shard_count() == 6).then_some(()));
     let has_alerts = || get_json(port, "/api/v1/rules")?.to_string().contains("RingwoodDown").then_some(());
     wait_until("the alerts about Ringwood are loaded", TIMEOUT, has_alerts);
 
@@ -88,7 +88,8 @@ fn a_single_process_becomes_a_cluster_with_all_its_samples() {
     wait_until("the number of shards follows the flag", TIMEOUT, || (site.shard_count() == 6).then_some(()));
     site.wait_until_settled(3, 0);
     wait_until_up(querier_port, 5);
-    let after = samples(querier_port);
+    let after =
+        wait_until("the query is answered", TIMEOUT, || Some(samples(querier_port)).filter(|all| !all.is_empty()));
     assert!(after.starts_with(&before), "{before:?} became {after:?}");
 }
 
