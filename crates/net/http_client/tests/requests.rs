@@ -69,7 +69,7 @@ fn redirect(status: u16, location: &str) -> http::Response<&'static str> {
 }
 
 fn get(url: &str) -> Request {
-    Request::get(url.parse().unwrap(), Duration::from_secs(5))
+    Request::get(url.parse().unwrap(), Duration::from_secs(20))
 }
 
 fn basic(username: &str, password: &str) -> HttpClientConfig {

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use consensus::{
-    Group, GroupEnv, Groups, LOG_TAIL, RaftRole, SnapshotReader, SnapshotWriter, StateMachine, Timing, TooNew,
+    Group, GroupEnv, Groups, LOG_TAIL, ProposeError, RaftRole, SnapshotReader, SnapshotWriter, StateMachine, Timing,
+    TooNew,
 };
 use consensus::{RaftNetwork, RaftService};
 use futures::future::select_all;
@@ -91,12 +92,21 @@ async fn leader_among(nodes: &[Node]) -> usize {
     select_all(nodes.iter().map(leads)).await.1
 }
 
-/// Proposes a command, with retries until a leader accepts it.
-async fn propose(nodes: &[Node]) -> u64 {
+/// Proposes a command, with retries until a leader accepts it. Checks that it follows the `before` earlier ones, and returns the
+/// new count.
+async fn propose(nodes: &[Node], before: u64) -> u64 {
+    // An attempt that an election interrupts may be committed too.
+    let mut unknown = 0;
     loop {
         for node in nodes {
-            if let Ok(proposed) = node.group.propose(Bytes::new()).await {
-                return String::from_utf8_lossy(&proposed.answer).parse().unwrap();
+            match node.group.propose(Bytes::new()).await {
+                Ok(proposed) => {
+                    let count: u64 = String::from_utf8_lossy(&proposed.answer).parse().unwrap();
+                    assert!((before + 1..=before + 1 + unknown).contains(&count), "{count} follows {before}");
+                    return count;
+                }
+                Err(ProposeError::Unknown(_)) => unknown += 1,
+                Err(_) => {}
             }
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -113,8 +123,9 @@ async fn a_group_survives_the_loss_of_its_leader(net: Arc<dyn Net>, addresses: [
         nodes.iter().for_each(|other| node.nodes.set_address(other.id, &other.address));
         node.group.initialize(nodes.iter().map(|other| other.id)).await.unwrap();
     }
-    for expected in 1..=20 {
-        assert_eq!(propose(&nodes).await, expected);
+    let mut count = 0;
+    for _ in 0..20 {
+        count = propose(&nodes, count).await;
     }
     let leader = nodes.remove(leader_among(&nodes).await);
     leader.group.shutdown().await;
@@ -122,7 +133,7 @@ async fn a_group_survives_the_loss_of_its_leader(net: Arc<dyn Net>, addresses: [
     for node in &mut nodes {
         assert_eq!(node.lost.recv().await, Some(leader.id), "the other nodes report the lost connection");
     }
-    assert_eq!(propose(&nodes).await, 21);
+    propose(&nodes, count).await;
     for node in &nodes {
         node.group.shutdown().await;
         node.tasks.stop();

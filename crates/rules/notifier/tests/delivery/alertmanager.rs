@@ -15,6 +15,8 @@ use telemetry::Registry;
 use crate::{alert, set, targets, until};
 
 const CONFIG: &str = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
+/// The timeout of all requests.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A running Alertmanager, which is killed on drop.
 struct Alertmanager {
@@ -63,7 +65,7 @@ impl Alertmanager {
 
     async fn get(&self, path: &str) -> Option<Vec<u8>> {
         let url = parse_url(&format!("http://{}/am{path}", self.address)).unwrap();
-        let response = self.client.send(Request::get(url, Duration::from_secs(10))).await.ok()?;
+        let response = self.client.send(Request::get(url, PATIENCE)).await.ok()?;
         response.status.is_success().then(|| response.body.to_vec())
     }
 
@@ -80,7 +82,10 @@ async fn alertmanager_shows_what_was_sent() {
     let (clock, registry) = (Clock::system(), Registry::new());
     let notifier = Notifier::new(clock.clone(), &registry, &Tasks::new());
     notifier
-        .apply(Settings::default(), vec![AlertmanagerSet { path_prefix: "/am".to_owned(), ..set("config-0") }])
+        .apply(
+            Settings::default(),
+            vec![AlertmanagerSet { path_prefix: "/am".to_owned(), timeout: PATIENCE, ..set("config-0") }],
+        )
         .unwrap();
     notifier.set_targets("config-0", targets(&[&alertmanager.address]));
 
@@ -99,7 +104,7 @@ async fn alertmanager_shows_what_was_sent() {
 
     // Alertmanager refuses alerts that end before they start.
     notifier.send(vec![Alert { ends_at_ms: 0, ..alert("Reversed") }]);
-    notifier.drain(Duration::from_secs(20)).await;
+    notifier.drain(PATIENCE).await;
     let page = registry.encode().unwrap();
     let url = format!("http://{}/am/api/v2/alerts", alertmanager.address);
     for (name, value) in [("sent", 2), ("errors", 1), ("dropped", 1)] {

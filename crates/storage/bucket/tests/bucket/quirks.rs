@@ -81,8 +81,9 @@ async fn a_probe_reports_the_errors_of_the_store() {
 #[tokio::test]
 async fn an_upload_whose_completion_is_not_confirmed_is_found() {
     let hasty = |config: &mut BucketConfig| config.attempt_timeout = Duration::from_secs(3);
-    let (_folder, _server, bucket) = start(Quirk::LosesCompletions, hasty).await;
+    let (_folder, server, bucket) = start(Quirk::LosesCompletions, hasty).await;
     let parts = [Bytes::from(vec![7; 6 << 20]), Bytes::from(vec![8; 1 << 20])];
     bucket.upload("large", &parts).await.unwrap();
-    assert!(bucket.read("large", 8 << 20).await.unwrap() == parts.concat(), "other bytes came back");
+    let patient = open(s3_config(server.address)).unwrap();
+    assert!(patient.read("large", 8 << 20).await.unwrap() == parts.concat(), "other bytes came back");
 }

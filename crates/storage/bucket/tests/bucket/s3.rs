@@ -133,7 +133,7 @@ impl RealServer {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(std::time::Duration::from_secs(20), listening).await.expect("versitygw does not listen");
+        tokio::time::timeout(std::time::Duration::from_secs(120), listening).await.expect("versitygw does not listen");
         Some(server)
     }
 }

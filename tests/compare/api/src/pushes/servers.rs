@@ -113,7 +113,11 @@ fn list(value: &Value) -> &[Value] {
 }
 
 fn query(port: u16, query: &str) -> Result<Vec<Value>, PairError> {
-    let request = Request::get("/api/v1/query", &[("query", query)]).with("X-Read-Consistency", "strong");
+    query_with(port, &[("query", query)])
+}
+
+fn query_with(port: u16, params: &[(&str, &str)]) -> Result<Vec<Value>, PairError> {
+    let request = Request::get("/api/v1/query", params).with("X-Read-Consistency", "strong");
     Ok(list(&json(port, &request)?["data"]["result"]).to_vec())
 }
 
@@ -157,7 +161,11 @@ fn last_values(pushed_to: u16, port: u16) -> Result<Stored, PairError> {
         }
         pause(Duration::from_millis(100));
     }
-    let all = query(port, r#"{job!="pushgateway",job!="last",__name__!=""}"#)?;
+    // A scrape that times out on a busy machine ends all series, so they are read at the time of a successful one.
+    let last = query(port, "last[1h]")?;
+    let newest = last.first().and_then(|series| list(&series["values"]).last());
+    let time = newest.ok_or_else(|| PairError::Read("the last push has no samples".to_owned()))?[0].to_string();
+    let all = query_with(port, &[("query", r#"{job!="pushgateway",job!="last",__name__!=""}"#), ("time", &time)])?;
     let value = |series: &Value| match series["metric"]["__name__"].as_str() {
         Some("push_time_seconds" | "push_failure_time_seconds") => Value::from(series["value"][1] != "0"),
         _ => series.get("histogram").unwrap_or(&series["value"])[1].clone(),
