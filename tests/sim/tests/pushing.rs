@@ -12,8 +12,8 @@ use futures::future::BoxFuture;
 use model::{Labels, STALE_NAN};
 use proto::entry::Outcome;
 use series::{
-    Budget, Consistency, LabelQuery, PartialAggregates, PushDownRequest, QueryError, Queryable, Select, SeriesStream,
-    Texts,
+    Budget, Consistency, CountParts, CountRequest, LabelQuery, PartialAggregates, PushDownRequest, QueryError,
+    Queryable, Select, SeriesStream, Texts,
 };
 use sim::{FakeTarget, Outsider, World, virtual_clock};
 use stdx::{Clock, CpuPool, Rng};
@@ -43,6 +43,15 @@ impl Queryable for Counting {
         })
     }
 
+    fn count(&self, request: CountRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
+        let budget = budget.clone();
+        Box::pin(async move {
+            let parts = self.0.count(request, &budget).await?;
+            self.1.fetch_add(usize::from(parts.is_some()), Ordering::Relaxed);
+            Ok(parts)
+        })
+    }
+
     fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
         self.0.label_names(query)
     }
@@ -62,6 +71,9 @@ const QUERIES: [&str; 8] = [
     "group by (instance) (last_over_time(m3[10s]))",
     "max_over_time(sum(rate(m2[20s]))[1m:5s])",
 ];
+
+const COUNTS: [&str; 4] =
+    ["count({job=\"fake\"})", "count by (__name__) ({job=\"fake\"})", "group by (instance) (m1)", "count(missing)"];
 
 async fn ask(storage: &Arc<Counting>, clock: &Clock, request: QueryRequest) -> QueryResult {
     let engine = Engine::new(EngineOptions::default(), clock.clone(), CpuPool::inline());
@@ -107,6 +119,22 @@ async fn compare(outsider: &Outsider, clock: &Clock, length_ms: i64) -> usize {
     storage.1.load(Ordering::Relaxed)
 }
 
+/// Compares counts at one time with and without the help of shards. Returns how many had that help.
+async fn compare_counts(outsider: &Outsider, clock: &Clock, age_ms: i64) -> usize {
+    let storage = Arc::new(Counting(outsider.storage(Consistency::Strong), AtomicUsize::new(0)));
+    for query in COUNTS {
+        let (request, mut answers) = (QueryRequest::instant(query, clock.wall_ms() - age_ms), Vec::new());
+        for push_down in [PushDown::Uncounted, PushDown::Never] {
+            let result = ask(&storage, clock, QueryRequest { push_down, ..request.clone() }).await;
+            let Value::Vector(mut samples) = result.value else { panic!("{query} is not a vector") };
+            samples.sort_by(|one, other| one.labels.cmp(&other.labels));
+            answers.push(format!("{samples:?}"));
+        }
+        assert_eq!(answers[0], answers[1], "{query}");
+    }
+    storage.1.load(Ordering::Relaxed)
+}
+
 /// Scrapes most of the targets, with random counter resets and missing series.
 async fn scrape(outsider: &Outsider, targets: &[FakeTarget], clock: &Clock, rng: &Rng) {
     for target in targets {
@@ -138,6 +166,8 @@ async fn push_down_is_correct_while_blocks_are_cut_shipped_and_dropped() {
         if round % 8 == 7 {
             short += compare(&outsider, &clock, 20_000).await;
             long += compare(&outsider, &clock, 400_000).await;
+            compare_counts(&outsider, &clock, 0).await;
+            compare_counts(&outsider, &clock, 200_000).await;
         }
         if round == 60 {
             assert!(short > 0 && long > 0, "{short} of the newest, {long} of all");
@@ -148,6 +178,8 @@ async fn push_down_is_correct_while_blocks_are_cut_shipped_and_dropped() {
     }
     // No aggregation can be pushed down any more.
     assert_eq!(compare(&outsider, &clock, 20_000).await, 0);
+    // Counts can, because they find series that are in two shards.
+    assert_eq!(compare_counts(&outsider, &clock, 0).await, COUNTS.len());
     for node in nodes {
         node.kill().await;
     }
@@ -171,6 +203,7 @@ async fn push_down_is_correct_while_replicas_crash() {
         let name = lost.name.clone();
         lost.kill().await;
         assert!(compare(&outsider, &clock, 60_000).await > 0);
+        assert_eq!(compare_counts(&outsider, &clock, 0).await, COUNTS.len());
         nodes.push(world.start(&name).await);
     }
     for node in nodes {

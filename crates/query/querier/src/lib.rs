@@ -11,6 +11,7 @@
 mod batches;
 mod blocks;
 mod content;
+mod count;
 mod deleted;
 mod divide;
 mod exemplars;

@@ -26,14 +26,15 @@ pub(crate) struct NodeResponse {
 pub(crate) async fn ask_nodes(
     shards: &Shards,
     selections: &[ShardSelection],
-    push_down: Option<&wire::PushDownQuery>,
+    request_of: impl Fn(&ShardSelection) -> wire::SelectRequest,
 ) -> Vec<NodeResponse> {
     // A query that reports its reads needs the time and the series of each shard.
     let Some(first) = selections.first().filter(|first| !first.budget.trace().is_timed()) else { return Vec::new() };
     let ids: Vec<ShardId> = selections.iter().map(|selection| selection.shard).collect();
+    let request_of = &request_of;
     let responses = shards.by_node(&ids, first.consistency).into_iter().map(|(node, ids)| async move {
         let ids = ids.iter().map(|id| id.0).collect();
-        let request = wire::SelectRequest { shards: ids, merges: true, ..first.to_wire(push_down) };
+        let request = wire::SelectRequest { shards: ids, merges: true, ..request_of(first) };
         let started = shards.clock.now();
         let beginning = async {
             let mut frames = Frames::request(shards.nodes.short_client(node)?, request).await.ok()?;

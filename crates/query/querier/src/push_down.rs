@@ -105,7 +105,7 @@ struct Aggregation<'a> {
 
 impl Aggregation<'_> {
     async fn of_all(&self, selections: &[ShardSelection]) -> Result<Parts, NoPartial> {
-        let nodes = ask_nodes(self.shards, selections, Some(&self.query)).await;
+        let nodes = ask_nodes(self.shards, selections, |any| any.to_wire(Some(&self.query))).await;
         let of_nodes = try_join_all(nodes.into_iter().map(|response| self.of_node(response))).await?;
         let mut parts: Parts = of_nodes.into_iter().flatten().collect();
         let others = selections.iter().filter(|it| !parts.contains_key(&it.shard)).map(|selection| async move {
@@ -221,7 +221,7 @@ impl Groups {
             Frame::Error(error) => {
                 return Err(ReplicaError::of_shard(&error, selection.budget.limit(), String::new).into());
             }
-            Frame::Header(_) | Frame::Headers(_) => return Err(malformed()),
+            Frame::Header(_) | Frame::Headers(_) | Frame::Counted(_) => return Err(malformed()),
         }
         self.charge = Some(charge);
         Ok(None)

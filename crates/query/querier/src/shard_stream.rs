@@ -153,9 +153,12 @@ impl ShardStream {
                 Err(ReplicaError::of_shard(&error, self.selection.budget.limit(), || self.selection.to_string()))
             }
             Frame::Header(_) => Err(ReplicaError::Replica("the response has two headers".to_owned())),
-            Frame::Headers(_) | Frame::Groups(_) | Frame::Partial(_) | Frame::Declined(_) | Frame::Working(_) => {
-                Err(ReplicaError::Replica("the response is for another request".to_owned()))
-            }
+            Frame::Headers(_)
+            | Frame::Counted(_)
+            | Frame::Groups(_)
+            | Frame::Partial(_)
+            | Frame::Declined(_)
+            | Frame::Working(_) => Err(ReplicaError::Replica("the response is for another request".to_owned())),
         }
     }
 
@@ -203,6 +206,7 @@ impl ShardSelection {
             newest_only: self.newest_only,
             takes_joined: true,
             merges: false,
+            count: None,
             keys: (!self.keys.is_all()).then(|| keys_to_wire(&self.keys)),
         }
     }

@@ -260,7 +260,7 @@ impl Storage {
     async fn ask_shards(&self, shards: Vec<ShardId>, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
         let (mut selections, mut held) = self.selections(shards, select, budget).await?;
         let (shards, mut streams) = (&self.querier.shards, Vec::new());
-        for response in ask_nodes(shards, &selections, None).await {
+        for response in ask_nodes(shards, &selections, |any| any.to_wire(None)).await {
             let answered = selections.extract_if(.., |selection| response.headers.contains_key(&selection.shard));
             let Some(any) = answered.last() else { continue };
             let node = NodeStream::new(shards.clone(), any, response);
@@ -290,10 +290,7 @@ impl Storage {
             return Ok(None);
         }
         let (selections, skipped) = self.selections(shards, &request.select, budget).await?;
-        let start_ms = request.select.range.start().as_ms();
-        let fits =
-            |version: &u64| skipped.iter().all(|(_, it)| it.from_ms <= start_ms && it.deletions_version <= *version);
-        let Some(version) = self.only_in_shards(&request.select)?.filter(fits) else {
+        let Some(version) = self.only_in_others(&request.select, &skipped)? else {
             self.dropped.note(request.select.range.end().as_ms());
             return Ok(None);
         };
@@ -308,7 +305,12 @@ impl Storage {
         request: &CountRequest,
         budget: &Budget,
     ) -> Result<Option<(CountParts, u64)>, QueryError> {
-        let Some(replicas) = self.local_replicas(&shards).await else { return Ok(None) };
+        let Some(replicas) = self.local_replicas(&shards).await else {
+            let (selections, skipped) = self.selections(shards, &request.select, budget).await?;
+            let Some(version) = self.only_in_others(&request.select, &skipped)? else { return Ok(None) };
+            let counted = crate::count::count(&self.querier.shards, &selections, request, version).await;
+            return Ok(counted.map(|(parts, of_asked)| (parts, last_move(&skipped).max(of_asked))));
+        };
         let knows_deletions = |version| replicas.iter().all(|(_, replica)| replica.deletions_version() <= version);
         if !self.only_in_shards(&request.select)?.is_some_and(knows_deletions) {
             return Ok(None);
@@ -328,6 +330,14 @@ impl Storage {
 
     fn reading(&self) -> Reading<'_> {
         Reading { querier: &self.querier, tenant: &self.tenant, heads: self }
+    }
+
+    /// Like [`Self::only_in_shards`], if the `skipped` shards, which have no matching series now, never had any in the range.
+    fn only_in_others(&self, select: &Select, skipped: &[(ShardId, Held)]) -> Result<Option<u64>, QueryError> {
+        let start_ms = select.range.start().as_ms();
+        let fits =
+            |version: &u64| skipped.iter().all(|(_, it)| it.from_ms <= start_ms && it.deletions_version <= *version);
+        Ok(self.only_in_shards(select)?.filter(fits))
     }
 
     /// The version of a cluster state by which the shards alone have exactly the samples of a selection; `None` if they don't.

@@ -2,6 +2,7 @@
 
 mod batches;
 mod cancel_guard;
+mod count;
 mod exemplars;
 mod labels;
 mod merged;

@@ -12,7 +12,9 @@ use series::Texts;
 use shard::ShardView;
 
 use super::batches::ReplyFormat;
-use super::{CancelGuard, Frames, ReadScope, Viewed, header, labels, push_down, send, send_series, until_disconnected};
+use super::{
+    CancelGuard, Frames, ReadScope, Viewed, count, header, labels, push_down, send, send_series, until_disconnected,
+};
 use crate::replicas::Replicas;
 
 /// How long the other shards wait for a replica to catch up: half of the time that a querier waits for the response.
@@ -40,10 +42,13 @@ pub(super) async fn select(
         }
         let has_dropped = views.iter().any(|it| it.header.held_from_ms > scope.range.start().as_ms());
         let views = with_series(views, &scope);
-        let last = match &request.push_down {
-            None => send_series(&replicas, views, &scope, ReplyFormat::of(&request), (&frames, ALL_SHARDS)).await,
-            Some(_) if has_dropped => Frame::Declined(select::Declined {}),
-            Some(query) => {
+        let last = match (&request.push_down, &request.count) {
+            (None, None) => {
+                send_series(&replicas, views, &scope, ReplyFormat::of(&request), (&frames, ALL_SHARDS)).await
+            }
+            _ if has_dropped => Frame::Declined(select::Declined {}),
+            (None, Some(query)) => count::count(&replicas, views, &scope, (query, &request), &frames).await,
+            (Some(query), _) => {
                 let shards = views.into_iter().map(|viewed| async {
                     let shard = viewed.replica.shard.0;
                     let last = push_down::aggregate_shard(&replicas, viewed, &scope, (query, &request), &frames).await;
