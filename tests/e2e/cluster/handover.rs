@@ -9,7 +9,7 @@ use crate::journal::{Samples, acknowledged, check, readable, ticks};
 
 const TARGETS: usize = 24;
 const SCRAPERS: [&str; 3] = ["scraper-1", "scraper-2", "scraper-3"];
-const INTERVAL_MS: i64 = 1_000;
+pub(crate) const INTERVAL_MS: i64 = 1_000;
 /// A longer gap between the ticks of samples means a missed one.
 const MISSED_MS: i64 = INTERVAL_MS * 3 / 2;
 /// The longest gap after the loss of a scraper: its lease and a second, which is longer than an interval here.

@@ -7,7 +7,7 @@ use stdx::Rng;
 use crate::chaos::number;
 use crate::cluster::{Cluster, Options, TIMEOUT, wait_until};
 use crate::fleet::Fleet;
-use crate::handover::{newest, no_gap_is_longer};
+use crate::handover::{INTERVAL_MS, at_ticks, newest, no_gap_is_longer};
 use crate::journal::{check, readable};
 use crate::queries::Queries;
 
@@ -43,7 +43,8 @@ fn the_loss_of_a_zone_fails_no_query_and_loses_nothing() {
         processes.iter().for_each(|name| cluster.kill(name));
         cluster.wait_for_more_scrapes(8 * TARGETS);
         let missed_ms = LOSS_MS + election_ms + 1;
-        longest = longest.max(no_gap_is_longer(&readable(&cluster), TARGETS, (began, missed_ms)));
+        let samples = at_ticks(&cluster, readable(&cluster), INTERVAL_MS);
+        longest = longest.max(no_gap_is_longer(&samples, TARGETS, (began, missed_ms)));
         for name in processes {
             if loses_disks && name.starts_with("ingester") {
                 cluster.wipe(name);
