@@ -89,7 +89,9 @@ async fn last_until_over(shared: &Shared, mut cause: Failure) {
         // A short outage, such as an election, is made up for, and needs no attention.
         if clock.now().duration_since(*sent.get_or_insert(began)) >= shared.resend_delay {
             sent = Some(clock.now());
-            let valid = i64::try_from(shared.resend_delay.as_millis()).unwrap_or(i64::MAX).saturating_mul(4);
+            // It is sent again only between two attempts.
+            let valid = shared.resend_delay.saturating_mul(4).max(2 * (PROBE_LIMIT + PAUSE));
+            let valid = i64::try_from(valid.as_millis()).unwrap_or(i64::MAX);
             send(shared, &cause, began_ms, clock.wall_ms().saturating_add(valid));
         }
         clock.sleep(PAUSE).await;
