@@ -22,7 +22,8 @@ use crate::lifecycle::LifecycleChange;
 use crate::mend::CatalogMend;
 use crate::outside::ThroughGateway;
 use crate::runs::Replacement;
-use crate::state::{ClusterState, NodeState};
+use crate::scrapers::Scrapers;
+use crate::state::{Change, ClusterState, NodeState};
 use crate::wire;
 
 pub use status::{KnownStatus, status_without_leader};
@@ -444,13 +445,20 @@ impl Client {
         let mut client = MetaClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
         let (version, catalog) = (self.state().version, self.config.catalog);
         let ring = self.config.gateway.as_ref().map_or_else(String::new, |gateway| gateway.ring.as_str().to_owned());
-        let request = meta::WatchRequest { version, catalog, ring, takes_parts: true, feature_level: FEATURE_LEVEL };
+        let request = meta::WatchRequest {
+            version,
+            catalog,
+            ring,
+            takes_parts: true,
+            takes_scraper_changes: true,
+            feature_level: FEATURE_LEVEL,
+        };
         let mut replies = deadline(&self.config.clock, TRY_LIMIT, client.watch(request)).await?;
-        let (mut received, mut partial) = (false, None);
+        let (mut received, mut partial, mut scrapers) = (false, None, Arc::default());
         loop {
             let reply = self.config.clock.timeout(WATCH_SILENCE, replies.message()).await;
             match reply {
-                Some(Ok(Some(reply))) => self.take(reply, &mut partial, sender)?,
+                Some(Ok(Some(reply))) => self.take(reply, (&mut partial, &mut scrapers), sender)?,
                 Some(Err(status)) if !received => return Err(status.into()),
                 None if !received => {
                     return Err(RpcError::new(ErrorKind::Unavailable, "the watch sent no message in time"));
@@ -461,16 +469,25 @@ impl Client {
         }
     }
 
-    /// Applies a message. `partial` is the state of a version whose last message has not arrived yet.
+    /// Applies a message. `partial` is the state of a version whose last message has not arrived yet, and `scrapers` are the
+    /// last ones of this stream.
     fn take(
         &self,
         reply: meta::WatchReply,
-        partial: &mut Option<ClusterState>,
+        (partial, scrapers): (&mut Option<ClusterState>, &mut Arc<Scrapers>),
         sender: &watch::Sender<Arc<ClusterState>>,
     ) -> Result<(), RpcError> {
         let malformed = |error: wire::WireError| RpcError::new(ErrorKind::Bug, error.to_string());
         let changes = reply.changes.into_iter().map(wire::change_from_proto);
-        let changes = changes.collect::<Result<Vec<_>, _>>().map_err(malformed)?;
+        let mut changes = changes.collect::<Result<Vec<_>, _>>().map_err(malformed)?;
+        if let Some(changed) = reply.scrapers {
+            changes.push(Change::Scrapers(Arc::new(wire::changed_scrapers(scrapers, changed).map_err(malformed)?)));
+        }
+        for change in &changes {
+            if let Change::Scrapers(newer) = change {
+                scrapers.clone_from(newer);
+            }
+        }
         for hint in reply.leaders {
             self.set_leader_hint(ShardId(hint.shard), Some(NodeId(hint.node_id)));
         }

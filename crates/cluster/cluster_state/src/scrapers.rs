@@ -1,8 +1,8 @@
 //! The scrapers with a lease, by ring.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
+use imbl::OrdMap;
 use model::RingName;
 use ring::ScraperRing;
 
@@ -46,7 +46,7 @@ pub struct Ring {
     /// The version of the membership. Increases with each change.
     pub epoch: u64,
     /// The scrapers with a lease, by name.
-    pub members: BTreeMap<String, ScraperMember>,
+    pub members: OrdMap<String, ScraperMember>,
 }
 
 impl Ring {
@@ -64,21 +64,24 @@ pub struct Scrapers {
     /// The newest version of any ring. All rings take their versions from this counter, because shards compare the versions of
     /// a target's owners.
     epoch: u64,
-    rings: BTreeMap<RingName, Ring>,
+    rings: OrdMap<RingName, Ring>,
 }
 
 impl Default for Scrapers {
     fn default() -> Self {
-        Self { epoch: 0, rings: BTreeMap::from([(RingName::default(), Ring::default())]) }
+        Self { epoch: 0, rings: OrdMap::unit(RingName::default(), Ring::default()) }
     }
 }
 
 impl Scrapers {
     /// These rings.
-    pub(crate) fn from_rings(epoch: u64, rings: BTreeMap<RingName, Ring>) -> Self {
-        let mut scrapers = Self { epoch, ..Self::default() };
-        scrapers.rings.extend(rings);
-        scrapers
+    pub(crate) fn from_rings(epoch: u64, mut rings: OrdMap<RingName, Ring>) -> Self {
+        rings.entry(RingName::default()).or_default();
+        Self { epoch, rings }
+    }
+
+    pub(crate) fn by_name(&self) -> &OrdMap<RingName, Ring> {
+        &self.rings
     }
 
     /// One ring of these, and the empty one without a name.

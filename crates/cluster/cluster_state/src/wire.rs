@@ -3,8 +3,8 @@
 mod lifecycle;
 mod runs;
 mod scaling;
+mod scrapers;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -12,7 +12,6 @@ use model::{BlockId, NodeId, RingName, SLOT_COUNT, ShardId, Slot, TenantId, Time
 use proto::meta;
 use ring::{Shard, ShardMap, SlotMove, TenantSlots};
 
-use crate::scrapers::{Ring, ScraperMember, Scrapers};
 use crate::state::{Block, Change, ClusterParams, Node, NodeState};
 
 pub use lifecycle::{
@@ -24,6 +23,7 @@ pub use runs::{
     replacement_from_proto, replacement_to_proto,
 };
 pub use scaling::{shard_count_from_proto, shard_count_to_proto};
+pub use scrapers::{changed_scrapers, scraper_changes, scrapers_from_proto, scrapers_to_proto};
 
 /// A message lacks a required field, or is inconsistent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -170,36 +170,6 @@ pub fn shard_map_from_proto(message: &meta::ShardMap) -> Result<ShardMap, WireEr
     map.resizing = message.resizing.as_ref().map(tenant_slots_from_proto).transpose()?;
     map.scaling = scaling::from_proto(&message.scaling.unwrap_or_default())?;
     Ok(map)
-}
-
-pub fn scrapers_to_proto(scrapers: &Scrapers) -> meta::Scrapers {
-    let scraper = |(id, member): (crate::ScraperId, &ScraperMember)| meta::Scraper {
-        name: id.name,
-        incarnation: member.incarnation,
-        address: member.address.clone(),
-        leaving: member.is_leaving,
-        ring: id.ring.as_str().to_owned(),
-    };
-    // Binaries without rings must not receive them.
-    let rings = scrapers.rings().filter(|_| scrapers.has_named_rings());
-    let rings = rings.map(|(name, ring)| meta::Ring { name: name.as_str().to_owned(), epoch: ring.epoch });
-    meta::Scrapers { epoch: scrapers.epoch(), scrapers: scrapers.iter().map(scraper).collect(), rings: rings.collect() }
-}
-
-pub fn scrapers_from_proto(message: meta::Scrapers) -> Result<Scrapers, WireError> {
-    let meta::Scrapers { epoch, scrapers, rings } = message;
-    let mut rings: BTreeMap<RingName, Ring> = if rings.is_empty() {
-        BTreeMap::from([(RingName::default(), Ring { epoch, members: BTreeMap::new() })])
-    } else {
-        let ring = |ring: meta::Ring| Ok((ring_from_proto(&ring.name)?, Ring { epoch: ring.epoch, ..Ring::default() }));
-        rings.into_iter().map(ring).collect::<Result<_, _>>()?
-    };
-    for scraper in scrapers {
-        let meta::Scraper { name, incarnation, address, leaving: is_leaving, ring } = scraper;
-        let ring = rings.entry(ring_from_proto(&ring)?).or_default();
-        ring.members.insert(name, ScraperMember { incarnation, address, is_leaving });
-    }
-    Ok(Scrapers::from_rings(epoch, rings))
 }
 
 pub fn ring_from_proto(name: &str) -> Result<RingName, WireError> {

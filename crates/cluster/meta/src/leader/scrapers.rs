@@ -58,6 +58,10 @@ impl Leader {
     pub(crate) fn settle(&self, state: &ClusterState, name: &RingName) -> Option<u64> {
         let ring = state.scrapers.ring(name)?;
         let mut observed = self.observed.lock();
+        // Every renewal of a lease asks, so the members are visited only during a change.
+        if observed.settled_epochs.get(name) == Some(&ring.epoch) {
+            return Some(ring.epoch);
+        }
         let mut is_settled = true;
         for (scraper, member) in ring.members.iter().filter(|(_, member)| !member.is_leaving) {
             let id = ScraperId { ring: name.clone(), name: scraper.clone() };
