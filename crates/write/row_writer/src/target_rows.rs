@@ -39,6 +39,9 @@ pub struct TargetRows {
     known_parts: u32,
     /// Whether layouts have missing series that now belong to other parts, which only one row of each layout may have.
     has_missing_series: bool,
+    /// The newest tick with timestamps of its own whose parts wait for each other, until it is answered. The parts of later ticks
+    /// wait too: they would overtake it, and its samples would be out of order.
+    waiting_tick_ms: Option<i64>,
     max_part_series: usize,
 }
 
@@ -62,6 +65,7 @@ impl TargetRows {
             parts: Vec::new(),
             known_parts: 0,
             has_missing_series: false,
+            waiting_tick_ms: None,
             max_part_series,
         }
     }
@@ -107,6 +111,10 @@ impl TargetRows {
             out_of_bounds += dropped;
             rows.push(row);
         }
+        let has_timestamps = rows.iter().any(|row| !row.extras.timed_slots.is_empty());
+        if has_timestamps && self.part_order(stamp.tick_ms) == PartOrder::AfterParents {
+            self.waiting_tick_ms = Some(stamp.tick_ms);
+        }
         (rows, out_of_bounds)
     }
 
@@ -120,7 +128,8 @@ impl TargetRows {
         let parts = self.parts.len();
         let is_confirmed = |part: &Part| part.reported_parts().is_some_and(|it| it.keeps(parts as u32, tick_ms));
         // The parts from which others were split off.
-        if self.parts[..parts / 2].iter().all(is_confirmed) { PartOrder::Together } else { PartOrder::AfterParents }
+        let is_split = self.parts[..parts / 2].iter().all(is_confirmed);
+        if is_split && self.waiting_tick_ms.is_none() { PartOrder::Together } else { PartOrder::AfterParents }
     }
 
     /// Updates the state with the outcome of one row.
@@ -128,6 +137,7 @@ impl TargetRows {
         if let Some(part) = self.parts.get_mut(shipped.part as usize) {
             part.on_reply(&shipped.reply);
         }
+        self.waiting_tick_ms.take_if(|tick_ms| *tick_ms <= shipped.stamp.tick_ms);
         self.known_parts = self.known_parts.max(shipped.reported_parts().unwrap_or(0));
     }
 

@@ -12,7 +12,7 @@ use model::{Labels, RingName, TenantId};
 use parking_lot::Mutex;
 use proptest::prelude::*;
 use proto::entry::record;
-use row_writer::{Shipped, Sink, TargetRows, ship};
+use row_writer::{PartOrder, Shipped, Sink, TargetRows, ship};
 use tokio::sync::oneshot;
 
 use crate::target::Target;
@@ -159,6 +159,28 @@ fn check(post: &ManualShard, scrapes: &Scrapes) {
 
 fn range(series: std::ops::Range<u32>) -> Option<BTreeSet<u32>> {
     Some(series.collect())
+}
+
+#[test]
+fn a_target_with_timestamps_that_grows_during_an_outage_loses_no_sample() {
+    let post = ManualShard::new();
+    let mut scraper = Scraper::new(&post);
+    scraper.target.has_timestamps = true;
+    scraper.scrape_whole(1, range(0..5).as_ref());
+    (2..=6).for_each(|tick| _ = scraper.scrape(tick, range(0..20).as_ref()));
+    // The first scrape of the backlog is answered, while the second parts of the others still wait for their first ones.
+    for choice in [0, 4] {
+        post.deliver(choice, false);
+        scraper.settle();
+    }
+    assert_eq!(scraper.under_way.len(), 4);
+    scraper.scrape_whole(7, range(0..20).as_ref());
+    let stored = post.shard.read();
+    for at in 5..20 {
+        let expected: Samples = (2..=7).map(|tick| (tick * INTERVAL_MS - 1_000, Some(tick as f64))).collect();
+        assert_eq!(stored[&labels(at).to_string()], expected, "series {at}");
+    }
+    assert_eq!(scraper.target.layouts.part_order(8 * INTERVAL_MS), PartOrder::Together);
 }
 
 /// Scrapes all pages in order; at the positions in `changes`, a new scraper takes over.

@@ -1,7 +1,7 @@
 //! A target with report series, as a scraped one has them.
 
 use fake_shard::FakeShard;
-use model::{Labels, RingName, TargetId, TenantId};
+use model::{Labels, RingName, TargetId, TenantId, Timestamp};
 use row_writer::{Header, Numbers, ResultSeries, Scratch, Shipment, Stamp, TargetRows, ship};
 
 /// The report series. `up` is 1 at a tick with a result and 0 otherwise; the others are 0.
@@ -14,11 +14,13 @@ pub(crate) struct Target {
     /// The label `instance` of the report series.
     instance: String,
     pub(crate) layouts: TargetRows,
+    /// Whether the samples of results have timestamps of their own, which are those of their ticks minus a second.
+    pub(crate) has_timestamps: bool,
 }
 
 impl Target {
     pub(crate) fn new(id: u128, interval_ms: i64, layouts: TargetRows) -> Self {
-        Self { id: TargetId(id), interval_ms, instance: format!("i{id}"), layouts }
+        Self { id: TargetId(id), interval_ms, instance: format!("i{id}"), layouts, has_timestamps: false }
     }
 
     /// The shipments of a tick with this result or without one, and the number of new series.
@@ -32,7 +34,10 @@ impl Target {
                 let (series, values): (Vec<_>, Vec<_>) =
                     result.into_iter().zip(0..).map(|((labels, value), number)| ((labels, number), value)).unzip();
                 let added = self.layouts.set_series(ResultSeries { series: &series, ..only_report });
-                let numbers = Numbers { values: &values, report: &[1.0, 0.0, 0.0, 0.0, 0.0], ..Numbers::default() };
+                let timestamps =
+                    vec![Some(Timestamp(tick_ms - 1_000)); if self.has_timestamps { values.len() } else { 0 }];
+                let report = &[1.0, 0.0, 0.0, 0.0, 0.0];
+                let numbers = Numbers { values: &values, timestamps: &timestamps, report, ..Numbers::default() };
                 (self.layouts.rows(&numbers, stamp, scratch).0, added)
             }
             None => {
