@@ -123,7 +123,10 @@ async fn compare(outsider: &Outsider, clock: &Clock, length_ms: i64) -> usize {
 async fn compare_counts(outsider: &Outsider, clock: &Clock, age_ms: i64) -> usize {
     let storage = Arc::new(Counting(outsider.storage(Consistency::Strong), AtomicUsize::new(0)));
     for query in COUNTS {
-        let (request, mut answers) = (QueryRequest::instant(query, clock.wall_ms() - age_ms), Vec::new());
+        // The default lookback would soon reach samples that the shards have dropped.
+        let lookback = Some(Duration::from_secs(20));
+        let request = QueryRequest { lookback, ..QueryRequest::instant(query, clock.wall_ms() - age_ms) };
+        let mut answers = Vec::new();
         for push_down in [PushDown::Uncounted, PushDown::Never] {
             let result = ask(&storage, clock, QueryRequest { push_down, ..request.clone() }).await;
             let Value::Vector(mut samples) = result.value else { panic!("{query} is not a vector") };
