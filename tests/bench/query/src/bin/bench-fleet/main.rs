@@ -32,6 +32,8 @@ use crate::queries::{Cost, Query};
 const INTERVAL: Duration = Duration::from_secs(15);
 /// Every series is new in the first interval. Prometheus starts to scrape after five seconds.
 const WARM_UP: Duration = Duration::from_secs(45);
+/// How long a system may take to make its last scrapes readable.
+const READABLE_WITHIN: Duration = Duration::from_secs(45);
 
 /// Compares the costs of scraping many targets, and of dashboard queries over them.
 #[derive(Debug, Parser)]
@@ -91,14 +93,16 @@ fn main() -> anyhow::Result<()> {
 
 async fn compare(flags: &Flags) -> anyhow::Result<()> {
     let queries = queries::load()?;
-    let mut all = Vec::new();
+    let (mut all, mut outcome) = (Vec::new(), Ok(()));
     for contender in Contender::all(flags) {
         if flags.only.iter().any(|only| contender.name().contains(only)) {
-            all.push(measure(flags, contender, &queries).await.context(contender.name())?);
+            // The figures of the other systems are printed before the first error.
+            let measured = measure(flags, contender, &queries).await.context(contender.name());
+            outcome = outcome.and(measured.map(|measured| all.push(measured)));
         }
     }
     report::print(&all, &queries);
-    Ok(())
+    outcome
 }
 
 async fn measure(flags: &Flags, contender: Contender<'_>, queries: &[Query]) -> anyhow::Result<Measured> {
@@ -114,15 +118,11 @@ async fn measure(flags: &Flags, contender: Contender<'_>, queries: &[Query]) -> 
     let resident = system.processes.iter().map(System::resident).collect::<anyhow::Result<Vec<_>>>()?;
     let series = flags.targets as f64 * f64::from(flags.series);
 
-    // The last scrapes are on their way.
-    clock.sleep(Duration::from_secs(3)).await;
-    let count = escaped(&format!("sum(count_over_time(node_load1[{}s]))", period.as_secs()));
-    let answer = system.get_json(&format!("/api/v1/query?query={count}&time={}", end_ms / 1000)).await?;
-    let stored: f64 = answer["data"]["result"][0]["value"][1].as_str().context("nothing is stored")?.parse()?;
     let offered = flags.targets as f64 * f64::from(flags.intervals);
     // Prometheus on one core misses a few. The CPU time is divided by the samples that are stored.
-    ensure!(stored >= 0.97 * offered, "only {stored} of {offered} scrapes are stored");
-    eprintln!("{}: {stored} of {offered} scrapes are stored", contender.name());
+    let stored = system.stored_scrapes(period, end_ms, 0.97 * offered).await?;
+    let waited_seconds = (clock.wall_ms() - end_ms) / 1000;
+    eprintln!("{}: {stored} of {offered} scrapes are readable after {waited_seconds} s", contender.name());
 
     eprintln!("{}: querying", contender.name());
     let mut costs = Vec::new();
@@ -172,6 +172,22 @@ impl Running {
 
     fn cpu_ms(&self) -> anyhow::Result<f64> {
         self.processes.iter().map(System::cpu_ms).sum()
+    }
+
+    /// The number of scrapes in a period, once at least `least` of them can be read.
+    async fn stored_scrapes(&self, period: Duration, end_ms: i64, least: f64) -> anyhow::Result<f64> {
+        let count = escaped(&format!("sum(count_over_time(node_load1[{}s]))", period.as_secs()));
+        let clock = Clock::system();
+        let deadline = clock.now() + READABLE_WITHIN;
+        loop {
+            clock.sleep(Duration::from_secs(3)).await;
+            let answer = self.get_json(&format!("/api/v1/query?query={count}&time={}", end_ms / 1000)).await?;
+            let stored: f64 = answer["data"]["result"][0]["value"][1].as_str().unwrap_or("0").parse()?;
+            if stored >= least {
+                return Ok(stored);
+            }
+            ensure!(clock.now() < deadline, "only {stored} scrapes are stored, instead of at least {least}");
+        }
     }
 
     /// The body of a successful response.
