@@ -96,9 +96,16 @@ fn answers(port: u16, tenant: &str, end: i64, has_starts: bool) -> Vec<Value> {
     queries.iter().flat_map(|query| results(port, tenant, query, end)).collect()
 }
 
+/// A recent time, in seconds. In the first minutes of an odd hour, Prometheus would compact its head only after its last restart, and
+/// with it the samples that are to stay in the log of those out of order.
+fn end_of_history() -> i64 {
+    let end = now() / 60 * 60 - 30;
+    if (HOUR..HOUR + 300).contains(&(end % (2 * HOUR))) { end - 300 } else { end }
+}
+
 /// Imports the directory of a running Prometheus by the command, and then starts Ringwood in it.
 fn check(program: &Path, flags: &[&str], kinds: Kinds) {
-    let (folder, end, has_starts) = (tempfile::tempdir().unwrap(), now() / 60 * 60 - 30, flags.contains(&FEATURES));
+    let (folder, end, has_starts) = (tempfile::tempdir().unwrap(), end_of_history(), flags.contains(&FEATURES));
     let start = || Prometheus::start(program, folder.path(), flags);
     let prometheus = start().fill(kinds, end, start);
     let expected = answers(prometheus.port, "anonymous", end, has_starts);
