@@ -105,14 +105,14 @@ fn serve(port: usize, targets: usize, series: usize, churn: Churn, are_nodes: bo
     for stream in TcpListener::bind(format!("127.0.0.1:{port}"))?.incoming() {
         let (stream, targets) = (stream?, targets.clone());
         // The thread ends when the client disconnects.
-        std::thread::spawn(move || drop(answer(stream, &targets, are_nodes)));
+        std::thread::spawn(move || drop(answer(&stream, &targets, are_nodes)));
     }
     Ok(())
 }
 
 /// Answers requests on one connection until it is closed.
-fn answer(mut stream: TcpStream, targets: &[Mutex<Target>], may_compress: bool) -> io::Result<()> {
-    let mut lines = BufReader::new(stream.try_clone()?).lines();
+fn answer(mut stream: &TcpStream, targets: &[Mutex<Target>], may_compress: bool) -> io::Result<()> {
+    let mut lines = BufReader::new(stream).lines();
     while let Some(request) = lines.next().transpose()? {
         let mut takes_gzip = false;
         while let Some(header) = lines.next().transpose()?.filter(|header| !header.is_empty()) {
