@@ -29,9 +29,8 @@ use stdx::Clock;
 use crate::contenders::Contender;
 use crate::queries::{Cost, Query};
 
-const INTERVAL: Duration = Duration::from_secs(15);
-/// Every series is new in the first interval. Prometheus starts to scrape after five seconds.
-const WARM_UP: Duration = Duration::from_secs(45);
+/// The warm-up is an interval, in which every series is new, and this time. Prometheus starts to scrape after five seconds.
+const SETTLING: Duration = Duration::from_secs(30);
 /// How long a system may take to make its last scrapes readable.
 const READABLE_WITHIN: Duration = Duration::from_secs(45);
 
@@ -44,7 +43,10 @@ struct Flags {
     /// The number of series of each target.
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(50..))]
     series: u32,
-    /// For how many intervals of 15 s scraping is measured.
+    /// The scrape interval, in seconds.
+    #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u64).range(1..=240))]
+    interval: u64,
+    /// For how many intervals scraping is measured.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(2..))]
     intervals: u32,
     /// The number of shards of Ringwood's cluster, instead of the default.
@@ -53,6 +55,9 @@ struct Flags {
     /// Measures only the systems whose names contain one of these texts.
     #[arg(long, value_delimiter = ',', default_value = "")]
     only: Vec<String>,
+    /// Measures scraping only.
+    #[arg(long)]
+    no_queries: bool,
     /// Keeps the first system running after its measurement, for profiling.
     #[arg(long)]
     stay: bool,
@@ -74,6 +79,10 @@ struct Measured {
     /// Resident bytes per series.
     anonymous_bytes: f64,
     mapped_bytes: f64,
+    /// The time from the start until all targets have a sample.
+    first_samples_seconds: f64,
+    /// The highest age that the newest sample of a target had. More than an interval means that a scrape is missing.
+    longest_gap_seconds: f64,
     /// In the order of the queries.
     queries: Vec<Cost>,
 }
@@ -92,7 +101,7 @@ fn main() -> anyhow::Result<()> {
 }
 
 async fn compare(flags: &Flags) -> anyhow::Result<()> {
-    let queries = queries::load()?;
+    let queries = if flags.no_queries { Vec::new() } else { queries::load()? };
     let (mut all, mut outcome) = (Vec::new(), Ok(()));
     for contender in Contender::all(flags) {
         if flags.only.iter().any(|only| contender.name().contains(only)) {
@@ -108,11 +117,12 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
 async fn measure(flags: &Flags, contender: Contender<'_>, queries: &[Query]) -> anyhow::Result<Measured> {
     let (folder, clock, port) = (tempfile::tempdir()?, Clock::system(), processes::free_ports(1)[0]);
     let _fleet = Fleet::start(flags, port)?;
-    std::fs::write(folder.path().join(contenders::CONFIG), configuration(flags.targets, port)?)?;
+    std::fs::write(folder.path().join(contenders::CONFIG), configuration(flags, port)?)?;
     let system = Running::start(flags, contender, folder.path()).await?;
     eprintln!("{}: scraping", contender.name());
-    clock.sleep(WARM_UP).await;
-    let (before, period) = (system.cpu_ms()?, INTERVAL * flags.intervals);
+    let (start_ms, interval) = (clock.wall_ms(), Duration::from_secs(flags.interval));
+    clock.sleep(interval + SETTLING).await;
+    let (before, period) = (system.cpu_ms()?, interval * flags.intervals);
     clock.sleep(period).await;
     let (cpu_ms, end_ms) = (system.cpu_ms()? - before, clock.wall_ms());
     let resident = system.processes.iter().map(System::resident).collect::<anyhow::Result<Vec<_>>>()?;
@@ -123,8 +133,11 @@ async fn measure(flags: &Flags, contender: Contender<'_>, queries: &[Query]) -> 
     let stored = system.stored_scrapes(period, end_ms, 0.97 * offered).await?;
     let waited_seconds = (clock.wall_ms() - end_ms) / 1000;
     eprintln!("{}: {stored} of {offered} scrapes are readable after {waited_seconds} s", contender.name());
+    let whole = format!("[{}s:1s]", (end_ms - start_ms) / 1000);
+    let last_first = system.number(&format!("max(min_over_time(timestamp(node_load1){whole}))"), end_ms).await?;
+    let longest_gap = format!("max(max_over_time((time() - timestamp(node_load1)){whole}))");
+    let longest_gap_seconds = system.number(&longest_gap, end_ms).await?;
 
-    eprintln!("{}: querying", contender.name());
     let mut costs = Vec::new();
     for query in queries {
         let scraping = cpu_ms / period.as_millis() as f64;
@@ -135,6 +148,8 @@ async fn measure(flags: &Flags, contender: Contender<'_>, queries: &[Query]) -> 
         cpu_seconds_per_million: cpu_ms * 1000.0 / (stored * f64::from(flags.series)),
         anonymous_bytes: resident.iter().map(|it| it.0).sum::<u64>() as f64 * 1024.0 / series,
         mapped_bytes: resident.iter().map(|it| it.1).sum::<u64>() as f64 * 1024.0 / series,
+        first_samples_seconds: last_first - start_ms as f64 / 1000.0,
+        longest_gap_seconds,
         queries: costs,
     };
     if flags.stay {
@@ -146,11 +161,11 @@ async fn measure(flags: &Flags, contender: Contender<'_>, queries: &[Query]) -> 
 }
 
 /// One job for all targets.
-fn configuration(targets: usize, port: u16) -> anyhow::Result<String> {
-    let seconds = INTERVAL.as_secs();
+fn configuration(flags: &Flags, port: u16) -> anyhow::Result<String> {
+    let seconds = flags.interval;
     let mut text =
         format!("global: {{scrape_interval: {seconds}s}}\nscrape_configs:\n- job_name: node\n  static_configs:\n");
-    for number in 0..targets {
+    for number in 0..flags.targets {
         let labels = format!("{{instance: node-{number}, __metrics_path__: /{number}}}");
         writeln!(text, "  - {{targets: ['127.0.0.1:{port}'], labels: {labels}}}")?;
     }
@@ -176,18 +191,23 @@ impl Running {
 
     /// The number of scrapes in a period, once at least `least` of them can be read.
     async fn stored_scrapes(&self, period: Duration, end_ms: i64, least: f64) -> anyhow::Result<f64> {
-        let count = escaped(&format!("sum(count_over_time(node_load1[{}s]))", period.as_secs()));
+        let count = format!("sum(count_over_time(node_load1[{}s]))", period.as_secs());
         let clock = Clock::system();
         let deadline = clock.now() + READABLE_WITHIN;
         loop {
             clock.sleep(Duration::from_secs(3)).await;
-            let answer = self.get_json(&format!("/api/v1/query?query={count}&time={}", end_ms / 1000)).await?;
-            let stored: f64 = answer["data"]["result"][0]["value"][1].as_str().unwrap_or("0").parse()?;
+            let stored = self.number(&count, end_ms).await?;
             if stored >= least {
                 return Ok(stored);
             }
             ensure!(clock.now() < deadline, "only {stored} scrapes are stored, instead of at least {least}");
         }
+    }
+
+    /// The only value in the result of an instant query; 0 if there is none.
+    async fn number(&self, query: &str, time_ms: i64) -> anyhow::Result<f64> {
+        let answer = self.get_json(&format!("/api/v1/query?query={}&time={}", escaped(query), time_ms / 1000)).await?;
+        Ok(answer["data"]["result"][0]["value"][1].as_str().unwrap_or("0").parse()?)
     }
 
     /// The body of a successful response.

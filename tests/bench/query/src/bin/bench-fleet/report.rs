@@ -17,6 +17,11 @@ pub(crate) fn print(all: &[Measured], queries: &[Query]) {
     with_ratio("CPU s per million samples", &|system| system.cpu_seconds_per_million);
     row("anonymous bytes per series", &|system| format!("{:.0}", system.anonymous_bytes));
     row("mapped bytes per series", &|system| format!("{:.0}", system.mapped_bytes));
+    row("s until all targets have a sample", &|system| format!("{:.1}", system.first_samples_seconds));
+    row("s of the longest gap", &|system| format!("{:.1}", system.longest_gap_seconds));
+    if queries.is_empty() {
+        return;
+    }
     with_ratio("CPU ms of all queries", &|system| system.queries.iter().map(|cost| cost.cpu_ms).sum());
     println!("\nms, CPU ms, and number of results:");
     for (at, query) in queries.iter().enumerate() {
