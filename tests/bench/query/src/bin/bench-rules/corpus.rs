@@ -10,6 +10,8 @@ use rules::{FileOptions, read_file};
 /// An alert that fires with new labels in each evaluation: its time in seconds.
 const CLOCK: &str = "groups: [{name: clock, rules: [{alert: Clock, expr: vector(time()), \
                      labels: {evaluated: '{{ printf \"%.3f\" $value }}'}}]}]\n";
+/// One rule counts all series by this selector, which takes Prometheus longer than all other rules together.
+const ALL_SERIES: &str = r#"{__name__=~".+"}"#;
 /// Jobs that rules expect, by parts of the names of pages.
 const JOBS: [(&str, &str); 9] = [
     ("node_exporter", "node-exporter"),
@@ -33,7 +35,7 @@ pub(crate) struct Corpus {
 }
 
 impl Corpus {
-    /// Copies all valid rule files, with the same interval for all groups.
+    /// Copies all valid rule files, with the same interval for all groups. A count of all series counts only `up` there.
     pub(crate) fn load(folder: &Path, interval: u64) -> anyhow::Result<Self> {
         let folder = folder.join("rules");
         std::fs::create_dir(&folder)?;
@@ -44,7 +46,7 @@ impl Corpus {
         let files = names.flat_map(|name| testkit::shared_files(&format!("corpus/rules/{name}"), "yaml"));
         for (number, path) in files.enumerate() {
             let text = std::fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?;
-            let text = spec_of(&text).unwrap_or(text);
+            let text = spec_of(&text).unwrap_or(text).replace(ALL_SERIES, "up");
             // Some use extensions that Prometheus refuses.
             let Ok(file) = read_file(&text, &FileOptions::default()) else { continue };
             groups += file.groups.len();

@@ -1,18 +1,18 @@
 //! Evaluates public rules with Ringwood and Prometheus over the same scrapes at the same time, and compares their costs.
 //!
-//! Both scrape the recorded pages of the shared folder and a synthetic fleet, first without rules, then with them. So the difference is
+//! All scrape the recorded pages of the shared folder and a synthetic fleet, first without rules, then with them. So the difference is
 //! the cost of the rules. One more alert fires in each evaluation with its time as a label, which tells how long alerts take to
 //! arrive.
 
 #![expect(clippy::print_stdout, reason = "a command line tool prints its result")]
 
+mod contenders;
 mod corpus;
 mod rulers;
 mod web;
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -21,6 +21,7 @@ use clap::Parser;
 use http_client::{HttpClient, HttpClientConfig, Request};
 use stdx::Clock;
 
+use crate::contenders::Layout;
 use crate::corpus::Corpus;
 use crate::web::Web;
 
@@ -49,7 +50,7 @@ struct Flags {
 
 /// The interval of groups without one of their own, in seconds.
 const INTERVAL: u64 = 30;
-/// How long both systems run before a measurement, so that all series exist. In their first three evaluations, rules without
+/// How long the systems run before a measurement, so that all series exist. In their first three evaluations, rules without
 /// results end the series that a former ruler may have left.
 const WARM_UP: Duration = Duration::from_secs(3 * INTERVAL);
 const LIMIT: Duration = Duration::from_secs(10);
@@ -76,7 +77,9 @@ const RINGWOOD: Names = Names {
 struct Contender {
     name: &'static str,
     names: Names,
+    /// The process that evaluates the rules.
     system: System,
+    others: Vec<System>,
     config: PathBuf,
     alerts: Web,
 }
@@ -112,14 +115,14 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
     let client = HttpClient::new(HttpClientConfig::default(), clock.clone())?;
     let mut corpus = Corpus::load(folder.path(), INTERVAL)?;
     corpus.multiply(flags.rules.unwrap_or(0))?;
-    let ports = processes::free_ports(3);
+    let port = processes::free_ports(1)[0];
     let fleet = Command::new(&flags.fleet)
-        .args([ports[0].to_string(), flags.targets.to_string(), flags.series.to_string()])
+        .args([port.to_string(), flags.targets.to_string(), flags.series.to_string()])
         .stdout(Stdio::null())
         .spawn();
     let _fleet = Fleet(fleet.with_context(|| format!("start {}", flags.fleet.display()))?);
     let pages = Web::serve(corpus.pages.clone())?;
-    let scrapes = corpus.scrape_configs(pages.port) + &fleet_config(ports[0], flags.targets);
+    let scrapes = corpus.scrape_configs(pages.port) + &fleet_config(port, flags.targets);
     println!(
         "{} rules in {} groups every {INTERVAL} s, over {} recorded pages and {} × {} series, scraped every 15 s",
         corpus.rules,
@@ -133,23 +136,8 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
         return rulers::run(flags, &client, folder.path(), &corpus, &scrapes).await;
     }
     let mut contenders = Vec::new();
-    for (name, names, port) in [("Prometheus", PROMETHEUS, ports[1]), ("Ringwood", RINGWOOD, ports[2])] {
-        let (own, alerts) = (folder.path().join(name), Web::serve(Arc::default())?);
-        std::fs::create_dir(&own)?;
-        let config = own.join("prometheus.yml");
-        write_config(&config, &scrapes, alerts.port, None)?;
-        let (program, storage) = match name {
-            "Prometheus" => (&flags.prometheus, "--storage.tsdb.path"),
-            _ => (&flags.ringwood, "--storage.path"),
-        };
-        let arguments = [
-            format!("--config.file={}", config.display()),
-            format!("{storage}={}", own.join("data").display()),
-            format!("--web.listen-address=127.0.0.1:{port}"),
-            "--web.enable-lifecycle".to_owned(),
-        ];
-        let system = System::start(&client, (program, &arguments), port, &own.join("log")).await?;
-        contenders.push(Contender { name, names, system, config, alerts });
+    for layout in [Layout::Prometheus, Layout::OneProcess, Layout::Cluster] {
+        contenders.push(contenders::start(flags, &client, layout, folder.path(), &scrapes).await?);
     }
 
     let without = measure(&client, &clock, &contenders, flags.seconds).await?;
@@ -221,7 +209,7 @@ impl Contender {
         };
         let Names { evaluations, failures, missed } = self.names;
         Ok(Counters {
-            cpu_ms: self.system.cpu_ms()?,
+            cpu_ms: self.others.iter().chain([&self.system]).map(System::cpu_ms).sum::<anyhow::Result<_>>()?,
             evaluations: sum(evaluations),
             failures: sum(failures),
             missed: sum(missed),

@@ -36,7 +36,7 @@ pub(crate) async fn run(
             "--cluster.bootstrap-expect=1".to_owned(),
         ];
         let system = System::start(client, (&flags.ringwood, &arguments), *port, &folder.join("log")).await?;
-        processes.push(Contender { name, names: RINGWOOD, system, config, alerts });
+        processes.push(Contender { name, names: RINGWOOD, system, others: Vec::new(), config, alerts });
     }
     let measured = measure(client, &Clock::system(), &processes, flags.seconds).await?;
     println!("| {} s | CPU s | evaluations | failed | missed iterations | alert sent after, at most |", flags.seconds);
