@@ -1,5 +1,6 @@
 //! Follows the cluster's state and sends requests to the metadata group, for every role.
 
+mod follow;
 mod status;
 
 use std::collections::BTreeMap;
@@ -17,21 +18,17 @@ use tokio::sync::watch;
 use tonic::{Response, Status};
 use transport::{Client as Connection, ErrorKind, Nodes, RpcError, deadline};
 
-use crate::feature::FEATURE_LEVEL;
 use crate::lifecycle::LifecycleChange;
 use crate::mend::CatalogMend;
 use crate::outside::ThroughGateway;
 use crate::runs::Replacement;
-use crate::scrapers::Scrapers;
-use crate::state::{Change, ClusterState, NodeState};
+use crate::state::ClusterState;
 use crate::wire;
 
 pub use status::{KnownStatus, status_without_leader};
 
 /// The timeout of one attempt of a call.
 const TRY_LIMIT: Duration = Duration::from_secs(2);
-/// A watch without a message for this long is closed: the server sends one every second.
-const WATCH_SILENCE: Duration = Duration::from_secs(4);
 /// The largest message: earlier releases send the whole catalog in one.
 const MESSAGE_BYTES: usize = 256 << 20;
 
@@ -400,132 +397,5 @@ impl Client {
 
     fn backoff(&self) -> Backoff {
         Backoff::new(Duration::from_millis(20), Duration::from_secs(1), self.config.rng.fork())
-    }
-
-    /// Follows the state, on one connection after another. Never returns.
-    async fn follow(self, sender: watch::Sender<Arc<ClusterState>>) {
-        let mut backoff = self.backoff();
-        let mut failures = 0u32;
-        loop {
-            for candidate in self.watch_candidates() {
-                match self.follow_one(candidate, &sender).await {
-                    Ok(()) => {
-                        backoff.reset();
-                        failures = 0;
-                    }
-                    Err(error) => {
-                        failures += 1;
-                        // A rejection is permanent, for example because this binary is too old.
-                        if failures.is_multiple_of(20) || failures == 1 && error.kind == ErrorKind::Rejected {
-                            tracing::warn!(%error, "can't follow the cluster's state");
-                        }
-                    }
-                }
-            }
-            self.config.clock.sleep(backoff.next_pause()).await;
-        }
-    }
-
-    /// Like [`Self::candidates`], followed by the seeds, since the address of every known node may have changed.
-    fn watch_candidates(&self) -> Vec<Connection> {
-        let mut candidates: Vec<_> = self.candidates().into_iter().map(|(_, connection)| connection).collect();
-        candidates.reverse();
-        if self.state().shard_map.is_some() {
-            candidates.extend(self.config.seeds.iter().map(|seed| self.config.nodes.client_at(seed)));
-        }
-        candidates
-    }
-
-    /// Follows the state on one connection until it breaks. Fails only if nothing was received.
-    async fn follow_one(
-        &self,
-        connection: Connection,
-        sender: &watch::Sender<Arc<ClusterState>>,
-    ) -> Result<(), RpcError> {
-        let mut client = MetaClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
-        let (version, catalog) = (self.state().version, self.config.catalog);
-        let ring = self.config.gateway.as_ref().map_or_else(String::new, |gateway| gateway.ring.as_str().to_owned());
-        let request = meta::WatchRequest {
-            version,
-            catalog,
-            ring,
-            takes_parts: true,
-            takes_scraper_changes: true,
-            feature_level: FEATURE_LEVEL,
-        };
-        let mut replies = deadline(&self.config.clock, TRY_LIMIT, client.watch(request)).await?;
-        let (mut received, mut partial, mut scrapers) = (false, None, Arc::default());
-        loop {
-            let reply = self.config.clock.timeout(WATCH_SILENCE, replies.message()).await;
-            match reply {
-                Some(Ok(Some(reply))) => self.take(reply, (&mut partial, &mut scrapers), sender)?,
-                Some(Err(status)) if !received => return Err(status.into()),
-                None if !received => {
-                    return Err(RpcError::new(ErrorKind::Unavailable, "the watch sent no message in time"));
-                }
-                _ => return Ok(()),
-            }
-            received = true;
-        }
-    }
-
-    /// Applies a message. `partial` is the state of a version whose last message has not arrived yet, and `scrapers` are the
-    /// last ones of this stream.
-    fn take(
-        &self,
-        reply: meta::WatchReply,
-        (partial, scrapers): (&mut Option<ClusterState>, &mut Arc<Scrapers>),
-        sender: &watch::Sender<Arc<ClusterState>>,
-    ) -> Result<(), RpcError> {
-        let malformed = |error: wire::WireError| RpcError::new(ErrorKind::Bug, error.to_string());
-        let changes = reply.changes.into_iter().map(wire::change_from_proto);
-        let mut changes = changes.collect::<Result<Vec<_>, _>>().map_err(malformed)?;
-        if let Some(changed) = reply.scrapers {
-            changes.push(Change::Scrapers(Arc::new(wire::changed_scrapers(scrapers, changed).map_err(malformed)?)));
-        }
-        for change in &changes {
-            if let Change::Scrapers(newer) = change {
-                scrapers.clone_from(newer);
-            }
-        }
-        for hint in reply.leaders {
-            self.set_leader_hint(ShardId(hint.shard), Some(NodeId(hint.node_id)));
-        }
-        *self.received_at.write() = Some(self.config.clock.now());
-        let old = self.state();
-        if reply.version < old.version {
-            // This replica lags behind the one before, so its state is already known.
-            return Ok(());
-        }
-        if reply.version == old.version && !reply.whole {
-            return Ok(());
-        }
-        let begin = || if reply.whole { ClusterState::default() } else { ClusterState::clone(&old) };
-        let mut state = partial.take().unwrap_or_else(begin);
-        state.apply(reply.version, changes);
-        if reply.has_more {
-            *partial = Some(state);
-            return Ok(());
-        }
-        self.learn_addresses(&state);
-        sender.send_replace(Arc::new(state));
-        Ok(())
-    }
-
-    fn learn_addresses(&self, state: &ClusterState) {
-        let nodes = &self.config.nodes;
-        if nodes.identity().cluster().is_none() && state.cluster_id != 0 {
-            nodes.identity().set(state.cluster_id, None);
-        }
-        for (id, node) in state.nodes.iter() {
-            if let Some(gateway) = &self.config.gateway {
-                nodes.set_address(*id, &gateway.address);
-                continue;
-            }
-            match node.state {
-                NodeState::Up | NodeState::Draining => nodes.set_address(*id, &node.address),
-                NodeState::Gone => nodes.remove(*id),
-            }
-        }
     }
 }

@@ -26,7 +26,7 @@ impl ClusterState {
     pub fn for_outsiders(&self, ring: &RingName) -> Self {
         let shard_map = self.shard_map.as_ref().map(|map| {
             let mut map = ring::ShardMap::clone(map);
-            map.shards.values_mut().for_each(|shard| *shard = Shard::initial(vec![GATEWAY]));
+            map.shards = map.shards.keys().map(|id| (*id, Shard::initial(vec![GATEWAY]))).collect();
             // Scrapers of 0.2.0 never send their backlog for a shard that the map lacks. The gateway refuses it as moved.
             map.shards.extend((1..=map.scaling.last_removed).map(|id| (ShardId(id), Shard::initial(vec![GATEWAY]))));
             map.moves.clear();

@@ -4,13 +4,13 @@ mod lifecycle;
 mod runs;
 mod scaling;
 mod scrapers;
+mod shard_map;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::{BlockId, NodeId, RingName, SLOT_COUNT, ShardId, Slot, TenantId, TimeRange, Timestamp};
+use model::{BlockId, NodeId, RingName, ShardId, TenantId, TimeRange, Timestamp};
 use proto::meta;
-use ring::{Shard, ShardMap, SlotMove, TenantSlots};
 
 use crate::state::{Block, Change, ClusterParams, Node, NodeState};
 
@@ -24,6 +24,10 @@ pub use runs::{
 };
 pub use scaling::{shard_count_from_proto, shard_count_to_proto};
 pub use scrapers::{changed_scrapers, scraper_changes, scrapers_from_proto, scrapers_to_proto};
+pub use shard_map::{
+    changed_shard_map, shard_from_proto, shard_map_changes, shard_map_from_proto, shard_map_to_proto, shard_to_proto,
+    slot_from_proto, slots_of_resize, tenant_slots_from_proto, tenant_slots_to_proto,
+};
 
 /// A message lacks a required field, or is inconsistent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -88,88 +92,6 @@ fn to_ids(nodes: &[NodeId]) -> Vec<u64> {
 
 fn from_ids(ids: &[u64]) -> Vec<NodeId> {
     ids.iter().copied().map(NodeId).collect()
-}
-
-pub fn shard_to_proto(id: ShardId, shard: &Shard) -> meta::Shard {
-    meta::Shard {
-        shard: id.0,
-        replicas: to_ids(&shard.replicas),
-        initial_voters: to_ids(&shard.initial_voters),
-        joining: to_ids(&shard.joining),
-        leaving: to_ids(&shard.leaving),
-        rebuilding: to_ids(&shard.rebuilding),
-        by_hand: shard.by_hand,
-        forced: shard.forced,
-        stage: scaling::stage_to_proto(shard.stage).into(),
-    }
-}
-
-pub fn shard_from_proto(message: &meta::Shard) -> (ShardId, Shard) {
-    let shard = Shard {
-        replicas: from_ids(&message.replicas),
-        initial_voters: from_ids(&message.initial_voters),
-        joining: from_ids(&message.joining),
-        leaving: from_ids(&message.leaving),
-        rebuilding: from_ids(&message.rebuilding),
-        by_hand: message.by_hand,
-        forced: message.forced,
-        stage: scaling::stage_from_proto(message.stage()),
-    };
-    (ShardId(message.shard), shard)
-}
-
-pub fn shard_map_to_proto(map: &ShardMap) -> meta::ShardMap {
-    meta::ShardMap {
-        epoch: map.epoch,
-        slots: map.slots().iter().map(|shard| shard.0).collect(),
-        shards: map.shards.iter().map(|(id, shard)| shard_to_proto(*id, shard)).collect(),
-        moves: map.moves.iter().map(|it| slot_move_to_proto(it, 0)).collect(),
-        moved: map.moved.values().map(|(it, since_ms)| slot_move_to_proto(it, *since_ms)).collect(),
-        last_move: map.last_move,
-        forgotten_resize: map.forgotten_resize,
-        tenants: map.tenants.iter().map(tenant_slots_to_proto).collect(),
-        resizing: map.resizing.as_ref().map(|(tenant, slots)| tenant_slots_to_proto((tenant, slots))),
-        scaling: scaling::to_proto(map.scaling),
-    }
-}
-
-pub fn tenant_slots_to_proto((tenant, slots): (&TenantId, &TenantSlots)) -> meta::Tenant {
-    meta::Tenant { name: tenant.as_str().to_owned(), resize: slots.resize(), slot_count: slots.count().into() }
-}
-
-pub fn tenant_slots_from_proto(message: &meta::Tenant) -> Result<(TenantId, TenantSlots), WireError> {
-    let meta::Tenant { name, resize, slot_count } = message;
-    let both = TenantId::new(name).zip(TenantSlots::new(*resize, *slot_count));
-    both.ok_or_else(|| malformed(format!("invalid tenant {name:?} with {slot_count} slots")))
-}
-
-fn slot_move_to_proto(it: &SlotMove, since_ms: i64) -> meta::SlotMove {
-    meta::SlotMove { r#move: it.id, slot: u32::from(it.slot.0), from: it.from.0, to: it.to.0, since_ms }
-}
-
-fn slot_move_from_proto(message: &meta::SlotMove) -> Result<SlotMove, WireError> {
-    let slot = slot_from_proto(message.slot)?;
-    Ok(SlotMove { id: message.r#move, slot, from: ShardId(message.from), to: ShardId(message.to) })
-}
-
-pub fn slot_from_proto(number: u32) -> Result<Slot, WireError> {
-    let slot = u16::try_from(number).ok().filter(|slot| *slot < SLOT_COUNT);
-    slot.map(Slot).ok_or_else(|| malformed(format!("there is no slot {number}: they are 0 to {}", SLOT_COUNT - 1)))
-}
-
-pub fn shard_map_from_proto(message: &meta::ShardMap) -> Result<ShardMap, WireError> {
-    let slots = message.slots.iter().copied().map(ShardId).collect();
-    let shards = message.shards.iter().map(shard_from_proto).collect();
-    let mut map = ShardMap::from_parts(message.epoch, slots, shards).map_err(|error| malformed(error.to_string()))?;
-    let moved = message.moved.iter().map(|it| slot_move_from_proto(it).map(|ended| (ended.slot, (ended, it.since_ms))));
-    map.moves = message.moves.iter().map(slot_move_from_proto).collect::<Result<_, _>>()?;
-    map.moved = moved.collect::<Result<_, _>>()?;
-    map.last_move = message.last_move;
-    map.forgotten_resize = message.forgotten_resize;
-    map.tenants = message.tenants.iter().map(tenant_slots_from_proto).collect::<Result<_, _>>()?;
-    map.resizing = message.resizing.as_ref().map(tenant_slots_from_proto).transpose()?;
-    map.scaling = scaling::from_proto(&message.scaling.unwrap_or_default())?;
-    Ok(map)
 }
 
 pub fn ring_from_proto(name: &str) -> Result<RingName, WireError> {

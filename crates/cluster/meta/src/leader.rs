@@ -1,5 +1,6 @@
 //! The background work of the metadata group's leader.
 
+mod heartbeats;
 mod level;
 mod lifecycle;
 mod orders;
@@ -30,8 +31,9 @@ use tokio::time::Instant;
 use transport::{ErrorKind, RpcError};
 
 use crate::machine::MetaMachine;
+use crate::placement;
 use crate::placement::ids;
-use crate::{placement, time};
+use heartbeats::Heartbeat;
 
 pub use slots::GiveSlot;
 pub use tenants::{GiveTenant, TenantSizing};
@@ -40,8 +42,13 @@ pub use tenants::{GiveTenant, TenantSizing};
 pub const LEASE: Duration = Duration::from_secs(2);
 /// The interval of checks of leases and replicas.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// How many shards change their replicas at once, so that snapshot transfers leave bandwidth for ingestion.
+/// How many shards change their replicas at once, so that snapshot transfers leave bandwidth for ingestion: this many, or one for
+/// every [`NODES_PER_MOVE`] nodes if that is more.
 const MOVES: usize = 4;
+const NODES_PER_MOVE: usize = 4;
+/// A result for which all members of a group are visited is reused for this long for each of them. All members ask for it, so the
+/// work would otherwise grow with the square of their number.
+const REUSE_PER_MEMBER: Duration = Duration::from_micros(250);
 
 /// Asks the leader of a shard to take the next step towards the replicas that the shard map has in this version.
 pub type ChangeReplicas =
@@ -101,22 +108,14 @@ struct LeaderObservations {
     /// Whether it was logged that a change of the number of shards waits for memory.
     waits_for_memory: bool,
     heartbeats: BTreeMap<NodeId, Heartbeat>,
+    /// The leader of each shard by the heartbeats; `None` if these have changed since.
+    leaders: Option<Arc<BTreeMap<ShardId, NodeId>>>,
     /// When this node, as the leader, first saw each ingester.
     known_since: BTreeMap<NodeId, Instant>,
     leases: BTreeMap<ScraperId, Lease>,
-    /// The newest membership version of each ring that all of its scrapers have applied.
-    settled_epochs: BTreeMap<RingName, u64>,
-    /// The rings whose scrapers have discovered different targets, and since when.
-    differing_since: BTreeMap<RingName, Instant>,
+    rings: BTreeMap<RingName, scrapers::RingObservations>,
     /// The feature level that all processes support, and since when.
     supported_by_all: Option<(u32, Instant)>,
-}
-
-/// The last heartbeat of an ingester.
-#[derive(Clone)]
-pub(crate) struct Heartbeat {
-    pub(crate) at: Instant,
-    pub(crate) request: meta::HeartbeatRequest,
 }
 
 /// The last lease renewal of a scraper.
@@ -126,6 +125,11 @@ pub(crate) struct Lease {
     pub(crate) request: meta::LeaseRequest,
     /// The targets that it has discovered, if it has sent them.
     known: Option<stand_ins::Known>,
+}
+
+/// Whether a result that was found `at` some time by visiting these members may be reused.
+fn is_reusable(at: Instant, now: Instant, members: usize) -> bool {
+    now.duration_since(at) < REUSE_PER_MEMBER.saturating_mul(members as u32)
 }
 
 impl Leader {
@@ -176,12 +180,6 @@ impl Leader {
         }
     }
 
-    /// Drops the heartbeats of nodes whose identities have ended.
-    fn drop_gone_nodes(&self, state: &ClusterState) {
-        let is_gone = |node: &NodeId| state.nodes.get(node).is_some_and(|known| known.state == NodeState::Gone);
-        self.observed.lock().heartbeats.retain(|node, _| !is_gone(node));
-    }
-
     /// Proposes a command and returns its answer.
     pub(crate) async fn propose(&self, command: Command) -> Result<meta::CommandAnswer, RpcError> {
         let command = meta::Command { command: Some(command) };
@@ -224,76 +222,8 @@ impl Leader {
         Ok(self.propose(Command::Replace(request)).await?.version)
     }
 
-    /// Records the heartbeat of an ingester. Refuses a second process with the same node id.
-    pub(crate) fn heartbeat(&self, request: meta::HeartbeatRequest) -> Result<(), RpcError> {
-        let at = self.clock.now();
-        let mut observed = self.observed.lock();
-        let node = NodeId(request.node_id);
-        if let Some(other) = observed.heartbeats.get(&node)
-            && other.request.incarnation != request.incarnation
-            && at.duration_since(other.at) < LEASE
-        {
-            let message = format!("another process is running as node {node}");
-            return Err(RpcError::new(ErrorKind::Unavailable, message));
-        }
-        observed.heartbeats.insert(node, Heartbeat { at, request });
-        Ok(())
-    }
-
-    pub(crate) fn heartbeats(&self) -> BTreeMap<NodeId, Heartbeat> {
-        self.observed.lock().heartbeats.clone()
-    }
-
     pub(crate) fn now(&self) -> Instant {
         self.clock.now()
-    }
-
-    /// The cluster's time, for answers to clients: derived from the ingesters' clocks, so that a minority of wrong clocks has
-    /// no effect. 0 while too few clocks are known.
-    pub(crate) fn wall_ms(&self) -> i64 {
-        let now = self.clock.now();
-        let after = |at: Instant, wall_ms: i64| wall_ms + now.duration_since(at).as_millis() as i64;
-        let (clocks, ingesters) = {
-            let observed = self.observed.lock();
-            let fresh = observed.heartbeats.values().filter(|heartbeat| now.duration_since(heartbeat.at) < LEASE);
-            let reported = fresh.filter(|heartbeat| heartbeat.request.wall_ms != 0);
-            (reported.map(|heartbeat| after(heartbeat.at, heartbeat.request.wall_ms)).collect(), observed.ingesters)
-        };
-        let mut known = self.time.lock();
-        let time = match ingesters {
-            0 => None,
-            _ => time::agreed(clocks, ingesters, known.map(|(at, wall_ms)| after(at, wall_ms))),
-        };
-        if let Some(time) = time {
-            *known = Some((now, time));
-        }
-        time.unwrap_or(0)
-    }
-
-    /// The leader of each shard, by the last heartbeats.
-    pub(crate) fn shard_leaders(&self) -> BTreeMap<ShardId, NodeId> {
-        let observed = self.observed.lock();
-        let mut leaders: BTreeMap<ShardId, (u64, NodeId)> = BTreeMap::new();
-        for (node, heartbeat) in &observed.heartbeats {
-            for replica in heartbeat.request.replicas.iter().filter(|replica| replica.is_leader) {
-                let newest = leaders.entry(ShardId(replica.shard)).or_insert((replica.term, *node));
-                if replica.term > newest.0 {
-                    *newest = (replica.term, *node);
-                }
-            }
-        }
-        leaders.into_iter().map(|(shard, (_, node))| (shard, node)).collect()
-    }
-
-    /// The time since the last heartbeat of each ingester, or since this leader first saw it.
-    pub(crate) fn silences(&self, state: &ClusterState) -> BTreeMap<NodeId, Duration> {
-        let (now, mut observed) = (self.clock.now(), self.observed.lock());
-        let silence = |node: &NodeId| {
-            let known = *observed.known_since.entry(*node).or_insert(now);
-            let last = observed.heartbeats.get(node).map_or(known, |heartbeat| heartbeat.at.max(known));
-            (*node, now.duration_since(last))
-        };
-        state.nodes.keys().map(silence).collect()
     }
 
     /// Ends the identities of nodes without a heartbeat for too long, if other nodes can take their replicas. Otherwise it is
@@ -319,8 +249,9 @@ impl Leader {
     async fn place_replicas(&self, state: &ClusterState) {
         let Some(map) = &state.shard_map else { return };
         let moving = map.shards.values().filter(|shard| !shard.is_stable()).count();
+        let room = MOVES.max(state.nodes_up().count() / NODES_PER_MOVE).saturating_sub(moving);
         let leaders = self.shard_leaders();
-        let mut changes = placement::changes(state, &self.series(), MOVES.saturating_sub(moving));
+        let mut changes = placement::changes(state, &self.series(), room);
         // Only its first voters can initialize a shard, so one that never had a leader must not move.
         changes.retain(|id, _| *id == ShardId::META || leaders.contains_key(id) || !map.shards[id].is_stable());
         for (id, shard) in &changes {
@@ -342,28 +273,26 @@ impl Leader {
                         self.step((*id, shard), leaders.get(id), map.epoch).await;
                     }
                 }
-                Phase::Stable if self.membership_differs(*id, shard) => {
+                Phase::Stable if self.membership_differs(*id, shard, leaders.get(id)) => {
                     self.step((*id, shard), leaders.get(id), map.epoch).await;
                 }
                 Phase::Stable => {}
             }
         }
-        self.rebuild_unreliable(state, MOVES.saturating_sub(moving + changes.len())).await;
+        self.rebuild_unreliable(state, room.saturating_sub(changes.len())).await;
     }
 
     /// Whether the members of a shard's group differ from the map, by its leader's last heartbeat. A delayed step of an earlier
     /// map version can cause that.
-    fn membership_differs(&self, id: ShardId, shard: &Shard) -> bool {
+    fn membership_differs(&self, id: ShardId, shard: &Shard, leader: Option<&NodeId>) -> bool {
         let wanted: BTreeSet<u64> = shard.replicas.iter().map(|node| node.0).collect();
         if id == ShardId::META {
             let status = self.group.status();
             let voters: BTreeSet<u64> = status.voters.iter().map(|node| node.0).collect();
             return status.is_joint || !status.learners.is_empty() || voters != wanted;
         }
-        let observed = self.observed.lock();
-        let reports = observed.heartbeats.values().flat_map(|heartbeat| &heartbeat.request.replicas);
-        let newest = reports.filter(|report| report.shard == id.0 && report.is_leader).max_by_key(|report| report.term);
-        newest.is_some_and(|report| {
+        let heartbeat = leader.and_then(|leader| self.heartbeat_of(*leader));
+        heartbeat.as_ref().and_then(|it| it.report(id)).filter(|report| report.is_leader).is_some_and(|report| {
             let voters: BTreeSet<u64> = report.voters.iter().copied().collect();
             report.is_joint || !report.learners.is_empty() || voters != wanted
         })
@@ -394,13 +323,9 @@ impl Leader {
 
     /// Ends the recovery of a shard from a single replica once that replica leads alone.
     async fn end_recovery(&self, id: ShardId, shard: &Shard) {
-        let heartbeats = self.heartbeats();
-        let survivor = shard
-            .replicas
-            .first()
-            .and_then(|node| heartbeats.get(node).map(|heartbeat| (node, &heartbeat.request.replicas)));
-        let leads = survivor.is_some_and(|(node, reports)| {
-            reports.iter().any(|it| it.shard == id.0 && it.is_leader && it.voters == [node.0])
+        let leads = shard.replicas.first().is_some_and(|node| {
+            let heartbeat = self.heartbeat_of(*node);
+            heartbeat.as_ref().and_then(|it| it.report(id)).is_some_and(|it| it.is_leader && it.voters == [node.0])
         });
         if leads && self.set_replicas(id, &Shard { forced: false, ..shard.clone() }).await {
             tracing::warn!(shard = %id, "a shard was recovered from one of its replicas");
@@ -409,9 +334,7 @@ impl Leader {
 
     /// Adds nodes again that had to drop their replicas and report that they did.
     async fn readd_rebuilt(&self, id: ShardId, shard: &Shard) {
-        let heartbeats = self.heartbeats();
-        let dropped =
-            |node: &&NodeId| heartbeats.get(node).is_some_and(|heartbeat| heartbeat.request.dropped.contains(&id.0));
+        let dropped = |node: &&NodeId| self.heartbeat_of(**node).is_some_and(|it| it.request.dropped.contains(&id.0));
         let joining: Vec<NodeId> = shard.rebuilding.iter().filter(dropped).copied().collect();
         if joining.is_empty() {
             return;
@@ -421,13 +344,6 @@ impl Leader {
         if self.set_replicas(id, &back).await {
             tracing::info!(shard = %id, nodes = ?ids(&back.joining), "rebuilding replicas");
         }
-    }
-
-    /// The number of series of each shard, by its leader's last heartbeat.
-    fn series(&self) -> BTreeMap<ShardId, u64> {
-        let observed = self.observed.lock();
-        let replicas = observed.heartbeats.values().flat_map(|heartbeat| &heartbeat.request.replicas);
-        replicas.filter(|replica| replica.is_leader).map(|it| (ShardId(it.shard), it.series_count)).collect()
     }
 
     async fn set_replicas(&self, id: ShardId, shard: &Shard) -> bool {

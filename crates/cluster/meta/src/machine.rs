@@ -2,11 +2,11 @@
 
 mod catalog;
 mod lifecycle;
+mod recent;
 mod reshard;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::mem::discriminant;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -25,9 +25,7 @@ use shared_state::Table;
 use transport::without_tenant;
 
 use crate::placement::{self, META_VOTERS};
-
-/// How many versions a watcher may be behind and still receive only the changes.
-const RECENT: usize = 1024;
+use recent::Recent;
 
 /// The state machine of meta.
 #[derive(Clone, Debug, Default)]
@@ -38,8 +36,7 @@ pub struct MetaMachine {
     shipped: BTreeMap<ShardId, (u64, u64)>,
     /// The state that other processes share, from its feature level on. Watchers do not receive it.
     shared_state: Option<Table>,
-    /// The changes of the last versions, oldest first. Not part of the replicated state: they only make watches cheaper.
-    recent: imbl::Vector<(u64, Arc<[Change]>)>,
+    recent: Recent,
 }
 
 /// The state, and the changes that led to it.
@@ -62,14 +59,9 @@ impl MetaView {
         self.0.shared_state
     }
 
-    /// The changes after `version`, one list for each later version, without those that a later one replaces; `None` if some of them are not kept any more.
+    /// The changes after `version`, without those that a later one replaces; `None` if some of them are not kept any more.
     pub(crate) fn changes_since(&self, version: u64) -> Option<Vec<Arc<[Change]>>> {
-        let known_from = self.0.recent.front().map_or(self.0.state.version, |(first, _)| first - 1);
-        if version < known_from || version > self.0.state.version {
-            return None;
-        }
-        let later = self.0.recent.iter().filter(|(of, _)| *of > version);
-        Some(later.map(|(_, changes)| changes.clone()).collect())
+        self.0.recent.since(version).filter(|_| version <= self.0.state.version)
     }
 }
 
@@ -139,24 +131,7 @@ impl MetaMachine {
         let version = self.state.version + 1;
         let changes: Arc<[Change]> = changes.into();
         self.state.apply(version, changes.iter().cloned());
-        changes.iter().for_each(|change| self.forget_replaced(change));
-        self.recent.push_back((version, changes));
-        if self.recent.len() > RECENT {
-            self.recent.pop_front();
-        }
-    }
-
-    /// Removes the earlier map or membership from the recent changes. These are large, and a watcher that is behind needs only the
-    /// newest one.
-    fn forget_replaced(&mut self, new: &Change) {
-        if !matches!(new, Change::ShardMap(_) | Change::Scrapers(_)) {
-            return;
-        }
-        let is_replaced = |old: &Change| discriminant(old) == discriminant(new);
-        if let Some(at) = self.recent.iter().rposition(|(_, changes)| changes.iter().any(is_replaced)) {
-            let changes = &mut self.recent[at].1;
-            *changes = changes.iter().filter(|old| !is_replaced(old)).cloned().collect();
-        }
+        self.recent.push(version, changes);
     }
 
     fn decide(&mut self, command: Command, answer: &mut meta::CommandAnswer) -> Decision {
@@ -320,7 +295,9 @@ impl MetaMachine {
         let map = self.state.shard_map.as_ref().map(|map| {
             let mut map = ShardMap::clone(map);
             map.epoch += 1;
-            map.shards.entry(id).and_modify(|old| *old = Shard { stage: old.stage, ..shard });
+            if let Some(old) = map.shards.get_mut(&id) {
+                *old = Shard { stage: old.stage, ..shard };
+            }
             Change::ShardMap(Arc::new(map))
         });
         map.into_iter().collect()
@@ -474,7 +451,7 @@ impl MetaMachine {
         let shipped = message.shipped.into_iter().map(|cut| (ShardId(cut.shard), (cut.cut, cut.version)));
         let shared_state =
             message.shared_state.map(Table::from_proto).transpose().map_err(|error| error.to_string())?;
-        let (next_node_id, recent) = (message.next_node_id, imbl::Vector::new());
+        let (next_node_id, recent) = (message.next_node_id, Recent::after(message.version));
         Ok(Self { state, next_node_id, shipped: shipped.collect(), shared_state, recent })
     }
 }

@@ -7,6 +7,7 @@ mod tenants;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster_state::{ClusterState, Node, NodeState};
+use imbl::OrdMap;
 use model::{NodeId, ShardId};
 use ring::{Phase, Shard};
 
@@ -61,10 +62,12 @@ pub(crate) fn can_do_without(state: &ClusterState, lost: NodeId, reachable: &BTr
 struct Plan<'a> {
     state: &'a ClusterState,
     /// All shards, as planned.
-    shards: BTreeMap<ShardId, Shard>,
+    shards: OrdMap<ShardId, Shard>,
     weights: BTreeMap<ShardId, f64>,
     /// The load of each node that is up, after all moves.
     loads: BTreeMap<NodeId, f64>,
+    /// The number of zones with a node that is up.
+    up_zones: usize,
     changed: BTreeMap<ShardId, Shard>,
     room: usize,
 }
@@ -72,7 +75,7 @@ struct Plan<'a> {
 impl<'a> Plan<'a> {
     fn new(
         state: &'a ClusterState,
-        shards: &BTreeMap<ShardId, Shard>,
+        shards: &OrdMap<ShardId, Shard>,
         series: &BTreeMap<ShardId, u64>,
         room: usize,
     ) -> Self {
@@ -83,7 +86,8 @@ impl<'a> Plan<'a> {
                 loads.entry(node).and_modify(|load| *load += weights[id]);
             }
         }
-        Self { state, shards: shards.clone(), weights, loads, changed: BTreeMap::new(), room }
+        let up_zones = zones(state, &loads.keys().copied().collect::<Vec<_>>()).len();
+        Self { state, shards: shards.clone(), weights, loads, up_zones, changed: BTreeMap::new(), room }
     }
 
     fn is_up(&self, node: NodeId) -> bool {
@@ -149,7 +153,7 @@ impl<'a> Plan<'a> {
     /// Replaces replicas on nodes that are not up, adds missing ones, and removes surplus ones.
     fn repair(&mut self, id: ShardId, count: usize) {
         let shard = &self.shards[&id];
-        if shard.phase() == Phase::Recovering {
+        if shard.phase() == Phase::Recovering || shard.is_stable() && self.room == 0 {
             return;
         }
         let has_data = |node: &NodeId| self.node(*node).state != NodeState::Gone;
@@ -196,10 +200,13 @@ impl<'a> Plan<'a> {
 
     /// Moves one of two replicas that share a zone to a zone without a replica, if there is one.
     fn spread_over_zones(&mut self, id: ShardId) {
+        if self.room == 0 {
+            return;
+        }
         let shard = &self.shards[&id];
         let held = shard.wanted();
         let zones = self.zones(&held);
-        if !self.is_settled(shard) || shard.by_hand || zones.len() == held.len() {
+        if !self.is_settled(shard) || shard.by_hand || zones.len() == held.len() || self.up_zones <= zones.len() {
             return;
         }
         let elsewhere = self.best(&held, |node| !zones.contains(&self.zone(node)));
@@ -222,20 +229,37 @@ impl<'a> Plan<'a> {
     fn best_move(&self) -> Option<(ShardId, Vec<NodeId>)> {
         let mut best: Option<(f64, ShardId, NodeId, NodeId)> = None;
         let may_move = |id: ShardId, shard: &Shard| id != ShardId::META && self.is_settled(shard) && !shard.by_hand;
+        let targets = self.targets();
         for (id, shard) in self.shards.iter().filter(|(id, shard)| may_move(**id, shard)) {
             let weight = self.weights[id];
             for from in &shard.replicas {
-                for (to, load) in self.loads.iter().filter(|(to, _)| !shard.replicas.contains(to)) {
-                    let surplus = self.loads.get(from).map_or(0.0, |from| from - load);
-                    let gain = weight * (surplus - weight);
-                    let is_better = surplus >= MIN_GAIN * weight && best.is_none_or(|(most, ..)| gain > most);
-                    if is_better && self.keeps_zones(&shard.replicas, *from, *to) {
-                        best = Some((gain, *id, *from, *to));
-                    }
+                let free = targets.iter().filter(|(to, _)| !shard.replicas.contains(to));
+                let surpluses = free.map(|(to, load)| (*to, self.loads[from] - load));
+                let gain = |surplus: f64| weight * (surplus - weight);
+                let is_better =
+                    |surplus: f64| surplus >= MIN_GAIN * weight && best.is_none_or(|(most, ..)| gain(surplus) > most);
+                let mut better = surpluses.take_while(|(_, surplus)| is_better(*surplus));
+                if let Some((to, surplus)) = better.find(|(to, _)| self.keeps_zones(&shard.replicas, *from, *to)) {
+                    best = Some((gain(surplus), *id, *from, to));
                 }
             }
         }
         best.map(|(_, id, from, to)| (id, swapped(&self.shards[&id].replicas, from, to)))
+    }
+
+    /// The nodes that may be the best for a replica with their loads, the least loaded first. Of each zone that is one more than a shard
+    /// has replicas.
+    fn targets(&self) -> Vec<(NodeId, f64)> {
+        let most_replicas = self.shards.values().map(|shard| shard.replicas.len()).max().unwrap_or(0);
+        let mut targets: Vec<(NodeId, f64)> = self.loads.iter().map(|(node, load)| (*node, *load)).collect();
+        targets.sort_by(|(_, a), (_, b)| a.total_cmp(b));
+        let mut taken: BTreeMap<Zone<'_>, usize> = BTreeMap::new();
+        targets.retain(|(node, _)| {
+            let count = taken.entry(self.zone(*node)).or_default();
+            *count += 1;
+            *count <= most_replicas + 1
+        });
+        targets
     }
 
     fn keeps_zones(&self, held: &[NodeId], from: NodeId, to: NodeId) -> bool {

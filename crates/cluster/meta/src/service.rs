@@ -59,6 +59,7 @@ struct Replica {
     group: Group<MetaMachine>,
     leader: Arc<Leader>,
     contact: LastContact,
+    map_changes: watch::MapChanges,
 }
 
 impl MetaService {
@@ -107,7 +108,7 @@ impl MetaService {
     /// If it is called twice.
     pub fn serve(&self, group: Group<MetaMachine>, leader: Arc<Leader>) {
         let contact = LastContact::follow(group.clone(), &self.0.clock, &self.0.tasks);
-        let set = self.0.replica.set(Replica { group, leader, contact });
+        let set = self.0.replica.set(Replica { group, leader, contact, map_changes: watch::MapChanges::default() });
         assert!(set.is_ok(), "a node has one meta replica");
     }
 
@@ -332,7 +333,7 @@ impl Meta for MetaService {
         let (clock, watchers) = (self.0.clock.clone(), self.0.watchers.clone());
         self.0.tasks.spawn_until_stopped("meta-watch", async move {
             let _counted = watchers.count(level_of(request.feature_level));
-            watch::send_changes(replica, request, clock, sender).await;
+            watch::send_changes(replica, request, (&watchers, clock), sender).await;
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(replies))))
     }

@@ -143,10 +143,17 @@ impl ShardMap {
 
     /// Adds starting shards with these replicas, under ids that were never used.
     pub fn add_shards(&mut self, replicas: impl IntoIterator<Item = Vec<NodeId>>) {
-        let last = self.shards.keys().last().map_or(0, |id| id.0).max(self.scaling.last_removed);
+        let last = self.shards.keys().next_back().map_or(0, |id| id.0).max(self.scaling.last_removed);
         let starting = |replicas| Shard { stage: Stage::Starting, ..Shard::initial(replicas) };
         self.shards.extend((last + 1..).map(ShardId).zip(replicas.into_iter().map(starting)));
         self.scaling.is_balancing = true;
+    }
+
+    /// Lets those starting shards serve that `are_ready`.
+    pub fn start_shards(&mut self, are_ready: impl Fn(ShardId) -> bool) {
+        for id in self.shards_in(Stage::Starting).filter(|id| are_ready(*id)).collect::<Vec<_>>() {
+            self.shards[&id].stage = Stage::Serving;
+        }
     }
 
     /// Leaves `count` shards, and at least one. Starting shards are removed first, and then the newest ones are retired. No slot may be
@@ -217,7 +224,7 @@ mod tests {
             Some(more) => map.add_shards(vec![vec![NodeId(1)]; more as usize]),
             None => map.retire_shards(count),
         }
-        map.shards.values_mut().filter(|it| it.stage == Stage::Starting).for_each(|it| it.stage = Stage::Serving);
+        map.start_shards(|_| true);
         while let moves @ [_, ..] = &map.balancing_moves(128)[..] {
             for (slot, to) in moves {
                 map.begin_move(*slot, *to);

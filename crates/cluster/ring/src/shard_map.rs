@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use imbl::OrdMap;
 use model::{BUCKET_LABEL, Labels, LabelsRef, METRIC_NAME, NodeId, SLOT_COUNT, ShardId, Slot, TargetId, TenantId};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -142,6 +143,8 @@ pub struct SlotMove {
 }
 
 /// The assignment of slots to shards, and of shards to nodes. Versioned: the epoch increases with each change.
+///
+/// Cheap to clone, because every process makes a new one for each change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShardMap {
     /// The version.
@@ -149,15 +152,16 @@ pub struct ShardMap {
     /// The owner of each slot; [`SLOT_COUNT`] long.
     slots: Vec<ShardId>,
     /// All shards. The first one is the metadata group, which owns no slots.
-    pub shards: BTreeMap<ShardId, Shard>,
+    pub shards: OrdMap<ShardId, Shard>,
     /// The moves under way, in the order in which they began. Until a move ends, the old owner has the slot.
     pub moves: Vec<SlotMove>,
-    /// The last move of each slot that was ever moved, and its time, in ms by the clock of the metadata group's leader.
-    pub moved: BTreeMap<Slot, (SlotMove, i64)>,
+    /// The last move of each slot that was ever moved, and its time, in ms by the clock of the metadata group's leader. No entry is
+    /// ever removed.
+    pub moved: OrdMap<Slot, (SlotMove, i64)>,
     /// The number of the last move or resize; 0 if there was none.
     pub last_move: u64,
     /// The slots of the tenants that were resized and not forgotten. Other tenants have all slots.
-    pub tenants: BTreeMap<TenantId, TenantSlots>,
+    pub tenants: OrdMap<TenantId, TenantSlots>,
     /// The highest number of a resize whose tenant was forgotten; 0 if there was none.
     pub forgotten_resize: u64,
     /// The tenant that is being resized, and its new slots. Moves that were ordered meanwhile wait for its end.
@@ -186,10 +190,10 @@ impl ShardMap {
         assert!(shards.keys().any(|id| *id != ShardId::META), "a cluster has at least one data shard");
         let owners = shards.keys().copied().filter(|id| *id != ShardId::META).cycle();
         let slots = owners.take(SLOT_COUNT.into()).collect();
-        Self::unmoved(1, slots, shards)
+        Self::unmoved(1, slots, shards.into_iter().collect())
     }
 
-    fn unmoved(epoch: u64, slots: Vec<ShardId>, shards: BTreeMap<ShardId, Shard>) -> Self {
+    fn unmoved(epoch: u64, slots: Vec<ShardId>, shards: OrdMap<ShardId, Shard>) -> Self {
         let (moves, moved, tenants, scaling) = Default::default();
         Self { epoch, slots, shards, moves, moved, last_move: 0, tenants, forgotten_resize: 0, resizing: None, scaling }
     }
@@ -198,18 +202,31 @@ impl ShardMap {
     ///
     /// # Errors
     /// If the parts are inconsistent.
-    pub fn from_parts(
-        epoch: u64,
-        slots: Vec<ShardId>,
-        shards: BTreeMap<ShardId, Shard>,
-    ) -> Result<Self, ShardMapError> {
+    pub fn from_parts(epoch: u64, slots: Vec<ShardId>, shards: OrdMap<ShardId, Shard>) -> Result<Self, ShardMapError> {
         if slots.len() != usize::from(SLOT_COUNT) {
             return Err(ShardMapError::Slots(slots.len()));
         }
-        let owns = |shard: &ShardId| *shard != ShardId::META && shards.contains_key(shard);
-        match (0u16..).zip(&slots).find(|(_, shard)| !owns(shard)) {
+        Self::unmoved(epoch, slots, shards).checked()
+    }
+
+    /// The map with other owners of some slots, and without some shards.
+    ///
+    /// # Errors
+    /// If a slot has no owner then.
+    pub fn with_owners(mut self, owners: &[(Slot, ShardId)], removed: &[ShardId]) -> Result<Self, ShardMapError> {
+        if owners.is_empty() && removed.is_empty() {
+            return Ok(self);
+        }
+        owners.iter().for_each(|(slot, shard)| self.slots[usize::from(slot.0)] = *shard);
+        removed.iter().for_each(|shard| drop(self.shards.remove(shard)));
+        self.checked()
+    }
+
+    fn checked(self) -> Result<Self, ShardMapError> {
+        let ids: Vec<ShardId> = self.shards.keys().copied().filter(|id| *id != ShardId::META).collect();
+        match (0u16..).zip(&self.slots).find(|(_, shard)| ids.binary_search(shard).is_err()) {
             Some((slot, shard)) => Err(ShardMapError::Unowned(Slot(slot), *shard)),
-            None => Ok(Self::unmoved(epoch, slots, shards)),
+            None => Ok(self),
         }
     }
 

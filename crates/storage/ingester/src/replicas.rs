@@ -342,7 +342,7 @@ impl Replicas {
     async fn stored(&self, map: &ShardMap) -> io::Result<BTreeSet<ShardId>> {
         let (disk, log, folder) = (self.env.group.disk.clone(), self.env.group.log.clone(), self.env.folder.clone());
         // A shard may have been removed while this node was down.
-        let last = map.shards.keys().last().map_or(0, |id| id.0).max(map.scaling.last_removed);
+        let last = map.shards.keys().next_back().map_or(0, |id| id.0).max(map.scaling.last_removed);
         let shards: Vec<ShardId> = (1..=last).map(ShardId).collect();
         let look = move || {
             let folders: BTreeSet<String> = disk.entries(&folder)?.into_iter().map(|entry| entry.name).collect();

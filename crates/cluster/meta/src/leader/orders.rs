@@ -85,14 +85,13 @@ impl Leader {
 
     pub(super) fn is_reachable(&self, node: NodeId) -> bool {
         let now = self.clock.now();
-        self.heartbeats().get(&node).is_some_and(|heartbeat| now.duration_since(heartbeat.at) < LEASE)
+        self.heartbeat_of(node).is_some_and(|heartbeat| now.duration_since(heartbeat.at) < LEASE)
     }
 
     /// Whether a node has sent a heartbeat recently and has an intact, open replica of a shard.
     pub(super) fn has_intact(&self, node: NodeId, id: ShardId) -> bool {
         let is_intact = |report: &meta::ReplicaStatus| report.shard == id.0 && report.damage.is_empty();
-        let has =
-            self.heartbeats().get(&node).is_some_and(|heartbeat| heartbeat.request.replicas.iter().any(is_intact));
+        let has = self.heartbeat_of(node).is_some_and(|heartbeat| heartbeat.request.replicas.iter().any(is_intact));
         has && self.is_reachable(node)
     }
 

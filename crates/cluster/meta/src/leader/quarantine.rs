@@ -40,9 +40,9 @@ impl Leader {
     /// Rebuilds a damaged replica that is joining a shard, if the other wanted ones are a majority. It would never catch up, and
     /// its move would never end. Returns whether the shard was changed.
     pub(super) async fn rebuild_damaged_joiner(&self, id: ShardId, shard: &Shard) -> bool {
-        let heartbeats = self.heartbeats();
         let damage_of = |node: &NodeId| {
-            let report = heartbeats.get(node)?.request.replicas.iter().find(|report| report.shard == id.0)?;
+            let heartbeat = self.heartbeat_of(*node)?;
+            let report = heartbeat.report(id)?;
             (!report.damage.is_empty() && self.is_reachable(*node)).then(|| (*node, report.damage.clone()))
         };
         let Some((node, why)) = shard.joining.iter().find_map(damage_of) else { return false };
@@ -59,8 +59,8 @@ impl Leader {
     fn reports(&self) -> BTreeMap<ShardId, BTreeMap<NodeId, meta::ReplicaStatus>> {
         let mut reports: BTreeMap<ShardId, BTreeMap<NodeId, meta::ReplicaStatus>> = BTreeMap::new();
         for (node, heartbeat) in self.heartbeats() {
-            for report in heartbeat.request.replicas {
-                reports.entry(ShardId(report.shard)).or_default().insert(node, report);
+            for report in &heartbeat.request.replicas {
+                reports.entry(ShardId(report.shard)).or_default().insert(node, report.clone());
             }
         }
         reports

@@ -166,6 +166,6 @@ impl Leader {
         node: NodeId,
     ) -> Option<&'a meta::HeartbeatRequest> {
         let heartbeat = observed.heartbeats.get(&node)?;
-        (self.clock.now().duration_since(heartbeat.at) < LEASE).then_some(&heartbeat.request)
+        (self.clock.now().duration_since(heartbeat.at) < LEASE).then_some(&*heartbeat.request)
     }
 }

@@ -9,15 +9,27 @@ use proto::meta::command::Command;
 use tokio::time::Instant;
 
 use super::stand_ins::known_targets;
-use super::{LEASE, Leader, LeaderObservations, Lease};
+use super::{LEASE, Leader, LeaderObservations, Lease, is_reusable};
+
+/// What the leases of a ring's scrapers have shown.
+#[derive(Default)]
+pub(super) struct RingObservations {
+    /// The newest membership version that all of them have applied.
+    settled_epoch: u64,
+    /// When it was last found that some have not applied the newest one.
+    unsettled_at: Option<Instant>,
+    /// When the targets that they have discovered were last compared.
+    pub(super) compared_at: Option<Instant>,
+    /// Since when these differ.
+    pub(super) differing_since: Option<Instant>,
+}
 
 impl LeaderObservations {
     /// Drops what was observed of scrapers and rings that the state does not have.
     pub(super) fn drop_former_scrapers(&mut self, state: &ClusterState, now: Instant) {
         // A scraper with a recent lease may have joined after this version of the state.
         self.leases.retain(|id, lease| state.scrapers.get(id).is_some() || now.duration_since(lease.at) <= LEASE);
-        self.settled_epochs.retain(|ring, _| state.scrapers.ring(ring).is_some());
-        self.differing_since.retain(|ring, _| state.scrapers.ring(ring).is_some());
+        self.rings.retain(|ring, _| state.scrapers.ring(ring).is_some());
     }
 }
 
@@ -57,25 +69,29 @@ impl Leader {
     /// reassigned again before its first new owner scraped it, and the next owner may not have begun.
     pub(crate) fn settle(&self, state: &ClusterState, name: &RingName) -> Option<u64> {
         let ring = state.scrapers.ring(name)?;
-        let mut observed = self.observed.lock();
+        let (now, mut observed) = (self.clock.now(), self.observed.lock());
+        let LeaderObservations { leases, rings, .. } = &mut *observed;
+        let known = rings.entry(name.clone()).or_default();
         // Every renewal of a lease asks, so the members are visited only during a change.
-        if observed.settled_epochs.get(name) == Some(&ring.epoch) {
-            return Some(ring.epoch);
+        if known.settled_epoch == ring.epoch
+            || known.unsettled_at.is_some_and(|at| is_reusable(at, now, ring.members.len()))
+        {
+            return Some(known.settled_epoch);
         }
         let mut is_settled = true;
         for (scraper, member) in ring.members.iter().filter(|(_, member)| !member.is_leaving) {
             let id = ScraperId { ring: name.clone(), name: scraper.clone() };
-            match observed.leases.get(&id).filter(|lease| lease.request.incarnation == member.incarnation) {
+            match leases.get(&id).filter(|lease| lease.request.incarnation == member.incarnation) {
                 Some(lease) => is_settled &= lease.request.acting_epoch? >= ring.epoch,
                 // The scraper has not renewed its lease since this node became the leader.
                 None => is_settled = false,
             }
         }
-        let settled = observed.settled_epochs.entry(name.clone()).or_default();
-        if is_settled {
-            *settled = ring.epoch.max(*settled);
+        match is_settled {
+            true => known.settled_epoch = ring.epoch.max(known.settled_epoch),
+            false => known.unsettled_at = Some(now),
         }
-        Some(*settled)
+        Some(known.settled_epoch)
     }
 
     /// Removes scrapers whose leases have expired. After a leader change every lease starts again.
@@ -114,11 +130,10 @@ mod tests {
             let request = meta::LeaseRequest::default();
             Arc::make_mut(&mut state.scrapers).set(id.clone(), Some(ScraperMember::asked_for(&request)));
             observed.leases.insert(id.clone(), Lease { at: clock.now(), request, known: None });
-            observed.settled_epochs.insert(id.ring.clone(), 1);
-            observed.differing_since.insert(id.ring.clone(), clock.now());
+            observed.rings.insert(id.ring.clone(), RingObservations::default());
             clock.sleep(2 * LEASE).await;
             observed.drop_former_scrapers(&state, clock.now());
-            assert_eq!([observed.leases.len(), observed.settled_epochs.len(), observed.differing_since.len()], [1; 3]);
+            assert_eq!([observed.leases.len(), observed.rings.len()], [1; 2]);
             Arc::make_mut(&mut state.scrapers).remove_ring(&id.ring);
         }
     }

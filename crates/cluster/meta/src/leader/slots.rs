@@ -23,7 +23,7 @@ use crate::placement::ShardLoad;
 /// How many slots move at once. A copy takes only a few entries, but the slot's writers wait for it.
 pub(super) const SLOT_MOVES: usize = 128;
 
-/// How long a move that is done waits for others. Each end is sent to all processes with the whole map, so they share one.
+/// How long a move that is done waits for others. Each end is sent to all processes, so they share one.
 const END_LINGER: Duration = Duration::from_millis(250);
 
 /// Asks the leader of a slot's old owner to hand the slot to its new owner.

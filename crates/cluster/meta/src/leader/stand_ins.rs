@@ -12,7 +12,7 @@ use model::TargetId;
 use proto::meta::LeaseRequest;
 use ring::ScraperRing;
 
-use super::{Leader, LeaderObservations, Lease};
+use super::{Leader, LeaderObservations, Lease, is_reusable};
 
 /// How long the targets of scrapers must differ: discovery is not simultaneous.
 const LASTING: Duration = Duration::from_secs(10);
@@ -33,28 +33,30 @@ impl Leader {
         let Some(ring) = state.scrapers.ring(&id.ring) else { return (false, None) };
         let now = self.clock.now();
         let mut observed = self.observed.lock();
-        let LeaderObservations { leases, differing_since, .. } = &mut *observed;
-        let members = ring.members.iter().filter(|(_, member)| !member.is_leaving);
+        let LeaderObservations { leases, rings, .. } = &mut *observed;
         let lease_of = |name: &String| leases.get(&ScraperId { ring: id.ring.clone(), name: name.clone() });
-        let leases: Option<Vec<(&str, &Lease)>> =
-            members.map(|(name, _)| Some((name.as_str(), lease_of(name)?))).collect();
         // A scraper without a lease at this leader renews it soon.
-        let Some(leases) = leases else { return (false, None) };
-        let mut digests = leases.iter().map(|(_, lease)| (lease.request.discovered, lease.request.discovered_hash));
-        let first = digests.next();
-        if digests.all(|digest| Some(digest) == first) {
-            differing_since.remove(&id.ring);
-            return (false, None);
+        let all_leases = || -> Option<Vec<(&str, &Lease)>> {
+            let members = ring.members.iter().filter(|(_, member)| !member.is_leaving);
+            members.map(|(name, _)| Some((name.as_str(), lease_of(name)?))).collect()
+        };
+        let seen = rings.entry(id.ring.clone()).or_default();
+        if !seen.compared_at.is_some_and(|at| is_reusable(at, now, ring.members.len())) {
+            seen.compared_at = Some(now);
+            let Some(leases) = all_leases() else { return (false, None) };
+            let mut digests = leases.iter().map(|(_, lease)| (lease.request.discovered, lease.request.discovered_hash));
+            let first = digests.next();
+            let differ = digests.any(|digest| Some(digest) != first);
+            seen.differing_since = differ.then(|| seen.differing_since.unwrap_or(now));
         }
-        let since = *differing_since.entry(id.ring.clone()).or_insert(now);
-        if now.duration_since(since) < LASTING {
+        if seen.differing_since.is_none_or(|since| now.duration_since(since) < LASTING) {
             return (false, None);
         }
         if !has_targets {
             return (true, None);
         }
         let known: Option<BTreeMap<&str, Known>> =
-            leases.into_iter().map(|(name, lease)| Some((name, lease.known.clone()?))).collect();
+            all_leases().and_then(|all| all.into_iter().map(|(name, it)| Some((name, it.known.clone()?))).collect());
         drop(observed);
         (true, known.map(|known| stand_ins_of(&id.name, &ring.hash_ring(), &known)))
     }

@@ -97,7 +97,7 @@ impl Leader {
         for shard in map.data_shards() {
             let heartbeat = observed.heartbeats.get(leaders.get(&shard)?);
             let heartbeat = heartbeat.filter(|heartbeat| now.duration_since(heartbeat.at) < LEASE)?;
-            for tenant in &heartbeat.request.replicas.iter().find(|replica| replica.shard == shard.0)?.tenants {
+            for tenant in &heartbeat.report(shard)?.tenants {
                 reported.entry(&tenant.tenant).or_default().push((shard, tenant.series_count));
             }
         }
@@ -116,11 +116,12 @@ impl Leader {
     pub(super) async fn step_resize(&self, map: &ShardMap, tenant: &TenantId, slots: TenantSlots) {
         let leaders = self.shard_leaders();
         let owners = map.shards_of(tenant, map.slots_of(tenant.as_str()));
-        if !owners.union(&map.shards_of(tenant, slots)).all(|shard| leaders.contains_key(shard)) {
+        let new_owners = map.shards_of(tenant, slots);
+        if !owners.union(&new_owners).all(|shard| leaders.contains_key(shard)) {
             return;
         }
-        let hints = leaders.iter().map(|(shard, node)| meta::LeaderHint { shard: shard.0, node_id: node.0 });
-        let shard_map = Some(wire::shard_map_to_proto(map));
+        let hints = new_owners.iter().map(|shard| meta::LeaderHint { shard: shard.0, node_id: leaders[shard].0 });
+        let shard_map = Some(wire::slots_of_resize(map));
         let request = ingest::GiveTenantRequest { shard: 0, shard_map, leaders: hints.collect() };
         let give = |shard: &ShardId| {
             (self.steps.give_tenant)(leaders[shard], ingest::GiveTenantRequest { shard: shard.0, ..request.clone() })

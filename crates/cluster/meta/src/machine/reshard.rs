@@ -6,7 +6,7 @@ use cluster_state::{Change, wire};
 use model::ShardId;
 use proto::meta;
 use proto::meta::reshard::Step;
-use ring::{Host, ShardMap, Stage, place};
+use ring::{Host, ShardMap, place};
 
 use super::{Decision, MetaMachine};
 
@@ -22,10 +22,7 @@ impl MetaMachine {
             Step::Want(count) => map.scaling.wanted = count_of(&count)?,
             Step::Configured(it) => map.scaling.configure(count_of(&it.count.unwrap_or_default())?, !it.is_new),
             Step::Resize(count) => self.resize(&mut map, count)?,
-            Step::Start(started) => {
-                let named = map.shards.iter_mut().filter(|(id, _)| started.shards.contains(&id.0));
-                named.filter(|(_, it)| it.stage == Stage::Starting).for_each(|(_, it)| it.stage = Stage::Serving);
-            }
+            Step::Start(started) => map.start_shards(|id| started.shards.contains(&id.0)),
             Step::Balance(moves) => {
                 map.scaling.is_balancing = !moves.orders.is_empty();
                 for order in moves.orders {

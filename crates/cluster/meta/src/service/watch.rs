@@ -1,18 +1,21 @@
 //! Sends the state of the cluster to a watcher.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::{Change, Scrapers, wire};
 use model::{NodeId, ShardId};
+use parking_lot::Mutex;
 use proto::meta;
-use stdx::Clock;
+use ring::ShardMap;
+use stdx::{Clock, Instant};
 use tokio::sync::mpsc;
 use tonic::Status;
 use transport::{ErrorKind, RpcError};
 
 use super::Replica;
+use super::watchers::Watchers;
 use crate::MetaView;
 
 /// The interval of messages without changes, which tell a watcher that the stream is alive.
@@ -21,30 +24,68 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The most changes in a message: about a megabyte of the catalog.
 const PART_CHANGES: usize = 5_000;
-/// How many unchanged leaders a message repeats: a watcher forgets a leader that it could not reach.
+/// How many unchanged leaders a message repeats, and how often at most: a watcher forgets a leader that it could not reach.
 const REPEATED_LEADERS: usize = 128;
+const REPEAT_INTERVAL: Duration = Duration::from_millis(900);
+/// The pause after a message for each watcher of this node, so that it sends at most 5,000 messages a second. Changes that happen
+/// meanwhile share a message.
+const PAUSE_PER_WATCHER: Duration = Duration::from_micros(200);
+/// Shorter pauses are left out.
+const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
+/// For how many earlier maps the changes to the newest one are kept.
+const KEPT_MAP_CHANGES: usize = 16;
+
+/// The changes from some earlier shard maps to later ones, which are the same for many watchers. Clones share them.
+#[derive(Clone, Default)]
+pub(super) struct MapChanges(Arc<Mutex<VecDeque<Between>>>);
+
+/// An earlier map and a later one, and the changes.
+type Between = ([Arc<ShardMap>; 2], meta::ShardMapChanges);
+
+impl MapChanges {
+    fn between(&self, old: &Arc<ShardMap>, new: &Arc<ShardMap>) -> meta::ShardMapChanges {
+        let mut kept = self.0.lock();
+        if let Some((_, changes)) = kept.iter().find(|([from, to], _)| Arc::ptr_eq(from, old) && Arc::ptr_eq(to, new)) {
+            return changes.clone();
+        }
+        let changes = wire::shard_map_changes(old, new);
+        kept.push_front(([old.clone(), new.clone()], changes.clone()));
+        kept.truncate(KEPT_MAP_CHANGES);
+        changes
+    }
+}
 
 /// What a watcher has received through its stream, so that a message has only what is new.
 #[derive(Default)]
 struct Sent {
     scrapers: Option<Arc<Scrapers>>,
-    leaders: BTreeMap<ShardId, NodeId>,
-    /// The position of the next leader to repeat.
-    turn: usize,
+    shard_map: Option<Arc<ShardMap>>,
+    leaders: Arc<BTreeMap<ShardId, NodeId>>,
+    /// The next shard whose leader is repeated, and from when on.
+    turn: u32,
+    turn_at: Option<Instant>,
+    map_changes: MapChanges,
 }
 
 impl Sent {
-    /// The message for some changes.
+    /// The message for some changes, of which at most one is of the scrapers, and one of the shard map.
     fn reply(&mut self, changes: impl Iterator<Item = Change>, request: &meta::WatchRequest) -> meta::WatchReply {
         let mut reply = meta::WatchReply::default();
-        let before = self.scrapers.clone().filter(|_| request.takes_scraper_changes);
         for change in changes {
-            if let Change::Scrapers(scrapers) = &change {
-                self.scrapers = Some(scrapers.clone());
-                if let Some(before) = &before {
-                    reply.scrapers = Some(wire::scraper_changes(before, scrapers));
-                    continue;
+            match &change {
+                Change::Scrapers(new) if request.takes_scraper_changes => {
+                    if let Some(old) = self.scrapers.replace(new.clone()) {
+                        reply.scrapers = Some(wire::scraper_changes(&old, new));
+                        continue;
+                    }
                 }
+                Change::ShardMap(new) if request.takes_map_changes => {
+                    if let Some(old) = self.shard_map.replace(new.clone()) {
+                        reply.shard_map = Some(self.map_changes.between(&old, new));
+                        continue;
+                    }
+                }
+                _ => {}
             }
             reply.changes.push(wire::change_to_proto(&change));
         }
@@ -52,13 +93,21 @@ impl Sent {
     }
 
     /// The leaders that have changed, and some of the others.
-    fn leaders(&mut self, all: BTreeMap<ShardId, NodeId>) -> Vec<meta::LeaderHint> {
-        let first = self.turn % all.len().max(1);
-        let is_repeated = |at: usize| (at + all.len() - first) % all.len() < REPEATED_LEADERS;
-        let due =
-            all.iter().enumerate().filter(|(at, (id, node))| is_repeated(*at) || self.leaders.get(*id) != Some(*node));
-        let hints = due.map(|(_, (shard, node))| meta::LeaderHint { shard: shard.0, node_id: node.0 }).collect();
-        (self.leaders, self.turn) = (all, first + REPEATED_LEADERS);
+    fn leaders(&mut self, all: Arc<BTreeMap<ShardId, NodeId>>, now: Instant) -> Vec<meta::LeaderHint> {
+        let mut due = Vec::new();
+        if self.turn_at.is_none_or(|at| now >= at) {
+            let in_turn = all.range(ShardId(self.turn)..).chain(all.range(..ShardId(self.turn)));
+            due.extend(in_turn.take(REPEATED_LEADERS));
+            self.turn = due.last().map_or(0, |(shard, _)| shard.0.wrapping_add(1));
+            self.turn_at = Some(now + REPEAT_INTERVAL);
+        }
+        if !Arc::ptr_eq(&all, &self.leaders) {
+            due.extend(all.iter().filter(|(shard, node)| self.leaders.get(shard) != Some(node)));
+            due.sort_unstable();
+            due.dedup();
+        }
+        let hints = due.into_iter().map(|(shard, node)| meta::LeaderHint { shard: shard.0, node_id: node.0 }).collect();
+        self.leaders = all;
         hints
     }
 }
@@ -67,11 +116,11 @@ impl Sent {
 pub(super) async fn send_changes(
     replica: Replica,
     request: meta::WatchRequest,
-    clock: Clock,
+    (watchers, clock): (&Watchers, Clock),
     sender: mpsc::Sender<Result<meta::WatchReply, Status>>,
 ) {
     let (mut applied, mut version) = (replica.group.watch_applied(), request.version);
-    let mut sent = Sent::default();
+    let mut sent = Sent { map_changes: replica.map_changes.clone(), ..Sent::default() };
     loop {
         applied.borrow_and_update();
         if !replica.group.is_in_touch(CONTACT_TIMEOUT).await {
@@ -89,7 +138,7 @@ pub(super) async fn send_changes(
         while has_more {
             let part = sent.reply(changes.by_ref().take(part), &request);
             has_more = changes.peek().is_some();
-            let leaders = sent.leaders(replica.leader.shard_leaders());
+            let leaders = sent.leaders(replica.leader.shard_leaders(), clock.now());
             let reply = meta::WatchReply { version, whole, leaders, has_more, ..part };
             if sender.send(Ok(reply)).await.is_err() {
                 return;
@@ -97,12 +146,18 @@ pub(super) async fn send_changes(
         }
         let changed = async {
             // Changes of shared state are frequent, and watchers are not told about them.
-            while applied.changed().await.is_ok() {
+            loop {
+                let pause = PAUSE_PER_WATCHER.saturating_mul(watchers.len() as u32);
+                if pause >= SHORTEST_PAUSE {
+                    clock.sleep(pause).await;
+                }
+                if applied.changed().await.is_err() {
+                    return false;
+                }
                 if replica.group.view().await.1.state().version != version {
                     return true;
                 }
             }
-            false
         };
         tokio::select! {
             is_running = changed => if !is_running { return },
@@ -145,13 +200,31 @@ mod tests {
     }
 
     #[test]
+    fn only_the_first_message_has_the_whole_map_if_the_watcher_takes_changes() {
+        for takes_map_changes in [true, false] {
+            let request = meta::WatchRequest { takes_map_changes, ..meta::WatchRequest::default() };
+            let shards = (0..3).map(|id| (ShardId(id), ring::Shard::initial(vec![NodeId(1)])));
+            let (mut sent, mut map) = (Sent::default(), ShardMap::initial(shards.collect()));
+            for number in 0..3 {
+                map.shards.insert(ShardId(3 + number), ring::Shard::initial(vec![NodeId(2)]));
+                let reply = sent.reply([Change::ShardMap(Arc::new(map.clone()))].into_iter(), &request);
+                let expected = if takes_map_changes && number > 0 { (0, Some(1)) } else { (1, None) };
+                assert_eq!((reply.changes.len(), reply.shard_map.and_then(|it| Some(it.map?.shards.len()))), expected);
+            }
+        }
+    }
+
+    #[test]
     fn a_new_leader_is_sent_at_once_and_all_others_in_turn() {
         let mut all: BTreeMap<ShardId, NodeId> = (0..1_024).map(|shard| (ShardId(shard), NodeId(1))).collect();
         let (mut sent, mut repeated) = (Sent::default(), BTreeSet::new());
-        assert_eq!(sent.leaders(all.clone()).len(), all.len());
+        let mut now = Clock::system().now();
+        assert_eq!(sent.leaders(Arc::new(all.clone()), now).len(), all.len());
+        assert_eq!(sent.leaders(Arc::new(all.clone()), now), []);
         for node_id in 2..18 {
             all.insert(ShardId(500), NodeId(node_id));
-            let hints = sent.leaders(all.clone());
+            now += WATCH_INTERVAL;
+            let hints = sent.leaders(Arc::new(all.clone()), now);
             assert!(hints.len() <= REPEATED_LEADERS + 1 && hints.contains(&meta::LeaderHint { shard: 500, node_id }));
             repeated.extend(hints.iter().map(|hint| hint.shard));
         }

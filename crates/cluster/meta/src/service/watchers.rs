@@ -22,6 +22,10 @@ impl Watchers {
         Counted { watchers: self.clone(), level }
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.0.lock().values().sum()
+    }
+
     pub(super) fn lowest(&self) -> Option<u32> {
         self.0.lock().keys().next().copied()
     }
