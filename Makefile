@@ -13,7 +13,7 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -l
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint test-binaries kubernetes-short unit cluster-tests other-tests \
 	screenshots release s3-server alertmanager real-parts tools \
-	bench bench-storage bench-history bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-bugs sim-mistakes chaos upgrade figures soak
+	bench bench-storage bench-history bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -146,6 +146,9 @@ sim: ## Simulate clusters with injected faults, one run per seed: make sim SEEDS
 
 sim-one: ## Show the events of one simulation run: make sim-one SEED=7 WITH=--shrink.
 	cargo run --release --package ringwood-sim -- --seed=$(SEED) $(WITH)
+
+sim-scale: ## Simulate 200 ingesters and 2,000 scrapers that lose a zone, and print the load of each machine.
+	cargo run --release --package ringwood-sim -- --scale=1
 
 sim-bugs: ## Check that the simulator finds each of a list of injected bugs.
 	cargo run --release --package ringwood-sim --features bug-injection -- --bugs --seeds=$${SEEDS:-30}

@@ -25,6 +25,7 @@ mod outsider;
 mod plan;
 mod remote_ring;
 mod rulers;
+pub mod scale;
 mod scenarios;
 mod scrape;
 mod scrapers;

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
+use sim::scale::{Growth, Size};
 use sim::{Bug, KeptPlan, Plan, Tally, Verdict, detect, note_logs, run, shrink, try_simulate};
 
 #[global_allocator]
@@ -49,10 +50,17 @@ struct Options {
     /// each. With --seed: runs that plan for --bug.
     #[arg(long)]
     bugs: bool,
+    /// Measures the coordination of a large cluster instead, and of one that is four times smaller. The value divides the size of
+    /// both: 1 gives 200 ingesters, 1,024 shards, 2,000 scrapers and 5,000 tenants.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=8))]
+    scale: Option<u32>,
 }
 
 fn main() -> ExitCode {
     let options = Options::parse();
+    if let Some(divisor) = options.scale {
+        return compare_sizes(Size::FULL.divided_by(divisor));
+    }
     match (options.seed, &options.plan) {
         (Some(seed), _) if options.bugs => one(options.bug.plan(seed), &options),
         (Some(seed), _) => one(Plan::from_seed(seed), &options),
@@ -66,6 +74,12 @@ fn main() -> ExitCode {
         (None, None) if options.bugs => detect_bugs(&options),
         (None, None) => many(&options),
     }
+}
+
+fn compare_sizes(size: Size) -> ExitCode {
+    let [small, large] = [size.divided_by(4), size].map(sim::scale::measure);
+    println!("{size:?}; in brackets: the ratio to a cluster that is four times smaller\n\n{}", Growth { small, large });
+    ExitCode::SUCCESS
 }
 
 fn read_plan(file: &Path) -> std::io::Result<Plan> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -26,7 +26,11 @@ struct Inner {
     tasks: Tasks,
     listeners: Mutex<BTreeMap<String, mpsc::Sender<Io>>>,
     links: watch::Sender<Links>,
+    observer: OnceLock<Observer>,
 }
+
+/// Is called for each piece of data, with the machines that send and receive it, and its size.
+type Observer = Box<dyn Fn(&str, &str, usize) + Send + Sync>;
 
 #[derive(Clone, Debug, Default)]
 struct Links {
@@ -59,7 +63,19 @@ impl Wires {
     /// Links without latency.
     pub fn new(clock: Clock, rng: Rng) -> Self {
         let links = watch::Sender::new(Links::default());
-        Self(Arc::new(Inner { clock, rng, tasks: Tasks::new(), listeners: Mutex::default(), links }))
+        Self(Arc::new(Inner {
+            clock,
+            rng,
+            tasks: Tasks::new(),
+            listeners: Mutex::default(),
+            links,
+            observer: OnceLock::new(),
+        }))
+    }
+
+    /// Reports each piece of data that is delivered: its sender, its receiver and its size. It can be called once.
+    pub(crate) fn observe(&self, observer: impl Fn(&str, &str, usize) + Send + Sync + 'static) {
+        assert!(self.0.observer.set(Box::new(observer)).is_ok(), "the links have one observer");
     }
 
     /// The network as a machine sees it.
@@ -142,6 +158,9 @@ impl Wires {
                 // The other end may be gone, or will see that this end is closed.
                 drop(sink.shutdown().await);
                 return;
+            }
+            if let Some(observer) = self.0.observer.get() {
+                observer(&from, &to, length);
             }
         }
     }

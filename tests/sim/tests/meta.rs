@@ -13,6 +13,7 @@ use model::{NodeId, ShardId, Slot};
 use proto::ingest::ChangeReplicasRequest;
 use proto::ingest::ingest_client::IngestClient;
 use proto::meta::LeaseRequest;
+use sim::scale::{Growth, Size};
 use sim::{Node, Outsider, World, virtual_clock};
 
 /// The wall time at which the tests begin: some time in 2026.
@@ -221,4 +222,20 @@ async fn members_that_differ_from_the_map_are_corrected() {
     assert_eq!(voters(&nodes, SHARD), two);
     wait_until("the shard has the members of the map", || voters(&nodes, SHARD).len() == 3).await;
     end(nodes, outsider).await;
+}
+
+#[test]
+fn the_messages_of_a_machine_grow_no_faster_than_the_cluster() {
+    let size = Size { ingesters: 12, shards: 24, scrapers: 40, ring: 10, tenants: 400 };
+    let [small, large] = [size.divided_by(2), size].map(sim::scale::measure);
+    let growth = Growth { small, large };
+    assert_eq!(growth.rows().count(), 12);
+    for (phase, machine, rates, ratios) in growth.rows() {
+        // The leader of meta tells every process of every restart and every move.
+        let is_exempt = machine == "busiest ingester" && !["steady", "new tenants"].contains(&phase.name);
+        assert!(is_exempt || ratios.packets < 2.5 && ratios.bytes < 2.5, "{}, {machine}:\n{growth}", phase.name);
+        // A scraper gets the whole map, which has about 100 kB, only when it starts.
+        let is_starting = phase.name.contains("restart");
+        assert!(machine != "median scraper" || is_starting || rates.bytes < 3_000.0, "{}:\n{growth}", phase.name);
+    }
 }
