@@ -104,10 +104,15 @@ impl Outsider {
 
     /// The storage of the default tenant.
     pub fn storage(&self, consistency: Consistency) -> Arc<dyn Queryable> {
-        self.querier.storage(&TenantId::default(), consistency)
+        self.storage_of(&TenantId::default(), consistency)
     }
 
-    /// The same for one batch of queries that select these metrics.
+    /// The storage of a tenant.
+    pub fn storage_of(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
+        self.querier.storage(tenant, consistency)
+    }
+
+    /// The storage of the default tenant for one batch of queries that select these metrics.
     pub fn storage_for(&self, consistency: Consistency, metrics: &[&str]) -> Arc<dyn Queryable> {
         let metrics = metrics.iter().map(|metric| (*metric).to_owned()).collect();
         self.querier.storage_for(&TenantId::default(), consistency, metrics)

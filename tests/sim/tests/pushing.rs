@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use cluster_state::ClusterParams;
 use engine::{Engine, EngineOptions, PushDown, QueryRequest, QueryResult, Value};
+use futures::TryStreamExt;
 use futures::future::BoxFuture;
-use model::{Labels, STALE_NAN};
+use model::{Labels, Matcher, STALE_NAN, TimeRange, Timestamp};
 use proto::entry::Outcome;
 use series::{
-    Budget, Consistency, CountParts, CountRequest, LabelQuery, PartialAggregates, PushDownRequest, QueryError,
-    Queryable, Select, SeriesStream, Texts,
+    Budget, Consistency, CountParts, CountRequest, Hints, LabelQuery, PairCounts, PartialAggregates, PushDownRequest,
+    QueryError, Queryable, Scoped, Select, SeriesStream, Texts,
 };
 use sim::{FakeTarget, Outsider, World, virtual_clock};
 use stdx::{Clock, CpuPool, Rng};
@@ -75,9 +76,12 @@ const QUERIES: [&str; 8] = [
 const COUNTS: [&str; 4] =
     ["count({job=\"fake\"})", "count by (__name__) ({job=\"fake\"})", "group by (instance) (m1)", "count(missing)"];
 
-async fn ask(storage: &Arc<Counting>, clock: &Clock, request: QueryRequest) -> QueryResult {
+const SCOPED: [&str; 3] =
+    ["count by (instance, job) ({job=\"fake\"})", "max by (instance, job) (m1)", "max without (job) (rate(m0[1m]))"];
+
+async fn ask(storage: Arc<dyn Queryable>, clock: &Clock, request: QueryRequest) -> QueryResult {
     let engine = Engine::new(EngineOptions::default(), clock.clone(), CpuPool::inline());
-    engine.run(engine.prepare(request).unwrap(), storage.clone()).await.unwrap()
+    engine.run(engine.prepare(request).unwrap(), storage).await.unwrap()
 }
 
 type Floats = Vec<(Labels, Vec<(i64, f64)>)>;
@@ -108,7 +112,7 @@ async fn compare(outsider: &Outsider, clock: &Clock, length_ms: i64) -> usize {
         let now = clock.wall_ms();
         let request = QueryRequest::range(query, now - length_ms, now, 5_000);
         let never = QueryRequest { push_down: PushDown::Never, ..request.clone() };
-        let (pushed, whole) = (ask(&storage, clock, request).await, ask(&storage, clock, never).await);
+        let (pushed, whole) = (ask(storage.clone(), clock, request).await, ask(storage.clone(), clock, never).await);
         assert_same(query, floats(pushed.value), floats(whole.value));
         assert_eq!(pushed.annotations, whole.annotations, "{query}");
         let (pushed, whole) = (pushed.statistics, whole.statistics);
@@ -119,6 +123,17 @@ async fn compare(outsider: &Outsider, clock: &Clock, length_ms: i64) -> usize {
     storage.1.load(Ordering::Relaxed)
 }
 
+async fn assert_same_vector(storage: Arc<dyn Queryable>, clock: &Clock, request: QueryRequest) {
+    let mut answers = Vec::new();
+    for push_down in [PushDown::Uncounted, PushDown::Never] {
+        let result = ask(storage.clone(), clock, QueryRequest { push_down, ..request.clone() }).await;
+        let Value::Vector(mut samples) = result.value else { panic!("{request:?} is not a vector") };
+        samples.sort_by(|one, other| one.labels.cmp(&other.labels));
+        answers.push(format!("{samples:?}"));
+    }
+    assert_eq!(answers[0], answers[1], "{request:?}");
+}
+
 /// Compares counts at one time with and without the help of shards. Returns how many had that help.
 async fn compare_counts(outsider: &Outsider, clock: &Clock, age_ms: i64) -> usize {
     let storage = Arc::new(Counting(outsider.storage(Consistency::Strong), AtomicUsize::new(0)));
@@ -126,16 +141,38 @@ async fn compare_counts(outsider: &Outsider, clock: &Clock, age_ms: i64) -> usiz
         // The default lookback would soon reach samples that the shards have dropped.
         let lookback = Some(Duration::from_secs(20));
         let request = QueryRequest { lookback, ..QueryRequest::instant(query, clock.wall_ms() - age_ms) };
-        let mut answers = Vec::new();
-        for push_down in [PushDown::Uncounted, PushDown::Never] {
-            let result = ask(&storage, clock, QueryRequest { push_down, ..request.clone() }).await;
-            let Value::Vector(mut samples) = result.value else { panic!("{query} is not a vector") };
-            samples.sort_by(|one, other| one.labels.cmp(&other.labels));
-            answers.push(format!("{samples:?}"));
-        }
-        assert_eq!(answers[0], answers[1], "{query}");
+        assert_same_vector(storage.clone(), clock, request).await;
     }
     storage.1.load(Ordering::Relaxed)
+}
+
+/// Compares queries over the series of one instance without that label, as the rules of a ring see theirs. Returns how many of them
+/// were pushed down.
+async fn compare_in_scope(outsider: &Outsider, clock: &Clock) -> usize {
+    let counting = Arc::new(Counting(outsider.storage(Consistency::Strong), AtomicUsize::new(0)));
+    let storage = Arc::new(Scoped { all: counting.clone(), scope: Labels::from_pairs([("instance", "3")]) });
+    for query in SCOPED {
+        let request = QueryRequest::instant(query, clock.wall_ms());
+        assert_same_vector(storage.clone(), clock, request).await;
+    }
+    counting.1.load(Ordering::Relaxed)
+}
+
+/// Compares the counts of shards by label pair with those of the selected series. Returns whether the shards have counted.
+async fn compare_pairs(outsider: &Outsider, clock: &Clock) -> bool {
+    let (storage, budget) = (outsider.storage(Consistency::Strong), Budget::unlimited());
+    let select = Select {
+        matchers: [Matcher::equal("job", "fake")].into(),
+        range: TimeRange::inclusive(Timestamp(clock.wall_ms() - 20_000), Timestamp::MAX),
+        hints: Hints { labels_only: true, ..Hints::default() },
+    };
+    let Some(counted) = storage.count_pairs(select.clone(), &budget).await.unwrap() else { return false };
+    let mut selected = PairCounts::new(&budget).unwrap();
+    for series in storage.select(select, &budget).await.unwrap().try_concat().await.unwrap() {
+        selected.add_series(&series.labels).unwrap();
+    }
+    assert_eq!((counted.series, counted.by_name()), (selected.series, selected.by_name()));
+    counted.series > 0
 }
 
 /// Scrapes most of the targets, with random counter resets and missing series.
@@ -181,8 +218,16 @@ async fn push_down_is_correct_while_blocks_are_cut_shipped_and_dropped() {
     }
     // No aggregation can be pushed down any more.
     assert_eq!(compare(&outsider, &clock, 20_000).await, 0);
-    // Counts can, because they find series that are in two shards.
-    assert_eq!(compare_counts(&outsider, &clock, 0).await, COUNTS.len());
+    // Counts can, because they find series that are in two shards. Just after a cut these lack a part of the range, so a whole
+    // window is tried.
+    let (mut counts, mut pairs) = (0, false);
+    for _ in 0..6 {
+        scrape(&outsider, &targets, &clock, &rng).await;
+        clock.sleep(Duration::from_secs(10)).await;
+        counts = counts.max(compare_counts(&outsider, &clock, 0).await);
+        pairs |= compare_pairs(&outsider, &clock).await;
+    }
+    assert_eq!((counts, pairs), (COUNTS.len(), true));
     for node in nodes {
         node.kill().await;
     }
@@ -207,6 +252,8 @@ async fn push_down_is_correct_while_replicas_crash() {
         lost.kill().await;
         assert!(compare(&outsider, &clock, 60_000).await > 0);
         assert_eq!(compare_counts(&outsider, &clock, 0).await, COUNTS.len());
+        assert!(compare_pairs(&outsider, &clock).await);
+        assert_eq!(compare_in_scope(&outsider, &clock).await, SCOPED.len());
         nodes.push(world.start(&name).await);
     }
     for node in nodes {

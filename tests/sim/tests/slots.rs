@@ -8,10 +8,11 @@ use std::time::Duration;
 use cluster_state::ClusterParams;
 use distributor::{Config, Distributor, PushedSeries};
 use engine::{Engine, EngineOptions, PushDown, QueryRequest, Value};
+use futures::TryStreamExt;
 use model::{Labels, Matcher, RingName, Sample, ShardId, Slot, TenantId, TimeRange, Timestamp};
 use proto::entry::{Outcome, Record};
 use ring::ShardCount;
-use series::{Budget, Consistency, Hints, QueryError, Samples, Select};
+use series::{Budget, Consistency, Hints, QueryError, Queryable, Samples, Select};
 use sim::{FakeTarget, Outsider, World, is_stored, virtual_clock};
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
@@ -242,6 +243,67 @@ async fn tenants_shrink_and_grow_and_their_blocks_share_objects() {
     assert_eq!((check.faults, check.blocks.len()), (Vec::new(), state.blocks.len()));
     assert_eq!(world.bucket.list("blocks").await.unwrap().len(), 2 * cuts.len(), "one file and one meta.json per cut");
     assert!(state.blocks.len() > 2 * cuts.len());
+    for node in nodes {
+        node.kill().await;
+    }
+    outsider.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_small_tenant_is_read_without_the_shards_that_have_none_of_its_samples() {
+    let clock = virtual_clock(START_MS);
+    let params = ClusterParams { shards: SHARDS, replication: 1, block_window_ms: 60_000 };
+    let world = World::new(&["a", "b", "c"], params, clock.clone());
+    let mut nodes = world.start_all().await;
+    let (outsider, stale, tenant) = (world.outsider(), world.outsider(), TenantId::new("team").unwrap());
+    stale.client.reached(1).await;
+    let read = async |storage: &Arc<dyn Queryable>| {
+        let select =
+            Select { matchers: [Matcher::equal("job", "fake")].into(), range: TimeRange::ALL, hints: Hints::default() };
+        let all: Vec<series::Series> = storage.select(select, &Budget::unlimited()).await?.try_concat().await?;
+        let (mut samples, mut count) = (Samples::default(), 0);
+        for series in all {
+            series.read(TimeRange::ALL, &mut samples)?;
+            count += samples.floats.len();
+        }
+        Ok::<_, QueryError>(count)
+    };
+    let [storage, outdated] = [&outsider, &stale].map(|reader| reader.storage_of(&tenant, Consistency::Strong));
+    let mut sent = 0;
+    let mut scrape_and_read = async |targets: u32| {
+        for target in (0..targets).map(|number| FakeTarget::new(number, 2)) {
+            let record = Record { tenant: tenant.to_string(), ..target.scrape(clock.wall_ms(), &[1.0; 2]) };
+            assert!(is_stored(&outsider.append(target.slot(), &record).await));
+            sent += 2;
+        }
+        clock.sleep(Duration::from_secs(6)).await;
+        assert_eq!(read(&storage).await.unwrap(), sent);
+        sent
+    };
+    // The first samples are in all shards, until these have shipped and dropped them.
+    for _ in 0..40 {
+        let sent = scrape_and_read(7).await;
+        assert_eq!(read(&outdated).await.unwrap(), sent);
+    }
+    stale.stop().await;
+
+    let map = outsider.client.state().shard_map.clone().unwrap();
+    let owners = map.shards_of(&tenant, map.slots_of("team"));
+    let other = map.replicas(map.data_shards().find(|shard| !owners.contains(shard)).unwrap())[0];
+    let lost = nodes.remove(nodes.iter().position(|node| node.ingester.identity().node == other).unwrap());
+    let name = lost.name.clone();
+    lost.kill().await;
+    scrape_and_read(7).await;
+    let of_all_shards = read(&outsider.storage(Consistency::Strong)).await;
+    assert!(matches!(of_all_shards, Err(QueryError::Unavailable(_))), "{of_all_shards:?}");
+    nodes.push(world.start(&name).await);
+
+    for _ in 0..4 {
+        scrape_and_read(20).await;
+    }
+    assert!(outsider.client.state().shard_map.as_ref().unwrap().slots_of("team").count() > 1);
+    let refused = read(&outdated).await;
+    assert!(matches!(&refused, Err(QueryError::Unavailable(why)) if why.contains("map with move")), "{refused:?}");
     for node in nodes {
         node.kill().await;
     }

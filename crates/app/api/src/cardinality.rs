@@ -1,6 +1,5 @@
 //! `/status/tsdb`: cardinality statistics.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,8 +7,8 @@ use axum::extract::State;
 use axum::response::Response;
 use futures::TryStreamExt;
 use go_compat::{DAY_SECONDS, parse_rfc3339, quote};
-use model::{Labels, METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp};
-use series::{Budget, Charge, Hints, QueryError, Queryable, Select};
+use model::{METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp};
+use series::{Budget, Hints, PairCounts, QueryError, Queryable, Select};
 
 use crate::answer::success;
 use crate::app::App;
@@ -25,9 +24,6 @@ use crate::route::Route;
 const SPAN: Duration = Duration::from_secs(3 * 3600);
 const DEFAULT_LIMIT: usize = 10;
 const MAX_LIMIT: usize = 10_000;
-
-/// The approximate overhead of a map entry in bytes.
-const ENTRY_BYTES: usize = 64;
 
 pub(crate) fn routes() -> Vec<Route> {
     vec![
@@ -72,7 +68,7 @@ async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let counts = app.in_time(count(&*storage, matchers, range, &budget)).await?;
     let counted = past.unwrap_or(TimeRange::inclusive(range.start(), app.now()));
     let heads = if is_whole { heads(&app, &caller).await? } else { None };
-    let head = head_stats(&caller, heads, counts.series, counted);
+    let head = head_stats(&caller, heads, counts.0.series, counted);
     Ok(success(Shown { head, counts, limit }))
 }
 
@@ -116,13 +112,7 @@ fn head_stats(caller: &Caller, heads: Option<HeadStats>, series: u64, range: Tim
 }
 
 /// The number of series by label.
-struct Counts {
-    series: u64,
-    /// The number of series by label name and value.
-    labels: HashMap<Box<str>, HashMap<Box<str>, u64>>,
-    /// The budget charge of the map.
-    charge: Charge,
-}
+struct Counts(PairCounts);
 
 /// Counts each series once, however many shards, runs and blocks have it. Of files, only the indexes are read.
 async fn count(
@@ -134,61 +124,45 @@ async fn count(
     let named = || Matcher::new(MatchOp::NotEqual, METRIC_NAME, "").expect("an inequality always compiles");
     let hints = Hints { function: "series", labels_only: true, ..Hints::default() };
     let select = Select { matchers: matchers.unwrap_or_else(|| vec![named()]).into(), range, hints };
+    if let Some(counts) = storage.count_pairs(select.clone(), budget).await? {
+        return Ok(Counts(counts));
+    }
     let mut batches = storage.select(select, budget).await?;
-    let mut counts = Counts { series: 0, labels: HashMap::new(), charge: budget.charge(0, String::new)? };
+    let mut counts = PairCounts::new(budget)?;
     while let Some(batch) = batches.try_next().await? {
         for series in batch {
-            counts.add(&series.labels)?;
+            counts.add_series(&series.labels)?;
         }
         tokio::task::yield_now().await;
     }
-    Ok(counts)
+    Ok(Counts(counts))
 }
 
 impl Counts {
-    fn add(&mut self, labels: &Labels) -> Result<(), QueryError> {
-        self.series += 1;
-        for (name, value) in labels.iter() {
-            let values = match self.labels.get_mut(name) {
-                Some(values) => values,
-                None => self.labels.entry(name.into()).or_default(),
-            };
-            match values.get_mut(value) {
-                Some(count) => *count += 1,
-                None => {
-                    values.insert(value.into(), 1);
-                    let what = || "the values of the labels".to_owned();
-                    self.charge.grow((value.len() + ENTRY_BYTES) as u64, what)?;
-                }
-            }
-        }
-        Ok(())
-    }
-
     fn pairs(&self) -> u64 {
-        self.labels.values().map(|values| values.len() as u64).sum()
+        self.0.by_name().values().map(|values| values.len() as u64).sum()
     }
 
     fn by_metric(&self) -> impl Iterator<Item = Count<'_>> {
-        let metrics = self.labels.get(METRIC_NAME).into_iter().flatten();
+        let metrics = self.0.by_name().get(METRIC_NAME).into_iter().flatten();
         metrics.map(|(metric, count)| Count { name: metric, label: None, value: *count })
     }
 
     fn values_by_name(&self) -> impl Iterator<Item = Count<'_>> {
-        self.labels.iter().map(|(name, values)| Count { name, label: None, value: values.len() as u64 })
+        self.0.by_name().iter().map(|(name, values)| Count { name, label: None, value: values.len() as u64 })
     }
 
     /// The memory that each label would take in a Prometheus, where every series has its own copy. Labels are shared
     /// here, but these numbers show which labels are worth optimizing.
     fn bytes_by_name(&self) -> impl Iterator<Item = Count<'_>> {
-        self.labels.iter().map(|(name, values)| {
+        self.0.by_name().iter().map(|(name, values)| {
             let sizes = values.iter().map(|(value, series)| (encoded_size(name) + encoded_size(value)) * series);
             Count { name, label: None, value: sizes.sum() }
         })
     }
 
     fn by_pair(&self) -> impl Iterator<Item = Count<'_>> {
-        let pairs = self.labels.iter().flat_map(|(name, values)| values.iter().map(move |value| (name, value)));
+        let pairs = self.0.by_name().iter().flat_map(|(name, values)| values.iter().map(move |value| (name, value)));
         pairs.map(|(name, (label, count))| Count { name, label: Some(label), value: *count })
     }
 }

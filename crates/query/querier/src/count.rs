@@ -10,7 +10,7 @@ use select_wire::add_counted;
 use series::{Budget, Charge, CountPart, CountParts, CountRequest, CountedSeries};
 
 use crate::frames::Frames;
-use crate::node_stream::ask_nodes;
+use crate::node_stream::{NodeResponse, ask_nodes};
 use crate::shard_stream::ShardSelection;
 use crate::shards::Shards;
 
@@ -27,15 +27,9 @@ pub(crate) async fn count(
     request: &CountRequest,
     state_version: u64,
 ) -> Option<(CountParts, u64)> {
-    let (budget, start_ms) = (&selections.first()?.budget, request.select.range.start().as_ms());
-    let count = Some(wire::CountQuery { by: request.by.to_vec() });
-    let nodes = ask_nodes(shards, selections, |any| wire::SelectRequest { count: count.clone(), ..any.to_wire(None) });
-    let (headers, responses): (Vec<_>, Vec<_>) = nodes.await.into_iter().map(|it| (it.headers, it.frames)).unzip();
-    let headers: BTreeMap<ShardId, wire::Header> = headers.into_iter().flatten().collect();
-    let is_exact = |header: &wire::Header| header.held_from_ms <= start_ms && header.deletions_version <= state_version;
-    if !selections.iter().all(|selection| headers.get(&selection.shard).is_some_and(is_exact)) {
-        return None;
-    }
+    let (budget, count) = (&selections.first()?.budget, Some(wire::CountQuery { by: request.by.to_vec() }));
+    let request_of = |any: &ShardSelection| wire::SelectRequest { count: count.clone(), ..any.to_wire(None) };
+    let (responses, last_move) = if_exact(ask_nodes(shards, selections, request_of).await, selections, state_version)?;
     let reading = responses.into_iter().map(|frames| async { read(shards, frames, budget).await.ok_or(()) });
     let (mut parts, mut charge) = (Vec::new(), budget.charge(0, String::new).ok()?);
     for (of_node, own) in try_join_all(reading.collect::<Vec<_>>()).await.ok()? {
@@ -45,7 +39,24 @@ pub(crate) async fn count(
         parts.extend(of_node.into_values());
     }
     shards.metrics.pushdowns.inc();
-    Some((CountParts { parts, charge }, headers.values().map(|header| header.last_move).max()?))
+    Some((CountParts { parts, charge }, last_move))
+}
+
+/// The rest of each response, and the last move that the shards took part in. `None` unless the responses are for all selections, and
+/// exact as in [`count`].
+pub(crate) fn if_exact(
+    nodes: Vec<NodeResponse>,
+    selections: &[ShardSelection],
+    state_version: u64,
+) -> Option<(Vec<Frames>, u64)> {
+    let start_ms = selections.first()?.range.start().as_ms();
+    let (headers, responses): (Vec<_>, Vec<_>) = nodes.into_iter().map(|it| (it.headers, it.frames)).unzip();
+    let headers: BTreeMap<ShardId, wire::Header> = headers.into_iter().flatten().collect();
+    let is_exact = |header: &wire::Header| header.held_from_ms <= start_ms && header.deletions_version <= state_version;
+    if !selections.iter().all(|selection| headers.get(&selection.shard).is_some_and(is_exact)) {
+        return None;
+    }
+    Some((responses, headers.values().map(|header| header.last_move).max()?))
 }
 
 /// The parts in the response of a node. `None` if it declines or fails, or they exceed the budget.

@@ -16,6 +16,7 @@ use crate::resharding::last_move;
 use crate::shard_stream::{Held, held_of};
 use crate::shards::{GROUPED_TIMEOUT, ReplicaError, Shards, to_wire};
 use crate::storage::Querier;
+use crate::tenant_shards::Asked;
 
 /// The largest answer of a shard that is sent together with those of others.
 const GROUPED_BYTES: u64 = 256 << 10;
@@ -24,21 +25,30 @@ const GROUPED_BYTES: u64 = 256 << 10;
 pub(crate) type Answer = (Texts, (ShardId, Held));
 
 impl Querier {
-    /// What each shard holds of a tenant.
+    /// What the shards hold of a tenant.
     pub(crate) async fn held(
         &self,
         tenant: &TenantId,
         consistency: Consistency,
     ) -> Result<Vec<(ShardId, Held)>, QueryError> {
-        // Only the headers of the answers are needed. Shards answer this request with a single lookup.
-        let matcher = Matcher::new(MatchOp::Regex, METRIC_NAME, "up").expect("the expression is valid");
-        let query = LabelQuery { matchers: [matcher].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 0 };
-        let source = LabelSource { shards: &self.shards, tenant, consistency, name: Some(METRIC_NAME) };
-        let (source, query) = (&source, &query);
-        let ask = |shards: Vec<ShardId>| async move {
-            Ok(source.several(&shards, query).await?.into_iter().map(|(_, held)| held).collect::<Vec<_>>())
+        self.held_by(Some(tenant), LabelSource::of_metrics(&self.shards, tenant, consistency)).await
+    }
+
+    /// The same from each shard, also from those that are known to have no samples of the tenant.
+    pub(crate) async fn held_by_each(&self, tenant: &TenantId) -> Result<Vec<(ShardId, Held)>, QueryError> {
+        self.held_by(None, LabelSource::of_metrics(&self.shards, tenant, Consistency::Strong)).await
+    }
+
+    async fn held_by(
+        &self,
+        shards_of: Option<&TenantId>,
+        source: LabelSource<'_>,
+    ) -> Result<Vec<(ShardId, Held)>, QueryError> {
+        let source = &source;
+        let ask = |Asked { shards, others }| async move {
+            Ok(source.held(&shards).await?.into_iter().chain(others).collect::<Vec<_>>())
         };
-        self.read_all_shards(consistency, ask, |held| last_move(held)).await
+        self.read_all_shards((shards_of, source.consistency), ask, |held| last_move(held)).await
     }
 }
 
@@ -51,7 +61,20 @@ pub(crate) struct LabelSource<'a> {
     pub(crate) name: Option<&'a str>,
 }
 
-impl LabelSource<'_> {
+impl<'a> LabelSource<'a> {
+    /// The request for the names of metrics.
+    pub(crate) fn of_metrics(shards: &'a Shards, tenant: &'a TenantId, consistency: Consistency) -> Self {
+        Self { shards, tenant, consistency, name: Some(METRIC_NAME) }
+    }
+
+    /// What each of these shards holds.
+    pub(crate) async fn held(&self, shards: &[ShardId]) -> Result<Vec<(ShardId, Held)>, QueryError> {
+        // Only the headers of the answers are needed. Shards answer this request with a single lookup.
+        let matcher = Matcher::new(MatchOp::Regex, METRIC_NAME, "up").expect("the expression is valid");
+        let query = LabelQuery { matchers: [matcher].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 0 };
+        Ok(self.several(shards, &query).await?.into_iter().map(|(_, held)| held).collect())
+    }
+
     async fn one(&self, shard: ShardId, query: &LabelQuery) -> Result<Answer, QueryError> {
         let ask = |_, connection| async move {
             read(self.send(connection, &[shard], query, false).await?.pop().ok_or_else(malformed)?, query)

@@ -1,7 +1,7 @@
 //! Presents shards and blocks as one storage.
 //!
-//! A [`Querier`] plans each query from one version of the catalog. It asks one replica of each shard, with one request
-//! for all replicas of a node. The replica reports the time from which on it holds all samples; older samples are read from the shard's blocks, and from the runs into which blocks were merged. Samples that are in both
+//! A [`Querier`] plans each query from one version of the catalog. It asks one replica of each shard that may have
+//! samples of the tenant, with one request for all replicas of a node. The replica reports the time from which on it holds all samples; older samples are read from the shard's blocks, and from the runs into which blocks were merged. Samples that are in both
 //! are equal, and returned once. If a replica fails, another one continues the response. If no replica of a shard
 //! responds, the query fails with an error that names the shard: results are never partial.
 //!
@@ -23,6 +23,7 @@ mod metric_locations;
 mod metrics;
 mod node_stream;
 mod operations;
+mod pairs;
 mod plan;
 mod push_down;
 mod reading;
@@ -30,6 +31,7 @@ mod resharding;
 mod shard_stream;
 mod shards;
 mod storage;
+mod tenant_shards;
 mod timer;
 
 pub use blocks::{CacheLimits, StoredSizes};

@@ -50,6 +50,23 @@ pub(crate) async fn ask_nodes(
     join_all(responses).await.into_iter().flatten().collect()
 }
 
+/// Sends a request as of [`ask_nodes`] for one shard to its replicas, until one responds. `None` if that is an older ingester.
+pub(crate) async fn ask_replicas(
+    shards: &Shards,
+    selection: &ShardSelection,
+    request: wire::SelectRequest,
+) -> Result<Option<NodeResponse>, QueryError> {
+    let request = &wire::SelectRequest { merges: true, ..request };
+    let ask = |_, connection| async move {
+        let mut frames = Frames::request(connection, request.clone()).await?;
+        let Frame::Headers(headers) = frames.next(&shards.clock).await? else { return Ok(None) };
+        let header = headers.shards.into_iter().find_map(|it| it.header);
+        let header = header.ok_or_else(|| ReplicaError::Replica("the replica has not caught up".to_owned()))?;
+        Ok(Some(NodeResponse { headers: [(selection.shard, header)].into(), frames }))
+    };
+    shards.ask(selection.shard, selection.consistency, ask).await
+}
+
 /// The merged series of a node's shards. If the node fails, each shard is continued by itself.
 pub(crate) struct NodeStream {
     shards: Shards,

@@ -27,7 +27,7 @@ impl Querier {
     pub async fn change_deletions(&self, tenant: &TenantId, change: LifecycleChange) -> Result<(), RpcError> {
         let version = self.shards.client.change_lifecycle(&change, CHANGE_LIMIT).await?;
         let known = async {
-            while !self.held(tenant, Consistency::Strong).await?.iter().all(|(_, it)| it.deletions_version >= version) {
+            while !self.held_by_each(tenant).await?.iter().all(|(_, it)| it.deletions_version >= version) {
                 self.shards.clock.sleep(POLL_INTERVAL).await;
             }
             self.shards.clock.sleep(BOUNDED_LAG).await;

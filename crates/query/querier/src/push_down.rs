@@ -221,7 +221,7 @@ impl Groups {
             Frame::Error(error) => {
                 return Err(ReplicaError::of_shard(&error, selection.budget.limit(), String::new).into());
             }
-            Frame::Header(_) | Frame::Headers(_) | Frame::Counted(_) => return Err(malformed()),
+            Frame::Header(_) | Frame::Headers(_) | Frame::Counted(_) | Frame::Pairs(_) => return Err(malformed()),
         }
         self.charge = Some(charge);
         Ok(None)
@@ -240,5 +240,6 @@ fn query_to_wire(query: &PushDownQuery) -> wire::PushDownQuery {
         max_samples: query.max_samples,
         features: query.features.clone(),
         stage: query.stage,
+        scope_matchers: query.scope_matchers,
     }
 }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use cluster_state::ClusterState;
-use model::ShardId;
+use model::{ShardId, TenantId};
 use series::{Consistency, QueryError};
 
 use crate::Querier;
 use crate::plan::CATALOG_LIMIT;
 use crate::shard_stream::Held;
-use crate::storage::data_shards;
+use crate::tenant_shards::Asked;
 
 /// The last move of a slot that any of these shards took part in.
 pub(crate) fn last_move(held: &[(ShardId, Held)]) -> u64 {
@@ -23,31 +23,37 @@ pub(crate) fn removed_until_ms(state: &ClusterState) -> i64 {
 }
 
 impl Querier {
-    /// Reads all data shards, and again if they turn out not to be all. `last_move` is that of the shards in an answer.
+    /// Reads all shards that may have samples of a tenant, or of any, and again if they turn out not to be all. `last_move` is that of
+    /// the shards in an answer.
     pub(crate) async fn read_all_shards<T, F: Future<Output = Result<T, QueryError>>>(
         &self,
-        consistency: Consistency,
-        read: impl Fn(Vec<ShardId>) -> F,
+        (tenant, consistency): (Option<&TenantId>, Consistency),
+        read: impl Fn(Asked) -> F,
         last_move: fn(&T) -> u64,
     ) -> Result<T, QueryError> {
         loop {
-            let asked = data_shards(&*self.state()?);
+            let asked = self.shards_to_ask(tenant).await?;
             match read(asked.clone()).await {
                 Ok(answer) => {
                     let last_move = last_move(&answer);
-                    if self.are_all(&asked, last_move, consistency).await? {
+                    if self.are_all(&asked.shards, last_move, (tenant, consistency)).await? {
                         return Ok(answer);
                     }
                 }
-                Err(QueryError::Unavailable(_)) if asked.iter().any(|shard| self.shards.is_removed(*shard)) => {}
+                Err(QueryError::Unavailable(_)) if asked.shards.iter().any(|shard| self.shards.is_removed(*shard)) => {}
                 Err(error) => return Err(error),
             }
         }
     }
 
-    /// Whether no other shard can have samples that the `asked` ones lack. A slot may have moved to a shard that this querier
-    /// does not know, so it waits for a map that has their last move.
-    async fn are_all(&self, asked: &[ShardId], last_move: u64, consistency: Consistency) -> Result<bool, QueryError> {
+    /// Whether no other shard can have samples that the `asked` ones lack. A slot or the tenant may have moved to a shard that
+    /// was not asked, so it waits for a map that has their last move.
+    async fn are_all(
+        &self,
+        asked: &[ShardId],
+        last_move: u64,
+        (tenant, consistency): (Option<&TenantId>, Consistency),
+    ) -> Result<bool, QueryError> {
         let has_move =
             |state: &Arc<ClusterState>| state.shard_map.as_ref().is_some_and(|map| map.last_move >= last_move);
         if consistency != Consistency::StaleOk && !has_move(&self.shards.client.state()) {
@@ -58,6 +64,6 @@ impl Querier {
                 return Err(QueryError::Unavailable(message));
             }
         }
-        Ok(data_shards(&*self.state()?).iter().all(|shard| asked.binary_search(shard).is_ok()))
+        Ok(self.known_shards(tenant)?.shards.iter().all(|shard| asked.binary_search(shard).is_ok()))
     }
 }

@@ -40,7 +40,7 @@ pub(crate) struct Held {
     pub(crate) oldest_ms: Option<i64>,
     /// The first version of the cluster state that has all deletions that the replica knows.
     pub(crate) deletions_version: u64,
-    /// The highest number of a move of a slot that the replica took part in.
+    /// The highest number of a move of a slot, or of a resize of the tenant, that the replica took part in.
     pub(crate) last_move: u64,
 }
 
@@ -155,6 +155,7 @@ impl ShardStream {
             Frame::Header(_) => Err(ReplicaError::Replica("the response has two headers".to_owned())),
             Frame::Headers(_)
             | Frame::Counted(_)
+            | Frame::Pairs(_)
             | Frame::Groups(_)
             | Frame::Partial(_)
             | Frame::Declined(_)
@@ -207,6 +208,7 @@ impl ShardSelection {
             takes_joined: true,
             merges: false,
             count: None,
+            pairs: None,
             keys: (!self.keys.is_all()).then(|| keys_to_wire(&self.keys)),
         }
     }

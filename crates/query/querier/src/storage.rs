@@ -14,8 +14,8 @@ use proto::select::select_client::SelectClient;
 use runs::Manifests;
 use series::{
     Aggregated, Budget, Consistency, CountParts, CountRequest, DivideRequest, Division, ExemplarQuery, History,
-    HistoryEnd, LabelQuery, LocalSelection, LocalShards, PartialAggregates, PushDownRequest, QueryError, Queryable,
-    Select, SeriesExemplars, SeriesStream, Source, Texts,
+    HistoryEnd, LabelQuery, LocalSelection, LocalShards, PairCounts, PartialAggregates, PushDownRequest, QueryError,
+    Queryable, Select, SeriesExemplars, SeriesStream, Source, Texts,
 };
 use stdx::{Clock, Rng};
 use telemetry::Registry;
@@ -35,6 +35,7 @@ use crate::reading::{Answered, Heads, Opened, Reading};
 use crate::resharding::{last_move, removed_until_ms};
 use crate::shard_stream::{Held, ShardSelection, ShardStream};
 use crate::shards::{ReplicaError, Shards};
+use crate::tenant_shards::{Asked, TenantShards};
 use crate::timer::Timer;
 
 /// The dependencies of a querier.
@@ -61,7 +62,8 @@ pub struct QuerierEnv {
 #[derive(Clone)]
 pub struct Querier {
     pub(crate) shards: Shards,
-    local: Option<Arc<dyn LocalShards>>,
+    pub(crate) local: Option<Arc<dyn LocalShards>>,
+    pub(crate) tenant_shards: TenantShards,
     pub(crate) blocks: Blocks,
     pub(crate) manifests: Manifests,
 }
@@ -75,6 +77,7 @@ impl Querier {
         Self {
             shards: Shards { client, nodes, clock, rng, metrics: Metrics::new(&registry), zone: "".into() },
             local,
+            tenant_shards: TenantShards::default(),
             blocks,
             manifests,
         }
@@ -142,8 +145,8 @@ impl Querier {
                 self.shards.ask(shard, Consistency::StaleOk, ask).await
             }
         };
-        let of_all = |shards: Vec<ShardId>| try_join_all(shards.into_iter().map(of_shard).collect::<Vec<_>>());
-        let replies = self.read_all_shards(Consistency::StaleOk, of_all, |_| 0).await?;
+        let of_all = |asked: Asked| try_join_all(asked.shards.into_iter().map(of_shard).collect::<Vec<_>>());
+        let replies = self.read_all_shards((Some(tenant), Consistency::StaleOk), of_all, |_| 0).await?;
         let mut said: BTreeMap<Box<str>, BTreeSet<Metadata>> = BTreeMap::new();
         for family in replies.into_iter().flat_map(|reply| reply.families) {
             let Ok(metric_type) = family.metric_type.parse() else { continue };
@@ -190,6 +193,10 @@ pub(crate) struct Storage {
 }
 
 impl Storage {
+    fn reader(&self) -> (Option<&TenantId>, Consistency) {
+        (Some(&self.tenant), self.consistency)
+    }
+
     fn label_source<'a>(&'a self, name: Option<&'a str>) -> LabelSource<'a> {
         LabelSource { shards: &self.querier.shards, tenant: &self.tenant, consistency: self.consistency, name }
     }
@@ -197,12 +204,14 @@ impl Storage {
     /// The request to each shard that may have series, and the other shards.
     async fn selections(
         &self,
-        mut shards: Vec<ShardId>,
+        Asked { mut shards, others }: Asked,
         select: &Select,
         budget: &Budget,
     ) -> Result<(Vec<ShardSelection>, Vec<(ShardId, Held)>), QueryError> {
-        let skipped = self.locations.without(&select.matchers, &shards, self.label_source(Some(METRIC_NAME))).await?;
+        let mut skipped =
+            self.locations.without(&select.matchers, &shards, self.label_source(Some(METRIC_NAME))).await?;
         shards.retain(|shard| skipped.binary_search_by_key(shard, |(shard, _)| *shard).is_err());
+        skipped.extend(others);
         Ok((shards.into_iter().map(|shard| self.selection(shard, select, budget)).collect(), skipped))
     }
 
@@ -231,15 +240,16 @@ impl Storage {
 
     /// What each shard holds, and the series of the shards.
     pub(crate) async fn open_shards(&self, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
-        let open = |shards| self.open_these(shards, select, budget).boxed();
-        self.querier.read_all_shards(self.consistency, open, |(held, _)| last_move(held)).await
+        let open = |asked| self.open_these(asked, select, budget).boxed();
+        self.querier.read_all_shards(self.reader(), open, |(held, _)| last_move(held)).await
     }
 
-    async fn open_these(&self, shards: Vec<ShardId>, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
+    async fn open_these(&self, asked: Asked, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
         // Aggregates are read only up to the oldest sample of the shards, which local replicas do not report.
-        let local = if select.hints.hourly && self.local.is_none() { None } else { self.local_replicas(&shards).await };
+        let local =
+            if select.hints.hourly && self.local.is_none() { None } else { self.local_replicas(&asked.shards).await };
         let Some(replicas) = local else {
-            return self.ask_shards(shards, select, budget).boxed().await;
+            return self.ask_shards(asked, select, budget).boxed().await;
         };
         let (mut all_held, mut streams) = (Vec::with_capacity(replicas.len()), Vec::new());
         for (shard, replica) in replicas.iter() {
@@ -257,8 +267,8 @@ impl Storage {
         Ok((all_held, streams))
     }
 
-    async fn ask_shards(&self, shards: Vec<ShardId>, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
-        let (mut selections, mut held) = self.selections(shards, select, budget).await?;
+    async fn ask_shards(&self, asked: Asked, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
+        let (mut selections, mut held) = self.selections(asked, select, budget).await?;
         let (shards, mut streams) = (&self.querier.shards, Vec::new());
         for response in ask_nodes(shards, &selections, |any| any.to_wire(None)).await {
             let answered = selections.extract_if(.., |selection| response.headers.contains_key(&selection.shard));
@@ -281,15 +291,15 @@ impl Storage {
     /// See [`Queryable::push_down`]. Also returns the last move of a slot that the shards took part in.
     async fn push_down_to(
         &self,
-        shards: Vec<ShardId>,
+        asked: Asked,
         request: &PushDownRequest,
         budget: &Budget,
     ) -> Result<Option<(PartialAggregates, u64)>, QueryError> {
         // Nothing is sent that partial aggregates could make smaller. A single query gains from them by using several threads.
-        if self.local.is_some() && self.local_replicas(&shards).await.is_some() {
+        if self.local.is_some() && self.local_replicas(&asked.shards).await.is_some() {
             return Ok(None);
         }
-        let (selections, skipped) = self.selections(shards, &request.select, budget).await?;
+        let (selections, skipped) = self.selections(asked, &request.select, budget).await?;
         let Some(version) = self.only_in_others(&request.select, &skipped)? else {
             self.dropped.note(request.select.range.end().as_ms());
             return Ok(None);
@@ -301,12 +311,12 @@ impl Storage {
     /// See [`Queryable::count`]. Also returns the last move of a slot that the shards took part in.
     async fn count_in(
         &self,
-        shards: Vec<ShardId>,
+        asked: Asked,
         request: &CountRequest,
         budget: &Budget,
     ) -> Result<Option<(CountParts, u64)>, QueryError> {
-        let Some(replicas) = self.local_replicas(&shards).await else {
-            let (selections, skipped) = self.selections(shards, &request.select, budget).await?;
+        let Some(replicas) = self.local_replicas(&asked.shards).await else {
+            let (selections, skipped) = self.selections(asked, &request.select, budget).await?;
             let Some(version) = self.only_in_others(&request.select, &skipped)? else { return Ok(None) };
             let counted = crate::count::count(&self.querier.shards, &selections, request, version).await;
             return Ok(counted.map(|(parts, of_asked)| (parts, last_move(&skipped).max(of_asked))));
@@ -326,6 +336,19 @@ impl Storage {
             last_move = replica.last_move().max(last_move);
         }
         Ok(Some((CountParts { parts, charge }, last_move)))
+    }
+
+    /// See [`Queryable::count_pairs`]. Also returns the last move of a slot that the shards took part in.
+    async fn count_pairs_in(
+        &self,
+        asked: Asked,
+        select: &Select,
+        budget: &Budget,
+    ) -> Result<Option<(PairCounts, u64)>, QueryError> {
+        let (selections, skipped) = self.selections(asked, select, budget).await?;
+        let Some(version) = self.only_in_others(select, &skipped)? else { return Ok(None) };
+        let counted = crate::pairs::count_pairs(&self.querier.shards, &selections, version).await;
+        Ok(counted.map(|(counts, of_asked)| (counts, last_move(&skipped).max(of_asked))))
     }
 
     fn reading(&self) -> Reading<'_> {
@@ -362,9 +385,12 @@ impl Heads for Storage {
         budget: &'a Budget,
     ) -> BoxFuture<'a, Result<Answered, QueryError>> {
         Box::pin(async move {
-            let ask =
-                |shards: Vec<ShardId>| async move { self.label_source(name).charged(&shards, query, budget).await };
-            self.querier.read_all_shards(self.consistency, ask, |(held, ..)| last_move(held)).await
+            let ask = |Asked { shards, others }| async move {
+                let mut answered = self.label_source(name).charged(&shards, query, budget).await?;
+                answered.0.extend(others);
+                Ok(answered)
+            };
+            self.querier.read_all_shards(self.reader(), ask, |(held, ..)| last_move(held)).await
         })
     }
 }
@@ -388,8 +414,8 @@ impl Queryable for Storage {
     ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
         let budget = budget.clone();
         Box::pin(async move {
-            let ask = |shards| self.push_down_to(shards, &request, &budget).boxed();
-            let answer = self.querier.read_all_shards(self.consistency, ask, |it| it.as_ref().map_or(0, |it| it.1));
+            let ask = |asked| self.push_down_to(asked, &request, &budget).boxed();
+            let answer = self.querier.read_all_shards(self.reader(), ask, |it| it.as_ref().map_or(0, |it| it.1));
             Ok(answer.await?.map(|(partials, _)| partials))
         })
     }
@@ -402,9 +428,18 @@ impl Queryable for Storage {
     fn count(&self, request: CountRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
         let budget = budget.clone();
         Box::pin(async move {
-            let count = |shards| self.count_in(shards, &request, &budget).boxed();
-            let answer = self.querier.read_all_shards(self.consistency, count, |it| it.as_ref().map_or(0, |it| it.1));
+            let count = |asked| self.count_in(asked, &request, &budget).boxed();
+            let answer = self.querier.read_all_shards(self.reader(), count, |it| it.as_ref().map_or(0, |it| it.1));
             Ok(answer.await?.map(|(parts, _)| parts))
+        })
+    }
+
+    fn count_pairs(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<Option<PairCounts>, QueryError>> {
+        let budget = budget.clone();
+        Box::pin(async move {
+            let count = |asked| self.count_pairs_in(asked, &select, &budget).boxed();
+            let answer = self.querier.read_all_shards(self.reader(), count, |it| it.as_ref().map_or(0, |it| it.1));
+            Ok(answer.await?.map(|(counts, _)| counts))
         })
     }
 
@@ -431,8 +466,8 @@ impl Queryable for Storage {
             let state =
                 self.querier.state_with_deletions(&self.querier.held(&self.tenant, self.consistency).await?).await?;
             let reader = (&self.tenant, self.consistency);
-            let ask = |shards| exemplars(&self.querier.shards, shards, reader, &query, &budget);
-            let mut found = self.querier.read_all_shards(self.consistency, ask, |_| 0).await?;
+            let ask = |asked: Asked| exemplars(&self.querier.shards, asked.shards, reader, &query, &budget);
+            let mut found = self.querier.read_all_shards(self.reader(), ask, |_| 0).await?;
             Mask::new(&state, &self.tenant, &[], TimeRange::ALL).apply_to_exemplars(&mut found);
             Ok(found)
         })

@@ -14,9 +14,11 @@ mod keys;
 mod local;
 mod merge;
 mod order;
+mod pairs;
 mod push_down;
 mod queryable;
 mod samples;
+mod scoped;
 mod series;
 pub mod start_time;
 mod texts;
@@ -32,12 +34,14 @@ pub use hours::{Aggregated, Edge, HOUR_MS, Hour, HourColumn, HourEncoder, HourFi
 pub use keys::{DivideRequest, Division, KeyRange, KeySample};
 pub use local::{LocalSelection, LocalShard, LocalShards};
 pub use merge::merge;
+pub use pairs::{PairCount, PairCounts, PairsPart};
 pub use push_down::{
     NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
     PushDownRequest,
 };
 pub use queryable::{ExemplarQuery, Hints, LabelQuery, Queryable, Select, SeriesExemplars, SeriesStream};
 pub use samples::Samples;
+pub use scoped::{Scoped, narrow};
 pub use series::{Chunk, Series};
 pub use texts::Texts;
 pub use times::Times;

@@ -38,6 +38,8 @@ pub struct PushDownQuery {
     pub features: Vec<String>,
     /// The part to evaluate: the position of a stage in the plan.
     pub stage: u32,
+    /// How many of the last matchers of the selection are not in the query, but those of a [`Scoped`](crate::Scoped) storage.
+    pub scope_matchers: u32,
 }
 
 /// The partial aggregates of several parts of storage.

@@ -9,7 +9,7 @@ use model::{Exemplar, Labels, Matcher, TimeRange, Timestamp};
 
 use crate::{
     Aggregated, Budget, Charge, CountParts, CountRequest, DivideRequest, Division, History, HistoryEnd, KeyRange,
-    PartialAggregates, PushDownRequest, QueryError, Series, Texts,
+    PairCounts, PartialAggregates, PushDownRequest, QueryError, Series, Texts,
 };
 
 /// A request for series.
@@ -152,6 +152,15 @@ pub trait Queryable: Send + Sync {
     /// # Errors
     /// As [`Queryable::select`].
     fn count(&self, _request: CountRequest, _budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// The number of matching series with each label pair. `None` if storage can't count them itself, so that they must be selected
+    /// instead.
+    ///
+    /// # Errors
+    /// As [`Queryable::select`].
+    fn count_pairs(&self, _select: Select, _budget: &Budget) -> BoxFuture<'_, Result<Option<PairCounts>, QueryError>> {
         Box::pin(async { Ok(None) })
     }
 

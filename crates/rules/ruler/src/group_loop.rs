@@ -23,11 +23,11 @@ use crate::metrics::{Metrics, of_group};
 use crate::outage::Outage;
 use crate::plan::Plan;
 use crate::progress::Progress;
+use crate::queries::with_scope;
 use crate::restore;
 use crate::rule_state::{RuleState, Tick, group_id};
 use crate::ruler::Storage;
 use crate::schedule::Schedule;
-use crate::scope::with_scope;
 use crate::status::GroupStatus;
 
 /// After this many slow evaluations in a row, the group itself is too slow. Fewer may have waited for the election of a shard's leader.

@@ -26,7 +26,6 @@ mod rule_state;
 mod ruler;
 mod saved;
 mod schedule;
-mod scope;
 mod status;
 
 pub use backfill::Backfill;

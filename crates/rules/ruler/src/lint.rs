@@ -8,7 +8,7 @@ use futures::TryStreamExt;
 use model::{Labels, METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp, format_duration};
 use parking_lot::Mutex;
 use rules::{Group, Rule};
-use series::{Budget, Consistency, Hints, QueryError, Samples, Select, Series};
+use series::{Budget, Consistency, Hints, QueryError, Samples, Select, Series, narrow};
 use stdx::Instant;
 use tokio::sync::watch;
 use xxhash_rust::xxh3::xxh3_64;
@@ -16,7 +16,6 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::catch_up::at;
 use crate::group_loop::{Order, Shared};
 use crate::queries::{EngineQueries, RuleQueries};
-use crate::scope::narrow;
 use crate::status::GroupStatus;
 
 /// How many evaluations pass before a new rule is checked, so that the series of other new rules exist.

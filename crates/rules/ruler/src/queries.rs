@@ -7,16 +7,15 @@ use std::time::Duration;
 use engine::{Engine, Matrix, PushDown, QueryRequest, Value};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use model::Labels;
+use model::{Labels, LabelsBuilder};
 use promql::Expr;
 use rules::{Queries, Rule};
-use series::{Budget, QueryError, Queryable};
+use series::{Budget, QueryError, Queryable, Scoped};
 use stdx::ByteSize;
 use template::Sample;
 
 use crate::failure::Failure;
 use crate::outage::Outage;
-use crate::scope::{Scoped, with_scope};
 
 /// The engine over the storage of one tenant.
 #[derive(Clone)]
@@ -108,6 +107,18 @@ pub(crate) struct RuleQueries<'a> {
     rule: &'a Rule,
     scope: &'a Labels,
     storage_failed: AtomicBool,
+}
+
+/// Adds the labels of a scope to a result.
+pub(crate) fn with_scope(labels: Labels, scope: &Labels) -> Labels {
+    if scope.is_empty() {
+        return labels;
+    }
+    let mut all = LabelsBuilder::from(labels);
+    for (name, value) in scope.iter() {
+        all.set(name, value);
+    }
+    all.build()
 }
 
 impl<'a> RuleQueries<'a> {

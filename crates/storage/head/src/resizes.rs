@@ -75,6 +75,11 @@ impl Head {
 }
 
 impl HeadView {
+    /// A number that is at least that of the last resize of a tenant that this head took part in.
+    pub fn last_resize(&self, tenant: &TenantId) -> u64 {
+        self.0.resizes.get(tenant).map_or(self.0.resizes_over, |resize| resize.id)
+    }
+
     /// The tenants that were fenced last by a resize up to `over`.
     pub fn fenced_tenants(&self, over: u64) -> impl Iterator<Item = &TenantId> {
         self.0.resizes.iter().filter(move |(_, resize)| resize.id <= over).map(|(tenant, _)| tenant)

@@ -2,6 +2,7 @@
 
 mod count;
 mod cut_contents;
+mod pairs;
 mod ranked;
 mod reading;
 

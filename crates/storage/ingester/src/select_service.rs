@@ -240,7 +240,7 @@ fn header(applied_count: u64, view: &ShardView, tenant: &TenantId) -> select::He
         catalog_version,
         oldest_ms,
         deletions_version: view.deletions_version(),
-        last_move: view.last_move_of_all(),
+        last_move: view.last_move_of_all().max(view.last_resize(tenant)),
     }
 }
 

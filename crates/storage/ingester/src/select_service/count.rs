@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::{StreamExt, stream};
 use proto::select as wire;
 use proto::select::select_frame::Frame;
-use select_wire::counted_to_wire;
+use select_wire::{counted_to_wire, identities_of_wire, pairs_to_wire};
 use series::{CountRequest, Hints, QueryError, Select};
 
 use super::{CancelGuard, Frames, ReadScope, ReplyFormat, Viewed, send};
@@ -45,6 +45,36 @@ pub(super) async fn count(
         room -= part.size_bytes();
         for batch in counted_to_wire(&part) {
             if !send(frames, replica.shard.0, Frame::Counted(batch)).await {
+                return declined;
+            }
+        }
+    }
+    Frame::End(wire::End {})
+}
+
+/// Sends the counts of some shards by label pair, and returns the last frame.
+pub(super) async fn count_pairs(
+    replicas: &Replicas,
+    views: Vec<Viewed>,
+    scope: &Arc<ReadScope>,
+    query: &wire::PairsQuery,
+    frames: &Frames,
+) -> Frame {
+    let (declined, guard) = (Frame::Declined(wire::Declined {}), CancelGuard::default());
+    let Some(only) = identities_of_wire(&query.only).map(Arc::<[u64]>::from) else { return declined };
+    let shards = views.into_iter().map(|Viewed { replica, view, .. }| {
+        let (scope, only, is_wanted) = (scope.clone(), only.clone(), guard.is_wanted());
+        let counting = move || {
+            let only = Some(&*only).filter(|only| !only.is_empty());
+            view.count_pairs(&scope.tenant, (&scope.matchers, scope.range), only, &is_wanted).map(pairs_to_wire)
+        };
+        async move { (replicas.reading().run(counting).await, replica.shard) }
+    });
+    let mut counted = stream::iter(shards.collect::<Vec<_>>()).buffer_unordered(CONCURRENCY);
+    while let Some((batches, shard)) = counted.next().await {
+        let Some(batches) = batches else { return declined };
+        for batch in batches {
+            if !send(frames, shard.0, Frame::Pairs(batch)).await {
                 return declined;
             }
         }

@@ -42,13 +42,14 @@ pub(super) async fn select(
         }
         let has_dropped = views.iter().any(|it| it.header.held_from_ms > scope.range.start().as_ms());
         let views = with_series(views, &scope);
-        let last = match (&request.push_down, &request.count) {
-            (None, None) => {
+        let last = match (&request.push_down, &request.count, &request.pairs) {
+            (None, None, None) => {
                 send_series(&replicas, views, &scope, ReplyFormat::of(&request), (&frames, ALL_SHARDS)).await
             }
             _ if has_dropped => Frame::Declined(select::Declined {}),
-            (None, Some(query)) => count::count(&replicas, views, &scope, (query, &request), &frames).await,
-            (Some(query), _) => {
+            (None, None, Some(query)) => count::count_pairs(&replicas, views, &scope, query, &frames).await,
+            (None, Some(query), _) => count::count(&replicas, views, &scope, (query, &request), &frames).await,
+            (Some(query), ..) => {
                 let shards = views.into_iter().map(|viewed| async {
                     let shard = viewed.replica.shard.0;
                     let last = push_down::aggregate_shard(&replicas, viewed, &scope, (query, &request), &frames).await;

@@ -7,14 +7,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::{BoxFuture, Either, select};
 use futures::{StreamExt, TryStreamExt, stream};
-use model::{ShardId, TenantId};
+use model::{Labels, MatchOp, Matcher, ShardId, TenantId};
 use proto::select as wire;
 use proto::select::select_frame::Frame;
 use proto::select::shard_error::Kind;
 use select_wire::{group_to_wire, partial_to_wire};
 use series::{
-    Budget, LabelQuery, PartialAggregate, PushDownQuery, PushDownRequest, QueryError, Queryable, Select, Series,
-    SeriesStream, Texts,
+    Budget, LabelQuery, PartialAggregate, PushDownQuery, PushDownRequest, QueryError, Queryable, Scoped, Select,
+    Series, SeriesStream, Texts,
 };
 use shard::ShardView;
 use stdx::{Clock, CpuPool};
@@ -41,11 +41,16 @@ pub(super) async fn aggregate_shard(
         return declined;
     }
     let budget = Budget::new(ReplyFormat::of(request).limit_bytes as u64);
-    let select = Select { matchers: scope.matchers.as_slice().into(), range: scope.range, hints: Default::default() };
+    let Some((matchers, labels)) = without_scope(&scope.matchers, query.scope_matchers) else { return declined };
+    let select = Select { matchers: matchers.into(), range: scope.range, hints: Default::default() };
     let request = PushDownRequest { select, query: query_of_wire(query) };
-    let local = ShardStorage { view, tenant: scope.tenant.clone(), reading: replicas.reading().clone() };
+    let mut local: Arc<dyn Queryable> =
+        Arc::new(ShardStorage { view, tenant: scope.tenant.clone(), reading: replicas.reading().clone() });
+    if !labels.is_empty() {
+        local = Arc::new(Scoped { all: local, scope: labels });
+    }
     let (clock, reading) = (replicas.clock(), replicas.reading().clone());
-    let aggregating = engine::evaluate_push_down(&request, Arc::new(local), budget, clock.clone(), reading);
+    let aggregating = engine::evaluate_push_down(&request, local, budget, clock.clone(), reading);
     match with_keep_alives(clock, replica.shard, frames, aggregating).await {
         Ok(Some(partial)) => send_partial(replica.shard, partial, frames).await,
         Err(QueryError::Corrupt(message)) => {
@@ -55,6 +60,14 @@ pub(super) async fn aggregate_shard(
         // The querier then selects the series itself, meets the same error, and can report it in the context of the query.
         Ok(None) | Err(_) => declined,
     }
+}
+
+/// The matchers of the query itself, and the labels that the last `count` ones ask for; `None` unless these are equalities.
+fn without_scope(matchers: &[Matcher], count: u32) -> Option<(&[Matcher], Labels)> {
+    let (own, of_scope) = matchers.split_at(matchers.len().checked_sub(count as usize)?);
+    let labels = Labels::from_pairs(of_scope.iter().map(|matcher| (matcher.name(), matcher.value())));
+    let is_valid = of_scope.iter().all(|it| it.op() == MatchOp::Equal) && labels.iter().count() == of_scope.len();
+    is_valid.then_some((own, labels))
 }
 
 /// Sends keep-alive frames to the client until `work` is done.
@@ -100,6 +113,7 @@ fn query_of_wire(query: &wire::PushDownQuery) -> PushDownQuery {
         max_samples: query.max_samples,
         features: query.features.clone(),
         stage: query.stage,
+        scope_matchers: 0,
     }
 }
 

@@ -6,29 +6,23 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt};
-use model::{Labels, LabelsBuilder, Matcher, TimeRange};
-use series::{Aggregated, Budget, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Texts};
+use model::{Labels, Matcher, TimeRange};
 
-/// The series of a storage that have certain labels, without these. Aggregations are not pushed down, since shards see the labels.
-pub(crate) struct Scoped {
-    pub(crate) all: Arc<dyn Queryable>,
-    pub(crate) scope: Labels,
-}
+use crate::{
+    Aggregated, Budget, CountParts, CountRequest, LabelQuery, PartialAggregates, PushDownRequest, QueryError,
+    Queryable, Select, Series, SeriesStream, Texts,
+};
 
-/// Adds the labels of a scope to a result.
-pub(crate) fn with_scope(labels: Labels, scope: &Labels) -> Labels {
-    if scope.is_empty() {
-        return labels;
-    }
-    let mut all = LabelsBuilder::from(labels);
-    for (name, value) in scope.iter() {
-        all.set(name, value);
-    }
-    all.build()
+/// The series of a storage that have certain labels, without these.
+pub struct Scoped {
+    /// The storage.
+    pub all: Arc<dyn Queryable>,
+    /// The labels.
+    pub scope: Labels,
 }
 
 /// Adds matchers for labels.
-pub(crate) fn narrow(matchers: &[Matcher], labels: &Labels) -> Arc<[Matcher]> {
+pub fn narrow(matchers: &[Matcher], labels: &Labels) -> Arc<[Matcher]> {
     matchers.iter().cloned().chain(labels.iter().map(|(name, value)| Matcher::equal(name, value))).collect()
 }
 
@@ -53,6 +47,26 @@ impl Queryable for Scoped {
             });
             Ok(once.fuse().boxed())
         })
+    }
+
+    fn push_down(
+        &self,
+        mut request: PushDownRequest,
+        budget: &Budget,
+    ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
+        request.select.matchers = narrow(&request.select.matchers, &self.scope);
+        request.query.scope_matchers += self.scope.iter().count() as u32;
+        self.all.push_down(request, budget)
+    }
+
+    fn count(
+        &self,
+        mut request: CountRequest,
+        budget: &Budget,
+    ) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
+        request.select.matchers = narrow(&request.select.matchers, &self.scope);
+        request.by = request.by.iter().filter(|by| self.scope.iter().all(|(name, _)| name != **by)).cloned().collect();
+        self.all.count(request, budget)
     }
 
     fn aggregated(&self, range: TimeRange) -> Aggregated {
