@@ -45,6 +45,7 @@ interface Shard {
   pinned: boolean;
   recovering: boolean;
   slots: number;
+  stage: "starting" | "serving" | "retired";
 }
 
 interface Member {
@@ -68,6 +69,9 @@ interface Status {
   warnings: string[];
   nodes: Node[];
   shards: Shard[];
+  /** A number, `auto`, or empty. */
+  wantedShards: string;
+  isResharding: boolean;
   slotMoves: { slot: number; from: number; to: number }[];
   rings: { name: string; scrapers: number; targets: number; externalLabels: string[]; tenants: string[] }[];
   scrapers: Member[];
@@ -150,6 +154,7 @@ function Overview({ status }: { status: Status }) {
       <h2>Compaction</h2>
       <Compaction status={status.compaction} />
       <h2>Shards</h2>
+      {status.isResharding && <p class="remark">The number of shards is changing{status.wantedShards && ` to ${status.wantedShards === "auto" ? "follow the load" : status.wantedShards}`}.</p>}
       <GrowingTable
         label="Shards"
         rows={status.shards}
@@ -211,6 +216,8 @@ function newest(replica: Replica | undefined): string {
 function changes(shard: Shard): string {
   const lists: [string, number[]][] = [["joining", shard.joining], ["leaving", shard.leaving], ["rebuilding", shard.rebuilding]];
   const texts = lists.filter(([, nodes]) => nodes.length > 0).map(([what, nodes]) => `${what}: ${nodes.join(", ")}`);
+  if (shard.stage === "starting") texts.push("new: gets slots once it has a leader");
+  if (shard.stage === "retired") texts.push("retired: is removed when its samples are in the bucket");
   if (shard.recovering) texts.push("recovering after the loss of a majority");
   if (shard.pinned) texts.push("placed by an operator");
   return texts.join("; ");
