@@ -203,10 +203,15 @@ impl Cluster {
                 let tenant = proto::meta::Tenant { name: tenant.as_str().to_owned(), resize: 0, slot_count: 1 };
                 [Command::ResizeTenant(tenant), Command::TenantResized(resize)]
             });
-            let encoded = commands.map(|command| proto::meta::Command { command: Some(command) }.encode_to_vec());
-            try_join_all(encoded.map(|command| meta.propose(command.into()))).await.unwrap();
+            let mut outcomes = Vec::new();
+            for command in commands {
+                let command = proto::meta::Command { command: Some(command) };
+                outcomes.push(meta.submit(command.encode_to_vec().into()).await.unwrap());
+            }
+            try_join_all(outcomes).await.unwrap();
         }
-        self.until("all tenants are listed", || self.map().tenants.len() == count as usize).await;
+        let state = self.operator.newest_state(LIMIT).await.unwrap();
+        assert_eq!(state.shard_map.as_ref().unwrap().tenants.len(), count as usize, "all tenants are listed");
     }
 
     /// Kills and starts one scraper after the other, and waits until all targets have owners.
