@@ -12,7 +12,7 @@ use futures::TryStreamExt;
 use model::{Labels, Matcher, RingName, Sample, ShardId, Slot, TenantId, TimeRange, Timestamp};
 use proto::entry::{Outcome, Record};
 use ring::ShardCount;
-use series::{Budget, Consistency, Hints, QueryError, Queryable, Samples, Select};
+use series::{Budget, Consistency, ExemplarQuery, Hints, QueryError, Queryable, Samples, Select};
 use sim::{FakeTarget, Outsider, World, is_stored, virtual_clock};
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
@@ -296,6 +296,10 @@ async fn a_small_tenant_is_read_without_the_shards_that_have_none_of_its_samples
     scrape_and_read(7).await;
     let of_all_shards = read(&outsider.storage(Consistency::Strong)).await;
     assert!(matches!(of_all_shards, Err(QueryError::Unavailable(_))), "{of_all_shards:?}");
+    // Exemplars stay in former shards for longer than samples.
+    let selectors = [vec![Matcher::equal("job", "fake")]].into();
+    let query = ExemplarQuery { selectors, start: Timestamp(START_MS), end: Timestamp(clock.wall_ms()) };
+    assert!(matches!(storage.exemplars(query, &Budget::unlimited()).await, Err(QueryError::Unavailable(_))));
     nodes.push(world.start(&name).await);
 
     for _ in 0..4 {

@@ -81,8 +81,9 @@ pub(crate) fn question(options: &EngineOptions, request: &QueryRequest, plan: &P
         timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
         max_samples: options.max_samples,
         features: features.names(),
+        // Each selection has its own stage.
         stage: 0,
-        scope_matchers: 0, // Each selection has its own.
+        scope_matchers: 0,
     }
 }
 

@@ -146,7 +146,8 @@ impl Querier {
             }
         };
         let of_all = |asked: Asked| try_join_all(asked.shards.into_iter().map(of_shard).collect::<Vec<_>>());
-        let replies = self.read_all_shards((Some(tenant), Consistency::StaleOk), of_all, |_| 0).await?;
+        // Metadata stay in the shard that has received them, which may have no samples of the tenant.
+        let replies = self.read_all_shards((None, Consistency::StaleOk), of_all, |_| 0).await?;
         let mut said: BTreeMap<Box<str>, BTreeSet<Metadata>> = BTreeMap::new();
         for family in replies.into_iter().flat_map(|reply| reply.families) {
             let Ok(metric_type) = family.metric_type.parse() else { continue };
@@ -467,7 +468,8 @@ impl Queryable for Storage {
                 self.querier.state_with_deletions(&self.querier.held(&self.tenant, self.consistency).await?).await?;
             let reader = (&self.tenant, self.consistency);
             let ask = |asked: Asked| exemplars(&self.querier.shards, asked.shards, reader, &query, &budget);
-            let mut found = self.querier.read_all_shards(self.reader(), ask, |_| 0).await?;
+            // Exemplars may outlive the samples of the tenant in a former shard.
+            let mut found = self.querier.read_all_shards((None, self.consistency), ask, |_| 0).await?;
             Mask::new(&state, &self.tenant, &[], TimeRange::ALL).apply_to_exemplars(&mut found);
             Ok(found)
         })
