@@ -14,6 +14,15 @@ fn shards(cluster: &Cluster) -> Value {
     status["shards"].as_array().unwrap()[1..].iter().map(|shard| json!([shard["shard"], shard["slots"]])).collect()
 }
 
+/// The shards whose files an ingester has removed, by its log: a replica has a folder only after its first snapshot. After a restart it
+/// may open a replica by an outdated map first, which gives another message.
+fn removed(cluster: &Cluster, ingester: &str) -> Vec<String> {
+    let messages =
+        ["replica removed shard=", "removed the files of a replica that moved while this node was down shard="];
+    let shard_of = |line: &str| messages.iter().find_map(|message| Some(line.split_once(message)?.1.to_owned()));
+    cluster.log(ingester).lines().filter_map(shard_of).collect()
+}
+
 /// Reads all acknowledged samples again and again until the slots have moved.
 fn reshard(cluster: &Cluster, fleet: &Fleet, count: &str) {
     std::thread::scope(|scope| {
@@ -38,6 +47,7 @@ fn shards_are_added_and_removed_without_losing_a_sample() {
     reshard(&cluster, &fleet, "5");
     assert_eq!(shards(&cluster), json!([[1, 820], [2, 819], [3, 819], [4, 819], [5, 819]]));
 
+    cluster.wait_until_settled();
     // This node learns of the removal when it is back, and its flag, which has not changed, reshards nothing.
     cluster.kill("ingester-3");
     reshard(&cluster, &fleet, "4");
@@ -45,9 +55,9 @@ fn shards_are_added_and_removed_without_losing_a_sample() {
     wait_until("the retired shard is removed", TIMEOUT, || (shards(&cluster) == four).then_some(()));
     check(&cluster, &fleet);
     cluster.restart("ingester-3");
-    let folder = cluster.path("ingester-3/node/shards");
-    wait_until("its files are removed", TIMEOUT, || (!folder.join("5").try_exists().unwrap()).then_some(()));
-    assert!(folder.join("4").try_exists().unwrap());
+    wait_until("its files are removed", TIMEOUT, || (!removed(&cluster, "ingester-3").is_empty()).then_some(()));
+    assert!(!cluster.path("ingester-3/node/shards/5").try_exists().unwrap());
     cluster.wait_until_settled();
+    assert_eq!(removed(&cluster, "ingester-3"), ["5"]);
     check(&cluster, &fleet);
 }
