@@ -234,7 +234,7 @@ fn the_messages_of_a_machine_grow_no_faster_than_the_cluster() {
         // The leader of meta tells every process of every restart and every move.
         let is_exempt = machine == "busiest ingester" && !["steady", "new tenants"].contains(&phase.name);
         assert!(is_exempt || ratios.packets < 2.5 && ratios.bytes < 2.5, "{}, {machine}:\n{growth}", phase.name);
-        // A scraper gets the whole map, which has about 100 kB, only when it starts.
+        // A scraper gets the whole map, which has tens of kilobytes, only when it starts.
         let is_starting = phase.name.contains("restart");
         assert!(machine != "median scraper" || is_starting || rates.bytes < 3_000.0, "{}:\n{growth}", phase.name);
     }
