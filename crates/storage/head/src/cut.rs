@@ -1,27 +1,34 @@
 //! Cuts windows, and drops shipped data.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use proto::entry::Shipped;
 
-use crate::granule::Granule;
+use crate::granule::{Closed, Granule, range_of};
 use crate::head::{CutGranules, Head, HeadLimits};
 use crate::members::NONE;
-use crate::tenant::{Owned, Owner, Place, TenantHead};
+use crate::segment::Segment;
+use crate::tenant::{Owner, Place, TenantHead};
 
 /// Decides which data are dropped.
 struct Dropping {
     end_ms: i64,
     /// Whether series are kept that have open samples before that time.
     keep_uncut: bool,
-    /// The addresses of the granules that are not shipped yet. They are kept regardless of their time.
-    unshipped: HashSet<*const Granule>,
+    /// The ids of the granules that are not shipped yet, ascending. They are kept regardless of their time.
+    unshipped: Vec<u64>,
 }
 
 impl Dropping {
-    fn drops(&self, granule: &Arc<Granule>) -> bool {
-        granule.range().end().as_ms() <= self.end_ms && !self.unshipped.contains(&Arc::as_ptr(granule))
+    fn drops(&self, granule: Granule) -> bool {
+        granule.range().end().as_ms() <= self.end_ms && self.unshipped.binary_search(&granule.id).is_err()
+    }
+
+    fn drops_all_of(&self, segment: &Segment) -> bool {
+        let (ids, end) = (segment.ids(), range_of(segment.last_ms(), segment.last_ms()).end());
+        let next_unshipped = self.unshipped.get(self.unshipped.partition_point(|id| *id < ids.start));
+        end.as_ms() <= self.end_ms && next_unshipped.is_none_or(|id| !ids.contains(id))
     }
 }
 
@@ -52,23 +59,18 @@ impl Head {
         let mut tenants = Vec::new();
         for tenant in self.tenants.keys().cloned().collect::<Vec<_>>() {
             let limits = self.limits;
-            let mut closed = Vec::new();
+            self.with_tenant(&tenant, |head, closed| head.close_before(end_ms, &limits, closed));
             let head = Arc::make_mut(self.tenants.get_mut(&tenant).expect("it is one of the keys"));
-            head.close_before(end_ms, &limits, &mut closed);
             head.pushed_families.expire(end_ms);
-            head.uncut.extend(closed.iter().cloned());
             let (granules, later) = std::mem::take(&mut head.uncut)
                 .into_iter()
-                .partition::<Vec<_>, _>(|owned| owned.granule.range().end().as_ms() <= end_ms);
-            head.uncut = later.into_iter().collect();
-            for owned in closed {
-                self.add_closed(&tenant, owned);
-            }
+                .partition::<imbl::Vector<_>, _>(|granule| granule.range().end().as_ms() <= end_ms);
+            head.uncut = later;
             if !granules.is_empty() {
-                tenants.push((tenant, granules.into_iter().collect()));
+                tenants.push((tenant, granules));
             }
         }
-        self.seal();
+        self.granules.seal();
         self.cuts.insert(cut, Arc::new(CutGranules { end_ms, tenants }));
         self.last_cut = cut;
         self.cut_end_ms = Some(end_ms);
@@ -87,25 +89,26 @@ impl Head {
         if drop_around_unshipped {
             // The cut may have had a backlog from before `held_from_ms`, which is dropped at once.
             let end_ms = drop_before_ms.max(self.held_from_ms);
-            let unshipped = self.unshipped_granules().map(Arc::as_ptr).collect();
+            let mut unshipped: Vec<u64> = self.unshipped_granules().map(|granule| granule.id).collect();
+            unshipped.sort_unstable();
             self.drop_data(&Dropping { end_ms, keep_uncut, unshipped });
             (self.held_from_ms, self.held_version) = (end_ms, catalog_version.max(self.held_version));
             return true;
         }
-        let first_needed = self.unshipped_granules().map(|granule| granule.range().start().as_ms()).min();
+        let first_needed = self.unshipped_granules().map(|granule| granule.first).min();
         let end_ms = drop_before_ms.min(first_needed.unwrap_or(i64::MAX));
         if end_ms > self.held_from_ms {
-            self.drop_data(&Dropping { end_ms, keep_uncut, unshipped: HashSet::new() });
+            self.drop_data(&Dropping { end_ms, keep_uncut, unshipped: Vec::new() });
             (self.held_from_ms, self.held_version) = (end_ms, catalog_version);
         }
         true
     }
 
     /// The granules that are in no cut, or in one that is not shipped.
-    fn unshipped_granules(&self) -> impl Iterator<Item = &Arc<Granule>> {
+    fn unshipped_granules(&self) -> impl Iterator<Item = &Granule> {
         let in_cuts = self.cuts.values().flat_map(|cut| cut.tenants.iter().flat_map(|(_, granules)| granules.iter()));
         let uncut = self.tenants.values().flat_map(|tenant| tenant.uncut.iter());
-        in_cuts.chain(uncut).map(|owned| &owned.granule)
+        in_cuts.chain(uncut)
     }
 
     fn drop_data(&mut self, dropping: &Dropping) {
@@ -119,15 +122,13 @@ impl Head {
                 self.tenants.remove(&tenant);
             }
         }
-        let is_needed =
-            |segment: &Arc<crate::Segment>| segment.entries.iter().any(|it| !dropping.drops(&it.owned.granule));
-        self.segments = self.segments.iter().filter(|segment| is_needed(segment)).cloned().collect();
+        self.granules.retain_segments(|segment| !dropping.drops_all_of(segment));
     }
 }
 
 impl TenantHead {
     /// Closes the open samples before `end_ms`.
-    fn close_before(&mut self, end_ms: i64, limits: &HeadLimits, closed: &mut Vec<Owned>) {
+    fn close_before(&mut self, end_ms: i64, limits: &HeadLimits, closed: &mut Closed<'_>) {
         for at in 0..self.targets.len() {
             let Some(place) = self.targets.get(at).and_then(Option::as_ref) else { continue };
             let is_due = place.open_start().is_some_and(|start| start < end_ms);
@@ -139,15 +140,14 @@ impl TenantHead {
             }
             let place = self.targets.get_mut(at).and_then(Option::as_mut).expect("it was there just now");
             let target = Arc::make_mut(place);
-            let mut granules = Vec::new();
+            let mut store = closed.of(Owner::Target(at as u32));
             if is_due {
-                granules.extend(target.close_granule());
+                target.close_granule(&mut store);
             }
-            granules.extend(target.close_late(end_ms));
+            target.close_late(end_ms, store);
             if is_silent {
                 target.make_dormant();
             }
-            closed.extend(granules.into_iter().map(|granule| Owned { owner: Owner::Target(at as u32), granule }));
         }
         for at in 0..self.standalone.len() {
             let Some(place) = self.standalone.get(at) else { continue };
@@ -155,10 +155,11 @@ impl TenantHead {
             if !is_due && !place.late().iter().any(|sample| sample.time < end_ms) {
                 continue;
             }
-            let mut standalone = self.standalone.get_mut(at);
-            let open = if is_due { standalone.close_granule() } else { None };
-            let granules = open.into_iter().chain(standalone.close_late(end_ms));
-            closed.extend(granules.map(|granule| Owned { owner: Owner::Standalone(at), granule }));
+            let (mut standalone, mut store) = (self.standalone.get_mut(at), closed.of(Owner::Standalone(at)));
+            if is_due {
+                standalone.close_granule(&mut store);
+            }
+            standalone.close_late(end_ms, &mut store);
         }
     }
 
@@ -197,9 +198,11 @@ impl TenantHead {
     /// Drops the old granules of a standalone series, and the series itself if it was pushed and is empty then.
     fn drop_of_standalone(&mut self, at: u32, dropping: &Dropping) {
         let Dropping { end_ms, keep_uncut, .. } = *dropping;
-        let is_old = |granule: &Arc<Granule>| dropping.drops(granule);
-        if self.standalone.get(at).is_some_and(|standalone| standalone.granules().iter().any(is_old)) {
-            self.standalone.get_mut(at).extra_mut().granules.retain(|granule| !is_old(granule));
+        if let Some(standalone) = self.standalone.get(at)
+            && standalone.granules().any(|granule| dropping.drops(granule))
+        {
+            let kept: Vec<Granule> = standalone.granules().filter(|granule| !dropping.drops(*granule)).collect();
+            self.standalone.get_mut(at).set_granules(&kept);
         }
         let over = self.standalone.get(at).filter(|it| it.is_pushed() && it.is_over(end_ms, keep_uncut));
         let Some(standalone) = over else { return };
@@ -215,7 +218,7 @@ impl TenantHead {
         let Dropping { end_ms, keep_uncut, .. } = *dropping;
         let Some(mut place) = self.targets.get_mut(at as usize).and_then(Option::take) else { return };
         let target = Arc::make_mut(&mut place);
-        target.granules.retain(|granule| !dropping.drops(granule));
+        target.granules.retain(|granule| !dropping.drops(*granule));
         self.make_timed_dormant(target, end_ms, keep_uncut);
         // A granule that is kept has all its series, including those that ended before `end_ms`.
         let first = target.first_time().unwrap_or(i64::MAX);

@@ -1,111 +1,169 @@
 //! Granules: closed pieces of encoded rows.
+//!
+//! A pushed series has granules of its own, about sixteen in a default local retention. So a granule has no allocation: its owner
+//! keeps its id and its times, and everything else is in the directory of its segment.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use model::{TimeRange, Timestamp};
-use parking_lot::Mutex;
-use xxhash_rust::xxh3::xxh3_64;
+use model::{TenantId, TimeRange, Timestamp};
 
-use crate::segment::SegmentError;
+use crate::piece::Piece;
+use crate::segment::{Entry, Segment, SegmentError};
+use crate::target::Frame;
+use crate::tenant::Owner;
 
-/// A closed piece of a target or of a standalone series: up to 128 rows, all of one block window.
-///
-/// Its bytes are immutable. They are in memory until its segment is saved, and in the mapped file afterwards.
-#[derive(Debug)]
-pub struct Granule {
-    pub(crate) range: TimeRange,
-    pub(crate) rows: u32,
-    pub(crate) series: u32,
-    checksum: u64,
-    place: Mutex<Place>,
-    /// Whether the checksum of the bytes at their current place was verified.
-    verified: AtomicBool,
-}
+/// The size of a segment's granules at which it is sealed.
+const SEGMENT_BYTES: usize = 4 << 20;
 
-#[derive(Debug)]
-struct Place {
-    bytes: Bytes,
-    is_mapped: bool,
+/// Refers to a closed piece of a target or of a standalone series: up to 128 rows, all of one block window.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Granule {
+    /// Ascends in the order in which granules were closed. It is not saved, and differs between replicas.
+    pub(crate) id: u64,
+    /// The time of its first sample, in ms.
+    pub(crate) first: i64,
+    /// The time of its last sample, in ms.
+    pub(crate) last: i64,
 }
 
 impl Granule {
-    /// Creates a granule from newly encoded bytes.
-    pub(crate) fn new(bytes: Bytes, range: TimeRange, rows: u32, series: u32) -> Arc<Self> {
-        let checksum = xxh3_64(&bytes);
-        let place = Mutex::new(Place { bytes, is_mapped: false });
-        Arc::new(Self { range, rows, series, checksum, place, verified: AtomicBool::new(true) })
+    pub(crate) fn range(self) -> TimeRange {
+        range_of(self.first, self.last)
     }
+}
 
-    /// Creates a granule from a mapped file. Its checksum is not verified yet.
-    pub(crate) fn mapped(bytes: Bytes, checksum: u64, range: TimeRange, rows: u32, series: u32) -> Arc<Self> {
-        let place = Mutex::new(Place { bytes, is_mapped: true });
-        Arc::new(Self { range, rows, series, checksum, place, verified: AtomicBool::new(false) })
-    }
+/// The granules of a head. Their bytes are in memory until their segment is saved, and in the mapped file afterwards.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Granules {
+    /// Ascending.
+    segments: Arc<[Arc<Segment>]>,
+    /// The number of the next segment.
+    next_segment: u64,
+    /// Those that are in no segment yet, in the order in which they were closed.
+    unsealed: imbl::Vector<Entry>,
+    unsealed_bytes: usize,
+    /// The id of the first of them.
+    first_unsealed: u64,
+}
 
-    /// The range from its first sample to just after its last one.
-    pub fn range(&self) -> TimeRange {
-        self.range
-    }
-
-    /// The first and the last time, in ms.
-    pub(crate) fn bounds(&self) -> (i64, i64) {
-        (self.range.start().as_ms(), self.range.end().as_ms() - 1)
-    }
-
-    pub(crate) fn checksum(&self) -> u64 {
-        self.checksum
-    }
-
-    /// The encoded piece, verified the first time it is read from a file.
-    ///
-    /// # Errors
-    /// If the bytes are damaged.
-    pub(crate) fn bytes(&self) -> Result<Bytes, SegmentError> {
-        let bytes = self.raw_bytes();
-        if !self.verified.load(Ordering::Relaxed) {
-            self.check(&bytes)?;
-            self.verified.store(true, Ordering::Relaxed);
+impl Granules {
+    /// The granules of a snapshot, whose ids are their positions in it.
+    pub(crate) fn loaded(segments: Vec<Arc<Segment>>, next_segment: u64, unsealed: imbl::Vector<Entry>) -> Self {
+        Self {
+            first_unsealed: segments.last().map_or(0, |segment| segment.ids().end),
+            segments: segments.into(),
+            next_segment,
+            unsealed_bytes: unsealed.iter().map(|entry| entry.piece.bytes.len()).sum(),
+            unsealed,
         }
-        Ok(bytes)
     }
 
-    /// Verifies the checksum, also if it was verified before.
+    pub(crate) fn segments(&self) -> &[Arc<Segment>] {
+        &self.segments
+    }
+
+    pub(crate) fn next_segment(&self) -> u64 {
+        self.next_segment
+    }
+
+    /// The id of the first granule that is in no segment, and all of them.
+    pub(crate) fn unsealed(&self) -> (u64, &imbl::Vector<Entry>) {
+        (self.first_unsealed, &self.unsealed)
+    }
+
+    /// The encoded piece of a granule, verified the first time it is read from a file.
     ///
     /// # Errors
     /// If it is damaged.
-    pub(crate) fn verify(&self) -> Result<(), SegmentError> {
-        self.check(&self.raw_bytes())
-    }
-
-    fn check(&self, bytes: &[u8]) -> Result<(), SegmentError> {
-        if xxh3_64(bytes) == self.checksum {
-            return Ok(());
+    pub(crate) fn bytes(&self, granule: Granule) -> Result<Bytes, SegmentError> {
+        match self.unsealed_entry(granule) {
+            Some(entry) => Ok(entry.piece.bytes.clone()),
+            None => self.segment_of(granule)?.bytes_of(granule),
         }
-        let (first, last) = self.bounds();
-        Err(SegmentError::Damaged(format!("the granule from {first} to {last} has a wrong checksum")))
     }
 
-    /// The encoded piece, not verified.
-    pub(crate) fn raw_bytes(&self) -> Bytes {
-        self.place.lock().bytes.clone()
+    /// The size of a granule and its number of series, for statistics. They are 0 if it is damaged, which reads and scrubs report.
+    pub(crate) fn extent(&self, granule: Granule) -> (usize, u32) {
+        match self.unsealed_entry(granule) {
+            Some(entry) => (entry.piece.bytes.len(), entry.series),
+            None => self.segment_of(granule).and_then(|segment| segment.extent_of(granule)).unwrap_or_default(),
+        }
     }
 
-    /// Replaces the bytes by the same ones in a mapped file.
-    pub(crate) fn moved_to(&self, bytes: Bytes) {
-        debug_assert_eq!(bytes.len(), self.place.lock().bytes.len());
-        *self.place.lock() = Place { bytes, is_mapped: true };
+    /// Makes a segment of the granules that are in none yet.
+    pub(crate) fn seal(&mut self) {
+        if self.unsealed.is_empty() {
+            return;
+        }
+        let segment = Segment::new(self.next_segment, self.first_unsealed, &std::mem::take(&mut self.unsealed));
+        (self.first_unsealed, self.unsealed_bytes) = (segment.ids().end, 0);
+        self.segments = self.segments.iter().cloned().chain([Arc::new(segment)]).collect();
+        self.next_segment += 1;
     }
 
-    /// Its size in memory; the bytes of a mapped file are not counted.
-    pub(crate) fn memory_bytes(&self) -> usize {
-        let place = self.place.lock();
-        size_of::<Self>() + if place.is_mapped { 0 } else { place.bytes.len() }
+    pub(crate) fn retain_segments(&mut self, is_needed: impl Fn(&Segment) -> bool) {
+        self.segments = self.segments.iter().filter(|segment| is_needed(segment)).cloned().collect();
     }
 
-    pub(crate) fn len_bytes(&self) -> usize {
-        self.place.lock().bytes.len()
+    /// The memory of the granules that are in no saved segment, and that of the tables of segments.
+    pub(crate) fn memory_bytes(&self) -> (usize, usize) {
+        let unsaved = self.segments.iter().map(|segment| segment.unsaved_bytes()).sum::<usize>();
+        let tables = self.segments.iter().map(|segment| segment.table_bytes()).sum();
+        (unsaved + self.unsealed_bytes + self.unsealed.len() * size_of::<Entry>(), tables)
+    }
+
+    fn unsealed_entry(&self, granule: Granule) -> Option<&Entry> {
+        self.unsealed.get(granule.id.checked_sub(self.first_unsealed)? as usize)
+    }
+
+    fn segment_of(&self, granule: Granule) -> Result<&Segment, SegmentError> {
+        let at = self.segments.partition_point(|segment| segment.ids().end <= granule.id);
+        let found = self.segments.get(at).filter(|segment| segment.ids().contains(&granule.id));
+        let Granule { first, last, .. } = granule;
+        let missing = || SegmentError::Damaged(format!("no segment has the granule from {first} to {last}"));
+        found.map(Arc::as_ref).ok_or_else(missing)
+    }
+}
+
+/// Takes the granules that one change of a tenant closes.
+pub(crate) struct Closed<'a> {
+    granules: &'a mut Granules,
+    tenant: &'a TenantId,
+    added: Vec<Granule>,
+}
+
+impl<'a> Closed<'a> {
+    pub(crate) fn new(granules: &'a mut Granules, tenant: &'a TenantId) -> Self {
+        Self { granules, tenant, added: Vec::new() }
+    }
+
+    /// All granules of the head.
+    pub(crate) fn all(&self) -> &Granules {
+        self.granules
+    }
+
+    /// A function that makes granules of an owner's pieces. It seals the open segment when that is full.
+    pub(crate) fn of(&mut self, owner: Owner) -> impl FnMut(Frame) -> Granule {
+        move |piece| {
+            let parsed = Piece::parse(&piece.bytes).expect("it was encoded by this process, or verified");
+            let series = (parsed.floats.iter().count() + parsed.histograms.iter().count()) as u32;
+            let all = &mut *self.granules;
+            let id = all.first_unsealed + all.unsealed.len() as u64;
+            let granule = Granule { id, first: piece.first, last: piece.last };
+            all.unsealed_bytes += piece.bytes.len();
+            all.unsealed.push_back(Entry { tenant: self.tenant.clone(), owner, piece, series });
+            if all.unsealed_bytes >= SEGMENT_BYTES {
+                all.seal();
+            }
+            self.added.push(granule);
+            granule
+        }
+    }
+
+    /// The granules that were closed, in order.
+    pub(crate) fn into_added(self) -> Vec<Granule> {
+        self.added
     }
 }
 

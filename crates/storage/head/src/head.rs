@@ -7,19 +7,14 @@ use index::Additions;
 use model::{Labels, Slot, TenantId};
 
 use crate::exemplars::Exemplars;
-use crate::memory::MemoryUse;
+use crate::granule::{Closed, Granule, Granules};
 use crate::resizes::Resize;
-use crate::segment::{Entry, Segment};
 use crate::slots::SlotState;
 use crate::standalone::{Bounds, Fingerprint};
-use crate::tenant::{Owned, TenantHead};
+use crate::tenant::TenantHead;
 use crate::view::HeadView;
 use record::{BACKLOGS, Outcome, PushOptions, PushedRef, RecordResult, Rejected, ScrapeRow, SentExemplar};
 
-/// The size of a segment's granules at which it is sealed.
-const SEGMENT_BYTES: usize = 4 << 20;
-/// The approximate memory for the elections of one target.
-const ELECTION_BYTES: usize = 256;
 /// How much older than the newest sample of its tenant a backlog may be, in ms: an outage over a long weekend fits.
 const BACKLOG_MS: i64 = 7 * 24 * 3_600_000;
 
@@ -95,12 +90,7 @@ pub struct HeadStats {
 pub struct Head {
     pub(crate) limits: HeadLimits,
     pub(crate) tenants: OrdMap<TenantId, Arc<TenantHead>>,
-    /// Granules that are in no segment yet, in the order in which they were closed.
-    pub(crate) unsealed: imbl::Vector<Entry>,
-    pub(crate) unsealed_bytes: usize,
-    pub(crate) segments: imbl::Vector<Arc<Segment>>,
-    /// The number of the next segment.
-    pub(crate) next_segment: u64,
+    pub(crate) granules: Granules,
     /// The granules of each cut that is not shipped, by tenant.
     pub(crate) cuts: OrdMap<u64, Arc<CutGranules>>,
     pub(crate) last_cut: u64,
@@ -130,7 +120,7 @@ pub struct Head {
 #[derive(Clone, Debug)]
 pub(crate) struct CutGranules {
     pub(crate) end_ms: i64,
-    pub(crate) tenants: Vec<(TenantId, imbl::Vector<Owned>)>,
+    pub(crate) tenants: Vec<(TenantId, imbl::Vector<Granule>)>,
 }
 
 impl Head {
@@ -283,36 +273,13 @@ impl Head {
     pub(crate) fn with_tenant<R>(
         &mut self,
         tenant: &TenantId,
-        change: impl FnOnce(&mut TenantHead, &mut Vec<Owned>) -> R,
+        change: impl FnOnce(&mut TenantHead, &mut Closed<'_>) -> R,
     ) -> R {
-        let mut closed = Vec::new();
+        let mut closed = Closed::new(&mut self.granules, tenant);
         let head = Arc::make_mut(self.tenants.entry(tenant.clone()).or_default());
         let result = change(head, &mut closed);
-        head.uncut.extend(closed.iter().cloned());
-        for owned in closed {
-            self.add_closed(tenant, owned);
-        }
+        head.uncut.extend(closed.into_added());
         result
-    }
-
-    /// Adds a closed granule to the open segment, and seals the segment if it is full.
-    pub(crate) fn add_closed(&mut self, tenant: &TenantId, owned: Owned) {
-        self.unsealed_bytes += owned.granule.len_bytes();
-        self.unsealed.push_back(Entry { tenant: tenant.clone(), owned });
-        if self.unsealed_bytes >= SEGMENT_BYTES {
-            self.seal();
-        }
-    }
-
-    /// Makes a segment of the granules that are in no segment yet.
-    pub(crate) fn seal(&mut self) {
-        if self.unsealed.is_empty() {
-            return;
-        }
-        let entries: Vec<Entry> = std::mem::take(&mut self.unsealed).into_iter().collect();
-        self.unsealed_bytes = 0;
-        self.segments.push_back(Arc::new(Segment::new(self.next_segment, entries)));
-        self.next_segment += 1;
     }
 
     /// An immutable view of the current state.
@@ -324,7 +291,7 @@ impl Head {
     pub fn stats(&self) -> HeadStats {
         let granules = |tenant: &Arc<TenantHead>| {
             let targets = tenant.targets.iter().flatten().map(|target| target.granules.len() as u64);
-            let standalone = tenant.standalone.iter().map(|standalone| standalone.granules().len() as u64);
+            let standalone = tenant.standalone.iter().map(|standalone| standalone.granule_count() as u64);
             targets.chain(standalone).sum::<u64>()
         };
         HeadStats {
@@ -340,29 +307,5 @@ impl Head {
     /// The number of series. Cheap.
     pub fn series_count(&self) -> u64 {
         self.tenants.values().map(|tenant| tenant.index.len()).sum()
-    }
-
-    /// Its size in memory. Walks over the whole head, so it should not be called for every append.
-    pub fn memory(&self) -> MemoryUse {
-        let mut used = MemoryUse { exemplars: self.exemplars.size_bytes(), ..MemoryUse::default() };
-        for tenant in self.tenants.values() {
-            let postings = tenant.index.labels().flat_map(|(_, values)| values.map(|(_, series)| series.size_bytes()));
-            used.index += tenant.index.text_bytes() + postings.sum::<usize>();
-            used.index += tenant.series.size_bytes();
-            used.targets += tenant.pushed_families.size_bytes() + tenant.elections.len() * ELECTION_BYTES;
-            for target in tenant.targets.iter().flatten() {
-                used.targets += target.meta_bytes();
-                used.samples +=
-                    target.sample_bytes + target.granules.iter().map(|granule| granule.memory_bytes()).sum::<usize>();
-            }
-            let (pages, buffers) = tenant.standalone.page_bytes();
-            used.targets += pages;
-            used.samples += buffers;
-            for standalone in tenant.standalone.iter() {
-                used.samples += standalone.extra_bytes()
-                    + standalone.granules().iter().map(|granule| granule.memory_bytes()).sum::<usize>();
-            }
-        }
-        used
     }
 }

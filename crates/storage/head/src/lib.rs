@@ -32,7 +32,6 @@ mod tenant;
 mod ticks;
 mod view;
 
-pub use granule::Granule;
 pub use head::{Head, HeadLimits, HeadStats};
 pub use memory::MemoryUse;
 pub use segment::{Segment, SegmentError, SegmentFile};

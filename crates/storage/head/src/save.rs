@@ -9,7 +9,6 @@ mod tenant;
 
 pub(crate) use target::{ticks_from_proto, ticks_to_proto, timed_from_proto, timed_to_proto};
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -19,10 +18,11 @@ use proto::{entry, head};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::exemplars::{Exemplars, Saved};
-use crate::granule::{Granule, range_of};
+use crate::granule::{Granule, Granules};
 use crate::head::{CutGranules, Head, HeadLimits};
 use crate::segment::{Entry, Segment, SegmentError, SegmentFile};
-use crate::tenant::{Owned, Owner, TenantHead};
+use crate::target::Frame;
+use crate::tenant::{Owner, TenantHead};
 use crate::view::HeadView;
 use crate::{resizes, slots};
 use record::SentExemplar;
@@ -35,32 +35,39 @@ fn damaged(what: impl Into<String>) -> SegmentError {
 }
 
 /// The number of each granule, in the order of segments and then of unsealed granules.
-#[derive(Default)]
-struct Numbers(HashMap<*const Granule, u64>);
+struct Numbers {
+    /// The first id and the first number of each segment, and of the unsealed granules.
+    firsts: Vec<(u64, u64)>,
+}
 
 impl Numbers {
-    fn of(head: &Head) -> Self {
-        let sealed = head.segments.iter().flat_map(|segment| segment.entries.iter());
-        let all = sealed.chain(head.unsealed.iter());
-        Self((0..).zip(all).map(|(number, entry)| (Arc::as_ptr(&entry.owned.granule), number)).collect())
+    fn of(granules: &Granules) -> Self {
+        let (mut firsts, mut number) = (Vec::new(), 0);
+        for ids in granules.segments().iter().map(|segment| segment.ids()) {
+            firsts.push((ids.start, number));
+            number += ids.end - ids.start;
+        }
+        firsts.push((granules.unsealed().0, number));
+        Self { firsts }
     }
 
-    fn get<'a>(&self, granules: impl IntoIterator<Item = &'a Arc<Granule>>) -> Vec<u64> {
-        let number = |granule| self.0.get(&Arc::as_ptr(granule)).copied();
-        granules
-            .into_iter()
-            .map(|granule| number(granule).expect("a granule that is held is in a segment or unsealed"))
-            .collect()
+    fn get(&self, granules: impl IntoIterator<Item = Granule>) -> Vec<u64> {
+        let number = |Granule { id, .. }| {
+            let begun = &self.firsts[..self.firsts.partition_point(|(first, _)| *first <= id)];
+            let (first, number) = begun.last().expect("a granule that is held is in a segment or unsealed");
+            number + (id - first)
+        };
+        granules.into_iter().map(number).collect()
     }
 }
 
 /// The granules of a file that is being loaded, by number.
-struct Granules(Vec<Owned>);
+struct Numbered(Vec<Granule>);
 
-impl Granules {
-    fn get(&self, numbers: &[u64]) -> Result<Vec<Owned>, SegmentError> {
-        let one = |number: &u64| usize::try_from(*number).ok().and_then(|number| self.0.get(number)).cloned();
-        let found: Option<Vec<Owned>> = numbers.iter().map(one).collect();
+impl Numbered {
+    fn get(&self, numbers: &[u64]) -> Result<Vec<Granule>, SegmentError> {
+        let one = |number: &u64| usize::try_from(*number).ok().and_then(|number| self.0.get(number)).copied();
+        let found: Option<Vec<Granule>> = numbers.iter().map(one).collect();
         found.ok_or_else(|| damaged("it refers to a granule that no segment has"))
     }
 }
@@ -81,7 +88,7 @@ impl HeadView {
     /// A hash of the whole state, which is equal on all replicas that have applied the same entries. Walks over the head, and
     /// temporarily needs as much memory as its open part.
     pub fn digest(&self) -> u128 {
-        let directory = |segment: &Segment| format!("{:032x}", xxh3_128(&segment.directory()));
+        let directory = |segment: &Segment| format!("{:032x}", segment.directory_hash());
         xxh3_128(&to_proto(&self.0, directory).encode_to_vec())
     }
 }
@@ -98,23 +105,23 @@ impl Head {
     ) -> Result<Self, SegmentError> {
         let bytes = zstd::decode_all(open_file).map_err(|error| damaged(error.to_string()))?;
         let saved = head::Head::decode(&bytes[..]).map_err(|error| damaged(error.to_string()))?;
-        let segments = saved.segments.iter().map(|saved| {
-            let (file, bytes) = segment(&saved.file)?;
-            Segment::open(saved.number, file, &bytes).map(Arc::new)
-        });
-        let segments = segments.collect::<Result<imbl::Vector<_>, _>>()?;
-        from_proto(saved, segments)
+        let mut sealed = Vec::new();
+        let open =
+            |saved: &head::Segment| Segment::open(saved.number, segment(&saved.file)?, &mut sealed).map(Arc::new);
+        let segments = saved.segments.iter().map(open).collect::<Result<_, _>>()?;
+        from_proto(saved, segments, Numbered(sealed))
     }
 }
 
 /// `file` returns the name of a segment's file.
 fn to_proto(head: &Head, file: impl Fn(&Segment) -> String) -> head::Head {
-    let numbers = Numbers::of(head);
-    let segments = head.segments.iter().map(|segment| head::Segment { number: segment.number(), file: file(segment) });
+    let numbers = Numbers::of(&head.granules);
+    let segments =
+        head.granules.segments().iter().map(|segment| head::Segment { number: segment.number(), file: file(segment) });
     let cuts = head.cuts.iter().map(|(cut, granules)| {
-        let tenants = granules.tenants.iter().map(|(tenant, owned)| head::TenantGroups {
+        let tenants = granules.tenants.iter().map(|(tenant, granules)| head::TenantGroups {
             tenant: tenant.as_str().to_owned(),
-            groups: numbers.get(owned.iter().map(|owned| &owned.granule)),
+            groups: numbers.get(granules.iter().copied()),
         });
         head::CutGroups { cut: *cut, end_ms: granules.end_ms, tenants: tenants.collect() }
     });
@@ -126,8 +133,8 @@ fn to_proto(head: &Head, file: impl Fn(&Segment) -> String) -> head::Head {
             max_exemplars: head.limits.max_exemplars,
         }),
         segments: segments.collect(),
-        unsealed: head.unsealed.iter().map(unsealed_to_proto).collect(),
-        next_segment: head.next_segment,
+        unsealed: head.granules.unsealed().1.iter().map(unsealed_to_proto).collect(),
+        next_segment: head.granules.next_segment(),
         tenants: head.tenants.iter().map(|(name, tenant)| tenant::to_proto(name, tenant, &numbers)).collect(),
         cuts: cuts.collect(),
         last_cut: head.last_cut,
@@ -143,10 +150,11 @@ fn to_proto(head: &Head, file: impl Fn(&Segment) -> String) -> head::Head {
     }
 }
 
-fn from_proto(saved: head::Head, segments: imbl::Vector<Arc<Segment>>) -> Result<Head, SegmentError> {
+fn from_proto(saved: head::Head, segments: Vec<Arc<Segment>>, mut granules: Numbered) -> Result<Head, SegmentError> {
     let unsealed = saved.unsealed.into_iter().map(unsealed_from_proto).collect::<Result<imbl::Vector<_>, _>>()?;
-    let sealed = segments.iter().flat_map(|segment| segment.entries.iter());
-    let granules = Granules(sealed.chain(unsealed.iter()).map(|entry| entry.owned.clone()).collect());
+    for Entry { piece, .. } in &unsealed {
+        granules.0.push(Granule { id: granules.0.len() as u64, first: piece.first, last: piece.last });
+    }
     let mut tenants = imbl::OrdMap::new();
     for tenant in saved.tenants {
         let (name, tenant): (TenantId, TenantHead) = tenant::from_proto(tenant, &granules)?;
@@ -170,10 +178,7 @@ fn from_proto(saved: head::Head, segments: imbl::Vector<Arc<Segment>>) -> Result
             max_exemplars: limits.max_exemplars,
         },
         tenants,
-        unsealed_bytes: unsealed.iter().map(|entry| entry.owned.granule.len_bytes()).sum(),
-        unsealed,
-        segments,
-        next_segment: saved.next_segment,
+        granules: Granules::loaded(segments, saved.next_segment, unsealed),
         cuts,
         last_cut: saved.last_cut,
         cut_end_ms: saved.cut_end_ms,
@@ -228,21 +233,20 @@ pub(crate) fn tenant_id(name: &str) -> Result<TenantId, SegmentError> {
 }
 
 fn unsealed_to_proto(entry: &Entry) -> head::Unsealed {
-    let Entry { tenant, owned: Owned { owner, granule } } = entry;
-    let (first_ms, last_ms) = granule.bounds();
+    let Entry { tenant, owner, piece, series } = entry;
     head::Unsealed {
         tenant: tenant.as_str().to_owned(),
         owner: owner.number(),
-        piece: granule.raw_bytes(),
-        first_ms,
-        last_ms,
-        rows: granule.rows,
-        series: granule.series,
+        piece: piece.bytes.clone(),
+        first_ms: piece.first,
+        last_ms: piece.last,
+        rows: piece.rows,
+        series: *series,
     }
 }
 
 fn unsealed_from_proto(saved: head::Unsealed) -> Result<Entry, SegmentError> {
     let owner = Owner::from_number(saved.owner).ok_or_else(|| damaged("a granule without an owner"))?;
-    let granule = Granule::new(saved.piece, range_of(saved.first_ms, saved.last_ms), saved.rows, saved.series);
-    Ok(Entry { tenant: tenant_id(&saved.tenant)?, owned: Owned { owner, granule } })
+    let piece = Frame { bytes: saved.piece, rows: saved.rows, first: saved.first_ms, last: saved.last_ms };
+    Ok(Entry { tenant: tenant_id(&saved.tenant)?, owner, piece, series: saved.series })
 }

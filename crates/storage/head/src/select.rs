@@ -142,7 +142,11 @@ impl HeadView {
             return Some(Selection { series: Ranked::none(), reading: None, keys: KeyRange::default() });
         };
         let series = head.ranked(&head.matching(matchers), is_wanted)?;
-        Some(Selection { series, reading: Some(Reading::new(head.clone(), range)), keys: KeyRange::default() })
+        Some(Selection {
+            series,
+            reading: Some(Reading::new(head.clone(), self.0.granules.clone(), range)),
+            keys: KeyRange::default(),
+        })
     }
 
     /// The label sets of a tenant that pass all matchers and have samples in the range, sorted. `None` if `is_wanted`, which is
@@ -425,9 +429,9 @@ impl Target {
 
 impl StandaloneSeries<'_> {
     fn has_samples_in(self, range: TimeRange) -> bool {
-        self.granules().iter().any(|granule| granule.range().overlaps(range))
-            || self.frames().iter().any(|frame| frame.range().overlaps(range))
-            || self.open_bounds().is_some_and(|(first, last)| crate::granule::range_of(first, last).overlaps(range))
+        self.open_bounds().is_some_and(|(first, last)| crate::granule::range_of(first, last).overlaps(range))
+            || self.frames().any(|frame| frame.range().overlaps(range))
+            || self.granules().any(|granule| granule.range().overlaps(range))
             || self.late().iter().any(|sample| range.contains(model::Timestamp(sample.time)))
     }
 }

@@ -2,6 +2,8 @@
 
 mod append;
 mod blocks;
+mod closed;
+mod lists;
 mod packed;
 mod table;
 
@@ -13,7 +15,7 @@ use index::PairId;
 use model::{Histogram, Labels, LabelsRef, TimeRange, Value, is_stale};
 use series::{Chunk, QueryError, Samples, Series, Times};
 
-use crate::granule::Granule;
+use crate::granule::Granules;
 use crate::head::Rules;
 use crate::piece::{self, OpenPiece, SectionWriter};
 use crate::row::histogram_bytes;
@@ -37,14 +39,11 @@ pub(crate) struct StandaloneMut<'a> {
     slot: usize,
 }
 
-/// The data of a series that most appends don't touch.
+/// The data that few series have.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Extra {
-    /// Encoded samples before the open ones, of the same window.
-    pub(crate) frames: Vec<Frame>,
+struct Extra {
     /// Out-of-order samples, in the order in which they were appended.
-    pub(crate) late: Vec<Timed>,
-    pub(crate) granules: Vec<Arc<Granule>>,
+    late: Vec<Timed>,
     plain: Option<Box<Plain>>,
 }
 
@@ -104,6 +103,13 @@ pub(crate) struct Bounds {
     /// Whether out-of-order samples are accepted.
     pub(crate) takes_out_of_order: bool,
     pub(crate) window_ms: i64,
+}
+
+impl Extra {
+    fn size_bytes(&self) -> usize {
+        let plain = self.plain.iter().flat_map(|plain| plain.samples.iter().chain([&plain.last]));
+        size_of::<Self>() + plain.chain(&self.late).map(Timed::size_bytes).sum::<usize>()
+    }
 }
 
 impl Timed {
@@ -179,16 +185,8 @@ impl<'a> StandaloneSeries<'a> {
         self.pairs().next().is_some()
     }
 
-    pub(crate) fn frames(self) -> &'a [Frame] {
-        self.page.extra(self.slot).map_or(&[], |extra| &extra.frames)
-    }
-
     pub(crate) fn late(self) -> &'a [Timed] {
         self.page.extra(self.slot).map_or(&[], |extra| &extra.late)
-    }
-
-    pub(crate) fn granules(self) -> &'a [Arc<Granule>] {
-        self.page.extra(self.slot).map_or(&[], |extra| &extra.granules)
     }
 
     /// The newest sample, which may be in a frame or in another shard.
@@ -229,16 +227,6 @@ impl<'a> StandaloneSeries<'a> {
         self.page.extra(self.slot)?.plain.as_deref()
     }
 
-    /// The memory of the samples that are neither packed nor in a granule.
-    pub(crate) fn extra_bytes(self) -> usize {
-        let Some(Extra { frames, late, plain, .. }) = self.page.extra(self.slot) else { return 0 };
-        let samples = plain.iter().flat_map(|plain| plain.samples.iter().chain([&plain.last])).chain(late);
-        let encoded = frames.iter().map(|frame| frame.bytes.len());
-        size_of::<Extra>()
-            + frames.capacity() * size_of::<Frame>()
-            + encoded.chain(samples.map(Timed::size_bytes)).sum::<usize>()
-    }
-
     /// The time of the oldest sample that is not in a granule.
     pub(crate) fn oldest_open(self) -> Option<i64> {
         self.late().iter().map(|sample| sample.time).chain(self.open_start()).min()
@@ -246,22 +234,20 @@ impl<'a> StandaloneSeries<'a> {
 
     /// The time of the first in-order sample that is not in a granule.
     pub(crate) fn open_start(self) -> Option<i64> {
-        self.frames().first().map(|frame| frame.first).or_else(|| self.open_bounds().map(|(first, _)| first))
+        self.frames().next().map(|frame| frame.first).or_else(|| self.open_bounds().map(|(first, _)| first))
     }
 
     /// Reads the samples in a range.
     ///
     /// # Errors
     /// If data are damaged.
-    pub(crate) fn read(self, range: TimeRange) -> Result<Samples, QueryError> {
+    pub(crate) fn read(self, range: TimeRange, granules: &Granules) -> Result<Samples, QueryError> {
         let corrupt = |error: &dyn std::fmt::Display| QueryError::Corrupt(error.to_string());
         let mut pieces = Vec::new();
-        for granule in self.granules().iter().filter(|granule| granule.range().overlaps(range)) {
-            pieces.push(granule.bytes().map_err(|error| corrupt(&error))?);
+        for granule in self.granules().filter(|granule| granule.range().overlaps(range)) {
+            pieces.push(granules.bytes(granule).map_err(|error| corrupt(&error))?);
         }
-        pieces.extend(
-            self.frames().iter().filter(|frame| frame.range().overlaps(range)).map(|frame| frame.bytes.clone()),
-        );
+        pieces.extend(self.frames().filter(|frame| frame.range().overlaps(range)).map(|frame| frame.read().bytes));
         let mut late = self.late().to_vec();
         late.sort_by_key(|sample| sample.time);
         pieces.extend(
@@ -282,7 +268,7 @@ impl<'a> StandaloneSeries<'a> {
     /// Whether the series can be dropped with all data before `end_ms`.
     pub(crate) fn is_over(self, end_ms: i64, keep_uncut: bool) -> bool {
         let is_old = self.last().is_none_or(|last| last.time < end_ms);
-        is_old && self.granules().is_empty() && !(keep_uncut && self.oldest_open().is_some())
+        is_old && self.granule_count() == 0 && !(keep_uncut && self.oldest_open().is_some())
     }
 }
 

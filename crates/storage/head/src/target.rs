@@ -9,6 +9,7 @@ use model::{Histogram, LayoutHash, Metadata, TargetId, TimeRange};
 use crate::bits::Bits;
 use crate::granule::{Granule, range_of};
 use crate::members::{Members, NONE};
+use crate::memory::MemoryUse;
 use crate::piece;
 use crate::row::{Row, States, encode_frame};
 use crate::starts::Starts;
@@ -65,7 +66,7 @@ pub(crate) struct Target {
     pub(crate) frames: Vec<Frame>,
     /// Late rows, as frames of one row each.
     pub(crate) late: Vec<Frame>,
-    pub(crate) granules: Vec<Arc<Granule>>,
+    pub(crate) granules: Vec<Granule>,
     /// The bytes of rows and frames.
     pub(crate) sample_bytes: usize,
 }
@@ -97,7 +98,7 @@ pub(crate) struct Reference {
     pub(crate) values: Box<[f64]>,
 }
 
-/// A piece of up to [`FRAME_ROWS`] encoded rows.
+/// A piece of encoded rows: up to [`FRAME_ROWS`], unless it becomes a granule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Frame {
     pub(crate) bytes: Bytes,
@@ -255,7 +256,7 @@ impl Target {
 
     /// The time of the first row, encoded or not.
     pub(crate) fn first_time(&self) -> Option<i64> {
-        let granules = self.granules.iter().map(|granule| granule.bounds().0);
+        let granules = self.granules.iter().map(|granule| granule.first);
         let frames = self.frames.iter().chain(&self.late).map(|frame| frame.first);
         granules.chain(frames).chain(self.rows.first().map(|row| row.time)).min()
     }
@@ -265,38 +266,38 @@ impl Target {
         self.frames.first().map(|frame| frame.first).or_else(|| self.rows.first().map(|row| row.time))
     }
 
-    /// Encodes a frame if there are enough rows, and a granule if there are enough frames.
-    pub(crate) fn encode_due(&mut self) -> Option<Arc<Granule>> {
+    /// Encodes a frame if there are enough rows, and a granule if there are enough frames. `store` makes a granule of a piece.
+    pub(crate) fn encode_due(&mut self, store: impl FnOnce(Frame) -> Granule) {
         if self.rows.len() < FRAME_ROWS {
-            return None;
+            return;
         }
         self.close_frame();
-        let rows: u32 = self.frames.iter().map(|frame| frame.rows).sum();
-        if rows < GRANULE_ROWS { None } else { self.close_granule() }
+        if self.frames.iter().map(|frame| frame.rows).sum::<u32>() >= GRANULE_ROWS {
+            self.close_granule(store);
+        }
     }
 
     /// Makes a granule of all open rows. Series that are missing from the newest row lose their columns.
-    pub(crate) fn close_granule(&mut self) -> Option<Arc<Granule>> {
+    pub(crate) fn close_granule(&mut self, store: impl FnOnce(Frame) -> Granule) {
         if !self.rows.is_empty() {
             self.close_frame();
         }
         let frames = std::mem::take(&mut self.frames);
         self.sample_bytes -= frames.iter().map(|frame| frame.bytes.len()).sum::<usize>();
-        let granule = granule_of(&frames)?;
-        self.granules.push(granule.clone());
-        self.drop_columns();
-        Some(granule)
+        if let Some(piece) = merged(&frames) {
+            self.granules.push(store(piece));
+            self.drop_columns();
+        }
     }
 
-    /// Makes a granule of the late rows before `end`, if there are any.
-    pub(crate) fn close_late(&mut self, end: i64) -> Option<Arc<Granule>> {
+    /// Makes a granule of the late rows before `end`, if there are any. Returns whether there were.
+    pub(crate) fn close_late(&mut self, end: i64, store: impl FnOnce(Frame) -> Granule) -> bool {
         let mut frames = std::mem::take(&mut self.late);
         frames.sort_by_key(|frame| frame.first);
         self.late = frames.split_off(frames.partition_point(|frame| frame.first < end));
         self.sample_bytes -= frames.iter().map(|frame| frame.bytes.len()).sum::<usize>();
-        let granule = granule_of(&frames)?;
-        self.granules.push(granule.clone());
-        Some(granule)
+        self.granules.extend(merged(&frames).map(store));
+        !frames.is_empty()
     }
 
     /// Makes all series dormant, because the target has sent nothing for so long that it may never come back.
@@ -357,18 +358,18 @@ impl Target {
         }
     }
 
-    /// Its size in memory without samples.
-    pub(crate) fn meta_bytes(&self) -> usize {
-        let layouts: usize = self
-            .layouts
-            .iter()
-            .map(|layout| {
-                let references: usize = layout.references.iter().map(|reference| reference.values.len() * 8 + 32).sum();
-                layout.slots.len() * 4 + references + size_of::<Layout>() + 32
-            })
-            .sum();
+    /// Adds its size in memory.
+    pub(crate) fn add_memory(&self, used: &mut MemoryUse) {
         let columns = self.columns.len() * 4 + self.alive.size_bytes();
-        size_of::<Self>() + self.members.size_bytes() + columns + layouts + self.starts_bytes()
+        used.series += size_of::<Self>() + self.members.size_bytes() + columns + self.starts_bytes();
+        for layout in &self.layouts {
+            let references: usize = layout.references.iter().map(|reference| reference.values.len() * 8 + 32).sum();
+            used.layouts += layout.slots.len() * 4 + references + size_of::<Layout>() + 32;
+        }
+        let frames: usize = self.frames.iter().chain(&self.late).map(|frame| frame.bytes.len()).sum();
+        used.frames += frames;
+        used.open_samples += self.sample_bytes - frames;
+        used.granule_lists += size_of_val(&self.granules[..]);
     }
 
     /// The size of all start timestamps; shared ones are counted once.
@@ -397,8 +398,8 @@ impl Layout {
     }
 }
 
-/// Makes a granule of frames, which must ascend in time without duplicates; `None` if there are none.
-pub(crate) fn granule_of(frames: &[Frame]) -> Option<Arc<Granule>> {
+/// Merges frames, which must ascend in time without duplicates; `None` if there are none.
+pub(crate) fn merged(frames: &[Frame]) -> Option<Frame> {
     let (first, last) = (frames.first()?, frames.last()?);
     let bytes = match frames {
         [only] => only.bytes.clone(),
@@ -407,8 +408,5 @@ pub(crate) fn granule_of(frames: &[Frame]) -> Option<Arc<Granule>> {
             piece::merge(&pieces).expect("frames were encoded by this process, or verified when they were loaded")
         }
     };
-    let parsed = piece::Piece::parse(&bytes).expect("it was encoded just now");
-    let series = (parsed.floats.iter().count() + parsed.histograms.iter().count()) as u32;
-    let rows = frames.iter().map(|frame| frame.rows).sum();
-    Some(Granule::new(bytes, range_of(first.first, last.last), rows, series))
+    Some(Frame { bytes, rows: frames.iter().map(|frame| frame.rows).sum(), first: first.first, last: last.last })
 }

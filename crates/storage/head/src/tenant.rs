@@ -12,7 +12,7 @@ use model::{Labels, LabelsRef, TargetId, Value};
 use stdx::PagedVec;
 
 use crate::election::Election;
-use crate::granule::Granule;
+use crate::granule::{Closed, Granule, Granules};
 use crate::head::Rules;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
@@ -45,7 +45,7 @@ pub(crate) struct TenantHead {
     /// The oldest time of any sample, in ms. It is not saved, so only reads may depend on it.
     pub(crate) oldest: Option<i64>,
     /// Granules that are in no cut yet, in the order in which they were closed.
-    pub(crate) uncut: imbl::Vector<Owned>,
+    pub(crate) uncut: imbl::Vector<Granule>,
     /// The elections of HA pairs, by target.
     pub(crate) elections: OrdMap<TargetId, Election>,
     pub(crate) pushed_families: PushedFamilies,
@@ -73,16 +73,9 @@ impl Owner {
     }
 }
 
-/// A granule and its owner.
-#[derive(Clone, Debug)]
-pub(crate) struct Owned {
-    pub(crate) owner: Owner,
-    pub(crate) granule: Arc<Granule>,
-}
-
 impl TenantHead {
     /// Appends a scrape. Granules that are closed by it are added to `closed`.
-    pub(crate) fn scrape(&mut self, row: &ScrapeRow<'_>, rules: &Rules, closed: &mut Vec<Owned>) -> RecordResult {
+    pub(crate) fn scrape(&mut self, row: &ScrapeRow<'_>, rules: &Rules, closed: &mut Closed<'_>) -> RecordResult {
         let known = self.by_target.get(&(row.target, row.part)).copied();
         let taken = known.and_then(|at| self.targets.get_mut(at as usize)).and_then(Option::take);
         let is_new = taken.is_none();
@@ -116,7 +109,7 @@ impl TenantHead {
         pushed: &PushedRef<'_>,
         found: Result<u32, &Arc<str>>,
         rules: &Rules,
-        closed: &mut Vec<Owned>,
+        closed: &mut Closed<'_>,
         answer: &mut RecordResult,
     ) {
         let mut rejections = Rejections::of(pushed);
@@ -140,7 +133,7 @@ impl TenantHead {
             }
             let sample = Timed { time, value: value.clone(), start };
             let mut appended = self.append_timed(at, sample.clone(), rules, closed);
-            if rejections.is_stored(appended, &sample, self.standalone.get(at)) {
+            if rejections.is_stored(appended, &sample, self.standalone.get(at), closed.all()) {
                 appended = Appended::Known;
             }
             appended.count(answer);
@@ -205,12 +198,10 @@ impl TenantHead {
     }
 
     /// Appends a sample to a standalone series.
-    fn append_timed(&mut self, at: u32, sample: Timed, rules: &Rules, closed: &mut Vec<Owned>) -> Appended {
+    fn append_timed(&mut self, at: u32, sample: Timed, rules: &Rules, closed: &mut Closed<'_>) -> Appended {
         let bounds = rules.bounds(self.newest);
         let time = sample.time;
-        let mut place = self.standalone.get_mut(at);
-        let appended =
-            place.append(sample, &bounds, &mut |granule| closed.push(Owned { owner: Owner::Standalone(at), granule }));
+        let appended = self.standalone.get_mut(at).append(sample, &bounds, &mut closed.of(Owner::Standalone(at)));
         if appended == Appended::Stored {
             self.newest = self.newest.max(Some(time));
             self.oldest = Some(self.oldest.map_or(time, |oldest| oldest.min(time)));
@@ -224,19 +215,20 @@ impl TenantHead {
         let standalone = self
             .standalone
             .iter()
-            .flat_map(|series| series.granules().iter().map(|granule| granule.bounds().0).chain(series.oldest_open()));
+            .flat_map(|series| series.granules().map(|granule| granule.first).chain(series.oldest_open()));
         self.oldest = targets.chain(standalone).min();
     }
 
     /// The number of chunks: one for each series of a granule, and one for each series with open samples.
-    pub(crate) fn chunk_count(&self) -> u64 {
-        let closed = |granules: &[Arc<Granule>]| granules.iter().map(|granule| u64::from(granule.series)).sum::<u64>();
+    pub(crate) fn chunk_count(&self, granules: &Granules) -> u64 {
         let targets = self.targets.iter().flatten().map(|target| {
             let open = target.open_start().map_or(0, |_| target.columns.len() + target.alive_histograms.len());
-            closed(&target.granules) + open as u64
+            target.granules.iter().map(|granule| u64::from(granules.extent(*granule).1)).sum::<u64>() + open as u64
         });
-        let standalone =
-            self.standalone.iter().map(|series| closed(series.granules()) + u64::from(series.oldest_open().is_some()));
+        let standalone = self
+            .standalone
+            .iter()
+            .map(|series| series.granule_count() as u64 + u64::from(series.oldest_open().is_some()));
         targets.chain(standalone).sum()
     }
 

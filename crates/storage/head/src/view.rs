@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use model::{Exemplar, Labels, Matcher, Metadata, TenantId, TimeRange};
 
+use crate::granule::Granule;
 use crate::head::{Head, HeadLimits, HeadStats};
 use crate::memory::MemoryUse;
 use crate::segment::Segment;
@@ -31,9 +32,9 @@ impl HeadView {
         self.0.series_count()
     }
 
-    /// The memory use of the head.
-    pub fn memory(&self) -> MemoryUse {
-        self.0.memory()
+    /// Adds the memory use of the head. Walks over the whole head.
+    pub fn add_memory(&self, used: &mut MemoryUse) {
+        self.0.add_memory(used);
     }
 
     /// The number of series of each tenant. Cheap.
@@ -43,7 +44,7 @@ impl HeadView {
 
     /// The number of chunks of each tenant, including open ones. Walks over the whole head.
     pub fn chunks_by_tenant(&self) -> impl Iterator<Item = (&TenantId, u64)> {
-        self.0.tenants.iter().map(|(name, tenant)| (name, tenant.chunk_count()))
+        self.0.tenants.iter().map(|(name, tenant)| (name, tenant.chunk_count(&self.0.granules)))
     }
 
     /// How many series were dropped since the head was created or loaded.
@@ -101,28 +102,29 @@ impl HeadView {
                 .flat_map(|target| target.late.iter().map(|frame| frame.first).chain(target.open_start()))
                 .chain(standalone.filter_map(|standalone| standalone.oldest_open()))
                 .any(|start| start < end_ms)
-                || tenant.uncut.iter().any(|owned| owned.granule.range().start().as_ms() < end_ms)
+                || tenant.uncut.iter().any(|granule| granule.first < end_ms)
         })
     }
 
     /// The size of the granules that are in no cut yet, and that a cut at `end_ms` would have.
     pub fn uncut_bytes_before(&self, end_ms: i64) -> usize {
-        let uncut = self.0.tenants.values().flat_map(|tenant| tenant.uncut.iter().map(|owned| &owned.granule));
-        uncut.filter(|granule| granule.range().end().as_ms() <= end_ms).map(|granule| granule.len_bytes()).sum()
+        let uncut = self.0.tenants.values().flat_map(|tenant| tenant.uncut.iter());
+        let due = uncut.filter(|granule| granule.range().end().as_ms() <= end_ms);
+        due.map(|granule| self.0.granules.extent(*granule).0).sum()
     }
 
     /// Whether there is any granule that ends before `end_ms`.
     pub fn has_closed_before(&self, end_ms: i64) -> bool {
-        let ends = |granule: &std::sync::Arc<crate::granule::Granule>| granule.range().end().as_ms() <= end_ms;
+        let ends = |granule: Granule| granule.range().end().as_ms() <= end_ms;
         self.0.tenants.values().any(|tenant| {
-            tenant.targets.iter().flatten().any(|target| target.granules.iter().any(ends))
-                || tenant.standalone.iter().any(|standalone| standalone.granules().iter().any(ends))
+            tenant.targets.iter().flatten().any(|target| target.granules.iter().copied().any(ends))
+                || tenant.standalone.iter().any(|standalone| standalone.granules().any(ends))
         })
     }
 
     /// The segments, ascending.
     pub fn segments(&self) -> impl Iterator<Item = &Arc<Segment>> {
-        self.0.segments.iter()
+        self.0.granules.segments().iter()
     }
 
     /// The distinct metadata of each metric family in the newest scrapes of a tenant's targets, and of its pushed series.

@@ -125,7 +125,7 @@ fn save(head: &Head) -> (Vec<u8>, Vec<u8>) {
     let view = head.view();
     let segments: Vec<_> = view.segments().collect();
     assert_eq!(segments.len(), 1);
-    let bytes = Bytes::from(segments[0].to_file().concat());
+    let bytes = segments[0].to_file();
     let file = SegmentFile { name: SEGMENT.to_owned(), size_bytes: bytes.len() as u64, hash: 7 };
     segments[0].saved(file, &bytes);
     (bytes.to_vec(), view.open_file())

@@ -260,7 +260,7 @@ fn reload(head: &mut Head) {
     let view = head.view();
     let mut files = BTreeMap::new();
     for segment in view.segments() {
-        let (name, bytes) = (segment.number().to_string(), bytes::Bytes::from(segment.to_file().concat()));
+        let (name, bytes) = (segment.number().to_string(), segment.to_file());
         let file = SegmentFile { name: name.clone(), size_bytes: bytes.len() as u64, hash: 0 };
         segment.saved(file.clone(), &bytes);
         files.insert(name, (file, bytes));

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
-use head::{Head, HeadLimits};
+use head::{Head, HeadLimits, MemoryUse, SegmentFile};
 use model::{Exemplar, Labels, TenantId, TimeRange, Timestamp, Value};
 use proto::entry::Shipped;
 use record::{PushOptions, PushedSeries, RecordResult, Rejected, SentExemplar};
@@ -57,6 +57,25 @@ fn a_repeated_record_is_known() {
         let answer = push(&mut head, "a", [(at * 1000, -1.0), (at * 1000 + 1, 1.0)]);
         assert_eq!((answer.out_of_order, rejected(&answer)), (2, vec![("out of order sample", 2)]), "{at}");
     }
+}
+
+#[test]
+fn a_saved_granule_takes_few_bytes_of_memory() {
+    let (mut head, series, granules) = (Head::new(HeadLimits::default()), 60, 12);
+    for name in (0..series).map(|number| format!("m{number}")) {
+        push_within(&mut head, &name, (0..granules * 128).map(|at| (at * 1000, at as f64)), 120 * MINUTE);
+    }
+    assert!(head.cut(1, 120 * MINUTE));
+    assert!(head.shipped(&Shipped { cut: 1, keep_uncut: true, ..Shipped::default() }));
+    for segment in head.view().segments() {
+        segment.saved(SegmentFile { name: String::new(), size_bytes: 0, hash: 0 }, &segment.to_file());
+    }
+    let mut used = MemoryUse::default();
+    head.view().add_memory(&mut used);
+    let of_granules = used.by_structure().into_iter().filter(|(structure, _)| structure.contains("granule"));
+    assert_eq!(head.stats().granules, (series * granules) as u64);
+    assert!(of_granules.map(|(_, bytes)| bytes as i64).sum::<i64>() < series * granules * 10, "{used:?}");
+    assert_eq!(read(&head, "m59"), (0..granules * 128).map(|at| (at * 1000, at as f64)).collect::<Vec<_>>());
 }
 
 #[test]

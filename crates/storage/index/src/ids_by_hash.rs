@@ -29,6 +29,11 @@ impl IdsByHash {
         self.len == 0
     }
 
+    /// Its size in memory.
+    pub fn size_bytes(&self) -> usize {
+        self.cells.len() * size_of::<Cell>()
+    }
+
     /// The ids that were inserted with this hash, and rarely others.
     #[inline]
     pub fn candidates(&self, hash: u64) -> impl Iterator<Item = u32> {

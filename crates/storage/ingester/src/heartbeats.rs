@@ -105,9 +105,9 @@ impl Heartbeats {
         }
         let series = views.iter().map(|(_, view)| view.series_count()).sum();
         let measured = replicas.reading().run(move || {
-            let (mut used, mut removed_series) = (0, 0);
+            let (mut used, mut removed_series) = (head::MemoryUse::default(), 0);
             for (replica, view) in views {
-                used += view.memory().total() as u64;
+                view.add_memory(&mut used);
                 let removed = replica.count(&view);
                 removed_series += if replica.leads() { removed } else { 0 };
             }
@@ -115,6 +115,8 @@ impl Heartbeats {
         });
         let (used, removed_series) = measured.await;
         replicas.metrics().tsdb.removed_series.inc_by(removed_series);
+        replicas.metrics().show_structures(&used);
+        let used = used.total() as u64;
         let found = admitted.iter().flat_map(|(admitted, applied_count)| admitted.found(*applied_count)).collect();
         self.budget.set_measured(used, series, found);
         used

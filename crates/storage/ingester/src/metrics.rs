@@ -31,6 +31,7 @@ pub(crate) struct Metrics {
     pub(crate) clock_offset_seconds: FloatGauge,
     pub(crate) damaged_shards: Gauge,
     ring_scrapers: Family<[(&'static str, String); 1], Gauge>,
+    structure_bytes: Family<[(&'static str, &'static str); 1], Gauge>,
     pub(crate) tsdb: TsdbMetrics,
 }
 
@@ -53,6 +54,12 @@ impl Metrics {
         let help = "Current number of scrapers with a lease by ring; empty: the ring without a name.";
         Self {
             ring_scrapers: registry.register_family("ring_scrapers", help, ["ring"], Family::default()),
+            structure_bytes: registry.register_family(
+                "ingester_head_structure_bytes",
+                "Memory used by each structure of the heads in bytes.",
+                ["structure"],
+                Family::default(),
+            ),
             tsdb: TsdbMetrics::new(&registry.of_prometheus()),
             entries: counter("ingester_entries", "Raft entries proposed as a leader."),
             entry_bytes: counter("ingester_entry_bytes", "Bytes of Raft entries proposed as a leader."),
@@ -106,6 +113,13 @@ impl Metrics {
                 FloatGauge::default(),
             ),
             damaged_shards: gauge("ingester_damaged_shards", "Shards with damaged data on this node's disk."),
+        }
+    }
+
+    /// Sets the memory of each structure of the heads.
+    pub(crate) fn show_structures(&self, used: &head::MemoryUse) {
+        for (structure, bytes) in used.by_structure() {
+            self.structure_bytes.get_or_create(&[("structure", structure)]).set(bytes as i64);
         }
     }
 

@@ -215,9 +215,8 @@ impl StateMachine for ShardMachine {
                 files.keep(&snapshot_file(file));
                 continue;
             }
-            let parts = segment.to_file();
-            let parts: Vec<&[u8]> = parts.iter().map(|part| &part[..]).collect();
-            let (file, mapped) = files.put(&format!("{}-{:08}", SEGMENT.0, segment.number()), SEGMENT.1, &parts)?;
+            let name = format!("{}-{:08}", SEGMENT.0, segment.number());
+            let (file, mapped) = files.put(&name, SEGMENT.1, &[&segment.to_file()])?;
             segment.saved(segment_file(&file)?, &mapped);
         }
         files.put(OPEN.0, OPEN.1, &[&view.open_file()]).map(drop)

@@ -8,7 +8,6 @@ use proto::head;
 use super::tenant::{Loaded, Names};
 use super::{Numbers, damaged};
 use crate::bits::Bits;
-use crate::granule::Granule;
 use crate::members::Members;
 use crate::row::{Row, States};
 use crate::segment::SegmentError;
@@ -41,7 +40,7 @@ pub(super) fn to_proto(at: u32, target: &Target, names: &Names, numbers: &Number
         rows,
         frames: target.frames.iter().map(frame_to_proto).collect(),
         late: target.late.iter().map(frame_to_proto).collect(),
-        groups: numbers.get(&target.granules),
+        groups: numbers.get(target.granules.iter().copied()),
         starts: starts.0.iter().map(starts_to_proto).collect(),
         starts_in_force,
         starts_tick_ms: target.starts_tick,
@@ -82,7 +81,7 @@ pub(super) fn from_proto(saved: head::Target, loaded: &Loaded<'_>) -> Result<Tar
         rows: rows.into_iter().map(Arc::new).collect(),
         frames,
         late,
-        granules: granules_of(&saved.groups, loaded)?,
+        granules: loaded.granules.get(&saved.groups)?,
         sample_bytes: raw + encoded,
         ..Target::new(TargetId(id_from(&saved.id)?), saved.part, saved.parts)
     })
@@ -112,7 +111,7 @@ pub(super) fn standalone_to_proto(
         pairs: standalone.pairs().map(|pair| names.pair(pair)).collect(),
         last: Some(timed_to_proto(standalone.last().as_slice())),
         open: Some(timed_to_proto(&standalone.open_samples())),
-        frames: standalone.frames().iter().map(frame_to_proto).collect(),
+        frames: standalone.frames().map(|frame| frame_to_proto(&frame.read())).collect(),
         late: Some(timed_to_proto(standalone.late())),
         groups: numbers.get(standalone.granules()),
     }
@@ -128,17 +127,10 @@ pub(super) fn load_samples(
     if let Some(last) = timed_from_proto(saved.last)?.pop() {
         series.advance_to(last);
     }
-    let (late, granules) = (timed_from_proto(saved.late)?, granules_of(&saved.groups, loaded)?);
-    if !saved.frames.is_empty() || !late.is_empty() || !granules.is_empty() {
-        let extra = series.extra_mut();
-        (extra.frames, extra.late, extra.granules) =
-            (saved.frames.into_iter().map(frame_from_proto).collect(), late, granules);
-    }
+    saved.frames.into_iter().for_each(|frame| series.push_frame(&frame_from_proto(frame)));
+    series.set_granules(&loaded.granules.get(&saved.groups)?);
+    series.set_late(timed_from_proto(saved.late)?);
     Ok(())
-}
-
-fn granules_of(numbers: &[u64], loaded: &Loaded<'_>) -> Result<Vec<Arc<Granule>>, SegmentError> {
-    Ok(loaded.granules.get(numbers)?.into_iter().map(|owned| owned.granule).collect())
 }
 
 fn layout_to_proto(layout: &Layout, names: &Names) -> head::Layout {

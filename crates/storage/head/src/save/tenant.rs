@@ -9,7 +9,7 @@ use model::{Metadata, TenantId};
 use prost::Message;
 use proto::{entry, head};
 
-use super::{Granules, Numbers, damaged, target, tenant_id};
+use super::{Numbered, Numbers, damaged, target, tenant_id};
 use crate::election::Election;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
@@ -73,7 +73,7 @@ pub(super) fn to_proto(name: &TenantId, tenant: &TenantHead, numbers: &Numbers) 
         targets: targets.map(|(at, target)| target::to_proto(at, target, &names, numbers)).collect(),
         standalone: encode_standalone(tenant, &names, numbers),
         newest_ms: tenant.newest,
-        uncut: numbers.get(tenant.uncut.iter().map(|owned| &owned.granule)),
+        uncut: numbers.get(tenant.uncut.iter().copied()),
         elections: tenant.elections.iter().map(|(target, election)| election.to_proto("", *target)).collect(),
         pushed_families: tenant.pushed_families.to_proto(),
     }
@@ -100,7 +100,7 @@ fn encode_standalone(tenant: &TenantHead, names: &Names, numbers: &Numbers) -> V
 pub(super) struct Loaded<'a> {
     pairs: Vec<PairId>,
     pub(super) families: Vec<Families>,
-    pub(super) granules: &'a Granules,
+    pub(super) granules: &'a Numbered,
 }
 
 impl Loaded<'_> {
@@ -109,7 +109,7 @@ impl Loaded<'_> {
     }
 }
 
-pub(super) fn from_proto(saved: head::Tenant, granules: &Granules) -> Result<(TenantId, TenantHead), SegmentError> {
+pub(super) fn from_proto(saved: head::Tenant, granules: &Numbered) -> Result<(TenantId, TenantHead), SegmentError> {
     let mut tenant = TenantHead {
         series: Places::free(saved.series_places),
         free_series: saved.free_series.into_iter().collect(),

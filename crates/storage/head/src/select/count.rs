@@ -27,7 +27,7 @@ impl HeadView {
     ) -> Result<Option<CountPart>, QueryError> {
         let Some(head) = self.0.tenants.get(tenant) else { return Ok(Some(CountPart::default())) };
         let matching = head.matching(&select.matchers);
-        let mut reading = Reading::new(head.clone(), select.range).newest_only();
+        let mut reading = Reading::new(head.clone(), self.0.granules.clone(), select.range).newest_only();
         let mut groups = Groups {
             index: &head.index,
             by,

@@ -3,14 +3,15 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use model::{METRIC_NAME, TenantId};
 
 use super::ranked::Ranked;
 use super::{Selected, SelectedChunk};
-use crate::granule::Granule;
+use crate::granule::{Granule, Granules};
 use crate::piece::Piece;
 use crate::segment::SegmentError;
-use crate::tenant::{Owned, TenantHead};
+use crate::tenant::TenantHead;
 use crate::view::HeadView;
 
 /// The data of one tenant in a cut. It shares them with the head.
@@ -21,7 +22,8 @@ pub struct CutContents {
     /// The end of the cut, in ms.
     pub end_ms: i64,
     head: Arc<TenantHead>,
-    granules: imbl::Vector<Owned>,
+    all: Granules,
+    granules: imbl::Vector<Granule>,
 }
 
 impl HeadView {
@@ -31,7 +33,7 @@ impl HeadView {
     /// If the head is inconsistent.
     pub fn cut_contents(&self, cut: u64) -> Result<Vec<CutContents>, SegmentError> {
         let Some(granules) = self.0.cuts.get(&cut) else { return Ok(Vec::new()) };
-        let contents = granules.tenants.iter().map(|(tenant, owned)| {
+        let contents = granules.tenants.iter().map(|(tenant, own)| {
             let Some(head) = self.0.tenants.get(tenant) else {
                 return Err(SegmentError::Damaged(format!("cut {cut} has granules of tenant {tenant}, which is gone")));
             };
@@ -39,7 +41,8 @@ impl HeadView {
                 tenant: tenant.clone(),
                 end_ms: granules.end_ms,
                 head: head.clone(),
-                granules: owned.clone(),
+                all: self.0.granules.clone(),
+                granules: own.clone(),
             })
         });
         contents.collect()
@@ -49,15 +52,15 @@ impl HeadView {
 impl CutContents {
     /// Its series, sorted by metric name and then by labels, with all their chunks in the cut.
     ///
-    /// Labels and chunks are assembled for one series at a time. Until the end, the iterator holds 16 bytes for each chunk, 4 for
-    /// each series, and the order of the series of one metric.
+    /// Labels and chunks are assembled for one series at a time. Until the end, the iterator holds 40 bytes for each granule, 16
+    /// for each chunk, 4 for each series, and the order of the series of one metric.
     ///
     /// # Errors
     /// If a granule is damaged.
     pub fn series(&self) -> Result<impl Iterator<Item = Selected>, SegmentError> {
         let (mut granules, mut chunks) = (Vec::with_capacity(self.granules.len()), Vec::new());
-        for (number, Owned { granule, .. }) in (0..).zip(&self.granules) {
-            let bytes = granule.bytes()?;
+        for (number, granule) in (0..).zip(&self.granules) {
+            let bytes = self.all.bytes(*granule)?;
             let piece = Piece::parse(&bytes).map_err(|error| SegmentError::Damaged(error.to_string()))?;
             let own = piece.floats.iter().chain(piece.histograms.iter());
             chunks.extend(own.map(|(series, chunk)| ChunkPlace {
@@ -65,7 +68,8 @@ impl CutContents {
                 granule: number,
                 bytes: range_in(&bytes, chunk),
             }));
-            granules.push((&**granule, range_in(&bytes, piece.times)));
+            let times = range_in(&bytes, piece.times);
+            granules.push((bytes, times));
         }
         chunks.sort_unstable_by_key(|chunk| (chunk.series, chunk.granule, chunk.bytes.start));
         let mut waiting: Vec<u32> = chunks.chunk_by(|a, b| a.series == b.series).map(|own| own[0].series).collect();
@@ -97,7 +101,7 @@ fn range_in(whole: &[u8], part: &[u8]) -> Range<u32> {
 struct CutSeries<'a> {
     head: &'a TenantHead,
     /// They are verified. Each has the range of its timestamps.
-    granules: Vec<(&'a Granule, Range<u32>)>,
+    granules: Vec<(Bytes, Range<u32>)>,
     /// Sorted by series, and then by precedence.
     chunks: Vec<ChunkPlace>,
     /// The series of later metrics. Those of the next one are at the end.
@@ -123,8 +127,7 @@ impl CutSeries<'_> {
     fn chunks_of(&self, series: u32) -> impl Iterator<Item = SelectedChunk> {
         let from_first = &self.chunks[self.chunks.partition_point(|chunk| chunk.series < series)..];
         from_first.iter().take_while(move |chunk| chunk.series == series).map(|chunk| {
-            let (granule, times) = &self.granules[chunk.granule as usize];
-            let bytes = granule.raw_bytes();
+            let (bytes, times) = &self.granules[chunk.granule as usize];
             let part = |range: &Range<u32>| bytes.slice(range.start as usize..range.end as usize);
             SelectedChunk { times_id: chunk.granule.into(), times: part(times), chunk: part(&chunk.bytes) }
         })

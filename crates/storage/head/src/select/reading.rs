@@ -12,6 +12,7 @@ use model::{STALE_NAN, Sample, TimeRange, Timestamp, Value, is_stale};
 use series::{Chunk, Samples, Times};
 
 use super::SelectedChunk;
+use crate::granule::Granules;
 use crate::members::NONE;
 use crate::piece::OpenPiece;
 use crate::row::{Row, encode_column, encode_histograms};
@@ -24,6 +25,7 @@ use crate::tenant::{Place, TenantHead};
 /// Reads the series of a view one after another, and parses each piece once.
 pub(super) struct Reading {
     head: Arc<TenantHead>,
+    granules: Granules,
     range: TimeRange,
     /// The parts of each target with rows in the range.
     targets: HashMap<u32, Arc<[Part]>, FixedState>,
@@ -179,9 +181,10 @@ impl fmt::Debug for Reading {
 }
 
 impl Reading {
-    pub(super) fn new(head: Arc<TenantHead>, range: TimeRange) -> Self {
+    pub(super) fn new(head: Arc<TenantHead>, granules: Granules, range: TimeRange) -> Self {
         Self {
             head,
+            granules,
             range,
             targets: HashMap::default(),
             next_times_id: 0,
@@ -272,7 +275,7 @@ impl Reading {
         let range = self.range;
         let mut parts = Vec::new();
         for granule in target.granules.iter().filter(|granule| granule.range().overlaps(range)) {
-            parts.push(self.open(&granule.bytes()?)?);
+            parts.push(self.open(&self.granules.bytes(*granule)?)?);
         }
         for frame in target.frames.iter().filter(|frame| frame.range().overlaps(range)) {
             parts.push(self.open(&frame.bytes)?);
@@ -298,15 +301,12 @@ impl Reading {
     fn read_standalone<C: ChunkForm>(&mut self, at: u32, series: u32, chunks: &mut Vec<C>) -> Result<(), SegmentError> {
         let (range, head) = (self.range, self.head.clone());
         let Some(standalone) = head.standalone.get(at) else { return Ok(()) };
-        let mut push = |bytes: &Bytes, chunks: &mut Vec<C>| {
-            self.open(bytes)?.push(&[], (series, NONE, NONE), chunks);
-            Ok::<_, SegmentError>(())
-        };
-        for granule in standalone.granules().iter().filter(|granule| granule.range().overlaps(range)) {
-            push(&granule.bytes()?, chunks)?;
+        let column = (series, NONE, NONE);
+        for granule in standalone.granules().filter(|granule| granule.range().overlaps(range)) {
+            self.open(&self.granules.bytes(granule)?)?.push(&[], column, chunks);
         }
-        for frame in standalone.frames().iter().filter(|frame| frame.range().overlaps(range)) {
-            push(&frame.bytes, chunks)?;
+        for frame in standalone.frames().filter(|frame| frame.range().overlaps(range)) {
+            self.open(&frame.read().bytes)?.push(&[], column, chunks);
         }
         let mut late = standalone.late().to_vec();
         late.sort_by_key(|sample| sample.time);
@@ -317,7 +317,7 @@ impl Reading {
             if let Some(chunk) = C::of_floats(samples) {
                 chunks.push(chunk);
             } else if let Some(frame) = encode(series, samples) {
-                push(&frame.bytes, chunks)?;
+                self.open(&frame.bytes)?.push(&[], column, chunks);
             }
         }
         Ok(())

@@ -7,11 +7,12 @@ use index::PairId;
 use model::Labels;
 
 use super::{ExportedSeries, ExportedTarget, SlotExportPiece};
+use crate::granule::Closed;
 use crate::head::Head;
 use crate::standalone::Fingerprint;
 use crate::starts::Starts;
 use crate::target::Target;
-use crate::tenant::{Owned, Owner, TenantHead};
+use crate::tenant::{Owner, TenantHead};
 
 impl Head {
     pub(crate) fn adopt_piece(&mut self, piece: SlotExportPiece) {
@@ -30,14 +31,14 @@ impl Head {
 impl TenantHead {
     /// Takes over a target in the state of its last owner. Samples from an earlier ownership of this head stay readable, but
     /// have no effect on appends.
-    fn adopt_target(&mut self, incoming: ExportedTarget, closed: &mut Vec<Owned>) {
+    fn adopt_target(&mut self, incoming: ExportedTarget, closed: &mut Closed<'_>) {
         let key = (incoming.id, incoming.part);
         let known = self.by_target.get(&key).copied();
         let taken = known.and_then(|at| self.targets.get_mut(at as usize)).and_then(Option::take);
         let at = known.unwrap_or_else(|| self.target_place());
         let mut place = taken.unwrap_or_else(|| Arc::new(Target::new(incoming.id, incoming.part, incoming.parts)));
         let target = Arc::make_mut(&mut place);
-        closed.extend(target.close_granule().map(|granule| Owned { owner: Owner::Target(at), granule }));
+        target.close_granule(closed.of(Owner::Target(at)));
         target.make_dormant();
         // Senders define their layouts again, with the start timestamps: those stored here may be outdated.
         target.layouts.clear();

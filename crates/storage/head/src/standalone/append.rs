@@ -1,34 +1,37 @@
 //! Appends samples to a standalone series, and encodes them into frames and granules.
 
-use std::sync::Arc;
-
 use model::Value;
 
 use super::packed::Packed;
 use super::table::Open;
 use super::{Appended, Bounds, Extra, Plain, StandaloneMut, StandaloneSeries, Timed, encode};
 use crate::granule::Granule;
-use crate::target::{FRAME_ROWS, GRANULE_ROWS, granule_of};
+use crate::target::{FRAME_ROWS, Frame, GRANULE_ROWS, merged};
 
 impl StandaloneMut<'_> {
     #[inline]
-    fn get(&self) -> StandaloneSeries<'_> {
+    pub(super) fn get(&self) -> StandaloneSeries<'_> {
         StandaloneSeries { page: self.page, slot: self.slot }
     }
 
-    pub(crate) fn extra_mut(&mut self) -> &mut Extra {
+    fn extra_mut(&mut self) -> &mut Extra {
         self.page.extra_mut(self.slot)
     }
 
-    /// Appends a sample by the rules of Prometheus. Granules that this closes are passed to `closed`.
-    pub(crate) fn append(&mut self, sample: Timed, bounds: &Bounds, closed: &mut impl FnMut(Arc<Granule>)) -> Appended {
+    /// Appends a sample by the rules of Prometheus. `store` makes a granule of a piece.
+    pub(crate) fn append(
+        &mut self,
+        sample: Timed,
+        bounds: &Bounds,
+        store: &mut impl FnMut(Frame) -> Granule,
+    ) -> Appended {
         let repeated =
             |other: &Timed| if sample.same_value(other) { Appended::Known } else { Appended::DuplicateTimestamp };
         let Some(last) = self.get().last().filter(|last| sample.time <= last.time) else {
             if sample.time < bounds.oldest_in_order.min(bounds.oldest_out_of_order).min(bounds.oldest_backlog) {
                 return Appended::TooOld;
             }
-            self.push(sample, bounds.window_ms, closed);
+            self.push(sample, bounds.window_ms, store);
             return Appended::Stored;
         };
         if sample.time == last.time {
@@ -44,63 +47,64 @@ impl StandaloneMut<'_> {
         if let Some(other) = self.get().late().iter().find(|other| other.time == sample.time) {
             return repeated(other);
         }
-        self.push_late(sample, bounds.window_ms, closed);
+        self.push_late(sample, bounds.window_ms, store);
         Appended::Stored
     }
 
-    fn push(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Granule>)) {
+    fn push(&mut self, sample: Timed, window_ms: i64, store: &mut impl FnMut(Frame) -> Granule) {
         let window = |time: i64| time.div_euclid(window_ms);
         let open_time = self.get().open_bounds().map(|(first, _)| first).or_else(|| self.get().open_start());
         if open_time.is_some_and(|time| window(time) != window(sample.time)) {
-            self.close_granule().into_iter().for_each(&mut *closed);
+            self.close_granule(store);
         }
         self.push_open(sample);
         if self.get().open_count() >= FRAME_ROWS {
             self.close_frame();
-            if self.get().frames().iter().map(|frame| frame.rows).sum::<u32>() >= GRANULE_ROWS {
-                self.close_granule().into_iter().for_each(&mut *closed);
+            if self.get().frames().map(|frame| frame.rows).sum::<u32>() >= GRANULE_ROWS {
+                self.close_granule(store);
             }
         }
     }
 
-    fn push_late(&mut self, sample: Timed, window_ms: i64, closed: &mut impl FnMut(Arc<Granule>)) {
+    fn push_late(&mut self, sample: Timed, window_ms: i64, store: &mut impl FnMut(Frame) -> Granule) {
         self.extra_mut().late.push(sample);
         if self.get().late().len() < GRANULE_ROWS as usize {
             return;
         }
         // Earlier granules take precedence, and no granule spans the end of a window.
-        self.close_granule().into_iter().for_each(&mut *closed);
+        self.close_granule(store);
         while let Some(oldest) = self.get().late().iter().map(|sample| sample.time).min() {
-            self.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)))
-                .into_iter()
-                .for_each(&mut *closed);
+            self.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)), store);
         }
     }
 
-    /// Makes a granule of all open samples.
-    pub(crate) fn close_granule(&mut self) -> Option<Arc<Granule>> {
+    /// Makes a granule of all open samples, if there are any.
+    pub(crate) fn close_granule(&mut self, store: &mut impl FnMut(Frame) -> Granule) {
         self.close_frame();
-        let frames = std::mem::take(&mut self.extra_mut().frames);
-        let granule = granule_of(&frames)?;
-        self.extra_mut().granules.push(granule.clone());
-        Some(granule)
+        if let Some(piece) = merged(&self.take_frames()) {
+            self.push_granule(store(piece));
+        }
     }
 
     /// Makes a granule of the late samples before `end`, if there are any.
-    pub(crate) fn close_late(&mut self, end: i64) -> Option<Arc<Granule>> {
-        let mut late = std::mem::take(&mut self.extra_mut().late);
+    pub(crate) fn close_late(&mut self, end: i64, store: &mut impl FnMut(Frame) -> Granule) {
+        let mut late = self.get().late().to_vec();
         late.sort_by_key(|sample| sample.time);
-        self.extra_mut().late = late.split_off(late.partition_point(|sample| sample.time < end));
-        let granule = granule_of(&[encode(self.get().id(), &late)?])?;
-        self.extra_mut().granules.push(granule.clone());
-        Some(granule)
+        self.set_late(late.split_off(late.partition_point(|sample| sample.time < end)));
+        if let Some(piece) = encode(self.get().id(), &late) {
+            self.push_granule(store(piece));
+        }
+    }
+
+    pub(crate) fn set_late(&mut self, late: Vec<Timed>) {
+        if !late.is_empty() || !self.get().late().is_empty() {
+            self.extra_mut().late = late;
+        }
     }
 
     fn close_frame(&mut self) {
         if let Some(frame) = encode(self.get().id(), &self.take_open()) {
-            let frames = &mut self.extra_mut().frames;
-            frames.reserve_exact(1);
-            frames.push(frame);
+            self.push_frame(&frame);
         }
     }
 

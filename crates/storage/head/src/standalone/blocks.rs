@@ -9,18 +9,13 @@ const BLOCK: usize = 256;
 
 /// The bytes. Their number is not stored.
 #[derive(Clone, Debug, Default)]
-#[expect(clippy::vec_box, reason = "each block is an allocation of the same size")]
-pub(super) struct Blocks(Vec<Box<[u8; BLOCK]>>);
+pub(super) struct Blocks(Box<[Box<[u8; BLOCK]>]>);
 
 impl Blocks {
     /// Inserts `bytes` at a position, before the bytes up to `len`.
     #[inline]
     pub(super) fn insert(&mut self, at: usize, bytes: &[u8], len: usize) {
-        let missing = (len + bytes.len()).div_ceil(BLOCK) - self.0.len();
-        if missing > 0 {
-            self.0.reserve_exact(missing);
-            self.0.resize_with(self.0.len() + missing, || Box::new([0; BLOCK]));
-        }
+        self.resize(len + bytes.len());
         let mut end = len;
         while end > at {
             let in_block = |end: usize| (end - 1) % BLOCK + 1;
@@ -44,16 +39,28 @@ impl Blocks {
             self.copy(from, to, count);
             (to, from) = (to + count, from + count);
         }
-        self.0.truncate(to.div_ceil(BLOCK));
+        self.resize(to);
     }
 
     #[inline]
-    pub(super) fn read(&self, range: Range<usize>) -> impl Iterator<Item = u8> {
-        range.map(|at| self.0[at / BLOCK][at % BLOCK])
+    pub(super) fn read(&self, range: Range<usize>) -> Reader<'_> {
+        Reader { blocks: &self.0, range }
     }
 
     pub(super) fn size_bytes(&self) -> usize {
-        self.0.len() * BLOCK + self.0.capacity() * size_of::<usize>()
+        self.0.len() * (BLOCK + size_of::<usize>())
+    }
+
+    /// Keeps or adds as many blocks as `len` bytes need.
+    #[inline]
+    fn resize(&mut self, len: usize) {
+        let count = len.div_ceil(BLOCK);
+        if count != self.0.len() {
+            let mut blocks = std::mem::take(&mut self.0).into_vec();
+            blocks.reserve_exact(count.saturating_sub(blocks.len()));
+            blocks.resize_with(count, || Box::new([0; BLOCK]));
+            self.0 = blocks.into();
+        }
     }
 
     /// Copies bytes of one block into one block.
@@ -66,6 +73,48 @@ impl Blocks {
         }
     }
 }
+
+/// Some of the bytes.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reader<'a> {
+    blocks: &'a [Box<[u8; BLOCK]>],
+    range: Range<usize>,
+}
+
+impl Reader<'_> {
+    /// Splits off the first `count` bytes, which must exist.
+    #[inline]
+    pub(super) fn split_to(&mut self, count: usize) -> Self {
+        let start = self.range.start;
+        self.range.start += count;
+        Self { blocks: self.blocks, range: start..start + count }
+    }
+
+    pub(super) fn to_vec(&self) -> Vec<u8> {
+        let (mut bytes, Range { mut start, end }) = (Vec::with_capacity(self.range.len()), self.range.clone());
+        while start < end {
+            let count = (end - start).min(BLOCK - start % BLOCK);
+            bytes.extend_from_slice(&self.blocks[start / BLOCK][start % BLOCK..][..count]);
+            start += count;
+        }
+        bytes
+    }
+}
+
+impl Iterator for Reader<'_> {
+    type Item = u8;
+
+    #[inline]
+    fn next(&mut self) -> Option<u8> {
+        self.range.next().map(|at| self.blocks[at / BLOCK][at % BLOCK])
+    }
+
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        self.range.size_hint()
+    }
+}
+
+impl ExactSizeIterator for Reader<'_> {}
 
 /// Reads a varint that this process has written; `None` at the end of the bytes.
 #[inline]

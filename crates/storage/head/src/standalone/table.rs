@@ -1,17 +1,18 @@
 //! Stores standalone series in pages.
 //!
-//! The series of a page share one buffer for their label pairs and open samples. An allocation for each series would take more
-//! memory than its content.
+//! The series of a page share one buffer for their label pairs and open samples, and one for their frames and granules. An
+//! allocation for each series would take more memory than its content.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use chunk::wire::put_varint;
 use index::PairId;
 
-use super::blocks::{Blocks, take_varint};
+use super::blocks::{Reader, take_varint};
+use super::lists::Lists;
 use super::packed::Packed;
 use super::{Extra, Fingerprint, StandaloneMut, StandaloneSeries};
+use crate::memory::MemoryUse;
 
 /// Pages are small, because an append moves the bytes of the later series of its page, and copies the page while a view has it.
 /// With this many series a page fills an allocation of 768 bytes.
@@ -27,11 +28,30 @@ pub(crate) struct StandaloneTable {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Page {
     pub(super) entries: [Entry; PAGE_SERIES],
-    /// Where the bytes of each series end.
-    ends: [u32; PAGE_SERIES],
     /// For each series its packed samples, and then the ids of its label pairs as varints.
-    bytes: Blocks,
+    bytes: Lists<PAGE_SERIES>,
+    rest: Option<Arc<Rest>>,
+}
+
+/// What most appends don't change, and so don't copy.
+#[derive(Clone, Debug, Default)]
+struct Rest {
+    /// Both parts of each series.
+    closed: Arc<Lists<{ 2 * PAGE_SERIES }>>,
     extras: Option<Box<[Option<Arc<Extra>>; PAGE_SERIES]>>,
+}
+
+/// A part of the encoded samples of a series.
+#[derive(Clone, Copy)]
+pub(super) enum Part {
+    Granules,
+    Frames,
+}
+
+impl Part {
+    fn of(self, slot: usize) -> usize {
+        2 * slot + self as usize
+    }
 }
 
 /// The part of a series that has a fixed size.
@@ -110,23 +130,24 @@ impl StandaloneTable {
         page.entries[slot] = Entry { series, fingerprint, open: Open::Empty };
         let mut bytes = Vec::with_capacity(3 * pairs.len());
         pairs.iter().for_each(|pair| put_varint(pair.0.into(), &mut bytes));
-        page.prepend(slot, &bytes);
+        page.bytes.prepend(slot, &bytes);
     }
 
     /// Frees a place.
     pub(crate) fn remove(&mut self, at: u32) {
         let (page, slot) = self.page_mut(at);
-        page.remove_first(slot, page.range_of(slot).len());
+        page.bytes.clear(slot);
         page.entries[slot] = Entry::default();
-        if let Some(extras) = &mut page.extras {
-            extras[slot] = None;
+        page.clear_closed(slot, Part::Granules);
+        page.clear_closed(slot, Part::Frames);
+        if page.extra(slot).is_some() {
+            *page.extra_place(slot) = None;
         }
     }
 
-    /// The memory of the pages: without their buffers, and that of the buffers.
-    pub(crate) fn page_bytes(&self) -> (usize, usize) {
-        let extras = self.pages.iter().filter_map(|page| page.extras.as_deref()).map(size_of_val).sum::<usize>();
-        (self.pages.len() * size_of::<Page>() + extras, self.pages.iter().map(|page| page.bytes.size_bytes()).sum())
+    /// Adds its size in memory.
+    pub(crate) fn add_memory(&self, used: &mut MemoryUse) {
+        self.pages.iter().for_each(|page| page.add_memory(used));
     }
 
     #[inline]
@@ -140,52 +161,82 @@ impl Page {
     /// The bytes of a series, which begin with the records of its packed samples.
     #[inline]
     pub(super) fn records(&self, slot: usize) -> impl Iterator<Item = u8> {
-        self.bytes.read(self.range_of(slot))
+        self.bytes.read(slot)
     }
 
     #[inline]
     pub(super) fn pairs(&self, slot: usize) -> impl Iterator<Item = PairId> {
-        let records = if let Open::Packed(packed) = self.entries[slot].open { packed.size_bytes() } else { 0 };
-        let Range { start, end } = self.range_of(slot);
-        let mut bytes = self.bytes.read(start + records..end);
+        let mut bytes = self.bytes.read(slot);
+        bytes.split_to(self.entries[slot].open.record_bytes());
         std::iter::from_fn(move || take_varint(&mut bytes).map(|id| PairId(id as u32)))
     }
 
+    /// Inserts a record before the others of a series.
     #[inline]
-    pub(super) fn extra(&self, slot: usize) -> Option<&Extra> {
-        self.extras.as_ref()?[slot].as_deref()
-    }
-
-    pub(super) fn extra_mut(&mut self, slot: usize) -> &mut Extra {
-        Arc::make_mut(self.extras.get_or_insert_default()[slot].get_or_insert_default())
+    pub(super) fn prepend(&mut self, slot: usize, record: &[u8]) {
+        self.bytes.prepend(slot, record);
     }
 
     /// Replaces the open samples of a series by ones that have no records.
     pub(super) fn set_open(&mut self, slot: usize, open: Open) {
-        if let Open::Packed(packed) = std::mem::replace(&mut self.entries[slot].open, open) {
-            self.remove_first(slot, packed.size_bytes());
+        let former = std::mem::replace(&mut self.entries[slot].open, open);
+        self.bytes.remove_first(slot, former.record_bytes());
+    }
+
+    #[inline]
+    pub(super) fn closed(&self, slot: usize, part: Part) -> Reader<'_> {
+        self.rest.as_ref().map_or_else(Reader::default, |rest| rest.closed.read(part.of(slot)))
+    }
+
+    pub(super) fn append_closed(&mut self, slot: usize, part: Part, bytes: &[u8]) {
+        Arc::make_mut(&mut self.rest_mut().closed).append(part.of(slot), bytes);
+    }
+
+    pub(super) fn clear_closed(&mut self, slot: usize, part: Part) {
+        if self.closed(slot, part).len() > 0 {
+            Arc::make_mut(&mut self.rest_mut().closed).clear(part.of(slot));
         }
     }
 
     #[inline]
-    fn range_of(&self, slot: usize) -> Range<usize> {
-        slot.checked_sub(1).map_or(0, |before| self.ends[before] as usize)..self.ends[slot] as usize
+    pub(super) fn extra(&self, slot: usize) -> Option<&Extra> {
+        self.rest.as_ref()?.extras.as_ref()?[slot].as_deref()
     }
 
-    /// Inserts bytes before those of a series.
-    #[inline]
-    pub(super) fn prepend(&mut self, slot: usize, bytes: &[u8]) {
-        self.bytes.insert(self.range_of(slot).start, bytes, self.ends[PAGE_SERIES - 1] as usize);
-        self.ends[slot..].iter_mut().for_each(|end| *end += bytes.len() as u32);
+    pub(super) fn extra_mut(&mut self, slot: usize) -> &mut Extra {
+        Arc::make_mut(self.extra_place(slot).get_or_insert_default())
     }
 
-    /// Removes the first bytes of a series.
-    fn remove_first(&mut self, slot: usize, size: usize) {
-        if size > 0 {
-            let start = self.range_of(slot).start;
-            self.bytes.remove(start..start + size, self.ends[PAGE_SERIES - 1] as usize);
-            self.ends[slot..].iter_mut().for_each(|end| *end -= size as u32);
+    fn extra_place(&mut self, slot: usize) -> &mut Option<Arc<Extra>> {
+        &mut self.rest_mut().extras.get_or_insert_default()[slot]
+    }
+
+    fn rest_mut(&mut self) -> &mut Rest {
+        Arc::make_mut(self.rest.get_or_insert_default())
+    }
+
+    /// The unused part of a buffer counts for open samples or frames, which make it grow.
+    fn add_memory(&self, used: &mut MemoryUse) {
+        let slots = || 0..PAGE_SERIES;
+        let pairs: usize = slots().map(|at| self.bytes.read(at).len() - self.entries[at].open.record_bytes()).sum();
+        used.series += size_of::<Self>() + pairs;
+        used.open_samples += self.bytes.buffer_bytes() - pairs;
+        let Some(Rest { closed, extras }) = self.rest.as_deref() else { return };
+        let granules: usize = slots().map(|slot| closed.read(Part::Granules.of(slot)).len()).sum();
+        used.granule_lists += granules;
+        used.frames += size_of::<Rest>() + size_of_val(&**closed) + closed.buffer_bytes() - granules;
+        if let Some(extras) = extras.as_deref() {
+            let own: usize = extras.iter().flatten().map(|extra| extra.size_bytes()).sum();
+            used.open_samples += size_of_val(extras) + own;
         }
+    }
+}
+
+impl Open {
+    /// The size of the records in the buffer of the page.
+    #[inline]
+    fn record_bytes(self) -> usize {
+        if let Self::Packed(packed) = self { packed.size_bytes() } else { 0 }
     }
 }
 

@@ -6,6 +6,7 @@ use model::{TimeRange, Timestamp, Value};
 use record::{PushedRef, Rejected};
 use series::Samples;
 
+use crate::granule::Granules;
 use crate::standalone::{Appended, StandaloneSeries, Timed};
 
 /// Gathers the rejected samples of one pushed series.
@@ -45,6 +46,7 @@ impl<'a> Rejections<'a> {
         appended: Appended,
         sample: &Timed,
         series: Option<StandaloneSeries<'_>>,
+        granules: &Granules,
     ) -> bool {
         if !matches!(appended, Appended::OutOfOrder | Appended::TooOld) {
             return false;
@@ -52,7 +54,7 @@ impl<'a> Rejections<'a> {
         let stored = self.stored.get_or_insert_with(|| {
             let times = || self.pushed.samples.iter().map(|(time, _)| Timestamp(*time));
             let range = times().min().zip(times().max()).map(|(first, last)| TimeRange::inclusive(first, last));
-            let read = series.zip(range).map(|(series, range)| series.read(range));
+            let read = series.zip(range).map(|(series, range)| series.read(range, granules));
             read.and_then(Result::ok).unwrap_or_default()
         });
         match &sample.value {

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use index::{Index, PairId};
 use model::{Histogram, Labels, Value};
 
-use super::{Owned, Owner, TenantHead};
+use super::{Owner, TenantHead};
 use crate::bits::Bits;
+use crate::granule::Closed;
 use crate::head::Rules;
 use crate::members::{Members, NONE};
 use crate::standalone::Timed;
@@ -30,17 +31,17 @@ const BUFFERED_TICK_WINDOW_MS: i64 = 25 * 3_600_000;
 const SHORT_BUFFERED_TICK_WINDOW_MS: i64 = 135 * 60_000;
 
 /// A scrape that is being appended.
-pub(super) struct Scrape<'a, 'r> {
+pub(super) struct Scrape<'a, 'r, 'c> {
     pub(super) tenant: &'a mut TenantHead,
     pub(super) target: &'a mut Target,
     /// The target's place.
     pub(super) at: u32,
     pub(super) row: &'a ScrapeRow<'r>,
     pub(super) rules: &'a Rules,
-    pub(super) closed: &'a mut Vec<Owned>,
+    pub(super) closed: &'a mut Closed<'c>,
 }
 
-impl Scrape<'_, '_> {
+impl Scrape<'_, '_, '_> {
     /// Appends a row. An `Err` is the result of a record that was not stored.
     pub(super) fn append(&mut self) -> Result<RecordResult, RecordResult> {
         self.check_tick()?;
@@ -412,11 +413,11 @@ impl Scrape<'_, '_> {
     /// Makes a granule of the late rows of each window: as frames of their own, they take several times the memory.
     fn close_late(&mut self) {
         let window_ms = self.rules.window_ms;
-        while let Some(oldest) = self.target.late.iter().map(|frame| frame.first).min()
-            && let Some(granule) =
-                self.target.close_late(oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms)))
-        {
-            self.closed.push(Owned { owner: Owner::Target(self.at), granule });
+        while let Some(oldest) = self.target.late.iter().map(|frame| frame.first).min() {
+            let end = oldest.saturating_add(window_ms - oldest.rem_euclid(window_ms));
+            if !self.target.close_late(end, self.closed.of(Owner::Target(self.at))) {
+                break;
+            }
         }
     }
 
@@ -484,14 +485,12 @@ impl Scrape<'_, '_> {
     /// Closes the open rows if the row at `time` is in another window.
     fn close_other_window(&mut self, time: i64) {
         if !self.target.is_of_open_window(time, self.rules.window_ms) {
-            let granule = self.target.close_granule();
-            self.closed.extend(granule.map(|granule| Owned { owner: Owner::Target(self.at), granule }));
+            self.target.close_granule(self.closed.of(Owner::Target(self.at)));
         }
     }
 
     fn encode_due(&mut self) {
-        let granule = self.target.encode_due();
-        self.closed.extend(granule.map(|granule| Owned { owner: Owner::Target(self.at), granule }));
+        self.target.encode_due(self.closed.of(Owner::Target(self.at)));
     }
 }
 

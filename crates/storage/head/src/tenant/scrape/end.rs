@@ -7,7 +7,7 @@ use record::{CONTINUED_SERIES, LayoutChange, Outcome, RecordResult};
 use super::Scrape;
 use crate::target::Sorted;
 
-impl Scrape<'_, '_> {
+impl Scrape<'_, '_, '_> {
     /// Writes staleness markers for all series of the target that no other target continues.
     pub(in crate::tenant) fn end(&mut self) -> RecordResult {
         let (row, target) = (self.row, &mut *self.target);
