@@ -61,7 +61,7 @@ fn parse_plain(text: &[u8]) -> Option<f64> {
 }
 
 /// Reads an exponent of two digits, which is what Go writes: `+06`.
-fn small_exponent(text: &[u8]) -> Option<i32> {
+pub(crate) fn small_exponent(text: &[u8]) -> Option<i32> {
     match text {
         [sign @ (b'+' | b'-'), tens @ b'0'..=b'9', ones @ b'0'..=b'9'] => {
             let exponent = i32::from(tens - b'0') * 10 + i32::from(ones - b'0');

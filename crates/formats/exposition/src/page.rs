@@ -68,6 +68,8 @@ impl Shape {
 pub struct PageReader {
     seed: u64,
     skeleton: Vec<u8>,
+    /// A bit for each byte of the page.
+    line_feeds: Vec<u64>,
     numbers: Numbers,
 }
 
@@ -131,7 +133,7 @@ impl<'r> Columns<'r> {
 impl PageReader {
     /// A reader with this seed. It cannot use shapes made with another seed.
     pub fn new(seed: u64) -> Self {
-        Self { seed, skeleton: Vec::new(), numbers: Numbers::default() }
+        Self { seed, skeleton: Vec::new(), line_feeds: Vec::new(), numbers: Numbers::default() }
     }
 
     /// The shape of a page; `None` if pages like this one must be read by the full parser.
@@ -188,7 +190,9 @@ impl PageReader {
     /// because it is invalid.
     pub fn read<'r>(&'r mut self, page: &'r [u8], shape: &Shape) -> Option<Columns<'r>> {
         self.numbers.clear();
-        let skeleton = skim(page, shape, &mut self.skeleton, &mut self.numbers)?;
+        self.line_feeds.clear();
+        simd::line_feeds(page, &mut self.line_feeds);
+        let skeleton = skim(page, &self.line_feeds, shape, &mut self.skeleton, &mut self.numbers)?;
         let same = self.numbers.values.len() == shape.sample_count && skeleton.finish(self.seed) == shape.hash;
         same.then_some(Columns { page, numbers: &self.numbers })
     }

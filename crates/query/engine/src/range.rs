@@ -320,6 +320,12 @@ impl RangeCall {
             F::LastOverTime => each!(|window| over_time::last(&window)),
             F::TsOfFirstOverTime => each!(|window| over_time::first_time(&window)),
             F::TsOfLastOverTime => each!(|window| over_time::last_time(&window)),
+            F::SumOverTime | F::AvgOverTime if samples.histograms.is_empty() => {
+                let is_mean = self.function == F::AvgOverTime;
+                over_windows(self, samples, context.grid, frames, counters, |windows| {
+                    Ok(over_time::write_sums(windows.floats, &samples.floats, is_mean, row))
+                })
+            }
             F::SumOverTime => each!(|window| over_time::sum(&window, &mut annotations)),
             F::AvgOverTime => each!(|window| over_time::avg(&window, &mut annotations)),
             F::MaxOverTime => {

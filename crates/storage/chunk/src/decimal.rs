@@ -4,14 +4,11 @@
 //! the float that a parser returns for the text. A computed value (a sum of such numbers, a product with 0.001) differs
 //! from it by some units in the last place, which are stored as a *correction*: the difference of the bits.
 
+use simd::{LIMIT, ROUND};
+
 /// `POWERS[k]` is 10^k, which is exact as a float.
 pub(crate) const POWERS: [f64; 18] =
     [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17];
-
-/// The exclusive limit of the integers' magnitude, up to which [`ROUND`] works.
-const LIMIT: f64 = (1u64 << 51) as f64;
-/// 1.5 · 2^52: added to a float below [`LIMIT`], it leaves the nearest integer in the lowest bits.
-const ROUND: f64 = 6_755_399_441_055_744.0;
 
 /// The integer nearest to `value · power`; `None` if it is out of range or `value` is not finite.
 pub(crate) fn nearest(value: f64, power: f64) -> Option<i64> {
@@ -79,21 +76,12 @@ pub(crate) fn common_exponent(values: &[f64]) -> Option<usize> {
 ///
 /// A float without a nearest integer takes that of its neighbour, so that it does not become an outlier.
 pub(crate) fn to_integers(values: &[f64], power: f64, integers: &mut Vec<i64>) -> bool {
-    integers.clear();
-    let mut differences = 0;
-    let mut representable = true;
-    integers.extend(values.iter().map(|value| {
-        let scaled = value * power;
-        let fits = scaled.abs() < LIMIT;
-        let scaled = if fits { scaled } else { 0.0 };
-        representable &= fits;
-        differences |= value.to_bits() ^ (((scaled + ROUND) - ROUND) / power).to_bits();
-        lowest_bits(scaled)
-    }));
-    if !representable {
+    integers.resize(values.len(), 0);
+    let scaled = simd::to_integers(values, power, integers);
+    if !scaled.all_fit {
         borrow_from_neighbours(values, power, integers);
     }
-    differences != 0
+    !scaled.all_exact
 }
 
 fn borrow_from_neighbours(values: &[f64], power: f64, integers: &mut [i64]) {

@@ -114,16 +114,7 @@ pub fn decode<'a>(bytes: &'a [u8], values: &mut [f64]) -> Result<&'a [u8], Decod
 fn decode_decimals(column: &Column<'_>, power: f64, values: &mut [f64]) -> Result<(), DecodeError> {
     let integers: &mut [i64] = bytemuck::must_cast_slice_mut(values);
     column.decode(integers)?;
-    // Integers are common, and divisions are slow.
-    if power == 1.0 {
-        for integer in integers {
-            *integer = (*integer as f64).to_bits() as i64;
-        }
-    } else {
-        for integer in integers {
-            *integer = decimal::float(*integer, power).to_bits() as i64;
-        }
-    }
+    simd::to_quotients(integers, power);
     Ok(())
 }
 

@@ -80,15 +80,10 @@ pub fn encode(values: &[f64], present: Option<&[u64]>, reference: Option<&[f64]>
 
 /// A bit for each present value whose bits differ from the reference.
 fn changed(values: &[f64], present: Option<&[u64]>, reference: &[f64]) -> Vec<u64> {
-    let words = values.chunks(64).zip(reference.chunks(64)).map(|(values, reference)| {
-        let differs = |(value, reference): (&f64, &f64)| u64::from(value.to_bits() != reference.to_bits());
-        let bits = values.iter().zip(reference).map(differs).enumerate();
-        bits.fold(0, |word, (at, bit)| word | bit << at)
-    });
-    match present {
-        Some(present) => words.zip(present).map(|(word, present)| word & present).collect(),
-        None => words.collect(),
-    }
+    let mut words = Vec::with_capacity(present::words(values.len()));
+    simd::changes(values, reference, &mut words);
+    words.iter_mut().zip(present.unwrap_or_default()).for_each(|(word, present)| *word &= present);
+    words
 }
 
 struct Encoder<'a> {

@@ -2,8 +2,6 @@
 
 use std::ops::Range;
 
-use xxhash_rust::xxh3::xxh3_128_with_seed;
-
 /// Builder of the skeleton of a page, from front to back.
 ///
 /// ```text
@@ -51,6 +49,6 @@ impl<'s, 'p> Skeleton<'s, 'p> {
     pub(super) fn finish(mut self, seed: u64) -> u128 {
         let end = self.page.len();
         self.leave_out(end..end);
-        xxh3_128_with_seed(self.bytes, seed)
+        simd::hash(self.bytes, seed)
     }
 }

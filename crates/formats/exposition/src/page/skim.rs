@@ -1,10 +1,10 @@
 //! Finds the numbers of a page by one simple rule, without parsing anything else.
 
-use memchr::{memchr, memchr_iter, memchr2, memmem, memrchr2};
+use memchr::{memchr, memchr2, memmem, memrchr2};
 use model::Timestamp;
 
 use super::skeleton::Skeleton;
-use super::word::Word;
+use super::word::{Word, long_number};
 use super::{Numbers, Shape, Timestamps};
 use crate::float::parse_float;
 use crate::openmetrics::{exemplar_at, milliseconds};
@@ -17,6 +17,7 @@ const EXEMPLAR: &[u8] = b" # {";
 /// Cuts the last words of each line of a page; `None` if some are not numbers, so that the page needs the full parser.
 pub(super) fn skim<'s, 'p>(
     page: &'p [u8],
+    line_feeds: &[u64],
     shape: &Shape,
     skeleton: &'s mut Vec<u8>,
     numbers: &mut Numbers,
@@ -24,7 +25,7 @@ pub(super) fn skim<'s, 'p>(
     let mut skeleton = Skeleton::new(page, skeleton);
     let mut start = 0;
     // The last line may lack its line break.
-    for end in memchr_iter(b'\n', page).chain([page.len()]) {
+    for end in ones(line_feeds).chain([page.len()]) {
         let line = Line { page, start, end };
         let is_sample = line.bytes().first().is_some_and(|first| *first != b'#');
         if is_sample {
@@ -39,6 +40,19 @@ pub(super) fn skim<'s, 'p>(
         start = end + 1;
     }
     Some(skeleton)
+}
+
+/// The positions of the set bits, ascending.
+fn ones(words: &[u64]) -> impl Iterator<Item = usize> {
+    let (mut word, mut next) = (0u64, 0);
+    std::iter::from_fn(move || {
+        while word == 0 {
+            (word, next) = (*words.get(next)?, next + 1);
+        }
+        let at = 64 * (next - 1) + word.trailing_zeros() as usize;
+        word &= word - 1;
+        Some(at)
+    })
 }
 
 /// A line of a page, or the part of one before an exemplar.
@@ -112,6 +126,9 @@ impl<'p> Line<'p> {
             && let Some(value) = word.number()
         {
             return Some((self.end - word.length as usize, value));
+        }
+        if let Some((length, value)) = long_number(bytes) {
+            return Some((self.end - length, value));
         }
         let start = last_word(bytes)?;
         let value = parse_float(&bytes[start..]).ok()?;

@@ -1,9 +1,9 @@
-//! Parsing of the last word of a line, eight bytes at a time.
+//! Parsing of the last word of a line, eight or sixteen bytes at a time.
 //!
 //! Most words are short, and their lengths vary from line to line, which makes loops over their bytes mispredict: here the end
 //! of the line is read as one integer, its first character in the highest byte.
 
-use crate::float::scale;
+use crate::float::{scale, small_exponent};
 
 /// Eight bytes with the value 1.
 const ONES: u64 = u64::MAX / 0xff;
@@ -53,6 +53,24 @@ impl Word {
     }
 }
 
+/// The length and the value of the last word of a line, if it has up to 16 digits and points, with an optional minus sign and an
+/// exponent as Go writes it.
+#[inline]
+pub(super) fn long_number(line: &[u8]) -> Option<(usize, f64)> {
+    let (number, exponent) = match line.split_last_chunk::<4>() {
+        Some((number, [b'e', exponent @ ..])) => (number, small_exponent(exponent)?),
+        _ => (line, 0),
+    };
+    let found = simd::last_decimal(number.last_chunk()?);
+    let before = &number[..number.len() - found.length as usize];
+    let (before, negative) = before.strip_suffix(b"-").map_or((before, false), |rest| (rest, true));
+    if !before.ends_with(b" ") || found.length == u32::from(found.decimals.is_some()) {
+        return None;
+    }
+    let value = scale(found.digits, exponent - found.decimals.unwrap_or(0) as i32, negative)?;
+    Some((line.len() - before.len(), value))
+}
+
 /// A mask of the lowest `count` bytes, of at most seven.
 #[inline]
 fn lowest(count: u32) -> u64 {
@@ -85,6 +103,19 @@ mod tests {
                 let expected = parse_float(word.as_bytes()).map(f64::to_bits);
                 prop_assert_eq!(Ok(number.to_bits()), expected, "{}", word);
             }
+        }
+
+        #[test]
+        fn long_words_are_parsed_like_floats(word in r"[-+0-9.e]{0,22}|-?[0-9]{0,10}\.?[0-9]{0,10}(e[-+][0-3][0-9])?") {
+            if let Some((length, number)) = long_number(format!("some_metric_name {word}").as_bytes()) {
+                prop_assert_eq!((length, Ok(number.to_bits())), (word.len(), parse_float(word.as_bytes()).map(f64::to_bits)));
+            }
+        }
+
+        #[test]
+        fn long_numbers_as_go_writes_them_are_read(word in r"-?[0-9](\.[0-9]{1,14})?(e\+[01][0-9]|e-0[0-8])?") {
+            let line = format!("some_metric_total {word}");
+            prop_assert!(long_number(line.as_bytes()).is_some());
         }
 
         #[test]

@@ -6,11 +6,14 @@ use model::CompensatedSum;
 use series::Samples;
 
 use super::SeriesAnnotations;
+use super::frame::Frame;
 use super::histogram_over_time;
 use super::window::{Outcome, Window};
 use crate::annotation::AnnotationKind;
+use crate::mean::Mean;
 use crate::quantile::quantile_of;
 use crate::scalar::seconds;
+use crate::table::NewRow;
 
 /// The oldest sample.
 pub(super) fn first(window: &Window<'_>) -> Outcome {
@@ -52,9 +55,13 @@ pub(super) fn sum(window: &Window<'_>, annotations: &mut SeriesAnnotations<'_>) 
     if !window.histograms.is_empty() {
         return histogram_over_time::sum(window, annotations);
     }
+    Outcome::Float(sum_of(window.floats.values))
+}
+
+fn sum_of(values: &[f64]) -> f64 {
     let mut sum = CompensatedSum::default();
-    window.floats.values.iter().for_each(|value| sum.add(*value));
-    Outcome::Float(if sum.sum.is_infinite() { sum.sum } else { sum.total() })
+    values.iter().for_each(|value| sum.add(*value));
+    if sum.sum.is_infinite() { sum.sum } else { sum.total() }
 }
 
 /// The mean of the samples.
@@ -63,9 +70,35 @@ pub(super) fn avg(window: &Window<'_>, annotations: &mut SeriesAnnotations<'_>) 
     if !window.histograms.is_empty() {
         return histogram_over_time::avg(window, annotations);
     }
-    let mut mean = crate::mean::Mean::of(window.floats.values[0]);
-    window.floats.values[1..].iter().for_each(|value| mean.add(*value));
-    Outcome::Float(mean.value())
+    Outcome::Float(mean_of(window.floats.values))
+}
+
+fn mean_of(values: &[f64]) -> f64 {
+    let mut mean = Mean::of(values[0]);
+    values[1..].iter().for_each(|value| mean.add(*value));
+    mean.value()
+}
+
+/// Writes the sums or the means of a series without histograms, four windows at a time. Returns their number.
+pub(super) fn write_sums(frame: &Frame, floats: &[f64], is_mean: bool, row: &mut NewRow<'_>) -> u64 {
+    let mut written = 0;
+    for first in frame.steps.clone().step_by(4) {
+        let window = |step: usize| if step < frame.steps.end { &floats[frame.from[step]..frame.to[step]] } else { &[] };
+        let windows = [first, first + 1, first + 2, first + 3].map(window);
+        let (sums, errors) = simd::compensated_sums(windows);
+        for (lane, values) in windows.into_iter().enumerate().filter(|(_, values)| !values.is_empty()) {
+            // Infinite values and overflows have rules of their own.
+            let value = match (sums[lane].is_finite(), is_mean) {
+                (true, false) => sums[lane] + errors[lane],
+                (true, true) => Mean::of_sum(sums[lane], errors[lane], values.len() as f64).value(),
+                (false, false) => sum_of(values),
+                (false, true) => mean_of(values),
+            };
+            row.set(first + lane, value);
+            written += 1;
+        }
+    }
+    written
 }
 
 /// The largest or smallest float of a moving window.
