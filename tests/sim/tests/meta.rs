@@ -7,12 +7,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterParams, FEATURE_LEVEL};
+use cluster_state::{Client, ClientConfig, ClusterParams, FEATURE_LEVEL};
 use consensus::{GroupStatus, RaftRole};
 use model::{NodeId, ShardId, Slot};
 use proto::ingest::ChangeReplicasRequest;
 use proto::ingest::ingest_client::IngestClient;
-use proto::meta::LeaseRequest;
+use proto::meta::meta_client::MetaClient;
+use proto::meta::{LeaseRequest, WatchRequest, WatchRoute};
 use sim::scale::{Growth, Size};
 use sim::{Node, Outsider, World, virtual_clock};
 
@@ -221,6 +222,52 @@ async fn members_that_differ_from_the_map_are_corrected() {
     order(0).await.unwrap();
     assert_eq!(voters(&nodes, SHARD), two);
     wait_until("the shard has the members of the map", || voters(&nodes, SHARD).len() == 3).await;
+    end(nodes, outsider).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn later_watchers_use_relays_and_leave_one_that_is_cut_off() {
+    let params = ClusterParams { shards: 2, replication: 3, block_window_ms: 7_200_000 };
+    let (names, clock, tasks) = (["a", "b", "c"], virtual_clock(START_MS), stdx::Tasks::new());
+    let world = World::new(&names, params, clock.clone());
+    let mut nodes = world.start_all().await;
+    world.wipe("relay");
+    nodes.push(world.start("relay").await);
+    let (outsider, mut watchers) = (world.outsider(), Vec::new());
+    for number in 0..40 {
+        let nodes = transport::Nodes::new(world.wires.at("watchers"), transport::RequestIdentity::new());
+        let (seeds, clock, rng) = (names.map(str::to_owned).to_vec(), clock.clone(), stdx::Rng::from_seed(number));
+        let client = Client::start(ClientConfig { seeds, catalog: true, gateway: None, nodes, clock, rng }, &tasks);
+        client.reached(1).await;
+        watchers.push(client);
+    }
+    let set_link = |machine: &str, is_up: bool| {
+        for (from, to) in names.into_iter().flat_map(|name| [(machine, name), (name, machine)]) {
+            if is_up { world.wires.restore(from, to) } else { world.wires.cut(from, to) }
+        }
+    };
+    let owner = |client: &Client, slot| client.state().shard_map.as_ref().unwrap().shard_of(Slot(slot));
+    let informed =
+        |slot| watchers.iter().filter(|watcher| owner(watcher, slot) == owner(&outsider.client, slot)).count();
+
+    // An ingester that reaches itself at a reused address must not follow its own state.
+    let connections = transport::Nodes::new(world.wires.at("watchers"), transport::RequestIdentity::new());
+    let (node_id, route) = (id(&nodes[3]).0, WatchRoute::Relay.into());
+    let request = WatchRequest { node_id, route, feature_level: FEATURE_LEVEL, ..WatchRequest::default() };
+    let refused = MetaClient::new(connections.client_at("relay")).watch(request).await.unwrap_err();
+    assert!(refused.message().contains("higher ids"), "{refused}");
+
+    // Only the node without a replica of meta can be reached.
+    set_link("watchers", false);
+    move_on(&outsider, Slot(0)).await;
+    wait_until("a watcher has the change from the relay", || informed(0) > 0).await;
+    assert!(informed(0) < 8, "the first watchers are at a replica");
+
+    set_link("watchers", true);
+    set_link("relay", false);
+    move_on(&outsider, Slot(1)).await;
+    wait_until("all watchers have both changes", || informed(0) + informed(1) == 2 * watchers.len()).await;
+    tasks.stop();
     end(nodes, outsider).await;
 }
 

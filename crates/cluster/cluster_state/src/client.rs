@@ -1,6 +1,7 @@
 //! Follows the cluster's state and sends requests to the metadata group, for every role.
 
 mod follow;
+mod relay;
 mod status;
 
 use std::collections::BTreeMap;
@@ -25,6 +26,7 @@ use crate::runs::Replacement;
 use crate::state::ClusterState;
 use crate::wire;
 
+pub use relay::{Relay, Relayed};
 pub use status::{KnownStatus, status_without_leader};
 
 /// The timeout of one attempt of a call.
@@ -59,6 +61,8 @@ pub struct Client {
     unresponsive: Arc<RwLock<Option<NodeId>>>,
     /// When the last message of a watch arrived.
     received_at: Arc<RwLock<Option<Instant>>>,
+    /// `None` unless this process is a relay.
+    relayed: Arc<RwLock<Option<Relayed>>>,
 }
 
 impl Client {
@@ -71,6 +75,7 @@ impl Client {
             leaders: Arc::default(),
             unresponsive: Arc::default(),
             received_at: Arc::default(),
+            relayed: Arc::default(),
         };
         tasks.spawn_until_stopped("meta-client", client.clone().follow(sender));
         client

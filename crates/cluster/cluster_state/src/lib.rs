@@ -11,6 +11,7 @@ mod lifecycle;
 mod mend;
 mod outside;
 mod policy;
+mod recent;
 mod runs;
 mod scrapers;
 mod state;
@@ -18,7 +19,7 @@ mod state;
 pub mod wire;
 
 pub use catalog::Catalog;
-pub use client::{Client, ClientConfig, KnownStatus, status_without_leader};
+pub use client::{Client, ClientConfig, KnownStatus, Relay, Relayed, status_without_leader};
 pub use feature::{
     FEATURE_LEVEL, FORGOTTEN_TENANTS, LEAVING_SCRAPERS, LIFECYCLE, MOVING_SLOTS, NAMED_RINGS, RESHARDING, RUNS,
     SHARED_SLICES, SHARED_STATE, SMALL_TENANTS, check_level, how_to_raise, is_at_birth, level_of,
@@ -28,6 +29,7 @@ pub use lifecycle::{Deletion, Lifecycle, LifecycleChange, Selector};
 pub use mend::CatalogMend;
 pub use outside::{GATEWAY, ThroughGateway};
 pub use policy::{FOREVER_MS, Policy, PolicyRule};
+pub use recent::Recent;
 pub use runs::{
     DAY_MS, ManifestChange, ManifestRef, PERIOD_DAYS, Replacement, RunHistory, Runs, day_of, day_range, period_of,
 };

@@ -2,7 +2,6 @@
 
 mod catalog;
 mod lifecycle;
-mod recent;
 mod reshard;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster_state::{
-    Change, ClusterState, FEATURE_LEVEL, Lifecycle, Node, NodeState, RESHARDING, SHARED_STATE, ScraperId,
+    Change, ClusterState, FEATURE_LEVEL, Lifecycle, Node, NodeState, RESHARDING, Recent, SHARED_STATE, ScraperId,
     ScraperMember, Scrapers, wire,
 };
 use consensus::{SnapshotReader, SnapshotWriter, StateMachine, TooNew};
@@ -25,7 +24,6 @@ use shared_state::Table;
 use transport::without_tenant;
 
 use crate::placement::{self, META_VOTERS};
-use recent::Recent;
 
 /// The state machine of meta.
 #[derive(Clone, Debug, Default)]

@@ -1,16 +1,20 @@
 //! The gRPC service of the metadata group.
 
 mod contact;
+mod relays;
 mod shared_state;
+mod source;
 mod watch;
 mod watchers;
 
 use std::pin::Pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cluster_state::{
-    ClusterState, LEAVING_SCRAPERS, NAMED_RINGS, ScraperId, ScraperMember, check_level, how_to_raise, level_of, wire,
+    Client, ClusterState, LEAVING_SCRAPERS, NAMED_RINGS, Relay, ScraperId, ScraperMember, check_level, how_to_raise,
+    level_of, wire,
 };
 use consensus::{Group, RaftRole};
 use futures::Stream;
@@ -30,6 +34,7 @@ use crate::identity::{Founding, Identity};
 use crate::leader::{LEASE, Leader, Lease};
 use crate::machine::{MetaMachine, founders_of};
 use contact::LastContact;
+use source::Source;
 use watchers::Watchers;
 
 /// The Meta service of a node.
@@ -48,7 +53,11 @@ struct Inner {
     formations: mpsc::Sender<Formation>,
     waiting: Mutex<Option<mpsc::Receiver<Formation>>>,
     replica: OnceLock<Replica>,
+    relay: OnceLock<Relay>,
+    /// How many watchers that are no ingesters were sent to relays.
+    relay_turns: AtomicUsize,
     watchers: Watchers,
+    map_changes: watch::MapChanges,
     clock: Clock,
     tasks: Tasks,
 }
@@ -59,7 +68,6 @@ struct Replica {
     group: Group<MetaMachine>,
     leader: Arc<Leader>,
     contact: LastContact,
-    map_changes: watch::MapChanges,
 }
 
 impl MetaService {
@@ -75,7 +83,10 @@ impl MetaService {
             formations,
             waiting: Mutex::new(Some(waiting)),
             replica: OnceLock::new(),
+            relay: OnceLock::new(),
+            relay_turns: AtomicUsize::new(0),
             watchers: Watchers::default(),
+            map_changes: watch::MapChanges::default(),
             clock: bootstrap.clock.clone(),
             tasks,
         }))
@@ -108,8 +119,13 @@ impl MetaService {
     /// If it is called twice.
     pub fn serve(&self, group: Group<MetaMachine>, leader: Arc<Leader>) {
         let contact = LastContact::follow(group.clone(), &self.0.clock, &self.0.tasks);
-        let set = self.0.replica.set(Replica { group, leader, contact, map_changes: watch::MapChanges::default() });
+        let set = self.0.replica.set(Replica { group, leader, contact });
         assert!(set.is_ok(), "a node has one meta replica");
+    }
+
+    /// Lets other processes watch the state that this node's own client receives.
+    pub fn relay(&self, client: &Client) {
+        self.0.relay.get_or_init(|| Relay::new(client));
     }
 
     /// The lowest feature level of the processes that watch the state through this node; `None` if there are none.
@@ -322,18 +338,37 @@ impl Meta for MetaService {
     }
 
     async fn watch(&self, request: Request<meta::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
-        let replica = self.replica()?.clone();
         let request = request.into_inner();
-        check_level(
-            replica.group.view().await.1.state(),
-            "a client that watches the cluster's state",
-            request.feature_level,
-        )?;
+        let watcher = Some(NodeId(request.node_id)).filter(|_| request.node_id != 0);
+        let own = self.0.identity.get().map(|identity| identity.node);
+        let mut source = match (request.route(), self.0.relay.get()) {
+            // This node may have the former address of the one that the watcher was sent to.
+            (meta::WatchRoute::Relay, _) if watcher.is_some() && watcher <= own => {
+                let message = "an ingester is a relay only for those with higher ids";
+                return Err(RpcError::new(ErrorKind::Unavailable, message).into());
+            }
+            (meta::WatchRoute::Relay, Some(relay)) => Source::of_relay(relay),
+            (meta::WatchRoute::Relay, None) => {
+                return Err(RpcError::new(ErrorKind::Unavailable, "this node does not follow the state yet").into());
+            }
+            _ => Source::of_replica(self.replica()?),
+        };
+        let state = source.current(request.version).await?.state;
+        check_level(&state, "a client that watches the cluster's state", request.feature_level)?;
+        if request.route() == meta::WatchRoute::ReplicaOrRelay && self.0.watchers.len() >= relays::DIRECT_WATCHERS {
+            let relays = relays::relays_for(&state, watcher, || self.0.relay_turns.fetch_add(1, Ordering::Relaxed));
+            if !relays.is_empty() {
+                let reply = meta::WatchReply { relays, ..meta::WatchReply::default() };
+                return Ok(Response::new(Box::pin(tokio_stream::once(Ok(reply)))));
+            }
+        }
         let (sender, replies) = mpsc::channel(4);
-        let (clock, watchers) = (self.0.clock.clone(), self.0.watchers.clone());
+        let (clock, watchers, map_changes) =
+            (self.0.clock.clone(), self.0.watchers.clone(), self.0.map_changes.clone());
+        let counted = watchers.count(level_of(request.feature_level));
         self.0.tasks.spawn_until_stopped("meta-watch", async move {
-            let _counted = watchers.count(level_of(request.feature_level));
-            watch::send_changes(replica, request, (&watchers, clock), sender).await;
+            let _counted = counted;
+            watch::send_changes((source, map_changes), request, (&watchers, clock), sender).await;
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(replies))))
     }

@@ -235,6 +235,7 @@ impl Ingester {
         env.tasks.spawn_until_stopped("meta-leader", async move { leader.run().await });
 
         let client = start_client(&config, &env);
+        service.relay(&client);
         register(&config, &env, &client, &time, (identity, bootstrap.incarnation)).await?;
         let budget = MemoryBudget::new(config.memory_limit_bytes);
         let receiving = group_env.receiving.clone();

@@ -95,6 +95,7 @@ impl LightIngester {
         tasks.spawn_until_stopped("meta-leader", async move { leader.run().await });
 
         let client = env.client(nodes, true, &tasks);
+        service.relay(&client);
         let Bootstrap { address, zone: zone_name, incarnation, .. } = bootstrap;
         let feature_level = FEATURE_LEVEL;
         let request =

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{NodeId, ShardId};
-use proto::meta;
 use proto::meta::meta_client::MetaClient;
+use proto::meta::{self, WatchRoute};
 use ring::ShardMap;
 use tokio::sync::watch;
 use transport::{Client as Connection, ErrorKind, RpcError, deadline};
@@ -19,11 +19,20 @@ use crate::wire;
 /// A watch without a message for this long is closed: the server sends one every second.
 const WATCH_SILENCE: Duration = Duration::from_secs(4);
 
+/// How a stream has ended.
+enum Ended {
+    Broken,
+    /// The replica has sent the addresses of relays instead of the state.
+    WithRelays(Vec<String>),
+}
+
 /// What the earlier messages of one stream had.
 #[derive(Default)]
 struct Received {
     /// The state of a version whose last message has not arrived yet.
     partial: Option<ClusterState>,
+    /// The changes that have led to it, unless it arrives as a whole.
+    partial_changes: Vec<Change>,
     scrapers: Arc<Scrapers>,
     shard_map: Option<Arc<ShardMap>>,
 }
@@ -61,7 +70,7 @@ impl Client {
         let mut failures = 0u32;
         loop {
             for candidate in self.watch_candidates() {
-                match self.follow_one(candidate, &sender).await {
+                match self.follow_at(candidate, &sender).await {
                     Ok(()) => {
                         backoff.reset();
                         failures = 0;
@@ -89,12 +98,29 @@ impl Client {
         candidates
     }
 
+    /// Follows the state at a replica of meta, or at one of the relays that it names, until the stream breaks. Fails only if nothing
+    /// was received.
+    async fn follow_at(&self, replica: Connection, sender: &watch::Sender<Arc<ClusterState>>) -> Result<(), RpcError> {
+        let Ended::WithRelays(relays) = self.follow_one(replica.clone(), WatchRoute::ReplicaOrRelay, sender).await?
+        else {
+            return Ok(());
+        };
+        for relay in relays {
+            match self.follow_one(self.config.nodes.client_at(&relay), WatchRoute::Relay, sender).await {
+                Ok(_) => return Ok(()),
+                Err(error) => tracing::debug!(%error, relay, "can't follow the cluster's state at a relay"),
+            }
+        }
+        self.follow_one(replica, WatchRoute::Replica, sender).await.map(drop)
+    }
+
     /// Follows the state on one connection until it breaks. Fails only if nothing was received.
     async fn follow_one(
         &self,
         connection: Connection,
+        route: WatchRoute,
         sender: &watch::Sender<Arc<ClusterState>>,
-    ) -> Result<(), RpcError> {
+    ) -> Result<Ended, RpcError> {
         let mut client = MetaClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
         let (version, catalog) = (self.state().version, self.config.catalog);
         let ring = self.config.gateway.as_ref().map_or_else(String::new, |gateway| gateway.ring.as_str().to_owned());
@@ -105,6 +131,8 @@ impl Client {
             takes_parts: true,
             takes_scraper_changes: true,
             takes_map_changes: true,
+            route: route.into(),
+            node_id: self.config.nodes.identity().node().map_or(0, |node| node.0),
             feature_level: FEATURE_LEVEL,
         };
         let mut replies = deadline(&self.config.clock, TRY_LIMIT, client.watch(request)).await?;
@@ -112,12 +140,13 @@ impl Client {
         loop {
             let reply = self.config.clock.timeout(WATCH_SILENCE, replies.message()).await;
             match reply {
+                Some(Ok(Some(reply))) if !reply.relays.is_empty() => return Ok(Ended::WithRelays(reply.relays)),
                 Some(Ok(Some(reply))) => self.take(reply, &mut earlier, sender)?,
                 Some(Err(status)) if !received => return Err(status.into()),
                 None if !received => {
                     return Err(RpcError::new(ErrorKind::Unavailable, "the watch sent no message in time"));
                 }
-                _ => return Ok(()),
+                _ => return Ok(Ended::Broken),
             }
             received = true;
         }
@@ -131,6 +160,9 @@ impl Client {
         sender: &watch::Sender<Arc<ClusterState>>,
     ) -> Result<(), RpcError> {
         let changes = earlier.changes(&mut reply)?;
+        if let Some(relayed) = &mut *self.relayed.write() {
+            relayed.take_leaders(&reply.leaders, self.config.clock.now());
+        }
         for hint in reply.leaders {
             self.set_leader_hint(ShardId(hint.shard), Some(NodeId(hint.node_id)));
         }
@@ -145,6 +177,9 @@ impl Client {
         }
         let begin = || if reply.whole { ClusterState::default() } else { ClusterState::clone(&old) };
         let mut state = earlier.partial.take().unwrap_or_else(begin);
+        if !reply.whole {
+            earlier.partial_changes.extend(changes.iter().cloned());
+        }
         state.apply(reply.version, changes);
         if reply.has_more {
             earlier.partial = Some(state);
@@ -153,7 +188,13 @@ impl Client {
         if !Arc::ptr_eq(&state.nodes, &old.nodes) {
             self.learn_addresses(&state);
         }
-        sender.send_replace(Arc::new(state));
+        let (state, changes) = (Arc::new(state), std::mem::take(&mut earlier.partial_changes));
+        // The lock is held until the state is published, so that a new relay begins either before this version or after it.
+        let mut relayed = self.relayed.write();
+        if let Some(relayed) = &mut *relayed {
+            relayed.take_state(state.clone(), (!reply.whole).then_some(changes));
+        }
+        sender.send_replace(state);
         Ok(())
     }
 

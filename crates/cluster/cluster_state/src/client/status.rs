@@ -105,7 +105,7 @@ impl Client {
     }
 
     /// The time since the state of this client was known to be current.
-    fn age(&self) -> Option<Duration> {
+    pub(super) fn age(&self) -> Option<Duration> {
         self.received_at.read().map(|at| self.config.clock.now().saturating_duration_since(at))
     }
 

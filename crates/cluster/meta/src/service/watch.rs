@@ -12,16 +12,12 @@ use ring::ShardMap;
 use stdx::{Clock, Instant};
 use tokio::sync::mpsc;
 use tonic::Status;
-use transport::{ErrorKind, RpcError};
 
-use super::Replica;
+use super::source::{Current, Source};
 use super::watchers::Watchers;
-use crate::MetaView;
 
 /// The interval of messages without changes, which tell a watcher that the stream is alive.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-/// A replica without contact to its group for this long closes its watches. Longer than an election takes.
-const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The most changes in a message: about a megabyte of the catalog.
 const PART_CHANGES: usize = 5_000;
 /// How many unchanged leaders a message repeats, and how often at most: a watcher forgets a leader that it could not reach.
@@ -112,33 +108,28 @@ impl Sent {
     }
 }
 
-/// Sends a watcher the whole state and then changes, until it disconnects or this replica loses contact to its group.
+/// Sends a watcher the whole state and then changes, until it disconnects or the source loses contact to meta.
 pub(super) async fn send_changes(
-    replica: Replica,
+    (mut source, map_changes): (Source, MapChanges),
     request: meta::WatchRequest,
     (watchers, clock): (&Watchers, Clock),
     sender: mpsc::Sender<Result<meta::WatchReply, Status>>,
 ) {
-    let (mut applied, mut version) = (replica.group.watch_applied(), request.version);
-    let mut sent = Sent { map_changes: replica.map_changes.clone(), ..Sent::default() };
+    let (mut sent, mut version) = (Sent { map_changes, ..Sent::default() }, request.version);
     loop {
-        applied.borrow_and_update();
-        if !replica.group.is_in_touch(CONTACT_TIMEOUT).await {
-            // The state of this replica may be stale.
-            let lost = RpcError::new(ErrorKind::Unavailable, "this metadata replica has no contact to its group");
-            drop(sender.send(Err(lost.into())).await);
-            return;
-        }
-        let view = replica.group.view().await.1;
-        let (whole, changes) = changes_since(&view, version, request.catalog);
+        let mut current = match source.current(version).await {
+            Ok(current) => current,
+            Err(lost) => return drop(sender.send(Err(lost.into())).await),
+        };
+        let (whole, changes) = changes_since(&mut current, version, request.catalog);
         let mut changes = changes.peekable();
         let part = if request.takes_parts { PART_CHANGES } else { usize::MAX };
-        version = view.state().version;
+        version = current.state.version;
         let mut has_more = true;
         while has_more {
             let part = sent.reply(changes.by_ref().take(part), &request);
             has_more = changes.peek().is_some();
-            let leaders = sent.leaders(replica.leader.shard_leaders(), clock.now());
+            let leaders = sent.leaders(current.leaders.clone(), clock.now());
             let reply = meta::WatchReply { version, whole, leaders, has_more, ..part };
             if sender.send(Ok(reply)).await.is_err() {
                 return;
@@ -151,11 +142,9 @@ pub(super) async fn send_changes(
                 if pause >= SHORTEST_PAUSE {
                     clock.sleep(pause).await;
                 }
-                if applied.changed().await.is_err() {
-                    return false;
-                }
-                if replica.group.view().await.1.state().version != version {
-                    return true;
+                match source.next_version().await {
+                    Some(next) if next == version => {}
+                    next => return next.is_some(),
                 }
             }
         };
@@ -168,9 +157,13 @@ pub(super) async fn send_changes(
 }
 
 /// Whether the watcher needs the whole state, and the changes for it.
-fn changes_since(view: &MetaView, version: u64, catalog: bool) -> (bool, Box<dyn Iterator<Item = Change> + Send>) {
-    let Some(recent) = view.changes_since(version).filter(|_| version > 0) else {
-        return (true, Box::new(view.state().whole(catalog)));
+fn changes_since(
+    current: &mut Current,
+    version: u64,
+    catalog: bool,
+) -> (bool, Box<dyn Iterator<Item = Change> + Send>) {
+    let Some(recent) = current.changes.take().filter(|_| version > 0) else {
+        return (true, Box::new(current.state.whole(catalog)));
     };
     let is_wanted = move |change: &Change| catalog || !change.is_of_catalog();
     (false, Box::new(recent.into_iter().flat_map(|changes| changes.to_vec()).filter(is_wanted)))

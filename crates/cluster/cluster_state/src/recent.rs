@@ -3,14 +3,14 @@
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use cluster_state::Change;
+use crate::state::Change;
 
 /// How many versions with changes that no later one replaces are kept.
 const VERSIONS: usize = 1024;
 
 /// The changes of the last versions.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Recent {
+pub struct Recent {
     /// All changes after this version are kept, or replaced.
     after: u64,
     /// By version, oldest first.
@@ -19,11 +19,12 @@ pub(super) struct Recent {
 
 impl Recent {
     /// No changes after a version.
-    pub(super) fn after(version: u64) -> Self {
+    pub fn after(version: u64) -> Self {
         Self { after: version, changes: imbl::Vector::new() }
     }
 
-    pub(super) fn push(&mut self, version: u64, changes: Arc<[Change]>) {
+    /// Adds the changes that lead to a version.
+    pub fn push(&mut self, version: u64, changes: Arc<[Change]>) {
         changes.iter().for_each(|change| self.forget_replaced(change));
         self.changes.push_back((version, changes));
         if self.changes.len() > VERSIONS
@@ -34,7 +35,7 @@ impl Recent {
     }
 
     /// The changes of each version after this one, without those that a later one replaces; `None` if some of them are not kept.
-    pub(super) fn since(&self, version: u64) -> Option<Vec<Arc<[Change]>>> {
+    pub fn since(&self, version: u64) -> Option<Vec<Arc<[Change]>>> {
         if version < self.after {
             return None;
         }

@@ -1,0 +1,79 @@
+//! From where a node has the state that it sends to a watcher.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::{Change, ClusterState, Relay};
+use model::{NodeId, ShardId};
+use tokio::sync::watch;
+use transport::{ErrorKind, RpcError};
+
+use super::Replica;
+
+/// A source without contact to meta for this long closes its watches, because its state may be stale. Longer than an election takes.
+const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The source of one watch, with a receiver that tells when it may have changed.
+pub(super) enum Source {
+    Replica(Replica, watch::Receiver<u64>),
+    Relay(Relay, watch::Receiver<Arc<ClusterState>>),
+}
+
+/// What a source has at one moment.
+pub(super) struct Current {
+    pub(super) state: Arc<ClusterState>,
+    /// The changes after the version of the watcher; `None` if some of them are not kept.
+    pub(super) changes: Option<Vec<Arc<[Change]>>>,
+    pub(super) leaders: Arc<BTreeMap<ShardId, NodeId>>,
+}
+
+impl Source {
+    pub(super) fn of_replica(replica: &Replica) -> Self {
+        Self::Replica(replica.clone(), replica.group.watch_applied())
+    }
+
+    pub(super) fn of_relay(relay: &Relay) -> Self {
+        Self::Relay(relay.clone(), relay.watch())
+    }
+
+    /// What it has for a watcher with this version.
+    pub(super) async fn current(&mut self, version: u64) -> Result<Current, RpcError> {
+        let lost = |message| RpcError::new(ErrorKind::Unavailable, message);
+        match self {
+            Self::Replica(replica, applied) => {
+                applied.borrow_and_update();
+                if !replica.group.is_in_touch(CONTACT_TIMEOUT).await {
+                    return Err(lost("this metadata replica has no contact to its group"));
+                }
+                let view = replica.group.view().await.1;
+                let (changes, leaders) = (view.changes_since(version), replica.leader.shard_leaders());
+                Ok(Current { changes, leaders, state: Arc::new(view.into_state()) })
+            }
+            Self::Relay(relay, states) => {
+                states.borrow_and_update();
+                let received =
+                    relay.received(CONTACT_TIMEOUT).ok_or_else(|| lost("this relay has no contact to meta"))?;
+                Ok(Current {
+                    changes: received.recent.since(version),
+                    state: received.state,
+                    leaders: received.leaders,
+                })
+            }
+        }
+    }
+
+    /// Waits until it may have changed, and returns its version; `None` if it has stopped.
+    pub(super) async fn next_version(&mut self) -> Option<u64> {
+        match self {
+            Self::Replica(replica, applied) => {
+                applied.changed().await.ok()?;
+                Some(replica.group.view().await.1.state().version)
+            }
+            Self::Relay(_, states) => {
+                states.changed().await.ok()?;
+                Some(states.borrow().version)
+            }
+        }
+    }
+}
