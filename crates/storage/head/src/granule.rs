@@ -72,7 +72,7 @@ impl Granules {
         (self.first_unsealed, &self.unsealed)
     }
 
-    /// The encoded piece of a granule, verified the first time it is read from a file.
+    /// The encoded piece of a granule. One of a segment is verified.
     ///
     /// # Errors
     /// If it is damaged.

@@ -38,6 +38,9 @@ const FOOTER_BYTES: usize = 24;
 const DIRECTORY: &str = "the directory of a segment";
 /// The position of every this many entries of a directory is kept in memory. The others are found by reading on.
 const MARK_EVERY: usize = 4;
+/// Granules up to this size, such as those of single series, are verified whenever they are read. Of a larger one, a query usually reads
+/// only a small part, so it is verified once.
+const ALWAYS_VERIFIED_BYTES: usize = 4096;
 
 /// Why a segment can't be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -254,12 +257,14 @@ impl Segment {
         self.directory_hash
     }
 
-    /// The encoded piece of one of its granules, verified the first time it is read from a file.
+    /// The encoded piece of one of its granules, which is verified.
     pub(crate) fn bytes_of(&self, granule: Granule) -> Result<Bytes, SegmentError> {
         let (bytes, position) = (self.to_file(), (granule.id - self.ids.start) as usize);
         let listed = self.listed(granule, &bytes)?;
         let (verified, bit) = (&self.verified[position / 64], 1 << (position % 64));
-        if verified.load(Ordering::Relaxed) & bit == 0 {
+        if listed.place.len() <= ALWAYS_VERIFIED_BYTES {
+            self.check(&listed, &bytes)?;
+        } else if verified.load(Ordering::Relaxed) & bit == 0 {
             self.check(&listed, &bytes)?;
             verified.fetch_or(bit, Ordering::Relaxed);
         }

@@ -79,6 +79,29 @@ fn a_saved_granule_takes_few_bytes_of_memory() {
 }
 
 #[test]
+fn a_byte_that_changes_in_a_mapped_segment_never_changes_a_result() {
+    let mut head = Head::new(HeadLimits::default());
+    ["a", "b"].into_iter().for_each(|name| drop(push(&mut head, name, [(0, 137.0), (1000, 138.0)])));
+    assert!(head.cut(1, 120 * MINUTE));
+    let (view, all) = (head.view(), [model::Matcher::equal("missing", "")]);
+    let segment = view.segments().next().unwrap();
+    let chunks = || -> Result<Vec<_>, _> {
+        let selected = view.select(&TenantId::default(), &all, TimeRange::ALL);
+        selected.map(|series| series.map(|it| (it.chunks[0].times.clone(), it.chunks[0].chunk.clone()))).collect()
+    };
+    let (sound, expected) = (segment.to_file(), chunks().unwrap());
+    assert_eq!(expected.len(), 2);
+    // The magic number is read only when the file is opened.
+    for (at, byte) in (8..sound.len()).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {
+        let mut bytes = sound.to_vec();
+        let is_changed = std::mem::replace(&mut bytes[at], byte) != byte;
+        segment.saved(SegmentFile { name: String::new(), size_bytes: 0, hash: 0 }, &bytes.into());
+        assert!(chunks().ok().is_none_or(|found| found == expected), "{byte} at {at}");
+        assert_eq!(segment.verify().is_err(), is_changed);
+    }
+}
+
+#[test]
 fn rejected_samples_are_named() {
     let mut head = Head::new(HeadLimits { max_exemplars: 10, ..HeadLimits::default() });
     push(&mut head, "a", [(100 * MINUTE, 1.0)]);
