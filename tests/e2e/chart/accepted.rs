@@ -41,8 +41,8 @@ fn check_configuration(text: &str) {
 
 #[test]
 fn values_files_are_accepted() {
-    let presets =
-        ["edge", "migrate", "small", "medium", "large"].map(|name| chart().join(format!("presets/{name}.yaml")));
+    let presets = ["edge", "migrate", "small", "medium", "large", "xlarge", "xxlarge"]
+        .map(|name| chart().join(format!("presets/{name}.yaml")));
     let upstream = chart().join("known/kube-prometheus-stack.yaml");
     let files: Vec<PathBuf> =
         shared_files("corpus/helm-values", ".yaml").into_iter().chain(presets).chain([upstream]).collect();
