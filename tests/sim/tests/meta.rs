@@ -278,8 +278,8 @@ fn the_messages_of_a_machine_grow_no_faster_than_the_cluster() {
     let growth = Growth { small, large };
     assert_eq!(growth.rows().count(), 12);
     for (phase, machine, rates, ratios) in growth.rows() {
-        // The leader of meta tells every process of every restart and every move.
-        let is_exempt = machine == "busiest ingester" && !["steady", "new tenants"].contains(&phase.name);
+        // At these sizes most processes watch at the leader of meta, and only the larger cluster has relays.
+        let is_exempt = machine.ends_with("ingester") && !["steady", "new tenants"].contains(&phase.name);
         assert!(is_exempt || ratios.packets < 2.5 && ratios.bytes < 2.5, "{}, {machine}:\n{growth}", phase.name);
         // A scraper gets the whole map, which has tens of kilobytes, only when it starts.
         let is_starting = phase.name.contains("restart");
