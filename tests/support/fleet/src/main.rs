@@ -2,19 +2,20 @@
 //!
 //! `fleet [--nodes] PORT TARGETS SERIES [CHURN_SECONDS]` serves `/0`, `/1`, … : pages with this number of [`Series`]. With
 //! `CHURN_SECONDS` a tenth of the series has a label `generation`, whose value changes at that interval. With `--nodes` the pages
-//! are those of [`node_page`], and are sent with gzip to clients that accept it.
+//! are those of [`node_page`], each has its own time for that change, and they are sent with gzip to clients that accept it.
 
 #![expect(clippy::print_stderr, reason = "a command line tool reports errors to its user")]
 
 use std::fmt::Write as _;
-use std::io::{self, BufRead, BufReader, Write};
-use std::net::{TcpListener, TcpStream};
+use std::io::{self, Write};
 use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use fleet::{Series, node_page};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpSocket, TcpStream};
 
 /// The lifetime of a generation of series, in seconds.
 type Churn = Option<usize>;
@@ -23,6 +24,8 @@ struct Target {
     /// Each with the start of its line: name and labels, with a trailing space, and any comments before it.
     series: Vec<(String, Series)>,
     churn: Churn,
+    /// The seconds by which its generations begin earlier than those of the first target.
+    phase: usize,
     rng: fastrand::Rng,
     page: String,
 }
@@ -40,13 +43,13 @@ impl Target {
             (if is_described { comments_of(&series.name) } else { String::new() } + &head_of(&series), series)
         };
         let series = series.into_iter().map(with_head).collect();
-        Self { series, churn, rng, page: String::new() }
+        Self { series, churn, phase: if is_node { number } else { 0 }, rng, page: String::new() }
     }
 
     /// The page of the next scrape.
     fn next_page(&mut self) -> &str {
         self.page.clear();
-        let generation = self.churn.map(|seconds| seconds_now() / seconds.max(1));
+        let generation = self.churn.map(|seconds| (seconds_now() + self.phase) / seconds.max(1));
         for (at, (head, series)) in self.series.iter_mut().enumerate() {
             let value = series.next_value(&mut self.rng);
             let written = match (generation, head.strip_suffix("} ")) {
@@ -102,40 +105,49 @@ fn main() -> ExitCode {
 fn serve(port: usize, targets: usize, series: usize, churn: Churn, are_nodes: bool) -> io::Result<()> {
     let targets: Arc<[Mutex<Target>]> =
         (0..targets).map(|number| Mutex::new(Target::new(number, series, churn, are_nodes))).collect();
-    for stream in TcpListener::bind(format!("127.0.0.1:{port}"))?.incoming() {
-        let (stream, targets) = (stream?, targets.clone());
-        // The thread ends when the client disconnects.
-        std::thread::spawn(move || drop(answer(&stream, &targets, are_nodes)));
+    tokio::runtime::Builder::new_current_thread().enable_io().build()?.block_on(async {
+        let socket = TcpSocket::new_v4()?;
+        socket.set_reuseaddr(true)?;
+        socket.bind(format!("127.0.0.1:{port}").parse().map_err(io::Error::other)?)?;
+        let listener = socket.listen(4_096)?;
+        loop {
+            let (stream, targets) = (listener.accept().await?.0, targets.clone());
+            #[expect(clippy::disallowed_methods, reason = "the task ends when the client disconnects")]
+            tokio::spawn(async move { drop(answer(stream, &targets, are_nodes).await) });
+        }
+    })
+}
+
+/// Answers requests on one connection until it is closed.
+async fn answer(mut stream: TcpStream, targets: &[Mutex<Target>], may_compress: bool) -> io::Result<()> {
+    let (reader, mut writer) = stream.split();
+    let mut lines = BufReader::new(reader).lines();
+    while let Some(request) = lines.next_line().await? {
+        let mut takes_gzip = false;
+        while let Some(header) = lines.next_line().await?.filter(|header| !header.is_empty()) {
+            takes_gzip |= header.to_ascii_lowercase().starts_with("accept-encoding:") && header.contains("gzip");
+        }
+        let number = request.split(' ').nth(1).and_then(|path| path.trim_start_matches('/').parse::<usize>().ok());
+        let response = match number.and_then(|number| targets.get(number)) {
+            Some(target) => response(target, may_compress && takes_gzip)?,
+            None => b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n".to_vec(),
+        };
+        writer.write_all(&response).await?;
     }
     Ok(())
 }
 
-/// Answers requests on one connection until it is closed.
-fn answer(mut stream: &TcpStream, targets: &[Mutex<Target>], may_compress: bool) -> io::Result<()> {
-    let mut lines = BufReader::new(stream).lines();
-    while let Some(request) = lines.next().transpose()? {
-        let mut takes_gzip = false;
-        while let Some(header) = lines.next().transpose()?.filter(|header| !header.is_empty()) {
-            takes_gzip |= header.to_ascii_lowercase().starts_with("accept-encoding:") && header.contains("gzip");
-        }
-        let number = request.split(' ').nth(1).and_then(|path| path.trim_start_matches('/').parse::<usize>().ok());
-        let Some(target) = number.and_then(|number| targets.get(number)) else {
-            stream.write_all(b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")?;
-            continue;
-        };
-        let Ok(mut target) = target.lock() else { return Ok(()) };
-        let page = target.next_page().as_bytes();
-        let (body, encoding) = match may_compress && takes_gzip {
-            true => (gzip(page)?, "Content-Encoding: gzip\r\n"),
-            false => (page.to_vec(), ""),
-        };
-        let length = body.len();
-        let head = format!(
-            "HTTP/1.1 200 OK\r\nContent-Type: text/plain; version=0.0.4\r\n{encoding}Content-Length: {length}\r\n\r\n"
-        );
-        stream.write_all(&[head.as_bytes(), &body].concat())?;
-    }
-    Ok(())
+/// The response with the next page of a target.
+fn response(target: &Mutex<Target>, is_compressed: bool) -> io::Result<Vec<u8>> {
+    let mut target = target.lock().map_err(|error| io::Error::other(error.to_string()))?;
+    let page = target.next_page().as_bytes();
+    let (body, encoding) =
+        if is_compressed { (gzip(page)?, "Content-Encoding: gzip\r\n") } else { (page.to_vec(), "") };
+    let length = body.len();
+    let head = format!(
+        "HTTP/1.1 200 OK\r\nContent-Type: text/plain; version=0.0.4\r\n{encoding}Content-Length: {length}\r\n\r\n"
+    );
+    Ok([head.as_bytes(), &body].concat())
 }
 
 /// Compresses at the default level, as exporters do.

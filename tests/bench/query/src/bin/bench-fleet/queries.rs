@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use bench_query::contenders::Running;
 use bench_query::system::escaped;
 use serde::Deserialize;
 use stdx::Clock;
-
-use crate::Running;
 
 const FILE: &str = "corpus/fleet-queries.json";
 /// A query is repeated for this long, because CPU time is counted in steps of 10 ms.

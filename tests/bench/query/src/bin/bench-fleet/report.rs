@@ -15,6 +15,7 @@ pub(crate) fn print(all: &[Measured], queries: &[Query]) {
     };
     row("", &|system| system.name.to_owned());
     with_ratio("CPU s per million samples", &|system| system.cpu_seconds_per_million);
+    row("% of the scrapes that are stored", &|system| format!("{:.1}", system.stored_percent));
     row("anonymous bytes per series", &|system| format!("{:.0}", system.anonymous_bytes));
     row("mapped bytes per series", &|system| format!("{:.0}", system.mapped_bytes));
     row("s until all targets have a sample", &|system| format!("{:.1}", system.first_samples_seconds));
