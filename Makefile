@@ -11,9 +11,9 @@ endif
 GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-s'
 
 .DEFAULT_GOAL := help
-.PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint test-binaries kubernetes-short unit cluster-tests other-tests \
+.PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint test-binaries kubernetes-short unit cluster-tests other-tests test-neon \
 	screenshots release s3-server alertmanager real-parts tools \
-	bench bench-storage bench-history bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos upgrade figures soak
+	bench bench-memory bench-storage bench-history bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -36,8 +36,9 @@ cluster: release s3-server alertmanager ## Start three ingesters, two scrapers, 
 cluster-down: ## Stop the cluster that `make cluster` started.
 	deploy/cluster down
 
-dist: release packages ## Pack a tarball, a Debian package and an OCI image into dist/, and try each.
-	deploy/dist pack $${CARGO_TARGET_DIR:-target}/release/ringwood dist
+dist: packages ## Build with profile-guided optimization, pack a tarball, a Debian package and an OCI image into dist/, and try each.
+	deploy/optimize $${CARGO_TARGET_DIR:-target}/optimized/ringwood
+	deploy/dist pack $${CARGO_TARGET_DIR:-target}/optimized/ringwood dist
 	deploy/dist try dist
 
 ##@ Test
@@ -117,6 +118,11 @@ tools: ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Al
 	$(HELM)
 	$(GO_ENV) tests/support/tools/build-alertmanager $(CURDIR)/target/tools
 
+test-neon: ## Compare the functions for NEON with their scalar twins under an emulator (needs rustup and Debian's qemu-user).
+	rustup target add aarch64-unknown-linux-musl
+	CARGO_TARGET_AARCH64_UNKNOWN_LINUX_MUSL_LINKER=rust-lld CARGO_TARGET_AARCH64_UNKNOWN_LINUX_MUSL_RUNNER=qemu-aarch64 \
+		cargo test --package ringwood-simd --lib --target aarch64-unknown-linux-musl
+
 screenshots: web-packages real-parts ## Save all web pages in both themes in target/screenshots.
 	RINGWOOD_SCREENSHOTS=$(CURDIR)/target/screenshots cargo test --package ringwood-cli --test cluster browser::
 
@@ -195,6 +201,11 @@ promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: 
 bench: release tools ## Compare scraping a million series, and dashboard queries over them, with Prometheus: make bench WITH=--victoria=PATH.
 	cargo build --release --package ringwood-bench-query --package ringwood-fleet
 	$${CARGO_TARGET_DIR:-target}/release/bench-fleet --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
+		--fleet=$${CARGO_TARGET_DIR:-target}/release/fleet $(WITH)
+
+bench-memory: release ## Measure the memory per series in the steady state, with scaled time: make bench-memory WITH='--push --victoria=PATH'.
+	cargo build --release --package ringwood-bench-query --package ringwood-fleet
+	$${CARGO_TARGET_DIR:-target}/release/bench-memory --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
 		--fleet=$${CARGO_TARGET_DIR:-target}/release/fleet $(WITH)
 
 bench-storage: release tools ## Compare the bytes per sample in the log and at rest with Prometheus, and measure the cost of TLS between processes.
