@@ -9,6 +9,7 @@ use retention::Limits;
 use shared_state::SharedState;
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::{Gauge, Registry};
+use tenant_settings::Tenants;
 use tokio::sync::watch;
 use transport::{MemoryNet, Net, Nodes, RequestIdentity};
 
@@ -30,6 +31,8 @@ pub(crate) struct Process {
     pub(crate) max_exemplars: watch::Sender<Option<u64>>,
     /// How long blocks are kept.
     pub(crate) retention: watch::Sender<Limits>,
+    /// The settings of tenants, which [`Services`](crate::services::Services) keeps current.
+    pub(crate) tenants: Tenants,
 }
 
 impl Process {
@@ -66,6 +69,7 @@ impl Process {
             tasks,
             max_exemplars: watch::Sender::new(None),
             retention: watch::Sender::default(),
+            tenants: Tenants::default(),
         })
     }
 

@@ -13,6 +13,8 @@ use promql::ParseOptions;
 use push_writer::Writer;
 use querier::{CacheLimits, Querier, QuerierEnv};
 use stdx::CpuPool;
+use tenant_settings::Tenants;
+use transport::Role;
 
 use crate::process::Process;
 use crate::settings;
@@ -43,6 +45,8 @@ pub(crate) struct Services {
     pub(crate) discovery: Context,
     /// The query engine, for the API and for rules.
     pub(crate) engine: Engine,
+    /// The settings of tenants. Only processes with a role that applies them follow them.
+    pub(crate) tenants: Tenants,
 }
 
 impl Services {
@@ -60,7 +64,14 @@ impl Services {
         let writer = distributor.as_deref().map(|distributor| {
             Arc::new(Writer::new(distributor.clone(), client.clone(), process.clock.clone(), &process.registry))
         });
-        Ok(Self { client, querier, distributor, writer, discovery: discovery(process), engine: engine(process)? })
+        let tenants = process.tenants.clone();
+        if [Role::Ingester, Role::Querier, Role::Ruler, Role::Receiver].into_iter().any(|role| process.flags.has(role))
+        {
+            let following = tenants.clone().follow(process.shared_state(&client), process.clock.clone());
+            process.tasks.spawn_until_stopped("tenant-settings", following);
+        }
+        let (discovery, engine) = (discovery(process), engine(process)?);
+        Ok(Self { client, querier, distributor, writer, discovery, engine, tenants })
     }
 
     /// The querier, for a role that needs [`Service::Querier`].

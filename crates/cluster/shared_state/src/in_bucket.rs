@@ -1,7 +1,7 @@
 //! Values as objects in the bucket: all shared state below feature level 5, and the saved settings from then on.
 //!
-//! Objects are never overwritten, so a change creates the next version, and then deletes the older ones. Settings have no versions:
-//! their name is a hash of their content.
+//! Objects are never overwritten, so a change creates the next version, and then deletes the older ones. Schedules have no
+//! versions: their name is a hash of their content.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use bucket::{Bucket, BucketError, ErrorKind};
 use bytes::Bytes;
 use model::TenantId;
 
-use crate::key::{Key, SETTINGS, Space};
+use crate::key::{Key, Space};
 use crate::state::{Entry, StateError, Version};
 use crate::value::MAX_READ_BYTES;
 
@@ -66,7 +66,7 @@ impl InBucket {
         }
         let (mut swapped, mut created) = (Version::Absent, None);
         if let Some(value) = value {
-            let version = if SETTINGS.contains(&key.space) { 1 } else { newest.unwrap_or(0) + 1 };
+            let version = if separator(key.space).is_none() { 1 } else { newest.unwrap_or(0) + 1 };
             let path = self.path(key, version).ok_or_else(|| StateError::Refused(format!("{key} needs meta")))?;
             match self.bucket.create(&path, value).await {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => return Err(StateError::Conflict),
@@ -128,6 +128,8 @@ impl InBucket {
             Space::RemoteWrite => of_cluster("remote-write"),
             Space::RingRules => of_cluster("ring-rules"),
             Space::Schedules => Some("silence-schedules".to_owned()),
+            Space::TenantSettings => Some("tenant-settings".to_owned()),
+            Space::RuleGroups => Some("rule-groups".to_owned()),
             Space::Alerts | Space::MetricUsage => None,
         }
     }
@@ -136,7 +138,7 @@ impl InBucket {
 /// What stands between the name and the version of an object; `None` if it has no version.
 fn separator(space: Space) -> Option<char> {
     match space {
-        Space::BatchJobs | Space::RingRules => Some('/'),
+        Space::BatchJobs | Space::RingRules | Space::TenantSettings | Space::RuleGroups => Some('/'),
         Space::RemoteWrite => Some('-'),
         Space::Schedules | Space::Alerts | Space::MetricUsage => None,
     }

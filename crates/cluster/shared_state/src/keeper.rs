@@ -1,6 +1,6 @@
 //! The work of meta's leader with the bucket: it takes over the state that is there, and saves the settings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -117,19 +117,21 @@ impl Keeper {
 
     /// Makes the settings in the bucket those of the table.
     async fn save(&self, objects: &InBucket, space: Space) -> Result<(), StateError> {
-        let mut saved: BTreeMap<Key, String> =
-            objects.objects(space, "").await?.into_iter().map(|object| (object.key, object.path)).collect();
+        let mut saved: BTreeSet<String> =
+            objects.objects(space, "").await?.into_iter().map(|object| object.path).collect();
         // The table must be newer than the listing, or a former leader would delete what its successor has saved.
         self.leader.confirm().await?;
         let replaced = || StateError::Unavailable("another node leads meta".to_owned());
         let (_, table) = self.leader.table().await.ok_or_else(replaced)?;
-        let missing: Vec<_> = table.values(space).filter(|(key, _)| saved.remove(key).is_none()).collect();
-        for (key, value) in missing {
-            if let Some((path, plain)) = objects.path(&key, 1).zip(decompress(value)) {
+        let wanted =
+            table.values(space).filter_map(|(key, version, value)| Some((objects.path(&key, version)?, value)));
+        let missing: Vec<_> = wanted.filter(|(path, _)| !saved.remove(path)).collect();
+        for (path, value) in missing {
+            if let Some(plain) = decompress(value) {
                 objects.bucket.create(&path, plain).await?;
             }
         }
-        for path in saved.values() {
+        for path in &saved {
             objects.bucket.delete(path).await?;
         }
         Ok(())

@@ -8,10 +8,18 @@ pub use proto::state::Space;
 use transport::{QUERIERS, RECEIVERS, RULERS, SENDERS};
 
 /// All spaces.
-pub(crate) const SPACES: [Space; 6] =
-    [Space::BatchJobs, Space::RemoteWrite, Space::RingRules, Space::Schedules, Space::Alerts, Space::MetricUsage];
+pub(crate) const SPACES: [Space; 8] = [
+    Space::BatchJobs,
+    Space::RemoteWrite,
+    Space::RingRules,
+    Space::Schedules,
+    Space::Alerts,
+    Space::MetricUsage,
+    Space::TenantSettings,
+    Space::RuleGroups,
+];
 /// The spaces with what users have set. They are also saved in the bucket, and outlive the cluster.
-pub(crate) const SETTINGS: [Space; 1] = [Space::Schedules];
+pub(crate) const SETTINGS: [Space; 3] = [Space::Schedules, Space::TenantSettings, Space::RuleGroups];
 /// The maximum length of a name.
 const MAX_NAME_BYTES: usize = 256;
 
@@ -54,6 +62,8 @@ pub fn purpose(space: Space) -> &'static str {
         Space::Schedules => "schedules of silences",
         Space::Alerts => "states of alerts",
         Space::MetricUsage => "counts of queried metrics",
+        Space::TenantSettings => "settings of tenants",
+        Space::RuleGroups => "rule groups of tenants",
     }
 }
 
@@ -66,15 +76,18 @@ pub fn label_of(space: Space) -> &'static str {
         Space::Schedules => "schedules",
         Space::Alerts => "alerts",
         Space::MetricUsage => "metric_usage",
+        Space::TenantSettings => "tenant_settings",
+        Space::RuleGroups => "rule_groups",
     }
 }
 
-/// The ring whose members use a space. A certificate for that ring allows it.
-pub fn ring_of(space: Space) -> &'static str {
+/// The ring whose members use a space. A certificate for that ring allows it. `None`: only ingesters and operators change it.
+pub fn ring_of(space: Space) -> Option<&'static str> {
     match space {
-        Space::BatchJobs => RECEIVERS,
-        Space::RemoteWrite => SENDERS,
-        Space::RingRules | Space::Schedules | Space::Alerts => RULERS,
-        Space::MetricUsage => QUERIERS,
+        Space::BatchJobs => Some(RECEIVERS),
+        Space::RemoteWrite => Some(SENDERS),
+        Space::RingRules | Space::Schedules | Space::Alerts | Space::RuleGroups => Some(RULERS),
+        Space::MetricUsage => Some(QUERIERS),
+        Space::TenantSettings => None,
     }
 }

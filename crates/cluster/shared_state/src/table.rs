@@ -224,10 +224,10 @@ impl Table {
         ListReply { version, next: entries.get(PAGE - 1).and_then(|last| last.key.clone()), entries }
     }
 
-    /// All values of a space, compressed.
-    pub(crate) fn values(&self, space: Space) -> impl Iterator<Item = (Key, &Bytes)> {
+    /// All values of a space, compressed, with their versions.
+    pub(crate) fn values(&self, space: Space) -> impl Iterator<Item = (Key, u64, &Bytes)> {
         self.after((space, String::new(), String::new())).filter_map(move |((_, tenant, name), stored)| {
-            Some((Key { space, tenant: TenantId::new(tenant)?, name: name.clone() }, &stored.value))
+            Some((Key { space, tenant: TenantId::new(tenant)?, name: name.clone() }, stored.version, &stored.value))
         })
     }
 

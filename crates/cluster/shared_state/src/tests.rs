@@ -144,6 +144,23 @@ async fn objects_of_the_previous_release_are_taken_over_and_only_settings_stay_i
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_cluster_takes_over_the_last_version_of_a_setting() {
+    let (mut world, key) = (World::new(MemoryMeta::new, 1), key(Space::RuleGroups, "a", "group"));
+    for values in [&["first", "second", "third"][..], &["fourth"]] {
+        for value in values {
+            world.state.put(&key, Some((*value).into())).await.unwrap();
+            world.wait().await;
+        }
+        assert_eq!(world.objects().await.len(), 1);
+        world.tasks.stop();
+        world = World::with_bucket(MemoryMeta::of_previous_release, world.bucket.clone());
+        world.meta.finalize();
+        world.wait().await;
+        assert_eq!(world.value(&key).await.unwrap(), values[values.len() - 1]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn versions_are_never_used_again_and_repeated_requests_succeed() {
     let (world, key) = (World::new(MemoryMeta::new, 1), key(Space::Alerts, "a", "rule"));
     let swap =

@@ -20,7 +20,9 @@ pub use book::{Client, Nodes};
 pub use error::{ErrorKind, RpcError, deadline};
 pub use forbidden::Forbidden;
 pub use net::{Io, Listener, MemoryNet, Net, TcpNet};
-pub use peer::{CertificateError, Certified, Peer, check_writer, is_operator, may_share_state};
+pub use peer::{
+    CertificateError, Certified, Peer, check_writer, is_ingester_or_operator, is_operator, may_share_state,
+};
 pub use permissions::METHODS;
 pub use request_identity::{RequestIdentity, sender_of};
 pub use role::{Role, UnknownRole};

@@ -190,6 +190,14 @@ pub fn is_operator(extensions: &Extensions) -> bool {
     }
 }
 
+/// Whether the sender of a request has the certificate of an ingester or an operator, or needs none.
+pub fn is_ingester_or_operator(extensions: &Extensions) -> bool {
+    match extensions.get::<Peer>() {
+        Some(Peer::Certified(certified)) => certified.is_any(&[Role::Ingester, Role::Operator]),
+        _ => true,
+    }
+}
+
 /// Whether the sender of a request may use the shared state that the members of a ring keep for a tenant. Gateways may write records
 /// for every ring, but have no use for that state. Operators back it up and restore it.
 pub fn may_share_state(extensions: &Extensions, ring: &str, tenant: &str) -> bool {

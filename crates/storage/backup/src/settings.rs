@@ -10,7 +10,7 @@ use shared_state::{Key, Listing, Space, StateError, Version};
 use crate::{BackupError, Env};
 
 /// The spaces of the shared state that a backup has. The others describe the progress of one cluster's processes.
-const SPACES: [Space; 2] = [Space::Schedules, Space::BatchJobs];
+const SPACES: [Space; 4] = [Space::Schedules, Space::BatchJobs, Space::TenantSettings, Space::RuleGroups];
 /// The folder of short links in the cluster's bucket.
 const LINKS_FOLDER: &str = "links";
 /// More than any link has.
@@ -21,7 +21,7 @@ const CONCURRENCY: usize = 16;
 /// Settings of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
-    /// Schedules of silences and groups of batch jobs, as the shared state has them.
+    /// Schedules of silences, groups of batch jobs, settings of tenants and their rule groups, as the shared state has them.
     pub values: BTreeMap<Key, Bytes>,
     /// Short links by their ids.
     pub links: BTreeMap<String, Bytes>,
@@ -30,7 +30,7 @@ pub struct Settings {
 impl Settings {
     /// The numbers of schedules of silences, of groups of batch jobs, and of short links.
     pub fn counts(&self) -> [usize; 3] {
-        let [schedules, groups] = SPACES.map(|space| self.values.keys().filter(|key| key.space == space).count());
+        let [schedules, groups, ..] = SPACES.map(|space| self.values.keys().filter(|key| key.space == space).count());
         [schedules, groups, self.links.len()]
     }
 

@@ -5,7 +5,7 @@ use proto::state::shared_state_server::{SharedState, SharedStateServer};
 use proto::state::{GetReply, GetRequest, ListReply, ListRequest, SwapReply, SwapRequest};
 use shared_state::{MESSAGE_BYTES, Space, Table, purpose, ring_of};
 use tonic::{Extensions, Request, Response, Status};
-use transport::{ErrorKind, RpcError, may_share_state};
+use transport::{ErrorKind, QUERIERS, RECEIVERS, RpcError, is_ingester_or_operator, may_share_state};
 
 use super::{MetaService, Replica};
 
@@ -17,9 +17,12 @@ impl MetaService {
 
     /// The leader and its table, if the client may use a space for a tenant, and the space is ready.
     async fn table(&self, client: &Extensions, space: Space, tenant: &str) -> Result<(&Replica, Table), RpcError> {
-        let (what, ring) = (purpose(space), ring_of(space));
-        if !may_share_state(client, ring, tenant) {
-            let message = format!("the {what} need a certificate for the ring {ring} and the tenant {tenant:?}");
+        let what = purpose(space);
+        if !may_read(client, space, tenant) {
+            let message = match ring_of(space) {
+                Some(ring) => format!("the {what} need a certificate for the ring {ring} and the tenant {tenant:?}"),
+                None => format!("the {what} need the certificate of a querier or a receiver"),
+            };
             return Err(RpcError::new(ErrorKind::Rejected, message));
         }
         let replica = self.leading().await?;
@@ -27,6 +30,13 @@ impl MetaService {
         let pending =
             || RpcError::new(ErrorKind::Unavailable, format!("the {what} are being taken over from the bucket"));
         Ok((replica, table.ok_or_else(pending)?))
+    }
+}
+
+fn may_read(client: &Extensions, space: Space, tenant: &str) -> bool {
+    match ring_of(space) {
+        Some(ring) => may_share_state(client, ring, tenant),
+        None => [QUERIERS, RECEIVERS].iter().any(|ring| may_share_state(client, ring, "")),
     }
 }
 
@@ -41,13 +51,16 @@ impl SharedState for MetaService {
     async fn list(&self, request: Request<ListRequest>) -> Result<Response<ListReply>, Status> {
         let (_, client, request) = request.into_parts();
         let (_, table) = self.table(&client, request.space(), &request.tenant).await?;
-        let ring = ring_of(request.space());
-        Ok(Response::new(table.list(&request, |tenant| may_share_state(&client, ring, tenant))))
+        Ok(Response::new(table.list(&request, |tenant| may_read(&client, request.space(), tenant))))
     }
 
     async fn swap(&self, request: Request<SwapRequest>) -> Result<Response<SwapReply>, Status> {
         let (_, client, request) = request.into_parts();
         let key = request.key.clone().unwrap_or_default();
+        if ring_of(key.space()).is_none() && !is_ingester_or_operator(&client) {
+            let message = format!("changing the {} needs the certificate of an operator", purpose(key.space()));
+            return Err(RpcError::new(ErrorKind::Rejected, message).into());
+        }
         let (replica, table) = self.table(&client, key.space(), &key.tenant).await?;
         // What would be refused does not take room in the log. The state machine checks again.
         let checked = table.check(&request).map_err(RpcError::from)?;

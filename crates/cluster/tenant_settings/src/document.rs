@@ -1,0 +1,172 @@
+//! The settings that one source gives: defaults, and overrides by tenant.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use model::TenantId;
+use yaml::{Mistakes, Node, Output, Reader, Record, Value};
+
+use crate::settings::Settings;
+use crate::values::TenantKey;
+
+yaml::record! {
+    /// The settings that one source gives.
+    pub struct Document: "tenants file" {
+        defaults: Layer,
+        overrides: BTreeMap<TenantKey, Layer>,
+    }
+}
+
+/// Some settings, as they were written. Each replaces that of an earlier layer as a whole.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Layer(BTreeMap<String, Written>);
+
+/// A value as it was written; `None`: null.
+#[derive(Clone, Debug, Default, PartialEq)]
+struct Written(Option<Arc<Node>>);
+
+impl Document {
+    /// Reads a file.
+    ///
+    /// # Errors
+    /// All its mistakes, one in each line.
+    pub fn parse(bytes: &[u8]) -> Result<Self, String> {
+        let text = yaml::decode(bytes).map_err(|error| lines(&error.into()))?;
+        yaml::from_text(&text).map_err(|mistakes| lines(&mistakes))
+    }
+
+    /// Reads what meta has. Settings that only a later release knows are kept, and have no effect.
+    pub(crate) fn parse_stored(bytes: &[u8]) -> Self {
+        let (mut document, mut reader) = (Self::default(), Reader::default());
+        let read = yaml::decode(bytes).and_then(|text| yaml::parse(&text)).map_err(Mistakes::from).and_then(|root| {
+            root.inspect(|root| reader.read(root, &mut document));
+            reader.finish(())
+        });
+        if let Err(mistakes) = read {
+            tracing::warn!(mistakes = lines(&mistakes), "some settings of tenants are ignored");
+        }
+        document
+    }
+
+    /// The settings of a tenant; the defaults for `None`.
+    pub fn layer(&self, tenant: Option<&TenantId>) -> Option<&Layer> {
+        tenant.map_or(Some(&self.defaults), |tenant| self.overrides.get(&TenantKey(tenant.clone())))
+    }
+
+    /// Changes the settings of a tenant; the defaults for `None`.
+    pub fn edit(&mut self, tenant: Option<&TenantId>, edit: impl FnOnce(&mut Layer)) {
+        edit(match tenant {
+            Some(tenant) => self.overrides.entry(TenantKey(tenant.clone())).or_default(),
+            None => &mut self.defaults,
+        });
+        self.overrides.retain(|_, layer| !layer.0.is_empty());
+    }
+
+    /// The tenants with overrides.
+    pub fn tenants(&self) -> impl Iterator<Item = &TenantId> {
+        self.overrides.keys().map(|key| &key.0)
+    }
+}
+
+impl Layer {
+    /// Reads settings such as `ingestion_rate: 10000`.
+    ///
+    /// # Errors
+    /// All mistakes, one in each line.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        yaml::from_text(text).map_err(|mistakes| lines(&mistakes))
+    }
+
+    /// Adds the settings of another layer, which replace those with the same keys.
+    pub fn extend(&mut self, other: &Self) {
+        self.0.extend(other.0.clone());
+    }
+
+    /// Removes a setting. Returns whether it was there.
+    pub fn remove(&mut self, key: &str) -> bool {
+        self.0.remove(key).is_some()
+    }
+
+    /// The keys, each with its value in YAML.
+    pub fn entries(&self) -> impl Iterator<Item = (&str, String)> {
+        self.0.iter().map(|(key, value)| (key.as_str(), yaml::to_text(value).trim_end().to_owned()))
+    }
+
+    /// The built-in defaults with these settings. Their mistakes were reported when they were read.
+    pub(crate) fn settings(&self) -> Settings {
+        let (mut settings, mut reader) = (Settings::default(), Reader::default());
+        for (key, Written(node)) in &self.0 {
+            match (settings.field(key), node) {
+                (Some(field), Some(node)) => reader.read(node, field),
+                (Some(field), None) => field.clear(),
+                (None, _) => {}
+            }
+        }
+        settings
+    }
+}
+
+impl Value for Layer {
+    fn read(&mut self, node: &Node, reader: &mut Reader) {
+        Settings::default().read(node, reader);
+        // A key beside a merge replaces the merged one, as it does in a record.
+        self.add_entries(node);
+    }
+
+    fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn write(&self) -> Output {
+        self.0.write()
+    }
+
+    fn go_type(&self) -> String {
+        Settings::default().go_type()
+    }
+}
+
+impl Layer {
+    fn add_entries(&mut self, mapping: &Node) {
+        let (merges, own): (Vec<_>, Vec<_>) = mapping.entries().partition(|(key, _)| key.text() == Some("<<"));
+        for (_, merged) in merges {
+            // The first mapping of a list has precedence.
+            let all: Vec<&Node> = merged.items().chain([merged]).collect();
+            all.into_iter().rev().for_each(|merged| self.add_entries(merged));
+        }
+        for (key, value) in own {
+            let value = Written((!value.is_null()).then(|| Arc::new(value.clone())));
+            self.0.extend(key.text().map(|key| (key.to_owned(), value)));
+        }
+    }
+}
+
+impl Value for Written {
+    fn read(&mut self, node: &Node, _: &mut Reader) {
+        self.0 = Some(Arc::new(node.clone()));
+    }
+
+    fn clear(&mut self) {
+        self.0 = None;
+    }
+
+    fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    fn write(&self) -> Output {
+        self.0.as_deref().map_or_else(|| Output::Plain("null".to_owned()), Output::from_node)
+    }
+
+    fn go_type(&self) -> String {
+        "interface {}".to_owned()
+    }
+}
+
+fn lines(mistakes: &Mistakes) -> String {
+    mistakes.0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,18 @@
+//! The limits and other settings of tenants.
+//!
+//! Meta has two [`Document`]s: that of the file, and that of `ringwood ctl tenant`. Each process follows both with [`Tenants`].
+//! `docs/operate/tenants.md` has the settings and their precedence.
+
+mod document;
+mod settings;
+mod store;
+mod tenants;
+#[cfg(test)]
+mod tests;
+mod values;
+
+pub use document::{Document, Layer};
+pub use settings::{BlockedQuery, Settings};
+pub use store::{Source, Stored, change};
+pub use tenants::Tenants;
+pub use values::{Bytes, Selector};

@@ -1,0 +1,120 @@
+//! The settings of one tenant.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use yaml::At;
+
+use crate::values::{Bytes, Selector};
+
+/// The most selectors with a limit: each new series is compared with all of them.
+const MAX_SELECTORS: usize = 1000;
+
+yaml::record! {
+    /// The settings of one tenant. A limit of 0 is none.
+    pub struct Settings: "tenant settings", check = check_all {
+        /// The most active series in the whole cluster.
+        pub max_global_series_per_user: u64,
+        /// The most active series of each metric.
+        pub max_global_series_per_metric: u64,
+        /// The most active series that match a selector.
+        pub max_global_series_per_selector: BTreeMap<Selector, u64>,
+        /// How long a series stays active after its last sample.
+        pub active_series_idle_timeout: Duration = Duration::from_secs(20 * 60),
+        /// The most labels of a new series, its name included.
+        pub max_label_names_per_series: u64,
+        /// The most bytes of a label name of a new series.
+        pub max_label_name_length: u64,
+        /// The most bytes of a label value of a new series.
+        pub max_label_value_length: u64,
+        /// The most pushed samples per second.
+        pub ingestion_rate: f64,
+        /// How many samples may be pushed at once above that rate; 0: those of ten seconds.
+        pub ingestion_burst_size: u64,
+        /// The most memory of a query.
+        pub max_estimated_memory_consumption_per_query: Bytes,
+        /// The most series that a query reads.
+        pub max_fetched_series_per_query: u64,
+        /// The longest range of a query, with the ranges of its selectors.
+        pub max_total_query_length: Duration,
+        /// The most queries that a querier runs at once.
+        pub max_concurrent_queries: u64,
+        /// Queries that are refused.
+        pub blocked_queries: Vec<BlockedQuery>,
+        /// The most rule groups.
+        pub ruler_max_rule_groups_per_tenant: u64,
+        /// The most rules of a group.
+        pub ruler_max_rules_per_rule_group: u64,
+        /// The shortest interval of a rule group.
+        pub ruler_min_rule_evaluation_interval: Duration,
+        /// Where alerts are sent.
+        pub ruler_alertmanager_client_config: AlertmanagerClient,
+        /// The labels by whose values active series are reported.
+        pub cost_attribution_labels: Vec<String>,
+    }
+}
+
+yaml::record! {
+    /// The Alertmanagers of a tenant.
+    pub struct AlertmanagerClient: "Alertmanager settings" {
+        /// Their URLs, separated by commas.
+        pub alertmanager_url: String,
+    }
+}
+
+yaml::record! {
+    /// A query that is refused.
+    pub struct BlockedQuery: "blocked query", check = compile {
+        /// The query, or a regular expression that matches the whole of it.
+        pub pattern: String,
+        /// Whether the pattern is a regular expression.
+        pub regex: bool,
+        /// What the client is told.
+        pub reason: String,
+    }
+}
+
+impl Settings {
+    /// Whether the number of series has a limit of any kind.
+    pub fn limits_series(&self) -> bool {
+        self.max_global_series_per_user > 0
+            || self.max_global_series_per_metric > 0
+            || self.max_global_series_per_selector.values().any(|limit| *limit > 0)
+    }
+
+    /// The URLs of the tenant's own Alertmanagers.
+    pub fn ruler_alertmanager_urls(&self) -> Vec<String> {
+        let urls = self.ruler_alertmanager_client_config.alertmanager_url.split(',').map(str::trim);
+        urls.filter(|url| !url.is_empty()).map(str::to_owned).collect()
+    }
+
+    fn check_all(&mut self, at: &mut At<'_>) {
+        if !(self.ingestion_rate.is_finite() && self.ingestion_rate >= 0.0) {
+            at.invalid_key("ingestion_rate", "the rate must be a number of samples per second, or 0 for no limit");
+        }
+        if self.active_series_idle_timeout < Duration::from_secs(1) {
+            at.invalid_key("active_series_idle_timeout", "the timeout must be at least 1s");
+        }
+        if self.max_global_series_per_selector.len() > MAX_SELECTORS {
+            at.invalid_key("max_global_series_per_selector", format!("there are more than {MAX_SELECTORS} selectors"));
+        }
+    }
+}
+
+impl BlockedQuery {
+    fn compile(&mut self, at: &mut At<'_>) {
+        if self.pattern.trim().is_empty() {
+            at.invalid("a blocked query needs a pattern");
+        } else if let Some(Err(error)) = self.regex.then(|| self.expression()) {
+            at.invalid_key("pattern", error);
+        }
+    }
+
+    /// The pattern as a regular expression for whole queries.
+    ///
+    /// # Errors
+    /// If it is none.
+    pub fn expression(&self) -> Result<re2::Regex, re2::Error> {
+        re2::Regex::anchored(&self.pattern)
+    }
+}

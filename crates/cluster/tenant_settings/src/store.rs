@@ -1,0 +1,92 @@
+//! The documents in meta: docs/formats/tenant-settings.md.
+
+use model::TenantId;
+use shared_state::{Key, SharedState, Space, StateError, Version};
+
+use crate::document::{Document, Layer};
+
+/// How often a change is repeated while others change the same document.
+const ATTEMPTS: usize = 50;
+
+/// Where settings come from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// `--tenants.file`.
+    File,
+    /// `ringwood ctl tenant`.
+    Command,
+}
+
+impl Source {
+    /// Its name, in meta and for users.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::File => "file",
+            Self::Command => "ctl",
+        }
+    }
+
+    fn key(self) -> Key {
+        Key { space: Space::TenantSettings, tenant: TenantId::default(), name: self.name().to_owned() }
+    }
+}
+
+/// The documents of both sources.
+#[derive(Clone, Debug, Default)]
+pub struct Stored {
+    /// That of [`Source::File`].
+    pub file: Document,
+    /// That of [`Source::Command`].
+    pub command: Document,
+}
+
+impl Stored {
+    /// Reads them from meta.
+    ///
+    /// # Errors
+    /// If meta does not answer.
+    pub async fn read(state: &SharedState) -> Result<Self, StateError> {
+        let names = [Source::File, Source::Command].map(|source| source.name().to_owned());
+        let found = state.get_many(Space::TenantSettings, &TenantId::default(), names.into()).await?.entries;
+        let of = |source: Source| found.get(source.name()).map(|entry| Document::parse_stored(&entry.value));
+        Ok(Self { file: of(Source::File).unwrap_or_default(), command: of(Source::Command).unwrap_or_default() })
+    }
+
+    /// The layers of a tenant, the one with the highest precedence last: each with its source, and whether it has defaults.
+    /// `None`: a tenant without overrides.
+    pub fn layers<'a>(&'a self, tenant: Option<&'a TenantId>) -> impl Iterator<Item = (Source, bool, &'a Layer)> {
+        let scopes = [Some(None), tenant.map(Some)].into_iter().flatten();
+        scopes.flat_map(move |scope| {
+            let sources = [(Source::File, &self.file), (Source::Command, &self.command)].into_iter();
+            sources.filter_map(move |(source, document)| Some((source, scope.is_none(), document.layer(scope)?)))
+        })
+    }
+}
+
+/// Changes the document of a source. `edit` may be called several times. Returns whether the document has changed.
+///
+/// # Errors
+/// If meta does not answer, or the cluster has not reached the feature level of shared state.
+pub async fn change(state: &SharedState, source: Source, edit: impl Fn(&mut Document)) -> Result<bool, StateError> {
+    if !state.is_replicated().await? {
+        return Err(StateError::Refused("settings of tenants need feature level 5: finish the upgrade".to_owned()));
+    }
+    for _ in 0..ATTEMPTS {
+        let (version, before) = match state.get(&source.key()).await? {
+            Some(entry) => (entry.version, Document::parse_stored(&entry.value)),
+            None => (Version::Absent, Document::default()),
+        };
+        let mut document = before.clone();
+        edit(&mut document);
+        let text = yaml::to_text(&document);
+        if text == yaml::to_text(&before) {
+            return Ok(false);
+        }
+        let value = (document != Document::default()).then(|| text.into());
+        match state.swap(&source.key(), version, value).await {
+            Err(StateError::Conflict) => {}
+            swapped => return swapped.map(|_| true),
+        }
+    }
+    Err(StateError::Conflict)
+}

@@ -1,0 +1,88 @@
+//! The settings of all tenants, as a process knows them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::TenantId;
+use parking_lot::RwLock;
+use shared_state::{Listing, SharedState, Space, StateError};
+use stdx::Clock;
+use tokio::sync::watch;
+
+use crate::document::Layer;
+use crate::settings::Settings;
+use crate::store::Stored;
+
+/// How often meta is asked whether the settings have changed.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// The settings of all tenants. Cheap to clone. Until they are loaded, all tenants have the built-in defaults.
+#[derive(Clone, Debug, Default)]
+pub struct Tenants(Arc<Inner>);
+
+#[derive(Debug, Default)]
+struct Inner {
+    /// `None` until they are loaded.
+    resolved: RwLock<Option<Resolved>>,
+    built_in: Arc<Settings>,
+    changes: watch::Sender<()>,
+}
+
+#[derive(Debug)]
+struct Resolved {
+    defaults: Arc<Settings>,
+    overrides: BTreeMap<TenantId, Arc<Settings>>,
+}
+
+impl Tenants {
+    /// The settings of a tenant.
+    pub fn of(&self, tenant: &TenantId) -> Arc<Settings> {
+        self.if_loaded(tenant).unwrap_or_else(|| self.0.built_in.clone())
+    }
+
+    /// The same; `None` until the settings are loaded.
+    pub fn if_loaded(&self, tenant: &TenantId) -> Option<Arc<Settings>> {
+        let resolved = self.0.resolved.read();
+        resolved.as_ref().map(|resolved| resolved.overrides.get(tenant).unwrap_or(&resolved.defaults).clone())
+    }
+
+    /// Is notified when the settings are loaded, and when they change.
+    pub fn changes(&self) -> watch::Receiver<()> {
+        self.0.changes.subscribe()
+    }
+
+    /// Replaces all settings.
+    pub fn set(&self, stored: &Stored) {
+        let resolve = |tenant: Option<&TenantId>| {
+            let mut all = Layer::default();
+            stored.layers(tenant).for_each(|(.., layer)| all.extend(layer));
+            Arc::new(all.settings())
+        };
+        let tenants = stored.file.tenants().chain(stored.command.tenants());
+        let overrides = tenants.map(|tenant| (tenant.clone(), resolve(Some(tenant)))).collect();
+        *self.0.resolved.write() = Some(Resolved { defaults: resolve(None), overrides });
+        self.0.changes.send_replace(());
+    }
+
+    /// Follows the settings in meta. While that does not answer, the known ones stay. Never returns.
+    pub async fn follow(self, state: SharedState, clock: Clock) {
+        let (mut listing, mut has_failed) = (Listing::default(), false);
+        loop {
+            let outcome = self.update(&state, &mut listing).await;
+            if let (Err(error), false) = (&outcome, std::mem::replace(&mut has_failed, outcome.is_err())) {
+                tracing::warn!(%error, "can't read the settings of tenants; the known ones stay");
+            }
+            clock.sleep_about(INTERVAL).await;
+        }
+    }
+
+    async fn update(&self, state: &SharedState, listing: &mut Listing) -> Result<(), StateError> {
+        let mut current = listing.clone();
+        if state.is_replicated().await? && state.list(Space::TenantSettings, None, &mut current).await? {
+            self.set(&Stored::read(state).await?);
+            *listing = current;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,77 @@
+//! Documents, their precedence, and their way through meta.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bucket::{Bucket, BucketConfig};
+use model::TenantId;
+use shared_state::{MemoryMeta, SharedState};
+use stdx::{Clock, CpuPool, Rng};
+use telemetry::Registry;
+
+use crate::{Document, Layer, Source, Tenants, change};
+
+const FILE: &str = r#"
+defaults:
+  max_global_series_per_user: 100
+  ingestion_rate: 5
+overrides:
+  a: &large
+    max_global_series_per_user: 2e3
+    max_estimated_memory_consumption_per_query: 1.5GB
+    max_global_series_per_selector: {'{namespace="x"}': 7}
+  b:
+    max_global_series_per_user: null
+    <<: *large
+"#;
+
+fn tenant(name: &str) -> TenantId {
+    TenantId::new(name).unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn overrides_replace_defaults_and_commands_replace_the_file() {
+    let clock = Clock::system();
+    let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &Rng::from_seed(1), &Registry::new());
+    let state =
+        SharedState::new(Arc::new(MemoryMeta::new(clock.clone())), &bucket.unwrap(), CpuPool::inline(), clock.clone());
+    let tenants = Tenants::default();
+    let changing = async {
+        let file = Document::parse(format!("\u{feff}{}", FILE.replace('\n', "\r\n")).as_bytes()).unwrap();
+        for is_changed in [true, false] {
+            assert_eq!(change(&state, Source::File, |it| *it = file.clone()).await, Ok(is_changed));
+        }
+        for (name, text) in [(None, "max_global_series_per_user: 300"), (Some(tenant("a")), "ingestion_rate: 9")] {
+            let layer = Layer::parse(text).unwrap();
+            change(&state, Source::Command, |it| it.edit(name.as_ref(), |it| it.extend(&layer))).await.unwrap();
+        }
+        clock.sleep(Duration::from_secs(5)).await;
+    };
+    tokio::select! {
+        () = tenants.clone().follow(state.clone(), clock.clone()) => unreachable!(),
+        () = changing => {}
+    }
+    let [a, b, other] = ["a", "b", "other"].map(|name| tenants.of(&tenant(name)));
+    assert_eq!([&a, &b, &other].map(|it| it.max_global_series_per_user), [2000, 0, 300]);
+    assert_eq!([&a, &b, &other].map(|it| it.ingestion_rate), [9.0, 5.0, 5.0]);
+    assert_eq!(b.max_estimated_memory_consumption_per_query.0, 3 << 29);
+    let (selector, limit) = b.max_global_series_per_selector.first_key_value().unwrap();
+    assert_eq!((selector.matchers[0].value(), *limit), ("x", 7));
+}
+
+#[test]
+fn each_mistake_is_named_with_its_line() {
+    let text = "defaults:\n  max_series: 1\n  ingestion_rate: fast\noverrides:\n  a/b: {}\n  c:\n    \
+                max_global_series_per_selector: {'{a=': 1}\n  d: {blocked_queries: [{pattern: '(', regex: true}]}\n";
+    let mistakes = Document::parse(text.as_bytes()).unwrap_err();
+    let expected = ["line 2: field max_series", "line 3: ", "line 5: overrides: \"a/b\"", "line 7: ", "line 8: "];
+    assert_eq!(mistakes.lines().count(), expected.len(), "{mistakes}");
+    assert!(mistakes.lines().zip(expected).all(|(line, start)| line.starts_with(start)), "{mistakes}");
+}
+
+#[test]
+fn a_setting_of_a_later_release_is_kept_and_disables_no_other() {
+    let document = Document::parse_stored(b"defaults: {later: 1, ingestion_rate: 3}");
+    assert_eq!(document.layer(None).unwrap().settings().ingestion_rate, 3.0);
+    assert!(yaml::to_text(&document).contains("later: 1"));
+}
