@@ -7,8 +7,8 @@ use futures::future::BoxFuture;
 use go_compat::quote;
 use http::HeaderMap;
 use http::request::Parts;
-use model::TenantId;
-use series::{Budget, Consistency, QueryError, Queryable};
+use model::{Matcher, TenantId};
+use series::{Budget, Consistency, QueryError, Queryable, Restricted};
 use sha2::{Digest, Sha256};
 pub(crate) use usage::Owner;
 
@@ -39,6 +39,7 @@ pub(crate) struct Caller {
     pub(crate) slices: bool,
     /// Whether rates use start timestamps, as sent by the client; empty for the server's default.
     pub(crate) start_timestamps: String,
+    matchers: Arc<[Matcher]>,
 }
 
 impl<S: Sync> FromRequestParts<S> for Caller {
@@ -70,7 +71,7 @@ impl<S: Sync> FromRequestParts<S> for Caller {
         let push_down = is_on(&parts.headers, PUSH_DOWN_HEADER, "X-Query-Push-Down")?;
         let slices = is_on(&parts.headers, SLICES_HEADER, "X-Query-Slices")?;
         let start_timestamps = header(&parts.headers, START_TIMESTAMPS_HEADER).unwrap_or_default();
-        Ok(Self { tenant, others, is_operator, consistency, push_down, slices, start_timestamps })
+        Ok(Self { tenant, others, is_operator, consistency, push_down, slices, start_timestamps, matchers: Arc::default() })
     }
 }
 
@@ -78,6 +79,11 @@ impl Caller {
     /// All tenants whose data are queried.
     pub(crate) fn tenants(&self) -> impl Iterator<Item = &TenantId> {
         std::iter::once(&self.tenant).chain(&self.others)
+    }
+
+    /// What all series that the user reads or changes must pass. Empty: there is no restriction.
+    pub(crate) fn matchers(&self) -> &[Matcher] {
+        &self.matchers
     }
 
     /// The tenant to which a route limits what it shows of the process; `None` for an operator, who sees all of it.
@@ -124,11 +130,13 @@ impl Caller {
         storage: fn(&dyn Backend, &TenantId, Consistency) -> Arc<dyn Queryable>,
     ) -> Arc<dyn Queryable> {
         let (backend, consistency) = (app.backend.clone(), self.consistency);
-        if self.others.is_empty() {
-            return storage(&*backend, &self.tenant, consistency);
-        }
-        let storage = Box::new(move |tenant: &TenantId| storage(&*backend, tenant, consistency));
-        Arc::new(ManyTenants { tenants: self.tenants().cloned().collect(), storage })
+        let all: Arc<dyn Queryable> = if self.others.is_empty() {
+            storage(&*backend, &self.tenant, consistency)
+        } else {
+            let storage = Box::new(move |tenant: &TenantId| storage(&*backend, tenant, consistency));
+            Arc::new(ManyTenants { tenants: self.tenants().cloned().collect(), storage })
+        };
+        if self.matchers().is_empty() { all } else { Arc::new(Restricted::new(all, self.matchers.clone())) }
     }
 
     /// Asks for one tenant after the other, all within the time and the memory of one query. `keep` takes each answer, and

@@ -17,6 +17,7 @@ mod order;
 mod pairs;
 mod push_down;
 mod queryable;
+mod restricted;
 mod samples;
 mod scoped;
 mod series;
@@ -40,6 +41,7 @@ pub use push_down::{
     PushDownRequest,
 };
 pub use queryable::{ExemplarQuery, Hints, LabelQuery, Queryable, Select, SeriesExemplars, SeriesStream};
+pub use restricted::Restricted;
 pub use samples::Samples;
 pub use scoped::{Scoped, narrow};
 pub use series::{Chunk, Series};
