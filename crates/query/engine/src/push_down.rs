@@ -84,6 +84,7 @@ pub(crate) fn question(options: &EngineOptions, request: &QueryRequest, plan: &P
         // Each selection has its own stage.
         stage: 0,
         scope_matchers: 0,
+        restricting_matchers: 0,
     }
 }
 

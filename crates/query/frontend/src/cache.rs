@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use engine::{QueryKey, SliceResult, SlicedQuery, Steps};
 use futures::FutureExt;
-use model::TenantId;
+use model::{Matcher, TenantId};
 use moka::future::Cache;
 use moka::policy::EvictionPolicy;
 use series::History;
@@ -28,6 +28,8 @@ pub(crate) struct ResultsCache {
 pub(crate) struct Key {
     cluster_id: u128,
     tenant: TenantId,
+    /// Users with other matchers have other results.
+    restriction: Vec<Matcher>,
     query: Arc<QueryKey>,
     period: Steps,
 }
@@ -42,7 +44,8 @@ struct Entry {
 impl Key {
     pub(crate) fn new(history: &dyn History, query: &SlicedQuery, period: Steps) -> Self {
         let (cluster_id, tenant) = history.owner();
-        Self { cluster_id, tenant: tenant.clone(), query: query.key().clone(), period }
+        let restriction = history.restriction().to_vec();
+        Self { cluster_id, tenant: tenant.clone(), restriction, query: query.key().clone(), period }
     }
 }
 

@@ -4,17 +4,19 @@
 //! request and the field `declined` of a reply must stay the same.
 
 mod key_range;
+mod restriction;
 mod result;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use engine::{EngineOptions, QueryRequest, QueryTimes, SliceResult, SlicedQuery, Steps};
-use model::TenantId;
+use model::{Matcher, TenantId};
 use prost::Message;
 use series::{Consistency, Division, History, HistoryEnd, KeyRange, Work};
 
 use self::key_range::{AggregateMessage, KeysMessage};
+use self::restriction::MatcherMessage;
 use self::result::ResultMessage;
 use crate::key_range::RangeAggregate;
 use crate::split::Slice;
@@ -67,6 +69,9 @@ pub struct SliceRequest {
     /// The name of the resolution that the sender has resolved; empty: raw.
     #[prost(string, tag = "16")]
     pub(crate) resolution: String,
+    /// The matchers of the user of the query.
+    #[prost(message, repeated, tag = "17")]
+    restriction: Vec<MatcherMessage>,
 }
 
 /// What a querier says about a slice or a key range, unless it declines.
@@ -105,10 +110,12 @@ struct ReplyMessage {
 }
 
 /// The version and the settings of a process that results depend on, and that requests can't set.
-pub(crate) fn settings_of(options: &EngineOptions, request: &QueryRequest) -> String {
+pub(crate) fn settings_of(options: &EngineOptions, request: &QueryRequest, restriction: &[Matcher]) -> String {
+    // A querier that does not know the field `restriction` must decline, or it would answer with all series.
+    let matchers = if restriction.is_empty() { "" } else { ", with matchers" };
     let costs = if request.cost_limits.is_some() { "with" } else { "without" };
     format!(
-        "{}, {:?}, subqueries every {:?}, {costs} costs, with resolutions",
+        "{}, {:?}, subqueries every {:?}, {costs} costs, with resolutions{matchers}",
         env!("CARGO_PKG_VERSION"),
         options.features,
         options.subquery_step
@@ -130,7 +137,7 @@ impl SliceRequest {
             history_end_ms: end.time_ms,
             catalog_version: end.catalog_version,
             resolution: query.resolution().name().to_owned(),
-            ..Self::about(options, query.request(), history.owner())
+            ..Self::about(options, query.request(), history.owner(), history.restriction())
         }
     }
 
@@ -142,13 +149,19 @@ impl SliceRequest {
         division: &Division,
     ) -> Self {
         let keys = Some(KeysMessage::new(part, division.consistency));
-        Self { keys, ..Self::about(options, request, (division.cluster_id, &division.tenant)) }
+        Self { keys, ..Self::about(options, request, (division.cluster_id, &division.tenant), &division.restriction) }
     }
 
-    fn about(options: &EngineOptions, request: &QueryRequest, (cluster_id, tenant): (u128, &TenantId)) -> Self {
+    fn about(
+        options: &EngineOptions,
+        request: &QueryRequest,
+        (cluster_id, tenant): (u128, &TenantId),
+        restriction: &[Matcher],
+    ) -> Self {
         let (start_ms, end_ms) = request.times.bounds();
         Self {
-            settings: settings_of(options, request),
+            settings: settings_of(options, request, restriction),
+            restriction: restriction.iter().map(MatcherMessage::of).collect(),
             cluster_id: cluster_id.to_be_bytes().to_vec(),
             tenant: tenant.as_str().to_owned(),
             text: request.text.clone(),
@@ -184,6 +197,11 @@ impl SliceRequest {
     /// The stage and the key range, if it asks for a valid one.
     pub(crate) fn keys(&self) -> Option<(u32, KeyRange)> {
         self.keys.as_ref().filter(|keys| keys.consistency().is_some())?.part()
+    }
+
+    /// The matchers to add to all selections. `None` if one is malformed.
+    pub(crate) fn restriction(&self) -> Option<Arc<[Matcher]>> {
+        self.restriction.iter().map(MatcherMessage::to_matcher).collect()
     }
 
     pub(crate) fn to_bytes(&self) -> Bytes {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::{Query, QueryRequest, Resolution, SlicedQuery};
-use series::{KeyRange, QueryError, Queryable};
+use series::{KeyRange, QueryError, Queryable, Restricted};
 
 use crate::Frontend;
 use crate::evaluation::Evaluation;
@@ -29,10 +29,12 @@ impl Frontend {
         own: QueryRequest,
         storage: Arc<dyn Queryable>,
     ) -> Result<Reply, String> {
-        let settings = settings_of(self.engine.options(), &own);
+        let restriction = asked.restriction().ok_or("the request has an invalid matcher")?;
+        let settings = settings_of(self.engine.options(), &own, &restriction);
         if asked.settings != settings {
             return Err(format!("its version and settings are {settings}, not {}", asked.settings));
         }
+        let storage = if restriction.is_empty() { storage } else { Arc::new(Restricted::new(storage, restriction)) };
         let history = storage.history(Some(asked.history_end())).await.map_err(|error| error.to_string())?;
         let history = history.filter(|history| asked.is_for(&**history));
         let history = Some(history.ok_or("the request is for another cluster or tenant")?);

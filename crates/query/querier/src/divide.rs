@@ -53,6 +53,12 @@ impl Querier {
             Err(QueryError::Corrupt(_) | QueryError::OverBudget { .. }) => None,
             outcome => outcome?,
         };
-        Ok(ranges.map(|ranges| Division { ranges, cluster_id: state.cluster_id, tenant: tenant.clone(), consistency }))
+        Ok(ranges.map(|ranges| Division {
+            ranges,
+            cluster_id: state.cluster_id,
+            tenant: tenant.clone(),
+            restriction: Vec::new(),
+            consistency,
+        }))
     }
 }

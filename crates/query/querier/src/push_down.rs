@@ -241,5 +241,6 @@ fn query_to_wire(query: &PushDownQuery) -> wire::PushDownQuery {
         features: query.features.clone(),
         stage: query.stage,
         scope_matchers: query.scope_matchers,
+        restricting_matchers: query.restricting_matchers,
     }
 }

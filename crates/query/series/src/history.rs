@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{TenantId, TimeRange};
+use model::{Matcher, TenantId, TimeRange};
 
 use crate::{QueryError, Queryable};
 
@@ -20,6 +20,11 @@ pub struct HistoryEnd {
 pub trait History: Send + Sync {
     /// The id of the cluster, and the tenant.
     fn owner(&self) -> (u128, &TenantId);
+
+    /// The matchers of a [`Restricted`](crate::Restricted) storage. Results depend on them as they do on the tenant.
+    fn restriction(&self) -> &[Matcher] {
+        &[]
+    }
 
     /// Its end.
     fn end(&self) -> HistoryEnd;

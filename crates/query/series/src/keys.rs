@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use model::{Labels, TenantId};
+use model::{Labels, Matcher, TenantId};
 
 use crate::{Consistency, Select};
 
@@ -44,6 +44,8 @@ pub struct Division {
     pub cluster_id: u128,
     /// The tenant.
     pub tenant: TenantId,
+    /// The matchers of a [`Restricted`](crate::Restricted) storage, which the other process must add as well.
+    pub restriction: Vec<Matcher>,
     /// The consistency of the query.
     pub consistency: Consistency,
 }

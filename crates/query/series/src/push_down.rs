@@ -40,6 +40,8 @@ pub struct PushDownQuery {
     pub stage: u32,
     /// How many of the last matchers of the selection are not in the query, but those of a [`Scoped`](crate::Scoped) storage.
     pub scope_matchers: u32,
+    /// How many of the first matchers are those of a [`Restricted`](crate::Restricted) storage.
+    pub restricting_matchers: u32,
 }
 
 /// The partial aggregates of several parts of storage.

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use model::{METRIC_NAME, MatchOp, Matcher, TimeRange};
+use model::{METRIC_NAME, MatchOp, Matcher, TenantId, TimeRange};
 
 use crate::{
-    Aggregated, Budget, CountParts, CountRequest, ExemplarQuery, LabelQuery, PairCounts, QueryError, Queryable, Select,
-    SeriesExemplars, SeriesStream, Texts,
+    Aggregated, Budget, CountParts, CountRequest, DivideRequest, Division, ExemplarQuery, History, HistoryEnd,
+    LabelQuery, PairCounts, PartialAggregates, PushDownRequest, QueryError, Queryable, Select, SeriesExemplars,
+    SeriesStream, Texts,
 };
 
 /// The series of a storage that pass some matchers. Unlike those of [`Scoped`](crate::Scoped), they keep all their labels.
@@ -46,6 +47,30 @@ impl Queryable for Restricted {
         self.inner.select(self.selection(select), budget)
     }
 
+    fn push_down(
+        &self,
+        PushDownRequest { select, mut query }: PushDownRequest,
+        budget: &Budget,
+    ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
+        query.restricting_matchers += self.matchers.len() as u32;
+        self.inner.push_down(PushDownRequest { select: self.selection(select), query }, budget)
+    }
+
+    fn divide(&self, request: DivideRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<Division>, QueryError>> {
+        let dividing = self.inner.divide(DivideRequest { select: self.selection(request.select), ..request }, budget);
+        Box::pin(async move {
+            Ok(dividing.await?.map(|division| Division { restriction: self.before(&division.restriction), ..division }))
+        })
+    }
+
+    fn history(&self, known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
+        Box::pin(async move {
+            let Some(inner) = self.inner.history(known).await? else { return Ok(None) };
+            let restriction = self.before(inner.restriction());
+            Ok(Some(Arc::new(RestrictedHistory { inner, added: self.matchers.clone(), restriction }) as _))
+        })
+    }
+
     fn count(&self, request: CountRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
         self.inner.count(CountRequest { select: self.selection(request.select), ..request }, budget)
     }
@@ -73,5 +98,34 @@ impl Queryable for Restricted {
     ) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
         let selectors = query.selectors.iter().map(|own| self.before(own)).collect();
         self.inner.exemplars(ExemplarQuery { selectors, ..query }, budget)
+    }
+}
+
+struct RestrictedHistory {
+    inner: Arc<dyn History>,
+    added: Arc<[Matcher]>,
+    /// The added matchers, and those of `inner`.
+    restriction: Vec<Matcher>,
+}
+
+impl History for RestrictedHistory {
+    fn owner(&self) -> (u128, &TenantId) {
+        self.inner.owner()
+    }
+
+    fn restriction(&self) -> &[Matcher] {
+        &self.restriction
+    }
+
+    fn end(&self) -> HistoryEnd {
+        self.inner.end()
+    }
+
+    fn storage(&self) -> Arc<dyn Queryable> {
+        Arc::new(Restricted::new(self.inner.storage(), self.added.clone()))
+    }
+
+    fn fingerprint(&self, range: TimeRange) -> BoxFuture<'_, Result<u128, QueryError>> {
+        self.inner.fingerprint(range)
     }
 }

@@ -6,5 +6,6 @@ mod answers;
 mod cache;
 mod key_ranges;
 mod pace;
+mod restricted;
 mod setup;
 mod sharing;

@@ -80,7 +80,13 @@ impl Queryable for Storage {
             let count = keys.iter().map(|key| key.sample_count).sum::<u64>() / request.least_samples;
             let ranges = KeyRange::divide(keys, request.most_ranges.min(count as usize));
             let (tenant, consistency) = (self.tenant.clone(), Consistency::Strong);
-            Ok((ranges.len() > 1).then_some(Division { ranges, cluster_id: 1, tenant, consistency }))
+            Ok((ranges.len() > 1).then_some(Division {
+                ranges,
+                cluster_id: 1,
+                tenant,
+                restriction: Vec::new(),
+                consistency,
+            }))
         })
     }
 
@@ -126,7 +132,7 @@ pub(crate) struct Setup {
 }
 
 /// The values, the annotations and the samples of each step.
-type Answer = (Vec<(Labels, String)>, Vec<String>, Vec<(i64, u64)>);
+pub(crate) type Answer = (Vec<(Labels, String)>, Vec<String>, Vec<(i64, u64)>);
 
 pub(crate) fn options() -> EngineOptions {
     let features = Features { delayed_name_removal: false, ..promqltest::settings().features };
@@ -167,7 +173,7 @@ impl Setup {
     }
 }
 
-fn answer(result: &QueryResult) -> Answer {
+pub(crate) fn answer(result: &QueryResult) -> Answer {
     let series = match &result.value {
         Value::Matrix(all) => {
             all.iter().map(|it| (it.labels, format!("{:?} {:?}", it.floats, it.histograms))).collect()

@@ -13,8 +13,8 @@ use proto::select::select_frame::Frame;
 use proto::select::shard_error::Kind;
 use select_wire::{group_to_wire, partial_to_wire};
 use series::{
-    Budget, LabelQuery, PartialAggregate, PushDownQuery, PushDownRequest, QueryError, Queryable, Scoped, Select,
-    Series, SeriesStream, Texts,
+    Budget, LabelQuery, PartialAggregate, PushDownQuery, PushDownRequest, QueryError, Queryable, Restricted, Scoped,
+    Select, Series, SeriesStream, Texts,
 };
 use shard::ShardView;
 use stdx::{Clock, CpuPool};
@@ -41,11 +41,17 @@ pub(super) async fn aggregate_shard(
         return declined;
     }
     let budget = Budget::new(ReplyFormat::of(request).limit_bytes as u64);
-    let Some((matchers, labels)) = without_scope(&scope.matchers, query.scope_matchers) else { return declined };
+    let Some((restriction, matchers)) = scope.matchers.split_at_checked(query.restricting_matchers as usize) else {
+        return declined;
+    };
+    let Some((matchers, labels)) = without_scope(matchers, query.scope_matchers) else { return declined };
     let select = Select { matchers: matchers.into(), range: scope.range, hints: Default::default() };
     let request = PushDownRequest { select, query: query_of_wire(query) };
     let mut local: Arc<dyn Queryable> =
         Arc::new(ShardStorage { view, tenant: scope.tenant.clone(), reading: replicas.reading().clone() });
+    if !restriction.is_empty() {
+        local = Arc::new(Restricted::new(local, restriction.into()));
+    }
     if !labels.is_empty() {
         local = Arc::new(Scoped { all: local, scope: labels });
     }
@@ -114,6 +120,7 @@ fn query_of_wire(query: &wire::PushDownQuery) -> PushDownQuery {
         features: query.features.clone(),
         stage: query.stage,
         scope_matchers: 0,
+        restricting_matchers: 0,
     }
 }
 
