@@ -6,6 +6,7 @@
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 #![expect(clippy::print_stderr, reason = "logs help to analyse failures")]
 
+mod access;
 mod backfill;
 mod backup;
 mod browser;

@@ -10,7 +10,7 @@ use crate::cluster::{TIMEOUT, wait_until};
 use crate::http::{post_with, query};
 use crate::running::Running;
 
-const METRICS: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
+pub(crate) const METRICS: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
 
 fn field(tag: u32, content: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
@@ -19,7 +19,7 @@ fn field(tag: u32, content: &[u8]) -> Vec<u8> {
 }
 
 /// A `ResourceMetrics` with gauges that have the value 7 at a time in seconds.
-fn gauges(all: &[(&str, u64)]) -> Vec<u8> {
+pub(crate) fn gauges(all: &[(&str, u64)]) -> Vec<u8> {
     let metric = |(name, seconds): &(&str, u64)| {
         let mut point = Vec::new();
         fixed64::encode(3, &(seconds * 1_000_000_000), &mut point);
@@ -31,10 +31,20 @@ fn gauges(all: &[(&str, u64)]) -> Vec<u8> {
 
 /// Sends a message whose field 1 has these bytes, and returns field 1 of the response.
 fn call(port: u16, method: &str, tenant: &str, content: Vec<u8>) -> Result<Vec<u8>, Status> {
+    call_with(port, method, ("x-scope-orgid", tenant), content)
+}
+
+/// The same with any header.
+pub(crate) fn call_with(
+    port: u16,
+    method: &str,
+    header: (&'static str, &str),
+    content: Vec<u8>,
+) -> Result<Vec<u8>, Status> {
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let channel = Endpoint::try_from(format!("http://127.0.0.1:{port}")).unwrap().connect().await.unwrap();
         let (mut client, mut request) = (tonic::client::Grpc::new(channel), tonic::Request::new(content));
-        request.metadata_mut().insert("x-scope-orgid", tenant.parse().unwrap());
+        request.metadata_mut().insert(header.0, header.1.parse().unwrap());
         client.ready().await.unwrap();
         client.unary(request, method.parse().unwrap(), ProstCodec::default()).await.map(tonic::Response::into_inner)
     })

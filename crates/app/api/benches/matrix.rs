@@ -1,26 +1,26 @@
 //! Benchmarks of a large matrix: 1,000 series with 1,000 values each, evaluated only, and evaluated and written as
 //! JSON. The difference is the cost of JSON.
 
-use std::collections::BTreeMap;
+#[path = "support/process.rs"]
+mod process;
+
 use std::sync::Arc;
 
-use api::{
-    ApiConfig, MetadataByMetric, NotReady, QueryBackend, RulesBackend, RuntimeInfo, Scope, StatusBackend, TargetStates,
-    Targets, TargetsBackend, WriteBackend,
-};
+use api::ApiConfig;
 use axum::Router;
 use axum::body::Body;
 use divan::counter::ItemsCount;
 use engine::{Engine, EngineOptions, QueryRequest};
-use futures::future::BoxFuture;
 use http::Request;
 use http_body_util::BodyExt;
-use model::{Labels, TenantId};
+use model::Labels;
 use promqltest::MemoryStorage;
-use series::{Consistency, QueryError, Queryable, Samples};
+use series::{Queryable, Samples};
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
 use tower::ServiceExt;
+
+use self::process::Process;
 
 const SERIES: usize = 1000;
 const STEPS: i64 = 1000;
@@ -89,72 +89,4 @@ fn server() -> (Engine, Arc<dyn Queryable>, Router) {
         &Registry::new(),
     );
     (engine, storage, router.expect("the default configuration is valid"))
-}
-
-struct Process(Arc<dyn Queryable>);
-
-impl QueryBackend for Process {
-    fn queryable(&self, _: &TenantId, _: Consistency) -> Arc<dyn Queryable> {
-        self.0.clone()
-    }
-
-    fn metadata<'a>(
-        &'a self,
-        _: &'a TenantId,
-        _: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<MetadataByMetric, QueryError>> {
-        Box::pin(async { Ok(MetadataByMetric::new()) })
-    }
-}
-
-impl WriteBackend for Process {}
-
-impl TargetsBackend for Process {
-    fn targets<'a>(
-        &'a self,
-        _: &'a TenantId,
-        _: TargetStates,
-        _: Option<&'a str>,
-        _: Scope,
-    ) -> BoxFuture<'a, Result<Targets, QueryError>> {
-        Box::pin(async { Ok(Targets::default()) })
-    }
-
-    fn scrape_pools<'a>(&'a self, _: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>> {
-        Box::pin(async { Ok(Vec::new()) })
-    }
-}
-
-impl RulesBackend for Process {}
-
-impl api::LifecycleBackend for Process {}
-
-impl StatusBackend for Process {
-    fn readiness(&self) -> Result<(), NotReady> {
-        Ok(())
-    }
-
-    fn config_yaml(&self) -> String {
-        String::new()
-    }
-
-    fn flags(&self) -> BTreeMap<String, String> {
-        BTreeMap::new()
-    }
-
-    fn runtime_info(&self) -> RuntimeInfo {
-        RuntimeInfo::default()
-    }
-
-    fn reload(&self) -> BoxFuture<'_, Result<(), String>> {
-        Box::pin(async { Ok(()) })
-    }
-
-    fn metrics_text(&self) -> String {
-        String::new()
-    }
-
-    fn cluster_status(&self) -> BoxFuture<'_, Result<String, QueryError>> {
-        Box::pin(async { Ok("{}".to_owned()) })
-    }
 }

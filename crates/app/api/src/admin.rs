@@ -20,15 +20,22 @@ use crate::route::Route;
 pub(crate) fn routes() -> Vec<Route> {
     let admin = |route: Route| route.origin(Origin::Prometheus).changing().refused_without("--web.enable-admin-api");
     vec![
-        admin(Route::of_tenant("/api/v1/admin/tsdb/delete_series", "Delete the samples of series."))
-            .post_or_put(delete_series)
-            .parameters([Parameter::MATCH.required(), Parameter::START, Parameter::END])
-            .note("The range ends now at the latest. For 24 hours, `ringwood ctl deletions cancel` takes the deletion back.")
-            .returns_nothing("No query returns the samples any more."),
-        admin(Route::of_tenant("/api/v1/admin/tsdb/clean_tombstones", "Begin to remove deleted samples from the bucket now."))
-            .post_or_put(clean_tombstones)
-            .note("It does not wait for the removal, whose progress `/api/v1/status/deletions` shows.")
-            .returns_nothing("The deletions can't be taken back any more."),
+        admin(
+            Route::of_tenant("/api/v1/admin/tsdb/delete_series", "Delete the samples of series.").applying_matchers(),
+        )
+        .post_or_put(delete_series)
+        .parameters([Parameter::MATCH.required(), Parameter::START, Parameter::END])
+        .note(
+            "The range ends now at the latest. For 24 hours, `ringwood ctl deletions cancel` takes the deletion back.",
+        )
+        .returns_nothing("No query returns the samples any more."),
+        admin(Route::of_tenant(
+            "/api/v1/admin/tsdb/clean_tombstones",
+            "Begin to remove deleted samples from the bucket now.",
+        ))
+        .post_or_put(clean_tombstones)
+        .note("It does not wait for the removal, whose progress `/api/v1/status/deletions` shows.")
+        .returns_nothing("The deletions can't be taken back any more."),
         Route::of_tenant("/api/v1/status/deletions", "List the deletions that are not completed.")
             .get(deletions)
             .returns_json("Their selectors, times and states, and the files that are left to rewrite."),
@@ -54,7 +61,8 @@ async fn delete_series(State(app): State<Arc<App>>, caller: Caller, params: Para
         return Err(ApiError::bad_data("no match[] parameter provided"));
     }
     let range = params.range()?;
-    let selectors = params.selectors(app.syntax()).map_err(|fault| ApiError::parameter("match[]", fault))?;
+    let mut selectors = params.selectors(app.syntax()).map_err(|fault| ApiError::parameter("match[]", fault))?;
+    selectors.iter_mut().for_each(|selector| selector.extend_from_slice(caller.matchers()));
     if !range.is_empty() {
         app.backend.delete_series(tenant, selectors, range).await.map_err(failed)?;
     }

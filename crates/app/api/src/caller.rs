@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use access::Permit;
 use axum::extract::FromRequestParts;
 use futures::future::BoxFuture;
 use go_compat::quote;
@@ -39,7 +40,15 @@ pub(crate) struct Caller {
     pub(crate) slices: bool,
     /// Whether rates use start timestamps, as sent by the client; empty for the server's default.
     pub(crate) start_timestamps: String,
-    matchers: Arc<[Matcher]>,
+    /// `None` without access control.
+    permit: Option<Permit>,
+}
+
+/// Who has sent a query, as far as it matters for who may see its text.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Asker {
+    pub(crate) owner: Owner,
+    pub(crate) matchers: Vec<Matcher>,
 }
 
 impl<S: Sync> FromRequestParts<S> for Caller {
@@ -71,7 +80,16 @@ impl<S: Sync> FromRequestParts<S> for Caller {
         let push_down = is_on(&parts.headers, PUSH_DOWN_HEADER, "X-Query-Push-Down")?;
         let slices = is_on(&parts.headers, SLICES_HEADER, "X-Query-Slices")?;
         let start_timestamps = header(&parts.headers, START_TIMESTAMPS_HEADER).unwrap_or_default();
-        Ok(Self { tenant, others, is_operator, consistency, push_down, slices, start_timestamps, matchers: Arc::default() })
+        Ok(Self {
+            tenant,
+            others,
+            is_operator,
+            consistency,
+            push_down,
+            slices,
+            start_timestamps,
+            permit: parts.extensions.get().cloned(),
+        })
     }
 }
 
@@ -83,7 +101,12 @@ impl Caller {
 
     /// What all series that the user reads or changes must pass. Empty: there is no restriction.
     pub(crate) fn matchers(&self) -> &[Matcher] {
-        &self.matchers
+        self.permit.as_ref().map_or(&[], |permit| &permit.grant.matchers)
+    }
+
+    /// The name of the user; `None` without access control.
+    pub(crate) fn user(&self) -> Option<&str> {
+        self.permit.as_ref().map(|permit| permit.user.name.as_str())
     }
 
     /// The tenant to which a route limits what it shows of the process; `None` for an operator, who sees all of it.
@@ -105,10 +128,16 @@ impl Caller {
         }
     }
 
-    /// Tells whether this caller may see the queries of an owner.
-    pub(crate) fn sees(&self) -> impl Fn(&Owner) -> bool {
+    /// Whose this caller's queries are in the list of queries.
+    pub(crate) fn asker(&self) -> Asker {
+        Asker { owner: self.owner(), matchers: self.matchers().to_vec() }
+    }
+
+    /// Tells whether this caller may see the queries of another. A user with matchers sees those of users with the same ones.
+    pub(crate) fn sees(&self) -> impl Fn(&Asker) -> bool {
         let own = self.owner();
-        move |owner| match owner {
+        move |Asker { owner, matchers }| match owner {
+            _ if !self.matchers().is_empty() && self.matchers() != matchers => false,
             Owner::One(tenant) => *tenant == self.tenant || self.others.binary_search(tenant).is_ok(),
             Owner::Several(..) => *owner == own,
         }
@@ -136,7 +165,10 @@ impl Caller {
             let storage = Box::new(move |tenant: &TenantId| storage(&*backend, tenant, consistency));
             Arc::new(ManyTenants { tenants: self.tenants().cloned().collect(), storage })
         };
-        if self.matchers().is_empty() { all } else { Arc::new(Restricted::new(all, self.matchers.clone())) }
+        match self.permit.as_ref().filter(|_| !self.matchers().is_empty()) {
+            Some(permit) => Arc::new(Restricted::new(all, permit.grant.matchers.clone())),
+            None => all,
+        }
     }
 
     /// Asks for one tenant after the other, all within the time and the memory of one query. `keep` takes each answer, and

@@ -28,6 +28,7 @@ const MAX_LIMIT: usize = 10_000;
 pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::of_tenant("/api/v1/status/tsdb", "Get cardinality statistics.")
+            .applying_matchers()
             .get(status)
             .origin(Origin::Prometheus)
             .parameters([
@@ -64,7 +65,7 @@ async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let storage = caller.storage(&app);
     let range = past.unwrap_or(TimeRange::inclusive(app.now().saturating_sub(SPAN), Timestamp::MAX));
     let budget = Budget::new(app.config.query_memory.bytes());
-    let is_whole = matchers.is_none() && past.is_none();
+    let is_whole = matchers.is_none() && past.is_none() && caller.matchers().is_empty();
     let counts = app.in_time(count(&*storage, matchers, range, &budget)).await?;
     let counted = past.unwrap_or(TimeRange::inclusive(range.start(), app.now()));
     let heads = if is_whole { heads(&app, &caller).await? } else { None };

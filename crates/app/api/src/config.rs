@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use access::Access;
 use frontend::FrontendConfig;
 use model::Labels;
 use stdx::ByteSize;
@@ -18,6 +19,8 @@ pub struct ApiConfig {
     pub external_path: String,
     /// The allowed CORS origins: a regular expression for the whole origin.
     pub cors_origin: String,
+    /// Who may do what. Without it, every request may do everything.
+    pub access: Option<Access>,
     /// The maximum number of concurrent queries. Others are queued.
     pub max_concurrent_queries: usize,
     /// The memory limit of a query.
@@ -79,6 +82,7 @@ impl Default for ApiConfig {
             route_prefix: String::new(),
             external_path: String::new(),
             cors_origin: ".*".to_owned(),
+            access: None,
             max_concurrent_queries: 20,
             // A matrix of thirty million values; twenty such queries at a time take ten gigabytes.
             query_memory: ByteSize::mib(512),

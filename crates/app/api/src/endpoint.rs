@@ -5,6 +5,7 @@ mod parameter;
 use http::Method;
 
 pub use crate::routes::subjects;
+pub use access::Right;
 pub use parameter::{Kind, Parameter, Place};
 
 /// The routes of one subject, such as queries.
@@ -33,6 +34,10 @@ pub struct Endpoint {
     pub returns: Option<Returns>,
     /// Whose data it shows or changes.
     pub scope: RouteScope,
+    /// Who may use it under access control.
+    pub admits: Admits,
+    /// Whether its handlers apply the matchers of a user. Otherwise users with matchers are refused, unless it is public.
+    pub applies_matchers: bool,
     /// The program whose API has this route.
     pub origin: Origin,
     /// The flag that enables it, such as `--enable-feature=search-api`.
@@ -54,6 +59,36 @@ pub enum RouteScope {
     Cluster,
     /// No data: the answer is the same for all callers, such as a web page.
     Public,
+}
+
+/// Who may use a route under access control.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Admits {
+    /// Also requests without credentials.
+    Anyone,
+    /// All users.
+    Users,
+    /// Users with a right.
+    Holders {
+        /// The right for the method `GET`.
+        to_get: Right,
+        /// The right for other methods.
+        otherwise: Right,
+    },
+}
+
+impl Admits {
+    pub(crate) fn holders(right: Right) -> Self {
+        Self::Holders { to_get: right, otherwise: right }
+    }
+
+    /// The right that a request needs.
+    pub fn right_for(self, method: &Method) -> Option<Right> {
+        match self {
+            Self::Anyone | Self::Users => None,
+            Self::Holders { to_get, otherwise } => Some(if method == Method::GET { to_get } else { otherwise }),
+        }
+    }
 }
 
 /// The program whose API has a route.

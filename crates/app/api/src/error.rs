@@ -28,6 +28,8 @@ pub(crate) enum ErrorKind {
     Internal,
     Unavailable,
     NotFound,
+    /// The sender of the request is not known.
+    Unauthorized,
     /// The route is not for the sender of the request.
     Forbidden,
 }
@@ -64,6 +66,7 @@ impl ErrorKind {
             Self::Internal => "internal",
             Self::Unavailable => "unavailable",
             Self::NotFound => "not_found",
+            Self::Unauthorized => "unauthorized",
             Self::Forbidden => "forbidden",
         }
     }
@@ -77,6 +80,7 @@ impl ErrorKind {
             Self::Timeout => StatusCode::SERVICE_UNAVAILABLE,
             Self::Internal | Self::Unavailable => StatusCode::INTERNAL_SERVER_ERROR,
             Self::NotFound => StatusCode::NOT_FOUND,
+            Self::Unauthorized => StatusCode::UNAUTHORIZED,
             Self::Forbidden => StatusCode::FORBIDDEN,
         }
     }

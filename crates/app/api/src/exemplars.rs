@@ -21,6 +21,7 @@ use crate::route::Route;
 pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::of_tenant("/api/v1/query_exemplars", "Exemplars of the series that an expression selects.")
+            .applying_matchers()
             .get_or_post(query)
             .origin(Origin::Prometheus)
             .parameters([Parameter::QUERY, Parameter::START, Parameter::END])

@@ -27,6 +27,7 @@ use page::Page;
 pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::of_tenant("/federate", "Get the newest sample of each selected series, as a scrape response.")
+            .applying_matchers()
             .get(federate)
             .origin(Origin::Prometheus)
             .parameters([Parameter::MATCH]),

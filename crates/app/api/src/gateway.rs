@@ -14,7 +14,8 @@ use tower::ServiceExt;
 use crate::app::App;
 use crate::backend::ScraperPageError;
 use crate::caller::{Caller, TENANT_HEADER};
-use crate::endpoint::Parameter;
+use crate::endpoint::{Parameter, Right};
+use crate::guard::Checked;
 use crate::lifecycle::not_found;
 use crate::route::Route;
 
@@ -34,6 +35,7 @@ pub(crate) fn routes() -> Vec<Route> {
         )
         .get(target_metadata),
         Route::of_cluster("/gateway/{scraper}/api/v1/rules/objects", "Ask a scraper for its PrometheusRule objects.")
+            .needs(Right::Read)
             .get(rule_objects),
     ];
     let note = "Other processes reach the scrapers behind a gateway this way. The query of the URL is passed on.";
@@ -90,14 +92,14 @@ async fn page(app: &App, key: &str, path: &str, query: Option<String>) -> Respon
 }
 
 /// The answer of a router to a GET request without a connection: the status code and the body. For a scraper that answers through
-/// its gateway.
+/// its gateway, which has checked the user.
 pub async fn answer_to(router: Router, path: &str) -> (u16, Bytes) {
     let fail = |why: String| (StatusCode::INTERNAL_SERVER_ERROR.as_u16(), Bytes::from(why));
     let request = match path.strip_prefix(OF_TENANTS).and_then(|rest| rest.split_once('/')) {
         Some((tenants, path)) => Request::get(format!("/{path}")).header(TENANT_HEADER, tenants),
         None => Request::get(path),
     };
-    let request = match request.body(Body::empty()) {
+    let request = match request.extension(Checked).body(Body::empty()) {
         Ok(request) => request,
         Err(error) => return fail(error.to_string()),
     };

@@ -10,10 +10,11 @@ use receiver::{Faults, Precision, Protocol, Received, Refusal, read_influx};
 
 use crate::app::App;
 use crate::caller::Caller;
-use crate::endpoint::{Origin, Parameter};
+use crate::endpoint::{Origin, Parameter, Right};
 use crate::lifecycle::failure;
 use crate::params::Params;
 use crate::receive::{compression_of, read_body, refuse, store, tenant_of};
+use crate::restriction;
 use crate::route::Route;
 
 /// The version of InfluxDB that has both paths for writes. Clients read it in this header.
@@ -25,8 +26,14 @@ pub(crate) fn routes() -> Vec<Route> {
         Parameter::text("db", "The database, which becomes the label `db`."),
         Parameter::text("bucket", "The same as `db`."),
     ];
-    let write =
-        |path| Route::of_tenant(path, "Store Influx line protocol.").post(write).changing().parameters(parameters);
+    let write = |path| {
+        Route::of_tenant(path, "Store Influx line protocol.")
+            .needs(Right::Write)
+            .applying_matchers()
+            .post(write)
+            .changing()
+            .parameters(parameters)
+    };
     let routes = [
         write("/write"),
         write("/api/v2/write"),
@@ -107,5 +114,6 @@ async fn receive(app: &App, caller: &Caller, query: &str, headers: &HeaderMap, b
         Ok::<_, Refusal>((received, charge))
     });
     let (received, charge) = decoding.await?;
+    let received = restriction::writes::admitted(caller.matchers(), received);
     store(app, tenant, received, &charge).await.map(|(_, faults)| faults)
 }

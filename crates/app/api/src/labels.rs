@@ -29,16 +29,19 @@ pub(crate) fn routes() -> Vec<Route> {
     let name = Parameter::in_path("name", "The label name, which may be escaped unless it is a legacy name.");
     vec![
         Route::of_tenant("/api/v1/series", "List series.")
+            .applying_matchers()
             .get_or_post(series)
             .origin(Origin::Prometheus)
             .parameters([Parameter::MATCH.required(), Parameter::START, Parameter::END, Parameter::LIMIT])
             .returns_json("The label sets."),
         Route::of_tenant("/api/v1/labels", "List label names.")
+            .applying_matchers()
             .get_or_post(names)
             .origin(Origin::Prometheus)
             .parameters([Parameter::START, Parameter::END, Parameter::MATCH, Parameter::LIMIT])
             .returns_json("The sorted names."),
         Route::of_tenant("/api/v1/label/{name}/values", "List the values of a label.")
+            .applying_matchers()
             .get(values)
             .origin(Origin::Prometheus)
             .parameters([name, Parameter::START, Parameter::END, Parameter::MATCH, Parameter::LIMIT])

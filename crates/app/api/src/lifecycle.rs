@@ -9,13 +9,13 @@ use http::{HeaderMap, Method, StatusCode, header};
 use telemetry::to_text_format;
 
 use crate::app::App;
-use crate::endpoint::Origin;
+use crate::endpoint::{Origin, Right};
 use crate::format::{Encoding, Format};
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
     let routes = [
-        Route::public("/-/healthy", "Check that the process runs.").get(healthy),
+        Route::public("/-/healthy", "Check that the process runs.").for_anyone().get(healthy),
         Route::of_cluster("/-/reload", "Reload the configuration.")
             .post_or_put(reload)
             .refusing_get(wrong_method)
@@ -26,7 +26,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .post_or_put(not_enabled)
             .refusing_get(wrong_method)
             .changing(),
-        Route::of_cluster("/metrics", "Scrape the metrics of this process.").get(metrics),
+        Route::of_cluster("/metrics", "Scrape the metrics of this process.").needs(Right::Read).get(metrics),
     ];
     routes.into_iter().map(|route| route.origin(Origin::Prometheus).also_unready()).collect()
 }

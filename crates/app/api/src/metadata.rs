@@ -15,6 +15,7 @@ use crate::endpoint::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
 use crate::params::Params;
+use crate::restriction;
 use crate::route::Route;
 use crate::targets::{SCOPE, scope};
 
@@ -25,11 +26,13 @@ pub(crate) fn routes() -> Vec<Route> {
     let match_target = Parameter::text("match_target", "A selector for the labels of targets.");
     vec![
         Route::of_tenant("/api/v1/metadata", "Types, help texts and units of metrics.")
+            .applying_matchers()
             .get(of_metrics)
             .origin(Origin::Prometheus)
             .parameters([limit, limit_per_metric, metric])
             .returns_json("The metadata of each metric."),
         Route::of_tenant("/api/v1/targets/metadata", "List the metadata that targets expose.")
+            .applying_matchers()
             .get(of_targets)
             .origin(Origin::Prometheus)
             .parameters([match_target, metric, limit, SCOPE])
@@ -64,7 +67,7 @@ pub(crate) async fn metadata_of(
         bytes
     };
     caller.ask_each(app, |tenant| app.backend.metadata(tenant, metric), keep).await?;
-    Ok(metadata)
+    restriction::metadata::visible(app, caller, metadata).await
 }
 
 fn size_bytes(metadata: &Metadata) -> usize {
@@ -88,6 +91,7 @@ async fn of_targets(State(app): State<Arc<App>>, caller: Caller, params: Params)
         bytes
     };
     caller.ask_each(&app, |tenant| app.backend.target_metadata(tenant, metric, scope(&params)), keep).await?;
+    found.retain(|found| restriction::targets::is_visible(caller.matchers(), &found.target));
     found.sort_unstable();
     let is_wanted =
         |found: &TargetMetadata| matchers.iter().all(|matcher: &Matcher| matcher.matches_labels(&found.target));

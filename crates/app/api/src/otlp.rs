@@ -9,15 +9,15 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, StatusCode, header};
-use model::TenantId;
 use receiver::{Faults, OtlpEncoding, Protocol, Received, Refusal, read_otlp};
 use series::Charge;
 
 use crate::app::App;
 use crate::caller::Caller;
-use crate::endpoint::Origin;
+use crate::endpoint::{Origin, Right};
 use crate::lifecycle::{failure, no_otlp};
 use crate::receive::{read_body, refuse, store, tenant_of};
+use crate::restriction;
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
@@ -25,6 +25,8 @@ pub(crate) fn routes() -> Vec<Route> {
     let summary = "Store metrics of OpenTelemetry, if the server has this enabled. The body is protobuf or JSON.";
     vec![
         Route::of_tenant("/api/v1/otlp/v1/metrics", summary)
+            .needs(Right::Write)
+            .applying_matchers()
             .post(write)
             .origin(Origin::Prometheus)
             .changing()
@@ -32,6 +34,8 @@ pub(crate) fn routes() -> Vec<Route> {
             .without_cors()
             .returns_nothing("All samples are stored."),
         Route::of_tenant("/otlp/v1/metrics", "Store metrics as `/api/v1/otlp/v1/metrics` does.")
+            .needs(Right::Write)
+            .applying_matchers()
             .post(write)
             .origin(Origin::Mimir)
             .changing()
@@ -56,25 +60,27 @@ async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) ->
     let tenant = tenant_of(caller)?;
     let encoding = encoding_of(headers)?;
     let (body, charge) = read_body(app, body).await?;
-    let (received, charge) = convert(app, tenant, body, encoding, charge).await?;
+    let (received, charge) = convert(app, caller, body, encoding, charge).await?;
     store(app, tenant, received, &charge).await.map(|(_, faults)| faults)
 }
 
 /// The series of a request, and the charge for their memory.
 async fn convert(
     app: &App,
-    tenant: &TenantId,
+    caller: &Caller,
     body: Bytes,
     encoding: (OtlpEncoding, bool),
     mut charge: Charge,
 ) -> Result<(Received, Charge), Refusal> {
-    let (settings, totals) = (app.backend.otlp_settings(), app.delta_totals.of(tenant));
+    let (settings, totals) =
+        (app.backend.otlp_settings(), app.delta_totals.of(&caller.tenant).within(caller.matchers()));
     let mut received = Received::new(Protocol::Otlp, app.now(), app.config.start_timestamps_are_stored);
     let decoding = app.pool.run(move || {
         read_otlp(body, encoding, &settings, &totals, &mut received, &mut charge)?;
         Ok::<_, Refusal>((received, charge))
     });
-    decoding.await
+    let (received, charge) = decoding.await?;
+    Ok((restriction::writes::admitted(caller.matchers(), received), charge))
 }
 
 /// The encoding that the headers announce, and whether the body is compressed. Errors have the words of Prometheus.

@@ -13,15 +13,18 @@ use receiver::{GroupChange, GroupLabels, InvalidPush, PushedFamily, PushedGroup,
 use crate::answer::success;
 use crate::app::App;
 use crate::caller::Caller;
-use crate::endpoint::{Origin, Parameter};
+use crate::endpoint::{Origin, Parameter, Right};
 use crate::json::{Json, ToJson};
 use crate::receive::{compression_of, read_body, refuse, tenant_of};
+use crate::restriction;
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
     let group = Parameter::in_path("group", "The labels of the group: `job/JOB`, then any number of `/LABEL/VALUE`.");
     let routes = [
         Route::of_tenant("/metrics/{*group}", "Change a group of pushed metrics.")
+            .needs(Right::Write)
+            .applying_matchers()
             .put(replace)
             .post(merge)
             .delete(delete)
@@ -31,6 +34,7 @@ pub(crate) fn routes() -> Vec<Route> {
                 "`PUT` replaces all metrics of the group, `POST` those with the pushed names, and `DELETE` deletes it.",
             ),
         Route::of_tenant("/api/v1/metrics", "List groups of pushed metrics, if the server has this enabled.")
+            .applying_matchers()
             .get(list)
             .returns_json("The groups."),
     ];
@@ -65,7 +69,8 @@ async fn merge(
 /// `DELETE`: deletes the group.
 async fn delete(State(app): State<Arc<App>>, caller: Caller, Path(group): Path<String>) -> Response {
     let deleted = async {
-        let (tenant, group) = (tenant_of(&caller)?, read_group(&group)?);
+        let (tenant, group) =
+            (tenant_of(&caller)?, restriction::writes::own_group(caller.matchers(), read_group(&group)?)?);
         change(&app, tenant, &group, GroupChange::Delete).await
     };
     deleted.await.map_or_else(refuse, |()| StatusCode::ACCEPTED.into_response())
@@ -79,7 +84,7 @@ async fn push(
     body: Body,
     of: fn(Vec<PushedFamily>) -> GroupChange,
 ) -> Result<(), Refusal> {
-    let (tenant, group) = (tenant_of(caller)?, read_group(group)?);
+    let (tenant, group) = (tenant_of(caller)?, restriction::writes::own_group(caller.matchers(), read_group(group)?)?);
     let content_type =
         headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned();
     let compression = compression_of(headers)?;
@@ -105,8 +110,9 @@ async fn change(app: &App, tenant: &TenantId, group: &GroupLabels, change: Group
 
 /// `/api/v1/metrics`
 async fn list(State(app): State<Arc<App>>, caller: Caller) -> Response {
-    let groups: Vec<Shown> = app.backend.pushed_groups(&caller.tenant).into_iter().map(Shown).collect();
-    success(groups)
+    let mut groups = app.backend.pushed_groups(&caller.tenant);
+    groups.retain(|group| restriction::writes::has_group(caller.matchers(), &group.labels));
+    success(groups.into_iter().map(Shown).collect::<Vec<_>>())
 }
 
 struct Shown(Arc<PushedGroup>);

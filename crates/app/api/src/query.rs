@@ -76,18 +76,21 @@ pub(crate) fn routes() -> Vec<Route> {
     .map(Parameter::extension);
     let estimate = |path, summary| {
         Route::of_tenant(path, summary)
+            .applying_matchers()
             .origin(Origin::Prometheus)
             .only_with("--enable-feature=query-cost", |config| config.query_cost_is_enabled)
             .returns_json("The estimated numbers of series and samples read.")
     };
     vec![
         Route::of_tenant("/api/v1/query", "Evaluate an instant query.")
+            .applying_matchers()
             .get_or_post(instant)
             .origin(Origin::Prometheus)
             .parameters([&instant_query[..], &options, &[unlisted], &costs].concat())
             .note("Ringwood also takes `reads`, as for a range query.")
             .returns_json("The result type and the result."),
         Route::of_tenant("/api/v1/query_range", "Evaluate a range query.")
+            .applying_matchers()
             .get_or_post(range)
             .origin(Origin::Prometheus)
             .parameters([&range_query[..], &options, &[unlisted, reads], &costs].concat())
@@ -104,9 +107,11 @@ pub(crate) fn routes() -> Vec<Route> {
             .note("Only processes of the same version can use it.")
             .returns(slice::MEDIA_TYPE, "The result, or why there is none."),
         Route::of_tenant("/api/v1/status/queries", "List the queries of this process.")
+            .applying_matchers()
             .get(list)
             .returns_json("Those that run, and the slowest ones."),
         Route::of_tenant("/api/v1/status/queries/{id}", "Cancel a query.")
+            .applying_matchers()
             .delete(cancel)
             .changing()
             .parameters([Parameter::ID])
@@ -284,7 +289,7 @@ async fn evaluate(
     let _counted = GaugeGuard::of(&app.engine_metrics.queries);
     let (turn, waited) = app.gate.enter(&caller.tenant, &app.clock, limit, &app.metrics).await?;
     let running = app.backend.query_began(&logged.text, &caller.tenant);
-    let mut listed = app.queries.add(&logged.text, caller.owner(), &app.clock);
+    let mut listed = app.queries.add(&logged.text, caller.asker(), &app.clock);
     listed.is_kept = !is_unlisted;
     let (storage, trace) = (caller.storage_with_remote(app), query.request().budget.trace().clone());
     let left = limit.saturating_sub(waited);

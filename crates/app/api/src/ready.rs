@@ -15,6 +15,7 @@ use crate::route::Route;
 pub(crate) fn routes() -> Vec<Route> {
     vec![
         Route::public("/-/ready", "Check that the process is ready.")
+            .for_anyone()
             .get(probe)
             .origin(Origin::Prometheus)
             .note("It also fails while a shard is being opened or elects a leader, so that rolling updates wait."),

@@ -33,6 +33,7 @@ pub(crate) fn routes() -> Vec<Route> {
     let summary = "Read samples with the remote read protocol. The body is a Snappy-compressed message.";
     vec![
         Route::of_tenant("/api/v1/read", summary)
+            .applying_matchers()
             .post(read)
             .origin(Origin::Prometheus)
             .without_cors()

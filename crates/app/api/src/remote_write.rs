@@ -10,10 +10,11 @@ use receiver::{Counts, Faults, Protocol, Received, Refusal, read_remote_write};
 
 use crate::app::App;
 use crate::caller::Caller;
-use crate::endpoint::Origin;
+use crate::endpoint::{Origin, Right};
 use crate::lifecycle::{failure, no_remote_write};
 use crate::other_cluster;
 use crate::receive::{read_body, refuse, store, tenant_of};
+use crate::restriction;
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
@@ -22,6 +23,8 @@ pub(crate) fn routes() -> Vec<Route> {
                    The body is a Snappy-compressed message.";
     vec![
         Route::of_tenant("/api/v1/write", summary)
+            .needs(Right::Write)
+            .applying_matchers()
             .post(write)
             .origin(Origin::Prometheus)
             .changing()
@@ -29,6 +32,8 @@ pub(crate) fn routes() -> Vec<Route> {
             .without_cors()
             .returns_nothing("All samples are stored."),
         Route::of_tenant("/api/v1/push", "Store samples as `/api/v1/write` does.")
+            .needs(Right::Write)
+            .applying_matchers()
             .post(write)
             .origin(Origin::Mimir)
             .changing()
@@ -78,6 +83,7 @@ async fn receive(app: &App, caller: &Caller, protocol: Protocol, body: Body) -> 
         Ok::<_, Refusal>((received, charge))
     });
     let (received, charge) = decoding.await?;
+    let received = restriction::writes::admitted(caller.matchers(), received);
     store(app, tenant, received, &charge).await
 }
 

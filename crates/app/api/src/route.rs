@@ -13,8 +13,9 @@ use http::Method;
 use crate::app::App;
 use crate::caller::names_tenant;
 use crate::config::ApiConfig;
-use crate::endpoint::{Endpoint, Origin, Parameter, Returns, RouteScope};
+use crate::endpoint::{Admits, Endpoint, Origin, Parameter, Returns, Right, RouteScope};
 use crate::error::{ApiError, ErrorKind};
+use crate::guard::{Guard, guard};
 use crate::lifecycle::without_cors;
 use crate::own_origin::own_origin;
 use crate::ready::when_ready;
@@ -22,26 +23,28 @@ use crate::ready::when_ready;
 /// The path below which the API is.
 pub(crate) const API: &str = "/api/v1";
 
-/// A route. It can't be made without a scope.
+/// A route. It can't be made without a scope, which also decides who may use it until it says otherwise.
 pub(crate) struct Route {
     pub(crate) endpoint: Endpoint,
     handlers: MethodRouter<Arc<App>>,
     has_cors: bool,
+    names_its_right: bool,
     is_enabled: fn(&ApiConfig) -> bool,
 }
 
 impl Route {
     /// A route of [`RouteScope::Tenant`]. Its handlers take the tenants from a [`Caller`](crate::caller::Caller).
+    /// It needs the right to read, and is not for users with matchers.
     pub(crate) fn of_tenant(path: &str, summary: &'static str) -> Self {
         Self::new(path, RouteScope::Tenant, summary)
     }
 
-    /// A route of [`RouteScope::Cluster`].
+    /// A route of [`RouteScope::Cluster`]. It needs the right of an admin, for all tenants.
     pub(crate) fn of_cluster(path: &str, summary: &'static str) -> Self {
         Self::new(path, RouteScope::Cluster, summary)
     }
 
-    /// A route of [`RouteScope::Public`].
+    /// A route of [`RouteScope::Public`]. It is for all users.
     pub(crate) fn public(path: &str, summary: &'static str) -> Self {
         Self::new(path, RouteScope::Public, summary)
     }
@@ -55,13 +58,19 @@ impl Route {
             parameters: Vec::new(),
             returns: None,
             scope,
+            admits: match scope {
+                RouteScope::Tenant => Admits::holders(Right::Read),
+                RouteScope::Cluster => Admits::holders(Right::Admin),
+                RouteScope::Public => Admits::Users,
+            },
+            applies_matchers: false,
             origin: Origin::Ringwood,
             flag: None,
             is_in_api: path.starts_with(API),
             is_changing: false,
             needs_readiness: true,
         };
-        Self { endpoint, handlers: MethodRouter::new(), has_cors: true, is_enabled: |_| true }
+        Self { endpoint, handlers: MethodRouter::new(), has_cors: true, names_its_right: false, is_enabled: |_| true }
     }
 }
 
@@ -111,9 +120,40 @@ impl Route {
         self
     }
 
-    /// The route changes something, which pages of other origins may not.
+    /// The route changes something, which pages of other origins may not. Unless it names its right, it needs that of an admin.
     pub(crate) fn changing(mut self) -> Self {
         self.endpoint.is_changing = true;
+        if !self.names_its_right && self.endpoint.scope != RouteScope::Public {
+            self.endpoint.admits = Admits::holders(Right::Admin);
+        }
+        self
+    }
+
+    /// All methods of the route need this right.
+    pub(crate) fn needs(self, right: Right) -> Self {
+        self.admitting(Admits::holders(right))
+    }
+
+    /// `GET` needs the right to read, and other methods this one.
+    pub(crate) fn needs_to_change(self, right: Right) -> Self {
+        self.admitting(Admits::Holders { to_get: Right::Read, otherwise: right })
+    }
+
+    /// The route needs no credentials. It must be public.
+    pub(crate) fn for_anyone(self) -> Self {
+        assert_eq!(self.endpoint.scope, RouteScope::Public, "{} has data", self.endpoint.path);
+        self.admitting(Admits::Anyone)
+    }
+
+    fn admitting(mut self, admits: Admits) -> Self {
+        self.endpoint.admits = admits;
+        Self { names_its_right: true, ..self }
+    }
+
+    /// The handlers show and change only what passes [`Caller::matchers`](crate::caller::Caller::matchers), so users with matchers
+    /// may use the route. The storage of a caller has them already.
+    pub(crate) fn applying_matchers(mut self) -> Self {
+        self.endpoint.applies_matchers = true;
         self
     }
 
@@ -196,6 +236,9 @@ pub(crate) fn router_of(routes: Vec<Route>, app: &Arc<App>) -> Router<Arc<App>> 
         }
         if endpoint.needs_readiness {
             handlers = handlers.layer(from_fn_with_state(app.clone(), when_ready));
+        }
+        if let Some(access) = app.config.access.as_ref().filter(|_| endpoint.admits != Admits::Anyone) {
+            handlers = handlers.layer(from_fn_with_state(Arc::new(Guard::new(access, &endpoint)), guard));
         }
         router = router.route(path_in_api(&endpoint).unwrap_or(&endpoint.path), handlers);
     }

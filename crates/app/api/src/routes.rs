@@ -4,8 +4,8 @@ use crate::endpoint::Subject;
 use crate::route::Route;
 use crate::{
     admin, alertmanager, blocks, cardinality, exemplars, expression, features, federate, gateway, influx, labels,
-    lifecycle, links, metadata, openapi, otlp, page, pushgateway, query, ready, remote_read, remote_write, rules,
-    search, self_metrics, snapshot, status, stored, targets,
+    lifecycle, links, login, metadata, openapi, otlp, page, pushgateway, query, ready, remote_read, remote_write,
+    rules, search, self_metrics, snapshot, status, stored, targets,
 };
 
 /// The function of a module that declares its routes.
@@ -33,7 +33,7 @@ const SUBJECTS: [(&str, &[Declare]); 9] = [
         ],
     ),
     ("The process", &[ready::routes, lifecycle::routes, self_metrics::routes]),
-    ("Web pages", &[page::routes, links::routes]),
+    ("Web pages", &[page::routes, links::routes, login::routes]),
 ];
 
 /// All routes that a configuration may enable.

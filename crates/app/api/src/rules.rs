@@ -13,10 +13,11 @@ use crate::answer::{Annotations, success, success_with};
 use crate::app::App;
 use crate::backend::{Alert, AlertingRule, Alertmanagers, Backfilled, Rule, RuleGroup, RuleGroups, WriteError};
 use crate::caller::Caller;
-use crate::endpoint::{Origin, Parameter};
+use crate::endpoint::{Origin, Parameter, Right};
 use crate::error::{ApiError, ErrorKind};
 use crate::json::{Json, Raw, ToJson};
 use crate::params::{FormParams, Params, rfc3339};
+use crate::restriction;
 use crate::route::Route;
 use crate::targets::{NO_TIME, scope};
 use filter::{Filter, Page};
@@ -26,6 +27,7 @@ pub(crate) fn routes() -> Vec<Route> {
     let objects_summary = "Get the PrometheusRule objects that this scraper offers to rulers.";
     vec![
         Route::of_tenant("/api/v1/rules", "Rule groups.")
+            .applying_matchers()
             .get(groups)
             .origin(Origin::Prometheus)
             .parameters([
@@ -42,10 +44,12 @@ pub(crate) fn routes() -> Vec<Route> {
             .note(scope_note)
             .returns_json("The rule groups with their rules."),
         Route::of_cluster("/api/v1/rules/objects", objects_summary)
+            .needs(Right::Read)
             .get(objects)
             .parameters([Parameter::text("known", "The hash of the objects that the client has.")])
             .returns_json("The objects, unless they are unchanged."),
         Route::of_tenant("/api/v1/rules/backfill", "Evaluate recording rules over the past, for about ten seconds.")
+            .needs(Right::Rules)
             .post(backfill)
             .changing()
             .refused_without("--rules.enable-backfill")
@@ -56,11 +60,13 @@ pub(crate) fn routes() -> Vec<Route> {
             ])
             .returns_json("The number of samples, and the start for the next request unless the range is complete."),
         Route::of_tenant("/api/v1/alerts", "Active alerts.")
+            .applying_matchers()
             .get(alerts)
             .origin(Origin::Prometheus)
             .note(scope_note)
             .returns_json("The alerts."),
         Route::of_tenant("/api/v1/alertmanagers", "List the Alertmanagers that receive alerts.")
+            .applying_matchers()
             .get(alertmanagers)
             .origin(Origin::Prometheus)
             .returns_json("Active and dropped Alertmanagers."),
@@ -125,6 +131,7 @@ pub(crate) async fn all(app: &App, caller: &Caller, params: &Params) -> Result<(
         bytes
     };
     caller.ask_each(app, |tenant| app.backend.rule_groups(tenant, scope(params)), keep).await?;
+    let mut all = restriction::rules::visible(caller.matchers(), all);
     let mut annotations = Annotations::default();
     std::mem::take(&mut all.warnings).into_iter().for_each(|warning| annotations.warn(warning));
     Ok((all, annotations))

@@ -49,6 +49,7 @@ pub(crate) fn routes() -> Vec<Route> {
     let lines = "Lines with batches of results, followed by a line with the status of the search.";
     let search = |path, summary| {
         Route::of_tenant(path, summary)
+            .applying_matchers()
             .origin(Origin::Prometheus)
             .refused_without("--enable-feature=search-api")
             .returns("application/x-ndjson", lines)

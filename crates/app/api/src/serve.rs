@@ -5,6 +5,7 @@ mod targets;
 
 use std::sync::Arc;
 
+use access::CertificateNames;
 use axum::Router;
 use axum::middleware::map_response;
 use futures::{Stream, StreamExt};
@@ -36,13 +37,27 @@ pub fn serve<C>(
 ) where
     C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
+    serve_with_certificates(connections, |_| None, router, config, clock, tasks);
+}
+
+/// Like [`serve`], for connections whose clients may have certificates. `names_of` is called after the first bytes were read.
+pub fn serve_with_certificates<C>(
+    connections: impl Stream<Item = C> + Send + 'static,
+    names_of: fn(&C) -> Option<CertificateNames>,
+    router: Router,
+    config: ServeConfig,
+    clock: &Clock,
+    tasks: &Tasks,
+) where
+    C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+{
     let (stall_clock, stall_tasks) = (clock.clone(), tasks.clone());
     let end_stalled = move |response| stall::end_stalled(response, config.stall_timeout, &stall_clock, &stall_tasks);
     let router = router
         .layer(RequestBodyTimeoutLayer::new(config.read_timeout))
         .layer(map_response(move |response| std::future::ready(end_stalled(response))));
     let server = Server { router, config, clock: clock.clone(), tasks: tasks.clone() };
-    tasks.spawn_until_stopped("http-server", server.take_in(connections));
+    tasks.spawn_until_stopped("http-server", server.take_in(connections, names_of));
 }
 
 #[derive(Clone)]
@@ -54,7 +69,7 @@ struct Server {
 }
 
 impl Server {
-    async fn take_in<C>(self, connections: impl Stream<Item = C> + Send)
+    async fn take_in<C>(self, connections: impl Stream<Item = C> + Send, names_of: fn(&C) -> Option<CertificateNames>)
     where
         C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
@@ -65,13 +80,13 @@ impl Server {
             let Some(connection) = connections.next().await else { return };
             let server = self.clone();
             self.tasks.spawn("http-connection", async move {
-                server.serve(connection).await;
+                server.serve(connection, names_of).await;
                 drop(place);
             });
         }
     }
 
-    async fn serve<C>(self, connection: C)
+    async fn serve<C>(self, connection: C, names_of: fn(&C) -> Option<CertificateNames>)
     where
         C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
@@ -88,7 +103,14 @@ impl Server {
         if !matches!(has_begun, Some(Ok(true))) {
             return tracing::debug!("a client sent no request");
         }
-        let service = MapRequest::new(self.router, move |request| long.attach(request));
+        let certificate = names_of(connection.inner());
+        let service = MapRequest::new(self.router, move |request| {
+            let mut request = long.attach(request);
+            if let Some(names) = &certificate {
+                request.extensions_mut().insert(names.clone());
+            }
+            request
+        });
         let service = TowerToHyperService::new(service);
         let mut serving = std::pin::pin!(builder.serve_connection(TokioIo::new(connection), service));
         let ended = tokio::select! {

@@ -11,7 +11,7 @@ use crate::answer::success;
 use crate::app::App;
 use crate::backend::{BuildInfo, Notice, RuntimeInfo};
 use crate::caller::Caller;
-use crate::endpoint::Origin;
+use crate::endpoint::{Origin, Right};
 use crate::error::ApiError;
 use crate::json::{Json, Raw, ToJson, to_bytes};
 use crate::params::rfc3339;
@@ -32,6 +32,7 @@ pub(crate) fn routes() -> Vec<Route> {
     let of_blocks = "List the blocks of this process. There are none, since blocks are stored in the bucket.";
     vec![
         Route::of_cluster("/api/v1/status/cluster", "Get the state of the cluster: nodes, shards and leaders.")
+            .needs(Right::Read)
             .get(cluster)
             .also_unready()
             .returns_json("The state of the cluster."),
@@ -40,10 +41,12 @@ pub(crate) fn routes() -> Vec<Route> {
             .origin(Origin::Prometheus)
             .returns_json("The configuration as YAML, with defaults and without secrets."),
         Route::of_tenant("/api/v1/status/flags", "Get the command-line flags.")
+            .applying_matchers()
             .get(flags)
             .origin(Origin::Prometheus)
             .returns_json("The values by name."),
         Route::of_tenant("/api/v1/status/runtimeinfo", "Get runtime information.")
+            .applying_matchers()
             .get(runtime_info)
             .origin(Origin::Prometheus)
             .returns_json("The runtime information."),
@@ -63,10 +66,12 @@ pub(crate) fn routes() -> Vec<Route> {
             .note("The numbers of all segments are always 0.")
             .returns_json("The first, the last and the current segment."),
         Route::of_tenant("/api/v1/status/tsdb/blocks", of_blocks)
+            .applying_matchers()
             .get(blocks)
             .origin(Origin::Prometheus)
             .returns_json("An empty list."),
         Route::of_tenant("/api/v1/notifications", "List notifications for operators.")
+            .applying_matchers()
             .get(notifications)
             .origin(Origin::Prometheus)
             .also_unready()

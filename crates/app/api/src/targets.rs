@@ -17,6 +17,7 @@ use crate::endpoint::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
 use crate::params::{Params, rfc3339};
+use crate::restriction;
 use crate::route::Route;
 use relabel_steps::relabel_steps;
 
@@ -36,6 +37,7 @@ pub(crate) fn routes() -> Vec<Route> {
     let owners = Parameter::boolean("owners", "Whether to include the ring and the scraper of each target.");
     vec![
         Route::of_tenant("/api/v1/targets", "Targets.")
+            .applying_matchers()
             .get(list)
             .origin(Origin::Prometheus)
             .parameters([state, pool, SCOPE, owners.extension()])
@@ -49,6 +51,7 @@ pub(crate) fn routes() -> Vec<Route> {
         .parameters([pool.required(), Parameter::text("labels", "The labels, as a JSON object.").required()])
         .returns_json("The rules, each with the resulting labels."),
         Route::of_tenant("/api/v1/scrape_pools", "List the scrape pools.")
+            .applying_matchers()
             .get(pools)
             .origin(Origin::Prometheus)
             .returns_json("The sorted names."),
@@ -73,6 +76,7 @@ async fn list(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Re
     let mut targets = Targets::default();
     let mut warnings = BTreeSet::new();
     let keep = |found: Targets| {
+        let found = restriction::targets::visible(caller.matchers(), found);
         let active =
             found.active.iter().map(|it| size_of_val(it) + it.discovered_labels.size_bytes() + it.labels.size_bytes());
         let bytes =
@@ -105,6 +109,9 @@ pub(crate) fn scope(params: &Params) -> Scope {
 
 /// `/scrape_pools`
 async fn pools(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
+    if !caller.matchers().is_empty() {
+        return Ok(success(pools_with_own_targets(&app, &caller).await?));
+    }
     let mut pools = BTreeSet::new();
     let keep = |found: Vec<String>| {
         let bytes = found.iter().filter(|pool| !pools.contains(*pool)).map(String::len).sum();
@@ -113,6 +120,18 @@ async fn pools(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, 
     };
     caller.ask_each(&app, |tenant| app.backend.scrape_pools((!caller.is_operator).then_some(tenant)), keep).await?;
     Ok(success(Pools(pools.into_iter().collect())))
+}
+
+async fn pools_with_own_targets(app: &App, caller: &Caller) -> Result<Pools, ApiError> {
+    let mut pools = BTreeSet::new();
+    let keep = |found: Targets| {
+        let own = restriction::targets::visible(caller.matchers(), found).active.into_iter().map(|it| it.scrape_pool);
+        own.filter_map(|pool| Some(pool.len()).filter(|_| pools.insert(pool))).sum()
+    };
+    caller
+        .ask_each(app, |tenant| app.backend.targets(tenant, TargetStates::Active, None, Scope::Cluster), keep)
+        .await?;
+    Ok(Pools(pools.into_iter().collect()))
 }
 
 /// `/scrape_pools/config`

@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll};
 
+use access::PasswordUser;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, header};
@@ -25,6 +26,8 @@ static NO_ONE: LazyLock<String> = LazyLock::new(|| bcrypt::hash("", COST).unwrap
 pub struct Authenticate {
     security: WebSecurity,
     passwords: Arc<Passwords>,
+    /// Whether requests without a valid password are refused.
+    needs_password: bool,
 }
 
 /// A service behind [`Authenticate`].
@@ -45,11 +48,17 @@ struct Passwords {
 impl Authenticate {
     /// Checks requests by these settings.
     pub fn new(security: WebSecurity) -> Self {
-        Self { security, passwords: Arc::default() }
+        Self { security, passwords: Arc::default(), needs_password: true }
     }
 
-    /// The headers for the response, and the status code if the request is refused.
-    async fn check(&self, request: &HeaderMap) -> (HeaderMap, Result<(), StatusCode>) {
+    /// The same for a service with access control, which knows other credentials and refuses requests itself. Those with a valid
+    /// password get a [`PasswordUser`].
+    pub fn before_access_control(security: WebSecurity) -> Self {
+        Self { needs_password: false, ..Self::new(security) }
+    }
+
+    /// The headers for the response, and the user with the password, or the status code if the request is refused.
+    async fn check(&self, request: &HeaderMap) -> (HeaderMap, Result<Option<PasswordUser>, StatusCode>) {
         let mut headers = HeaderMap::new();
         let config = match self.security.current() {
             Ok(config) => config,
@@ -67,13 +76,14 @@ impl Authenticate {
             }
         }
         if config.users.is_empty() {
-            return (headers, Ok(()));
+            return (headers, Ok(None));
         }
-        let Some((user, password)) = credentials(request) else { return (headers, Err(StatusCode::UNAUTHORIZED)) };
+        let nobody = if self.needs_password { Err(StatusCode::UNAUTHORIZED) } else { Ok(None) };
+        let Some((user, password)) = credentials(request) else { return (headers, nobody) };
         let hash = config.users.get(&user).map(|hash| hash.reveal().to_owned());
         let is_known = hash.is_some();
-        let matches = self.passwords.matches(user, password, hash.unwrap_or_else(|| NO_ONE.clone())).await;
-        (headers, if matches && is_known { Ok(()) } else { Err(StatusCode::UNAUTHORIZED) })
+        let matches = self.passwords.matches(user.clone(), password, hash.unwrap_or_else(|| NO_ONE.clone())).await;
+        (headers, if matches && is_known { Ok(Some(PasswordUser(user))) } else { nobody })
     }
 }
 
@@ -128,7 +138,7 @@ where
         self.inner.poll_ready(cx)
     }
 
-    fn call(&mut self, request: Request<B>) -> Self::Future {
+    fn call(&mut self, mut request: Request<B>) -> Self::Future {
         // The service that was polled until it was ready handles the request.
         let next = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, next);
@@ -136,7 +146,12 @@ where
         Box::pin(async move {
             let (headers, allowed) = layer.check(request.headers()).await;
             let mut response = match allowed {
-                Ok(()) => inner.call(request).await?,
+                Ok(user) => {
+                    if let Some(user) = user {
+                        request.extensions_mut().insert(user);
+                    }
+                    inner.call(request).await?
+                }
                 Err(status) => refusal(status),
             };
             // The server's own headers take precedence, as in Prometheus.

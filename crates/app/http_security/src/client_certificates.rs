@@ -85,6 +85,13 @@ fn names_of(certificate: &CertificateDer<'_>) -> Vec<String> {
     names.flatten().filter_map(text).collect()
 }
 
+/// The names by which the access file knows a certificate: its alternative names, and its common name after `CN=`.
+pub(crate) fn user_names_of(certificate: &CertificateDer<'_>) -> Vec<String> {
+    let Ok((_, parsed)) = x509_parser::parse_x509_certificate(certificate) else { return Vec::new() };
+    let common = parsed.subject().iter_common_name().filter_map(|name| Some(format!("CN={}", name.as_str().ok()?)));
+    names_of(certificate).into_iter().filter(|name| !name.starts_with("CN=")).chain(common).collect()
+}
+
 fn address(bytes: &[u8]) -> Option<IpAddr> {
     let four = <[u8; 4]>::try_from(bytes).ok().map(IpAddr::from);
     four.or_else(|| <[u8; 16]>::try_from(bytes).ok().map(IpAddr::from))

@@ -7,11 +7,10 @@ use std::sync::Arc;
 use config::web::WebConfig;
 use config::{Errors, RealFiles};
 use parking_lot::Mutex;
-use rustls::ServerConfig;
 use stdx::Clock;
 
 use crate::rate_limit::RateLimit;
-use crate::tls::{self, Material};
+use crate::tls::{self, Material, Settings};
 
 /// Why the web configuration can't be used.
 #[derive(Debug)]
@@ -51,7 +50,7 @@ struct Loaded {
     text: Vec<u8>,
     config: Arc<WebConfig>,
     /// The certificates and keys, and the settings made of them; `None` without TLS.
-    tls: Option<(Material, Arc<ServerConfig>)>,
+    tls: Option<(Material, Settings)>,
 }
 
 impl WebSecurity {
@@ -82,7 +81,7 @@ impl WebSecurity {
     ///
     /// # Errors
     /// As [`Self::current`].
-    pub(crate) fn tls(&self) -> Result<Option<Arc<ServerConfig>>, InvalidWebConfig> {
+    pub(crate) fn tls(&self) -> Result<Option<Settings>, InvalidWebConfig> {
         let config = self.current()?;
         if !config.tls.is_on() {
             return Ok(None);
@@ -94,7 +93,7 @@ impl WebSecurity {
         {
             return Ok(Some(settings.clone()));
         }
-        let settings = Arc::new(tls::server_config(&config, &material).map_err(InvalidWebConfig::Tls)?);
+        let settings = tls::server_config(&config, &material).map_err(InvalidWebConfig::Tls)?;
         loaded.tls = Some((material, settings.clone()));
         Ok(Some(settings))
     }
@@ -121,7 +120,7 @@ impl Loaded {
         let tls = if config.tls.is_on() {
             let material = Material::read(&config.tls).map_err(InvalidWebConfig::Tls)?;
             let settings = tls::server_config(&config, &material).map_err(InvalidWebConfig::Tls)?;
-            Some((material, Arc::new(settings)))
+            Some((material, settings))
         } else {
             None
         };

@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use access::CertificateNames;
 use config::web::{ClientAuth, TlsServer, WebConfig};
 use http_client::TlsVersion;
 use rustls::crypto::CryptoProvider;
@@ -15,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{FallibleAccept, TlsAcceptor};
 
-use crate::client_certificates::ClientCertificates;
+use crate::client_certificates::{ClientCertificates, user_names_of};
 use crate::file::WebSecurity;
 
 /// Go's answer to a client that does not speak TLS.
@@ -48,7 +49,14 @@ impl Material {
     }
 }
 
-pub(crate) fn server_config(config: &WebConfig, material: &Material) -> Result<ServerConfig, String> {
+/// The settings of connections.
+#[derive(Clone)]
+pub(crate) struct Settings {
+    rustls: Arc<ServerConfig>,
+    verifies_clients: bool,
+}
+
+pub(crate) fn server_config(config: &WebConfig, material: &Material) -> Result<Settings, String> {
     let settings = &config.tls;
     let provider = Arc::new(provider(settings)?);
     let builder = ServerConfig::builder_with_provider(provider.clone());
@@ -68,7 +76,10 @@ pub(crate) fn server_config(config: &WebConfig, material: &Material) -> Result<S
     if config.http.http2 {
         built.alpn_protocols.insert(0, b"h2".to_vec());
     }
-    Ok(built)
+    let verifies_clients =
+        matches!(settings.client_auth_type, ClientAuth::VerifyIfGiven | ClientAuth::RequireAndVerify);
+    // Without authorities of its own the server trusts those of the system, which sign for anybody.
+    Ok(Settings { rustls: Arc::new(built), verifies_clients: verifies_clients && material.authorities.is_some() })
 }
 
 fn versions(settings: &TlsServer) -> Result<Vec<&'static SupportedProtocolVersion>, String> {
@@ -117,10 +128,10 @@ fn provider(settings: &TlsServer) -> Result<CryptoProvider, String> {
 pub enum Connection<C> {
     /// Plain text.
     Plain(C),
-    /// The handshake is not finished.
-    Handshake(Box<FallibleAccept<C>>),
-    /// TLS.
-    Tls(Box<TlsStream<C>>),
+    /// The handshake is not finished. With whether it verifies the certificate of the client.
+    Handshake(Box<FallibleAccept<C>>, bool),
+    /// TLS, with whether a certificate of the client was verified.
+    Tls(Box<TlsStream<C>>, bool),
     /// The client does not speak TLS: the rest of the answer is being sent.
     Refused(C, &'static [u8]),
     /// The connection was refused, or can't be accepted by the current settings.
@@ -133,8 +144,8 @@ impl WebSecurity {
         match self.tls() {
             Ok(None) => Connection::Plain(connection),
             Ok(Some(settings)) => {
-                let accept = TlsAcceptor::from(settings).accept(connection);
-                Connection::Handshake(Box::new(accept.into_fallible()))
+                let accept = TlsAcceptor::from(settings.rustls).accept(connection);
+                Connection::Handshake(Box::new(accept.into_fallible()), settings.verifies_clients)
             }
             Err(error) => {
                 tracing::error!(%error, "the web configuration can't be used, so no connection is accepted");
@@ -145,15 +156,21 @@ impl WebSecurity {
 }
 
 impl<C: AsyncRead + AsyncWrite + Unpin> Connection<C> {
+    /// The names in the certificate of the client, after the handshake, if the authority of the web configuration has signed it.
+    pub fn certificate_names(&self) -> Option<CertificateNames> {
+        let Self::Tls(stream, true) = self else { return None };
+        Some(CertificateNames(user_names_of(stream.get_ref().1.peer_certificates()?.first()?).into()))
+    }
+
     /// Finishes the handshake.
     fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         loop {
             match self {
-                Self::Plain(_) | Self::Tls(_) => return Poll::Ready(Ok(())),
+                Self::Plain(_) | Self::Tls(..) => return Poll::Ready(Ok(())),
                 Self::Closed => return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into())),
-                Self::Handshake(accept) => {
+                Self::Handshake(accept, verifies) => {
                     *self = match ready!(Pin::new(&mut **accept).poll(cx)) {
-                        Ok(stream) => Self::Tls(Box::new(stream)),
+                        Ok(stream) => Self::Tls(Box::new(stream), *verifies),
                         Err((error, connection)) if is_plain_text(&error) => Self::Refused(connection, PLAIN_TEXT),
                         Err((error, _)) => {
                             tracing::debug!(%error, "a TLS handshake failed");
@@ -185,7 +202,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<C> {
         ready!(self.poll_open(cx))?;
         match &mut *self {
             Self::Plain(connection) => Pin::new(connection).poll_read(cx, buffer),
-            Self::Tls(stream) => Pin::new(stream).poll_read(cx, buffer),
+            Self::Tls(stream, _) => Pin::new(stream).poll_read(cx, buffer),
             _ => Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into())),
         }
     }
@@ -196,7 +213,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Connection<C> {
         ready!(self.poll_open(cx))?;
         match &mut *self {
             Self::Plain(connection) => Pin::new(connection).poll_write(cx, bytes),
-            Self::Tls(stream) => Pin::new(stream).poll_write(cx, bytes),
+            Self::Tls(stream, _) => Pin::new(stream).poll_write(cx, bytes),
             _ => Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into())),
         }
     }
@@ -204,7 +221,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Connection<C> {
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &mut *self {
             Self::Plain(connection) => Pin::new(connection).poll_flush(cx),
-            Self::Tls(stream) => Pin::new(stream).poll_flush(cx),
+            Self::Tls(stream, _) => Pin::new(stream).poll_flush(cx),
             _ => Poll::Ready(Ok(())),
         }
     }
@@ -212,7 +229,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Connection<C> {
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &mut *self {
             Self::Plain(connection) => Pin::new(connection).poll_shutdown(cx),
-            Self::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
+            Self::Tls(stream, _) => Pin::new(stream).poll_shutdown(cx),
             _ => Poll::Ready(Ok(())),
         }
     }

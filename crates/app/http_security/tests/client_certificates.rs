@@ -24,8 +24,8 @@ fn sign(names: &[&str], issuer: &Issuer<'_, KeyPair>) -> Pair {
     (certificate.pem(), key.serialize_pem())
 }
 
-/// Whether the server answers a client with this certificate.
-async fn is_answered(web: &WebSecurity, authority: &str, identity: Option<&Pair>) -> bool {
+/// Whether the server answers a client with this certificate, and the first name that the certificate has proved.
+async fn connect(web: &WebSecurity, authority: &str, identity: Option<&Pair>) -> (bool, Option<String>) {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(authority.as_bytes()).unwrap()).unwrap();
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -52,7 +52,7 @@ async fn is_answered(web: &WebSecurity, authority: &str, identity: Option<&Pair>
         served.flush().await.ok()
     };
     let (answer, _) = tokio::join!(asking, serving);
-    answer == Some(b'!')
+    (answer == Some(b'!'), served.certificate_names().map(|names| names.0[0].clone()))
 }
 
 fn write(folder: &Path, settings: &str) -> WebSecurity {
@@ -97,7 +97,9 @@ async fn client_certificates_are_checked_as_configured() {
         let web = write(folder.path(), settings);
         for (identity, is_allowed) in [None, Some(&ann), Some(&bob), Some(&stranger)].into_iter().zip(expected) {
             let who = identity.map(|(certificate, _)| certificate.len());
-            assert_eq!(is_answered(&web, &authority, identity).await, is_allowed, "{settings}: {who:?}");
+            let name = identity.map(|pair| if *pair == bob { "bob.example" } else { "ann.example" }.to_owned());
+            let name = name.filter(|_| is_allowed && settings.contains("Verify"));
+            assert_eq!(connect(&web, &authority, identity).await, (is_allowed, name), "{settings}: {who:?}");
         }
     }
 }

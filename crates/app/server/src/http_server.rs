@@ -8,7 +8,7 @@ use cluster_state::ScraperId;
 use frontend::FrontendConfig;
 use futures::{FutureExt, Stream, StreamExt};
 use gateway::AnswerPage;
-use http_security::Authenticate;
+use http_security::{Authenticate, Connection};
 use model::Labels;
 use peers::Peers;
 use transport::{Io, Listener, Net, TcpNet};
@@ -61,9 +61,13 @@ pub(crate) async fn start(
         match roles.security.clone() {
             None => api::serve(connections(listener), router, serving, &process.clock, &process.tasks),
             Some(security) => {
-                let router = router.layer(Authenticate::new(security.clone()));
+                let router = router.layer(match roles.settings.access {
+                    Some(_) => Authenticate::before_access_control(security.clone()),
+                    None => Authenticate::new(security.clone()),
+                });
                 let connections = connections(listener).map(move |connection| security.accept(connection));
-                api::serve(connections, router, serving, &process.clock, &process.tasks);
+                let names = Connection::certificate_names;
+                api::serve_with_certificates(connections, names, router, serving, &process.clock, &process.tasks);
             }
         }
     }
@@ -103,6 +107,7 @@ fn api_config(flags: &ServerFlags, roles: &Roles, external_path: String) -> ApiC
         route_prefix: flags.web.route_prefix.clone(),
         external_path,
         cors_origin: flags.web.cors_origin.clone(),
+        access: roles.settings.access.clone(),
         max_concurrent_queries: flags.query.max_concurrency,
         query_memory: flags.query.memory_limit,
         frontend: FrontendConfig {

@@ -1,5 +1,6 @@
 //! The server: a process with some roles, its flags, its reload and its shutdown. `roles.rs` shows all roles at a glance.
 
+mod access_control;
 mod addresses;
 mod backend;
 mod certificates;

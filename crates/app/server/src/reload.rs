@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use access::Access;
 use config::Loaded;
 use http_security::WebSecurity;
 use kubernetes::Kubernetes;
@@ -18,6 +19,7 @@ use stdx::{ByteSize, Clock};
 use telemetry::FloatGauge;
 use tokio::sync::watch;
 
+use crate::access_control;
 use crate::jobs::stored_external_labels;
 use crate::monitors;
 use crate::process::Process;
@@ -33,6 +35,8 @@ pub(crate) struct Settings {
     /// The address at which this process scrapes itself if it has no configuration file.
     own_address: OwnAddress,
     has_node_exporter: Mutex<bool>,
+    /// The users of the HTTP server.
+    pub(crate) access: Option<Access>,
     clock: Clock,
     state: Mutex<State>,
     activating: Mutex<()>,
@@ -111,7 +115,9 @@ impl Settings {
             host: format!("localhost:{}", flags.web.listen_address().port()),
             has_tls: security.is_some_and(WebSecurity::has_tls),
         };
-        if flags.config_file.is_none() && security.is_some_and(WebSecurity::has_users) {
+        if flags.config_file.is_none()
+            && (security.is_some_and(WebSecurity::has_users) || flags.web.access_file.is_some())
+        {
             tracing::warn!("this process can't scrape itself without a password: set --config.file");
         }
         let help = "Whether the last configuration reload attempt was successful.";
@@ -133,6 +139,7 @@ impl Settings {
             file: flags.config_file.clone(),
             own_address,
             has_node_exporter,
+            access: access_control::load(flags, &clock)?,
             clock,
             state,
             activating: Mutex::default(),
@@ -271,6 +278,8 @@ impl Settings {
     }
 
     fn try_reload(&self) -> Result<(), String> {
+        // It comes first, so that a mistake in another file does not keep a removed user in.
+        access_control::reload(self.access.as_ref())?;
         let loaded = match &self.file {
             Some(file) => settings::load(file),
             None => settings::without_file(&self.own_address, *self.has_node_exporter.lock()),

@@ -41,12 +41,17 @@ enum PlainText {
 }
 
 impl ClusterTlsFlags {
+    /// Whether connections in plain text are refused.
+    pub fn is_required(&self) -> bool {
+        self.cluster_tls == PlainText::Required
+    }
+
     /// The network for connections to other processes: TCP, with TLS if there is a certificate.
     ///
     /// # Errors
     /// If the certificate can't be used.
     pub fn net(&self, clock: &Clock) -> Result<Arc<dyn Net>, String> {
-        let is_required = self.cluster_tls == PlainText::Required;
+        let is_required = self.is_required();
         match (&self.cluster_tls_cert, &self.cluster_tls_key, &self.cluster_tls_ca) {
             (Some(certificate), Some(key), Some(authority)) => {
                 let (certificate, key, authority) = (certificate.clone(), key.clone(), authority.clone());

@@ -5,12 +5,14 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use access::{Denial, Need, Reach, Right};
 use axum::Router;
 use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{FromRequestParts, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use bytes::{Buf, Bytes};
+use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use http_body_util::StreamBody;
 use hyper::body::Frame;
@@ -21,7 +23,7 @@ use receiver::{OtlpEncoding, Refusal};
 use super::convert;
 use crate::app::App;
 use crate::caller::Caller;
-use crate::error::ApiError;
+use crate::guard::admit;
 use crate::lifecycle::failure;
 use crate::receive::{read_body, store, tenant_of};
 
@@ -36,9 +38,11 @@ const MAX_MESSAGE_BYTES: usize = 2048;
 #[derive(Clone, Copy)]
 enum Code {
     InvalidArgument = 3,
+    PermissionDenied = 7,
     ResourceExhausted = 8,
     Unimplemented = 12,
     Unavailable = 14,
+    Unauthenticated = 16,
 }
 
 struct Status(Code, String);
@@ -77,21 +81,21 @@ fn not_grpc() -> Response {
     failure(StatusCode::UNSUPPORTED_MEDIA_TYPE, fault)
 }
 
-async fn export(
-    State(app): State<Arc<App>>,
-    caller: Result<Caller, ApiError>,
-    headers: HeaderMap,
-    body: Body,
-) -> Result<Response, Status> {
-    if !is_grpc(&headers) {
+async fn export(State(app): State<Arc<App>>, mut request: Parts, body: Body) -> Result<Response, Status> {
+    if !is_grpc(&request.headers) {
         return Ok(not_grpc());
     }
+    if let Some(access) = &app.config.access {
+        let user = access.authenticate(&request.headers, &request.extensions).await?;
+        admit(&user, Need { right: Right::Write, reach: Reach::Series }, &mut request)?;
+    }
     crate::ready::serves(&app).map_err(|why| Status(Code::Unavailable, why.to_string()))?;
+    let caller = Caller::from_request_parts(&mut request, &()).await;
     let caller = caller.map_err(|error| Status(Code::InvalidArgument, error.message))?;
     let tenant = tenant_of(&caller)?;
     let (body, charge) = read_body(&app, body).await?;
-    let (message, is_gzip) = unframe(body, &headers)?;
-    let (received, charge) = convert(&app, tenant, message, (OtlpEncoding::Protobuf, is_gzip), charge).await?;
+    let (message, is_gzip) = unframe(body, &request.headers)?;
+    let (received, charge) = convert(&app, &caller, message, (OtlpEncoding::Protobuf, is_gzip), charge).await?;
     let sent = received.counts.samples + received.counts.histograms + received.rejected;
     let (stored, faults) = store(&app, tenant, received, &charge).await?;
     let stored = stored.samples + stored.histograms;
@@ -129,6 +133,17 @@ impl From<Refusal> for Status {
             Refusal::Invalid(fault) => Self(Code::InvalidArgument, fault),
             Refusal::TooLarge(fault) => Self(Code::ResourceExhausted, fault),
             Refusal::Busy(fault) => Self(Code::Unavailable, fault),
+        }
+    }
+}
+
+impl From<Denial> for Status {
+    fn from(denial: Denial) -> Self {
+        match denial {
+            Denial::Unauthenticated(why) => Self(Code::Unauthenticated, why),
+            Denial::Forbidden(why) => Self(Code::PermissionDenied, why),
+            Denial::NoTenant(why) => Self(Code::InvalidArgument, why),
+            Denial::Unavailable(why) => Self(Code::Unavailable, why),
         }
     }
 }

@@ -42,6 +42,9 @@ pub(super) fn log_line(
             Err(error) => json.member("error", error.to_string()),
         }
         json.member("tenant", caller.tenant.as_str());
+        if let Some(user) = caller.user() {
+            json.member("user", user);
+        }
     });
     let mut line = json.into_bytes();
     line.push(b'\n');

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use stdx::{Clock, Instant};
 use tokio::sync::oneshot;
 
-use crate::caller::{Caller, Owner};
+use crate::caller::{Asker, Caller, Owner};
 use crate::json::{Json, ToJson};
 
 /// The number of past queries that are kept, and that of those listed.
@@ -25,12 +25,12 @@ pub(crate) struct Queries(Mutex<State>);
 struct State {
     next_id: u64,
     running: BTreeMap<u64, Running>,
-    past: HashMap<(Owner, String), Past>,
+    past: HashMap<(Asker, String), Past>,
 }
 
 struct Running {
     text: String,
-    owner: Owner,
+    owner: Asker,
     since: Instant,
     /// Dropped to cancel the query.
     _keep: oneshot::Sender<()>,
@@ -55,7 +55,7 @@ pub(crate) struct Listed<'a> {
 }
 
 impl Queries {
-    pub(crate) fn add<'a>(&'a self, text: &str, owner: Owner, clock: &'a Clock) -> Listed<'a> {
+    pub(crate) fn add<'a>(&'a self, text: &str, owner: Asker, clock: &'a Clock) -> Listed<'a> {
         let (keep, canceled) = oneshot::channel();
         let mut state = self.0.lock();
         let id = state.next_id;
@@ -76,7 +76,7 @@ impl Queries {
     /// The queries that the caller may see, as of `now`.
     pub(crate) fn list(&self, caller: &Caller, now: Instant) -> impl ToJson + use<> {
         let (sees, names) = (caller.sees(), Arc::<str>::from(caller.names()));
-        let name_of = |owner: &Owner| match owner {
+        let name_of = |asker: &Asker| match &asker.owner {
             Owner::One(tenant) => tenant.as_str().into(),
             Owner::Several(..) => names.clone(),
         };
@@ -183,7 +183,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_slowest_queries_are_kept() {
         let (queries, clock) = (Queries::default(), Clock::system());
-        let tenant = Owner::One(model::TenantId::default());
+        let tenant = Asker { owner: Owner::One(model::TenantId::default()), matchers: Vec::new() };
         for number in 0..=MAX_PAST {
             let listed = queries.add(&number.to_string(), tenant.clone(), &clock);
             clock.sleep(Duration::from_millis(number as u64)).await;

@@ -75,6 +75,10 @@ impl<C: AsyncRead + Unpin> Targets<C> {
         Self { connection, framing: Framing::new(max_head_bytes), raw, ready, head_count, long }
     }
 
+    pub(super) fn inner(&self) -> &C {
+        &self.connection
+    }
+
     /// Waits for the first request; false if the client disconnects without one.
     pub(super) async fn has_begun(&mut self) -> io::Result<bool> {
         std::future::poll_fn(|cx| self.fill(cx)).await?;

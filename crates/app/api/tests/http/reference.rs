@@ -1,6 +1,6 @@
 //! The page `docs/reference/http-api.md`, which is generated from the declarations of the routes. `UPDATE_EXPECT=1` rewrites it.
 
-use api::endpoint::{Endpoint, Kind, Origin, Parameter, Place, Returns, RouteScope, Subject, subjects};
+use api::endpoint::{Admits, Endpoint, Kind, Origin, Parameter, Place, Returns, RouteScope, Subject, subjects};
 
 const UPDATE: &str = "UPDATE_EXPECT=1 cargo test --workspace --test http reference::";
 
@@ -22,6 +22,7 @@ curl http://localhost:9090/api/v1/query --data-urlencode 'query=up == 0'
 ## Access
 
 If `--web.config.file` has [users](../../SECURITY.md), each route needs the password of one of them.
+With [`--access.file`](../operate/access.md), the column *right* says what a user needs instead.
 The column *access* of the tables says what else applies.
 
 | access | meaning |
@@ -31,6 +32,13 @@ The column *access* of the tables says what else applies.
 | public | The answer is the same for all tenants. |
 | same origin | A web page of another origin gets status 403 for each method but `GET`, whatever `--web.cors.origin` allows. |
 | also when not ready | The route answers while the process starts or stops. All other routes return status 503 then. |
+
+| right | meaning |
+| --- | --- |
+| none | The route needs no credentials. |
+| any user | It is for each user of the access file. |
+| `read`, `write`, `rules`, `silences`, `admin` | The user needs this right for the tenant. For a route of operators: for all tenants, and without matchers. |
+| with matchers | Users with matchers may use the route, and it applies them. Other routes of tenants refuse such users with status 403. |
 
 ## Headers
 
@@ -70,8 +78,8 @@ fn every_route_is_described_completely() {
 /// A table of the routes of a subject, followed by their details. Routes that differ only in their paths are listed together.
 fn section(subject: &Subject) -> String {
     let is_alias = |a: &Endpoint, b: &Endpoint| Endpoint { path: b.path.clone(), ..a.clone() } == *b;
-    let mut table = "| route | methods | purpose | API of | access | enabled by |\n".to_owned();
-    table += "| --- | --- | --- | --- | --- | --- |\n";
+    let mut table = "| route | methods | purpose | API of | access | right | enabled by |\n".to_owned();
+    table += "| --- | --- | --- | --- | --- | --- | --- |\n";
     let mut all_details = String::new();
     for aliases in subject.endpoints.chunk_by(is_alias) {
         let paths = aliases.iter().map(|alias| format!("`{}`", alias.path)).collect::<Vec<_>>().join(", ");
@@ -100,8 +108,22 @@ fn row(paths: &str, endpoint: &Endpoint) -> String {
     };
     let same_origin = if endpoint.is_changing { ", same origin" } else { "" };
     let unready = if endpoint.needs_readiness { "" } else { ", also when not ready" };
+    let right = match endpoint.admits {
+        Admits::Anyone => "none".to_owned(),
+        Admits::Users => "any user".to_owned(),
+        Admits::Holders { to_get, otherwise }
+            if to_get != otherwise && endpoint.methods.contains(&http::Method::GET) =>
+        {
+            format!("`{otherwise}`, `{to_get}` for GET")
+        }
+        Admits::Holders { otherwise, .. } => format!("`{otherwise}`"),
+    };
+    let matchers = if endpoint.applies_matchers { ", with matchers" } else { "" };
     let flag = endpoint.flag.map_or_else(String::new, |flag| format!("`{flag}`"));
-    format!("| {paths} | {methods} | {} | {origin} | {scope}{same_origin}{unready} | {flag} |\n", endpoint.summary)
+    format!(
+        "| {paths} | {methods} | {} | {origin} | {scope}{same_origin}{unready} | {right}{matchers} | {flag} |\n",
+        endpoint.summary
+    )
 }
 
 /// The response, the notes and the parameters; empty if the route has none of them.

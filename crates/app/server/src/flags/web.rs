@@ -27,6 +27,10 @@ pub(crate) struct WebFlags {
         env = "RINGWOOD_WEB_CONFIG_FILE"
     )]
     pub(crate) config_file: Option<PathBuf>,
+    /// File with the users of the HTTP API, and their tenants, rights and matchers. It is read again on reload. Without it, every
+    /// client may do everything.
+    #[arg(long = "access.file", env = "RINGWOOD_ACCESS_FILE")]
+    pub(crate) access_file: Option<PathBuf>,
     /// URL under which this process is reachable from outside, for links; or only its path. Default: `http://`, the host name and the port.
     #[arg(long = "web.external-url", env = "RINGWOOD_WEB_EXTERNAL_URL")]
     pub(crate) external_url: Option<String>,
@@ -64,7 +68,7 @@ pub(crate) struct WebFlags {
     )]
     pub(crate) advertise_address: Option<String>,
     /// HTTP client configuration file for requests to the HTTP servers of other scrapers, as `promtool` takes it: credentials and
-    /// TLS settings, if these have a web configuration file.
+    /// TLS settings, if these have a web configuration file or an access file.
     #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE")]
     pub(crate) http_config_file: Option<PathBuf>,
 }

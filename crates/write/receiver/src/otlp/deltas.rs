@@ -34,7 +34,8 @@ pub struct DeltaTotals(Arc<Mutex<Totals>>);
 #[derive(Clone, Debug)]
 pub struct TenantTotals {
     all: DeltaTotals,
-    tenant: TenantId,
+    /// The hash of the tenant, and of the matchers of the user.
+    owner: u128,
 }
 
 #[derive(Debug, Default)]
@@ -79,19 +80,25 @@ enum Skipped {
 impl DeltaTotals {
     /// The totals of a tenant.
     pub fn of(&self, tenant: &TenantId) -> TenantTotals {
-        TenantTotals { all: self.clone(), tenant: tenant.clone() }
+        TenantTotals { all: self.clone(), owner: xxh3_128(tenant.as_str().as_bytes()) }
     }
 }
 
 impl TenantTotals {
+    /// The totals of the users with these matchers. Series are checked against them only after their deltas are added, which must
+    /// not change the totals of others.
+    pub fn within(self, matchers: &[model::Matcher]) -> Self {
+        let add = |owner: u128, matcher: &model::Matcher| xxh3_128(format!("{owner}{matcher}").as_bytes());
+        Self { owner: matchers.iter().fold(self.owner, add), ..self }
+    }
+
     /// Replaces the deltas of a request by the totals that they lead to.
     pub(super) fn accumulate(&self, request: &mut ExportRequest, received: &mut Received) {
         let mut totals = self.all.0.lock();
         totals.sweep(received.now_ms());
-        let tenant = xxh3_128(self.tenant.as_str().as_bytes());
         let (mut numbers, mut explicit, mut exponential) = (Vec::new(), Vec::new(), Vec::new());
         for metrics in &mut request.resource_metrics {
-            let resource = with_attributes(tenant, metrics.resource.as_ref().map_or(&[], |it| &it.attributes));
+            let resource = with_attributes(self.owner, metrics.resource.as_ref().map_or(&[], |it| &it.attributes));
             for of_scope in &mut metrics.scope_metrics {
                 let scope = of_scope.scope.clone().unwrap_or_default();
                 let scope = with_attributes(with_texts(resource, &[&scope.name, &scope.version]), &scope.attributes);

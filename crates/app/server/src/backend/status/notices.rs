@@ -20,6 +20,7 @@ impl ProcessBackend {
             // The text of Prometheus, which clients may look for.
             public.push("Configuration reload has failed.".to_owned());
         }
+        problems.extend(crate::access_control::warning(&self.flags).map(str::to_owned));
         problems.extend(self.settings.remote().into_iter().flat_map(|remote| remote.sender.problems()));
         match ClusterStatus::load(&self.client, LEADER_LIMIT).await {
             Ok(status) => {

@@ -1,0 +1,194 @@
+//! The active access file, and the users of requests.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use http::{Extensions, HeaderMap};
+use parking_lot::RwLock;
+use stdx::Clock;
+
+use crate::credentials::{Authorization, authorization, forwarded_id_token};
+use crate::file::File;
+use crate::jwt::{Unverified, ms_of};
+use crate::oidc::{Provider, session_token};
+use crate::service_accounts::{ServiceAccounts, account_of};
+use crate::users::{Subject, Users};
+use crate::verified::{TokenHash, Verified, hash_of};
+use crate::{CertificateNames, Denial, Login, Method, PasswordUser, User};
+
+/// The access control of a process. Cheap to clone; clones share the loaded file.
+#[derive(Clone)]
+pub struct Access(Arc<Inner>);
+
+struct Inner {
+    path: PathBuf,
+    clock: Clock,
+    loaded: RwLock<Arc<Loaded>>,
+}
+
+/// One version of the file.
+struct Loaded {
+    users: Users,
+    has_passwords: bool,
+    provider: Option<Arc<Provider>>,
+    service_accounts: Option<ServiceAccounts>,
+    bearers: Verified,
+    sessions: Verified,
+    clock: Clock,
+}
+
+impl Access {
+    /// Loads the file, and those that it names. No server is asked before the first token.
+    ///
+    /// # Errors
+    /// The mistakes in the file, after its path.
+    pub fn load(path: &Path, clock: Clock) -> Result<Self, String> {
+        let loaded = RwLock::new(Arc::new(Loaded::read(path, &clock, None)?));
+        Ok(Self(Arc::new(Inner { path: path.to_owned(), clock, loaded })))
+    }
+
+    /// Loads the files again. All later requests are decided by them.
+    ///
+    /// # Errors
+    /// As [`Self::load`]. The active version stays then.
+    pub fn reload(&self) -> Result<(), String> {
+        let loaded = Loaded::read(&self.0.path, &self.0.clock, self.current().provider.as_ref())?;
+        *self.0.loaded.write() = Arc::new(loaded);
+        Ok(())
+    }
+
+    /// The user of a request. The first credentials that it has decide: a header, the cookie of a login, a client certificate.
+    ///
+    /// # Errors
+    /// If these are wrong or can't be verified, or no entry applies.
+    pub async fn authenticate(&self, headers: &HeaderMap, extensions: &Extensions) -> Result<Arc<User>, Denial> {
+        let loaded = self.current();
+        let forwarded = forwarded_id_token(headers).filter(|_| loaded.provider.is_some());
+        match (authorization(headers)?, forwarded) {
+            (_, Some(token)) | (Some(Authorization::Bearer(token)), None) => loaded.of_bearer(token).await,
+            (Some(Authorization::Basic), None) => match extensions.get() {
+                Some(PasswordUser(name)) => {
+                    loaded.users.find(name, Method::Password, [Subject::Password(name.clone())])
+                }
+                None => Err(Denial::unauthenticated("the name or the password is wrong")),
+            },
+            (None, None) => match loaded.provider.as_ref().zip(session_token(headers)) {
+                Some((provider, token)) => loaded.of_session(provider, &token).await,
+                None => loaded.of_connection(extensions.get()),
+            },
+        }
+    }
+
+    /// The login of the web pages, if the file has one.
+    pub fn login(&self) -> Option<Login> {
+        self.current().provider.clone().and_then(Login::of)
+    }
+
+    /// Whether some users have a password.
+    pub fn has_passwords(&self) -> bool {
+        self.current().has_passwords
+    }
+
+    fn current(&self) -> Arc<Loaded> {
+        self.0.loaded.read().clone()
+    }
+}
+
+impl std::fmt::Debug for Access {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Access").field(&self.0.path).finish()
+    }
+}
+
+impl Loaded {
+    fn read(path: &Path, clock: &Clock, former: Option<&Arc<Provider>>) -> Result<Self, String> {
+        let bytes = std::fs::read(path).map_err(|error| format!("read {}: {error}", path.display()))?;
+        let folder = path.parent().unwrap_or(Path::new(""));
+        let loaded = File::parse(&bytes).and_then(|file| Self::new(file, folder, clock, former));
+        loaded.map_err(|fault| format!("{}: {fault}", path.display()))
+    }
+
+    fn new(file: File, folder: &Path, clock: &Clock, former: Option<&Arc<Provider>>) -> Result<Self, String> {
+        let provider = file.oidc.map(|settings| Provider::new(settings, folder, clock, former.map(Arc::as_ref)));
+        let has_accounts = file.users.iter().any(|entry| !entry.service_accounts.is_empty());
+        Ok(Self {
+            users: Users::new(&file.users, folder)?,
+            has_passwords: file.users.iter().any(|entry| !entry.basic_auth_users.is_empty()),
+            provider: provider.transpose().map_err(|fault| format!("oidc: {fault}"))?.map(Arc::new),
+            service_accounts: has_accounts
+                .then(|| ServiceAccounts::new(&file.kubernetes, folder, clock))
+                .transpose()?,
+            bearers: Verified::default(),
+            sessions: Verified::default(),
+            clock: clock.clone(),
+        })
+    }
+
+    fn of_connection(&self, certificate: Option<&CertificateNames>) -> Result<Arc<User>, Denial> {
+        let names = certificate.map_or(&[][..], |names| &names.0);
+        let subject = |name: &String| Subject::Certificate(name.clone());
+        // A certificate that no entry names may be that of a proxy, whose clients have credentials of their own.
+        if let Some(name) = names.iter().find(|name| self.users.has(&subject(name))) {
+            return self.users.find(name, Method::Certificate, names.iter().map(subject));
+        }
+        self.users.find("anonymous", Method::Anonymous, [Subject::Anonymous]).map_err(|_| match names {
+            [] => Denial::unauthenticated("the request has no credentials"),
+            names => Denial::Unauthenticated(format!(
+                "no entry of the access file has a name of the certificate: {}",
+                names.join(", ")
+            )),
+        })
+    }
+
+    async fn of_bearer(&self, token: &str) -> Result<Arc<User>, Denial> {
+        let hash = hash_of(token);
+        match self.users.with_token(&hash).or_else(|| self.bearers.get(&hash, self.clock.wall_ms())) {
+            Some(user) => Ok(user),
+            // The future is large, and seldom needed.
+            None => Box::pin(self.of_new_bearer(token, hash)).await,
+        }
+    }
+
+    async fn of_new_bearer(&self, token: &str, hash: TokenHash) -> Result<Arc<User>, Denial> {
+        let claimed = Unverified::of(token).ok_or_else(|| Denial::unauthenticated("the token is not known"))?;
+        let (user, expires_ms) = match &self.provider {
+            Some(provider) if provider.issuer() == claimed.iss => self.of_oidc(provider, token, Method::Oidc).await?,
+            _ => (self.of_service_account(token, &claimed.sub).await?, claimed.exp.map_or(i64::MAX, ms_of)),
+        };
+        self.bearers.insert(hash, user.clone(), self.clock.wall_ms(), expires_ms);
+        Ok(user)
+    }
+
+    async fn of_session(&self, provider: &Provider, token: &str) -> Result<Arc<User>, Denial> {
+        let hash = hash_of(token);
+        if let Some(user) = self.sessions.get(&hash, self.clock.wall_ms()) {
+            return Ok(user);
+        }
+        let (user, expires_ms) = Box::pin(self.of_oidc(provider, token, Method::Session)).await?;
+        self.sessions.insert(hash, user.clone(), self.clock.wall_ms(), expires_ms);
+        Ok(user)
+    }
+
+    /// The user, and when the token expires.
+    async fn of_oidc(&self, provider: &Provider, token: &str, method: Method) -> Result<(Arc<User>, i64), Denial> {
+        let identity = provider.verify(token).await?;
+        let subjects =
+            identity.groups.into_iter().map(Subject::OidcGroup).chain([Subject::OidcUser(identity.name.clone())]);
+        Ok((self.users.find(&identity.name, method, subjects)?, identity.expires_ms))
+    }
+
+    async fn of_service_account(&self, token: &str, subject: &str) -> Result<Arc<User>, Denial> {
+        let Some((accounts, (namespace, name))) = self.service_accounts.as_ref().zip(account_of(subject)) else {
+            return Err(Denial::unauthenticated("the token is of an issuer that is not known"));
+        };
+        let account = format!("{namespace}/{name}");
+        let subjects = [account.clone(), format!("{namespace}/*")].map(Subject::ServiceAccount);
+        // Kubernetes is asked only about tokens that would be of use. Until it has answered, the sender learns nothing about the file.
+        match self.users.find(&account, Method::ServiceAccount, subjects) {
+            Ok(user) if accounts.confirms(token, subject).await? => Ok(user),
+            _ => Err(Denial::unauthenticated(
+                "Kubernetes does not accept the token, or its account is in no entry of the access file",
+            )),
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Tokens of an OpenID Connect provider.
+
+mod discovery;
+mod login;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use http_client::{HttpClient, HttpClientConfig, Proxy, Source, TlsConfig};
+use jsonwebtoken::errors::ErrorKind;
+use jsonwebtoken::{Algorithm, Validation};
+use serde_json::Value;
+use stdx::Clock;
+
+use self::discovery::Discovery;
+pub(crate) use self::login::{CALLBACK, session_token};
+pub use self::login::{Login, Redirect};
+use crate::Denial;
+use crate::file::{Oidc, read_secret};
+use crate::jwt::ms_of;
+
+/// How far the clocks of the provider and of this process may differ.
+const LEEWAY_MS: i64 = 30_000;
+
+/// A provider, with the settings for it.
+pub(crate) struct Provider {
+    settings: Oidc,
+    client_secret: Option<String>,
+    client: HttpClient,
+    discovery: Arc<Discovery>,
+    clock: Clock,
+}
+
+/// What a valid token says.
+pub(crate) struct Identity {
+    pub(crate) name: String,
+    pub(crate) groups: Vec<String>,
+    pub(crate) expires_ms: i64,
+    nonce: Option<String>,
+}
+
+impl Provider {
+    /// Takes over the keys of `former` if it has the same issuer, so that a reload needs no provider.
+    pub(crate) fn new(settings: Oidc, folder: &Path, clock: &Clock, former: Option<&Self>) -> Result<Self, String> {
+        let read = |path: &str| (!path.is_empty()).then(|| read_secret(folder, path)).transpose();
+        let config = HttpClientConfig {
+            tls: TlsConfig { ca: read(&settings.ca_file)?.map(Source::Text), ..TlsConfig::default() },
+            proxy: Proxy::FromEnvironment { connect_headers: Vec::new() },
+            // A redirect could lead to a URL without TLS.
+            follow_redirects: false,
+            ..HttpClientConfig::default()
+        };
+        let client = HttpClient::new(config, clock.clone()).map_err(|error| error.message())?;
+        let discovery = match former.filter(|former| former.issuer() == settings.issuer) {
+            Some(former) => former.discovery.clone(),
+            None => Arc::new(Discovery::new(&settings.issuer, clock.clone())),
+        };
+        Ok(Self {
+            client_secret: read(&settings.client_secret_file)?,
+            settings,
+            client,
+            discovery,
+            clock: clock.clone(),
+        })
+    }
+
+    pub(crate) fn issuer(&self) -> &str {
+        &self.settings.issuer
+    }
+
+    /// # Errors
+    /// If the token is invalid, or the keys of the provider are not known.
+    pub(crate) async fn verify(&self, token: &str) -> Result<Identity, Denial> {
+        let header = jsonwebtoken::decode_header(token).map_err(|error| refusal(error.kind()))?;
+        if matches!(header.alg, Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512) {
+            return Err(Denial::unauthenticated(
+                "the token is signed with a shared secret, not with a key of the provider",
+            ));
+        }
+        let mut validation = Validation::new(header.alg);
+        validation.set_issuer(&[self.issuer()]);
+        let audiences =
+            self.settings.audiences.iter().chain([&self.settings.client_id]).filter(|name| !name.is_empty());
+        validation.set_audience(&audiences.collect::<Vec<_>>());
+        validation.set_required_spec_claims(&["iss", "aud"]);
+        // The library would read the system's clock.
+        validation.validate_exp = false;
+        let document = self.discovery.document(&self.client, header.kid.as_deref()).await?;
+        let mut fault = Denial::unauthenticated("the token is signed with a key that the provider does not list");
+        for key in document.keys_named(header.kid.as_deref()) {
+            match jsonwebtoken::decode::<Value>(token, key, &validation) {
+                Ok(decoded) => return self.identity_in(&decoded.claims),
+                Err(error) => fault = refusal(error.kind()),
+            }
+        }
+        Err(fault)
+    }
+
+    fn identity_in(&self, claims: &Value) -> Result<Identity, Denial> {
+        let now_ms = self.clock.wall_ms();
+        let expires = claims["exp"].as_f64().ok_or_else(|| Denial::unauthenticated("the token lacks the claim exp"))?;
+        let expires_ms = ms_of(expires).saturating_add(LEEWAY_MS);
+        if now_ms >= expires_ms {
+            return Err(Denial::unauthenticated("the token has expired"));
+        }
+        if claims["nbf"].as_f64().is_some_and(|start| ms_of(start) > now_ms.saturating_add(LEEWAY_MS)) {
+            return Err(Denial::unauthenticated("the token is not valid yet"));
+        }
+        let Oidc { username_claim, groups_claim, .. } = &self.settings;
+        let name = claim(claims, username_claim).as_str().filter(|name| !name.is_empty());
+        let name =
+            name.ok_or_else(|| Denial::Unauthenticated(format!("the token lacks the claim {username_claim}")))?;
+        // Some providers let users enter any address, and some write the claim as a string.
+        if username_claim == "email" && (claims["email_verified"] == false || claims["email_verified"] == "false") {
+            return Err(Denial::unauthenticated("the provider has not verified the e-mail address in the token"));
+        }
+        let groups = match claim(claims, groups_claim) {
+            Value::Array(all) => all.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+            one => one.as_str().map(str::to_owned).into_iter().collect(),
+        };
+        Ok(Identity { name: name.to_owned(), groups, expires_ms, nonce: claims["nonce"].as_str().map(str::to_owned) })
+    }
+}
+
+/// The claim with a name, or else at a path such as `realm_access.roles`.
+fn claim<'a>(claims: &'a Value, name: &str) -> &'a Value {
+    claims.get(name).unwrap_or_else(|| name.split('.').fold(claims, |object, key| &object[key]))
+}
+
+/// The messages of the library may quote the token.
+fn refusal(fault: &ErrorKind) -> Denial {
+    Denial::Unauthenticated(match fault {
+        ErrorKind::InvalidSignature | ErrorKind::InvalidAlgorithm => "the signature of the token is wrong".to_owned(),
+        ErrorKind::InvalidAudience => "the token is for another audience".to_owned(),
+        ErrorKind::InvalidIssuer => "the token is of another issuer".to_owned(),
+        ErrorKind::MissingRequiredClaim(name) => format!("the token lacks the claim {name}"),
+        _ => "the token is no JWT with a supported signature".to_owned(),
+    })
+}

@@ -1,0 +1,117 @@
+//! The entries of the access file, by the names and tokens that they apply to.
+
+use std::collections::{BTreeSet, HashMap};
+use std::path::Path;
+use std::sync::Arc;
+
+use model::TenantId;
+
+use crate::file::{ALL_TENANTS, Entry, parse_hash, parse_matchers, read_secret};
+use crate::verified::{TokenHash, hash_of};
+use crate::{Denial, Grant, Method, Right, Tenants, User};
+
+/// Tokens are compared at full speed, so shorter ones could be guessed.
+const MIN_TOKEN_BYTES: usize = 16;
+
+/// What credentials prove.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Subject {
+    Anonymous,
+    Password(String),
+    Certificate(String),
+    OidcUser(String),
+    OidcGroup(String),
+    /// `NAMESPACE/NAME`, or `NAMESPACE/*`.
+    ServiceAccount(String),
+}
+
+/// The entries of the access file.
+#[derive(Default)]
+pub(crate) struct Users {
+    grants: Vec<Arc<Grant>>,
+    /// The positions of the grants.
+    subjects: HashMap<Subject, Vec<usize>>,
+    /// A lookup takes a time that depends on the hash, which says nothing about a token.
+    tokens: HashMap<TokenHash, Arc<User>>,
+}
+
+impl Users {
+    /// Reads the tokens of entries that were checked.
+    ///
+    /// # Errors
+    /// If the file of a token can't be used.
+    pub(crate) fn new(entries: &[Entry], folder: &Path) -> Result<Self, String> {
+        let mut users = Self::default();
+        for entry in entries {
+            users.add(entry, folder).map_err(|fault| format!("user {:?}: {fault}", entry.name))?;
+        }
+        Ok(users)
+    }
+
+    fn add(&mut self, entry: &Entry, folder: &Path) -> Result<(), String> {
+        let grant = Arc::new(grant_of(entry)?);
+        let mut hashes: Vec<TokenHash> = entry.token_hashes.iter().filter_map(|hash| parse_hash(hash)).collect();
+        for path in &entry.token_files {
+            let token = read_secret(folder, path)?;
+            if token.len() < MIN_TOKEN_BYTES || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+                return Err(format!(
+                    "{path} must have one token of {MIN_TOKEN_BYTES} or more ASCII characters, without spaces"
+                ));
+            }
+            hashes.push(hash_of(&token));
+        }
+        for hash in hashes {
+            // An entry that repeats a token adds to its user, who has the name of the first one.
+            let known = self.tokens.get(&hash);
+            let name = known.map_or(&entry.name, |user| &user.name).clone();
+            let grants = known.into_iter().flat_map(|user| &user.grants).chain([&grant]).cloned().collect();
+            self.tokens.insert(hash, Arc::new(User { name, method: Method::Token, grants }));
+        }
+        let subjects = (entry.basic_auth_users.iter().cloned().map(Subject::Password))
+            .chain(entry.certificates.iter().cloned().map(Subject::Certificate))
+            .chain(entry.oidc_users.iter().cloned().map(Subject::OidcUser))
+            .chain(entry.oidc_groups.iter().cloned().map(Subject::OidcGroup))
+            .chain(entry.service_accounts.iter().cloned().map(Subject::ServiceAccount))
+            .chain(entry.anonymous.then_some(Subject::Anonymous));
+        subjects.for_each(|subject| self.subjects.entry(subject).or_default().push(self.grants.len()));
+        self.grants.push(grant);
+        Ok(())
+    }
+
+    pub(crate) fn with_token(&self, hash: &TokenHash) -> Option<Arc<User>> {
+        self.tokens.get(hash).cloned()
+    }
+
+    pub(crate) fn has(&self, subject: &Subject) -> bool {
+        self.subjects.contains_key(subject)
+    }
+
+    /// The user with all entries that apply to one of the subjects.
+    ///
+    /// # Errors
+    /// If there is no such entry.
+    pub(crate) fn find(
+        &self,
+        name: &str,
+        method: Method,
+        subjects: impl IntoIterator<Item = Subject>,
+    ) -> Result<Arc<User>, Denial> {
+        let positions: BTreeSet<&usize> =
+            subjects.into_iter().filter_map(|it| self.subjects.get(&it)).flatten().collect();
+        if positions.is_empty() {
+            return Err(Denial::Forbidden(format!("user {name:?} is in no entry of the access file")));
+        }
+        let grants = positions.into_iter().map(|at| self.grants[*at].clone()).collect();
+        Ok(Arc::new(User { name: name.to_owned(), method, grants }))
+    }
+}
+
+fn grant_of(entry: &Entry) -> Result<Grant, String> {
+    let tenants = match entry.tenants.iter().any(|name| name == ALL_TENANTS) {
+        true => Tenants::All,
+        false => Tenants::Some(entry.tenants.iter().filter_map(|name| TenantId::new(name)).collect()),
+    };
+    let matchers = if entry.matchers.is_empty() { Vec::new() } else { parse_matchers(&entry.matchers)? };
+    let rights = entry.rights.iter().filter_map(|name| Right::find(name)).collect();
+    Ok(Grant { name: entry.name.clone(), tenants, rights, matchers: matchers.into() })
+}

@@ -1,0 +1,27 @@
+//! What the matchers of a user mean for all that is not read from storage. Without matchers, nothing here has an effect.
+
+pub(crate) mod metadata;
+pub(crate) mod rules;
+pub(crate) mod silences;
+pub(crate) mod targets;
+pub(crate) mod writes;
+
+use model::Matcher;
+
+/// Whether the labels of a series or an alert pass the matchers.
+fn passes<'a>(matchers: &[Matcher], value_of: impl Fn(&str) -> Option<&'a str>) -> bool {
+    matchers.iter().all(|matcher| matcher.matches(value_of(matcher.name()).unwrap_or_default()))
+}
+
+/// Whether something that stands for many series, such as a target, has all labels of the matchers and passes them. Where it lacks
+/// a label, its series may have any value.
+fn covers<'a>(matchers: &[Matcher], value_of: impl Fn(&str) -> Option<&'a str>) -> bool {
+    matchers
+        .iter()
+        .all(|matcher| value_of(matcher.name()).is_some_and(|value| !value.is_empty() && matcher.matches(value)))
+}
+
+/// The matchers as a selector.
+fn shown(matchers: &[Matcher]) -> String {
+    format!("{{{}}}", matchers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))
+}

@@ -1,0 +1,89 @@
+//! The silences, schedules and alerts in Alertmanager of a user with matchers.
+//!
+//! A silence is the user's if it can mute only alerts that pass their matchers.
+
+use model::{MatchOp, Matcher};
+use serde_json::{Map, Value, json};
+
+use super::{passes, shown};
+use crate::error::{ApiError, ErrorKind};
+
+/// What Alertmanager gets of a silence. It ignores the case of keys, so a further key `ID` or `Matchers` would replace the one
+/// that was checked.
+pub(crate) const SILENCE_KEYS: &[&str] =
+    &["id", "matchers", "startsAt", "endsAt", "createdBy", "comment", "annotations"];
+
+/// Whether an item of a list is shown to a user with these matchers.
+pub(crate) type IsOwn = fn(&[Matcher], &Value) -> bool;
+
+pub(crate) fn is_own_alert(matchers: &[Matcher], alert: &Value) -> bool {
+    passes(matchers, |name| alert["labels"][name].as_str())
+}
+
+pub(crate) fn is_own_silence(matchers: &[Matcher], silence: &Value) -> bool {
+    matchers_of(silence).is_ok_and(|own| matchers.iter().all(|matcher| implies(&own, matcher)))
+}
+
+pub(crate) fn is_own_schedule(matchers: &[Matcher], listed: &Value) -> bool {
+    is_own_silence(matchers, &listed["schedule"])
+}
+
+/// A new silence or schedule, with those matchers of the user that it lacks.
+///
+/// # Errors
+/// If it is malformed, or for alerts of others.
+pub(crate) fn bound(matchers: &[Matcher], body: &[u8]) -> Result<Map<String, Value>, ApiError> {
+    let body = body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body);
+    let mut silence: Map<String, Value> =
+        serde_json::from_slice(body).map_err(|error| ApiError::bad_data(format!("read the body: {error}")))?;
+    let mut all = matchers_of(&json!({"matchers": silence.get("matchers")})).map_err(ApiError::bad_data)?;
+    // With those of the user alone, a mistake would mute all their alerts.
+    if all.iter().all(Matcher::matches_empty) {
+        return Err(ApiError::bad_data("matchers: at least one must not match the empty string"));
+    }
+    for matcher in matchers {
+        let is_foreign = |own: &&Matcher| is_equality_for(own, matcher) && !matcher.matches(own.value());
+        if let Some(foreign) = all.iter().find(is_foreign) {
+            let why = format!("the user may silence only {}, not {foreign}", shown(matchers));
+            return Err(ApiError::new(ErrorKind::Forbidden, why));
+        }
+        if !implies(&all, matcher) {
+            all.push(matcher.clone());
+        }
+    }
+    silence.insert("matchers".to_owned(), all.iter().map(to_json).collect());
+    Ok(silence)
+}
+
+/// Whether all alerts that pass `all` pass `matcher`, as far as that is plain to see.
+fn implies(all: &[Matcher], matcher: &Matcher) -> bool {
+    all.iter().any(|own| own == matcher || (is_equality_for(own, matcher) && matcher.matches(own.value())))
+}
+
+fn is_equality_for(own: &Matcher, matcher: &Matcher) -> bool {
+    own.op() == MatchOp::Equal && own.name() == matcher.name()
+}
+
+fn matchers_of(silence: &Value) -> Result<Vec<Matcher>, String> {
+    let read = |matcher: &Value| {
+        let texts = matcher["name"].as_str().zip(matcher["value"].as_str());
+        let (name, value) = texts.ok_or("matchers: each needs a name and a value")?;
+        let flag = |key: &str, default| match &matcher[key] {
+            Value::Null => Ok(default),
+            flag => flag.as_bool().ok_or_else(|| format!("matchers: {name}: {key} is neither true nor false")),
+        };
+        let op = match (flag("isRegex", false)?, flag("isEqual", true)?) {
+            (false, true) => MatchOp::Equal,
+            (false, false) => MatchOp::NotEqual,
+            (true, true) => MatchOp::Regex,
+            (true, false) => MatchOp::NotRegex,
+        };
+        Matcher::new(op, name, value).map_err(|error| format!("matchers: {name}: {error}"))
+    };
+    silence["matchers"].as_array().ok_or("matchers: expected a list")?.iter().map(read).collect()
+}
+
+fn to_json(matcher: &Matcher) -> Value {
+    let is_equal = matches!(matcher.op(), MatchOp::Equal | MatchOp::Regex);
+    json!({"name": matcher.name(), "value": matcher.value(), "isRegex": matcher.regex().is_some(), "isEqual": is_equal})
+}

@@ -1,0 +1,19 @@
+//! The targets of a user with matchers.
+
+use model::{Labels, Matcher};
+
+use super::covers;
+use crate::backend::Targets;
+
+pub(crate) fn is_visible(matchers: &[Matcher], target: &Labels) -> bool {
+    covers(matchers, |name| target.get(name))
+}
+
+/// Dropped targets have no labels to decide by, and the warnings name the monitors of all teams.
+pub(crate) fn visible(matchers: &[Matcher], mut all: Targets) -> Targets {
+    if matchers.is_empty() {
+        return all;
+    }
+    all.active.retain(|target| is_visible(matchers, &target.labels));
+    Targets { active: all.active, silent_scrapers: all.silent_scrapers, ..Targets::default() }
+}

@@ -1,0 +1,8 @@
+//! Access control.
+
+mod changes;
+mod fixture;
+mod login;
+mod provider;
+mod routes;
+mod tokens;

@@ -1,0 +1,44 @@
+//! The access control of the HTTP server: `--access.file`.
+
+use access::Access;
+use stdx::Clock;
+
+use crate::flags::ServerFlags;
+
+const PLAIN_TEXT: &str = "Access control can be bypassed: without --cluster.tls=required, everybody who reaches the gRPC port of an \
+                          ingester or a gateway can read, write and delete the data of all tenants.";
+
+/// Loads the file, if there is one.
+///
+/// # Errors
+/// The mistakes in it.
+pub(crate) fn load(flags: &ServerFlags, clock: &Clock) -> Result<Option<Access>, String> {
+    let Some(file) = &flags.web.access_file else { return Ok(None) };
+    let access = Access::load(file, clock.clone()).map_err(named)?;
+    if let Some(warning) = warning(flags) {
+        tracing::warn!("{warning}");
+    }
+    if access.has_passwords() && flags.web.config_file.is_none() {
+        tracing::warn!(
+            "the access file has basic_auth_users, who can't log in without their passwords in --web.config.file"
+        );
+    }
+    Ok(Some(access))
+}
+
+/// Loads the file again.
+///
+/// # Errors
+/// The mistakes in it.
+pub(crate) fn reload(access: Option<&Access>) -> Result<(), String> {
+    access.map_or(Ok(()), Access::reload).map_err(named)
+}
+
+/// Why the access control of this process protects nothing.
+pub(crate) fn warning(flags: &ServerFlags) -> Option<&'static str> {
+    (flags.web.access_file.is_some() && !flags.tls.is_required()).then_some(PLAIN_TEXT)
+}
+
+fn named(fault: String) -> String {
+    format!("--access.file: {fault}")
+}
