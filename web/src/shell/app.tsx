@@ -10,6 +10,7 @@ import { Badges, useBadges } from "./badges.tsx";
 import { Notices } from "./notices.tsx";
 import { ALIASES, GROUPS, PAGES } from "./pages.ts";
 import { SettingsDialog } from "./settings-dialog.tsx";
+import { User } from "./user.tsx";
 
 export function App() {
   const { page: path } = useLocation();
@@ -65,6 +66,7 @@ export function App() {
           <button type="button" class="plain" onClick={() => showSettings(true)}>
             Settings
           </button>
+          <User />
         </nav>
       </header>
       <main id="main" tabIndex={-1}>
