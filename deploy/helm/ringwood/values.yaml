@@ -74,6 +74,17 @@ tls:
   # - none: connections are plain text.
   provider: ringwood
 
+# Access control of the HTTP API: see docs/operate/access.md. It is on if there are users.
+access:
+  # The entries of the access file. The keys of `secret` are the files secrets/<key> for them.
+  users: []
+  # The section oidc of the access file.
+  oidc: {}
+  # The audiences of which the tokens of service accounts need one.
+  audiences: [ringwood]
+  # Secret with tokens. Its key `ringwood` is the token of Ringwood's processes, and `grafana` that of the release's Grafana.
+  secret: ""
+
 # The bucket that has all blocks.
 objectStorage:
   # s3://bucket/prefix, gs://... or az://... Without it, an S3 server on one volume stands in.

@@ -112,7 +112,15 @@ yes
 {{- $added := list -}}
 {{- if include "ringwood.isOn" $theirs.defaultDatasourceEnabled -}}
 {{- $name := empty $isEarlier | ternary "Prometheus" "Ringwood" -}}
-{{- $added = append $added (include "ringwood.dataSource" (dict "root" . "name" $name "uid" "prometheus" "isDefault" true "isFixed" $isEarlier) | fromYaml) -}}
+{{- $source := include "ringwood.dataSource" (dict "root" . "name" $name "uid" "prometheus" "isDefault" true "isFixed" $isEarlier) | fromYaml -}}
+{{- if and (include "ringwood.hasAccess" .) (not $theirs.url) -}}
+{{- /* Grafana reads numbered headers up to the first gap. */ -}}
+{{- $number := 1 -}}
+{{- range $key, $_ := $source.jsonData }}{{ if hasPrefix "httpHeaderName" $key }}{{ $number = add1 $number }}{{ end }}{{ end -}}
+{{- $_ := set $source.jsonData (printf "httpHeaderName%d" $number) "Authorization" -}}
+{{- $_ := set $source "secureJsonData" (dict (printf "httpHeaderValue%d" $number) "Bearer $RINGWOOD_TOKEN") -}}
+{{- end -}}
+{{- $added = append $added $source -}}
 {{- end -}}
 {{- $alertmanager := $theirs.alertmanager | default dict -}}
 {{- if and (or $alertmanager.url (include "ringwood.hasAlertmanager" .)) (include "ringwood.isOn" $alertmanager.enabled) -}}
@@ -200,6 +208,7 @@ yes
 {{- $_ := set $keys "GF_SMTP_PASSWORD" (list . ($own.smtp.passwordKey | default "password")) -}}
 {{- end -}}
 {{- range $variable, $_ := $own.envRenderSecret }}{{ $_ := set $keys $variable (list $name (printf "env-%s" $variable)) }}{{ end -}}
+{{- if include "ringwood.hasAccess" . }}{{ $_ := set $keys "RINGWOOD_TOKEN" (list .Values.access.secret "grafana") }}{{ end -}}
 {{- range $variable, $key := $keys }}{{ $_ := set $variables $variable (dict "valueFrom" (dict "secretKeyRef" (dict "name" (first $key) "key" (last $key)))) }}{{ end -}}
 {{- range $variable, $source := $own.envValueFrom }}{{ $_ := set $variables $variable (dict "valueFrom" $source) }}{{ end -}}
 {{- range $variable, $value := $own.env }}{{ $_ := set $variables $variable (dict "value" (kindIs "string" $value | ternary $value (toJson $value))) }}{{ end -}}

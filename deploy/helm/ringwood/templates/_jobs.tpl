@@ -57,6 +57,9 @@ relabel_configs:
 {{- define "ringwood.releaseJobs" -}}
 - job_name: ringwood
   monitor: {{ .Values.prometheus.serviceMonitor | default dict | toJson }}
+  {{- if include "ringwood.hasAccess" . }}
+  authorization: {credentials_file: /etc/access/secrets/ringwood}
+  {{- end }}
   {{- include "ringwood.ownTargets" (dict "root" . "components" "ingester, scraper, querier, compactor, gateway" "portName" "http-web") | nindent 2 }}
     - {source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_component], target_label: component}
     {{- with include "ringwood.routePrefix" . }}

@@ -4,8 +4,12 @@
 {{- $keys := and .usesBucket $values.objectStorage.url $values.objectStorage.existingSecret -}}
 {{- /* A probe has its own grace period: that of an ingester is meant for moving its data, and lasts hours. */ -}}
 {{- $grace := .own.terminationGracePeriodSeconds | min 60 | max 1 -}}
+{{- $hasAccess := include "ringwood.hasAccess" .root -}}
+{{- $accessFile := include "ringwood.accessFileName" .component -}}
+{{- $checksum := .checksum -}}
+{{- if $hasAccess }}{{ $checksum = cat $checksum (get (include "ringwood.accessFiles" .root | fromYaml) $accessFile) }}{{ end -}}
 metadata:
-  {{- include "ringwood.podMetadata" (merge (dict "labels" (and .usesBucket $values.objectStorage.podLabels)) .) | nindent 2 }}
+  {{- include "ringwood.podMetadata" (merge (dict "labels" (and .usesBucket $values.objectStorage.podLabels) "checksum" $checksum) .) | nindent 2 }}
 spec:
   serviceAccountName: {{ include (eq .component "scraper" | ternary "ringwood.scraperAccountName" "ringwood.serviceAccountName") .root }}
   # The variables for Services named ringwood-… could be taken for flags.
@@ -40,6 +44,9 @@ spec:
         {{- $defaults := dict "LOG_LEVEL" $spec.logLevel "LOG_FORMAT" $spec.logFormat "ENABLE_FEATURE" (join "," ($spec.enableFeatures | default list)) }}
         {{- if eq (toString $values.ipFamily) "IPv6" }}
         {{- $defaults = merge $defaults (dict "WEB_LISTEN_ADDRESS" "[::]:9090" "GRPC_LISTEN_ADDRESS" "[::]:9095") }}
+        {{- end }}
+        {{- if $hasAccess }}
+        {{- $defaults = merge $defaults (dict "ACCESS_FILE" (printf "/etc/access/%s" $accessFile) "HTTP_CONFIG_FILE" "/etc/access/client.yml") }}
         {{- end }}
         {{- $defaults = merge $defaults (.defaults | default dict) }}
         {{- range .own.extraEnv }}{{ $_ := unset $defaults (trimPrefix "RINGWOOD_" .name) }}{{ end }}
@@ -104,6 +111,9 @@ spec:
         {{- if $keys }}
         - {name: bucket, mountPath: /etc/bucket, readOnly: true}
         {{- end }}
+        {{- if $hasAccess }}
+        - {name: access, mountPath: /etc/access, readOnly: true}
+        {{- end }}
         {{- with .mounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -116,6 +126,9 @@ spec:
     {{- with $keys }}
     - name: bucket
       secret: {secretName: {{ . }}, defaultMode: 288}
+    {{- end }}
+    {{- if $hasAccess }}
+    - {{ include "ringwood.accessVolume" . | fromYaml | toJson }}
     {{- end }}
     {{- with .volumes }}
     {{- toYaml . | nindent 4 }}

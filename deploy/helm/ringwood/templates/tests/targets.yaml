@@ -13,5 +13,13 @@ metadata:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
+  {{- $hasAccess := include "ringwood.hasAccess" . }}
+  {{- if $hasAccess }}{{ $args = append $args "--http.config.file=/etc/access/client.yml" }}{{ end }}
   {{- include "ringwood.toolSpec" (dict "root" . "account" (include "ringwood.serviceAccountName" .) "args" $args) | nindent 2 }}
+      {{- if $hasAccess }}
+      volumeMounts:
+        - {name: access, mountPath: /etc/access, readOnly: true}
+  volumes:
+    - {{ include "ringwood.accessVolume" (dict "root" . "component" "test") | fromYaml | toJson }}
+      {{- end }}
 {{- end }}
