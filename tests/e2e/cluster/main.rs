@@ -58,6 +58,7 @@ mod running;
 mod start;
 mod status;
 mod store;
+mod tenant_limits;
 mod tenants;
 mod upgrade;
 mod watched;

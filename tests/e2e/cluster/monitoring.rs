@@ -44,24 +44,35 @@ fn values<'a>(text: &'a str, key: &str) -> BTreeSet<&'a str> {
     text.lines().filter_map(|line| line.trim().strip_prefix(key)).map(str::trim).collect()
 }
 
-/// Checks that some process exposes each of Ringwood's metrics in the alerts and dashboards: those about rules if there are
+/// The prefix of the metrics about tenants, most of which exist only with settings of tenants.
+pub(crate) const OF_TENANTS: &str = "ringwood_tenant";
+
+fn is_name(c: char) -> bool {
+    c.is_ascii_alphanumeric() || c == '_'
+}
+
+/// Ringwood's metrics in the alerts and dashboards.
+pub(crate) fn used_metrics() -> BTreeSet<String> {
+    let queries: Vec<String> =
+        rule_queries().into_iter().chain(dashboard_queries().into_iter().map(|(_, query)| query)).collect();
+    let words = queries.iter().flat_map(|query| query.split(|c| !is_name(c)));
+    words.filter(|word| word.starts_with("ringwood_") || word.starts_with("process_")).map(str::to_owned).collect()
+}
+
+/// Checks that some process exposes each of these metrics, except for those about tenants: those about rules if there are
 /// rulers, the others otherwise.
 pub(crate) fn check_metrics(cluster: &Cluster, has_rulers: bool) {
     let load = || -> Vec<String> {
         cluster.ports().map(|port| get(port, "/metrics").expect("it answers /metrics").1).collect()
     };
     let mut pages = load();
-    let queries = rule_queries().into_iter().chain(dashboard_queries().into_iter().map(|(_, query)| query));
-    let queries: Vec<String> = queries.collect();
-    let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
-    let is_ours = |word: &&str| word.starts_with("ringwood_") || word.starts_with("process_");
-    let words = queries.iter().flat_map(|query| query.split(|c| !is_name(c)));
     let is_about_rules = |word: &str| word.starts_with("ringwood_rule_") || word.starts_with("ringwood_notifications_");
-    let names: BTreeSet<&str> = words.filter(is_ours).filter(|word| is_about_rules(word) == has_rulers).collect();
+    let mut names = used_metrics();
+    names.retain(|name| !name.starts_with(OF_TENANTS) && is_about_rules(name) == has_rulers);
     assert!(names.len() > if has_rulers { 2 } else { 50 }, "{names:?}");
     for name in names {
         let has = |page: &String| {
-            page.lines().any(|line| line.strip_prefix(name).is_some_and(|rest| !rest.starts_with(is_name)))
+            page.lines().any(|line| line.strip_prefix(&name).is_some_and(|rest| !rest.starts_with(is_name)))
         };
         // A metric with labels appears with its first series.
         wait_until(&format!("a process exposes {name}, which an alert or a dashboard uses"), TIMEOUT, || {

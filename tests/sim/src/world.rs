@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use retention::Limits;
 use stdx::{Clock, Rng, Tasks};
 use telemetry::Registry;
+use tenant_settings::{Stored, Tenants};
 use tokio::sync::watch;
 use transport::{Nodes, RequestIdentity};
 
@@ -56,6 +57,8 @@ pub struct World {
     /// The bucket.
     pub bucket: Bucket,
     pub(crate) files: Files,
+    /// The settings of tenants, which all nodes know at once.
+    pub tenants: Tenants,
     /// Makes the bucket fail.
     pub outage: Outage,
     /// The configured number of exemplars that all shards keep together.
@@ -87,6 +90,7 @@ impl World {
         let world = Self {
             bucket,
             files,
+            tenants: Tenants::default(),
             outage,
             max_exemplars: watch::Sender::new(Some(1000)),
             retention: watch::Sender::default(),
@@ -103,6 +107,7 @@ impl World {
             clock,
             rng,
         };
+        world.tenants.set(&Stored::default());
         names.iter().for_each(|name| world.wipe(name));
         world
     }
@@ -169,6 +174,7 @@ impl World {
             applying: threads.pool(2),
             reading: threads.pool(2),
             saving: threads.pool(2),
+            tenants: self.tenants.clone(),
             tasks: tasks.clone(),
         };
         let listener = net.listen(name).await.unwrap();

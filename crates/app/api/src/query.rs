@@ -2,6 +2,7 @@
 
 pub(crate) mod cost;
 mod gate;
+mod limits;
 mod log;
 mod result;
 mod running;
@@ -21,6 +22,7 @@ use http::StatusCode;
 use series::{Budget, QueryError, Trace};
 
 pub(crate) use gate::{Gate, Turn};
+pub(crate) use limits::Limits;
 pub(crate) use running::Queries;
 
 use log::{LoggedQuery, log_line};
@@ -209,6 +211,7 @@ async fn answer(
     let logged = LoggedQuery { text: request.text.clone(), times };
     let trace = request.budget.trace().clone();
     let query = app.engine.prepare(request)?;
+    Limits::of(app, caller).check(&query)?;
     let is_unlisted = params.is_set("unlisted")?;
     if !is_unlisted {
         usage::count(app, caller, query.expr());
@@ -267,7 +270,9 @@ fn set_options(app: &App, caller: &Caller, params: &Params, request: &mut QueryR
     let limits = cost::read_limits(app, params)?;
     request.cost_limits = limits.map(|(limits, _)| limits);
     let trace = if params.is_set("reads")? { Trace::timed() } else { Trace::default() };
-    request.budget = Budget::traced(app.config.query_memory.bytes(), trace);
+    let of_tenant = Limits::of(app, caller);
+    of_tenant.limit_series(request);
+    request.budget = Budget::traced(of_tenant.memory_bytes(), trace);
     let longest = limits.map_or(app.engine.options().timeout, |(_, longest)| longest);
     let limit = timeout.map(nanoseconds).map_or(longest, |timeout| timeout.min(longest));
     request.timeout = Some(limit);
@@ -287,7 +292,9 @@ async fn evaluate(
         return Err(QueryError::Timeout { during: EXECUTION, limit }.into());
     }
     let _counted = GaugeGuard::of(&app.engine_metrics.queries);
-    let (turn, waited) = app.gate.enter(&caller.tenant, &app.clock, limit, &app.metrics).await?;
+    let (limits, costs) = (Limits::of(app, caller), query.request().cost_limits);
+    let (turn, waited) =
+        app.gate.enter((&caller.tenant, limits.concurrency()), &app.clock, limit, &app.metrics).await?;
     let running = app.backend.query_began(&logged.text, &caller.tenant);
     let mut listed = app.queries.add(&logged.text, caller.asker(), &app.clock);
     listed.is_kept = !is_unlisted;
@@ -317,7 +324,7 @@ async fn evaluate(
             app.now(),
         ));
     }
-    Ok(result?)
+    result.map_err(|error| limits.explain(error, costs))
 }
 
 fn warn_of_statistics(params: &Params, annotations: &mut Annotations) {

@@ -29,6 +29,10 @@ pub(crate) fn refuse(refusal: Refusal) -> Response {
             let response = failure(StatusCode::SERVICE_UNAVAILABLE, &fault);
             ([(header::RETRY_AFTER, RETRY_AFTER_SECONDS)], response).into_response()
         }
+        Refusal::Throttled(fault, wait) => {
+            let seconds = wait.as_millis().div_ceil(1000).to_string();
+            ([(header::RETRY_AFTER, seconds)], failure(StatusCode::TOO_MANY_REQUESTS, &fault)).into_response()
+        }
     }
 }
 

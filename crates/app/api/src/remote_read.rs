@@ -73,7 +73,8 @@ async fn answer(app: Arc<App>, caller: &Caller, body: Body) -> Result<Response, 
     let selects = selects?;
     app.usage.count(&caller.owner(), selects.iter().map(|select| &*select.matchers));
     let limit = app.engine.options().timeout;
-    let (turn, waited) = app.read_gate.enter(&caller.tenant, &app.clock, limit, &app.metrics).await?;
+    let entering = (&caller.tenant, crate::query::Limits::of(&app, &caller).concurrency());
+    let (turn, waited) = app.read_gate.enter(entering, &app.clock, limit, &app.metrics).await?;
     let left = limit.saturating_sub(waited);
     let storage = caller.storage(&app);
     match response_type {

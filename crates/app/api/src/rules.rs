@@ -110,7 +110,9 @@ async fn backfill(
     match app.backend.backfill(&caller.tenant, params.first("record"), TimeRange::new(start, end)).await {
         Ok(progress) => Ok(success(progress)),
         Err(WriteError::Invalid(why)) => Err(ApiError::bad_data(why)),
-        Err(WriteError::Unavailable(why)) => Err(ApiError::new(ErrorKind::Unavailable, why)),
+        Err(WriteError::Unavailable(why) | WriteError::Throttled(why, _)) => {
+            Err(ApiError::new(ErrorKind::Unavailable, why))
+        }
     }
 }
 

@@ -138,6 +138,7 @@ async fn notifications(State(app): State<Arc<App>>, caller: Caller) -> Response 
     let now = app.now();
     let mut notices = app.backend.notices().await;
     notices.retain(|notice| caller.is_operator || notice.is_public);
+    notices.extend(app.backend.limit_notices(&caller.tenant).await);
     success(notices.into_iter().map(|notice| Shown { notice, now }).collect::<Vec<_>>())
 }
 

@@ -10,7 +10,7 @@ use crate::cluster::{self, Cluster};
 use crate::flags::{CatalogCommand, Ctl, CtlCommand, Place, RecoverCommand, RetentionCommand};
 use crate::output::{CommandOutput, Output};
 use crate::policy::Update;
-use crate::{backups, catalog, deletions, orders, policy, recover, restore, slots, status, verify};
+use crate::{backups, catalog, deletions, orders, policy, recover, restore, slots, status, tenant, verify};
 
 /// Runs a command.
 pub fn run(ctl: Ctl) -> Result<ExitCode, String> {
@@ -36,6 +36,7 @@ pub fn run(ctl: Ctl) -> Result<ExitCode, String> {
 async fn execute(ctl: Ctl) -> Result<CommandOutput, String> {
     let Ctl { place, output, command } = ctl;
     match command {
+        CtlCommand::Tenant { command } => tenant::run(&Cluster::with_catalog(&place).await?, command).await,
         CtlCommand::Status { wait } => {
             let status =
                 if wait { cluster::status_with_leaders(&place).await? } else { cluster::status(&place).await? };

@@ -189,6 +189,11 @@ pub(crate) enum CtlCommand {
         #[command(subcommand)]
         command: RetentionCommand,
     },
+    /// Manage the limits and other settings of tenants.
+    Tenant {
+        #[command(subcommand)]
+        command: crate::tenant::TenantCommand,
+    },
     /// Copy the samples of all tenants and the settings of the cluster to another bucket or a folder, while the cluster runs. Only
     /// what earlier backups there do not have is copied.
     Backup(BackupOptions),

@@ -19,6 +19,7 @@ mod saved_runs;
 mod slots;
 mod status;
 mod table;
+mod tenant;
 mod verify;
 
 pub use catalog::{entry_of, open, repair_catalog};

@@ -35,6 +35,7 @@ pub(crate) struct ProcessBackend {
     pub(crate) flags: ServerFlags,
     pub(crate) settings: Arc<Settings>,
     pub(crate) client: cluster_state::Client,
+    pub(crate) tenants: tenant_settings::Tenants,
     pub(crate) ingester: Option<Arc<Ingester>>,
     pub(crate) import: ImportNotice,
     pub(crate) querier: Option<Querier>,

@@ -62,6 +62,9 @@ pub struct ServerFlags {
     /// Format of log messages: logfmt or json.
     #[arg(long = "log.format", env = "RINGWOOD_LOG_FORMAT", default_value = "logfmt")]
     pub(crate) log_format: String,
+    /// File with the limits and other settings of tenants, which is read again when it changes. Set on ingesters.
+    #[arg(long = "tenants.file", env = "RINGWOOD_TENANTS_FILE", value_name = "FILE")]
+    pub(crate) tenants_file: Option<PathBuf>,
     /// Maximum time for an orderly shutdown after SIGTERM.
     #[arg(
         long = "shutdown.deadline",

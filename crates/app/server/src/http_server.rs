@@ -80,6 +80,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         flags: flags.clone(),
         settings: roles.settings.clone(),
         client: services.client.clone(),
+        tenants: services.tenants.clone(),
         ingester: roles.ingester.as_ref().map(|role| role.ingester.clone()),
         import: roles.ingester.as_ref().map(|role| role.import.clone()).unwrap_or_default(),
         querier: services.querier.clone(),

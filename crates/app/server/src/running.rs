@@ -48,6 +48,9 @@ fn check_flags(flags: &ServerFlags) -> Result<(), String> {
     if flags.cluster.gateway.is_some() && flags.role != [RoleFlag::One(Role::Scraper)] {
         return Err("--cluster.gateway: only a process with --role=scraper can connect through a gateway".into());
     }
+    if flags.tenants_file.is_some() && !flags.has(Role::Ingester) {
+        return Err("--tenants.file: set it on the ingesters, from which all other processes get the settings".into());
+    }
     if flags.enables("otlp-deltatocumulative") && flags.enables("otlp-native-delta-ingestion") {
         return Err(
             "--enable-feature: otlp-deltatocumulative and otlp-native-delta-ingestion exclude each other".into()

@@ -2,6 +2,7 @@
 
 mod follow;
 mod relay;
+mod shards;
 mod status;
 
 use std::collections::BTreeMap;

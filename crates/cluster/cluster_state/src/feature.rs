@@ -31,6 +31,8 @@ pub const LIFECYCLE: u32 = 5;
 pub const SHARED_SLICES: u32 = 5;
 /// Since this level the number of shards can change.
 pub const RESHARDING: u32 = 5;
+/// The level from which shards apply the limits of tenants.
+pub const TENANT_LIMITS: u32 = 5;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.

@@ -279,6 +279,12 @@ impl ShardMap {
         slots.iter(tenant).map(|slot| self.shard_of(slot)).collect()
     }
 
+    /// The shard that owns the one slot that a tenant has at every size. Its leader does the work for the tenant's limits.
+    pub fn home_shard_of(&self, tenant: &TenantId) -> ShardId {
+        let home = TenantSlots::new(0, 1).expect("1 is a power of two").slot(tenant.as_str(), Slot(0));
+        self.shard_of(home)
+    }
+
     /// Begins to give a tenant `count` slots. `false` if the count is invalid, or a move or a resize is under way.
     pub fn begin_resize(&mut self, tenant: TenantId, count: u32) -> bool {
         let is_idle = self.moves.is_empty() && self.resizing.is_none();

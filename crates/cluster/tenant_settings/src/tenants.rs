@@ -38,11 +38,11 @@ struct Resolved {
 impl Tenants {
     /// The settings of a tenant.
     pub fn of(&self, tenant: &TenantId) -> Arc<Settings> {
-        self.if_loaded(tenant).unwrap_or_else(|| self.0.built_in.clone())
+        self.if_loaded(tenant.as_str()).unwrap_or_else(|| self.0.built_in.clone())
     }
 
     /// The same; `None` until the settings are loaded.
-    pub fn if_loaded(&self, tenant: &TenantId) -> Option<Arc<Settings>> {
+    pub fn if_loaded(&self, tenant: &str) -> Option<Arc<Settings>> {
         let resolved = self.0.resolved.read();
         resolved.as_ref().map(|resolved| resolved.overrides.get(tenant).unwrap_or(&resolved.defaults).clone())
     }

@@ -34,6 +34,8 @@ messages! {
     lifecycle = "ringwood.lifecycle.v1";
     /// What everyone asks of meta.
     meta = "ringwood.meta.v1";
+    /// The limits of tenants in shards.
+    quota = "ringwood.quota.v1";
     /// What replicas of a group say to each other, and how entries lie in the log.
     raft = "ringwood.raft.v1";
     /// Runs, and the documents in the bucket that list them.

@@ -7,7 +7,7 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 41] = [
+pub const METHODS: [(&str, &[Role]); 47] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -41,6 +41,12 @@ pub const METHODS: [(&str, &[Role]); 41] = [
     ("ringwood.ingest.v1.Ingest/AdoptSlot", &[Ingester]),
     ("ringwood.ingest.v1.Ingest/GiveTenant", &[Ingester]),
     ("ringwood.ingest.v1.Ingest/AdoptTenant", &[Ingester]),
+    ("ringwood.quota.v1.Quotas/DivideLimits", &[Ingester]),
+    ("ringwood.quota.v1.Quotas/CollectQuota", &[Ingester]),
+    ("ringwood.quota.v1.Quotas/GrantQuota", &[Ingester]),
+    ("ringwood.quota.v1.Quotas/ContinuedSeries", &[Ingester]),
+    ("ringwood.quota.v1.Quotas/TakeRate", &[Ingester, Scraper]),
+    ("ringwood.quota.v1.Quotas/ReachedLimits", &[Ingester, Querier]),
     ("ringwood.select.v1.Select/Select", &[Ingester, Querier, Operator]),
     ("ringwood.select.v1.Select/LabelNames", &[Ingester, Querier, Operator]),
     ("ringwood.select.v1.Select/LabelValues", &[Ingester, Querier, Operator]),

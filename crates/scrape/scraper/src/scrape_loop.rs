@@ -311,7 +311,10 @@ impl ScrapeLoop {
             let Some(Ok(answer)) = &shipped.delivery else { continue };
             self.shared.metrics.delivery.count_answer(answer);
             let outcome = match answer.outcome() {
-                Outcome::Stored => "stored",
+                Outcome::Stored => {
+                    self.status.lock().note_stored(shipped.part, answer);
+                    "stored"
+                }
                 Outcome::Duplicate => "duplicate",
                 _ => continue,
             };

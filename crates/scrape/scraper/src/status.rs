@@ -1,10 +1,12 @@
 //! The status of targets, for users.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::Labels;
 use parking_lot::Mutex;
+use proto::entry::RecordAnswer;
 use row_writer::Families;
 
 use crate::target::Target;
@@ -39,12 +41,31 @@ pub struct ScrapeStatus {
     pub health: Health,
     /// The error, with Prometheus' message; empty if it succeeded.
     pub last_error: String,
+    /// Why shards refuse series of the target, by part. The target is up nevertheless.
+    pub refusals: BTreeMap<u32, String>,
     /// Its start, in ms since the epoch; `None` if there was none.
     pub last_scrape_ms: Option<i64>,
     /// Its duration.
     pub last_duration: Duration,
     /// The metadata of the last valid page.
     pub families: Families,
+}
+
+impl ScrapeStatus {
+    /// The error of the last scrape, or else why series are refused; empty if neither.
+    pub fn problem(&self) -> String {
+        let refusal = self.refusals.values().next().filter(|_| self.last_error.is_empty());
+        refusal.map_or_else(|| self.last_error.clone(), |why| format!("some series are not stored: {why}"))
+    }
+
+    /// Notes the answer to a stored part of a scrape. A shard tries refused series again only in some scrapes.
+    pub(crate) fn note_stored(&mut self, part: u32, answer: &RecordAnswer) {
+        if answer.refused_series > 0 {
+            self.refusals.insert(part, answer.reason.clone());
+        } else if !answer.lacks_series {
+            self.refusals.remove(&part);
+        }
+    }
 }
 
 /// An active target.

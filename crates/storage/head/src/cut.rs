@@ -306,6 +306,7 @@ impl TenantHead {
 
     fn free_id(&mut self, series: u32) {
         self.series.set(series, Place::Free);
+        self.quota.forget(series);
         self.free_series.push_back(series);
     }
 

@@ -190,22 +190,16 @@ impl Head {
             // Queries read the head at all times, and prefer the sample of a block to one that came later.
             (rules.out_of_order_ms, rules.oldest_ms) = (options.out_of_order_ms, i64::MIN);
         }
-        let refuse_new = options.refuse_new_series.as_ref();
         let mut answer = self.with_tenant(tenant, |head, closed| {
             let mut answer = RecordResult { outcome: Outcome::Stored, ..RecordResult::default() };
+            head.quota.follow(&options.limits);
             let keys: Vec<Fingerprint> = pushed.iter().map(|series| Fingerprint::of(series.labels)).collect();
             let found = head.find_all_pushed(&keys);
             let mut additions = Additions::default();
             for ((series, key), found) in pushed.iter().zip(keys).zip(found) {
                 // An earlier series of the record may have had the same labels.
-                let found = match (found.or_else(|| head.find_pushed(key)), refuse_new) {
-                    (Some(at), _) => Ok(at),
-                    (None, Some(why)) => Err(why),
-                    (None, None) => {
-                        answer.new_series += 1;
-                        Ok(head.add_pushed(series.labels, key, &mut additions))
-                    }
-                };
+                let found = found.or_else(|| head.find_pushed(key));
+                let found = head.admit_pushed(series, (key, found), options, &mut additions, &mut answer);
                 head.push(series, found, &rules, closed, &mut answer);
             }
             additions.finish(&mut head.index);

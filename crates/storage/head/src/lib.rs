@@ -18,6 +18,7 @@ mod members;
 mod memory;
 mod piece;
 mod pushed_families;
+mod quota;
 mod resizes;
 mod row;
 mod save;
@@ -34,7 +35,8 @@ mod view;
 
 pub use head::{Head, HeadLimits, HeadStats};
 pub use memory::MemoryUse;
+pub use quota::{Demand, matcher_to_proto, matchers_from_proto};
 pub use segment::{Segment, SegmentError, SegmentFile};
-pub use select::{CutContents, IsWanted, Selected, SelectedChunk, Selection};
+pub use select::{Census, CutContents, EarlierSeries, IsOwn, IsWanted, Selected, SelectedChunk, Selection};
 pub use slots::{SlotExport, SlotPiece};
 pub use view::HeadView;

@@ -36,6 +36,7 @@ impl Head {
             self.adopt_piece(SlotExportPiece::decode(exported, |of, _| of == tenant)?);
         }
         self.resizes.insert(tenant.clone(), Resize { id, is_over: false });
+        self.give_up_rooms_of(tenant);
         Ok(true)
     }
 
@@ -47,6 +48,11 @@ impl Head {
                 self.resizes.remove(tenant);
             }
         }
+    }
+
+    /// See [`HeadView::last_resize`].
+    pub(crate) fn last_resize(&self, tenant: &TenantId) -> u64 {
+        self.resizes.get(tenant).map_or(self.resizes_over, |resize| resize.id)
     }
 
     fn resize_is_over(&self, tenant: &TenantId, id: u64) -> bool {
@@ -77,7 +83,7 @@ impl Head {
 impl HeadView {
     /// A number that is at least that of the last resize of a tenant that this head took part in.
     pub fn last_resize(&self, tenant: &TenantId) -> u64 {
-        self.0.resizes.get(tenant).map_or(self.0.resizes_over, |resize| resize.id)
+        self.0.last_resize(tenant)
     }
 
     /// The tenants that were fenced last by a resize up to `over`.

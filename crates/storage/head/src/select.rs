@@ -1,5 +1,6 @@
 //! Selects series from a view.
 
+mod census;
 mod count;
 mod cut_contents;
 mod pairs;
@@ -13,6 +14,7 @@ use index::{PairId, Postings, RoaringBitmap};
 use model::{Labels, MatchOp, Matcher, TenantId, TimeRange};
 use series::{KeyRange, Series, Texts};
 
+pub use self::census::{Census, EarlierSeries, IsOwn};
 pub use self::cut_contents::CutContents;
 use self::ranked::Ranked;
 use self::reading::{ChunkForm, Reading};

@@ -56,6 +56,8 @@ pub(crate) struct ExportedTarget {
     alive: Vec<Labels>,
     alive_histograms: Vec<Labels>,
     timed: Vec<ExportedSeries>,
+    /// The positions in `alive`, continuing in `alive_histograms`, of the series that do not count for limits.
+    released: Vec<u32>,
 }
 
 /// A series with its own timestamps.
@@ -65,6 +67,7 @@ pub(crate) struct ExportedSeries {
     labels: Labels,
     last: Option<Timed>,
     is_alive: bool,
+    is_released: bool,
 }
 
 /// The encoded state of tenants for each destination that gets any. `destination` gets the slot that a target or series has among
@@ -84,7 +87,7 @@ pub(crate) fn pieces<'a, D: Ord>(
         for standalone in tenant.standalone.iter().filter(|standalone| standalone.is_pushed()) {
             let labels = labels_of(&tenant.index, standalone.pairs());
             if let Some(to) = destination(name, ring::slot_of_series(name, &labels)) {
-                let series = series_to_proto(name.as_str(), &labels, standalone, false);
+                let series = series_to_proto((name.as_str(), tenant), &labels, standalone, false);
                 packings.entry(to).or_default().add(series, |piece| &mut piece.pushed);
             }
         }
@@ -138,10 +141,14 @@ fn target_to_proto(name: &TenantId, tenant: &TenantHead, target: &Target) -> hea
     let bytes = |member: u32| bytes::Bytes::copy_from_slice(labels(member).canonical_bytes());
     let timed = target.members.timed.iter().filter_map(|(member, at)| {
         let standalone = tenant.standalone.get(*at)?;
-        Some(series_to_proto("", &labels(*member), standalone, target.alive_timed.contains(member)))
+        Some(series_to_proto(("", tenant), &labels(*member), standalone, target.alive_timed.contains(member)))
     });
     let ticks = if stdx::bug_injected("adopt without ticks") { Vec::new() } else { ticks_to_proto(&target.ticks) };
+    let alive = target.alive.iter().map(|column| target.columns[column]).chain(target.alive_histograms.iter().copied());
+    let released =
+        (0..).zip(alive).filter(|(_, member)| tenant.quota.released.contains(target.members.series[*member as usize]));
     head::ExportedTarget {
+        released: released.map(|(at, _)| at).collect(),
         tenant: name.as_str().to_owned(),
         id: bytes::Bytes::copy_from_slice(&target.id.0.to_be_bytes()),
         part: target.part,
@@ -159,13 +166,14 @@ fn target_to_proto(name: &TenantId, tenant: &TenantHead, target: &Target) -> hea
 }
 
 fn series_to_proto(
-    tenant: &str,
+    (name, tenant): (&str, &TenantHead),
     labels: &Labels,
     standalone: StandaloneSeries<'_>,
     alive: bool,
 ) -> head::ExportedSeries {
     head::ExportedSeries {
-        tenant: tenant.to_owned(),
+        tenant: name.to_owned(),
+        released: tenant.quota.released.contains(standalone.id()),
         labels: bytes::Bytes::copy_from_slice(labels.canonical_bytes()),
         last: Some(timed_to_proto(standalone.last().as_slice())),
         alive,
@@ -232,6 +240,7 @@ fn target_from_proto(message: head::ExportedTarget) -> Result<ExportedTarget, Se
         alive: message.alive.iter().map(|bytes| labels_from(bytes)).collect::<Result<_, _>>()?,
         alive_histograms: message.alive_histograms.iter().map(|bytes| labels_from(bytes)).collect::<Result<_, _>>()?,
         timed: timed.collect::<Result<_, _>>()?,
+        released: message.released,
         tenant,
     };
     Ok(target)
@@ -239,7 +248,13 @@ fn target_from_proto(message: head::ExportedTarget) -> Result<ExportedTarget, Se
 
 fn series_from_proto(message: head::ExportedSeries, tenant: TenantId) -> Result<ExportedSeries, SegmentError> {
     let last = timed_from_proto(message.last)?.pop();
-    Ok(ExportedSeries { tenant, labels: labels_from(&message.labels)?, last, is_alive: message.alive })
+    Ok(ExportedSeries {
+        tenant,
+        labels: labels_from(&message.labels)?,
+        last,
+        is_alive: message.alive,
+        is_released: message.released,
+    })
 }
 
 fn labels_from(bytes: &[u8]) -> Result<Labels, SegmentError> {

@@ -92,6 +92,7 @@ impl Head {
         // Only the default tenant is known to have all slots.
         let belongs = |tenant: &TenantId, key| key == piece.slot || tenant.as_str() != TenantId::DEFAULT;
         self.adopt_piece(SlotExportPiece::decode(piece.exported, belongs)?);
+        self.give_up_rooms_for(piece.slot);
         let next = piece.piece + 1;
         let state = if next == piece.pieces {
             SlotState { last_move: piece.by, is_gone: false, adopting: None }

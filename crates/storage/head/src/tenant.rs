@@ -16,11 +16,12 @@ use crate::granule::{Closed, Granule, Granules};
 use crate::head::Rules;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
+use crate::quota::{Candidate, Quota};
 use crate::row;
 use crate::standalone::{Appended, Fingerprint, StandaloneTable, Timed};
 use crate::target::{Families, Target};
 pub(crate) use places::{Place, Places};
-use record::{PARTS_ARE_KEPT, PushedRef, RecordResult, ScrapeKind, ScrapeRow};
+use record::{PARTS_ARE_KEPT, PushOptions, PushedRef, RecordResult, ScrapeKind, ScrapeRow};
 use rejections::Rejections;
 use scrape::Scrape;
 
@@ -49,6 +50,7 @@ pub(crate) struct TenantHead {
     /// The elections of HA pairs, by target.
     pub(crate) elections: OrdMap<TargetId, Election>,
     pub(crate) pushed_families: PushedFamilies,
+    pub(crate) quota: Quota,
 }
 
 /// The owner of a granule.
@@ -76,6 +78,7 @@ impl Owner {
 impl TenantHead {
     /// Appends a scrape. Granules that are closed by it are added to `closed`.
     pub(crate) fn scrape(&mut self, row: &ScrapeRow<'_>, rules: &Rules, closed: &mut Closed<'_>) -> RecordResult {
+        self.quota.follow(&row.limits);
         let known = self.by_target.get(&(row.target, row.part)).copied();
         let taken = known.and_then(|at| self.targets.get_mut(at as usize)).and_then(Option::take);
         let is_new = taken.is_none();
@@ -107,7 +110,7 @@ impl TenantHead {
     pub(crate) fn push(
         &mut self,
         pushed: &PushedRef<'_>,
-        found: Result<u32, &Arc<str>>,
+        found: Result<u32, Arc<str>>,
         rules: &Rules,
         closed: &mut Closed<'_>,
         answer: &mut RecordResult,
@@ -117,8 +120,8 @@ impl TenantHead {
             Ok(at) => at,
             Err(why) => {
                 answer.refused_series += 1;
-                answer.reason = Some(why.clone());
                 rejections.refuse_all(why.to_string());
+                answer.reason = Some(why);
                 return answer.rejected.extend(rejections.into_rejected());
             }
         };
@@ -142,6 +145,37 @@ impl TenantHead {
             }
         }
         answer.rejected.extend(rejections.into_rejected());
+    }
+
+    /// The place of a pushed series, which is added if it is new; or why it is refused. `found` is the place that it has.
+    pub(crate) fn admit_pushed<'a>(
+        &mut self,
+        pushed: &PushedRef<'a>,
+        (fingerprint, found): (Fingerprint, Option<u32>),
+        options: &PushOptions,
+        additions: &mut Additions<'a>,
+        answer: &mut RecordResult,
+    ) -> Result<u32, Arc<str>> {
+        let id_at = |head: &Self, at: u32| head.standalone.get(at).expect("the series was found or added").id();
+        match (found, &options.refuse_new_series) {
+            (Some(at), _) if self.quota.released.is_empty() || !self.quota.released.contains(id_at(self, at)) => {
+                return Ok(at);
+            }
+            (None, Some(why)) => return Err(why.clone()),
+            _ => {}
+        }
+        let time_ms = pushed.samples.iter().map(|(time, _)| *time).max().unwrap_or(i64::MIN);
+        let candidate = Candidate { labels: pushed.labels, time_ms, is_scraped: false };
+        let admitted =
+            options.limits.are_set().then(|| self.quota.admit(candidate, &options.limits, answer)).transpose()?;
+        let at = found.unwrap_or_else(|| {
+            answer.new_series += 1;
+            self.add_pushed(pushed.labels, fingerprint, additions)
+        });
+        if let Some(admitted) = admitted {
+            self.quota.count(id_at(self, at), admitted);
+        }
+        Ok(at)
     }
 
     pub(crate) fn has_pushed(&self, labels: &Labels) -> bool {

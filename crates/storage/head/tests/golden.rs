@@ -65,6 +65,7 @@ fn scrape(head: &mut Head, target: u128, tick: i64, is_gone: bool) {
         starts: vec![(0, 5)],
         exemplars: vec![],
         refuse_new_series: None,
+        limits: record::RecordLimits::default(),
         feature_level: PARTS_ARE_KEPT,
         slots: ring::TenantSlots::default(),
         is_buffered: false,

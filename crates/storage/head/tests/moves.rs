@@ -157,6 +157,7 @@ impl World {
             starts: vec![],
             exemplars: vec![],
             refuse_new_series: None,
+            limits: record::RecordLimits::default(),
             feature_level: record::PARTS_ARE_KEPT,
             slots: ring::TenantSlots::default(),
             is_buffered: false,

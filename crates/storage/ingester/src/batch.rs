@@ -8,9 +8,9 @@ use bytes::Bytes;
 use consensus::{Group, ProposeError, RaftRole};
 use model::{NodeId, Slot};
 use prost::Message;
-use proto::entry;
 use proto::entry::entry::Entry as Command;
 use proto::entry::record::Record as Body;
+use proto::{entry, quota};
 use shard::ShardMachine;
 use stdx::{Clock, Tasks};
 use tokio::sync::{mpsc, oneshot};
@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use crate::budget::{Admitted, MemoryBudget, Reservation};
 use crate::loads::{Loads, slot_of};
 use crate::metrics::Metrics;
+use crate::quotas::Quotas;
 use crate::time::ClusterTime;
 
 /// Entries are proposed at multiples of this time in ms, so that records share an entry, and all shards of a node a sync.
@@ -64,7 +65,7 @@ pub(crate) struct Batcher {
 impl Batcher {
     pub(crate) fn start(
         group: Group<ShardMachine>,
-        budget: MemoryBudget,
+        (budget, quotas): (MemoryBudget, Quotas),
         metrics: Metrics,
         time: ClusterTime,
         meta: cluster_state::Client,
@@ -77,6 +78,7 @@ impl Batcher {
         let batching = Batching {
             group,
             budget,
+            quotas,
             metrics,
             clock,
             time,
@@ -117,6 +119,7 @@ impl Drop for PendingBytes<'_> {
 struct Batching {
     group: Group<ShardMachine>,
     budget: MemoryBudget,
+    quotas: Quotas,
     metrics: Metrics,
     clock: Clock,
     time: ClusterTime,
@@ -163,6 +166,7 @@ impl Batching {
             return;
         }
         let slots: Vec<Option<Slot>> = batch.iter().flat_map(|request| &request.records).map(slot_of).collect();
+        let tenants = runs_of_tenants(batch.iter().flat_map(|request| &request.records));
         let (mut counted, command, mut room) = self.entry(batch);
         if stdx::bug_injected("acknowledge before the commit") {
             for (count, reply) in std::mem::take(&mut counted) {
@@ -173,13 +177,17 @@ impl Batching {
         self.metrics.entry_bytes.inc_by(command.len() as u64);
         match self.group.submit(command).await {
             Ok(outcome) => {
-                let (loads, admitted) = (self.loads.clone(), self.admitted.clone());
+                let (loads, admitted, quotas) = (self.loads.clone(), self.admitted.clone(), self.quotas.clone());
                 self.tasks.spawn("shard-entry", async move {
                     let answers = outcome.await.map(|done| {
                         let answers = decode_answers(done.answer);
                         room.shrink_to(answers.iter().map(|answer| u64::from(answer.new_series)).sum());
                         admitted.committed(done.log_index, room);
                         loads.count(&slots, &answers);
+                        let mut rest = &answers[..];
+                        for (tenant, count) in &tenants {
+                            quotas.note(tenant, rest.split_off(..*count).unwrap_or_default());
+                        }
                         answers
                     });
                     answer(counted, answers);
@@ -195,15 +203,23 @@ impl Batching {
         let map_epoch = batch.iter().map(|request| request.map_epoch).max().unwrap_or(0);
         let mut counted = Vec::with_capacity(batch.len());
         let (mut records, mut room) = (Vec::new(), self.budget.nothing());
+        let feature_level = self.meta.state().feature_level;
+        // The limits of the last record's tenant.
+        let mut last: Option<(String, Option<quota::Limits>)> = None;
         for request in batch {
             counted.push((request.records.len(), request.reply));
             records.extend(request.records.into_iter().map(|mut record| {
-                // Only the leader decides verdicts: one that a client sent is overwritten.
-                record.verdict = verdict(&record, known_ms, &self.budget, &mut room);
+                last.take_if(|(tenant, _)| *tenant != record.tenant);
+                let (_, limits) = last.get_or_insert_with(|| {
+                    (record.tenant.clone(), self.quotas.limits_of(&record.tenant, feature_level))
+                });
+                // `Quotas::prepare` has removed the verdicts of clients.
+                let continued = record.verdict.take().and_then(|it| it.limits).unwrap_or_default().continued;
+                let limits = limits.clone().map(|limits| quota::Limits { continued, ..limits });
+                record.verdict = verdict(&record, (known_ms, limits), &self.budget, &mut room);
                 record
             }));
         }
-        let feature_level = self.meta.state().feature_level;
         let batch = entry::Batch { map_epoch, wall_ms: self.clock.wall_ms(), records, feature_level };
         (counted, entry::Entry { entry: Some(Command::Batch(batch)) }.encode_to_vec().into(), room)
     }
@@ -211,7 +227,7 @@ impl Batching {
 
 fn verdict(
     record: &entry::Record,
-    known_ms: Option<i64>,
+    (known_ms, limits): (Option<i64>, Option<quota::Limits>),
     budget: &MemoryBudget,
     room: &mut Reservation,
 ) -> Option<entry::Verdict> {
@@ -226,7 +242,23 @@ fn verdict(
         Some(Body::Samples(samples)) if samples.postpone_new_series => record::POSTPONED.to_owned(),
         _ => budget.admit(new_series(record)).map(|more| room.add(more)).err().unwrap_or_default(),
     };
-    (too_new || !refuse_new_series.is_empty()).then_some(entry::Verdict { refuse_new_series, too_new })
+    (too_new || !refuse_new_series.is_empty() || limits.is_some()).then_some(entry::Verdict {
+        refuse_new_series,
+        too_new,
+        limits,
+    })
+}
+
+/// The tenants of records, each with the number of its consecutive records.
+fn runs_of_tenants<'a>(records: impl Iterator<Item = &'a entry::Record>) -> Vec<(String, usize)> {
+    let mut runs: Vec<(String, usize)> = Vec::new();
+    for record in records {
+        match runs.last_mut() {
+            Some((tenant, count)) if *tenant == record.tenant => *count += 1,
+            _ => runs.push((record.tenant.clone(), 1)),
+        }
+    }
+    runs
 }
 
 /// The most new series that a record may add to the shard: the series that it defines in full.

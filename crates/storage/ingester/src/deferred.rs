@@ -4,19 +4,22 @@ use std::sync::{Arc, OnceLock};
 
 use proto::compaction::compaction_server::Compaction;
 use proto::ingest::ingest_server::Ingest;
+use proto::quota::quotas_server::Quotas;
 use proto::select::select_server::Select;
-use proto::{compaction, ingest, select};
+use proto::{compaction, ingest, quota, select};
 use tonic::{Request, Response, Status, Streaming};
 use transport::{ErrorKind, RpcError};
 
 use crate::compaction::CompactionService;
 use crate::ingest_service::IngestService;
+use crate::quotas::QuotaService;
 use crate::select_service::SelectService;
 
 /// The services, once they are set.
 #[derive(Clone)]
 pub(crate) struct DeferredServices {
     ingest: DeferredService<IngestService>,
+    quotas: DeferredService<QuotaService>,
     select: DeferredService<SelectService>,
     compaction: DeferredService<CompactionService>,
 }
@@ -34,6 +37,7 @@ impl DeferredServices {
     pub(crate) fn new() -> Self {
         Self {
             ingest: DeferredService(Arc::default()),
+            quotas: DeferredService(Arc::default()),
             select: DeferredService(Arc::default()),
             compaction: DeferredService(Arc::default()),
         }
@@ -41,6 +45,10 @@ impl DeferredServices {
 
     pub(crate) fn ingest(&self) -> DeferredService<IngestService> {
         self.ingest.clone()
+    }
+
+    pub(crate) fn quotas(&self) -> DeferredService<QuotaService> {
+        self.quotas.clone()
     }
 
     pub(crate) fn select(&self) -> DeferredService<SelectService> {
@@ -53,7 +61,8 @@ impl DeferredServices {
 
     /// Sets the services, which answer requests from then on.
     pub(crate) fn set(&self, ingest: IngestService, select: SelectService, compaction: CompactionService) {
-        let first = self.ingest.0.set(ingest).is_ok()
+        let first = self.quotas.0.set(QuotaService(ingest.0.clone())).is_ok()
+            && self.ingest.0.set(ingest).is_ok()
             && self.select.0.set(select).is_ok()
             && self.compaction.0.set(compaction).is_ok();
         debug_assert!(first, "the services of a node are set once");
@@ -125,6 +134,45 @@ impl Ingest for DeferredService<IngestService> {
         request: Request<ingest::AdoptTenantRequest>,
     ) -> Result<Response<ingest::AdoptTenantReply>, Status> {
         self.get()?.adopt_tenant(request).await
+    }
+}
+
+#[tonic::async_trait]
+impl Quotas for DeferredService<QuotaService> {
+    async fn divide_limits(
+        &self,
+        request: Request<quota::DivideRequest>,
+    ) -> Result<Response<quota::DivideReply>, Status> {
+        self.get()?.divide_limits(request).await
+    }
+
+    async fn collect_quota(
+        &self,
+        request: Request<quota::CollectRequest>,
+    ) -> Result<Response<quota::CollectReply>, Status> {
+        self.get()?.collect_quota(request).await
+    }
+
+    async fn grant_quota(&self, request: Request<quota::GrantRequest>) -> Result<Response<quota::GrantReply>, Status> {
+        self.get()?.grant_quota(request).await
+    }
+
+    async fn continued_series(
+        &self,
+        request: Request<quota::ContinuedRequest>,
+    ) -> Result<Response<quota::ContinuedReply>, Status> {
+        self.get()?.continued_series(request).await
+    }
+
+    async fn take_rate(&self, request: Request<quota::RateRequest>) -> Result<Response<quota::RateReply>, Status> {
+        self.get()?.take_rate(request).await
+    }
+
+    async fn reached_limits(
+        &self,
+        request: Request<quota::ReachedRequest>,
+    ) -> Result<Response<quota::ReachedReply>, Status> {
+        self.get()?.reached_limits(request).await
     }
 }
 

@@ -159,12 +159,15 @@ async fn append(
 }
 
 async fn append_one(replicas: &Replicas, request: ingest::AppendRequest, forbidden: Forbidden) -> ingest::AppendReply {
-    let ingest::AppendRequest { sequence, shard, map_epoch, records } = request;
+    let ingest::AppendRequest { sequence, shard, map_epoch, mut records } = request;
     let bytes = records.iter().map(Message::encoded_len).sum();
     let started = replicas.clock().now();
     let outcome = match replicas.get(ShardId(shard)) {
         Some(_) if records.is_empty() => Outcome::Answered(Vec::new()),
-        Some(replica) => replica.batcher.append(records, map_epoch, bytes).await,
+        Some(replica) => {
+            replicas.quotas().prepare(&mut records).await;
+            replica.batcher.append(records, map_epoch, bytes).await
+        }
         None => Outcome::NotLeader(None),
     };
     let reply = match outcome {

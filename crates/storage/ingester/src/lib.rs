@@ -20,6 +20,7 @@ mod loads;
 mod local_reads;
 mod metrics;
 mod node;
+mod quotas;
 mod replica;
 mod replicas;
 mod resizes;

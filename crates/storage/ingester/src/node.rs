@@ -18,12 +18,14 @@ use model::{NodeId, ShardId};
 use proto::compaction::compaction_server::CompactionServer;
 use proto::ingest::ingest_server::IngestServer;
 use proto::meta as wire;
+use proto::quota::quotas_server::QuotasServer;
 use proto::select::select_server::SelectServer;
 use raftlog::LogDevice;
 use retention::Limits;
 use ring::{ShardCount, Stage};
 use stdx::{Clock, CpuPool, Disk, Rng, Tasks, Throttle};
 use telemetry::Registry;
+use tenant_settings::Tenants;
 use tokio::sync::{mpsc, watch};
 use tonic::service::Routes;
 use transport::{Listener, Nodes, serve};
@@ -38,6 +40,7 @@ use crate::heartbeats::Heartbeats;
 use crate::ingest_service::IngestService;
 use crate::local_reads::LocalReads;
 use crate::metrics::Metrics;
+use crate::quotas::{Quotas, usage};
 use crate::replicas::{Replicas, ReplicasEnv};
 use crate::select_service::SelectService;
 use crate::shard_steps::shard_steps;
@@ -126,6 +129,8 @@ pub struct IngesterEnv {
     pub reading: CpuPool,
     /// The pool that builds snapshots. Reads of the log, received snapshots and blocks run on siblings of this pool.
     pub saving: CpuPool,
+    /// The settings of tenants.
+    pub tenants: Tenants,
     /// Owns the tasks of the ingester.
     pub tasks: Tasks,
 }
@@ -195,6 +200,7 @@ impl Ingester {
             .add_service(service.shared_state_server())
             .add_service(CompactionServer::new(deferred.compaction()).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(IngestServer::new(deferred.ingest()).max_decoding_message_size(MESSAGE_BYTES))
+            .add_service(QuotasServer::new(deferred.quotas()).max_decoding_message_size(MESSAGE_BYTES))
             .add_service(SelectServer::new(deferred.select()).max_encoding_message_size(MESSAGE_BYTES));
         let nodes = env.nodes.clone();
         nodes.set_own(routes.clone());
@@ -247,6 +253,13 @@ impl Ingester {
             client: client.clone(),
             metrics: metrics.clone(),
             budget: budget.clone(),
+            quotas: Quotas::new(
+                env.tenants.clone(),
+                client.clone(),
+                env.clock.clone(),
+                env.tasks.clone(),
+                &env.registry,
+            ),
             reading: env.reading.clone(),
             shipper: shipper(&config, &env, &client, identity, &time, metrics),
             damage: Damage::default(),
@@ -264,6 +277,7 @@ impl Ingester {
             campaign_after_disconnect(lost, meta_group.clone(), replicas.clone()),
         );
         env.tasks.spawn_until_stopped("shard-map", replicas.clone().follow_map());
+        env.tasks.spawn_until_stopped("tenant-usage", usage::follow(replicas.clone()));
         let bucket = BucketStatus::default();
         let asking = bucket.clone().follow(env.bucket.clone(), identity.node, bootstrap.incarnation, env.clock.clone());
         env.tasks.spawn_until_stopped("bucket-probe", asking);
@@ -291,6 +305,11 @@ impl Ingester {
     /// The identity of this node.
     pub fn identity(&self) -> Identity {
         self.identity
+    }
+
+    /// Whether this node is the leader of meta.
+    pub fn leads_meta(&self) -> bool {
+        self.meta_group.role() == RaftRole::Leader
     }
 
     /// The client of meta, for other roles of the same process.

@@ -29,6 +29,7 @@ use crate::digests;
 use crate::fatal::FatalErrors;
 use crate::limits::{keep_limits, limits_of};
 use crate::metrics::Metrics;
+use crate::quotas::Quotas;
 use crate::replica::Replica;
 use crate::resizes::forget_fences;
 use crate::retirement::note_when_shipped;
@@ -59,6 +60,7 @@ pub(crate) struct ReplicasEnv {
     pub(crate) client: Client,
     pub(crate) metrics: Metrics,
     pub(crate) budget: MemoryBudget,
+    pub(crate) quotas: Quotas,
     /// The pool that runs reads.
     pub(crate) reading: CpuPool,
     pub(crate) shipper: Shipper,
@@ -135,6 +137,10 @@ impl Replicas {
 
     pub(crate) fn budget(&self) -> &MemoryBudget {
         &self.env.budget
+    }
+
+    pub(crate) fn quotas(&self) -> &Quotas {
+        &self.env.quotas
     }
 
     pub(crate) fn reading(&self) -> &CpuPool {
@@ -253,8 +259,8 @@ impl Replicas {
             group.initialize(initial_voters).await?;
         }
         let clock = env.group.clock.clone();
-        let (budget, meta) = (env.budget.clone(), env.client.clone());
-        let batcher = Batcher::start(group.clone(), budget, env.metrics.clone(), env.time.clone(), meta, &tasks);
+        let (limits, meta) = ((env.budget.clone(), env.quotas.clone()), env.client.clone());
+        let batcher = Batcher::start(group.clone(), limits, env.metrics.clone(), env.time.clone(), meta, &tasks);
         let replica = Replica::new(group, batcher, env.damage.reporter(id), env.nodes.clone(), clock, tasks.clone());
         tasks.spawn_until_stopped(
             "shard-snapshots",

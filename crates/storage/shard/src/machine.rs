@@ -12,8 +12,8 @@ use parking_lot::Mutex;
 use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::entry::record::Record as Body;
-use proto::{entry, raft};
-use record::{Malformed, Outcome, PushOptions, RecordResult, Rejected};
+use proto::{entry, quota, raft};
+use record::{Malformed, Outcome, PushOptions, RecordLimits, RecordResult, Rejected, ScrapeRow};
 
 /// The stems and extensions of a snapshot's files.
 const SEGMENT: (&str, &str) = ("segment", "seg");
@@ -93,14 +93,15 @@ impl ShardMachine {
         }
         let refuse_new = verdict.map(|verdict| verdict.refuse_new_series.as_str()).filter(|why| !why.is_empty());
         let refuse_new_series: Option<Arc<str>> = refuse_new.map(Into::into);
+        let limits = RecordLimits::of(record, wall_ms);
         let result = match &record.record {
             Some(Body::Scrape(scrape)) => {
                 let row = record::decode_scrape(scrape, record, refuse_new_series, feature_level)?;
-                self.head.append_scrape(&tenant, &row)
+                self.head.append_scrape(&tenant, &ScrapeRow { limits, ..row })
             }
             Some(Body::Samples(samples)) => {
                 let (slots, out_of_order_ms) = (record::decode_slots(record)?, samples.out_of_order_window_ms);
-                let options = PushOptions { refuse_new_series, slots, out_of_order_ms, feature_level };
+                let options = PushOptions { refuse_new_series, limits, slots, out_of_order_ms, feature_level };
                 self.head.append_pushed(&tenant, record::decode_samples(samples)?.iter(), &options)
             }
             Some(Body::Claim(claim)) => {
@@ -142,6 +143,14 @@ impl ShardMachine {
                 }
                 true
             }
+            Command::Collect(collect) => match tenant_of(&collect.tenant) {
+                Ok(tenant) => self.head.collect_quota(&tenant, collect),
+                Err(why) => return vec![malformed(why)],
+            },
+            Command::Grant(grant) => match self.grant_quota(grant) {
+                Ok(changed) => changed,
+                Err(why) => return vec![malformed(why)],
+            },
             Command::Cut(cut) => self.head.cut(cut.cut, cut.end_ms),
             Command::Shipped(shipped) => self.head.shipped(shipped),
             Command::DeletionsVersion(version) => self.head.note_deletions(*version),
@@ -165,6 +174,10 @@ impl ShardMachine {
 
     fn resize_tenant(&mut self, step: &entry::ResizeTenant) -> Result<bool, Malformed> {
         self.head.resize_tenant(&tenant_of(&step.tenant)?, step.resize, &step.exported).map_err(Malformed::new)
+    }
+
+    fn grant_quota(&mut self, grant: &quota::Grant) -> Result<bool, Malformed> {
+        self.head.grant_quota(&tenant_of(&grant.tenant)?, grant).map_err(Malformed::new)
     }
 
     fn adopt(&mut self, adopt: &entry::Adopt) -> Result<bool, Malformed> {
@@ -288,5 +301,8 @@ fn answer_to_proto(answer: RecordResult) -> entry::RecordAnswer {
         rejected: answer.rejected.into_iter().map(rejected_to_proto).collect(),
         terms: Vec::new(),
         writer: answer.writer,
+        needs_room: answer.needs_room,
+        limit: answer.limit.unwrap_or_default().to_owned(),
+        lacks_series: answer.lacks_series,
     }
 }

@@ -72,7 +72,7 @@ fn page(tick: i64, defined: bool, refuse: bool) -> Bytes {
         scrape.interval_ms = 15_000;
     }
     let refuse_new_series = if refuse { "no room".to_owned() } else { String::new() };
-    record.verdict = Some(entry::Verdict { refuse_new_series, too_new: false });
+    record.verdict = Some(entry::Verdict { refuse_new_series, ..entry::Verdict::default() });
     batch(vec![record])
 }
 

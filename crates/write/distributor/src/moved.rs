@@ -108,6 +108,7 @@ pub(crate) fn merge(one: RecordAnswer, other: RecordAnswer) -> RecordAnswer {
         refused_series: one.refused_series + other.refused_series,
         refused_exemplars: one.refused_exemplars + other.refused_exemplars,
         reason: if one.reason.is_empty() { other.reason } else { one.reason },
+        needs_room: one.needs_room || other.needs_room,
         rejected: one.rejected.into_iter().chain(other.rejected).collect(),
         ..RecordAnswer::default()
     }

@@ -8,8 +8,9 @@ use futures::future::try_join;
 use model::{Metadata, RingName, TenantId};
 use proto::entry::record::Record as Body;
 use proto::entry::{Families, Outcome, Record, RecordAnswer};
+use proto::quota::RateRequest;
 use receiver::{Rejection, WriteError, Written};
-use record::{POSTPONED, PUSH_OPTIONS, PushedBatch};
+use record::{POSTPONED, PUSH_OPTIONS, PushedBatch, WAITS_FOR_ROOM};
 use stdx::Clock;
 use telemetry::{Counter, Registry};
 use transport::RECEIVERS;
@@ -23,6 +24,10 @@ const LIMIT: Duration = Duration::from_secs(20);
 /// From this share of the buffer on, requests are refused, because a full buffer would drop scrapes. From half of it on, new series
 /// have to wait.
 const FULL: f64 = 0.5;
+/// The shortest and the longest pause before series that wait for room are sent again.
+const ROOM_PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
+/// The timeout for asking whether a tenant is within its rate.
+const RATE_LIMIT: Duration = Duration::from_secs(1);
 /// The most metric families in one record.
 const FAMILIES_PER_RECORD: usize = 1000;
 
@@ -42,6 +47,8 @@ pub struct WriteOptions<'a> {
     pub out_of_order_window: Duration,
     /// The labels of HA pairs.
     pub pairs: PairLabels<'a>,
+    /// The tenant's `ingestion_rate`; 0: the request has no rate limit.
+    pub rate: f64,
 }
 
 impl Writer {
@@ -93,11 +100,34 @@ impl Writer {
             let elected = self.append(tenant, paired.claims()).await?;
             series = paired.keep_elected(&elected);
         }
+        self.check_rate(tenant, series.sample_count(), options.rate).await?;
         let dropped = (sent - series.sample_count()) as u64;
         let storing = self.store_series(tenant, series, settings(options.out_of_order_window));
         let (rejections, ()) = try_join(storing, self.store_metadata(tenant, metadata)).await?;
         self.deduplicated_samples.inc_by(dropped);
         Ok(rejections)
+    }
+
+    /// Counts samples at the leader of the tenant's home shard. Without its answer they pass.
+    async fn check_rate(&self, tenant: &TenantId, samples: usize, rate: f64) -> Result<(), WriteError> {
+        let map = self.client.state().shard_map.clone().filter(|_| rate > 0.0 && samples > 0);
+        let Some(shard) = map.map(|map| map.home_shard_of(tenant)) else { return Ok(()) };
+        let request = || RateRequest { shard: shard.0, tenant: tenant.to_string(), samples: samples as u64 };
+        match self
+            .client
+            .ask_quotas(shard, RATE_LIMIT, |mut leader| async move { leader.take_rate(request()).await })
+            .await
+        {
+            Ok(reply) if reply.wait_ms > 0 => {
+                let why = format!(
+                    "the tenant's limit ingestion_rate is {rate} samples per second: send the request again later"
+                );
+                return Err(WriteError::Throttled(why, Duration::from_millis(reply.wait_ms)));
+            }
+            Ok(_) => {}
+            Err(error) => tracing::debug!(%tenant, %error, "samples pass without their rate limit"),
+        }
+        Ok(())
     }
 
     async fn store_series(
@@ -108,12 +138,20 @@ impl Writer {
     ) -> Result<Vec<Rejection>, WriteError> {
         let ring = RingName::new(RECEIVERS).expect("the name is valid");
         let pushed = pushed.in_order();
-        let sent = self.distributor.push_batch(tenant, &ring, &pushed, settings);
-        let answers = answers(sent.map_err(|error| WriteError::Invalid(error.to_string()))?).await?;
-        if answers.iter().flat_map(|answer| &answer.rejected).any(|rejected| rejected.reason == POSTPONED) {
-            return Err(WriteError::Unavailable(format!("{POSTPONED}; the samples of known series are stored")));
+        let (mut pause, until) = (ROOM_PAUSES.0, self.clock.now() + LIMIT / 2);
+        loop {
+            let sent = self.distributor.push_batch(tenant, &ring, &pushed, settings);
+            let answers = answers(sent.map_err(|error| WriteError::Invalid(error.to_string()))?).await?;
+            let has = |reason: &&str| answers.iter().flat_map(|answer| &answer.rejected).any(|it| it.reason == *reason);
+            match [POSTPONED, WAITS_FOR_ROOM].into_iter().find(has) {
+                None => return Ok(rejections(&answers, &pushed)),
+                Some(WAITS_FOR_ROOM) if self.clock.now() < until => self.clock.sleep(pause).await,
+                Some(why) => {
+                    return Err(WriteError::Unavailable(format!("{why}; the samples of known series are stored")));
+                }
+            }
+            pause = (pause * 3 / 2).min(ROOM_PAUSES.1);
         }
-        Ok(rejections(&answers, &pushed))
     }
 
     async fn store_metadata(

@@ -30,6 +30,9 @@ pub enum WriteError {
     /// The cluster does not accept samples at the moment. The same request may succeed later.
     #[error("{0}")]
     Unavailable(String),
+    /// The tenant is above its rate for this long.
+    #[error("{0}")]
+    Throttled(String, std::time::Duration),
     /// The samples can't be stored.
     #[error("{0}")]
     Invalid(String),

@@ -1,5 +1,7 @@
 //! Requests that are not accepted.
 
+use std::time::Duration;
+
 use series::Charge;
 
 use crate::WriteError;
@@ -22,12 +24,16 @@ pub enum Refusal {
     /// The same request may succeed later.
     #[error("{0}")]
     Busy(String),
+    /// The tenant is above its rate for this long.
+    #[error("{0}")]
+    Throttled(String, Duration),
 }
 
 impl From<WriteError> for Refusal {
     fn from(error: WriteError) -> Self {
         match error {
             WriteError::Unavailable(fault) => Self::Busy(fault),
+            WriteError::Throttled(fault, wait) => Self::Throttled(fault, wait),
             WriteError::Invalid(fault) => Self::Invalid(fault),
         }
     }

@@ -7,6 +7,7 @@ use model::{Exemplar, Histogram, Labels, LayoutHash, TargetId, Timestamp, Value}
 use proto::entry;
 
 use crate::definition::{decode_borrowed, decode_definition};
+use crate::limits::RecordLimits;
 use crate::pushed::PushedBatch;
 use crate::routing::decode_slots;
 use crate::row::{LayoutChange, OUTAGES, ScrapeKind, ScrapeRow, SentExemplar};
@@ -23,7 +24,7 @@ impl Malformed {
     }
 }
 
-/// Decodes the scrape of a record.
+/// Decodes the scrape of a record, without the limits of its tenant.
 ///
 /// # Errors
 /// If the record is malformed.
@@ -62,6 +63,7 @@ pub fn decode_scrape<'a>(
         starts: starts(scrape)?,
         exemplars: exemplars(&scrape.exemplars)?,
         refuse_new_series,
+        limits: RecordLimits::default(),
         feature_level,
         slots: decode_slots(record)?,
         // Only senders that buffer name their level.

@@ -6,6 +6,7 @@
 
 mod decode;
 mod definition;
+mod limits;
 mod pushed;
 mod routing;
 mod row;
@@ -14,6 +15,7 @@ pub use decode::{Malformed, decode_samples, decode_scrape, decode_target};
 pub use definition::{
     DefinitionError, decode_definition, decode_family, encode_definition, encode_family, encode_series,
 };
+pub use limits::{REPORT_SERIES, RecordLimits, SeriesLimits, WAITS_FOR_ROOM};
 pub use pushed::{PushedBatch, PushedRef, PushedSeries};
 pub use routing::{METADATA_SLOT, decode_slots, encode_slots, key_slot, route};
 pub use row::{

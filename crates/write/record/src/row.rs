@@ -6,6 +6,8 @@ use std::sync::Arc;
 use model::{Exemplar, Histogram, Labels, LayoutHash, Metadata, SeriesHash, TargetId, Value};
 use ring::TenantSlots;
 
+use crate::limits::RecordLimits;
+
 /// From this feature level on, a target stays split: a scrape in fewer parts is rejected with [`Outcome::Split`].
 pub const PARTS_ARE_KEPT: u32 = 2;
 /// From this feature level on, layouts with refused series are requested again when the series may be accepted.
@@ -76,6 +78,8 @@ pub struct ScrapeRow<'a> {
     pub exemplars: Vec<(u32, SentExemplar)>,
     /// Why new series are refused; `None` if they are accepted.
     pub refuse_new_series: Option<Arc<str>>,
+    /// The limits of the tenant.
+    pub limits: RecordLimits,
     /// The feature level that applies: see [`PARTS_ARE_KEPT`] and [`REFUSED_ARE_ASKED_FOR`].
     pub feature_level: u32,
     /// The slots of the tenant by which the record was routed.
@@ -151,6 +155,8 @@ impl LayoutDefinition {
 pub struct PushOptions {
     /// Why new series are refused; `None` if they are accepted.
     pub refuse_new_series: Option<Arc<str>>,
+    /// The limits of the tenant.
+    pub limits: RecordLimits,
     /// The slots of the tenant by which the record was routed.
     pub slots: TenantSlots,
     /// How much older than the tenant's newest sample the samples may be, in ms; 0: the limit of the shard applies.
@@ -224,6 +230,12 @@ pub struct RecordResult {
     pub rejected: Vec<Rejected>,
     /// For a duplicate: the [`ScrapeRow::writer`] of the part's newest tick; 0: unknown.
     pub writer: u64,
+    /// Whether the shard needs more room for series of the tenant.
+    pub needs_room: bool,
+    /// The setting of the tenant that has refused series, if any.
+    pub limit: Option<&'static str>,
+    /// For a stored scrape: whether its layout has refused series.
+    pub lacks_series: bool,
 }
 
 /// Samples and exemplars of one series that were rejected for one reason.

@@ -76,7 +76,10 @@ impl DeliveryMetrics {
         self.out_of_order.inc_by(answer.out_of_order.into());
         self.duplicate_timestamp.inc_by(answer.duplicate_timestamp.into());
         self.out_of_bounds.inc_by(answer.too_old.into());
-        self.refused_series.inc_by(answer.refused_series.into());
+        // Ingesters count what the limits of tenants refuse.
+        if answer.limit.is_empty() && answer.reason != record::WAITS_FOR_ROOM {
+            self.refused_series.inc_by(answer.refused_series.into());
+        }
         if answer.outcome() == Outcome::Malformed {
             tracing::error!(reason = answer.reason, "shard refused a row");
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use model::{Metadata, TenantId};
 use series::{Consistency, QueryError, Queryable};
+use tenant_settings::Settings;
 use usage::Usage;
 
 /// What the routes for queries need of a process.
@@ -25,6 +26,11 @@ pub trait QueryBackend {
         tenant: &'a TenantId,
         metric: Option<&'a str>,
     ) -> BoxFuture<'a, Result<MetadataByMetric, QueryError>>;
+
+    /// The limits and other settings of a tenant.
+    fn tenant_settings(&self, _tenant: &TenantId) -> Arc<Settings> {
+        Arc::default()
+    }
 
     /// The cost limits of queries, if there are any.
     fn query_ceilings(&self) -> QueryCeilings {

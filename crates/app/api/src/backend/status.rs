@@ -19,6 +19,11 @@ pub trait StatusBackend {
         Box::pin(async { Vec::new() })
     }
 
+    /// What users of a tenant should know about its limits.
+    fn limit_notices<'a>(&'a self, _tenant: &'a TenantId) -> BoxFuture<'a, Vec<Notice>> {
+        Box::pin(async { Vec::new() })
+    }
+
     /// The combined size of the heads, for some tenants or for all; `None` if it is not known.
     fn head_stats<'a>(
         &'a self,

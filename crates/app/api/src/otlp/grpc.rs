@@ -132,7 +132,8 @@ impl From<Refusal> for Status {
         match refusal {
             Refusal::Invalid(fault) => Self(Code::InvalidArgument, fault),
             Refusal::TooLarge(fault) => Self(Code::ResourceExhausted, fault),
-            Refusal::Busy(fault) => Self(Code::Unavailable, fault),
+            // Senders repeat a request with this code, and drop one with `ResourceExhausted`.
+            Refusal::Busy(fault) | Refusal::Throttled(fault, _) => Self(Code::Unavailable, fault),
         }
     }
 }

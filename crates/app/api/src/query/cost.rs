@@ -9,7 +9,9 @@ use engine::{CostEstimate, CostLimits, Query, QueryRequest, Statistics};
 use go_compat::quote;
 use series::QueryError;
 
-use super::{EXECUTION, duration, instant_request, nanoseconds, range_request, set_options, warn_of_statistics};
+use super::{
+    EXECUTION, Limits, duration, instant_request, nanoseconds, range_request, set_options, warn_of_statistics,
+};
 use crate::answer::{Annotations, success_with};
 use crate::app::App;
 use crate::backend::QueryCeilings;
@@ -69,7 +71,8 @@ pub(super) async fn estimate(
     query: &Query,
     limit: Duration,
 ) -> Result<CostEstimate, QueryError> {
-    let (_turn, waited) = app.gate.enter(&caller.tenant, &app.clock, limit, &app.metrics).await?;
+    let entering = (&caller.tenant, Limits::of(app, caller).concurrency());
+    let (_turn, waited) = app.gate.enter(entering, &app.clock, limit, &app.metrics).await?;
     let storage = caller.storage(app);
     let interval = app.backend.query_ceilings().scrape_interval;
     let estimated = app.clock.timeout(limit.saturating_sub(waited), app.engine.estimate(query, storage, interval));

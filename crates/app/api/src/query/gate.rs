@@ -27,12 +27,16 @@ struct Queues {
     free: usize,
     /// The waiting queries by tenant. No queue is empty.
     waiting: BTreeMap<TenantId, VecDeque<oneshot::Sender<Pass>>>,
+    /// The number of running queries of each tenant that has some.
+    running: BTreeMap<TenantId, usize>,
+    /// The most running queries of each tenant with running or waiting ones.
+    limits: BTreeMap<TenantId, usize>,
     /// The tenants with waiting queries, in the order of their turns.
     rotation: VecDeque<TenantId>,
 }
 
 /// A slot for a running query. When dropped, it is passed to the next waiting query.
-struct Pass(Option<Arc<Mutex<Queues>>>);
+struct Pass(Option<Arc<Mutex<Queues>>>, TenantId);
 
 /// The permission to run, until it is dropped.
 pub(crate) struct Turn {
@@ -43,23 +47,24 @@ pub(crate) struct Turn {
 impl Gate {
     /// Creates a gate with `width` slots, at least one.
     pub(crate) fn new(width: usize) -> Self {
-        Self(Arc::new(Mutex::new(Queues { free: width.max(1), waiting: BTreeMap::new(), rotation: VecDeque::new() })))
+        let (waiting, running, limits, rotation) = Default::default();
+        Self(Arc::new(Mutex::new(Queues { free: width.max(1), waiting, running, limits, rotation })))
     }
 
-    /// Waits for a slot for this tenant, and returns the waiting time.
+    /// Waits for a slot for a tenant that may have `most` of them, and returns the waiting time.
     ///
     /// # Errors
     /// [`QueryError::Timeout`] after `limit`, or if too many queries of the tenant are waiting.
     pub(crate) async fn enter(
         &self,
-        tenant: &TenantId,
+        (tenant, most): (&TenantId, usize),
         clock: &Clock,
         limit: Duration,
         metrics: &Metrics,
     ) -> Result<(Turn, Duration), QueryError> {
         let start = clock.now();
         let too_late = QueryError::Timeout { during: QUEUE, limit };
-        let pass = match self.try_enter(tenant) {
+        let pass = match self.try_enter(tenant, most) {
             Admission::Passed(pass) => pass,
             Admission::Full => return Err(too_late),
             Admission::Waiting(called) => {
@@ -72,11 +77,13 @@ impl Gate {
         Ok((turn, clock.now().saturating_duration_since(start)))
     }
 
-    fn try_enter(&self, tenant: &TenantId) -> Admission {
+    fn try_enter(&self, tenant: &TenantId, most: usize) -> Admission {
         let mut queues = self.0.lock();
-        if queues.free > 0 {
+        queues.limits.insert(tenant.clone(), most);
+        if queues.free > 0 && queues.has_room(tenant) {
             queues.free -= 1;
-            return Admission::Passed(Pass(Some(self.0.clone())));
+            *queues.running.entry(tenant.clone()).or_default() += 1;
+            return Admission::Passed(Pass(Some(self.0.clone()), tenant.clone()));
         }
         if !queues.waiting.contains_key(tenant) {
             queues.rotation.push_back(tenant.clone());
@@ -100,9 +107,26 @@ enum Admission {
 }
 
 impl Queues {
-    /// The next query: the oldest waiting one of the tenant whose turn it is.
-    fn next(&mut self) -> Option<oneshot::Sender<Pass>> {
-        while let Some(tenant) = self.rotation.pop_front() {
+    fn has_room(&self, tenant: &TenantId) -> bool {
+        self.running.get(tenant).is_none_or(|running| self.limits.get(tenant).is_none_or(|most| running < most))
+    }
+
+    /// Counts the end of a running query.
+    fn leave(&mut self, tenant: &TenantId) {
+        let running = self.running.get_mut(tenant).expect("the tenant has a slot");
+        *running -= 1;
+        if *running == 0 {
+            self.running.remove(tenant);
+            if !self.waiting.contains_key(tenant) {
+                self.limits.remove(tenant);
+            }
+        }
+    }
+
+    /// The next query, which counts as running: the oldest waiting one of the first tenant in turn that is below its limit.
+    fn next(&mut self) -> Option<(TenantId, oneshot::Sender<Pass>)> {
+        while let Some(at) = self.rotation.iter().position(|tenant| self.has_room(tenant)) {
+            let tenant = self.rotation.remove(at).expect("it was found");
             let Some(queue) = self.waiting.get_mut(&tenant) else { continue };
             let call = loop {
                 match queue.pop_front() {
@@ -114,10 +138,14 @@ impl Queues {
             if queue.is_empty() {
                 self.waiting.remove(&tenant);
             } else {
-                self.rotation.push_back(tenant);
+                self.rotation.push_back(tenant.clone());
             }
-            if call.is_some() {
-                return call;
+            if let Some(call) = call {
+                *self.running.entry(tenant.clone()).or_default() += 1;
+                return Some((tenant, call));
+            }
+            if !self.running.contains_key(&tenant) {
+                self.limits.remove(&tenant);
             }
         }
         None
@@ -128,15 +156,17 @@ impl Drop for Pass {
     fn drop(&mut self) {
         let Some(queues) = self.0.take() else { return };
         loop {
-            let call = {
+            let (tenant, call) = {
                 let mut queues = queues.lock();
-                let Some(call) = queues.next() else {
+                queues.leave(&self.1);
+                let Some(next) = queues.next() else {
                     queues.free += 1;
                     return;
                 };
-                call
+                next
             };
-            match call.send(Self(Some(queues.clone()))) {
+            self.1 = tenant.clone();
+            match call.send(Self(Some(queues.clone()), tenant)) {
                 Ok(()) => return,
                 // The query was canceled concurrently. The returned slot must not look for the next query itself: this
                 // loop does.
@@ -165,7 +195,7 @@ mod tests {
         let enter = |name: &str| {
             let tenant = tenant(name);
             let (gate, clock, metrics) = (&gate, &clock, &metrics);
-            async move { gate.enter(&tenant, clock, LIMIT, metrics).await.unwrap().0 }.boxed_local()
+            async move { gate.enter((&tenant, usize::MAX), clock, LIMIT, metrics).await.unwrap().0 }.boxed_local()
         };
         let mut running = Some(enter("a").await);
         let names = ["a", "a", "a", "b", "b", "c"];
@@ -188,10 +218,10 @@ mod tests {
     async fn canceled_queries_are_skipped() {
         let (gate, clock, metrics) = (Gate::new(1), Clock::system(), Metrics::register(&Registry::new()));
         let (a, b) = (tenant("a"), tenant("b"));
-        let running = gate.enter(&a, &clock, LIMIT, &metrics).await.unwrap();
-        let mut gone = gate.enter(&b, &clock, LIMIT, &metrics).boxed_local();
-        let mut called = gate.enter(&b, &clock, LIMIT, &metrics).boxed_local();
-        let mut patient = gate.enter(&a, &clock, LIMIT, &metrics).boxed_local();
+        let running = gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).await.unwrap();
+        let mut gone = gate.enter((&b, usize::MAX), &clock, LIMIT, &metrics).boxed_local();
+        let mut called = gate.enter((&b, usize::MAX), &clock, LIMIT, &metrics).boxed_local();
+        let mut patient = gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).boxed_local();
         assert!((&mut gone).now_or_never().is_none());
         assert!((&mut called).now_or_never().is_none());
         assert!((&mut patient).now_or_never().is_none());
@@ -207,16 +237,16 @@ mod tests {
     async fn queues_of_tenants_are_limited() {
         let (gate, clock, metrics) = (Gate::new(1), Clock::system(), Metrics::register(&Registry::new()));
         let (a, b) = (tenant("a"), tenant("b"));
-        let _running = gate.enter(&a, &clock, LIMIT, &metrics).await.unwrap();
+        let _running = gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).await.unwrap();
         let mut waiting: Vec<_> =
-            (0..MAX_WAITING).map(|_| gate.enter(&a, &clock, LIMIT, &metrics).boxed_local()).collect();
+            (0..MAX_WAITING).map(|_| gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).boxed_local()).collect();
         for turn in &mut waiting {
             assert!(turn.now_or_never().is_none());
         }
-        let refused = gate.enter(&a, &clock, LIMIT, &metrics).now_or_never();
+        let refused = gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).now_or_never();
         assert!(matches!(refused, Some(Err(QueryError::Timeout { .. }))));
-        assert!(gate.enter(&b, &clock, LIMIT, &metrics).now_or_never().is_none());
+        assert!(gate.enter((&b, usize::MAX), &clock, LIMIT, &metrics).now_or_never().is_none());
         drop(waiting.pop());
-        assert!(gate.enter(&a, &clock, LIMIT, &metrics).now_or_never().is_none());
+        assert!(gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).now_or_never().is_none());
     }
 }

@@ -40,7 +40,8 @@ pub(super) async fn evaluate(
 
 async fn reply(app: &App, caller: &Caller, asked: &SliceRequest, own: QueryRequest) -> Result<Bytes, QueryError> {
     let limit = app.engine.options().timeout;
-    let _turn = app.slice_gate.enter(&caller.tenant, &app.clock, limit, &app.metrics).await?;
+    let entering = (&caller.tenant, super::Limits::of(app, caller).concurrency());
+    let _turn = app.slice_gate.enter(entering, &app.clock, limit, &app.metrics).await?;
     Ok(app.frontend.serve(asked, own, caller.storage(app)).await)
 }
 

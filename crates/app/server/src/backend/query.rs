@@ -28,6 +28,10 @@ impl QueryBackend for ProcessBackend {
         }
     }
 
+    fn tenant_settings(&self, tenant: &TenantId) -> Arc<tenant_settings::Settings> {
+        self.tenants.of(tenant)
+    }
+
     fn metadata<'a>(
         &'a self,
         tenant: &'a TenantId,

@@ -45,6 +45,10 @@ impl StatusBackend for ProcessBackend {
         self.all_notices().boxed()
     }
 
+    fn limit_notices<'a>(&'a self, tenant: &'a TenantId) -> BoxFuture<'a, Vec<Notice>> {
+        self.reached_limits(tenant).boxed()
+    }
+
     fn head_stats<'a>(
         &'a self,
         tenants: Option<&'a [TenantId]>,

@@ -161,7 +161,7 @@ fn active_of<'a>(
             scrape_pool: pool.scrape_pool.clone(),
             scrape_url: target.url.clone(),
             global_url: external_url.global_url(&target.url),
-            last_error: status.last_error.clone(),
+            last_error: status.problem(),
             last_scrape: status.last_scrape_ms.map(Timestamp),
             last_scrape_duration: status.last_duration,
             health: match status.health {

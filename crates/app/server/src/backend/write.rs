@@ -25,7 +25,8 @@ impl WriteBackend for ProcessBackend {
             let window = self.settings.current().config.storage.tsdb.as_ref().map(|tsdb| tsdb.out_of_order_time_window);
             let pairs =
                 PairLabels { cluster: &self.flags.receiver.cluster_label, replica: &self.flags.receiver.replica_label };
-            let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs };
+            let rate = self.tenants.of(tenant).ingestion_rate;
+            let options = WriteOptions { out_of_order_window: window.unwrap_or_default(), pairs, rate };
             writer.write(tenant, written, options).await
         }
         .boxed()

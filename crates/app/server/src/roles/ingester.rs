@@ -5,6 +5,7 @@
 
 mod disk_usage;
 mod scaling;
+mod tenants_file;
 
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
@@ -20,6 +21,7 @@ use stdx::{CpuPool, RealDisk};
 use transport::{Role, Socket};
 
 use self::scaling::Scaling;
+use self::tenants_file::TenantsFile;
 use crate::addresses::grpc_address;
 use crate::process::Process;
 use crate::prometheus_import::{self, ImportNotice};
@@ -46,6 +48,7 @@ impl IngesterRole {
     /// Returns when the node belongs to a cluster.
     pub(super) async fn start(process: &Process) -> Result<Self, String> {
         let scaling = Scaling::of(process)?.map(Arc::new);
+        let tenants_file = process.flags.tenants_file.as_deref().map(TenantsFile::read).transpose()?;
         let decision = prometheus_import::decide(process, &process.flags.storage.path.join("node"))?;
         let ingester = Arc::new(join_cluster(process, scaling.as_deref()).await?);
         let shards = process.flags.shards.count.unwrap_or_default();
@@ -65,6 +68,9 @@ impl IngesterRole {
             }
         }
         disk_usage::watch(process, &ingester);
+        if let Some(file) = tenants_file {
+            file.follow(process, ingester.clone());
+        }
         let import = prometheus_import::start(process, ingester.client(), decision);
         Ok(Self { ingester, import, scaling })
     }
@@ -141,6 +147,7 @@ async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<In
         applying: process.pools.applying.clone(),
         reading: process.pools.reading.clone(),
         saving: CpuPool::new(SAVING),
+        tenants: process.tenants.clone(),
         tasks: process.tasks.child(),
     };
     let listen = if flags.is_single_process() { address } else { flags.cluster.grpc_listen_address.to_string() };

@@ -1,6 +1,7 @@
 //! The report series of a scrape, such as `up`.
 
 use model::{Labels, LabelsBuilder, METRIC_NAME};
+use record::REPORT_SERIES;
 
 use super::Counts;
 use super::attach::with_external;
@@ -8,18 +9,7 @@ use crate::job::Job;
 use crate::status::Health;
 use crate::target::Target;
 
-/// The names of the report series, in the order of [`Report::values`].
-const NAMES: [&str; 8] = [
-    "up",
-    "scrape_duration_seconds",
-    "scrape_samples_scraped",
-    "scrape_samples_post_metric_relabeling",
-    "scrape_series_added",
-    "scrape_timeout_seconds",
-    "scrape_sample_limit",
-    "scrape_body_size_bytes",
-];
-/// How many of them a job without `extra_scrape_metrics` has.
+/// How many report series a job without `extra_scrape_metrics` has.
 const BASIC_SERIES: usize = 5;
 
 /// The values of the report series.
@@ -36,7 +26,7 @@ pub(crate) struct Report {
 
 impl Report {
     /// The values of all report series that a job may have.
-    pub(super) fn values(&self) -> [f64; NAMES.len()] {
+    pub(super) fn values(&self) -> [f64; REPORT_SERIES.len()] {
         [
             f64::from(u8::from(self.health == Health::Up)),
             self.duration_seconds,
@@ -52,7 +42,7 @@ impl Report {
 
 /// The labels of a target's report series.
 pub(super) fn report_series(job: &Job, target: &Target) -> Vec<Labels> {
-    let names = if job.extra_scrape_metrics { &NAMES[..] } else { &NAMES[..BASIC_SERIES] };
+    let names = if job.extra_scrape_metrics { &REPORT_SERIES[..] } else { &REPORT_SERIES[..BASIC_SERIES] };
     let labels = |name| LabelsBuilder::from(&target.labels).set(METRIC_NAME, name).build();
     names.iter().map(|name| with_external(labels(*name), &job.external_labels)).collect()
 }

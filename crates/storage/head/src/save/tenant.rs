@@ -13,6 +13,7 @@ use super::{Numbered, Numbers, damaged, target, tenant_id};
 use crate::election::Election;
 use crate::members::NONE;
 use crate::pushed_families::PushedFamilies;
+use crate::quota::Quota;
 use crate::segment::SegmentError;
 use crate::standalone::{Fingerprint, StandaloneTable};
 use crate::target::Families;
@@ -76,6 +77,7 @@ pub(super) fn to_proto(name: &TenantId, tenant: &TenantHead, numbers: &Numbers) 
         uncut: numbers.get(tenant.uncut.iter().copied()),
         elections: tenant.elections.iter().map(|(target, election)| election.to_proto("", *target)).collect(),
         pushed_families: tenant.pushed_families.to_proto(),
+        quota: tenant.quota.to_proto(),
     }
 }
 
@@ -121,6 +123,7 @@ pub(super) fn from_proto(saved: head::Tenant, granules: &Numbered) -> Result<(Te
         uncut: granules.get(&saved.uncut)?.into_iter().collect(),
         elections: saved.elections.into_iter().map(Election::from_proto).collect::<Result<_, _>>()?,
         pushed_families: PushedFamilies::from_proto(saved.pushed_families)?,
+        quota: Quota::from_proto(saved.quota.unwrap_or_default())?,
         ..TenantHead::default()
     };
     let index = &mut tenant.index;

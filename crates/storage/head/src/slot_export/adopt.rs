@@ -9,6 +9,7 @@ use model::Labels;
 use super::{ExportedSeries, ExportedTarget, SlotExportPiece};
 use crate::granule::Closed;
 use crate::head::Head;
+use crate::members::NONE;
 use crate::standalone::Fingerprint;
 use crate::starts::Starts;
 use crate::target::Target;
@@ -61,7 +62,7 @@ impl TenantHead {
 
     /// Makes the series of the newest row live members, and sets the last sample of those with their own timestamps.
     fn adopt_members(&mut self, target: &mut Target, at: u32, incoming: ExportedTarget) {
-        let ExportedTarget { alive, alive_histograms, timed, .. } = incoming;
+        let ExportedTarget { alive, alive_histograms, timed, released, .. } = incoming;
         let all = || alive.iter().chain(&alive_histograms).chain(timed.iter().map(|series| &series.labels));
         let common = common_of(all());
         let shared: Vec<&str> = common.iter().map(|(name, _)| name).collect();
@@ -73,6 +74,14 @@ impl TenantHead {
             let found = pairs.and_then(|pairs| by_labels.find(&pairs));
             let new = || self.new_member(target, at, &common, &labels.without(&shared));
             members.entry(labels.clone()).or_insert_with(|| found.unwrap_or_else(new));
+        }
+        // Members of an earlier ownership have not counted since, unless the last owner names them.
+        for series in old.series.iter().filter(|series| **series != NONE) {
+            self.quota.set_released(*series, self.quota.is_used());
+        }
+        for (position, labels) in (0..).zip(alive.iter().chain(&alive_histograms)) {
+            let series = target.members.series[members[labels] as usize];
+            self.quota.set_released(series, released.binary_search(&position).is_ok());
         }
         for labels in &alive {
             let column = target.column_of(members[labels]);
@@ -106,6 +115,9 @@ impl TenantHead {
     }
 
     fn adopt_last(&mut self, at: u32, series: &ExportedSeries) {
+        if let Some(standalone) = self.standalone.get(at) {
+            self.quota.set_released(standalone.id(), series.is_released);
+        }
         if let Some(last) = &series.last {
             self.standalone.get_mut(at).advance_to(last.clone());
         }

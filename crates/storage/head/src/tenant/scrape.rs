@@ -1,5 +1,6 @@
 //! Appends scrapes.
 
+mod admission;
 mod end;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -60,9 +61,11 @@ impl Scrape<'_, '_, '_> {
         if !rest.is_empty() {
             return Err(RecordResult::malformed("the row has trailing bytes"));
         }
-        let present = present.map_or_else(|| Bits::below(count), |words| Bits::from_words(&words));
+        let mut present = present.map_or_else(|| Bits::below(count), |words| Bits::from_words(&words));
         self.check_slots(count)?;
         self.claim_tick();
+        answer.lacks_series = layout.lacks_series;
+        self.admit_released(&layout, &mut present, &mut answer);
         if self.row.becomes_reference {
             self.target.put_reference(layout.hash, &values);
         }
@@ -189,9 +192,10 @@ impl Scrape<'_, '_, '_> {
             }
             _ => self.tenant.families(&definition.families),
         };
-        let slots = self.members_of(kept, definition, answer)?;
+        let (slots, waits_for_room) = self.members_of(kept, definition, answer)?;
         if answer.refused_series > 0 {
-            refused_tick = Some(self.row.tick_ms);
+            // The shard has room by the next tick, unless the tenant has reached a limit.
+            refused_tick = Some(self.row.tick_ms).filter(|_| !waits_for_room);
         }
         // A layout that is defined again keeps its reference rows.
         let references = known.map_or_else(Vec::new, |known| known.references.clone());
@@ -214,13 +218,14 @@ impl Scrape<'_, '_, '_> {
             && layout.refused_tick.is_none_or(is_due)
     }
 
-    /// The members of a layout's slots: those that are kept, and those of a definition, which are added if they are new.
+    /// The members of a layout's slots: those that are kept, and those of a definition, which are added if they are new. And
+    /// whether some of these wait for room.
     fn members_of(
         &mut self,
         kept: Vec<u32>,
         definition: &LayoutDefinition,
         answer: &mut RecordResult,
-    ) -> Result<Vec<u32>, RecordResult> {
+    ) -> Result<(Vec<u32>, bool), RecordResult> {
         let distinct: HashSet<&Labels> = definition.series.iter().collect();
         if distinct.len() != definition.series.len() {
             return Err(RecordResult::malformed("a layout has a duplicate series"));
@@ -235,21 +240,8 @@ impl Scrape<'_, '_, '_> {
         if found.iter().flatten().any(|member| taken.contains(member)) {
             return Err(RecordResult::malformed("a layout has a duplicate series"));
         }
-        for (labels, found) in definition.series.iter().zip(found) {
-            slots.push(match (found, &self.row.refuse_new_series) {
-                (Some(member), _) => member,
-                (None, None) => {
-                    answer.new_series += 1;
-                    self.tenant.new_member(self.target, self.at, &definition.common, labels)
-                }
-                (None, Some(why)) => {
-                    answer.refused_series += 1;
-                    answer.reason = Some(why.clone());
-                    NONE
-                }
-            });
-        }
-        Ok(slots)
+        let waits_for_room = self.add_members(definition, found, &mut slots, answer);
+        Ok((slots, waits_for_room))
     }
 
     /// The member for each series of a definition, if the target has one.

@@ -34,8 +34,11 @@ impl ProcessBackend {
     /// Stores samples of any age.
     async fn store_past(&self, tenant: &TenantId, series: PushedBatch) -> Result<(), WriteError> {
         let writer = self.writer.as_ref().expect("a ruler has a writer");
-        let options =
-            WriteOptions { out_of_order_window: Duration::MAX, pairs: PairLabels { cluster: "", replica: "" } };
+        let options = WriteOptions {
+            out_of_order_window: Duration::MAX,
+            rate: 0.0,
+            pairs: PairLabels { cluster: "", replica: "" },
+        };
         match writer.write(tenant, Written { series, ..Written::default() }, options).await?.first() {
             Some(rejection) => Err(WriteError::Invalid(format!("results were rejected: {}", rejection.reason))),
             None => Ok(()),

@@ -3,12 +3,16 @@
 use api::Notice;
 use bucket::BucketProbe;
 use cluster_status::ClusterStatus;
+use model::TenantId;
+use proto::quota::{ReachedReply, ReachedRequest};
 
 use super::LEADER_LIMIT;
 use crate::backend::ProcessBackend;
 
 /// One block is uploaded at a time. More than one waits only if the bucket fails.
 const USUAL_CUTS: u32 = 1;
+/// How many reached limits of a tenant are named.
+const SHOWN_LIMITS: usize = 3;
 
 impl ProcessBackend {
     /// The problems of this process and its cluster.
@@ -31,6 +35,26 @@ impl ProcessBackend {
         }
         let all = public.into_iter().map(|text| (text, true)).chain(problems.into_iter().map(|text| (text, false)));
         all.map(|(text, is_public)| Notice { text, since: None, is_public }).chain(self.import.get()).collect()
+    }
+
+    /// The series limits that a tenant has reached.
+    pub(super) async fn reached_limits(&self, tenant: &TenantId) -> Vec<Notice> {
+        let has_limits = self.querier.is_some() && self.tenants.of(tenant).limits_series();
+        let Some(map) = self.client.state().shard_map.clone().filter(|_| has_limits) else { return Vec::new() };
+        let shard = map.home_shard_of(tenant);
+        let request = || ReachedRequest { shard: shard.0, tenant: tenant.to_string() };
+        let asked = self
+            .client
+            .ask_quotas(shard, LEADER_LIMIT, |mut leader| async move { leader.reached_limits(request()).await });
+        let texts = match asked.await {
+            Ok(ReachedReply { refusals }) => {
+                let more = refusals.len().checked_sub(SHOWN_LIMITS).filter(|more| *more > 0);
+                let shown = refusals.iter().take(SHOWN_LIMITS).map(|why| format!("New series are refused: {why}."));
+                shown.chain(more.map(|more| format!("{more} more limits are reached."))).collect()
+            }
+            Err(error) => vec![format!("The use of the tenant's limits is not known: {error}.")],
+        };
+        texts.into_iter().map(|text| Notice { text, since: None, is_public: true }).collect()
     }
 }
 

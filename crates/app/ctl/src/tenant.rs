@@ -1,0 +1,110 @@
+//! Shows and changes the settings of tenants.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use clap::Subcommand;
+use model::TenantId;
+use serde_json::json;
+use shared_state::{SharedState, StateError};
+use stdx::CpuPool;
+use tenant_settings::{Layer, Source, Stored};
+
+use crate::cluster::ORDER_LIMIT;
+use crate::deletions::tenant;
+use crate::output::CommandOutput;
+use crate::{BucketSettings, Cluster, Table};
+
+/// The commands of `ringwood ctl tenant`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum TenantCommand {
+    /// Show the settings that are set, and where each comes from.
+    Show {
+        /// Show all that apply to this tenant. Default: the defaults, and the overrides of each tenant.
+        #[arg(long, value_parser = tenant)]
+        tenant: Option<TenantId>,
+    },
+    /// Set settings. They replace those of --tenants.file with the same keys.
+    Set {
+        /// A setting in YAML, such as 'max_global_series_per_user: 100000'.
+        #[arg(value_name = "SETTING", required = true, value_parser = setting)]
+        settings: Vec<Layer>,
+        /// Tenant of the settings. Default: the defaults of all tenants.
+        #[arg(long, value_parser = tenant)]
+        tenant: Option<TenantId>,
+    },
+    /// Remove settings that `ctl tenant set` has set.
+    Unset {
+        /// The name of a setting.
+        #[arg(value_name = "KEY", required = true)]
+        keys: Vec<String>,
+        /// Tenant of the settings. Default: the defaults of all tenants.
+        #[arg(long, value_parser = tenant)]
+        tenant: Option<TenantId>,
+    },
+}
+
+fn setting(text: &str) -> Result<Layer, String> {
+    Layer::parse(text).map_err(|mistakes| format!("{mistakes}; a setting is written as 'key: value'"))
+}
+
+pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<CommandOutput, String> {
+    // Clusters that keep their shared state in the bucket have no settings of tenants.
+    let unused = crate::open("memory://", &BucketSettings { settings: Vec::new() })?;
+    let state = SharedState::new(Arc::new(cluster.client.clone()), &unused, CpuPool::inline(), cluster.clock.clone());
+    let state = state.with_limit(ORDER_LIMIT);
+    let failed = |error: StateError| format!("the settings of tenants: {error}");
+    let shown = match command {
+        TenantCommand::Show { tenant } => tenant,
+        TenantCommand::Set { settings, tenant } => {
+            let set = |layer: &mut Layer| settings.iter().for_each(|setting| layer.extend(setting));
+            tenant_settings::change(&state, Source::Command, |it| it.edit(tenant.as_ref(), set))
+                .await
+                .map_err(failed)?;
+            tenant
+        }
+        TenantCommand::Unset { keys, tenant } => {
+            let mut set =
+                Stored::read(&state).await.map_err(failed)?.command.layer(tenant.as_ref()).cloned().unwrap_or_default();
+            if let Some(key) = keys.iter().collect::<BTreeSet<_>>().into_iter().find(|key| !set.remove(key)) {
+                return Err(format!("{key} was not set by this command for {}", whose(tenant.as_ref())));
+            }
+            let unset = |layer: &mut Layer| keys.iter().for_each(|key| _ = layer.remove(key));
+            tenant_settings::change(&state, Source::Command, |it| it.edit(tenant.as_ref(), unset))
+                .await
+                .map_err(failed)?;
+            tenant
+        }
+    };
+    Ok(show(&Stored::read(&state).await.map_err(failed)?, shown.as_ref()))
+}
+
+fn whose(tenant: Option<&TenantId>) -> String {
+    tenant.map_or_else(|| "the defaults".to_owned(), |tenant| format!("tenant {tenant}"))
+}
+
+fn show(stored: &Stored, only: Option<&TenantId>) -> CommandOutput {
+    let all: BTreeSet<_> = stored.file.tenants().chain(stored.command.tenants()).map(Some).chain([None]).collect();
+    let (mut table, mut data) = (Table::new(&["TENANT", "SETTING", "VALUE", "FROM"]), Vec::new());
+    for tenant in if only.is_some() { BTreeSet::from([only]) } else { all } {
+        let mut settings = BTreeMap::new();
+        for (source, is_default, layer) in stored.layers(tenant) {
+            if only.is_some() || is_default == tenant.is_none() {
+                settings.extend(layer.entries().map(|(key, value)| (key, (value, source, is_default))));
+            }
+        }
+        let name = tenant.map(TenantId::as_str);
+        for (key, (value, source, is_default)) in settings {
+            data.push(json!({"tenant": name, "setting": key, "value": value, "source": source.name(), "isDefault": is_default}));
+            let from = if is_default { format!("defaults of {}", source.name()) } else { source.name().to_owned() };
+            let mut first = vec![name.unwrap_or("(defaults)").to_owned(), key.to_owned(), from];
+            for line in value.lines() {
+                let mut row = std::mem::replace(&mut first, vec![String::new(); 3]);
+                row.insert(2, line.to_owned());
+                table.row(row);
+            }
+        }
+    }
+    let text = if data.is_empty() { "no setting is set\n".to_owned() } else { table.to_text() };
+    CommandOutput::good(json!({"settings": data}), text)
+}

@@ -1,0 +1,73 @@
+//! Keeps the settings of `--tenants.file` in meta, while this ingester leads it.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ingester::Ingester;
+use telemetry::Gauge;
+use tenant_settings::{Document, Source};
+
+use crate::process::Process;
+
+/// How often the file is read.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// The last valid content of the file.
+pub(super) struct TenantsFile {
+    path: PathBuf,
+    bytes: Vec<u8>,
+    document: Document,
+}
+
+impl TenantsFile {
+    /// # Errors
+    /// If it can't be read, or has mistakes.
+    pub(super) fn read(path: &Path) -> Result<Self, String> {
+        let mut file = Self { path: path.to_owned(), bytes: Vec::new(), document: Document::default() };
+        file.read_again().map(|_| file)
+    }
+
+    /// Returns whether it has changed.
+    fn read_again(&mut self) -> Result<bool, String> {
+        let failed = |why: String| format!("--tenants.file: {}: {why}", self.path.display());
+        let bytes = std::fs::read(&self.path).map_err(|error| failed(error.to_string()))?;
+        if bytes == self.bytes {
+            return Ok(false);
+        }
+        self.document = Document::parse(&bytes).map_err(failed)?;
+        self.bytes = bytes;
+        Ok(true)
+    }
+
+    pub(super) fn follow(mut self, process: &Process, ingester: Arc<Ingester>) {
+        let help = "Whether --tenants.file was valid when it was last read.";
+        let is_valid: Gauge = process.registry.register("tenants_file_valid", help, Gauge::default());
+        let (state, clock) = (process.shared_state(ingester.client()), process.clock.clone());
+        process.tasks.spawn_until_stopped("tenants-file", async move {
+            let (mut is_stored, mut logged) = (false, None);
+            loop {
+                let read = self.read_again();
+                is_valid.set(read.is_ok().into());
+                is_stored &= read != Ok(true) && ingester.leads_meta();
+                let mut failure = read.err();
+                if !is_stored && ingester.leads_meta() {
+                    match tenant_settings::change(&state, Source::File, |it| it.clone_from(&self.document)).await {
+                        Ok(is_changed) => {
+                            is_stored = true;
+                            if is_changed {
+                                tracing::info!(file = %self.path.display(), "the settings of tenants have changed");
+                            }
+                        }
+                        Err(error) => failure = failure.or(Some(error.to_string())),
+                    }
+                }
+                if let Some(why) = failure.as_ref().filter(|why| logged.as_ref() != Some(*why)) {
+                    tracing::error!(why, "can't apply the settings of tenants; the previous ones stay active");
+                }
+                logged = failure;
+                clock.sleep_about(INTERVAL).await;
+            }
+        });
+    }
+}

@@ -1,0 +1,140 @@
+//! How many more series a shard may admit for each limit of a tenant.
+
+use std::sync::Arc;
+
+use model::{LabelsRef, METRIC_NAME, MatchOp, Matcher};
+use proto::quota::{self, Room};
+
+use crate::segment::SegmentError;
+use crate::slot_export::damaged;
+
+/// How many metrics a shard adds to its list between two rounds. Series of further ones wait for the next.
+const MAX_ADDED_METRICS: u32 = 10_000;
+
+/// The rooms of a grant, less what was taken.
+#[derive(Clone, Debug)]
+pub(super) struct Rooms {
+    pub(super) granted: quota::Rooms,
+    /// The matchers of each of its selectors.
+    selectors: Arc<[Vec<Matcher>]>,
+}
+
+/// The outcome of taking room for a series.
+pub(super) enum Taken<'a> {
+    /// The series has room. `is_low`: little is left.
+    Room { is_low: bool },
+    /// This shard has no room, but others may have some.
+    NotHere,
+    /// The tenant had reached a limit at the last round: its setting, and the message.
+    Refused(&'static str, &'a str),
+}
+
+/// Which room of a grant.
+#[derive(Clone, Copy)]
+enum Place {
+    Total,
+    Selector(usize),
+    Metric(usize),
+}
+
+impl Place {
+    fn setting(self) -> &'static str {
+        match self {
+            Self::Total => "max_global_series_per_user",
+            Self::Selector(_) => "max_global_series_per_selector",
+            Self::Metric(_) => "max_global_series_per_metric",
+        }
+    }
+}
+
+impl Rooms {
+    pub(super) fn new(granted: quota::Rooms) -> Result<Self, SegmentError> {
+        if !granted.metrics.is_sorted_by(|a, b| a.metric < b.metric) {
+            return Err(damaged("the rooms of metrics are not sorted"));
+        }
+        let selectors = granted.selectors.iter().map(|room| matchers_from_proto(&room.matchers));
+        Ok(Self { selectors: selectors.collect::<Result<_, _>>().map_err(damaged)?, granted })
+    }
+
+    /// Makes them the rooms of no limits, so that nothing is taken from them.
+    pub(super) fn outdate(&mut self) {
+        self.granted.limits = 0;
+    }
+
+    /// Takes room for a series from all limits that apply to it, or from none.
+    pub(super) fn take(&mut self, labels: LabelsRef<'_>, is_scraped: bool) -> Taken<'_> {
+        let want = |room: &mut Room| *(if is_scraped { &mut room.reserved } else { &mut room.wanted }) += 1;
+        let matches =
+            |matchers: &[Matcher]| matchers.iter().all(|it| it.matches(labels.get(it.name()).unwrap_or_default()));
+        let selectors = (0..self.selectors.len()).filter(|at| matches(&self.selectors[*at])).map(Place::Selector);
+        let mut places: Vec<Place> = self.granted.total.iter().map(|_| Place::Total).chain(selectors).collect();
+        let mut is_listed = true;
+        if let Some(room) = self.granted.per_metric {
+            let place = self.place_of_metric(labels.get(METRIC_NAME).unwrap_or_default(), room);
+            is_listed = place.is_some();
+            places.extend(place);
+        }
+        if let Some(place) = places.iter().copied().find(|place| !self.room(*place).refusal.is_empty()) {
+            want(self.room(place));
+            return Taken::Refused(place.setting(), &self.room(place).refusal);
+        }
+        if !is_listed || places.iter().any(|place| self.room(*place).left == 0) {
+            places.into_iter().for_each(|place| want(self.room(place)));
+            return Taken::NotHere;
+        }
+        let mut is_low = false;
+        for place in places {
+            let room = self.room(place);
+            (room.left, room.reserved) = (room.left - 1, room.reserved.saturating_sub(is_scraped.into()));
+            is_low |= room.left < room.low;
+        }
+        Taken::Room { is_low }
+    }
+
+    /// The room of a metric, which is added with `left` if it is not listed; `None` if too many were added.
+    fn place_of_metric(&mut self, metric: &str, left: u64) -> Option<Place> {
+        let at = match self.granted.metrics.binary_search_by(|room| room.metric.as_str().cmp(metric)) {
+            Ok(at) => at,
+            Err(_) if self.granted.added_metrics >= MAX_ADDED_METRICS => return None,
+            Err(at) => {
+                self.granted.added_metrics += 1;
+                self.granted
+                    .metrics
+                    .insert(at, Room { metric: metric.to_owned(), left, low: left / 2, ..Room::default() });
+                at
+            }
+        };
+        Some(Place::Metric(at))
+    }
+
+    fn room(&mut self, place: Place) -> &mut Room {
+        match place {
+            Place::Total => self.granted.total.get_or_insert_default(),
+            Place::Selector(at) => &mut self.granted.selectors[at],
+            Place::Metric(at) => &mut self.granted.metrics[at],
+        }
+    }
+}
+
+/// A matcher as messages have it.
+pub fn matcher_to_proto(matcher: &Matcher) -> quota::Matcher {
+    quota::Matcher {
+        operator: matcher.op().as_str().to_owned(),
+        name: matcher.name().to_owned(),
+        value: matcher.value().to_owned(),
+    }
+}
+
+/// The matchers of a message.
+///
+/// # Errors
+/// Which one is invalid.
+pub fn matchers_from_proto(matchers: &[quota::Matcher]) -> Result<Vec<Matcher>, String> {
+    let one = |quota::Matcher { operator, name, value }: &quota::Matcher| {
+        let all = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex];
+        let op = all.into_iter().find(|op| op.as_str() == operator);
+        op.and_then(|op| Matcher::new(op, name, value).ok())
+            .ok_or_else(|| format!("{name}{operator}{value:?} is no matcher"))
+    };
+    matchers.iter().map(one).collect()
+}

@@ -1,0 +1,201 @@
+//! Finds the active series of a tenant, and counts them.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use foldhash::fast::RandomState;
+use index::{PairId, Postings, RoaringBitmap};
+use model::{METRIC_NAME, Matcher, SeriesHash, Slot, TargetId, TenantId, TimeRange, Timestamp};
+use proto::quota::Growth;
+use record::REPORT_SERIES;
+use series::Chunk;
+
+use super::reading::Reading;
+use crate::members::NONE;
+use crate::quota::to_gaps;
+use crate::segment::SegmentError;
+use crate::standalone::StandaloneSeries;
+use crate::target::Target;
+use crate::tenant::{Place, TenantHead, labels_of};
+use crate::view::HeadView;
+
+/// For how many intervals after a split the series that went to other parts stay active here, so that those parts can continue them.
+const SPLIT_INTERVALS: i64 = 3;
+/// Fewer new series than one in this many are the usual churn.
+const NOTABLE_GROWTH: u64 = 20;
+/// How many series are looked at to find the label with the most values.
+const LABEL_SAMPLE: usize = 2_000;
+
+/// Tells by the slot that a target or series has among all slots whether it still belongs to the shard.
+pub type IsOwn<'a> = &'a dyn Fn(Slot) -> bool;
+
+/// Some series of a tenant in a view.
+#[derive(Clone, Debug, Default)]
+pub struct Census {
+    head: Arc<TenantHead>,
+    series: RoaringBitmap,
+}
+
+/// The series of an earlier census, without their head.
+#[derive(Clone, Debug, Default)]
+pub struct EarlierSeries(RoaringBitmap);
+
+impl HeadView {
+    /// The series of a tenant that count for its limits. Cheap.
+    pub fn counted_series(&self, tenant: &TenantId) -> Census {
+        let head = self.0.tenants.get(tenant).cloned().unwrap_or_default();
+        Census { series: head.matching(&[]) - &*head.quota.released, head }
+    }
+
+    /// Those of them with a sample since a time, in ms, that have not moved away and are no report series. Without `is_own`, none has. Walks over all series.
+    ///
+    /// # Errors
+    /// If data are damaged.
+    pub fn active_series(
+        &self,
+        tenant: &TenantId,
+        since_ms: i64,
+        is_own: Option<IsOwn<'_>>,
+    ) -> Result<Census, SegmentError> {
+        let Census { head, mut series } = self.counted_series(tenant);
+        series -= head.report_series();
+        let late = head.quota.late_since(since_ms);
+        let is_late = |series: u32| late.is_some_and(|late| late.contains(series));
+        let is_recent = |series: StandaloneSeries<'_>| series.last().is_some_and(|last| last.time >= since_ms);
+        let range = TimeRange::new(Timestamp(since_ms), Timestamp::MAX);
+        let mut reading = Reading::new(head.clone(), self.0.granules.clone(), range).newest_only();
+        let (mut chunks, mut samples) = (Vec::<Chunk>::new(), series::Samples::new());
+        for target in head.targets.iter().flatten() {
+            let is_here = is_own.is_none_or(|is_own| is_own(ring::slot_of_target(target.id, target.part)));
+            let is_scraped = target.last_time.is_some_and(|last| last >= since_ms);
+            for (member, id) in (0u32..).zip(target.members.series.iter().copied()).filter(|(_, id)| *id != NONE) {
+                if is_here && is_scraped && is_alive(target, member) || !series.contains(id) {
+                    continue;
+                }
+                let mut has_sample = || -> Result<bool, SegmentError> {
+                    if target.members.timed.get(&member).and_then(|at| head.standalone.get(*at)).is_some_and(is_recent)
+                    {
+                        return Ok(true);
+                    }
+                    if !is_scraped || target.members.dormant.get(&member).is_some_and(|last| *last < since_ms) {
+                        return Ok(false);
+                    }
+                    chunks.clear();
+                    reading.read(id, &mut chunks)?;
+                    let read = series::Series { labels: model::Labels::empty(), chunks: std::mem::take(&mut chunks) };
+                    read.read(range, &mut samples).map_err(|error| SegmentError::Damaged(error.to_string()))?;
+                    chunks = read.chunks;
+                    Ok(!samples.is_empty())
+                };
+                if !(is_here && (is_late(id) || has_sample()?) && !head.is_split_off(target, member)) {
+                    series.remove(id);
+                }
+            }
+        }
+        for pushed in head.standalone.iter().filter(|series| series.is_pushed()) {
+            let is_here =
+                |is_own: IsOwn<'_>| is_own(ring::slot_of_series(tenant, &labels_of(&head.index, pushed.pairs())));
+            if !((is_recent(pushed) || is_late(pushed.id())) && is_own.is_none_or(is_here)) {
+                series.remove(pushed.id());
+            }
+        }
+        Ok(Census { head, series })
+    }
+
+    /// The series that count in the part `parent` of a target, and belong to `part` of `parts`.
+    pub fn continued_series(
+        &self,
+        tenant: &TenantId,
+        (id, parent): (TargetId, u32),
+        (part, parts): (u32, u32),
+    ) -> Vec<SeriesHash> {
+        let Some(head) = self.0.tenants.get(tenant) else { return Vec::new() };
+        let Some(target) = head.by_target.get(&(id, parent)).and_then(|at| head.targets[*at as usize].as_ref()) else {
+            return Vec::new();
+        };
+        let members = (0u32..).zip(&target.members.series);
+        let counted = members.filter(|(_, series)| **series != NONE && !head.quota.released.contains(**series));
+        let labels = counted.map(|(member, _)| target.members.labels(member, &head.index));
+        labels.filter(|labels| ring::part_of(labels, parts) == part).map(|labels| labels.series_hash()).collect()
+    }
+}
+
+/// Whether a member has a sample in the newest row.
+fn is_alive(target: &Target, member: u32) -> bool {
+    let column = target.members.columns[member as usize];
+    column != NONE && target.alive.contains(column as usize) || target.alive_histograms.contains(&member)
+}
+
+impl TenantHead {
+    /// The report series of all targets: of each, the last members with their names.
+    fn report_series(&self) -> RoaringBitmap {
+        let named = REPORT_SERIES.iter().flat_map(|name| self.index.series_with(METRIC_NAME, name).to_set());
+        let member = |series: u32| match self.series.get(series)? {
+            Place::Member { target, member } => Some((target, member, series)),
+            Place::Standalone(_) | Place::Free => None,
+        };
+        let mut members: Vec<_> = named.filter_map(member).collect();
+        members.sort_unstable();
+        let by_target = members.chunk_by(|a, b| a.0 == b.0);
+        by_target
+            .flat_map(|members| members.iter().rev().take(REPORT_SERIES.len()))
+            .map(|(.., series)| *series)
+            .collect()
+    }
+
+    /// Whether a member belongs to another part of its target, which has had the time to continue it.
+    fn is_split_off(&self, target: &Target, member: u32) -> bool {
+        let continued_by =
+            target.parts_since.map(|since| since.saturating_add(target.interval_ms.saturating_mul(SPLIT_INTERVALS)));
+        continued_by.is_some_and(|time| target.ticks.newest() >= Some(time))
+            && ring::part_of(&target.members.labels(member, &self.index), target.parts) != target.part
+    }
+}
+
+impl Census {
+    /// The number of series.
+    pub fn count(&self) -> u64 {
+        self.series.len()
+    }
+
+    /// Those that pass all matchers.
+    pub fn matching(&self, matchers: &[Matcher]) -> Self {
+        Self { head: self.head.clone(), series: self.head.matching(matchers) & &self.series }
+    }
+
+    /// The values that a label has among the series, ascending, each with its number of series.
+    pub fn by_value<'a>(&'a self, label: &'a str) -> impl Iterator<Item = (&'a str, u64)> {
+        let values =
+            self.head.index.labels().find(|(name, _)| *name == label).into_iter().flat_map(|(_, values)| values);
+        let count = |postings: &Postings| postings.to_set().intersection_len(&self.series);
+        values.map(move |(value, postings)| (value, count(postings))).filter(|(_, count)| *count > 0)
+    }
+
+    /// The series that count but are not among these, for [`proto::quota::Collect::released`].
+    pub fn others(&self) -> Vec<u32> {
+        to_gaps(&(self.head.matching(&[]) - &*self.head.quota.released - &self.series))
+    }
+
+    /// The series, for a later comparison.
+    pub fn keep(&self) -> EarlierSeries {
+        EarlierSeries(self.series.clone())
+    }
+
+    /// What has grown most since an earlier census; if the series have hardly grown, what is largest. `None` if there are no series.
+    pub fn growth(&self, earlier: &EarlierSeries) -> Option<Growth> {
+        let added = Self { head: self.head.clone(), series: &self.series - &earlier.0 };
+        let grown = if added.count() * NOTABLE_GROWTH < self.count() { self } else { &added };
+        let (metric, count) = grown.by_value(METRIC_NAME).max_by_key(|(_, count)| *count)?;
+        let of_metric = self.head.index.series_with(METRIC_NAME, metric).to_set() & &grown.series;
+        let mut pairs: Vec<PairId> = Vec::new();
+        let step = (count as usize).div_ceil(LABEL_SAMPLE);
+        of_metric.iter().step_by(step).for_each(|series| self.head.add_pairs(series, &mut pairs));
+        pairs.sort_unstable();
+        pairs.dedup();
+        let mut values: HashMap<&str, u64, RandomState> = HashMap::default();
+        let names = pairs.into_iter().map(|id| &*self.head.index.pair(id).name).filter(|name| *name != METRIC_NAME);
+        names.for_each(|name| *values.entry(name).or_default() += 1);
+        let label = values.into_iter().max_by_key(|(name, count)| (*count, *name)).map_or("", |(name, _)| name);
+        Some(Growth { metric: metric.to_owned(), label: label.to_owned(), series: count })
+    }
+}

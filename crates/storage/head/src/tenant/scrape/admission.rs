@@ -1,0 +1,113 @@
+//! Admits the series of a scrape that are new, or were released.
+
+use std::sync::Arc;
+
+use model::Labels;
+use record::{LayoutDefinition, REPORT_SERIES, RecordResult, WAITS_FOR_ROOM};
+
+use super::Scrape;
+use crate::bits::Bits;
+use crate::members::NONE;
+use crate::quota::{Admitted, Candidate};
+use crate::target::Layout;
+
+impl Scrape<'_, '_, '_> {
+    /// Appends the member of each series of a definition to `slots`: the one that was found, a new one, or `NONE` if it is refused.
+    /// Returns whether some wait for room.
+    pub(super) fn add_members(
+        &mut self,
+        definition: &LayoutDefinition,
+        found: Vec<Option<u32>>,
+        slots: &mut Vec<u32>,
+        answer: &mut RecordResult,
+    ) -> bool {
+        let LayoutDefinition { common, series, .. } = definition;
+        let has_limits = self.row.limits.are_set();
+        // A scraper puts its report series behind those of the page, which may have the same names.
+        let is_report =
+            |at: &usize| REPORT_SERIES.contains(&common.get(model::METRIC_NAME).unwrap_or(series[*at].metric()));
+        let reports: Vec<usize> =
+            (0..series.len()).rev().filter(|at| has_limits && is_report(at)).take(REPORT_SERIES.len()).collect();
+        let mut waits_for_room = false;
+        for (at, (labels, found)) in series.iter().zip(found).enumerate() {
+            let admitted = match (found, &self.row.refuse_new_series) {
+                (Some(member), _) => {
+                    slots.push(member);
+                    continue;
+                }
+                (None, Some(why)) => Err(why.clone()),
+                (None, None) if !has_limits || reports.contains(&at) => Ok(None),
+                (None, None) => self.admit(&Labels::from_pairs(common.iter().chain(labels.iter())), answer).map(Some),
+            };
+            slots.push(match admitted {
+                Ok(admitted) => self.add_member(common, labels, admitted, answer),
+                Err(why) => {
+                    waits_for_room |= *why == *WAITS_FOR_ROOM;
+                    refuse(why, answer);
+                    NONE
+                }
+            });
+        }
+        waits_for_room
+    }
+
+    /// Adds a member. If the tenant has series limits, it counts only if it was admitted.
+    fn add_member(
+        &mut self,
+        common: &Labels,
+        own: &Labels,
+        admitted: Option<Admitted>,
+        answer: &mut RecordResult,
+    ) -> u32 {
+        answer.new_series += 1;
+        let member = self.tenant.new_member(self.target, self.at, common, own);
+        let (series, quota) = (self.target.members.series[member as usize], &mut self.tenant.quota);
+        match admitted {
+            Some(admitted) => quota.count(series, admitted),
+            None => quota.set_released(series, quota.is_enforced(&self.row.limits)),
+        }
+        member
+    }
+
+    /// Admits the released series that have a value in the row. Those that are refused lose their values.
+    pub(super) fn admit_released(&mut self, layout: &Layout, present: &mut Bits, answer: &mut RecordResult) {
+        let (released, members) = (&self.tenant.quota.released, &self.target.members);
+        if released.is_empty() {
+            return;
+        }
+        let with_values = present.iter().filter_map(|slot| Some((slot, *layout.slots.get(slot)?)));
+        let is_released = |member: u32| member != NONE && released.contains(members.series[member as usize]);
+        let returning: Vec<(usize, u32)> = with_values.filter(|(_, member)| is_released(*member)).collect();
+        let (mut refused, mut reports) = (Bits::default(), 0);
+        for (slot, member) in returning.into_iter().rev() {
+            let mut pairs = self.target.members.pairs(member).map(|id| self.tenant.index.pair(id));
+            let is_report =
+                pairs.any(|pair| *pair.name == *model::METRIC_NAME && REPORT_SERIES.contains(&&*pair.value));
+            drop(pairs);
+            if is_report && reports < REPORT_SERIES.len() {
+                reports += 1;
+                continue;
+            }
+            match self.admit(&self.target.members.labels(member, &self.tenant.index), answer) {
+                Ok(admitted) => self.tenant.quota.count(self.target.members.series[member as usize], admitted),
+                Err(why) => {
+                    refuse(why, answer);
+                    refused.insert(slot);
+                }
+            }
+        }
+        if !refused.is_empty() {
+            *present = present.without(&refused);
+        }
+    }
+
+    fn admit(&mut self, labels: &Labels, answer: &mut RecordResult) -> Result<Admitted, Arc<str>> {
+        let candidate = Candidate { labels: labels.borrowed(), time_ms: self.row.timestamp_ms, is_scraped: true };
+        self.tenant.quota.admit(candidate, &self.row.limits, answer)
+    }
+}
+
+fn refuse(why: Arc<str>, answer: &mut RecordResult) {
+    answer.refused_series += 1;
+    answer.reason = Some(why);
+}

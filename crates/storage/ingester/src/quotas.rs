@@ -1,0 +1,185 @@
+//! Applies the limits of tenants: docs/adr/0014-series-limits.md.
+//!
+//! The leader of a shard writes the limits into its entries. When a shard lacks room, its leader asks the leader of the tenant's home
+//! shard for a [`round`], which takes the [`steps`] in all shards of the tenant.
+
+mod divide;
+mod rate;
+mod round;
+mod service;
+mod steps;
+pub(crate) mod usage;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::{Client, TENANT_LIMITS};
+use model::TenantId;
+use parking_lot::Mutex;
+use proto::entry::record::Record as Body;
+use proto::{entry, quota};
+use record::SeriesLimits;
+use stdx::{Clock, Tasks};
+use telemetry::{Counter, Family, Registry};
+use tenant_settings::{Settings, Tenants};
+use xxhash_rust::xxh3::Xxh3;
+
+pub(crate) use self::service::QuotaService;
+
+use self::rate::Rates;
+use self::round::Coordinators;
+use self::usage::Usage;
+
+/// How long a node waits for a round that it has asked for.
+const ROUND_LIMIT: Duration = Duration::from_secs(30);
+/// The pause before a node asks again after a failed round.
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// The limits of tenants on one node. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Quotas(Arc<Inner>);
+
+struct Inner {
+    tenants: Tenants,
+    client: Client,
+    clock: Clock,
+    tasks: Tasks,
+    /// The tenants for which this node waits for a round.
+    asking: Mutex<BTreeMap<TenantId, Asking>>,
+    coordinators: Coordinators,
+    rates: Rates,
+    usage: Usage,
+    stored_samples: Family<[(&'static str, String); 1], Counter>,
+    refused_series: Family<[(&'static str, String); 2], Counter>,
+    rounds: Family<[(&'static str, &'static str); 1], Counter>,
+}
+
+/// Whether a shard has lacked room again since the node has asked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Asking {
+    Once,
+    Again,
+}
+
+impl Quotas {
+    pub(crate) fn new(tenants: Tenants, client: Client, clock: Clock, tasks: Tasks, registry: &Registry) -> Self {
+        let help = "Samples of each tenant that the shards which this node leads have stored.";
+        let stored_samples = registry.register_family("tenant_stored_samples", help, ["tenant"], Family::default());
+        let help =
+            "How often a limit of a tenant has refused series in the shards that this node leads, by its setting.";
+        let refused_series =
+            registry.register_family("tenant_refused_series", help, ["tenant", "limit"], Family::default());
+        let help = "Rounds in which this node has divided the series limits of a tenant among its shards, by outcome.";
+        let rounds = registry.register_family("tenant_limit_rounds", help, ["outcome"], Family::default());
+        let (asking, coordinators, rates) = Default::default();
+        let usage = Usage::register(registry);
+        Self(Arc::new(Inner {
+            tenants,
+            client,
+            clock,
+            tasks,
+            asking,
+            coordinators,
+            rates,
+            usage,
+            stored_samples,
+            refused_series,
+            rounds,
+        }))
+    }
+
+    /// The limits for the verdicts of a tenant's records; `None` if it has none.
+    pub(crate) fn limits_of(&self, tenant: &str, feature_level: u32) -> Option<quota::Limits> {
+        if feature_level < TENANT_LIMITS {
+            return None;
+        }
+        let limits = match self.0.tenants.if_loaded(tenant) {
+            None => quota::Limits { series: SeriesLimits::Unknown.to_proto(), ..quota::Limits::default() },
+            Some(settings) => quota::Limits {
+                series: series_limits(&settings).to_proto(),
+                max_labels: settings.max_label_names_per_series,
+                max_name_bytes: settings.max_label_name_length,
+                max_value_bytes: settings.max_label_value_length,
+                continued: Vec::new(),
+            },
+        };
+        (limits != quota::Limits::default()).then_some(limits)
+    }
+
+    /// Counts the answers to records of a tenant, and asks for a round if the shard needs room.
+    pub(crate) fn note(&self, tenant: &str, answers: &[entry::RecordAnswer]) {
+        if let stored @ 1.. = answers.iter().map(|answer| u64::from(answer.stored)).sum() {
+            self.0.stored_samples.get_or_create(&[("tenant", tenant.to_owned())]).inc_by(stored);
+        }
+        for answer in answers.iter().filter(|answer| !answer.limit.is_empty()) {
+            let labels = [("tenant", tenant.to_owned()), ("limit", answer.limit.clone())];
+            self.0.refused_series.get_or_create(&labels).inc_by(answer.refused_series.into());
+        }
+        if let Some(tenant) = answers.iter().any(|answer| answer.needs_room).then(|| TenantId::new(tenant)).flatten() {
+            let mut asking = self.0.asking.lock();
+            if let Some(known) = asking.get_mut(&tenant) {
+                *known = Asking::Again;
+            } else {
+                asking.insert(tenant.clone(), Asking::Once);
+                self.0.tasks.spawn_until_stopped("tenant-limits", self.clone().ask_for_rounds(tenant));
+            }
+        }
+    }
+
+    async fn ask_for_rounds(self, tenant: TenantId) {
+        let Inner { client, clock, asking, .. } = &*self.0;
+        loop {
+            let home = client.state().shard_map.as_ref().map(|map| map.home_shard_of(&tenant));
+            if let Some(shard) = home {
+                let request = || quota::DivideRequest { shard: shard.0, tenant: tenant.to_string() };
+                let asked = client
+                    .ask_quotas(shard, ROUND_LIMIT, |mut leader| async move { leader.divide_limits(request()).await });
+                if let Err(error) = asked.await {
+                    tracing::debug!(%tenant, %error, "the series limits could not be divided yet");
+                    clock.sleep(RETRY_PAUSE).await;
+                }
+            }
+            let mut asking = asking.lock();
+            if asking.insert(tenant.clone(), Asking::Once) != Some(Asking::Again) {
+                asking.remove(&tenant);
+                return;
+            }
+        }
+    }
+
+    /// Replaces the verdicts that a client has sent by the series that each record continues.
+    pub(crate) async fn prepare(&self, records: &mut [entry::Record]) {
+        for record in records {
+            record.verdict = None;
+            let Some(Body::Scrape(scrape)) = &record.record else { continue };
+            let is_split_off =
+                scrape.part > 0 && scrape.definition.is_some() && scrape.kind() == entry::ScrapeKind::Row;
+            if is_split_off && self.0.tenants.if_loaded(&record.tenant).is_some_and(|it| it.limits_series()) {
+                let continued = steps::ask_parents(&self.0.client, record, scrape).await;
+                let limits = Some(quota::Limits { continued, ..quota::Limits::default() });
+                record.verdict = Some(entry::Verdict { limits, ..entry::Verdict::default() });
+            }
+        }
+    }
+
+    /// Counts pushed samples of a tenant. Returns how long it is above its rate; zero: the samples may be stored.
+    pub(crate) fn take_rate(&self, tenant: &TenantId, samples: u64) -> Duration {
+        self.0.rates.take(tenant, &self.0.tenants.of(tenant), samples, self.0.clock.now())
+    }
+}
+
+/// Identifies the series limits of a tenant.
+fn series_limits(settings: &Settings) -> SeriesLimits {
+    if !settings.limits_series() {
+        return SeriesLimits::None;
+    }
+    let mut hash = Xxh3::new();
+    hash.update(&settings.max_global_series_per_user.to_le_bytes());
+    hash.update(&settings.max_global_series_per_metric.to_le_bytes());
+    for (selector, limit) in &settings.max_global_series_per_selector {
+        hash.update(selector.text.as_bytes());
+        hash.update(&limit.to_le_bytes());
+    }
+    SeriesLimits::Hashed(hash.digest().max(2))
+}

@@ -1,0 +1,152 @@
+//! A round: collects the counts of a tenant from all its shards, and grants them what is left of its limits.
+//!
+//! Any number of nodes may coordinate rounds of a tenant at once: a shard takes part only in rounds with rising numbers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::{join_all, try_join_all};
+use model::{SLOT_COUNT, ShardId, TenantId};
+use parking_lot::Mutex;
+use proto::ingest::ingest_client::IngestClient;
+use proto::{ingest, quota};
+use record::SeriesLimits;
+use ring::{ShardMap, Stage};
+use tenant_settings::Settings;
+use tokio::time::Instant;
+use transport::RpcError;
+
+use super::divide::{limited_selectors, rooms};
+use super::{Inner, Quotas, series_limits};
+use crate::slots::unavailable;
+
+/// The shortest time between two rounds of a tenant.
+const PAUSE: Duration = Duration::from_millis(100);
+/// The timeout of a step in one shard.
+const STEP_LIMIT: Duration = Duration::from_secs(5);
+/// For how long a round's finding that a limit is reached holds, in ms.
+const FINAL_MS: i64 = 10_000;
+
+/// The last round of each tenant that this node has coordinated.
+#[derive(Default)]
+pub(super) struct Coordinators(Mutex<BTreeMap<TenantId, Arc<tokio::sync::Mutex<Last>>>>);
+
+#[derive(Default)]
+struct Last {
+    began: Option<Instant>,
+    /// The highest number of a round that is known.
+    number: u64,
+    failure: Option<RpcError>,
+}
+
+/// Returns after a round that has begun after this call. Concurrent calls share one.
+///
+/// # Errors
+/// If that round has failed.
+pub(super) async fn run(quotas: &Quotas, tenant: &TenantId) -> Result<(), RpcError> {
+    let (inner, asked) = (&*quotas.0, quotas.0.clock.now());
+    let last = inner.coordinators.0.lock().entry(tenant.clone()).or_default().clone();
+    let mut last = last.lock().await;
+    if last.began.is_none_or(|began| began < asked) {
+        inner.clock.sleep_until(last.began.map_or(asked, |began| began + PAUSE)).await;
+        let began = inner.clock.now();
+        let failure = coordinate(inner, tenant, &mut last).await.err();
+        inner.rounds.get_or_create(&[("outcome", if failure.is_some() { "failed" } else { "granted" })]).inc();
+        (last.began, last.failure) = (Some(began), failure);
+    }
+    last.failure.clone().map_or(Ok(()), Err)
+}
+
+async fn coordinate(inner: &Inner, tenant: &TenantId, last: &mut Last) -> Result<(), RpcError> {
+    let Inner { client, clock, tenants, .. } = inner;
+    let settings =
+        tenants.if_loaded(tenant.as_str()).ok_or_else(|| unavailable("the limits are not loaded".to_owned()))?;
+    let SeriesLimits::Hashed(limits) = series_limits(&settings) else { return Ok(()) };
+    let map = client.state().shard_map.clone().filter(|map| map.resizing.as_ref().is_none_or(|(it, _)| it != tenant));
+    let map = map.ok_or_else(|| unavailable("the tenant is being resized".to_owned()))?;
+    let shards = slots_by_shard(&map, tenant);
+    if last.failure.is_some() {
+        // While a round waits for a shard without a leader, the others can't use the room that they have.
+        let probe = |shard: ShardId| {
+            let read = move |leader| async move {
+                IngestClient::new(leader).read_index(ingest::ReadIndexRequest { shard: shard.0 }).await
+            };
+            client.ask_shard(shard, STEP_LIMIT, read)
+        };
+        try_join_all(shards.keys().copied().map(probe)).await?;
+    }
+    last.number = (last.number + 1).max(clock.wall_ms().unsigned_abs());
+    let (round, request) = (last.number, collect_request(&map, tenant, &settings, last.number));
+    let collect = async |(shard, slots): (&ShardId, &BTreeSet<u32>)| {
+        let request =
+            &quota::CollectRequest { shard: shard.0, own_slots: slots.iter().copied().collect(), ..request.clone() };
+        client
+            .ask_quotas(*shard, STEP_LIMIT, |mut leader| async move { leader.collect_quota(request.clone()).await })
+            .await
+    };
+    let collecting: Vec<_> = shards.iter().map(collect).collect();
+    let replies = join_all(collecting).await;
+    last.number = replies.iter().flatten().map(|reply| reply.later_round).fold(round, u64::max);
+    let is_collected =
+        |reply: &Result<quota::CollectReply, RpcError>| reply.as_ref().is_ok_and(|it| it.later_round == 0);
+    let collected: Vec<ShardId> =
+        shards.keys().zip(&replies).filter(|(_, reply)| is_collected(reply)).map(|(shard, _)| *shard).collect();
+    let counted =
+        replies.into_iter().collect::<Result<Vec<_>, _>>().and_then(|replies| match collected.len() == replies.len() {
+            true => Ok(replies),
+            false => Err(unavailable("a shard has taken part in a later round".to_owned())),
+        });
+    let common =
+        quota::Rooms { limits, slots: request.slots, final_until_ms: clock.wall_ms() + FINAL_MS, ..Default::default() };
+    let mut granted =
+        counted.as_ref().map(|counted| rooms(&settings, counted, &common)).unwrap_or_default().into_iter();
+    let grant = async |shard: ShardId, rooms: Option<quota::Rooms>| {
+        let request = &quota::GrantRequest {
+            shard: shard.0,
+            grant: Some(quota::Grant { tenant: tenant.to_string(), round, rooms }),
+        };
+        client
+            .ask_quotas(shard, STEP_LIMIT, |mut leader| async move { leader.grant_quota(request.clone()).await })
+            .await
+    };
+    let granting: Vec<_> = collected.into_iter().map(|shard| grant(shard, granted.next())).collect();
+    let grants = join_all(granting).await;
+    counted?;
+    grants.into_iter().try_for_each(|granted| granted.map(drop))
+}
+
+/// The shards that may have or admit series of a tenant, each with the tenant's slots that it owns or is being given.
+pub(super) fn slots_by_shard(map: &ShardMap, tenant: &TenantId) -> BTreeMap<ShardId, BTreeSet<u32>> {
+    let (slots, mut shards) = (map.slots_of(tenant.as_str()), BTreeMap::<ShardId, BTreeSet<u32>>::new());
+    if slots.count() == SLOT_COUNT {
+        // A shard keeps the room of such a tenant when it is given a slot, so it must take part in every round.
+        shards.extend(map.shards_in(Stage::Serving).map(|shard| (shard, BTreeSet::new())));
+    }
+    let moving =
+        map.moves.iter().filter(|it| slots.slot(tenant.as_str(), it.slot) == it.slot).map(|it| (it.to, it.slot));
+    for (shard, slot) in slots.iter(tenant).map(|slot| (map.shard_of(slot), slot)).chain(moving) {
+        shards.entry(shard).or_default().insert(slot.0.into());
+    }
+    shards
+}
+
+/// The fields of a request that are the same for all shards.
+fn collect_request(map: &ShardMap, tenant: &TenantId, settings: &Settings, round: u64) -> quota::CollectRequest {
+    let selector = |(selector, _): (&tenant_settings::Selector, u64)| quota::Selector {
+        matchers: selector.matchers.iter().map(head::matcher_to_proto).collect(),
+    };
+    quota::CollectRequest {
+        collect: Some(quota::Collect {
+            tenant: tenant.to_string(),
+            round,
+            last_move: map.last_move,
+            ..Default::default()
+        }),
+        slots: map.slots_of(tenant.as_str()).count().into(),
+        idle_ms: i64::try_from(settings.active_series_idle_timeout.as_millis()).unwrap_or(i64::MAX),
+        selectors: limited_selectors(settings).map(selector).collect(),
+        by_metric: settings.max_global_series_per_metric > 0,
+        ..Default::default()
+    }
+}

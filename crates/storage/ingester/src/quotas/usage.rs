@@ -1,0 +1,207 @@
+//! Counts the active series of each tenant in the shards that this node leads, for metrics and for messages.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use head::{Census, EarlierSeries, HeadView, SegmentError};
+use model::{ShardId, Slot, TenantId};
+use parking_lot::Mutex;
+use ring::TenantSlots;
+use telemetry::Registry;
+use tenant_settings::Settings;
+use tokio::time::Instant;
+
+use super::divide::limited_selectors;
+use super::round::slots_by_shard;
+use crate::replica::Replica;
+use crate::replicas::Replicas;
+
+/// The time between two counts.
+const INTERVAL: Duration = Duration::from_secs(15);
+/// Growth is measured against the series of this long ago, or of up to half of that more.
+const GROWTH_WINDOW: Duration = Duration::from_secs(600);
+/// The most values of a label for which a shard reports the series. The others are reported together.
+const MAX_ATTRIBUTED_VALUES: usize = 200;
+const OTHER_VALUES: &str = "__overflow__";
+
+/// The usage of the shards that this node leads.
+pub(super) struct Usage {
+    measured: Arc<Mutex<Measured>>,
+    histories: Mutex<BTreeMap<(ShardId, TenantId), History>>,
+}
+
+/// The values of the metrics, by their labels.
+#[derive(Default)]
+struct Measured {
+    active: BTreeMap<[String; 1], u64>,
+    limited: BTreeMap<[String; 3], u64>,
+    limits: BTreeMap<[String; 3], u64>,
+    growing: BTreeMap<[String; 3], u64>,
+    attributed: BTreeMap<[String; 3], u64>,
+}
+
+/// What is known of the past of a tenant in a shard.
+#[derive(Default)]
+struct History {
+    /// The last move and resize that the shard took part in, and when they were first seen.
+    moves: Option<((u64, u64), Instant)>,
+    earlier: VecDeque<(Instant, EarlierSeries)>,
+}
+
+/// Which series of a tenant are active in a shard.
+pub(super) struct Activity {
+    pub(super) tenant: TenantId,
+    /// They have a sample from this time on, in ms, ...
+    pub(super) since_ms: i64,
+    /// ... and are in one of these slots of the tenant. `None`: none has moved away since.
+    pub(super) own: Option<(TenantSlots, BTreeSet<u32>)>,
+}
+
+impl Activity {
+    pub(super) fn census(&self, view: &HeadView) -> Result<Census, SegmentError> {
+        let is_own = |key: Slot| {
+            self.own.as_ref().is_none_or(|(slots, own)| own.contains(&slots.slot(self.tenant.as_str(), key).0.into()))
+        };
+        view.active_series(&self.tenant, self.since_ms, if self.own.is_some() { Some(&is_own) } else { None })
+    }
+}
+
+impl Usage {
+    pub(super) fn register(registry: &Registry) -> Self {
+        fn register<const N: usize>(
+            registry: &Registry,
+            measured: &Arc<Mutex<Measured>>,
+            metric: (&str, &'static str, [&'static str; N]),
+            values: fn(&Measured) -> &BTreeMap<[String; N], u64>,
+        ) {
+            let measured = measured.clone();
+            registry.register_measured(metric, move || {
+                values(&measured.lock()).iter().map(|(labels, value)| (labels.clone(), *value as f64)).collect()
+            });
+        }
+        let measured = Arc::default();
+        let help = "Active series of each tenant in the shards that this node leads.";
+        register(registry, &measured, ("tenant_active_series", help, ["tenant"]), |it| &it.active);
+        let help = "Active series that count for a limit of their tenant, in the shards that this node leads.";
+        register(registry, &measured, ("tenant_limited_series", help, ["tenant", "limit", "selector"]), |it| {
+            &it.limited
+        });
+        let help = "The limits for the active series of a tenant in the whole cluster.";
+        register(registry, &measured, ("tenant_series_limit", help, ["tenant", "limit", "selector"]), |it| &it.limits);
+        let help = "For tenants with series limits: the new series of the metric that grew most in each shard that this node leads, and their label with the most values.";
+        register(registry, &measured, ("tenant_growing_series", help, ["tenant", "metric", "label"]), |it| &it.growing);
+        let help =
+            "Active series in the shards that this node leads, by the values of the tenant's cost_attribution_labels.";
+        register(registry, &measured, ("tenant_attributed_series", help, ["tenant", "label", "value"]), |it| {
+            &it.attributed
+        });
+        Self { measured, histories: Mutex::default() }
+    }
+
+    /// Whether series of a tenant that have left a shard may still be recent, and the series that growth is measured against.
+    pub(super) fn history(
+        &self,
+        shard: ShardId,
+        tenant: &TenantId,
+        view: &HeadView,
+        idle: Duration,
+        now: Instant,
+    ) -> (bool, EarlierSeries) {
+        let mut histories = self.histories.lock();
+        let history = histories.entry((shard, tenant.clone())).or_default();
+        let moves = (view.last_move_of_all(), view.last_resize(tenant));
+        let (_, since) =
+            *history.moves.insert(history.moves.filter(|(known, _)| *known == moves).unwrap_or((moves, now)));
+        let earlier = history.earlier.front().map(|(_, series)| series.clone());
+        (moves != (0, 0) && now.duration_since(since) <= idle + INTERVAL, earlier.unwrap_or_default())
+    }
+
+    fn remember(&self, key: (ShardId, TenantId), active: &Census, now: Instant) {
+        let mut histories = self.histories.lock();
+        let earlier = &mut histories.entry(key).or_default().earlier;
+        if earlier.back().is_none_or(|(at, _)| now.duration_since(*at) >= GROWTH_WINDOW / 2) {
+            earlier.push_back((now, active.keep()));
+        }
+        while earlier.get(1).is_some_and(|(at, _)| now.duration_since(*at) >= GROWTH_WINDOW) {
+            earlier.pop_front();
+        }
+    }
+}
+
+/// Keeps the metrics current. Never returns.
+pub(crate) async fn follow(replicas: Arc<Replicas>) {
+    let usage = &replicas.quotas().0.usage;
+    loop {
+        replicas.clock().sleep_about(INTERVAL).await;
+        let (mut measured, mut seen) = (Measured::default(), BTreeSet::new());
+        for replica in replicas.all().into_iter().filter(|replica| replica.leads()) {
+            let (_, view) = replica.group.view().await;
+            for tenant in view.tenants() {
+                seen.insert((replica.shard, tenant.clone()));
+                measured = measure(&replicas, &replica, (HeadView::clone(&view), tenant), measured).await;
+            }
+        }
+        usage.histories.lock().retain(|key, _| seen.contains(key));
+        *usage.measured.lock() = measured;
+    }
+}
+
+/// Adds a tenant in one shard.
+async fn measure(
+    replicas: &Replicas,
+    replica: &Replica,
+    (view, tenant): (HeadView, &TenantId),
+    mut measured: Measured,
+) -> Measured {
+    let (quotas, now) = (replicas.quotas().clone(), replicas.clock().now());
+    let (settings, shard) = (quotas.0.tenants.of(tenant), replica.shard);
+    let idle = settings.active_series_idle_timeout;
+    let (has_moved, earlier) = quotas.0.usage.history(shard, tenant, &view, idle, now);
+    let map = quotas.0.client.state().shard_map.clone().filter(|_| has_moved);
+    let own =
+        map.map(|map| (map.slots_of(tenant.as_str()), slots_by_shard(&map, tenant).remove(&shard).unwrap_or_default()));
+    let since_ms = replicas.clock().wall_ms().saturating_sub(i64::try_from(idle.as_millis()).unwrap_or(i64::MAX));
+    let activity = Activity { tenant: tenant.clone(), since_ms, own };
+    let measuring = replicas.reading().run(move || {
+        match activity.census(&view) {
+            Ok(active) => {
+                measured.add(activity.tenant.as_str(), &settings, &active, &earlier);
+                if settings.limits_series() {
+                    quotas.0.usage.remember((shard, activity.tenant), &active, now);
+                }
+            }
+            Err(error) => tracing::warn!(%shard, tenant = %activity.tenant, %error, "can't count the active series"),
+        }
+        measured
+    });
+    measuring.await
+}
+
+impl Measured {
+    fn add(&mut self, tenant: &str, settings: &Settings, active: &Census, earlier: &EarlierSeries) {
+        let key = |second: &str, third: &str| [tenant, second, third].map(str::to_owned);
+        *self.active.entry([tenant.to_owned()]).or_default() += active.count();
+        let total = Some(settings.max_global_series_per_user).filter(|limit| *limit > 0);
+        let total = total.map(|limit| (key("max_global_series_per_user", ""), limit, active.count()));
+        let selectors = limited_selectors(settings).map(|(selector, limit)| {
+            (key("max_global_series_per_selector", &selector.text), limit, active.matching(&selector.matchers).count())
+        });
+        for (key, limit, count) in total.into_iter().chain(selectors) {
+            self.limits.insert(key.clone(), limit);
+            *self.limited.entry(key).or_default() += count;
+        }
+        if let Some(growth) = settings.limits_series().then(|| active.growth(earlier)).flatten() {
+            *self.growing.entry(key(&growth.metric, &growth.label)).or_default() += growth.series;
+        }
+        for label in settings.cost_attribution_labels.iter().collect::<BTreeSet<_>>() {
+            let mut values: Vec<(&str, u64)> = active.by_value(label).collect();
+            values.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+            let without = active.count() - values.iter().map(|(_, count)| count).sum::<u64>();
+            values.iter_mut().skip(MAX_ATTRIBUTED_VALUES).for_each(|(value, _)| *value = OTHER_VALUES);
+            for (value, count) in values.into_iter().chain([("", without)]) {
+                *self.attributed.entry(key(label, value)).or_default() += count;
+            }
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! The limits of tenants, from their file and from `ctl tenant`, for scrapes, pushes and queries.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::Value;
+
+use crate::cluster::{TIMEOUT, binary, wait_until};
+use crate::http::{get, request};
+use crate::monitoring::{OF_TENANTS, used_metrics};
+use crate::pages::Pages;
+use crate::running::Running;
+
+const TENANTS: &str = "
+defaults: {max_global_series_per_user: 50, max_label_value_length: 20}
+overrides:
+  scraped: {max_global_series_per_user: 300, cost_attribution_labels: [job]}
+";
+
+/// A process, asked as a tenant.
+#[derive(Clone, Copy)]
+struct Tenant(u16, &'static str);
+
+impl Tenant {
+    fn ask(self, method: &str, path: &str, body: &str) -> (u16, String) {
+        request(self.0, (method, path), &[("X-Scope-OrgID", self.1)], body.as_bytes()).unwrap()
+    }
+
+    fn push(self, users: std::ops::Range<u32>) -> (u16, String) {
+        self.ask(
+            "POST",
+            "/api/v2/write",
+            &users.map(|user| format!("web,app=a,user={user} logins=1\n")).collect::<String>(),
+        )
+    }
+
+    fn query(self, query: &str) -> (u16, String) {
+        let encoded: String = query.bytes().map(|byte| format!("%{byte:02X}")).collect();
+        self.ask("GET", &format!("/api/v1/query?query={encoded}"), "")
+    }
+
+    fn number(self, query: &str) -> Option<u32> {
+        serde_json::from_str::<Value>(&self.query(query).1).ok()?["data"]["result"][0]["value"][1]
+            .as_str()?
+            .parse()
+            .ok()
+    }
+
+    fn set(self, settings: &[&str]) {
+        let mut command = Command::new(binary());
+        command.args(["ctl", "tenant", "set", "--tenant", self.1, &format!("--url=http://127.0.0.1:{}", self.0)]);
+        let output = command.args(settings).output().unwrap();
+        let shown = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success() && shown.contains("defaults of file"), "{output:?}");
+    }
+}
+
+#[track_caller]
+fn assert_refused((status, body): (u16, String), expected: u16, why: &str) {
+    assert!(status == expected && body.contains(why), "{status} {body}");
+}
+
+#[test]
+fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
+    let (pages, folder) = (Pages::start(1, 0), tempfile::tempdir().unwrap());
+    let target = format!("{{targets: ['127.0.0.1:{}'], labels: {{__tenant_id__: scraped}}}}", pages.port);
+    let config = format!("scrape_configs: [{{job_name: j, scrape_interval: 1s, static_configs: [{target}]}}]");
+    fs::write(folder.path().join("prometheus.yml"), config).unwrap();
+    fs::write(folder.path().join("tenants.yml"), TENANTS).unwrap();
+    let flags = ["--config.file=prometheus.yml", "--tenants.file=tenants.yml", "--web.enable-influx-receiver"];
+    let (_process, port) = Running::single(folder.path(), &flags);
+    let [scraped, pushing, other] = ["scraped", "pushing", "other"].map(|name| Tenant(port, name));
+    let is_applied = || other.ask("POST", "/api/v2/write", &format!("m,long={} value=1", free_text())).0 == 400;
+    wait_until("the file applies", TIMEOUT, || is_applied().then_some(()));
+
+    pages.set(0, 300);
+    wait_until("the tenant uses its limit", TIMEOUT, || {
+        scraped.number("count(page_total)").filter(|count| *count == 300)
+    });
+    // The target is split into four parts, three of which continue most of its series.
+    pages.set(0, 17_000);
+    let why = "max_global_series_per_user is 300, and";
+    let targets = wait_until("the target shows the limit", TIMEOUT, || {
+        Some(scraped.ask("GET", "/api/v1/targets", "").1).filter(|targets| targets.contains(why))
+    });
+    assert!(targets.contains(r#""health":"up""#) && targets.contains("metric page_total grew most"), "{targets}");
+    wait_until("large scrapes are stored", TIMEOUT, || {
+        scraped.number("count_over_time((scrape_samples_scraped > 300)[1m:1s])").filter(|count| *count > 2)
+    });
+    assert_eq!(scraped.number("count(page_total)"), Some(300));
+    assert_eq!(scraped.number(r#"count(page_total{n=~"[12]?.?."})"#), Some(300));
+    assert_eq!(scraped.number("max(timestamp(page_total)) - min(timestamp(page_total)) <= bool 1.5"), Some(1));
+    assert_eq!(scraped.number("min_over_time(up[1m])"), Some(1));
+
+    assert_eq!(pushing.push(0..40).0, 204);
+    assert_refused(pushing.push(0..70), 400, "is 50, and 50 series are active; the metric web_logins grew most");
+    assert_eq!(pushing.push(0..40).0, 204);
+    let notices = |tenant: Tenant| tenant.ask("GET", "/api/v1/notifications", "").1;
+    assert!(notices(pushing).contains("web_logins grew most") && !notices(other).contains("limit"));
+    wait_until("the pushes are readable", TIMEOUT, || pushing.number("count(web_logins)").filter(|count| *count == 50));
+
+    pushing.set(&[
+        "max_global_series_per_user: 70",
+        "{max_fetched_series_per_query: 60, max_total_query_length: 1h}",
+        "blocked_queries: [{pattern: 'sum(web_logins)', reason: ask the team}, {pattern: '.*topk.*', regex: true}]",
+    ]);
+    wait_until("the limit is raised", TIMEOUT, || (pushing.push(0..70).0 == 204).then_some(()));
+    let refused = wait_until("all series are readable", TIMEOUT, || {
+        Some(pushing.query("count(web_logins)")).filter(|it| it.0 != 200)
+    });
+    assert_refused(refused, 422, "max_fetched_series_per_query is 60");
+    assert_refused(pushing.query("max_over_time(rate(x[31m])[30m:])"), 422, "is 1h, but the query covers 1h1m");
+    assert_refused(pushing.query("sum( web_logins )"), 422, "blocks this query: ask the team");
+    assert_refused(pushing.query("topk(1,\nx)"), 422, "blocked_queries");
+    assert_eq!(other.query("topk(1, sum(rate(web_logins[2h])))").0, 200);
+
+    pushing.set(&["ingestion_rate: 1", "max_estimated_memory_consumption_per_query: 100"]);
+    let delayed = wait_until("the rate applies", TIMEOUT, || Some(pushing.push(0..70)).filter(|it| it.0 != 204));
+    assert_refused(delayed, 429, "ingestion_rate is 1 samples per second");
+    assert_refused(pushing.query(r#"web_logins{user="1"}"#), 422, "max_estimated_memory_consumption_per_query is 100");
+
+    fs::write(folder.path().join("tenants.yml"), "defaults: {max_series: 1}").unwrap();
+    let has = |line: &str| get(port, "/metrics").filter(|(_, page)| page.lines().any(|it| it == line));
+    wait_until("the mistake is reported", TIMEOUT, || has("ringwood_tenants_file_valid 0"));
+    assert!(is_applied());
+    wait_until("the usage is reported", TIMEOUT, || {
+        has(r#"ringwood_tenant_attributed_series{tenant="scraped",label="job",value="j"} 300.0"#)
+    });
+    let (_, page) = get(port, "/metrics").unwrap();
+    for name in used_metrics().iter().filter(|name| name.starts_with(OF_TENANTS)) {
+        assert!(page.lines().any(|line| line.starts_with(name)), "an alert or a dashboard uses {name}");
+    }
+}
+
+/// A label value that is too long, and differs from all earlier ones.
+fn free_text() -> String {
+    format!("{:030}", stdx::Rng::from_entropy().u64())
+}
