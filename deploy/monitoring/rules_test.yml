@@ -383,3 +383,43 @@ tests:
               summary: "2 blocks or runs in the bucket are damaged or missing."
               runbook: docs/runbooks/RingwoodCompactionInputDamaged.md
       - {eval_time: 170m, alertname: RingwoodCompactionInputDamaged}
+  - name: limits of tenants are those of the whole cluster
+    interval: 1m
+    input_series:
+      - series: ringwood_tenant_limited_series{job="ringwood", instance="a", tenant="t", limit="max_global_series_per_user"}
+        values: 40x20
+      - series: ringwood_tenant_limited_series{job="ringwood", instance="b", tenant="t", limit="max_global_series_per_user"}
+        values: 39x9 45x10
+      - series: ringwood_tenant_series_limit{job="ringwood", instance="a", tenant="t", limit="max_global_series_per_user"}
+        values: 100x20
+      - series: ringwood_tenant_series_limit{job="ringwood", instance="b", tenant="t", limit="max_global_series_per_user"}
+        values: 100x20
+      - series: ringwood_tenant_growing_series{job="ringwood", instance="b", tenant="t", metric="logins", label="user"}
+        values: 6x20
+      - series: ringwood_tenant_refused_series_total{job="ringwood", instance="a", tenant="t", limit="max_label_value_length"}
+        values: 0+1x20
+      - series: ringwood_tenants_file_valid{job="ringwood", instance="a"}
+        values: 0x20
+    alert_rule_test:
+      - {eval_time: 9m, alertname: RingwoodTenantNearLimit}
+      - eval_time: 15m
+        alertname: RingwoodTenantNearLimit
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: t, limit: max_global_series_per_user}
+            exp_annotations:
+              summary: "Tenant t uses 85% of its limit max_global_series_per_user. The metric logins grew most, in its label user."
+              runbook: docs/runbooks/RingwoodTenantNearLimit.md
+      - eval_time: 15m
+        alertname: RingwoodTenantLimitReached
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: t, limit: max_label_value_length}
+            exp_annotations:
+              summary: "The limit max_label_value_length refuses new series of tenant t."
+              runbook: docs/runbooks/RingwoodTenantLimitReached.md
+      - eval_time: 15m
+        alertname: RingwoodTenantsFileInvalid
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringwood, instance: a}
+            exp_annotations:
+              summary: "a can't read the settings of tenants; the previous ones stay active."
+              runbook: docs/runbooks/RingwoodTenantsFileInvalid.md

@@ -138,6 +138,13 @@ downsampling:
   # Grafana's data source asks for the approximate mode, resolution=auto. This implies `enabled`.
   approximate: false
 
+# The limits and other settings of tenants: docs/operate/tenants.md. A change restarts no pod.
+tenants:
+  # Those of all tenants, such as {max_global_series_per_user: 1000000}.
+  defaults: {}
+  # Those of single tenants, such as {team-a: {ingestion_rate: 50000}}.
+  overrides: {}
+
 serviceAccount:
   create: true
   name: ""

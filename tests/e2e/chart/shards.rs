@@ -1,4 +1,4 @@
-//! The numbers of shards and of scrapers.
+//! The numbers of shards and of scrapers, and the limits of tenants in the shards.
 
 use serde_json::Value;
 
@@ -27,4 +27,15 @@ fn the_shards_of_prometheus_are_the_default_number_of_scrapers() {
         let Some(release) = Release::new(values) else { return };
         assert_eq!(release.object("StatefulSet", "-scraper")["spec"]["replicas"], replicas, "{values}");
     }
+}
+
+#[test]
+fn the_limits_of_tenants_change_without_a_restart() {
+    let Some(default) = Release::new("{}") else { return };
+    let release = Release::new("tenants: {overrides: {a: {max_global_series_per_user: 5000000}}}").unwrap();
+    let [before, after] = [&default, &release].map(|it| &it.object("StatefulSet", "-ingester")["spec"]["template"]);
+    assert_eq!(before, after);
+    assert!(after.to_string().contains("/etc/tenants/tenants.yml"), "{after}");
+    let [before, after] = [&default, &release].map(|it| &it.object("Secret", "-tenants")["data"]["tenants.yml"]);
+    assert_ne!(before, after);
 }

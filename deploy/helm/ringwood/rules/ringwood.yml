@@ -116,6 +116,32 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} new series were rejected in five minutes."
           runbook: docs/runbooks/RingwoodSeriesRefused.md
+      - alert: RingwoodTenantNearLimit
+        expr: |
+          sum by (tenant, limit, selector) (ringwood_tenant_limited_series{job="ringwood"})
+            / max by (tenant, limit, selector) (ringwood_tenant_series_limit{job="ringwood"}) >= 0.8
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Tenant {{ $labels.tenant }} uses {{ $value | humanizePercentage }} of its limit {{ $labels.limit }}{{ with $labels.selector }} for {{ . }}{{ end }}.
+            {{- with printf "topk(1, sum by (metric, label) (ringwood_tenant_growing_series{tenant=%q}))" $labels.tenant | query }}
+            The metric {{ . | first | label "metric" }} grew most, in its label {{ . | first | label "label" }}.{{ end }}
+          runbook: docs/runbooks/RingwoodTenantNearLimit.md
+      - alert: RingwoodTenantLimitReached
+        expr: sum by (tenant, limit) (increase(ringwood_tenant_refused_series_total{job="ringwood"}[10m])) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The limit {{ $labels.limit }} refuses new series of tenant {{ $labels.tenant }}."
+          runbook: docs/runbooks/RingwoodTenantLimitReached.md
+      - alert: RingwoodTenantsFileInvalid
+        expr: ringwood_tenants_file_valid{job="ringwood"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't read the settings of tenants; the previous ones stay active."
+          runbook: docs/runbooks/RingwoodTenantsFileInvalid.md
       - alert: RingwoodScrapeBufferFilling
         expr: |
           ringwood_distributor_buffer_bytes{job="ringwood"} / ringwood_distributor_buffer_capacity_bytes{job="ringwood"} > 0.8

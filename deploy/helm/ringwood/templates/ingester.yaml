@@ -24,7 +24,7 @@
 {{- if and (or (.Values.downsampling).enabled (.Values.downsampling).approximate) (not (has "--compaction.downsample" ($own.extraArgs | default list))) }}
 {{- $args = append $args "--compaction.downsample" }}
 {{- end }}
-{{- $defaults := dict }}
+{{- $defaults := dict "TENANTS_FILE" "/etc/tenants/tenants.yml" }}
 {{- $size := (include "ringwood.claims" . | fromYaml).ingester.resources.requests.storage }}
 {{- if not (include "ringwood.isNominal" $size) }}
 {{- $_ := set $defaults "STORAGE_DISK_LIMIT" (include "ringwood.shareOf" (dict "quantity" $size "share" 0.8)) }}
@@ -33,7 +33,18 @@
 {{- with ($resources.limits).memory }}
 {{- $_ := set $defaults "STORAGE_MEMORY_LIMIT" (include "ringwood.shareOf" (dict "quantity" . "share" 0.5)) }}
 {{- end }}
-{{- $process := merge (dict "args" $args "env" $env "defaults" $defaults "resources" $resources "usesBucket" true "mounts" (list (dict "name" "data" "mountPath" "/data"))) $object }}
+{{- $tenants := printf "%s-tenants" (include "ringwood.fullname" .) }}
+{{- $volumes := list (dict "name" "tenants" "secret" (dict "secretName" $tenants)) }}
+{{- $mounts := list (dict "name" "data" "mountPath" "/data") (dict "name" "tenants" "mountPath" "/etc/tenants" "readOnly" true) }}
+{{- $process := merge (dict "args" $args "env" $env "defaults" $defaults "resources" $resources "usesBucket" true "volumes" $volumes "mounts" $mounts) $object }}
+# The URLs of Alertmanagers may have passwords.
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "ringwood.metadata" (dict "root" . "component" "ingester" "name" $tenants) | nindent 2 }}
+data:
+  tenants.yml: {{ .Values.tenants | default dict | toYaml | b64enc }}
+---
 apiVersion: v1
 kind: Service
 metadata:
