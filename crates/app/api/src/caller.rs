@@ -16,6 +16,7 @@ pub(crate) use usage::Owner;
 use crate::app::App;
 use crate::backend::Backend;
 use crate::error::ApiError;
+use crate::query::Limits;
 use crate::tenants::ManyTenants;
 
 pub(crate) const TENANT_HEADER: &str = "x-scope-orgid";
@@ -143,6 +144,11 @@ impl Caller {
         }
     }
 
+    /// The memory for one read.
+    pub(crate) fn budget(&self, app: &App) -> Budget {
+        Budget::new(Limits::of(app, self).memory_bytes())
+    }
+
     /// The storage to query.
     pub(crate) fn storage(&self, app: &App) -> Arc<dyn Queryable> {
         self.combine(app, |backend, tenant, consistency| backend.queryable(tenant, consistency))
@@ -184,7 +190,7 @@ impl Caller {
     ) -> Result<(), QueryError> {
         let asking = async move {
             keep(ask(&self.tenant).await?);
-            let mut charge = Budget::new(app.config.query_memory.bytes()).charge(0, String::new)?;
+            let mut charge = self.budget(app).charge(0, String::new)?;
             for tenant in &self.others {
                 tokio::task::coop::consume_budget().await;
                 let bytes = keep(ask(tenant).await?);

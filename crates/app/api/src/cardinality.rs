@@ -64,7 +64,7 @@ async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let matchers = selectors.into_iter().next();
     let storage = caller.storage(&app);
     let range = past.unwrap_or(TimeRange::inclusive(app.now().saturating_sub(SPAN), Timestamp::MAX));
-    let budget = Budget::new(app.config.query_memory.bytes());
+    let budget = caller.budget(&app);
     let is_whole = matchers.is_none() && past.is_none() && caller.matchers().is_empty();
     let counts = app.in_time(count(&*storage, matchers, range, &budget)).await?;
     let counted = past.unwrap_or(TimeRange::inclusive(range.start(), app.now()));

@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use model::{Exemplar, Timestamp};
 use promql::Descend;
-use series::{Budget, ExemplarQuery, SeriesExemplars};
+use series::{ExemplarQuery, SeriesExemplars};
 
 use crate::answer::{Annotations, List, success_in_pieces};
 use crate::app::App;
@@ -51,7 +51,7 @@ async fn query(
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
     let storage = caller.storage(&app);
-    let budget = Budget::new(app.config.query_memory.bytes());
+    let budget = caller.budget(&app);
     let query = ExemplarQuery { selectors: selectors.into(), start, end };
     let found = app.in_time(storage.exemplars(query, &budget)).await?;
     let bytes: usize = found.iter().map(SeriesExemplars::size_bytes).sum();

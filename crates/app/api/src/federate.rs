@@ -48,7 +48,7 @@ async fn federate(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMa
     app.usage.count(&caller.owner(), selectors.iter().map(Vec::as_slice));
     let storage = caller.storage(&app);
     let range = TimeRange::inclusive(app.now().saturating_sub(app.engine.options().lookback), app.now());
-    let budget = Budget::new(app.config.query_memory.bytes());
+    let budget = caller.budget(&app);
     match app.in_time(newest_samples(&*storage, selectors, range, &budget)).await {
         Ok(newest) => {
             let format = Format::of_accept(&headers, &[Encoding::Protobuf, Encoding::Text]);

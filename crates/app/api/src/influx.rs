@@ -97,7 +97,7 @@ async fn health() -> Response {
 
 /// Stores what is valid of a request.
 async fn receive(app: &App, caller: &Caller, query: &str, headers: &HeaderMap, body: Body) -> Result<Faults, Refusal> {
-    let tenant = tenant_of(caller)?;
+    tenant_of(caller)?;
     // A body may have the type of a form, which curl sends by default.
     let params = Params::of_url(query);
     let invalid = || Refusal::Invalid(format!("invalid parameter \"precision\": {}", params.first("precision")));
@@ -115,5 +115,5 @@ async fn receive(app: &App, caller: &Caller, query: &str, headers: &HeaderMap, b
     });
     let (received, charge) = decoding.await?;
     let received = restriction::writes::admitted(caller.matchers(), received);
-    store(app, tenant, received, &charge).await.map(|(_, faults)| faults)
+    store(app, caller, received, &charge).await.map(|(_, faults)| faults)
 }

@@ -93,7 +93,7 @@ async fn series(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
     let range = params.range()?;
     let selectors = params.selectors(app.syntax()).map_err(|fault| ApiError::parameter("match[]", fault))?;
     let storage = caller.storage_with_remote(&app);
-    let budget = Budget::new(app.config.query_memory.bytes());
+    let budget = caller.budget(&app);
     let found = app.in_time(select_labels(storage, selectors, range, limit, &budget)).await?;
     let mut annotations = Annotations::default();
     budget.trace().warnings().into_iter().for_each(|warning| annotations.warn(warning));
@@ -112,7 +112,7 @@ where
     let range = params.range()?;
     let selectors = params.selectors(app.syntax()).map_err(ApiError::bad_data)?;
     let storage = caller.storage(app);
-    let budget = Budget::new(app.config.query_memory.bytes());
+    let budget = caller.budget(app);
     let found = find_texts(&*storage, selectors, range, one_more_than(limit), &budget, ask);
     let (mut texts, charge) = app.in_time(found).await?;
     let mut annotations = Annotations::default();

@@ -57,11 +57,11 @@ async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, 
 
 /// Stores what is valid of a request.
 async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Faults, Refusal> {
-    let tenant = tenant_of(caller)?;
+    tenant_of(caller)?;
     let encoding = encoding_of(headers)?;
     let (body, charge) = read_body(app, body).await?;
     let (received, charge) = convert(app, caller, body, encoding, charge).await?;
-    store(app, tenant, received, &charge).await.map(|(_, faults)| faults)
+    store(app, caller, received, &charge).await.map(|(_, faults)| faults)
 }
 
 /// The series of a request, and the charge for their memory.

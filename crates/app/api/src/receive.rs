@@ -12,6 +12,7 @@ use series::Charge;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::lifecycle::failure;
+use crate::restriction::hide_growth;
 
 /// The memory for all requests that are being received. A sender repeats a request that is refused because of it.
 pub(crate) const RECEIVING_BYTES: u64 = 512 << 20;
@@ -79,7 +80,7 @@ pub(crate) async fn read_body(app: &App, mut body: Body) -> Result<(Bytes, Charg
 /// If it is not known whether everything else is stored.
 pub(crate) async fn store(
     app: &App,
-    tenant: &TenantId,
+    caller: &Caller,
     received: Received,
     charge: &Charge,
 ) -> Result<(Counts, Faults), Refusal> {
@@ -89,9 +90,10 @@ pub(crate) async fn store(
     let is_overloaded = app.receiving.used().saturating_sub(charge.bytes()) > OVERLOAD_BYTES;
     let rejections = match series.is_empty() && metadata.is_empty() {
         true => Vec::new(),
-        false => app.backend.write(tenant, Written { series, metadata, is_overloaded }).await?,
+        false => app.backend.write(&caller.tenant, Written { series, metadata, is_overloaded }).await?,
     };
-    for rejection in rejections {
+    for mut rejection in rejections {
+        hide_growth(caller.matchers(), &mut rejection.reason);
         counts.subtract(&rejection);
         if rejection.floats + rejection.histograms == 0 && !protocol.reports_exemplars() {
             continue;

@@ -74,7 +74,7 @@ async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, 
 
 /// Stores what is valid of a request.
 async fn receive(app: &App, caller: &Caller, protocol: Protocol, body: Body) -> Result<(Counts, Faults), Refusal> {
-    let tenant = tenant_of(caller)?;
+    tenant_of(caller)?;
     let (body, mut charge) = read_body(app, body).await?;
     let mut received = Received::new(protocol, app.now(), app.config.start_timestamps_are_stored);
     let adds_types = app.engine.options().features.type_and_unit_labels;
@@ -84,7 +84,7 @@ async fn receive(app: &App, caller: &Caller, protocol: Protocol, body: Body) -> 
     });
     let (received, charge) = decoding.await?;
     let received = restriction::writes::admitted(caller.matchers(), received);
-    store(app, tenant, received, &charge).await
+    store(app, caller, received, &charge).await
 }
 
 /// The protocol that the headers announce. Errors have the words of Prometheus.

@@ -21,6 +21,13 @@ fn covers<'a>(matchers: &[Matcher], value_of: impl Fn(&str) -> Option<&'a str>) 
         .all(|matcher| value_of(matcher.name()).is_some_and(|value| !value.is_empty() && matcher.matches(value)))
 }
 
+/// Removes from the message of a series limit what has grown most, which may be the series of others.
+pub(crate) fn hide_growth(matchers: &[Matcher], message: &mut String) {
+    if let Some(at) = message.find(tenant_settings::GROWTH_CLAUSE).filter(|_| !matchers.is_empty()) {
+        message.truncate(at);
+    }
+}
+
 /// The matchers as a selector.
 fn shown(matchers: &[Matcher]) -> String {
     format!("{{{}}}", matchers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))

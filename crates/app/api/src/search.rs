@@ -14,7 +14,7 @@ use axum::extract::State;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use model::METRIC_NAME;
-use series::{Budget, LabelQuery, QueryError, Queryable, Texts};
+use series::{LabelQuery, QueryError, Queryable, Texts};
 
 use crate::app::App;
 use crate::backend::MetadataByMetric;
@@ -117,7 +117,7 @@ where
     // Sorting requires all hits, unless there is no search term.
     let limit =
         if request.filter.is_none() && !request.order.is_backwards() { request.limit.saturating_add(1) } else { 0 };
-    let budget = Budget::new(app.config.query_memory.bytes());
+    let budget = caller.budget(app);
     app.in_time(async {
         let (found, _charge) =
             find_texts(&*storage, request.selectors.clone(), request.range, limit, &budget, ask).await?;

@@ -138,7 +138,10 @@ async fn notifications(State(app): State<Arc<App>>, caller: Caller) -> Response 
     let now = app.now();
     let mut notices = app.backend.notices().await;
     notices.retain(|notice| caller.is_operator || notice.is_public);
-    notices.extend(app.backend.limit_notices(&caller.tenant).await);
+    // They name the metrics of the whole tenant.
+    if caller.matchers().is_empty() {
+        notices.extend(app.backend.limit_notices(&caller.tenant).await);
+    }
     success(notices.into_iter().map(|notice| Shown { notice, now }).collect::<Vec<_>>())
 }
 

@@ -92,12 +92,12 @@ async fn export(State(app): State<Arc<App>>, mut request: Parts, body: Body) -> 
     crate::ready::serves(&app).map_err(|why| Status(Code::Unavailable, why.to_string()))?;
     let caller = Caller::from_request_parts(&mut request, &()).await;
     let caller = caller.map_err(|error| Status(Code::InvalidArgument, error.message))?;
-    let tenant = tenant_of(&caller)?;
+    tenant_of(&caller)?;
     let (body, charge) = read_body(&app, body).await?;
     let (message, is_gzip) = unframe(body, &request.headers)?;
     let (received, charge) = convert(&app, &caller, message, (OtlpEncoding::Protobuf, is_gzip), charge).await?;
     let sent = received.counts.samples + received.counts.histograms + received.rejected;
-    let (stored, faults) = store(&app, tenant, received, &charge).await?;
+    let (stored, faults) = store(&app, &caller, received, &charge).await?;
     let stored = stored.samples + stored.histograms;
     // Many exporters do not show a partial success.
     if stored == 0 && !faults.is_empty() {

@@ -44,10 +44,9 @@ impl ChunkStream {
         app: Arc<App>,
         storage: Arc<dyn Queryable>,
         selects: Vec<Select>,
-        limit: Duration,
+        (budget, limit): (Budget, Duration),
         turn: Turn,
     ) -> Self {
-        let budget = Budget::new(app.config.query_memory.bytes());
         let (selects, start) = (selects.into_iter().enumerate(), app.clock.now());
         Self { app, storage, selects, current: None, budget, start, limit, _turn: turn }
     }

@@ -26,7 +26,7 @@ pub(crate) async fn visible(
         return Ok(all);
     }
     let range = TimeRange::inclusive(app.now().saturating_sub(SPAN), Timestamp::MAX);
-    let query = LabelQuery { matchers: Arc::default(), range, limit: 0, limit_bytes: app.config.query_memory.bytes() };
+    let query = LabelQuery { matchers: Arc::default(), range, limit: 0, limit_bytes: caller.budget(app).limit() };
     let names = app.in_time(caller.storage(app).label_values(METRIC_NAME, query)).await?;
     let families = names.iter().flat_map(|name| SUFFIXES.iter().filter_map(|it| name.strip_suffix(it)).chain([name]));
     let families: BTreeSet<&str> = families.collect();

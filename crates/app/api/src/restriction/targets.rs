@@ -2,7 +2,7 @@
 
 use model::{Labels, Matcher};
 
-use super::covers;
+use super::{covers, hide_growth};
 use crate::backend::Targets;
 
 pub(crate) fn is_visible(matchers: &[Matcher], target: &Labels) -> bool {
@@ -15,5 +15,6 @@ pub(crate) fn visible(matchers: &[Matcher], mut all: Targets) -> Targets {
         return all;
     }
     all.active.retain(|target| is_visible(matchers, &target.labels));
+    all.active.iter_mut().for_each(|target| hide_growth(matchers, &mut target.last_error));
     Targets { active: all.active, silent_scrapers: all.silent_scrapers, ..Targets::default() }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use proto::quota::{CollectReply, Count, Growth, Room, Rooms};
-use tenant_settings::{Selector, Settings};
+use tenant_settings::{GROWTH_CLAUSE, Selector, Settings};
 
 /// The selectors that have a limit, in the order in which they are counted.
 pub(super) fn limited_selectors(settings: &Settings) -> impl Iterator<Item = (&Selector, u64)> {
@@ -62,7 +62,7 @@ fn divide(limit: u64, counts: &[Option<&Count>], name: &str) -> Vec<Room> {
         let growth = largest_growth(counts.iter().flatten().filter_map(|count| count.growth.as_ref()));
         let cause = growth.map_or_else(String::new, |Growth { metric, label, series }| {
             let label = if label.is_empty() { label } else { format!(", which differ mostly in the label {label}") };
-            format!("; the metric {metric} grew most, by {series} series{label}")
+            format!("{GROWTH_CLAUSE}{metric} grew most, by {series} series{label}")
         });
         let refusal = format!("the tenant's limit {name} is {limit}, and {active} series are active{cause}");
         return vec![Room { refusal, ..Room::default() }; counts.len()];
