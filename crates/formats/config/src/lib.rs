@@ -41,6 +41,7 @@ pub mod runtime;
 pub mod scrape;
 pub mod sigv4;
 pub mod storage;
+pub mod tenants;
 pub mod tracing;
 pub mod url;
 pub mod values;

@@ -7,6 +7,7 @@ use yaml::{At, record};
 
 use crate::http::HttpSettings;
 use crate::remote_write::check_headers;
+use crate::tenants;
 use crate::url::Url;
 use crate::values::LabelName;
 
@@ -31,6 +32,8 @@ record! {
         pub required_matchers: BTreeMap<LabelName, String>,
         /// Whether external labels are added as matchers.
         pub filter_external_labels: bool = true,
+        /// The tenants whose queries use it; empty: that of the process.
+        pub tenants: Vec<String>,
     }
 }
 
@@ -42,5 +45,6 @@ impl RemoteRead {
         let authorization = "authorization header must be changed via the basic_auth, authorization, oauth2, sigv4, azuread or google_iam parameter";
         check_headers(&self.headers, authorization, at);
         self.http.validate(at);
+        tenants::check(&self.tenants, at);
     }
 }

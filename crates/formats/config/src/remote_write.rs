@@ -10,6 +10,7 @@ use crate::azure_ad::AzureAd;
 use crate::http::HttpSettings;
 use crate::relabel::{RelabelRule, validate_rules};
 use crate::sigv4::SigV4;
+use crate::tenants;
 use crate::url::Url;
 
 record! {
@@ -49,6 +50,8 @@ record! {
         pub google_iam: Option<GoogleIam>,
         /// Whether native histograms with custom buckets are sent as classic histograms.
         pub convert_nhcb_to_classic: bool,
+        /// The tenants whose samples are sent; empty: that of the process.
+        pub tenants: Vec<String>,
     }
 }
 
@@ -126,6 +129,11 @@ impl RemoteWrite {
             at.in_key("queue_config", |at| at.invalid_key(key, message));
         }
         self.check_authentication(at);
+        tenants::check(&self.tenants, at);
+        if self.tenants.len() > 1 && tenants::has_header(&self.headers, &self.http) {
+            let message = "the series of several tenants would be mixed: remove the header X-Scope-OrgID, or use one entry for each";
+            at.invalid_key("tenants", message);
+        }
     }
 
     fn check_authentication(&self, at: &mut At<'_>) {

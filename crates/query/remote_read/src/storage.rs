@@ -1,10 +1,12 @@
 //! Local storage and endpoints as one storage.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use config::remote_read::RemoteRead;
+use config::tenants;
 use futures::future::{BoxFuture, try_join_all};
-use model::{Labels, TimeRange, Timestamp};
+use model::{Labels, TenantId, TimeRange, Timestamp};
 use series::{
     Aggregated, Budget, DivideRequest, Division, ExemplarQuery, LabelQuery, PartialAggregates, PushDownRequest,
     QueryError, Queryable, Select, SeriesExemplars, SeriesStream, Texts, merge,
@@ -22,7 +24,7 @@ pub struct Reader {
     queries: Family<[(&'static str, String); 2], Counter>,
 }
 
-/// The endpoints of a configuration. Cheap to clone.
+/// The endpoints of a tenant. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Endpoints(pub(crate) Arc<Vec<Endpoint>>);
 
@@ -42,15 +44,28 @@ impl Reader {
         }
     }
 
-    /// The endpoints with these settings.
+    /// The endpoints of each tenant. `own` is the tenant of settings that name none.
     ///
     /// # Errors
     /// The endpoint whose settings can't be used, and why.
-    pub fn endpoints(&self, settings: &[RemoteRead], external_labels: &Labels) -> Result<Endpoints, String> {
-        let endpoint = |(index, settings)| {
-            Endpoint::new(settings, external_labels, self.clone()).map_err(|why| format!("remote_read[{index}]: {why}"))
-        };
-        Ok(Endpoints(Arc::new(settings.iter().enumerate().map(endpoint).collect::<Result<_, _>>()?)))
+    pub fn endpoints(
+        &self,
+        settings: &[RemoteRead],
+        external_labels: &Labels,
+        own: &TenantId,
+    ) -> Result<BTreeMap<TenantId, Endpoints>, String> {
+        let mut all: BTreeMap<TenantId, Vec<Endpoint>> = BTreeMap::new();
+        for (index, written) in settings.iter().enumerate() {
+            for tenant in tenants::named_or(&written.tenants, own) {
+                let mut remote = RemoteRead { tenants: Vec::new(), ..written.clone() };
+                if !written.tenants.is_empty() {
+                    tenants::add_header(&mut remote.headers, &remote.http, &tenant);
+                }
+                let endpoint = Endpoint::new(&remote, external_labels, self.clone());
+                all.entry(tenant).or_default().push(endpoint.map_err(|why| format!("remote_read[{index}]: {why}"))?);
+            }
+        }
+        Ok(all.into_iter().map(|(tenant, endpoints)| (tenant, Endpoints(Arc::new(endpoints)))).collect())
     }
 
     pub(crate) fn count(&self, name: &str, outcome: &str) {

@@ -59,7 +59,8 @@ async fn read(settings: &str, answer: Answer) -> Result<Vec<String>, QueryError>
     let text = format!("remote_read: [{{url: 'http://localhost/read', name: old, {settings}}}]");
     let config = config::parse(&text, "test.yml".as_ref(), config::Mode::Server, &config::RealFiles).unwrap().config;
     let reader = Reader::new(Clock::system(), CpuPool::inline(), &Registry::new());
-    let mut endpoints = reader.endpoints(&config.remote_read, &Labels::from_pairs([("dc", "east")])).unwrap();
+    let (labels, tenant) = (Labels::from_pairs([("dc", "east")]), model::TenantId::default());
+    let mut endpoints = reader.endpoints(&config.remote_read, &labels, &tenant).unwrap().remove(&tenant).unwrap();
     let server = Arc::new(Server(answer, Mutex::default()));
     Arc::get_mut(&mut endpoints.0).unwrap()[0].client =
         HttpClient::with_transport(HttpClientConfig::default(), Clock::system(), server.clone());

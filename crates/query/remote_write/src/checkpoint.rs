@@ -148,7 +148,7 @@ impl Checkpoint {
         let (shared, name) = (&endpoint.shared, |partition| format!("{:032x}/{partition}", endpoint.settings.id));
         Self {
             state: shared.env.state.clone(),
-            key: Key { space: Space::RemoteWrite, tenant: shared.config.tenant.clone(), name: name(partition) },
+            key: Key { space: Space::RemoteWrite, tenant: endpoint.settings.tenant.clone(), name: name(partition) },
             others: (0..PARTITIONS).filter(|other| *other != partition).map(name).collect(),
             version: Version::Absent,
             own: Vec::new(),

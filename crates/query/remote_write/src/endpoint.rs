@@ -1,4 +1,4 @@
-//! One entry of `remote_write`.
+//! One entry of `remote_write`, for one of its tenants.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use config::remote_write::RemoteWrite;
+use config::tenants;
 use http::HeaderValue;
 use http_client::{HttpClient, HttpClientConfig, Method, Request, parse_headers, parse_url};
-use model::{Labels, NameScheme, TargetId};
+use model::{Labels, NameScheme, TargetId, TenantId};
 use parking_lot::Mutex;
 use stdx::{Clock, Instant};
 use tokio::sync::Semaphore;
@@ -32,22 +33,36 @@ const MAX_RESPONSE_BYTES: u64 = 1 << 20;
 pub(crate) struct Settings {
     /// Names the progress: see `docs/formats/remote-write.md`.
     pub(crate) id: u128,
+    pub(crate) tenant: TenantId,
     pub(crate) remote: RemoteWrite,
     pub(crate) external_labels: Labels,
     names: NameScheme,
 }
 
 impl Settings {
-    pub(crate) fn all(config: &config::Config, external_labels: &Labels) -> Vec<Self> {
-        let mut seen: BTreeMap<String, u32> = BTreeMap::new();
-        let settings = |remote: &RemoteWrite| {
-            let key = if remote.name.is_empty() { shown_url(remote) } else { remote.name.clone() };
-            let count = seen.entry(key.clone()).or_default();
-            *count += 1;
-            let id = xxh3_128(format!("{count} {key}").as_bytes());
-            Self { id, remote: remote.clone(), external_labels: external_labels.clone(), names: config.global.names() }
-        };
-        config.remote_write.iter().map(settings).collect()
+    /// Each with the position of its entry. `own` is the tenant of entries that name none.
+    pub(crate) fn all(config: &config::Config, external_labels: &Labels, own: &TenantId) -> Vec<(usize, Self)> {
+        let (mut all, mut seen) = (Vec::new(), BTreeMap::<(TenantId, String), u32>::new());
+        for (index, written) in config.remote_write.iter().enumerate() {
+            let key = if written.name.is_empty() { shown_url(written) } else { written.name.clone() };
+            for tenant in tenants::named_or(&written.tenants, own) {
+                let count = seen.entry((tenant.clone(), key.clone())).or_default();
+                *count += 1;
+                // Without the list, a further tenant interrupts no other.
+                let mut remote = RemoteWrite { tenants: Vec::new(), ..written.clone() };
+                if !written.tenants.is_empty() {
+                    tenants::add_header(&mut remote.headers, &remote.http, &tenant);
+                }
+                let (id, names) = (xxh3_128(format!("{count} {key}").as_bytes()), config.global.names());
+                all.push((index, Self { id, tenant, remote, external_labels: external_labels.clone(), names }));
+            }
+        }
+        all
+    }
+
+    /// Whether both have the same progress.
+    pub(crate) fn continues(&self, other: &Self) -> bool {
+        self.id == other.id && self.tenant == other.tenant
     }
 }
 
@@ -83,6 +98,7 @@ impl Endpoint {
         let relabel = config::relabel::compile(&remote.write_relabel_configs, settings.names);
         let http = HttpClientConfig { round_robin_dns: remote.round_robin_dns, ..remote.http.client() };
         let name = if remote.name.is_empty() { format!("{:06x}", settings.id >> 104) } else { remote.name.clone() };
+        let name = if settings.tenant == shared.config.tenant { name } else { format!("{}:{name}", settings.tenant) };
         let labels = [("remote_name", name), ("url", shown_url(remote))];
         Ok(Self {
             created_ms: clock.wall_ms(),
@@ -112,7 +128,7 @@ impl Endpoint {
 
     /// The id of a partition, which decides its owner.
     pub(crate) fn item(&self, partition: u32) -> TargetId {
-        TargetId(xxh3_128(format!("{} {} {partition}", self.shared.config.tenant, self.settings.id).as_bytes()))
+        TargetId(xxh3_128(format!("{} {} {partition}", self.settings.tenant, self.settings.id).as_bytes()))
     }
 
     /// Records that the configuration does not have the endpoint any more.
@@ -138,7 +154,9 @@ impl Endpoint {
     pub(crate) fn problem(&self) -> Option<String> {
         let (at, error) = self.last_warning.lock().clone()?;
         let is_recent = self.clock().now() - at < PROBLEM_LIFETIME;
-        is_recent.then(|| format!("Remote write to {} failed: {error}", shown_url(self.remote())))
+        let tenant = &self.settings.tenant;
+        let of = if *tenant == self.shared.config.tenant { String::new() } else { format!(" of tenant {tenant}") };
+        is_recent.then(|| format!("Remote write{of} to {} failed: {error}", shown_url(self.remote())))
     }
 }
 

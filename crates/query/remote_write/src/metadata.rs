@@ -62,7 +62,7 @@ impl MetadataCache {
 }
 
 async fn read(endpoint: &Endpoint) -> Option<Families> {
-    let families = endpoint.shared.env.storage.metadata().await;
+    let families = endpoint.shared.env.storage.metadata(&endpoint.settings.tenant).await;
     families.inspect_err(|error| endpoint.warn(format!("read metadata: {error}"))).ok()
 }
 

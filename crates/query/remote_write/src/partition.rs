@@ -119,7 +119,7 @@ impl Partition {
     ) -> Self {
         let reader = Reader {
             endpoint: endpoint.clone(),
-            storage: endpoint.shared.env.storage.series(),
+            storage: endpoint.shared.env.storage.series(&endpoint.settings.tenant),
             matchers: of_partition(number).into(),
             progress: Arc::new(Mutex::new(progress)),
             uncertain_until_ms,

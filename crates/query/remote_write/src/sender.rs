@@ -28,19 +28,19 @@ pub struct Config {
     pub name: String,
     /// The address of its HTTP server.
     pub address: String,
-    /// The tenant whose samples are sent.
+    /// The tenant of endpoints that name none. The senders of that tenant share all endpoints.
     pub tenant: TenantId,
     /// How long after its timestamp a sample may be stored, and still be sent.
     pub late_window: Duration,
 }
 
-/// The stored data of the tenant.
+/// The stored data of tenants.
 pub trait Storage: Send + Sync {
-    /// Its series. A read must see everything that an earlier one has seen.
-    fn series(&self) -> Arc<dyn Queryable>;
+    /// The series of a tenant. A read must see everything that an earlier one has seen.
+    fn series(&self, tenant: &TenantId) -> Arc<dyn Queryable>;
 
-    /// The metadata of its metric families.
-    fn metadata(&self) -> BoxFuture<'_, Result<Families, QueryError>>;
+    /// The metadata of a tenant's metric families.
+    fn metadata<'a>(&'a self, tenant: &'a TenantId) -> BoxFuture<'a, Result<Families, QueryError>>;
 
     /// The id of the cluster, once it is known.
     fn cluster_id(&self) -> Option<u128>;
@@ -102,7 +102,7 @@ impl Sender {
     pub fn prepare(&self, config: &config::Config, external_labels: &Labels) -> Result<Endpoints, String> {
         let current = self.endpoints.borrow().clone();
         let mut endpoints = Vec::new();
-        for (index, settings) in Settings::all(config, external_labels).into_iter().enumerate() {
+        for (index, settings) in Settings::all(config, external_labels, &self.shared.config.tenant) {
             endpoints.push(match current.0.iter().find(|endpoint| endpoint.settings == settings) {
                 Some(unchanged) => unchanged.clone(),
                 None => {
@@ -117,7 +117,7 @@ impl Sender {
     /// Replaces the endpoints. The progress of those that are removed is deleted.
     pub fn apply(&self, endpoints: Endpoints) {
         for former in self.endpoints.borrow().0.iter() {
-            if endpoints.0.iter().all(|endpoint| endpoint.settings.id != former.settings.id) {
+            if endpoints.0.iter().all(|endpoint| !endpoint.settings.continues(&former.settings)) {
                 former.set_removed();
             }
             if endpoints.0.iter().all(|endpoint| endpoint.labels != former.labels) {

@@ -95,7 +95,7 @@ impl World {
         );
         let config =
             config::parse(&text, "test.yml".as_ref(), config::Mode::Server, &config::RealFiles).unwrap().config;
-        let settings = Settings::all(&config, &config.global.external_labels()).remove(0);
+        let settings = Settings::all(&config, &config.global.external_labels(), &TenantId::default()).remove(0).1;
         let client = HttpClient::with_transport(
             settings.remote.http.client(),
             self.shared.env.clock.clone(),

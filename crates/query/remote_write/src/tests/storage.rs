@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::future::{BoxFuture, ready};
 use futures::{FutureExt, StreamExt};
-use model::{Labels, Metadata, MetricType, Sample, Timestamp, Value};
+use model::{Labels, Metadata, MetricType, Sample, TenantId, Timestamp, Value};
 use parking_lot::Mutex;
 use series::{
     Budget, Chunk, ExemplarQuery, LabelQuery, QueryError, Queryable, Samples, Select, Series, SeriesExemplars,
@@ -44,11 +44,11 @@ impl Stored {
 }
 
 impl Storage for Stored {
-    fn series(&self) -> Arc<dyn Queryable> {
+    fn series(&self, _: &TenantId) -> Arc<dyn Queryable> {
         Arc::new(self.clone())
     }
 
-    fn metadata(&self) -> BoxFuture<'_, Result<Families, QueryError>> {
+    fn metadata<'a>(&'a self, _: &'a TenantId) -> BoxFuture<'a, Result<Families, QueryError>> {
         let metadata =
             Metadata { metric_type: MetricType::Counter, help: "Time spent.".into(), unit: "seconds".into() };
         ready(Ok([("busy".into(), [metadata].into())].into())).boxed()

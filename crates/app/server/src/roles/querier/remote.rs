@@ -1,5 +1,6 @@
 //! `remote_write` and `remote_read` of the active configuration.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster_state::{Client, NO_SHARD};
@@ -15,30 +16,34 @@ use stdx::{Clock, CpuPool};
 
 use crate::process::Process;
 
-/// The remote storage of a querier, for the tenant of its configuration.
+/// The remote storage of a querier.
 pub(crate) struct Remote {
     pub(crate) sender: Sender,
     reader: Reader,
-    sources: Mutex<remote_read::Endpoints>,
+    sources: Mutex<Sources>,
+    /// The tenant of endpoints that name none.
+    tenant: TenantId,
     local: Arc<Local>,
     /// A ring with a name stores its external labels with the series, and they are not those of other rings' series.
     adds_external_labels: bool,
     clock: Clock,
 }
 
-/// The endpoints of a configuration that is not active yet.
-pub(crate) struct Prepared(remote_write::Endpoints, remote_read::Endpoints);
+/// The endpoints of `remote_read` for each tenant that has some.
+type Sources = BTreeMap<TenantId, remote_read::Endpoints>;
 
-/// The data of the tenant in this cluster.
+/// The endpoints of a configuration that is not active yet.
+pub(crate) struct Prepared(remote_write::Endpoints, Sources);
+
+/// The data in this cluster.
 struct Local {
     querier: Querier,
     client: Client,
-    tenant: TenantId,
 }
 
 impl Remote {
     pub(crate) fn start(process: &Process, client: &Client, querier: &Querier, config: remote_write::Config) -> Self {
-        let local = Arc::new(Local { querier: querier.clone(), client: client.clone(), tenant: config.tenant.clone() });
+        let local = Arc::new(Local { querier: querier.clone(), client: client.clone() });
         let (clock, cores) =
             (process.clock.clone(), std::thread::available_parallelism().map_or(1, std::num::NonZero::get));
         let environment = remote_write::Environment {
@@ -50,6 +55,7 @@ impl Remote {
             rng: process.rng.fork(),
         };
         Self {
+            tenant: config.tenant.clone(),
             sender: Sender::start(config, environment, Arc::new(client.clone()), &process.registry, &process.tasks),
             reader: Reader::new(clock.clone(), CpuPool::new(cores), &process.registry),
             sources: Mutex::default(),
@@ -63,7 +69,7 @@ impl Remote {
     /// If the settings of an endpoint can't be used.
     pub(crate) fn prepare(&self, config: &config::Config) -> Result<Prepared, String> {
         let labels = if self.adds_external_labels { config.global.external_labels() } else { Labels::empty() };
-        let sources = self.reader.endpoints(&config.remote_read, &labels)?;
+        let sources = self.reader.endpoints(&config.remote_read, &labels, &self.tenant)?;
         Ok(Prepared(self.sender.prepare(config, &labels)?, sources))
     }
 
@@ -74,10 +80,7 @@ impl Remote {
 
     /// Adds the series of `remote_read` to the storage of a tenant.
     pub(crate) fn beside(&self, tenant: &TenantId, local: Arc<dyn Queryable>) -> Arc<dyn Queryable> {
-        if *tenant != self.local.tenant {
-            return local;
-        }
-        let sources = self.sources.lock().clone();
+        let Some(sources) = self.sources.lock().get(tenant).cloned() else { return local };
         sources.beside(local, || {
             // Prometheus' rule: two block durations after the start of the oldest block, or after now.
             let state = self.local.client.state();
@@ -92,12 +95,12 @@ impl Remote {
 }
 
 impl remote_write::Storage for Local {
-    fn series(&self) -> Arc<dyn Queryable> {
-        self.querier.storage(&self.tenant, Consistency::Strong)
+    fn series(&self, tenant: &TenantId) -> Arc<dyn Queryable> {
+        self.querier.storage(tenant, Consistency::Strong)
     }
 
-    fn metadata(&self) -> BoxFuture<'_, Result<Families, QueryError>> {
-        self.querier.metadata(&self.tenant, None).boxed()
+    fn metadata<'a>(&'a self, tenant: &'a TenantId) -> BoxFuture<'a, Result<Families, QueryError>> {
+        self.querier.metadata(tenant, None).boxed()
     }
 
     fn cluster_id(&self) -> Option<u128> {
