@@ -18,19 +18,25 @@ pub(crate) fn check(file: &RuleFile, root: &Node, options: &FileOptions) -> Vec<
     let groups = root.get("groups");
     for (index, group) in file.groups.iter().enumerate() {
         let node = groups.and_then(|groups| groups.item(index)).unwrap_or(root);
-        let mut report = |message| mistakes.push(Mistake { line: node.line, column: node.column, message });
-        if group.name.is_empty() {
-            report("Groupname must not be empty".to_owned());
-        }
         if !names.insert(&group.name) {
-            report(format!("groupname: \"{}\" is repeated in the same file", group.name));
+            let message = format!("groupname: \"{}\" is repeated in the same file", group.name);
+            mistakes.push(Mistake { line: node.line, column: node.column, message });
         }
-        for name in group.labels.keys().filter(|name| !is_label(name, options)) {
-            report(format!("invalid label name: {name}"));
-        }
-        check_rules(group, node, options, &mut mistakes);
+        check_group(group, node, options, &mut mistakes);
     }
     mistakes
+}
+
+/// Adds everything that is wrong with a group whose structure is valid.
+pub(crate) fn check_group(group: &GroupSpec, node: &Node, options: &FileOptions, mistakes: &mut Vec<Mistake>) {
+    let mut report = |message| mistakes.push(Mistake { line: node.line, column: node.column, message });
+    if group.name.is_empty() {
+        report("Groupname must not be empty".to_owned());
+    }
+    for name in group.labels.keys().filter(|name| !is_label(name, options)) {
+        report(format!("invalid label name: {name}"));
+    }
+    check_rules(group, node, options, mistakes);
 }
 
 fn check_rules(group: &GroupSpec, node: &Node, options: &FileOptions, mistakes: &mut Vec<Mistake>) {

@@ -48,6 +48,14 @@ pub enum RuleError {
     /// Two alerts have the same labels.
     #[error("vector contains metrics with the same labelset after applying alert labels")]
     RepeatedAlert,
+    /// A series or an alert is outside of the rule's restriction.
+    #[error("the result {result} does not match {matcher}, which binds the user who has stored this group")]
+    NotAllowed {
+        /// Its labels.
+        result: String,
+        /// The first matcher that refuses it.
+        matcher: String,
+    },
     /// The rule has too many series.
     #[error("exceeded limit of {limit} with {count} series")]
     TooManySeries {
@@ -120,7 +128,7 @@ impl Rule {
     /// The series that a recording rule stores for the results of its expression at one time.
     ///
     /// # Errors
-    /// If two have the same labels, or there are more than `limit`, unless that is 0.
+    /// If one is not allowed, two have the same labels, or there are more than `limit`, unless that is 0.
     pub fn record(&self, results: Vec<Sample>, limit: usize) -> Result<Vec<(Labels, Value)>, RuleError> {
         let labels_of = |labels: Labels| {
             let mut labels = LabelsBuilder::from(labels);
@@ -128,9 +136,11 @@ impl Rule {
             for (name, value) in &self.labels {
                 labels.set(name, value);
             }
+            self.restriction.complete(&mut labels);
             labels.build()
         };
         let series: Vec<_> = results.into_iter().map(|sample| (labels_of(sample.labels), sample.value)).collect();
+        series.iter().try_for_each(|(labels, _)| self.restriction.check(labels))?;
         let count = series.len();
         let different: BTreeSet<&Labels> = series.iter().map(|(labels, _)| labels).collect();
         if different.len() < count {
@@ -152,6 +162,7 @@ impl Rule {
         let mut found = Vec::with_capacity(results.len());
         for sample in results {
             let labels = self.labels_of(alerting, &sample, expander).await;
+            self.restriction.check(&labels)?;
             let mut annotations = BTreeMap::new();
             for (name, template) in &alerting.annotation_templates {
                 annotations.insert(name.clone(), expander.expand(template, &sample).await);
@@ -169,6 +180,7 @@ impl Rule {
         for (name, template) in &alerting.label_templates {
             labels.set(name, &expander.expand(template, sample).await);
         }
+        self.restriction.complete(&mut labels);
         labels.set(ALERTNAME, &self.name).build()
     }
 }

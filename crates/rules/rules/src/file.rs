@@ -72,14 +72,6 @@ pub struct FileOptions {
 /// # Errors
 /// Everything that is wrong with it.
 pub fn read_file(text: &str, options: &FileOptions) -> Result<RuleFile, Vec<Mistake>> {
-    let misread = |mistakes: Mistakes| {
-        // All other messages name the lines themselves.
-        let (line, column) = match mistakes.0.as_slice() {
-            [only] if only.kind == MistakeKind::Value => (only.line, only.column),
-            _ => (0, 0),
-        };
-        vec![Mistake { line, column, message: mistakes.to_string() }]
-    };
     let Some(root) = yaml::parse(text).map_err(|error| misread(error.into()))? else { return Ok(RuleFile::default()) };
     let (mut reader, mut file) = (Reader::default(), RuleFile::default());
     reader.read(&root, &mut file);
@@ -93,6 +85,16 @@ pub fn read_file(text: &str, options: &FileOptions) -> Result<RuleFile, Vec<Mist
     }
     let mistakes = check(&file, &root, options);
     if mistakes.is_empty() { Ok(file) } else { Err(mistakes) }
+}
+
+/// The mistakes in the structure of a document, as one.
+pub(crate) fn misread(mistakes: Mistakes) -> Vec<Mistake> {
+    // All other messages name the lines themselves.
+    let (line, column) = match mistakes.0.as_slice() {
+        [only] if only.kind == MistakeKind::Value => (only.line, only.column),
+        _ => (0, 0),
+    };
+    vec![Mistake { line, column, message: mistakes.to_string() }]
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use crate::comparison::{Comparison, is_setting};
 use crate::dependencies::stages;
 use crate::file::{GroupSpec, RuleSpec};
 use crate::mistake::Mistake;
+use crate::restriction::Restriction;
 
 /// The settings of groups that have none of their own.
 #[derive(Clone, Copy, Debug)]
@@ -43,6 +44,10 @@ pub struct Group {
     pub rules: Vec<Rule>,
     /// The labels of the series that its rules see and write; empty for all series.
     pub scope: Labels,
+    /// The restriction of all its rules.
+    pub restriction: Restriction,
+    /// Whether its ticks are multiples of the interval.
+    pub is_aligned: bool,
 }
 
 /// A rule.
@@ -58,6 +63,8 @@ pub struct Rule {
     pub labels: BTreeMap<String, String>,
     /// What is done with its results.
     pub kind: RuleKind,
+    /// Evaluation fails if a result does not match it. The caller has to apply it to queries.
+    pub restriction: Restriction,
 }
 
 /// What is done with the results of a rule.
@@ -98,6 +105,8 @@ impl Group {
             limit: usize::try_from(spec.limit).unwrap_or(0),
             rules,
             scope: Labels::empty(),
+            restriction: Restriction::default(),
+            is_aligned: false,
         })
     }
 
@@ -113,8 +122,17 @@ impl Group {
         Self { scope: scope.clone(), ..self }
     }
 
+    /// Binds the group to the matchers of a user.
+    pub fn restricted(mut self, restriction: &Restriction) -> Self {
+        self.rules.iter_mut().for_each(|rule| rule.restriction = restriction.clone());
+        Self { restriction: restriction.clone(), ..self }
+    }
+
     /// The offset of its evaluations from multiples of the interval, the same as in Prometheus.
     pub fn phase(&self) -> Duration {
+        if self.is_aligned {
+            return Duration::ZERO;
+        }
         let hash = prometheus_hash([("file", self.file.as_str()), ("name", self.name.as_str())]);
         Duration::from_nanos(hash % u64::try_from(self.interval.as_nanos()).unwrap_or(u64::MAX).max(1))
     }
@@ -152,7 +170,7 @@ impl Rule {
             }))
         };
         let name = if spec.alert.is_empty() { &spec.record } else { &spec.alert };
-        Ok(Self { name: name.clone(), query, expr, labels, kind })
+        Ok(Self { name: name.clone(), query, expr, labels, kind, restriction: Restriction::default() })
     }
 
     /// The settings of an alerting rule; `None` for a recording rule.

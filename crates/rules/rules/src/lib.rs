@@ -24,6 +24,8 @@ mod file;
 mod group;
 mod lint;
 mod mistake;
+mod restriction;
+mod single;
 
 pub use alerts::{
     ALERTNAME, ALERTS, ALERTS_FOR_STATE, Alert, AlertState, Alerts, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS,
@@ -34,3 +36,5 @@ pub use evaluate::{At, Context, Queries, RuleError};
 pub use file::{FileOptions, GroupSpec, RuleFile, RuleSpec, read_file};
 pub use group::{AlertingRule, Defaults, Group, Rule, RuleKind};
 pub use mistake::Mistake;
+pub use restriction::Restriction;
+pub use single::SingleGroup;
