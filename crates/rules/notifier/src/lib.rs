@@ -35,6 +35,8 @@ mod queue;
 mod request;
 mod sender;
 mod settings;
+mod tenants;
+mod url;
 mod warnings;
 
 pub use alert::Alert;
@@ -42,3 +44,4 @@ pub use alertmanagers::Alertmanagers;
 pub use notifier::Notifier;
 pub use request::{Endpoint, NoAnswer, RequestError};
 pub use settings::{AlertmanagerSet, Settings};
+pub use tenants::Notifiers;

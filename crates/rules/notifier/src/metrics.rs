@@ -1,5 +1,6 @@
 //! Metrics, named like those of Prometheus.
 
+use model::TenantId;
 use telemetry::{Counter, Family, Gauge, Histogram, Registry, latency_histogram};
 
 type ByAlertmanager = [(&'static str, String); 1];
@@ -14,6 +15,8 @@ pub(crate) struct Metrics {
     latency: Family<ByAlertmanager, Histogram, fn() -> Histogram>,
     pub(crate) queue_capacity: Gauge,
     pub(crate) alertmanagers: Gauge,
+    /// What precedes the URL in the label `alertmanager`.
+    prefix: String,
 }
 
 /// The metrics of one Alertmanager.
@@ -55,12 +58,19 @@ impl Metrics {
             ),
             queue_capacity: gauge("notifications_queue_capacity", "Maximum number of alerts in each queue"),
             alertmanagers: gauge("notifications_alertmanagers_discovered", "Current number of active Alertmanagers"),
+            prefix: String::new(),
         }
+    }
+
+    /// The metrics of a tenant's queues. The gauges without labels stay those of the configuration file.
+    pub(crate) fn of_tenant(&self, tenant: &TenantId) -> Self {
+        let (queue_capacity, alertmanagers) = Default::default();
+        Self { queue_capacity, alertmanagers, prefix: format!("{tenant}:"), ..self.clone() }
     }
 
     /// The metrics of the Alertmanager with this URL, which are exposed from then on.
     pub(crate) fn of(&self, url: &str) -> AlertmanagerMetrics {
-        let label = [("alertmanager", url.to_owned())];
+        let label = [("alertmanager", format!("{}{url}", self.prefix))];
         AlertmanagerMetrics {
             sent: self.sent.get_or_create(&label).clone(),
             errors: self.errors.get_or_create(&label).clone(),
@@ -72,7 +82,7 @@ impl Metrics {
 
     /// Stops exposing the metrics of an Alertmanager.
     pub(crate) fn remove(&self, url: &str) {
-        let label = [("alertmanager", url.to_owned())];
+        let label = [("alertmanager", format!("{}{url}", self.prefix))];
         for counters in [&self.sent, &self.errors, &self.dropped] {
             counters.remove(&label);
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http_client::{HttpClient, HttpClientConfig, Transport};
-use model::Labels;
+use model::{Labels, LabelsBuilder, TenantId};
 use parking_lot::Mutex;
 use stdx::{Clock, Tasks};
 use telemetry::Registry;
@@ -16,6 +16,9 @@ use crate::metrics::Metrics;
 use crate::request::Endpoint;
 use crate::sender::{Connection, Sender};
 use crate::settings::{AlertmanagerSet, Settings};
+
+/// The label that tells the alerts of tenants apart in Alertmanagers that they share.
+const TENANT_LABEL: &str = "__tenant_id__";
 
 /// Sends alerts to Alertmanagers. Cheap to clone; clones share the queues.
 ///
@@ -39,6 +42,10 @@ struct State {
     /// The senders of removed Alertmanagers, which end once their queues are empty.
     leaving: Vec<Arc<Sender>>,
     is_stopping: bool,
+    /// Rises with each change of the settings or of the Alertmanagers.
+    version: u64,
+    /// The value of [`TENANT_LABEL`] in all alerts; `None`: they don't get it.
+    tenant: Option<TenantId>,
 }
 
 /// A set with its Alertmanagers.
@@ -65,6 +72,59 @@ impl Notifier {
     fn create(clock: Clock, registry: &Registry, tasks: &Tasks, transport: Option<Arc<dyn Transport>>) -> Self {
         let (metrics, tasks) = (Metrics::register(registry), tasks.child());
         Self(Arc::new(Shared { clock, metrics, tasks, transport, state: Mutex::default() }))
+    }
+
+    /// A notifier without Alertmanagers for the queues of a tenant. It stops with this one.
+    pub(crate) fn for_tenant(&self, tenant: &TenantId) -> Self {
+        let Shared { clock, metrics, tasks, transport, .. } = &*self.0;
+        let (metrics, tasks) = (metrics.of_tenant(tenant), tasks.child());
+        Self(Arc::new(Shared {
+            clock: clock.clone(),
+            metrics,
+            tasks,
+            transport: transport.clone(),
+            state: Mutex::default(),
+        }))
+    }
+
+    pub(crate) fn clock(&self) -> &Clock {
+        &self.0.clock
+    }
+
+    pub(crate) fn version(&self) -> u64 {
+        self.0.state.lock().version
+    }
+
+    pub(crate) fn settings(&self) -> Settings {
+        self.0.state.lock().settings.clone()
+    }
+
+    /// Takes the settings, the clients and the Alertmanagers of another notifier. Alerts get the label of a tenant.
+    pub(crate) fn copy(&self, other: &Self, tenant: &TenantId) {
+        let copy = |from: &Discovered| Discovered {
+            set: from.set.clone(),
+            client: from.client.clone(),
+            targets: Vec::new(),
+            alertmanagers: from.alertmanagers.clone(),
+            senders: Vec::new(),
+        };
+        let (settings, sets) = {
+            let other = other.0.state.lock();
+            (other.settings.clone(), other.sets.iter().map(copy).collect())
+        };
+        let mut state = self.0.state.lock();
+        let before = std::mem::replace(&mut state.sets, sets);
+        state.leaving.extend(before.into_iter().flat_map(|removed| removed.senders));
+        (state.settings, state.tenant) = (settings, Some(tenant.clone()));
+        self.update_senders(&mut state);
+    }
+
+    /// Removes all Alertmanagers. What is queued for them is still sent.
+    pub(crate) fn clear(&self) {
+        let mut state = self.0.state.lock();
+        let before = std::mem::take(&mut state.sets);
+        state.leaving.extend(before.into_iter().flat_map(|removed| removed.senders));
+        self.update_senders(&mut state);
     }
 
     /// Replaces the settings. The targets of a set are kept by its name, and the queues of Alertmanagers by their URL. Must be
@@ -110,10 +170,15 @@ impl Notifier {
     }
 
     /// Queues alerts for each Alertmanager. Never blocks.
-    pub fn send(&self, alerts: Vec<Alert>) {
+    pub fn send(&self, mut alerts: Vec<Alert>) {
         let state = self.0.state.lock();
         if state.is_stopping {
             return;
+        }
+        if let Some(tenant) = &state.tenant {
+            for alert in &mut alerts {
+                alert.labels = LabelsBuilder::from(&alert.labels).set(TENANT_LABEL, tenant.as_str()).build();
+            }
         }
         let settings = &state.settings;
         let alerts = alerts.into_iter().map(Arc::new).collect();
@@ -165,6 +230,7 @@ impl Notifier {
         if state.is_stopping {
             return;
         }
+        state.version += 1;
         let mut known = Vec::new();
         state.sets.iter_mut().for_each(|discovered| known.append(&mut discovered.senders));
         known.append(&mut state.leaving);
