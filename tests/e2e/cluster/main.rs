@@ -59,6 +59,7 @@ mod start;
 mod status;
 mod store;
 mod tenant_limits;
+mod tenant_rules;
 mod tenants;
 mod upgrade;
 mod watched;

@@ -11,7 +11,7 @@ use futures::future::BoxFuture;
 use http_body_util::BodyExt;
 use http_client::{Body, HttpClientConfig, HttpError, Outgoing, Transport};
 use model::{Labels, Matcher, NameScheme, TenantId, TimeRange};
-use notifier::Notifier;
+use notifier::{Notifier, Notifiers};
 use parking_lot::Mutex;
 use ruler::Ruler;
 use rules::{Context, Defaults, FileOptions, Group};
@@ -98,18 +98,18 @@ impl Rulers {
         let notifier = Notifier::with_transport(clock.clone(), &registry, tasks, self.alertmanager.clone());
         add_alertmanager(&notifier);
         let config = config(number, &self.tenant);
-        let tenant = config.tenant.clone();
+        let engine = Engine::new(EngineOptions::default(), clock.clone(), CpuPool::inline());
         let environment = ruler::Environment {
             state: SharedState::new(client.clone(), &self.shared.world.bucket, CpuPool::inline(), clock.clone()),
             cluster: client,
             sink: Arc::new(sink),
-            engine: Engine::new(EngineOptions::default(), clock.clone(), CpuPool::inline()),
+            engine: Box::new(move |_| engine.clone()),
             query_memory: ByteSize(64 << 20),
-            storage: move |consistency, batch| match batch {
-                Some(metrics) => querier.storage_for(&tenant, consistency, metrics),
-                None => querier.storage(&tenant, consistency),
-            },
-            notifier,
+            storage: Arc::new(move |tenant, consistency, batch| match batch {
+                Some(metrics) => querier.storage_for(tenant, consistency, metrics),
+                None => querier.storage(tenant, consistency),
+            }),
+            notifiers: Notifiers::new(notifier, self.tenant.clone()),
             clock: clock.clone(),
             registry,
             tasks: tasks.clone(),
@@ -129,7 +129,7 @@ impl Rulers {
         let file =
             rules::read_file(&RULES.replace("NAME", &format!("r{}", self.renames)), &FileOptions::default()).unwrap();
         let groups = file.groups.iter().map(|group| Group::new("rules.yml", group, &defaults).unwrap());
-        ruler.apply(groups.collect(), Context::default());
+        ruler.apply(&self.tenant, groups.collect(), Context::default(), &[]);
     }
 
     async fn note_saved(&mut self) {
@@ -163,7 +163,7 @@ impl Rulers {
         if alerts.is_empty() || alerts.iter().any(|alert| day(&alert["startsAt"]) == day(&alert["endsAt"])) {
             shared.violated(format!("an alert that always fires was not sent, or was resolved: {alerts:?}"));
         }
-        let rules = self.running.iter().flat_map(|(_, ruler)| ruler.groups()).flat_map(|group| group.rules);
+        let rules = self.running.iter().flat_map(|(_, ruler)| ruler.groups(&self.tenant)).flat_map(|group| group.rules);
         for alert in rules.flat_map(|rule| rule.alerts) {
             if self.saved_ms.is_some_and(|saved_ms| alert.active_at_ms > saved_ms) {
                 shared.violated(format!("{} began again at {}, after it was saved", alert.labels, alert.active_at_ms));
@@ -206,6 +206,7 @@ fn config(number: u64, tenant: &TenantId) -> ruler::Config {
         address: String::new(),
         tenant: tenant.clone(),
         max_concurrency: 4,
+        max_total_concurrency: 4,
         max_results: 0,
         max_catch_up: hour,
         resend_delay: 6 * hour,

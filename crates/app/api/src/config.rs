@@ -31,6 +31,8 @@ pub struct ApiConfig {
     pub lifecycle_is_enabled: bool,
     /// Whether the routes that delete series and write snapshots are enabled.
     pub admin_is_enabled: bool,
+    /// Whether the configuration API of Mimir's ruler is served.
+    pub rule_config_is_enabled: bool,
     /// Whether per-step statistics are available: `promql-per-step-stats`.
     pub per_step_stats: bool,
     /// Whether query costs are estimated and limited: `query-cost`.
@@ -89,6 +91,7 @@ impl Default for ApiConfig {
             frontend: FrontendConfig::default(),
             lifecycle_is_enabled: false,
             admin_is_enabled: false,
+            rule_config_is_enabled: false,
             per_step_stats: false,
             query_cost_is_enabled: false,
             search_is_enabled: false,

@@ -77,6 +77,7 @@ mod restriction;
 mod route;
 mod router;
 mod routes;
+mod rule_config;
 mod rules;
 mod search;
 mod self_metrics;

@@ -5,7 +5,7 @@ use crate::route::Route;
 use crate::{
     admin, alertmanager, blocks, cardinality, exemplars, expression, features, federate, gateway, influx, labels,
     lifecycle, links, login, metadata, openapi, otlp, page, pushgateway, query, ready, remote_read, remote_write,
-    rules, search, self_metrics, snapshot, status, stored, targets,
+    rule_config, rules, search, self_metrics, snapshot, status, stored, targets,
 };
 
 /// The function of a module that declares its routes.
@@ -18,7 +18,7 @@ const SUBJECTS: [(&str, &[Declare]); 9] = [
     ("Reads by other servers", &[remote_read::routes, federate::routes]),
     ("Writes", &[remote_write::routes, otlp::routes, pushgateway::routes, influx::routes]),
     ("Targets", &[targets::routes, gateway::routes]),
-    ("Rules and alerts", &[rules::routes, alertmanager::routes]),
+    ("Rules and alerts", &[rules::routes, rule_config::routes, alertmanager::routes]),
     (
         "Status and administration",
         &[

@@ -192,6 +192,9 @@ impl ToJson for RuleGroup {
         json.object(|json| {
             json.member("name", &self.name);
             json.member("file", &self.file);
+            if !self.matchers.is_empty() {
+                json.member("matchers", &self.matchers);
+            }
             json.member("rules", &self.rules);
             json.member("interval", self.interval.as_secs_f64());
             json.member("limit", self.limit);

@@ -106,13 +106,13 @@ async fn runtime_info(State(app): State<Arc<App>>, caller: Caller) -> Response {
 
 /// `/status/buildinfo`
 async fn build_info(State(app): State<Arc<App>>) -> Response {
-    success(&app.config.build)
+    success(Build { info: &app.config.build, has_rule_config: app.config.rule_config_is_enabled })
 }
 
 /// `/version`
 async fn version(State(app): State<Arc<App>>) -> Response {
     // The content type is text, and the body ends with a line break.
-    let mut line = to_bytes(&app.config.build);
+    let mut line = to_bytes(Build { info: &app.config.build, has_rule_config: false });
     line.push(b'\n');
     ([(header::CONTENT_TYPE, "text/plain; charset=utf-8")], line).into_response()
 }
@@ -205,16 +205,25 @@ impl ToJson for Runtime {
     }
 }
 
-impl ToJson for BuildInfo {
+struct Build<'a> {
+    info: &'a BuildInfo,
+    has_rule_config: bool,
+}
+
+impl ToJson for Build<'_> {
     fn write(&self, json: &mut Json) {
         json.object(|json| {
-            json.member("version", &self.version);
-            json.member("revision", &self.revision);
-            json.member("branch", &self.branch);
-            json.member("buildUser", &self.build_user);
-            json.member("buildDate", &self.build_date);
-            json.member("goVersion", &self.compiler);
+            json.member("version", &self.info.version);
+            json.member("revision", &self.info.revision);
+            json.member("branch", &self.info.branch);
+            json.member("buildUser", &self.info.build_user);
+            json.member("buildDate", &self.info.build_date);
+            json.member("goVersion", &self.info.compiler);
             json.member("ringwoodVersion", env!("CARGO_PKG_VERSION"));
+            // Grafana takes a server with this member for Mimir, and offers its editor for rules.
+            if self.has_rule_config {
+                json.member("features", Raw(r#"{"ruler_config_api":"true"}"#));
+            }
         });
     }
 }

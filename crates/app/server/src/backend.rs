@@ -24,6 +24,7 @@ use querier::Querier;
 use telemetry::Registry;
 
 pub(crate) use self::query::Snapshots;
+pub(crate) use self::rules::StoredRules;
 use crate::external_url::ExternalUrl;
 use crate::flags::ServerFlags;
 use crate::prometheus_import::ImportNotice;
@@ -50,6 +51,7 @@ pub(crate) struct ProcessBackend {
     pub(crate) active_queries: Option<ActiveQueries>,
     pub(crate) usage: Option<usage::Usage>,
     pub(crate) snapshots: Option<Snapshots>,
+    pub(crate) stored_rules: StoredRules,
     /// The scraper of this process, if it has one.
     pub(crate) scraper: ScraperId,
     pub(crate) registry: Registry,

@@ -14,7 +14,7 @@ use peers::Peers;
 use transport::{Io, Listener, Net, TcpNet};
 
 use crate::addresses::{external_url, member_name};
-use crate::backend::{ProcessBackend, Snapshots};
+use crate::backend::{ProcessBackend, Snapshots, StoredRules};
 use crate::flags::ServerFlags;
 use crate::process::Process;
 use crate::roles::Roles;
@@ -93,6 +93,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         active_queries: roles.querier.as_ref().and_then(|role| role.active_queries.clone()),
         usage: roles.querier.as_ref().map(|role| role.usage.clone()),
         snapshots: services.querier.clone().map(|querier| Snapshots::new(process, querier)),
+        stored_rules: StoredRules::new(process, services),
         scraper: ScraperId { ring: flags.scrape.ring.clone(), name: member_name(flags) },
         registry: process.registry.clone(),
         clock: process.clock.clone(),
@@ -118,6 +119,7 @@ fn api_config(flags: &ServerFlags, roles: &Roles, external_path: String) -> ApiC
             key_range_samples: flags.query.key_range_samples,
         },
         admin_is_enabled: flags.web.enable_admin_api,
+        rule_config_is_enabled: flags.rules.enables_config_api,
         lifecycle_is_enabled: flags.web.enable_lifecycle,
         per_step_stats: flags.enables("promql-per-step-stats"),
         query_cost_is_enabled: flags.enables("query-cost"),

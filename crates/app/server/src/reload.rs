@@ -1,6 +1,5 @@
 //! The active configuration, and its reload.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -9,11 +8,11 @@ use access::Access;
 use config::Loaded;
 use http_security::WebSecurity;
 use kubernetes::Kubernetes;
-use model::{RingName, Timestamp};
+use model::Timestamp;
 use monitor_watch::Monitored;
 use parking_lot::Mutex;
 use retention::Limits;
-use ruler::{Offering, RingRules};
+use ruler::Offering;
 use scraper::Scraper;
 use stdx::{ByteSize, Clock};
 use telemetry::FloatGauge;
@@ -220,29 +219,6 @@ impl Settings {
         Ok(())
     }
 
-    /// Replaces the PrometheusRule objects: rule files by name. Invalid ones are left out.
-    ///
-    /// # Errors
-    /// If the rules can't be applied.
-    pub(crate) fn set_rule_objects(&self, objects: BTreeMap<String, String>) -> Result<(), String> {
-        let Some(ruler) = &self.roles.ruler else { return Ok(()) };
-        ruler.set_objects(objects);
-        ruler.reload(&self.current())
-    }
-
-    /// Replaces the PrometheusRule objects of rings.
-    ///
-    /// # Errors
-    /// If the rules can't be applied.
-    pub(crate) fn set_ring_rules(
-        &self,
-        rings: BTreeMap<RingName, Arc<RingRules>>,
-        warnings: Vec<String>,
-    ) -> Result<(), String> {
-        let Some(ruler) = &self.roles.ruler else { return Ok(()) };
-        if ruler.set_rings(rings, warnings) { ruler.reload(&self.current()) } else { Ok(()) }
-    }
-
     /// Whether the process has a configuration file.
     pub(crate) fn has_file(&self) -> bool {
         self.file.is_some()
@@ -293,13 +269,12 @@ impl Settings {
         }
         let query_log = self.open_query_log(loaded.config.global.query_log_file.as_str())?;
         // A mistake in a rule file keeps the active configuration as a whole.
-        let groups = self.roles.ruler.as_ref().map(|ruler| ruler.load(&loaded)).transpose()?;
+        let rule_files = self.roles.ruler.as_ref().map(|ruler| ruler.load(&loaded)).transpose()?;
         let endpoints = self.remote().map(|remote| remote.prepare(&loaded.config)).transpose()?;
         let loaded = Arc::new(loaded);
         self.activate(loaded.clone())?;
-        if let Some(ruler) = &self.roles.ruler {
-            ruler.set_files(groups.unwrap_or_default());
-            ruler.reload(&loaded)?;
+        if let Some((ruler, files)) = self.ruler().zip(rule_files) {
+            ruler.apply(files, &loaded)?;
         }
         if let Some((remote, endpoints)) = self.remote().zip(endpoints) {
             remote.apply(endpoints);

@@ -3,8 +3,20 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use config::{Files, RealFiles};
+use config::{Files, Loaded, RealFiles};
+use promql::ParseOptions;
 use rules::{Defaults, FileOptions, Group, Mistake, read_file};
+
+/// The settings of groups that have none of their own.
+pub(crate) fn defaults(loaded: &Loaded, syntax: ParseOptions) -> Defaults {
+    let global = &loaded.config.global;
+    Defaults {
+        interval: global.evaluation_interval,
+        query_offset: global.rule_query_offset,
+        syntax,
+        names: global.names(),
+    }
+}
 
 /// The groups of all files that the patterns name.
 ///
@@ -35,7 +47,7 @@ pub(crate) fn parse(name: &str, text: &str, defaults: &Defaults) -> Result<Vec<G
 }
 
 /// The text of a rule file, whatever its encoding.
-fn text_of(path: &Path) -> Result<String, Vec<String>> {
+pub(crate) fn text_of(path: &Path) -> Result<String, Vec<String>> {
     let fail = |what: String| vec![format!("{}: {what}", path.display())];
     let bytes = RealFiles.read(path).map_err(|error| fail(error.to_string()))?;
     let text = yaml::decode(&bytes).map_err(|error| fail(yaml::Mistakes::from(error).to_string()))?;

@@ -4,12 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kubernetes::{ApiServer, Kind, Metadata, Selectors};
+use model::Labels;
 use ruler::{Offer, RingRules};
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::flags::ServerFlags;
 use crate::process::Process;
 use crate::reload::Settings;
+use crate::roles::ruler::sources::{Offers, Origin, Source};
 
 /// How long to wait for further changes after the first.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
@@ -56,14 +59,15 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), 
     let objects = kubernetes.watch::<PrometheusRule>(&ApiServer::InCluster, None, &selectors);
     let objects = objects.map_err(|error| format!("--kubernetes.rules: {error}"))?;
     let (settings, clock, cpu) = (settings.clone(), process.clock.clone(), process.pools.evaluating.clone());
+    let flags = Arc::new(process.flags.clone());
     process.tasks.spawn_until_stopped("rule-objects", async move {
         loop {
             // A scraper that may not list the objects must not make rulers drop those that they have.
             let status = objects.status();
             if status.is_complete || status.is_settled() && settings.ruler().is_some() {
                 objects.take_changes();
-                let (found, settings) = (objects.objects(), settings.clone());
-                cpu.run(move || apply(&found, &settings)).await;
+                let (found, settings, flags) = (objects.objects(), settings.clone(), flags.clone());
+                cpu.run(move || apply(&found, &settings, &flags)).await;
             }
             objects.changed().await;
             clock.sleep(SETTLE_TIME).await;
@@ -72,19 +76,37 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), 
     Ok(())
 }
 
-fn apply(objects: &[Arc<PrometheusRule>], settings: &Settings) {
-    let name = |object: &Arc<PrometheusRule>| object.metadata.key().to_string();
-    let files = objects.iter().map(|object| (name(object), object.spec.to_string())).collect();
-    if settings.ruler().is_none() {
-        let global = objects
-            .iter()
-            .filter(|object| object.metadata.annotations.get(SCOPE).is_some_and(|scope| scope == "global"));
-        let rules = RingRules { files, global: global.map(name).collect(), ..RingRules::default() };
-        *settings.offering.offer.lock() = Offer::Loaded(rules);
+fn apply(objects: &[Arc<PrometheusRule>], settings: &Settings, flags: &ServerFlags) {
+    if let Some(ruler) = settings.ruler() {
+        ruler.rules.offer(Origin::Objects, by_tenant(objects, flags));
+        tracing::info!(count = objects.len(), "applied the PrometheusRule objects of the Kubernetes cluster");
         return;
     }
-    match settings.set_rule_objects(files) {
-        Ok(()) => tracing::info!(count = objects.len(), "applied the PrometheusRule objects of the Kubernetes cluster"),
-        Err(why) => tracing::error!(why, "can't apply the PrometheusRule objects of the Kubernetes cluster"),
+    let name = |object: &Arc<PrometheusRule>| object.metadata.key().to_string();
+    let files = objects.iter().map(|object| (name(object), object.spec.to_string())).collect();
+    let global =
+        objects.iter().filter(|object| object.metadata.annotations.get(SCOPE).is_some_and(|scope| scope == "global"));
+    let rules = RingRules { files, global: global.map(name).collect(), ..RingRules::default() };
+    *settings.offering.offer.lock() = Offer::Loaded(rules);
+}
+
+/// Only its namespace decides the tenant of an object: whoever may write the object could set a label or an annotation.
+fn by_tenant(objects: &[Arc<PrometheusRule>], flags: &ServerFlags) -> Offers {
+    let mut named: Vec<_> = objects.iter().map(|it| (format!("PrometheusRule {}", it.metadata.key()), it)).collect();
+    named.sort_by(|(a, _), (b, _)| a.cmp(b));
+    let (mut offers, own) = (Offers::new(), &flags.scrape.tenant);
+    for (name, object) in named {
+        let tenant = flags.rules.namespace_tenants.iter().find_map(|rule| rule.of(&object.metadata.namespace));
+        match tenant.unwrap_or_else(|| Ok(own.clone())) {
+            Ok(tenant) => {
+                let source = Source::File { name, text: object.spec.to_string().into(), scope: Labels::empty() };
+                offers.entry(tenant).or_default().sources.push(source);
+            }
+            Err(why) => {
+                let warning = format!("{name} is left out: --rules.namespace-tenant: {why}");
+                offers.entry(own.clone()).or_default().warnings.push(warning);
+            }
+        }
     }
+    offers
 }

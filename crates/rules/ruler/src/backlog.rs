@@ -41,6 +41,13 @@ impl BacklogWait {
         Self { backlog, since: Mutex::new(Some(clock.now())), lease_lost: Mutex::default(), clock }
     }
 
+    /// A wait in the same state, for another tenant: slow queries of one tenant must not make the others wait.
+    pub(crate) fn sibling(&self) -> Self {
+        let since = Mutex::new(*self.since.lock());
+        let lease_lost = Mutex::new(*self.lease_lost.lock());
+        Self { backlog: self.backlog.clone(), clock: self.clock.clone(), since, lease_lost }
+    }
+
     /// Follows the reports of meta. Calls `lost` when this process loses its lease, which may be the only sign of an outage.
     pub(crate) async fn follow(&self, lost: impl Fn()) {
         let mut backlog = self.backlog.clone();

@@ -15,7 +15,6 @@ use tokio::sync::{mpsc, watch};
 
 use crate::failure::Failure;
 use crate::group_loop::{Order, Shared};
-use crate::metrics::of_group;
 use crate::progress::{Gap, Progress, find_gaps};
 use crate::queries::EngineQueries;
 use crate::rule_state::{RuleState, Tick, group_id, ids_of, late_id};
@@ -138,7 +137,7 @@ impl<'a> LateGroup<'a> {
         let at = at(group, first_ms - interval_ms);
         let mut rules = Vec::with_capacity(group.rules.len());
         for (id, rule) in ids_of(group).into_iter().zip(&group.rules) {
-            let _permit = shared.late_permits.acquire().await.expect("the semaphore is never closed");
+            let _permit = shared.late_permits.acquire().await;
             let mut state = RuleState::new(shared, late_id(id));
             state.restore_from_series(rule, order, at, shared, &queries).await?;
             let before = match state.results(rule, group, at, shared, &queries).await {
@@ -155,13 +154,13 @@ impl<'a> LateGroup<'a> {
     async fn evaluate(&mut self, tick_ms: i64) -> Result<(), Failure> {
         let (group, tick) = (&self.order.group, self.tick(tick_ms));
         // All groups take turns, one tick each, so that none waits for another with a longer gap.
-        let _permit = self.shared.late_permits.acquire().await.expect("the semaphore is never closed");
+        let _permit = self.shared.late_permits.acquire().await;
         for (late, rule) in self.rules.iter_mut().zip(&group.rules) {
             let outcome = late.evaluate(rule, group, tick, self.shared, &self.queries).await;
             match outcome {
                 Err(failure) if failure.is_temporary => return Err(failure),
                 Err(error) => {
-                    let labels = of_group(&group.file, &group.name);
+                    let labels = self.shared.metrics.labels_of(group);
                     self.shared.metrics.failures.get_or_create(&labels).inc();
                     tracing::debug!(file = group.file, group = group.name, rule = rule.name, %error, tick_ms, "evaluating a rule failed");
                 }
@@ -169,7 +168,7 @@ impl<'a> LateGroup<'a> {
             }
         }
         keep_permanent(self.progress.record_late(group, tick, self.shared).await, &mut self.refused)?;
-        let labels = of_group(&group.file, &group.name);
+        let labels = self.shared.metrics.labels_of(group);
         self.shared.metrics.evaluations.get_or_create(&labels).inc_by(self.rules.len() as u64);
         self.shared.metrics.caught_up.get_or_create(&labels).inc();
         Ok(())

@@ -7,7 +7,7 @@ use model::Labels;
 use rules::{Group, Rule};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::rule_state::add;
+use crate::rule_state::{add, add_restriction};
 
 /// The rules of all groups, by name.
 #[derive(Debug, Default)]
@@ -46,6 +46,7 @@ impl Identity {
         let mut hash = Xxh3::new();
         add(&mut hash, &rule.name);
         rule.labels.iter().flat_map(|(name, value)| [name, value]).for_each(|text| add(&mut hash, text));
+        add_restriction(&mut hash, &rule.restriction);
         let general = hash.digest128();
         add(&mut hash, &rule.query);
         for duration in rule.alerting().into_iter().flat_map(|alerting| [alerting.hold, alerting.keep_firing_for]) {

@@ -87,7 +87,8 @@ impl Ending {
             None => format!("{METRIC_NAME}={name}"),
         };
         let selector = format!("{{{matchers}}}[{}ms]", (now.at.tick_ms - last_ms).max(0) + 1);
-        let found = shared.storage.queries(Consistency::Strong).matrix(&selector, now.at.tick_ms).await?;
+        let queries = shared.storage.queries(Consistency::Strong).restricted(&self.rule.restriction);
+        let found = queries.matrix(&selector, now.at.tick_ms).await?;
         let (mut ended, mut has_continued) = (Vec::new(), false);
         for series in found.iter() {
             let floats = series.floats.iter().map(|(time, _)| *time);

@@ -28,7 +28,7 @@ pub(crate) async fn restore(
 ) -> Result<Alerts, Failure> {
     let (group, restoring) = (&order.group, order.restoring(rule, shared));
     let (mut alerts, mut ticks) = (Alerts::default(), BTreeSet::new());
-    for stored in read(rule, now, shared, queries).await? {
+    for stored in read(rule, now, shared, &queries.clone().restricted(&rule.restriction)).await? {
         if alerts.restore(rule, &stored, now.tick_ms, &restoring) {
             let before = |since_ms| since_ms - Schedule::of(group).interval_ms;
             ticks.insert(stored.keep_firing_since_ms.map_or(stored.last_tick_ms, before));
@@ -38,7 +38,8 @@ pub(crate) async fn restore(
     let (context, queries, started) =
         (shared.context_of(group), RuleQueries::new(queries, rule, &group.scope), shared.clock.now());
     for tick_ms in ticks.into_iter().rev() {
-        if let Err(error) = rule.describe(at(group, tick_ms), &mut alerts, &context, &queries).await {
+        if let Err(error) = queries.expanding(rule.describe(at(group, tick_ms), &mut alerts, &context, &queries)).await
+        {
             tracing::warn!(rule = rule.name, %error, "can't restore the annotations of alerts");
             break;
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use model::{Matcher, RingName, TargetId, TenantId};
-use notifier::Notifier;
+use notifier::Notifiers;
 use parking_lot::Mutex;
 use row_writer::Sink;
 use rules::{Context, Group, Restoring, Rule};
@@ -19,21 +19,21 @@ use crate::catch_up::{self, CaughtUp, Request, at};
 use crate::configured::Configured;
 use crate::ending::Ending;
 use crate::lint;
-use crate::metrics::{Metrics, of_group};
+use crate::metrics::Metrics;
 use crate::outage::Outage;
 use crate::plan::Plan;
 use crate::progress::Progress;
 use crate::queries::with_scope;
 use crate::restore;
 use crate::rule_state::{RuleState, Tick, group_id};
-use crate::ruler::Storage;
 use crate::schedule::Schedule;
 use crate::status::GroupStatus;
+use crate::tenant::{Permits, Storage};
 
 /// After this many slow evaluations in a row, the group itself is too slow. Fewer may have waited for the election of a shard's leader.
 const TOO_SLOW: u32 = 4;
 
-/// What the groups of a ruler share.
+/// What the groups of a tenant share in a ruler.
 pub(crate) struct Shared {
     /// The name of this ruler.
     pub(crate) name: String,
@@ -43,18 +43,18 @@ pub(crate) struct Shared {
     pub(crate) tenant: TenantId,
     pub(crate) clock: Clock,
     pub(crate) sink: Arc<dyn Sink>,
-    pub(crate) storage: Arc<dyn Storage>,
+    pub(crate) storage: Storage,
     /// Has the states of alerts.
     pub(crate) state: SharedState,
-    pub(crate) notifier: Notifier,
+    pub(crate) notifiers: Notifiers,
     pub(crate) metrics: Metrics,
     pub(crate) outage: Arc<Outage>,
     /// Limits how many expressions are evaluated at once.
-    pub(crate) permits: Semaphore,
-    /// The number of these permits.
+    pub(crate) permits: Permits,
+    /// How many of these permits the tenant has.
     pub(crate) max_concurrency: usize,
     /// Limits how many expressions are evaluated at once for times that have passed.
-    pub(crate) late_permits: Semaphore,
+    pub(crate) late_permits: Permits,
     /// Lets backfills take turns.
     pub(crate) backfill_permit: Semaphore,
     /// How far back missed evaluations are made up for; zero: not at all.
@@ -184,7 +184,7 @@ impl GroupLoop {
                 }
             }
             if is_over {
-                self.shared.metrics.stopped(&of_group(&order.group.file, &order.group.name));
+                self.shared.metrics.stopped(&self.shared.metrics.labels_of(&order.group));
                 return;
             }
             last_tick = tick_ms;
@@ -255,7 +255,7 @@ impl GroupLoop {
 
     /// Handles ticks that have passed since the last one.
     fn note_missed(&self, group: &Group, state: &mut State, missed: u64) {
-        let labels = of_group(&group.file, &group.name);
+        let labels = self.shared.metrics.labels_of(group);
         if missed == 0 {
             // The counter must exist before its first increase.
             self.shared.metrics.count_missed(&labels, 0);
@@ -312,7 +312,7 @@ impl GroupLoop {
         let mut current: Vec<RuleState> =
             ids.iter().map(|id| states.remove(id).expect("each rule of the plan has a state")).collect();
         let is_complete = self.evaluate_stages(plan, &mut current, tick).await;
-        let labels = of_group(&group.file, &group.name);
+        let labels = shared.metrics.labels_of(group);
         let failures = current.iter().filter(|state| !state.status.last_error.is_empty()).count();
         shared.metrics.evaluations.get_or_create(&labels).inc_by(current.len() as u64);
         shared.metrics.failures.get_or_create(&labels).inc_by(failures as u64);
@@ -333,7 +333,7 @@ impl GroupLoop {
     async fn evaluate_stages(&self, plan: &Plan, states: &mut [RuleState], tick: Tick) -> bool {
         let (shared, group, mut is_complete) = (&self.shared, &plan.group, true);
         let mut bounded = shared.storage.queries_for(Consistency::Bounded, plan.metrics.clone());
-        // Only a few rules of a group queue for the ruler's permits, so that a small group does not wait for all of a large one.
+        // Only a few rules of a group queue for the tenant's permits, so that a small group does not wait for all of a large one.
         let turns = Semaphore::new(shared.max_concurrency);
         for stage in &plan.stages {
             // A strong read costs a round trip between replicas. Only rules that read results of this tick need one.

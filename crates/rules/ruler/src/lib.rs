@@ -4,6 +4,7 @@
 //! within seconds if it ends. A rule is stored like a target whose series are computed, so that each of its ticks is stored once,
 //! whichever rulers evaluate it. The states of alerts are saved in meta after each evaluation. Ticks that were missed
 //! because no ruler or no storage was there are evaluated late, beside the present ones.
+//! Each tenant has its own permits, engine and queues of alerts, so that its rules delay those of no other.
 
 mod backfill;
 mod backlog;
@@ -13,6 +14,7 @@ mod ending;
 mod failure;
 mod from_series;
 mod group_loop;
+mod limits;
 mod links;
 mod lint;
 mod metrics;
@@ -27,9 +29,14 @@ mod ruler;
 mod saved;
 mod schedule;
 mod status;
+mod store;
+mod tenant;
 
 pub use backfill::Backfill;
+pub use limits::Limits;
 pub use links::graph_link;
 pub use ring_rules::{FetchedRules, Offer, Offering, RingRules, RingRulesFetcher, Scrapers};
 pub use ruler::{Config, Environment, Ruler};
 pub use status::{GroupStatus, Health, RuleStatus};
+pub use store::{RuleStore, StoreError, StoredGroup, StoredGroups, StoredOfTenant};
+pub use tenant::{EngineOf, SeriesOf};

@@ -63,9 +63,9 @@ pub(crate) async fn run(shared: Arc<Shared>, orders: watch::Receiver<Order>, sta
         let current: HashSet<u64> = keys.iter().copied().collect();
         checked.retain(|key, _| current.contains(key));
         let queries = shared.storage.queries_for(Consistency::Bounded, rules::selected_metrics(&group.rules));
-        let linter = Linter { shared: &shared, group: &group, queries };
+        let linter = Linter { shared: &shared, group: &group, queries: queries.restricted(&group.restriction) };
         for (rule, key) in group.rules.iter().zip(keys).take_while(|_| shared.outage.cause().is_none()) {
-            let _permit = shared.late_permits.acquire().await.expect("the semaphore is never closed");
+            let _permit = shared.late_permits.acquire().await;
             let before = checked.remove(&key);
             checked.insert(key, linter.update(rule, before).await);
         }
@@ -104,7 +104,8 @@ impl Linter<'_> {
         checked.delay.take_if(|_| checked.probes.is_empty());
         let (context, queries) =
             (self.shared.context_of(self.group), RuleQueries::new(&self.queries, rule, &self.group.scope));
-        let found = rule.lint_templates(at(self.group, self.shared.clock.wall_ms()), &context, &queries).await;
+        let now = at(self.group, self.shared.clock.wall_ms());
+        let found = queries.expanding(rule.lint_templates(now, &context, &queries)).await;
         checked.findings.extend(found.unwrap_or_else(|error| vec![failed(error)]));
         checked
     }

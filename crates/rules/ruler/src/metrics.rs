@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use model::TenantId;
 use rules::Group;
 use stdx::Clock;
 use telemetry::{Counter, Family, FloatGauge, Gauge, Histogram, Registry, Summary, latency_histogram};
@@ -22,6 +23,8 @@ pub(crate) struct Metrics {
     group_duration: Summary,
     pub(crate) evaluation_seconds: Histogram,
     pub(crate) groups: Gauge,
+    /// What precedes the file in the label `rule_group`.
+    prefix: String,
 }
 
 impl Metrics {
@@ -70,12 +73,23 @@ impl Metrics {
                 latency_histogram(),
             ),
             groups: registry.register("rule_groups", "Current number of rule groups of this ruler", Gauge::default()),
+            prefix: String::new(),
         }
+    }
+
+    /// The same metrics for the groups of another tenant than the ruler's own.
+    pub(crate) fn of_tenant(&self, tenant: &TenantId) -> Self {
+        Self { prefix: format!("{tenant}:"), ..self.clone() }
+    }
+
+    /// The labels of a group's metrics.
+    pub(crate) fn labels_of(&self, group: &Group) -> OfGroup {
+        of_group(&format!("{}{}", self.prefix, group.file), &group.name)
     }
 
     /// Records an evaluation of a group.
     pub(crate) fn evaluated(&self, group: &Group, started_ms: i64, took: Duration) {
-        let labels = of_group(&group.file, &group.name);
+        let labels = self.labels_of(group);
         self.iterations.get_or_create(&labels).inc();
         self.last_duration.get_or_create(&labels).set(took.as_secs_f64());
         self.last_evaluation.get_or_create(&labels).set(started_ms as f64 / 1000.0);
@@ -106,7 +120,7 @@ impl Metrics {
     }
 }
 
-/// The labels of a group's metrics.
+/// The label that names a group.
 pub(crate) fn of_group(file: &str, name: &str) -> OfGroup {
     [("rule_group", format!("{file};{name}"))]
 }

@@ -82,7 +82,7 @@ async fn check_storage(shared: &Shared) {
 async fn last_until_over(shared: &Shared, mut cause: Failure) {
     let (clock, outage) = (&shared.clock, &shared.outage);
     let (began, began_ms) = (clock.now(), clock.wall_ms());
-    tracing::warn!(%cause, "storage is unavailable, and rules are not evaluated");
+    tracing::warn!(tenant = %shared.tenant, %cause, "storage is unavailable, and rules are not evaluated");
     let mut sent = None;
     loop {
         outage.set(Some(cause.to_string().into()));
@@ -102,7 +102,7 @@ async fn last_until_over(shared: &Shared, mut cause: Failure) {
     }
     outage.backlog.begin();
     outage.set(None);
-    tracing::info!("storage is available again, and rules are evaluated");
+    tracing::info!(tenant = %shared.tenant, "storage is available again, and rules are evaluated");
     if sent.is_some_and(|sent| sent > began) {
         send(shared, &cause, began_ms, clock.wall_ms());
     }
@@ -120,6 +120,8 @@ async fn probe(shared: &Shared) -> Result<(), Failure> {
 }
 
 fn send(shared: &Shared, cause: &Failure, starts_at_ms: i64, ends_at_ms: i64) {
+    // The common Alertmanagers get one such alert, and not one for each tenant.
+    let Some(notifier) = shared.notifiers.own(&shared.tenant) else { return };
     let labels = Labels::from_pairs([(ALERTNAME, ALERT), ("severity", "critical")]);
     let description = format!(
         "The ruler {} can't read the storage: {cause}. Alerts that fired before are still sent, but new ones are not noticed.",
@@ -129,12 +131,5 @@ fn send(shared: &Shared, cause: &Failure, starts_at_ms: i64, ends_at_ms: i64) {
     let annotations = Labels::from_pairs([("summary", summary), ("description", description.as_str())]);
     let generator_url = shared.context.lock().external_url.clone() + "/rules";
     let is_firing = ends_at_ms > shared.clock.wall_ms();
-    shared.notifier.send(vec![notifier::Alert {
-        labels,
-        annotations,
-        starts_at_ms,
-        ends_at_ms,
-        is_firing,
-        generator_url,
-    }]);
+    notifier.send(vec![notifier::Alert { labels, annotations, starts_at_ms, ends_at_ms, is_firing, generator_url }]);
 }

@@ -1,5 +1,7 @@
 //! Evaluates the expressions of rules.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -9,10 +11,12 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, LabelsBuilder};
 use promql::Expr;
-use rules::{Queries, Rule};
-use series::{Budget, QueryError, Queryable, Scoped};
+use rules::{Queries, Restriction, Rule};
+use series::{Budget, QueryError, Queryable, Restricted, Scoped};
 use stdx::ByteSize;
 use template::Sample;
+use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::task::block_in_place;
 
 use crate::failure::Failure;
 use crate::outage::Outage;
@@ -28,9 +32,19 @@ pub(crate) struct EngineQueries {
     pub(crate) max_results: usize,
     /// While storage is unavailable, queries fail at once.
     pub(crate) outage: Arc<Outage>,
+    /// Whether the templates of the tenant must not occupy the threads of the runtime.
+    pub(crate) isolates_templates: bool,
 }
 
 impl EngineQueries {
+    /// The same over the series that a restriction allows.
+    pub(crate) fn restricted(mut self, restriction: &Restriction) -> Self {
+        if !restriction.is_empty() {
+            self.storage = Arc::new(Restricted::new(self.storage, restriction.matchers().clone()));
+        }
+        self
+    }
+
     /// Evaluates an expression with another lookback delta than the usual one.
     pub(crate) async fn evaluate(
         &self,
@@ -122,9 +136,9 @@ pub(crate) fn with_scope(labels: Labels, scope: &Labels) -> Labels {
 }
 
 impl<'a> RuleQueries<'a> {
-    /// The queries see only series with the labels in `scope`, and their results have them.
+    /// The queries see only series that the rule may read and that have the labels in `scope`. Their results have these labels.
     pub(crate) fn new(queries: &EngineQueries, rule: &'a Rule, scope: &'a Labels) -> Self {
-        let mut queries = queries.clone();
+        let mut queries = queries.clone().restricted(&rule.restriction);
         if !scope.is_empty() {
             queries.storage = Arc::new(Scoped { all: queries.storage, scope: scope.clone() });
         }
@@ -136,6 +150,18 @@ impl<'a> RuleQueries<'a> {
         let request = QueryRequest::range(&self.rule.query, start_ms, end_ms, step_ms);
         let found = matrix(self.queries.run(request, Some(&self.rule.expr)).await?)?;
         self.queries.check_size(found.len()).map(|()| found)
+    }
+
+    /// Runs work that expands the rule's templates. One expansion may compute for a second without a pause, for each of many
+    /// alerts, so the runtime moves its other tasks to another thread meanwhile. The work borrows the state of the rule, and can't
+    /// move to a pool itself.
+    pub(crate) async fn expanding<T>(&self, work: impl Future<Output = T>) -> T {
+        let is_isolated = self.queries.isolates_templates && self.rule.alerting().is_some();
+        if !is_isolated || Handle::current().runtime_flavor() != RuntimeFlavor::MultiThread {
+            return work.await;
+        }
+        let mut work = pin!(work);
+        poll_fn(|context| block_in_place(|| work.as_mut().poll(context))).await
     }
 
     /// Whether a query failed because storage was unavailable.

@@ -52,7 +52,7 @@ pub(crate) async fn restore(
             || order.configured.has_twin(rule)
         {
             // Earlier releases have left only series, and the key of a rule with a twin changes with its expression.
-            let _permit = shared.permits.acquire().await.expect("the semaphore is never closed");
+            let _permit = shared.permits.acquire().await;
             state.restore_from_series(rule, order, tick.at, shared, &queries).await?;
         } else {
             state.begin_without_alerts();

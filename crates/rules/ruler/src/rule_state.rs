@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use model::{Labels, TargetId, Value};
 use row_writer::{ComputedSeries, ComputedTick, Stored};
-use rules::{Alerts, At, Group, Rule};
+use rules::{Alerts, At, Group, Restriction, Rule};
 use shared_state::StateError;
 use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::Xxh3;
@@ -96,7 +96,17 @@ fn group_hash(group: &Group) -> Xxh3 {
     let mut hash = Xxh3::new();
     add(&mut hash, &group.file);
     add(&mut hash, &group.name);
+    add_restriction(&mut hash, &group.restriction);
     hash
+}
+
+/// Users with different matchers must not continue each other's alerts. No matchers leave the hash as it is.
+pub(crate) fn add_restriction(hash: &mut Xxh3, restriction: &Restriction) {
+    if !restriction.is_empty() {
+        // No text has this length.
+        hash.update(&u64::MAX.to_le_bytes());
+        add(hash, &restriction.to_string());
+    }
 }
 
 pub(crate) fn add(hash: &mut Xxh3, text: &str) {
@@ -221,7 +231,7 @@ impl RuleState {
             Err(Failure::temporary("the state of the alerts is not restored yet"))
         } else {
             let _turn = turns.acquire().await.expect("the semaphore is never closed");
-            let _permit = shared.permits.acquire().await.expect("the semaphore is never closed");
+            let _permit = shared.permits.acquire().await;
             self.results(rule, group, tick.at, shared, queries).await
         };
         if !evaluated.as_ref().is_err_and(|error| error.is_temporary) {
@@ -278,7 +288,7 @@ impl RuleState {
         queries: &EngineQueries,
     ) -> Result<Vec<(Labels, Value)>, Failure> {
         let (context, queries) = (shared.context_of(group), RuleQueries::new(queries, rule, &group.scope));
-        let evaluated = rule.evaluate(at, group.limit, &mut self.alerts, &context, &queries).await;
+        let evaluated = queries.expanding(rule.evaluate(at, group.limit, &mut self.alerts, &context, &queries)).await;
         let mut series = evaluated.map_err(|error| match queries.storage_failed() {
             true => Failure::temporary(error.to_string()),
             false => Failure::permanent(error.to_string()),
@@ -335,7 +345,7 @@ fn notify(alerts: &mut Alerts, rule: &Rule, group: &Group, now_ms: i64, shared: 
         generator_url: generator_url.clone(),
         labels: alert.labels,
     });
-    shared.notifier.send(alerts.collect());
+    shared.notifiers.of(&shared.tenant).send(alerts.collect());
 }
 
 /// Stores the series of one tick.

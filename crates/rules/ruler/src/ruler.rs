@@ -1,35 +1,33 @@
 //! The ruler: the entry point of the crate.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::ClusterState;
-use engine::Engine;
 use membership::{Backlog, Backlogs, Cluster, Identity, ItemWork, RingMember, WorkerRing};
 use model::{Matcher, TargetId, TenantId, TimeRange};
-use notifier::Notifier;
+use notifier::Notifiers;
 use parking_lot::Mutex;
 use receiver::WriteError;
 use row_writer::Sink;
 use rules::{Context, Group};
-use series::{Consistency, Queryable};
 use shared_state::SharedState;
 use stdx::{ByteSize, Clock, Tasks};
 use telemetry::Registry;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::Instant;
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use tracing::Instrument;
 
 use crate::backfill::Backfill;
 use crate::backlog::BacklogWait;
 use crate::configured::Configured;
 use crate::group_loop::{GroupLoop, Order, Shared, Work};
-use crate::metrics::{Metrics, of_group};
-use crate::outage::{Outage, watch as watch_outage};
-use crate::queries::EngineQueries;
-use crate::rule_state::group_id;
+use crate::metrics::Metrics;
+use crate::outage::watch as watch_outage;
+use crate::rule_state::{derived_id, group_id};
 use crate::status::GroupStatus;
+use crate::tenant::{Common, EngineOf, SeriesOf};
 
 /// How long a ruler that changes its ring waits for others to take its groups over. They change their ring, too.
 const CHANGE_LIMIT: Duration = Duration::from_secs(1);
@@ -45,10 +43,12 @@ pub struct Config {
     pub incarnation: u64,
     /// The address of its HTTP server.
     pub address: String,
-    /// The tenant whose series are read and written.
+    /// Its own tenant. The rulers of that tenant share the groups of all tenants that they are given.
     pub tenant: TenantId,
-    /// How many expressions are evaluated at once.
+    /// How many expressions of one tenant are evaluated at once.
     pub max_concurrency: usize,
+    /// The same for all tenants together, apart from its own.
+    pub max_total_concurrency: usize,
     /// The most series in the result of a rule; 0: no limit.
     pub max_results: usize,
     /// How far back missed evaluations are made up for; zero: not at all.
@@ -63,48 +63,15 @@ pub struct Config {
     pub optional_metrics: Option<Matcher>,
 }
 
-/// The metrics that a batch of queries is known to select. `None`: each query needs the consistency by itself.
-type Batch = Option<BTreeSet<String>>;
-
-/// The storage that rules read.
-pub(crate) trait Storage: Send + Sync + 'static {
-    /// The engine over the series of the tenant.
-    fn queries(&self, consistency: Consistency) -> EngineQueries {
-        self.engine_queries(consistency, None)
-    }
-
-    /// The same for one evaluation of rules that select these metrics.
-    fn queries_for(&self, consistency: Consistency, metrics: BTreeSet<String>) -> EngineQueries {
-        self.engine_queries(consistency, Some(metrics))
-    }
-
-    /// See [`Environment::storage`].
-    fn engine_queries(&self, consistency: Consistency, batch: Batch) -> EngineQueries;
-}
-
-/// An engine, and the series of a tenant.
-struct EngineStorage<F> {
-    engine: Engine,
-    memory: ByteSize,
-    max_results: usize,
-    storage: F,
-    outage: Arc<Outage>,
-}
-
-impl<F: Fn(Consistency, Batch) -> Arc<dyn Queryable> + Send + Sync + 'static> Storage for EngineStorage<F> {
-    fn engine_queries(&self, consistency: Consistency, batch: Batch) -> EngineQueries {
-        EngineQueries {
-            engine: self.engine.clone(),
-            storage: (self.storage)(consistency, batch),
-            memory: self.memory,
-            max_results: self.max_results,
-            outage: self.outage.clone(),
-        }
+impl Config {
+    /// How many expressions are evaluated at once for times that have passed: half as many as for the present, which must not be late.
+    pub(crate) fn late_concurrency(&self) -> usize {
+        (self.max_concurrency / 2).max(1)
     }
 }
 
 /// The services that a ruler uses.
-pub struct Environment<F> {
+pub struct Environment {
     /// The connection to meta, which has the membership.
     pub cluster: Arc<dyn Cluster>,
     /// The destination of results.
@@ -112,14 +79,13 @@ pub struct Environment<F> {
     /// Has the states of alerts.
     pub state: SharedState,
     /// Evaluates expressions.
-    pub engine: Engine,
+    pub engine: EngineOf,
     /// The memory limit of an expression.
     pub query_memory: ByteSize,
-    /// Returns the series of the tenant for a consistency. If the queries are a batch, which needs the consistency only as of its
-    /// first query, it also gets the metrics that they are known to select.
-    pub storage: F,
-    /// Sends alerts.
-    pub notifier: Notifier,
+    /// Has the series.
+    pub storage: SeriesOf,
+    /// Send alerts.
+    pub notifiers: Notifiers,
     /// The clock.
     pub clock: Clock,
     /// The metrics registry.
@@ -130,19 +96,39 @@ pub struct Environment<F> {
 
 /// Evaluates the groups that it owns. Rules keep their state when the configuration is reloaded.
 pub struct Ruler {
-    shared: Arc<Shared>,
-    groups: Arc<Mutex<Groups>>,
+    common: Common,
+    /// Of its own tenant.
+    own: Arc<Shared>,
+    tenants: Arc<Mutex<BTreeMap<TenantId, Tenant>>>,
     changed: Arc<Notify>,
     /// Set to the time limit of the hand-over when the ruler is to leave.
     leaving: watch::Sender<Option<Duration>>,
     /// The task that follows assignments.
     assigning: Tasks,
+    tasks: Tasks,
 }
 
-#[derive(Default)]
-struct Groups {
+/// The ruler's own tenant, or one that has groups.
+struct Tenant {
+    shared: Arc<Shared>,
+    /// By their ids in the ring.
     entries: BTreeMap<TargetId, Entry>,
     configured: Arc<Configured>,
+    /// The task that notices outages.
+    watching: Tasks,
+}
+
+impl Tenant {
+    fn start(shared: Arc<Shared>, tasks: &Tasks) -> Self {
+        let watching = tasks.child();
+        watching.spawn_until_stopped("storage-outage", watch_outage(shared.clone()));
+        Self { shared, entries: BTreeMap::new(), configured: Arc::default(), watching }
+    }
+
+    /// The groups that were not removed.
+    fn current(&self) -> impl Iterator<Item = (&TargetId, &Entry)> {
+        self.entries.iter().filter(|(_, entry)| entry.is_configured)
+    }
 }
 
 struct Entry {
@@ -154,73 +140,65 @@ struct Entry {
 
 impl Ruler {
     /// A ruler without groups, which joins the cluster at once.
-    pub fn start<F>(config: Config, environment: Environment<F>) -> Self
-    where
-        F: Fn(Consistency, Batch) -> Arc<dyn Queryable> + Send + Sync + 'static,
-    {
-        let Environment { cluster, sink, state, engine, query_memory, storage, notifier, clock, registry, tasks } =
+    pub fn start(config: Config, environment: Environment) -> Self {
+        let Environment { cluster, sink, state, engine, query_memory, storage, notifiers, clock, registry, tasks } =
             environment;
         let ring = WorkerRing::Rulers.name();
-        let Config { name, incarnation, address, .. } = config.clone();
-        let identity = Identity { ring: ring.clone(), name: name.clone(), incarnation, address };
+        let Config { name, incarnation, address, tenant, .. } = config.clone();
+        let identity = Identity { ring: ring.clone(), name, incarnation, address };
         let (backlog, reported) = watch::channel(Backlog::Unknown);
-        let outage = Arc::new(Outage::new(BacklogWait::new(reported, clock.clone())));
-        let shared = Arc::new(Shared {
-            writer: xxh3_64_with_seed(name.as_bytes(), incarnation).max(1),
-            name,
+        let common = Common {
             ring,
-            tenant: config.tenant,
             sink,
             state,
-            storage: Arc::new(EngineStorage {
-                engine,
-                memory: query_memory,
-                max_results: config.max_results,
-                storage,
-                outage: outage.clone(),
-            }),
-            outage,
-            notifier,
+            engine,
+            query_memory,
+            series: storage,
+            notifiers,
             metrics: Metrics::register(&registry, &clock),
-            permits: Semaphore::new(config.max_concurrency.max(1)),
-            max_concurrency: config.max_concurrency.max(1),
-            // At most half as many as for the present, which must not be late.
-            late_permits: Semaphore::new((config.max_concurrency / 2).max(1)),
-            backfill_permit: Semaphore::new(1),
-            max_catch_up: config.max_catch_up,
-            resend_delay: config.resend_delay,
-            outage_tolerance: config.outage_tolerance,
-            grace_period: config.grace_period,
-            optional_metrics: config.optional_metrics,
-            context: Mutex::default(),
-            clock,
-        });
-        tasks.spawn_until_stopped("storage-outage", watch_outage(shared.clone()));
-        let (leaving, left) = watch::channel(None);
-        let ruler = Self { shared, groups: Arc::default(), changed: Arc::default(), leaving, assigning: tasks.child() };
+            clock: clock.clone(),
+            permits: Arc::new(Semaphore::new(config.max_total_concurrency.clamp(1, Semaphore::MAX_PERMITS))),
+            late_permits: Arc::new(Semaphore::new(config.late_concurrency())),
+            config,
+        };
+        let own = Arc::new(common.shared_of(&tenant, BacklogWait::new(reported, clock.clone())));
+        let tenants = Arc::new(Mutex::new(BTreeMap::from([(tenant, Tenant::start(own.clone(), &tasks))])));
+        let ((leaving, left), changed) = (watch::channel(None), Arc::<Notify>::default());
         let assigning = Assigning {
-            shared: ruler.shared.clone(),
-            groups: ruler.groups.clone(),
-            changed: ruler.changed.clone(),
-            started: ruler.shared.clock.now(),
+            shared: own.clone(),
+            tenants: tenants.clone(),
+            changed: changed.clone(),
+            started: clock.now(),
             cluster,
             backlog,
-            tasks,
+            tasks: tasks.clone(),
         };
+        let ruler = Self { common, own, tenants, changed, leaving, assigning: tasks.child(), tasks };
         ruler.assigning.spawn_until_stopped("ruler", assigning.run(identity, left));
         ruler
     }
 
-    /// Replaces the groups.
-    pub fn apply(&self, groups: Vec<Group>, context: Context) {
-        *self.shared.context.lock() = context;
-        let mut state = self.groups.lock();
-        state.configured = Arc::new(Configured::new(&groups));
-        self.shared.metrics.groups.set(groups.len() as i64);
+    /// Replaces the groups of a tenant, and the URLs of its own Alertmanagers. Must be called within a runtime.
+    pub fn apply(&self, tenant: &TenantId, groups: Vec<Group>, context: Context, alertmanagers: &[String]) {
+        let configured = Arc::new(Configured::new(&groups));
+        let mut tenants = self.tenants.lock();
+        if groups.is_empty() && !tenants.contains_key(tenant) {
+            return;
+        }
+        self.common.notifiers.set_urls(tenant, alertmanagers);
+        let state = tenants.entry(tenant.clone()).or_insert_with(|| {
+            Tenant::start(Arc::new(self.common.shared_of(tenant, self.own.outage.backlog.sibling())), &self.tasks)
+        });
+        *state.shared.context.lock() = context;
+        state.configured = configured;
+        self.common.metrics.groups.inc_by(groups.len() as i64 - state.current().count() as i64);
         state.entries.values_mut().for_each(|entry| entry.is_configured = false);
         for group in groups.into_iter().map(Arc::new) {
+            let id = group_id(&group);
+            // Tenants may have groups with the same file and name.
+            let item = if *tenant == self.own.tenant { id } else { derived_id(id, tenant.as_str()) };
             let status = || Arc::new(Mutex::new(GroupStatus::new(group.clone())));
-            let entry = state.entries.entry(group_id(&group)).or_insert_with(|| Entry {
+            let entry = state.entries.entry(item).or_insert_with(|| Entry {
                 group: group.clone(),
                 is_configured: true,
                 status: status(),
@@ -231,10 +209,10 @@ impl Ruler {
         self.changed.notify_one();
     }
 
-    /// The status of all groups, sorted by file and name. Groups of other rulers have no last evaluation.
-    pub fn groups(&self) -> Vec<GroupStatus> {
-        let state = self.groups.lock();
-        let configured = state.entries.values().filter(|entry| entry.is_configured);
+    /// The status of all groups of a tenant, sorted by file and name. Groups of other rulers have no last evaluation.
+    pub fn groups(&self, tenant: &TenantId) -> Vec<GroupStatus> {
+        let tenants = self.tenants.lock();
+        let configured = tenants.get(tenant).into_iter().flat_map(Tenant::current).map(|(_, entry)| entry);
         let mut groups: Vec<GroupStatus> = configured
             .map(|entry| {
                 let status = entry.status.lock().clone();
@@ -255,24 +233,34 @@ impl Ruler {
     ///
     /// # Errors
     /// If there are no such rules, or they need their own results.
-    pub fn backfill(&self, metric: &str, range: TimeRange) -> Result<Backfill, WriteError> {
-        let state = self.groups.lock();
-        let groups = state.entries.values().filter(|entry| entry.is_configured).map(|entry| &entry.group);
-        Backfill::new(self.shared.clone(), groups, metric, range)
+    pub fn backfill(&self, tenant: &TenantId, metric: &str, range: TimeRange) -> Result<Backfill, WriteError> {
+        let (shared, groups): (_, Vec<Arc<Group>>) = {
+            let tenants = self.tenants.lock();
+            let state = tenants.get(tenant);
+            let state = state.ok_or_else(|| WriteError::Invalid(format!("tenant {tenant} has no rules")))?;
+            (state.shared.clone(), state.current().map(|(_, entry)| entry.group.clone()).collect())
+        };
+        Backfill::new(shared, groups.iter(), metric, range)
+    }
+
+    /// Whether a tenant is its own one, or has groups.
+    pub fn has_tenant(&self, tenant: &TenantId) -> bool {
+        self.tenants.lock().contains_key(tenant)
     }
 
     /// Hands over all groups to other rulers, for at most `limit`, and sends the queued alerts.
     pub async fn drain(&self, limit: Duration) {
         self.leaving.send_replace(Some(limit));
         self.assigning.wait().await;
-        self.shared.notifier.drain(limit).await;
+        self.common.notifiers.drain(limit).await;
     }
 }
 
 /// Starts and stops the loops of groups.
 struct Assigning {
+    /// Of the ruler's own tenant.
     shared: Arc<Shared>,
-    groups: Arc<Mutex<Groups>>,
+    tenants: Arc<Mutex<BTreeMap<TenantId, Tenant>>>,
     changed: Arc<Notify>,
     started: Instant,
     /// Gets what meta reports of backlogs, in whichever ring this ruler is.
@@ -324,50 +312,61 @@ impl Assigning {
     }
 
     fn assign(&self, member: &mut RingMember) {
-        let mut state = self.groups.lock();
-        let Groups { entries, configured } = &mut *state;
-        let items: Vec<TargetId> = entries.keys().copied().collect();
+        let mut tenants = self.tenants.lock();
+        let items: Vec<TargetId> = tenants.values().flat_map(|tenant| tenant.entries.keys().copied()).collect();
         let assignment = member.assign(&items);
-        for (entry, work) in entries.values_mut().zip(&assignment.work) {
-            if entry.orders.as_ref().is_some_and(watch::Sender::is_closed) {
-                entry.orders = None;
-            }
-            let work = match work {
-                ItemWork::Own | ItemWork::HandOver if !entry.is_configured => Work::End,
-                ItemWork::Own => Work::Evaluate,
-                ItemWork::HandOver if entry.orders.is_some() => Work::Evaluate,
-                ItemWork::HandOver | ItemWork::Stop => Work::Stop,
-            };
-            let order = Order {
-                work,
-                owner_epoch: assignment.epoch,
-                group: entry.group.clone(),
-                configured: configured.clone(),
-            };
-            match &entry.orders {
-                Some(orders) => drop(orders.send_replace(order)),
-                None if work == Work::Evaluate => {
-                    entry.orders = Some(self.start(order, entry.status.clone(), member.work()))
+        let mut works = assignment.work.iter();
+        for Tenant { shared, entries, configured, .. } in tenants.values_mut() {
+            for (entry, work) in entries.values_mut().zip(&mut works) {
+                if entry.orders.as_ref().is_some_and(watch::Sender::is_closed) {
+                    entry.orders = None;
                 }
-                None => {}
+                let work = match work {
+                    ItemWork::Own | ItemWork::HandOver if !entry.is_configured => Work::End,
+                    ItemWork::Own => Work::Evaluate,
+                    ItemWork::HandOver if entry.orders.is_some() => Work::Evaluate,
+                    ItemWork::HandOver | ItemWork::Stop => Work::Stop,
+                };
+                let (owner_epoch, group) = (assignment.epoch, entry.group.clone());
+                let order = Order { work, owner_epoch, group, configured: configured.clone() };
+                match &entry.orders {
+                    Some(orders) => drop(orders.send_replace(order)),
+                    None if work == Work::Evaluate => {
+                        entry.orders = Some(self.start(shared, order, entry.status.clone(), member.work()))
+                    }
+                    None => {}
+                }
+            }
+            for (_, removed) in entries.extract_if(.., |_, entry| !entry.is_configured && entry.orders.is_none()) {
+                shared.metrics.remove(&shared.metrics.labels_of(&removed.group));
             }
         }
-        for (_, removed) in entries.extract_if(.., |_, entry| !entry.is_configured && entry.orders.is_none()) {
-            self.shared.metrics.remove(&of_group(&removed.group.file, &removed.group.name));
+        for (id, removed) in tenants.extract_if(.., |id, tenant| *id != self.shared.tenant && tenant.entries.is_empty())
+        {
+            removed.watching.stop();
+            self.shared.notifiers.remove(&id);
         }
         // Only its owner still knows a removed group, which is no difference between the rules of rulers.
-        let configured: Vec<TargetId> = entries.iter().filter(|(_, it)| it.is_configured).map(|(id, _)| *id).collect();
+        let configured: Vec<TargetId> = tenants.values().flat_map(Tenant::current).map(|(id, _)| *id).collect();
         member.begun(&configured, &assignment);
     }
 
-    fn start(&self, order: Order, status: Arc<Mutex<GroupStatus>>, work: &Tasks) -> watch::Sender<Order> {
+    fn start(
+        &self,
+        shared: &Arc<Shared>,
+        order: Order,
+        status: Arc<Mutex<GroupStatus>>,
+        work: &Tasks,
+    ) -> watch::Sender<Order> {
         let (sender, orders) = watch::channel(order);
-        let takes_over = self.shared.clock.now().duration_since(self.started) > FIRST_MOMENTS;
-        let group_loop = GroupLoop { shared: self.shared.clone(), orders, status, takes_over };
+        let takes_over = shared.clock.now().duration_since(self.started) > FIRST_MOMENTS;
+        let span = tracing::warn_span!("rules", tenant = %shared.tenant);
+        let span = if shared.tenant == self.shared.tenant { tracing::Span::none() } else { span };
+        let group_loop = GroupLoop { shared: shared.clone(), orders, status, takes_over };
         let (tasks, changed) = (work.clone(), self.changed.clone());
         work.spawn("rule-group", async move {
             tokio::select! {
-                () = group_loop.run() => changed.notify_one(),
+                () = group_loop.run().instrument(span) => changed.notify_one(),
                 () = tasks.stopped() => {}
             }
         });

@@ -6,7 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::Method;
-use model::{Labels, TenantId, TimeRange, Timestamp};
+use model::{Labels, Matcher, TenantId, TimeRange, Timestamp};
+use promql::ParseOptions;
 use serde::Deserialize;
 use series::QueryError;
 
@@ -22,6 +23,16 @@ pub trait RulesBackend {
         _scope: Scope,
     ) -> BoxFuture<'a, Result<RuleGroups, QueryError>> {
         Box::pin(async { Ok(RuleGroups::default()) })
+    }
+
+    /// Reads or changes stored rule groups, for a user with these matchers. Returns YAML, or `None` for a change.
+    fn rule_config<'a>(
+        &'a self,
+        _tenant: &'a TenantId,
+        _matchers: &'a [Matcher],
+        _request: RuleConfigRequest<'a>,
+    ) -> BoxFuture<'a, Result<Option<String>, RuleConfigError>> {
+        Box::pin(async { Err(RuleConfigError::Unavailable("this process stores no rules".to_owned())) })
     }
 
     /// The PrometheusRule objects that this process offers to rulers, as JSON. `known` is the hash of those that the ruler has.
@@ -73,6 +84,9 @@ pub struct RuleGroup {
     pub name: String,
     /// Its file.
     pub file: String,
+    /// The matchers of the user who has stored it, as a selector; empty: none.
+    #[serde(default)]
+    pub matchers: String,
     /// Its rules.
     pub rules: Vec<Rule>,
     /// The time between two evaluations.
@@ -86,6 +100,14 @@ pub struct RuleGroup {
     /// When the last evaluation began; `None` before the first.
     #[serde(deserialize_with = "parse::optional_time")]
     pub last_evaluation: Option<Timestamp>,
+}
+
+impl RuleGroup {
+    /// Whether it is bound to exactly these matchers, in any order.
+    pub(crate) fn has_matchers(&self, matchers: &[Matcher]) -> bool {
+        let own = promql::parse_selector(&self.matchers, &ParseOptions::default());
+        own.is_ok_and(|own| own.iter().all(|it| matchers.contains(it)) && matchers.iter().all(|it| own.contains(it)))
+    }
 }
 
 /// A rule.
@@ -178,6 +200,34 @@ pub enum AlertmanagerRequest<'a> {
     AddSchedule(Bytes),
     /// Removes the schedule with this id.
     RemoveSchedule(&'a str),
+}
+
+/// A request for stored rule groups. The texts are a namespace and the name of a group.
+#[derive(Clone, Debug)]
+pub enum RuleConfigRequest<'a> {
+    /// Lists the groups of a namespace, or of all.
+    List(Option<&'a str>),
+    /// Returns a group.
+    Get(&'a str, &'a str),
+    /// Adds or replaces the group in a YAML document.
+    Put(&'a str, Bytes),
+    /// Deletes a group.
+    Delete(&'a str, &'a str),
+    /// Deletes the groups of a namespace.
+    DeleteNamespace(&'a str),
+}
+
+/// Why a request for stored rule groups has failed.
+#[derive(Clone, Debug)]
+pub enum RuleConfigError {
+    /// The group is invalid, or exceeds a limit.
+    Invalid(String),
+    /// The user sees no such group or namespace.
+    NotFound,
+    /// The name is that of a group with other matchers.
+    Taken,
+    /// The request may be repeated.
+    Unavailable(String),
 }
 
 /// The progress of a backfill.

@@ -2,7 +2,7 @@
 
 use model::Matcher;
 
-use super::{covers, passes};
+use super::{covers, hide_growth, passes};
 use crate::backend::{Rule, RuleGroups};
 
 /// The warning in place of those that name rulers, and the rule files of all teams.
@@ -10,12 +10,17 @@ const INCOMPLETE: &str = "some rules may be missing; the reasons are not shown t
 /// An error may have the labels of any series.
 const FAILED: &str = "the evaluation failed; the reason is not shown to a user with matchers";
 
-/// The alerts that pass the matchers, with their rules, and the rules whose own labels pass them.
+/// The groups that are bound to the same matchers. Of groups without any: the alerts that pass, with their rules, and the rules whose
+/// own labels pass.
 pub(crate) fn visible(matchers: &[Matcher], mut all: RuleGroups) -> RuleGroups {
     if matchers.is_empty() {
         return all;
     }
     all.groups.retain_mut(|group| {
+        if !group.matchers.is_empty() {
+            group.rules.iter_mut().for_each(|rule| hide_growth(matchers, &mut rule.last_error));
+            return group.has_matchers(matchers);
+        }
         group.rules.retain_mut(|rule| restrict(matchers, rule));
         !group.rules.is_empty()
     });

@@ -2,28 +2,39 @@
 
 mod alertmanager;
 mod backfill;
+mod stored;
 
 use std::collections::BTreeMap;
 
 use api::{
-    Alert, AlertingRule, AlertmanagerRequest, Alertmanagers, Backfilled, Rule, RuleGroup, RuleGroups, RulesBackend,
-    Scope, WriteError,
+    Alert, AlertingRule, AlertmanagerRequest, Alertmanagers, Backfilled, Rule, RuleConfigError, RuleConfigRequest,
+    RuleGroup, RuleGroups, RulesBackend, Scope, WriteError,
 };
 use bytes::Bytes;
 use cluster_state::ScraperId;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use membership::WorkerRing;
-use model::{TenantId, TimeRange, Timestamp};
+use model::{Matcher, TenantId, TimeRange, Timestamp};
 use ruler::{GroupStatus, Health, RuleStatus};
 use series::QueryError;
 
+pub(crate) use self::stored::StoredRules;
 use super::ProcessBackend;
 use crate::roles::ruler::RulerRole;
 
 impl RulesBackend for ProcessBackend {
     fn rule_groups<'a>(&'a self, tenant: &'a TenantId, scope: Scope) -> BoxFuture<'a, Result<RuleGroups, QueryError>> {
         self.all_rule_groups(tenant, scope).map(Ok).boxed()
+    }
+
+    fn rule_config<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        matchers: &'a [Matcher],
+        request: RuleConfigRequest<'a>,
+    ) -> BoxFuture<'a, Result<Option<String>, RuleConfigError>> {
+        self.ask_store(tenant, matchers, request).boxed()
     }
 
     fn rule_objects(&self, known: &str) -> String {
@@ -40,8 +51,8 @@ impl RulesBackend for ProcessBackend {
     }
 
     fn alertmanagers(&self, tenant: Option<&TenantId>) -> Alertmanagers {
-        let ruler = tenant.map_or(self.settings.ruler(), |tenant| self.ruler_of(tenant).ok());
-        let found = ruler.map(|ruler| ruler.notifier.alertmanagers());
+        let tenant = tenant.unwrap_or(&self.flags.scrape.tenant);
+        let found = self.ruler_of(tenant).ok().map(|ruler| ruler.notifiers.of(tenant).alertmanagers());
         found
             .map_or_else(Alertmanagers::default, |found| Alertmanagers { active: found.active, dropped: found.dropped })
     }
@@ -58,31 +69,34 @@ impl RulesBackend for ProcessBackend {
 impl ProcessBackend {
     /// The rules of a tenant, if this process evaluates them.
     fn ruler_of(&self, tenant: &TenantId) -> Result<&RulerRole, String> {
-        if *tenant != self.flags.scrape.tenant {
-            return Err(format!("the rules of this process, and their alerts, belong to another tenant than {tenant}"));
+        match self.settings.ruler() {
+            Some(role) if role.ruler.has_tenant(tenant) => Ok(role),
+            Some(_) => {
+                Err(format!("the rules of this process, and their alerts, belong to another tenant than {tenant}"))
+            }
+            None => Err("this process is no ruler: it has no rules and no Alertmanager".to_owned()),
         }
-        self.settings.ruler().ok_or_else(|| "this process is no ruler: it has no rules and no Alertmanager".to_owned())
     }
 
     /// All groups, each with the status that its owner has.
     async fn all_rule_groups(&self, tenant: &TenantId, scope: Scope) -> RuleGroups {
-        if *tenant != self.flags.scrape.tenant {
-            return RuleGroups::default();
-        }
         let ruler = self.settings.ruler();
-        let own = ruler.map_or_else(Vec::new, |role| role.ruler.groups());
+        let own_warnings = ruler.map_or_else(Vec::new, |role| role.warnings(tenant));
+        let own = ruler.map_or_else(Vec::new, |role| role.ruler.groups(tenant));
         let own = own.iter().map(group_of);
         let mut groups: BTreeMap<(String, String), RuleGroup> =
             own.map(|group| ((group.file.clone(), group.name.clone()), group)).collect();
         if scope == Scope::Process {
-            let warnings = ruler.map_or_else(Vec::new, RulerRole::warnings);
-            return RuleGroups { groups: groups.into_values().collect(), warnings };
+            return RuleGroups { groups: groups.into_values().collect(), warnings: own_warnings };
         }
-        let ring = WorkerRing::Rulers.of_tenant(tenant, self.client.state().feature_level);
-        let is_other = |id: &ScraperId| id.ring == ring && !(ruler.is_some() && id.name == self.scraper.name);
+        // The rulers of this process' tenant may have rules of all tenants, and a tenant may have rulers of its own.
+        let level = self.client.state().feature_level;
+        let rings = [&self.flags.scrape.tenant, tenant].map(|tenant| WorkerRing::Rulers.of_tenant(tenant, level));
+        let is_this = |id: &ScraperId| ruler.is_some() && id.ring == rings[0] && id.name == self.scraper.name;
+        let is_other = |id: &ScraperId| rings.contains(&id.ring) && !is_this(id);
         let ask = |address: String| async move { self.peers.rule_groups(&address, tenant).await };
         let (answers, mut warnings) = self.ask_others(is_other, ask).await;
-        warnings.extend(ruler.into_iter().flat_map(RulerRole::warnings));
+        warnings.extend(own_warnings);
         warnings.extend(answers.iter().flat_map(|answer| answer.warnings.clone()));
         for group in answers.into_iter().flat_map(|answer| answer.groups) {
             let known = groups.entry((group.file.clone(), group.name.clone())).or_default();
@@ -90,7 +104,11 @@ impl ProcessBackend {
                 *known = group;
             }
         }
-        RuleGroups { groups: groups.into_values().collect(), warnings }
+        let groups: Vec<RuleGroup> = groups.into_values().collect();
+        if warnings.is_empty() {
+            warnings.extend(self.unknown_to_rulers(tenant, &groups).await);
+        }
+        RuleGroups { groups, warnings }
     }
 }
 
@@ -99,6 +117,7 @@ fn group_of(status: &GroupStatus) -> RuleGroup {
     RuleGroup {
         name: group.name.clone(),
         file: group.file.clone(),
+        matchers: group.restriction.to_string(),
         rules: group
             .rules
             .iter()

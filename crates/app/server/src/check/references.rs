@@ -9,7 +9,6 @@ use http_client::{Authentication, HttpClientConfig, Source, TlsConfig};
 use kubernetes::ApiServer;
 use model::TenantId;
 use promql::ParseOptions;
-use rules::Defaults;
 use scraper::{Job, Target};
 
 use crate::jobs::{ScrapeFeatures, job_of};
@@ -56,14 +55,7 @@ impl Findings {
                 self.mistakes.push(format!("rule_files: {name} does not point to an existing file"));
             }
         }
-        let global = &loaded.config.global;
-        let defaults = Defaults {
-            interval: global.evaluation_interval,
-            query_offset: global.rule_query_offset,
-            syntax,
-            names: global.names(),
-        };
-        if let Err(mistakes) = rule_files::load(patterns(), &defaults) {
+        if let Err(mistakes) = rule_files::load(patterns(), &rule_files::defaults(loaded, syntax)) {
             self.mistakes.extend(mistakes.lines().map(str::to_owned));
         }
     }

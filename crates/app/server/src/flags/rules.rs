@@ -1,9 +1,10 @@
 //! The flags for rules and alerts.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use model::{METRIC_NAME, MatchOp, Matcher};
+use model::{METRIC_NAME, MatchOp, Matcher, TenantId};
 use shared_flags::duration;
 
 /// The flags for rules and alerts.
@@ -33,9 +34,34 @@ pub(crate) struct RuleFlags {
         value_parser = duration
     )]
     pub(crate) resend_delay: Duration,
-    /// Maximum number of rules that are evaluated concurrently. Rules that need the results of others wait for these.
+    /// Maximum number of rules of one tenant that are evaluated concurrently. Rules that need the results of others wait for these.
     #[arg(long = "rules.max-concurrent-evals", env = "RINGWOOD_RULES_MAX_CONCURRENT_EVALS", default_value_t = 4)]
     pub(crate) max_concurrency: usize,
+    /// The same for all tenants together, apart from that of `--scrape.tenant`.
+    #[arg(
+        long = "rules.max-total-concurrent-evals",
+        env = "RINGWOOD_RULES_MAX_TOTAL_CONCURRENT_EVALS",
+        default_value_t = 64
+    )]
+    pub(crate) max_total_concurrency: usize,
+    /// Serve the configuration API of Mimir's ruler, and evaluate the groups that tenants store through it. Rulers need this flag, too.
+    #[arg(long = "rules.enable-config-api", env = "RINGWOOD_RULES_ENABLE_CONFIG_API")]
+    pub(crate) enables_config_api: bool,
+    /// Directory with the rule files of tenants, as TENANT/FILE.yml. It is read with each reload.
+    #[arg(long = "rules.tenants-path", env = "RINGWOOD_RULES_TENANTS_PATH")]
+    pub(crate) tenants_path: Option<PathBuf>,
+    /// The tenant of the PrometheusRule objects in the namespaces that match a regular expression. `{namespace}` in the tenant stands for
+    /// the namespace. May be repeated: the first match counts, and other objects belong to `--scrape.tenant`.
+    #[arg(
+        long = "rules.namespace-tenant",
+        env = "RINGWOOD_RULES_NAMESPACE_TENANT",
+        value_name = "REGEX=TENANT",
+        value_parser = NamespaceTenant::parse
+    )]
+    pub(crate) namespace_tenants: Vec<NamespaceTenant>,
+    /// Evaluate the PrometheusRule objects of rings that have another tenant than `--scrape.tenant`, each in the tenant of its ring.
+    #[arg(long = "rules.rings-of-all-tenants", env = "RINGWOOD_RULES_RINGS_OF_ALL_TENANTS")]
+    pub(crate) has_rings_of_all_tenants: bool,
     /// How far back evaluations are made up for that were missed, because no ruler or no storage was there. 0: not at all.
     #[arg(
         long = "rules.max-catch-up",
@@ -70,6 +96,31 @@ pub(crate) struct RuleFlags {
     /// Extend silences whose comment begins with `[until resolved]` for as long as they mute an alert.
     #[arg(long = "alertmanager.renew-silences", env = "RINGWOOD_ALERTMANAGER_RENEW_SILENCES")]
     pub(crate) renews_silences: bool,
+}
+
+/// A value of `--rules.namespace-tenant`.
+#[derive(Clone, Debug)]
+pub(crate) struct NamespaceTenant {
+    namespaces: Matcher,
+    tenant: String,
+}
+
+impl NamespaceTenant {
+    const PLACEHOLDER: &str = "{namespace}";
+
+    fn parse(text: &str) -> Result<Self, String> {
+        let (pattern, tenant) = text.rsplit_once('=').ok_or("expected REGEX=TENANT, such as team-.*={namespace}")?;
+        shared_flags::tenant(&tenant.replace(Self::PLACEHOLDER, "a"))?;
+        let namespaces = Matcher::new(MatchOp::Regex, "namespace", pattern).map_err(|error| error.to_string())?;
+        Ok(Self { namespaces, tenant: tenant.to_owned() })
+    }
+
+    /// The tenant of a namespace, if that matches. It may be invalid.
+    pub(crate) fn of(&self, namespace: &str) -> Option<Result<TenantId, String>> {
+        self.namespaces
+            .matches(namespace)
+            .then(|| shared_flags::tenant(&self.tenant.replace(Self::PLACEHOLDER, namespace)))
+    }
 }
 
 fn metric_names(pattern: &str) -> Result<Matcher, String> {

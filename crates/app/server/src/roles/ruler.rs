@@ -3,25 +3,34 @@
 //! Needs the querier, the engine, the distributor and service discovery. Starts the ruler, the notifier with the discovery of
 //! Alertmanagers, and the tasks that renew and schedule silences.
 
+mod in_meta;
 pub(super) mod ring_rules;
+mod silences;
+pub(crate) mod sources;
+mod tenant_files;
+pub(crate) mod tenants;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use alertmanager::{Schedules, renew_silences};
 use config::Loaded;
 use config::alerting::Alertmanager;
 use config::relabel::compile;
 use discovery::{Context, Discovered, Discoverer};
-use model::{Labels, LabelsBuilder, NameScheme, RingName};
-use notifier::Notifier;
+use engine::Engine;
+use model::{Labels, LabelsBuilder, NameScheme, TenantId};
+use notifier::{Notifier, Notifiers};
 use parking_lot::Mutex;
 use promql::ParseOptions;
-use ruler::{RingRules, Ruler};
-use rules::{Defaults, Group};
-use stdx::Tasks;
+use ruler::{EngineOf, Ruler};
+use rules::Group;
+use stdx::{CpuPool, Tasks};
 use tokio::sync::watch;
 
+use self::silences::Silences;
+use self::sources::Offers;
+use self::tenants::{Configuration, TenantRules};
 use crate::addresses::{external_address, http_address, member_name};
 use crate::process::Process;
 use crate::rule_files;
@@ -30,8 +39,9 @@ use crate::services::Services;
 /// A running ruler, with its Alertmanagers.
 pub(crate) struct RulerRole {
     pub(crate) ruler: Arc<Ruler>,
-    pub(crate) notifier: Notifier,
-    pub(crate) schedules: Schedules,
+    pub(crate) rules: Arc<TenantRules>,
+    pub(crate) notifiers: Notifiers,
+    pub(crate) silences: Silences,
     /// The discovery of Alertmanagers.
     pub(crate) context: Context,
     discoverers: Mutex<BTreeMap<String, Discovery>>,
@@ -39,24 +49,15 @@ pub(crate) struct RulerRole {
     external_url: String,
     /// The syntax that expressions may use.
     syntax: ParseOptions,
+    tenants_path: Option<PathBuf>,
     queue_capacity: usize,
     batch_size: usize,
-    objects: Mutex<RuleObjects>,
 }
 
-/// The PrometheusRule objects of Kubernetes clusters.
-#[derive(Default)]
-struct RuleObjects {
-    /// The groups of `rule_files` as of the last reload, beside which the objects are evaluated.
-    of_files: Vec<Group>,
-    /// The objects that come with the scrapers of rings.
-    rings: BTreeMap<RingName, Arc<RingRules>>,
-    /// Why these may be out of date.
-    ring_warnings: Vec<String>,
-    /// The rule files of the objects beside this ruler, by name.
-    files: BTreeMap<String, String>,
-    /// The mistakes in those that are left out.
-    rejected: Vec<String>,
+/// The rule files of a configuration that is not active yet.
+pub(crate) struct RuleFiles {
+    of_config: Vec<Group>,
+    of_tenants: Offers,
 }
 
 /// The discovery of a group of Alertmanagers.
@@ -69,13 +70,14 @@ struct Discovery {
 impl RulerRole {
     pub(super) fn start(process: &Process, services: &Services) -> Arc<Self> {
         let (flags, clock, registry, tasks) = (&process.flags, &process.clock, &process.registry, &process.tasks);
-        let (client, engine, rules) = (&services.client, &services.engine, &flags.rules);
+        let (client, rules, own) = (&services.client, &flags.rules, &flags.scrape.tenant);
         let config = ruler::Config {
             name: member_name(flags),
             incarnation: process.rng.u64(),
             address: http_address(flags),
-            tenant: flags.scrape.tenant.clone(),
+            tenant: own.clone(),
             max_concurrency: rules.max_concurrency,
+            max_total_concurrency: rules.max_total_concurrency,
             max_results: rules.max_results,
             max_catch_up: rules.max_catch_up,
             resend_delay: rules.resend_delay,
@@ -83,117 +85,72 @@ impl RulerRole {
             grace_period: rules.grace_period,
             optional_metrics: rules.optional_metrics.clone(),
         };
-        let notifier = Notifier::new(clock.clone(), registry, tasks);
-        if rules.renews_silences {
-            tasks.spawn_until_stopped("silences", renew_silences(notifier.clone(), clock.clone(), rules.resend_delay));
-        }
-        let state = process.shared_state(client);
-        let schedules = Schedules::new(state.clone(), flags.scrape.tenant.clone(), notifier.clone(), clock.clone());
-        tasks.spawn_until_stopped("silence-schedules", schedules.clone().run(process.rng.fork()));
-        let (querier, tenant) = (services.querier().clone(), flags.scrape.tenant.clone());
+        let notifiers = Notifiers::new(Notifier::new(clock.clone(), registry, tasks), own.clone());
+        let (state, querier) = (process.shared_state(client), services.querier().clone());
+        let silences = Silences::new(process, notifiers.clone(), state.clone());
         let environment = ruler::Environment {
             cluster: Arc::new(client.clone()),
             sink: services.distributor().clone(),
             state,
-            engine: engine.clone(),
+            engine: engines(process, services),
             query_memory: flags.query.memory_limit,
-            storage: move |consistency, batch| match batch {
-                Some(metrics) => querier.storage_for(&tenant, consistency, metrics),
-                None => querier.storage(&tenant, consistency),
-            },
-            notifier: notifier.clone(),
+            storage: Arc::new(move |tenant, consistency, batch| match batch {
+                Some(metrics) => querier.storage_for(tenant, consistency, metrics),
+                None => querier.storage(tenant, consistency),
+            }),
+            notifiers: notifiers.clone(),
             clock: clock.clone(),
             registry: registry.clone(),
             tasks: tasks.clone(),
         };
+        let ruler = Arc::new(Ruler::start(config, environment));
+        let of_tenants =
+            TenantRules::new(ruler.clone(), own.clone(), services.tenants.clone(), silences.clone(), registry);
+        let of_tenants = Arc::new(of_tenants);
+        in_meta::follow_settings(process, services, of_tenants.clone());
+        if rules.enables_config_api {
+            in_meta::follow_groups(process, services, of_tenants.clone());
+        }
         Arc::new(Self {
-            ruler: Arc::new(Ruler::start(config, environment)),
-            notifier,
-            schedules,
+            ruler,
+            rules: of_tenants,
+            notifiers,
+            silences,
             context: services.discovery.clone(),
             discoverers: Mutex::default(),
             external_url: external_address(flags).trim_end_matches('/').to_owned(),
-            syntax: engine.options().features.parse,
+            syntax: services.engine.options().features.parse,
+            tenants_path: rules.tenants_path.clone(),
             queue_capacity: rules.queue_capacity,
             batch_size: rules.batch_size,
-            objects: Mutex::default(),
         })
     }
 
-    /// Replaces the PrometheusRule objects.
-    pub(crate) fn set_objects(&self, files: BTreeMap<String, String>) {
-        self.objects.lock().files = files;
+    /// Why rules of a tenant are left out or out of date, and why its alerts do not arrive.
+    pub(crate) fn warnings(&self, tenant: &TenantId) -> Vec<String> {
+        [self.rules.warnings(tenant), self.notifiers.problems(tenant)].concat()
     }
 
-    /// Replaces the groups of `rule_files`.
-    pub(crate) fn set_files(&self, groups: Vec<Group>) {
-        self.objects.lock().of_files = groups;
-    }
-
-    /// Replaces the objects of rings. Returns whether they have changed.
-    pub(crate) fn set_rings(&self, rings: BTreeMap<RingName, Arc<RingRules>>, warnings: Vec<String>) -> bool {
-        let mut objects = self.objects.lock();
-        objects.ring_warnings = warnings;
-        std::mem::replace(&mut objects.rings, rings) != objects.rings
-    }
-
-    /// Why rules are left out or out of date, and why alerts do not arrive.
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        let objects = self.objects.lock();
-        [objects.rejected.clone(), objects.ring_warnings.clone(), self.notifier.problems()].concat()
-    }
-
-    /// Applies a configuration with its rule files and the PrometheusRule objects.
+    /// Reads the rule files of a configuration, and those of tenants.
     ///
     /// # Errors
-    /// Settings of Alertmanagers that can't be used.
-    pub(crate) fn reload(&self, loaded: &Loaded) -> Result<(), String> {
-        let mut objects = self.objects.lock();
-        let mut groups = objects.of_files.clone();
-        let defaults = self.defaults(loaded);
-        let before = std::mem::take(&mut objects.rejected);
-        let mut rejected = Vec::new();
-        let own = objects.files.iter().map(|(name, text)| (name.clone(), text, Labels::empty()));
-        let of_rings = objects.rings.iter().flat_map(|(ring, rules)| {
-            rules.files.iter().map(move |(name, text)| (format!("{name} of ring {ring}"), text, rules.scope_of(name)))
-        });
-        for (name, text, scope) in own.chain(of_rings) {
-            match rule_files::parse(&format!("PrometheusRule {name}"), text, &defaults) {
-                Ok(found) => groups.extend(found.into_iter().map(|group| group.within(&scope))),
-                Err(mistakes) => rejected.extend(mistakes),
-            }
-        }
-        for why in rejected.iter().filter(|why| !before.contains(why)) {
-            tracing::warn!(why, "a PrometheusRule object is invalid, and left out");
-        }
-        objects.rejected = rejected;
-        self.apply(groups, loaded)
-    }
-
-    /// Reads the rule files of a configuration.
-    ///
-    /// # Errors
-    /// All mistakes in them.
-    pub(crate) fn load(&self, loaded: &Loaded) -> Result<Vec<Group>, String> {
+    /// All mistakes in the former. Those in the files of a tenant are warnings for that tenant.
+    pub(crate) fn load(&self, loaded: &Loaded) -> Result<RuleFiles, String> {
         let patterns = loaded.config.rule_files.iter().map(|pattern| pattern.as_str());
-        rule_files::load(patterns, &self.defaults(loaded))
+        let defaults = rule_files::defaults(loaded, self.syntax);
+        let of_tenants =
+            self.tenants_path.as_ref().map(|path| tenant_files::read(path, &defaults, &self.rules.files()));
+        Ok(RuleFiles {
+            of_config: rule_files::load(patterns, &defaults)?,
+            of_tenants: of_tenants.transpose()?.unwrap_or_default(),
+        })
     }
 
-    fn defaults(&self, loaded: &Loaded) -> Defaults {
-        let global = &loaded.config.global;
-        Defaults {
-            interval: global.evaluation_interval,
-            query_offset: global.rule_query_offset,
-            syntax: self.syntax,
-            names: global.names(),
-        }
-    }
-
-    /// Applies a configuration with its groups.
+    /// Applies a configuration with its rule files.
     ///
     /// # Errors
     /// If the settings of an Alertmanager can't be used.
-    fn apply(&self, groups: Vec<Group>, loaded: &Loaded) -> Result<(), String> {
+    pub(crate) fn apply(&self, files: RuleFiles, loaded: &Loaded) -> Result<(), String> {
         let (global, alerting) = (&loaded.config.global, &loaded.config.alerting);
         let (names, external_labels) = (global.names(), global.external_labels());
         let fail = |error: relabel::Error| format!("alerting: {error}");
@@ -207,9 +164,14 @@ impl RulerRole {
             (0..).zip(&alerting.alertmanagers).map(|(index, config)| (format!("config-{index}"), config)).collect();
         let groups_of_alertmanagers = named.iter().map(|(name, config)| group_of(name, config, names));
         let alertmanagers = groups_of_alertmanagers.collect::<Result<_, _>>().map_err(fail)?;
-        self.notifier.apply(settings, alertmanagers)?;
+        self.notifiers.common().apply(settings, alertmanagers)?;
         self.discover(&named);
-        self.ruler.apply(groups, rules::Context { external_labels, external_url: self.external_url.clone() });
+        let configuration = Configuration {
+            groups: files.of_config,
+            defaults: rule_files::defaults(loaded, self.syntax),
+            context: rules::Context { external_labels, external_url: self.external_url.clone() },
+        };
+        self.rules.configure(configuration, files.of_tenants);
         Ok(())
     }
 
@@ -227,12 +189,24 @@ impl RulerRole {
                 None => Discoverer::start(name, mechanisms, self.context.clone()),
             };
             let passing = self.context.tasks.child();
-            let work = pass_on(self.notifier.clone(), name.clone(), discoverer.discovered());
+            let work = pass_on(self.notifiers.common().clone(), name.clone(), discoverer.discovered());
             passing.spawn_until_stopped("alertmanagers", work);
             discoverers.insert(name.clone(), Discovery { discoverer, passing });
         }
         before.into_values().for_each(|removed| removed.passing.stop());
     }
+}
+
+/// The rules of other tenants than `--scrape.tenant` have threads of their own, so that they wait neither for those of another tenant
+/// nor for queries. A pool without work has no threads.
+fn engines(process: &Process, services: &Services) -> EngineOf {
+    let (own, engine, clock) = (process.flags.scrape.tenant.clone(), services.engine.clone(), process.clock.clone());
+    let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get).div_ceil(2);
+    let threads = threads.min(process.flags.rules.max_concurrency.max(1));
+    Box::new(move |tenant| match *tenant == own {
+        true => engine.clone(),
+        false => Engine::new(engine.options().clone(), clock.clone(), CpuPool::new(threads)),
+    })
 }
 
 fn group_of(name: &str, config: &Alertmanager, names: NameScheme) -> Result<notifier::AlertmanagerSet, relabel::Error> {

@@ -9,7 +9,8 @@ use cluster_status::ClusterStatus;
 use futures::future::{BoxFuture, join_all};
 use membership::WorkerRing;
 use model::{RingName, TenantId};
-use shared_state::{Key, SharedState, Space};
+use serde::{Deserialize, Serialize};
+use shared_state::{Key, SharedState, Space, StateError};
 use stdx::Clock;
 
 use super::{Offer, RingRules};
@@ -25,8 +26,8 @@ pub trait Scrapers: Send + Sync + 'static {
     fn offer<'a>(&'a self, address: &'a str, known: &'a str) -> BoxFuture<'a, Result<Offer, String>>;
 }
 
-/// The rules of all rings at one time.
-#[derive(Debug)]
+/// The rules of the rings of one tenant at one time.
+#[derive(Debug, Default)]
 pub struct FetchedRules {
     /// The rules of each ring that has some.
     pub rings: BTreeMap<RingName, Arc<RingRules>>,
@@ -34,10 +35,22 @@ pub struct FetchedRules {
     pub warnings: Vec<String>,
 }
 
+/// The saved rules of a ring with another tenant than the ruler's. They have a key of their own, which earlier releases do not read:
+/// these would evaluate them in the wrong tenant.
+#[derive(Serialize, Deserialize)]
+struct OfOtherTenant {
+    tenant: String,
+    rules: RingRules,
+}
+
 /// What a ruler has of a ring.
 #[derive(Default)]
 struct Known {
     rules: Arc<RingRules>,
+    /// Their tenant, unless it is that of the ruler.
+    tenant: Option<TenantId>,
+    /// The scrapers at the last request. Only a new process can have another tenant.
+    incarnations: Vec<u64>,
     /// The hash of the last offer that was taken.
     hash: String,
     /// Whether a scraper or the shared state was read.
@@ -55,26 +68,40 @@ pub struct RingRulesFetcher {
     pub scrapers: Box<dyn Scrapers>,
     /// Has the last rules of each ring, for rulers that start while the ring can't be reached.
     pub state: SharedState,
-    /// The tenant of the ruler. Rules of rings with another tenant are refused.
+    /// The tenant of the ruler.
     pub tenant: TenantId,
+    /// Whether the rules of a ring with another tenant are evaluated in that one. Otherwise they are refused.
+    pub has_all_tenants: bool,
 }
 
 impl RingRulesFetcher {
     /// Passes the rules of all rings to `apply` every few seconds, whether or not they have changed. Never returns.
-    pub async fn run<F: Future<Output = ()>>(self, clock: Clock, apply: impl Fn(FetchedRules) -> F) {
+    pub async fn run<F: Future<Output = ()>>(
+        self,
+        clock: Clock,
+        apply: impl Fn(BTreeMap<TenantId, FetchedRules>) -> F,
+    ) {
         let mut known = BTreeMap::new();
         self.client.reached(1).await;
         loop {
-            let warnings = self.update_all(&mut known).await;
-            let rules = known.iter().map(|(name, known)| (name.clone(), known.rules.clone()));
-            let rings = rules.filter(|(_, rules)| !rules.files.is_empty()).collect();
-            apply(FetchedRules { rings, warnings }).await;
+            let mut tenants: BTreeMap<TenantId, FetchedRules> = BTreeMap::new();
+            for (tenant, warning) in self.update_all(&mut known).await {
+                tenants.entry(tenant).or_default().warnings.push(warning);
+            }
+            for (name, known) in known.iter().filter(|(_, known)| !known.rules.files.is_empty()) {
+                tenants.entry(self.tenant_of(known)).or_default().rings.insert(name.clone(), known.rules.clone());
+            }
+            apply(tenants).await;
             clock.sleep(INTERVAL).await;
         }
     }
 
-    /// Returns warnings for users.
-    async fn update_all(&self, rings: &mut BTreeMap<RingName, Known>) -> Vec<String> {
+    fn tenant_of(&self, known: &Known) -> TenantId {
+        known.tenant.as_ref().unwrap_or(&self.tenant).clone()
+    }
+
+    /// Returns warnings for the users of tenants.
+    async fn update_all(&self, rings: &mut BTreeMap<RingName, Known>) -> Vec<(TenantId, String)> {
         let state = self.client.state();
         for (name, _) in
             state.scrapers.rings().filter(|(name, _)| name.is_named() && WorkerRing::of(name.as_str()).is_none())
@@ -83,7 +110,7 @@ impl RingRulesFetcher {
         }
         let updates = rings.iter_mut().map(|(name, known)| async move {
             let why = self.update(name, known).await.err().or_else(|| known.refusal.clone())?;
-            Some(format!("PrometheusRule objects of ring {name}: {why}"))
+            Some((self.tenant_of(known), format!("PrometheusRule objects of ring {name}: {why}")))
         });
         let warnings = join_all(updates).await.into_iter().flatten().collect();
         rings.retain(|name, known| state.scrapers.ring(name).is_some() || known.needs_saving);
@@ -91,21 +118,52 @@ impl RingRulesFetcher {
     }
 
     async fn update(&self, name: &RingName, known: &mut Known) -> Result<(), String> {
-        let key = Key { space: Space::RingRules, tenant: self.tenant.clone(), name: format!("ring-{name}") };
         let fetched = self.fetch(name, known).await;
         if !known.is_loaded {
-            if let Some(saved) = self.state.get(&key).await.map_err(|error| format!("read the last ones: {error}"))? {
-                let rules = serde_json::from_slice(&saved.value).map_err(|error| format!("{key}: {error}"))?;
-                known.rules = Arc::new(rules);
-            }
+            self.load(name, known).await.map_err(|error| format!("read the last ones: {error}"))?;
             known.is_loaded = true;
         }
         if known.needs_saving {
-            let json = (!known.rules.files.is_empty()).then(|| known.rules.to_json().into());
-            self.state.put(&key, json).await.map_err(|error| format!("they are evaluated, but not saved: {error}"))?;
+            self.save(name, known).await.map_err(|error| format!("they are evaluated, but not saved: {error}"))?;
             known.needs_saving = false;
         }
         fetched
+    }
+
+    /// The key for rules of the ruler's tenant, and that for rules of another one.
+    fn keys(&self, ring: &RingName) -> [Key; 2] {
+        [format!("ring-{ring}"), format!("tenant-of-ring-{ring}")].map(|name| Key {
+            space: Space::RingRules,
+            tenant: self.tenant.clone(),
+            name,
+        })
+    }
+
+    async fn load(&self, name: &RingName, known: &mut Known) -> Result<(), String> {
+        let [own, other] = self.keys(name);
+        if let Some(saved) = self.state.get(&own).await.map_err(|error| error.to_string())? {
+            known.rules = Arc::new(serde_json::from_slice(&saved.value).map_err(|error| format!("{own}: {error}"))?);
+        } else if self.has_all_tenants
+            && let Some(saved) = self.state.get(&other).await.map_err(|error| error.to_string())?
+        {
+            let OfOtherTenant { tenant, rules } =
+                serde_json::from_slice(&saved.value).map_err(|error| format!("{other}: {error}"))?;
+            known.tenant = Some(TenantId::new(&tenant).ok_or_else(|| format!("{other}: {tenant:?} is no tenant"))?);
+            known.rules = Arc::new(rules);
+        }
+        Ok(())
+    }
+
+    async fn save(&self, name: &RingName, known: &Known) -> Result<(), StateError> {
+        let ([own, other], has_rules) = (self.keys(name), !known.rules.files.is_empty());
+        if self.has_all_tenants && self.state.is_replicated().await? {
+            let json = known.tenant.as_ref().filter(|_| has_rules).map(|tenant| {
+                let saved = OfOtherTenant { tenant: tenant.to_string(), rules: RingRules::clone(&known.rules) };
+                serde_json::to_string(&saved).expect("maps of strings are valid JSON").into()
+            });
+            self.state.put(&other, json).await?;
+        }
+        self.state.put(&own, (has_rules && known.tenant.is_none()).then(|| known.rules.to_json().into())).await
     }
 
     async fn fetch(&self, name: &RingName, known: &mut Known) -> Result<(), String> {
@@ -116,20 +174,28 @@ impl RingRulesFetcher {
             Some(ring) => {
                 let addresses: Vec<&str> = ring.members.values().map(|member| member.address.as_str()).collect();
                 // The tenant of a refused ring may change while its rules do not.
-                if known.refusal.is_some() && !addresses.is_empty() && self.refusal(name).await?.is_none() {
+                if known.refusal.is_some() && !addresses.is_empty() && self.owner_of(name).await?.is_ok() {
+                    known.hash.clear();
+                }
+                let incarnations = ring.members.values().map(|member| member.incarnation).collect();
+                if self.has_all_tenants
+                    && std::mem::replace(&mut known.incarnations, incarnations) != known.incarnations
+                {
                     known.hash.clear();
                 }
                 let Some(rules) = self.ask(&addresses, &known.hash).await? else { return Ok(()) };
                 rules
             }
         };
-        known.refusal = if rules.files.is_empty() { None } else { self.refusal(name).await? };
+        let owner = if rules.files.is_empty() { Ok(None) } else { self.owner_of(name).await? };
+        let tenant;
+        (tenant, known.refusal) = owner.map_or_else(|why| (None, Some(why)), |tenant| (tenant, None));
         known.hash = rules.hash();
         if known.refusal.is_some() {
             rules = RingRules::default();
         }
-        known.needs_saving |= !known.is_loaded || *known.rules != rules;
-        (known.rules, known.is_loaded) = (Arc::new(rules), true);
+        known.needs_saving |= !known.is_loaded || *known.rules != rules || known.tenant != tenant;
+        (known.rules, known.tenant, known.is_loaded) = (Arc::new(rules), tenant, true);
         Ok(())
     }
 
@@ -148,8 +214,9 @@ impl RingRulesFetcher {
         outcome
     }
 
-    /// Rules read and write the tenant of the ruler. The tenant of a ring is taken from its leases, which certificates limit.
-    async fn refusal(&self, ring: &RingName) -> Result<Option<String>, String> {
+    /// The tenant of a ring's rules, unless it is that of the ruler, or why they are refused. It is taken from the ring's leases,
+    /// which certificates limit. The outer error means that it is not known.
+    async fn owner_of(&self, ring: &RingName) -> Result<Result<Option<TenantId>, String>, String> {
         let status = self.client.status(STATUS_LIMIT).await.map_err(|error| format!("meta: {error}"))?;
         let scrapers =
             ClusterStatus::from(&status).scrapers.into_iter().filter(|scraper| scraper.ring == ring.as_str());
@@ -157,7 +224,22 @@ impl RingRulesFetcher {
         if tenants.is_empty() || tenants.iter().any(String::is_empty) {
             return Err("the tenant of the ring is not known yet".to_owned());
         }
-        let other = tenants.iter().find(|tenant| *tenant != self.tenant.as_str());
-        Ok(other.map(|_| format!("they are not evaluated, because the ring has another tenant than {}", self.tenant)))
+        if tenants.iter().all(|tenant| *tenant == self.tenant.as_str()) {
+            return Ok(Ok(None));
+        }
+        let refused = |needed| {
+            Ok(Err(format!(
+                "they are not evaluated, because the ring has another tenant than {}, which needs {needed}",
+                self.tenant
+            )))
+        };
+        if !self.has_all_tenants {
+            return refused("--rules.rings-of-all-tenants");
+        }
+        if !self.state.is_replicated().await.map_err(|error| error.to_string())? {
+            return refused("feature level 5");
+        }
+        let only = TenantId::new(&tenants[0]).filter(|first| tenants.iter().all(|tenant| tenant == first.as_str()));
+        only.map(|tenant| Ok(Some(tenant))).ok_or_else(|| "the scrapers of the ring have different tenants".to_owned())
     }
 }

@@ -21,8 +21,15 @@ impl FakeAlertmanager {
 impl Transport for FakeAlertmanager {
     fn round_trip(&self, outgoing: Outgoing) -> BoxFuture<'_, Result<http::Response<Body>, HttpError>> {
         async move {
+            let host = outgoing.request.uri().host().unwrap().to_owned();
+            let tenant =
+                outgoing.request.headers().get("x-scope-orgid").map(|value| value.to_str().unwrap().to_owned());
             let body = outgoing.request.into_body().collect().await.unwrap().to_bytes();
-            let alerts: Vec<Value> = serde_json::from_slice(&body).unwrap();
+            let mut alerts: Vec<Value> = serde_json::from_slice(&body).unwrap();
+            // Requests to the Alertmanagers of a tenant name it.
+            if let Some(tenant) = tenant {
+                alerts.iter_mut().for_each(|alert| alert["sentTo"] = format!("{host} as {tenant}").into());
+            }
             self.0.lock().extend(alerts);
             let body = Full::new(Bytes::new()).map_err(|never| match never {}).boxed_unsync();
             Ok(http::Response::new(body))

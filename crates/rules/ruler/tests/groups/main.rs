@@ -11,6 +11,7 @@ mod outage;
 mod renames;
 mod restore;
 mod storage;
+mod tenants;
 mod writers;
 
 use std::sync::Arc;
@@ -20,9 +21,9 @@ use bucket::{Bucket, BucketConfig};
 use engine::{Engine, EngineOptions, QueryRequest, Value};
 use http_client::HttpClientConfig;
 use model::{Labels, NameScheme, TenantId};
-use notifier::Notifier;
+use notifier::{Notifier, Notifiers};
 use promql::ParseOptions;
-use ruler::{Config, Environment, Ruler};
+use ruler::{Config, Environment, GroupStatus, Ruler};
 use rules::{Context, Defaults, FileOptions, Group, read_file};
 use shared_state::{MemoryMeta, SharedState};
 use stdx::{ByteSize, Clock, CpuPool, Instant, Rng, Tasks, TimeSource};
@@ -112,6 +113,7 @@ impl World {
             address: String::new(),
             tenant: TenantId::default(),
             max_concurrency: 4,
+            max_total_concurrency: 8,
             max_results: 2,
             max_catch_up,
             resend_delay: Duration::from_secs(60),
@@ -119,15 +121,15 @@ impl World {
             grace_period: Duration::from_secs(600),
             optional_metrics: Some(model::Matcher::equal("__name__", "optional_errors")),
         };
-        let storage = self.storage.clone();
+        let (storage, engine) = (self.storage.clone(), self.engine());
         let environment = Environment {
             cluster: self.cluster.clone(),
             sink: self.storage.clone(),
             state: SharedState::new(self.meta.clone(), &self.bucket, CpuPool::inline(), clock.clone()),
-            engine: self.engine(),
+            engine: Box::new(move |_| engine.clone()),
             query_memory: ByteSize(64 << 20),
-            storage: move |consistency, _| storage.read(consistency),
-            notifier,
+            storage: Arc::new(move |tenant, consistency, _| storage.read(tenant, consistency)),
+            notifiers: Notifiers::new(notifier, TenantId::default()),
             clock,
             registry: registry.clone(),
             tasks: tasks.clone(),
@@ -148,7 +150,7 @@ impl World {
     /// The time of a group's newest tick, in ms.
     fn newest_tick(&self, running: &Running) -> i64 {
         let (interval, now) = (INTERVAL.as_millis() as i64, self.clock.wall_ms());
-        let phase = running.ruler.groups()[0].group.phase().as_millis() as i64;
+        let phase = running.groups()[0].group.phase().as_millis() as i64;
         now - (now - phase).rem_euclid(interval)
     }
 
@@ -172,18 +174,28 @@ impl World {
     }
 }
 
+fn defaults() -> Defaults {
+    Defaults {
+        interval: INTERVAL,
+        query_offset: Duration::ZERO,
+        syntax: ParseOptions::default(),
+        names: NameScheme::Utf8,
+    }
+}
+
+fn parse(groups: &str) -> Vec<Group> {
+    let file = read_file(&format!("groups: [{groups}]"), &FileOptions::default()).unwrap();
+    file.groups.iter().map(|group| Group::new("rules.yml", group, &defaults()).unwrap()).collect()
+}
+
 impl Running {
-    /// Replaces the groups.
+    /// Replaces the groups of the ruler's own tenant.
     fn load(&self, groups: &str) {
-        let defaults = Defaults {
-            interval: INTERVAL,
-            query_offset: Duration::ZERO,
-            syntax: ParseOptions::default(),
-            names: NameScheme::Utf8,
-        };
-        let file = read_file(&format!("groups: [{groups}]"), &FileOptions::default()).unwrap();
-        let groups = file.groups.iter().map(|group| Group::new("rules.yml", group, &defaults).unwrap()).collect();
-        self.ruler.apply(groups, Context::default());
+        self.ruler.apply(&TenantId::default(), parse(groups), Context::default(), &[]);
+    }
+
+    fn groups(&self) -> Vec<GroupStatus> {
+        self.ruler.groups(&TenantId::default())
     }
 
     /// Ends the ruler like a crash: nothing is handed over.

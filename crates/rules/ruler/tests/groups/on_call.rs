@@ -18,7 +18,7 @@ async fn an_alert_may_outlast_its_data_and_tell_the_value_at_its_end() {
          {{alert: Plain, expr: ends > 1}}, {{alert: Kept, expr: ends > 1, {settings}}}, {{alert: Falls, expr: falls > 1, {settings}}}"
     );
     let running = world.start(&rules, Duration::ZERO);
-    let active = || running.ruler.groups()[0].rules[2..].iter().map(|rule| rule.alerts.len()).collect::<Vec<_>>();
+    let active = || running.groups()[0].rules[2..].iter().map(|rule| rule.alerts.len()).collect::<Vec<_>>();
     for (minutes, expected) in [(1, [1, 1, 1]), (5, [0, 1, 0]), (2, [0, 0, 0])] {
         world.sleep(minutes).await;
         assert_eq!(active(), expected);
@@ -50,7 +50,7 @@ async fn mistakes_that_fail_no_evaluation_are_found() {
         late.store(&sink, at, vec![(Labels::from_pairs([("__name__", "late")]), Value::Float(1.0))]).await.unwrap();
         world.clock.sleep(INTERVAL).await;
     }
-    let status = &running.ruler.groups()[0];
+    let status = &running.groups()[0];
     for (rule, (_, expected)) in status.group.rules.iter().zip(cases) {
         let found = status.findings_of(rule);
         assert!(
@@ -67,5 +67,5 @@ async fn a_rule_with_too_many_results_fails() {
     let series = (1..=3).map(|number| format!("{{record: a, expr: vector(1), labels: {{i: '{number}'}}}}, "));
     let running = world.start(&(series.collect::<String>() + "{alert: Many, expr: a}"), Duration::ZERO);
     world.sleep(1).await;
-    assert_eq!(running.ruler.groups()[0].rules[3].last_error, "the result has 3 series, --rules.max-results allows 2");
+    assert_eq!(running.groups()[0].rules[3].last_error, "the result has 3 series, --rules.max-results allows 2");
 }

@@ -26,7 +26,7 @@ async fn a_renamed_group_interrupts_neither_series_nor_alerts() {
     let first = world.alertmanager.take().remove(0);
     // Each name has other ticks. Some renames have a time with both groups, or with none.
     for (name, between) in [("a", None), ("b", Some(true)), ("c", Some(false)), ("d", None), ("e", None)] {
-        let former = running.ruler.groups()[0].group.name.clone();
+        let former = running.groups()[0].group.name.clone();
         if let Some(has_both) = between {
             running.load(&if has_both {
                 format!("{}, {}", group(&former, RULES), group(name, RULES))
@@ -37,7 +37,7 @@ async fn a_renamed_group_interrupts_neither_series_nor_alerts() {
         }
         running.load(&group(name, RULES));
         world.sleep(2).await;
-        assert_eq!(running.ruler.groups()[0].rules[1].alerts.len(), 1, "{name}");
+        assert_eq!(running.groups()[0].rules[1].alerts.len(), 1, "{name}");
         assert!(!running.registry.encode().unwrap().contains(&format!("rules.yml;{former}")), "metrics of {former}");
     }
     for expression in ["value", "ALERTS{alertstate='firing'}"] {

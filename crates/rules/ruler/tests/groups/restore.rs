@@ -43,7 +43,7 @@ async fn times_labels_and_annotations_are_those_of_an_undisturbed_run() {
 
 /// The active alerts of all rules, without the times at which they were sent.
 fn alerts(running: &Running) -> Vec<(AlertState, i64, String)> {
-    let alerts = running.ruler.groups().into_iter().flat_map(|group| group.rules).flat_map(|rule| rule.alerts);
+    let alerts = running.groups().into_iter().flat_map(|group| group.rules).flat_map(|rule| rule.alerts);
     alerts.map(|alert| (alert.state, alert.active_at_ms, format!("{} {:?}", alert.labels, alert.annotations))).collect()
 }
 

@@ -15,9 +15,16 @@ use row_writer::Sink;
 use series::{Budget, Consistency, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Texts};
 use shard::ShardMachine;
 
+/// A tenant whose reads take an interval.
+pub(crate) const SLOW: &str = "slow";
+/// A tenant whose reads fail.
+pub(crate) const AWAY: &str = "away";
+
 /// A shard that stores what rulers send, and answers their queries.
 pub(crate) struct FakeStorage {
-    shard: Mutex<ShardMachine>,
+    shard: Arc<Mutex<ShardMachine>>,
+    /// Whose series are read.
+    tenant: TenantId,
     is_away: Arc<Mutex<bool>>,
     copies: Mutex<Option<CopyOf>>,
 }
@@ -32,8 +39,8 @@ pub(crate) enum CopyOf {
 
 impl FakeStorage {
     pub(crate) fn new() -> Arc<Self> {
-        let shard = Mutex::new(ShardMachine::new(HeadLimits::default()));
-        Arc::new(Self { shard, is_away: Arc::default(), copies: Mutex::default() })
+        let shard = Arc::new(Mutex::new(ShardMachine::new(HeadLimits::default())));
+        Arc::new(Self { shard, tenant: TenantId::default(), is_away: Arc::default(), copies: Mutex::default() })
     }
 
     /// Makes all records duplicates, or ends that.
@@ -47,12 +54,12 @@ impl FakeStorage {
     }
 
     /// The storage for a reader. Only strong reads see what is written afterwards.
-    pub(crate) fn read(self: &Arc<Self>, consistency: Consistency) -> Arc<dyn Queryable> {
-        if consistency == Consistency::Strong {
-            return self.clone();
-        }
-        let shard = Mutex::new(self.shard.lock().clone());
-        Arc::new(Self { shard, is_away: self.is_away.clone(), copies: Mutex::default() })
+    pub(crate) fn read(&self, tenant: &TenantId, consistency: Consistency) -> Arc<dyn Queryable> {
+        let shard = match consistency {
+            Consistency::Strong => self.shard.clone(),
+            _ => Arc::new(Mutex::new(self.shard.lock().clone())),
+        };
+        Arc::new(Self { shard, tenant: tenant.clone(), is_away: self.is_away.clone(), copies: Mutex::default() })
     }
 
     fn apply(&self, outgoing: Outgoing) -> Delivery {
@@ -92,10 +99,13 @@ impl Sink for FakeStorage {
 impl Queryable for FakeStorage {
     fn select(&self, select: Select, _: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
         async move {
-            if *self.is_away.lock() {
+            if self.tenant.as_str() == SLOW {
+                stdx::Clock::system().sleep(std::time::Duration::from_secs(15)).await;
+            }
+            if *self.is_away.lock() || self.tenant.as_str() == AWAY {
                 return Err(QueryError::Unavailable("no replica of shard 1 answers".to_owned()));
             }
-            let mut selection = self.shard.lock().view().select(&TenantId::default(), &select.matchers, select.range);
+            let mut selection = self.shard.lock().view().select(&self.tenant, &select.matchers, select.range);
             let series: Vec<Series> = selection.next_batch(usize::MAX).unwrap();
             let batches = if series.is_empty() { Vec::new() } else { vec![Ok(series)] };
             Ok(stream::iter(batches).boxed())

@@ -17,18 +17,24 @@ impl ProcessBackend {
         request: Request<'_>,
     ) -> Result<(u16, Bytes), String> {
         let ruler = self.ruler_of(tenant)?;
+        let notifier = ruler.notifiers.own(tenant).ok_or_else(|| {
+            format!(
+                "tenant {tenant} has no Alertmanager of its own, and the common ones have the alerts of other tenants"
+            )
+        })?;
+        let schedules = ruler.silences.schedules(tenant, notifier.clone());
         let answer = match request {
             Request::Forward(method, path, body) => {
-                return checked(ruler.notifier.ask(method, path, body).await.map_err(text)?);
+                return checked(notifier.ask(method, path, body).await.map_err(text)?);
             }
-            Request::Delivery(labels) => deliveries(&ruler.notifier, &labels).await,
-            Request::Schedules => ruler.schedules.list().await.map_err(text)?,
+            Request::Delivery(labels) => deliveries(&notifier, &labels).await,
+            Request::Schedules => schedules.list().await.map_err(text)?,
             Request::AddSchedule(body) => match Schedule::parse(&body) {
-                Ok(schedule) => json!({"id": ruler.schedules.add(&schedule).await.map_err(text)?}),
+                Ok(schedule) => json!({"id": schedules.add(&schedule).await.map_err(text)?}),
                 Err(fault) => return Ok((400, fault.into())),
             },
             Request::RemoveSchedule(id) => {
-                return ruler.schedules.remove(id).await.map(|()| (204, Bytes::new())).map_err(text);
+                return schedules.remove(id).await.map(|()| (204, Bytes::new())).map_err(text);
             }
         };
         Ok((200, answer.to_string().into()))

@@ -23,7 +23,7 @@ impl ProcessBackend {
         if !self.flags.rules.enables_backfill {
             return Err(WriteError::Invalid("backfills need the flag --rules.enable-backfill".to_owned()));
         }
-        let mut backfill = self.ruler_of(tenant).map_err(WriteError::Invalid)?.ruler.backfill(metric, range)?;
+        let mut backfill = self.ruler_of(tenant).map_err(WriteError::Invalid)?.ruler.backfill(tenant, metric, range)?;
         let (mut samples, started) = (0, self.clock.now());
         while backfill.next_start().is_some() && self.clock.now() - started < REQUEST_TIME {
             samples += backfill.advance(|series| self.store_past(tenant, series)).await? as u64;

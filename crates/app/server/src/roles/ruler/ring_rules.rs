@@ -1,13 +1,16 @@
 //! Connects a ruler to the PrometheusRule objects that scrapers of other rings offer.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster_state::Client;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use model::TenantId;
 use peers::Peers;
 use ruler::{FetchedRules, Offer, RingRulesFetcher, Scrapers};
 
+use super::sources::{self, Origin, Source};
 use crate::process::Process;
 use crate::reload::Settings;
 
@@ -16,27 +19,34 @@ use crate::reload::Settings;
 /// # Errors
 /// If the settings for requests to other processes are invalid.
 pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings>) -> Result<(), String> {
-    if settings.ruler().is_none() {
-        return Ok(());
-    }
+    let Some(ruler) = settings.ruler() else { return Ok(()) };
     let peers = Peers::new(process.flags.web.http_config_file.as_deref(), process.clock.clone())?;
     let fetcher = RingRulesFetcher {
         client: client.clone(),
         scrapers: Box::new(OverHttp(peers)),
         state: process.shared_state(client),
         tenant: process.flags.scrape.tenant.clone(),
+        has_all_tenants: process.flags.rules.has_rings_of_all_tenants,
     };
-    let (settings, cpu) = (settings.clone(), process.pools.evaluating.clone());
-    let apply = move |FetchedRules { rings, warnings }| {
-        let (settings, cpu) = (settings.clone(), cpu.clone());
-        async move {
-            if let Err(why) = cpu.run(move || settings.set_ring_rules(rings, warnings)).await {
-                tracing::error!(why, "can't apply the PrometheusRule objects of rings");
-            }
-        }
+    let (rules, cpu) = (ruler.rules.clone(), process.pools.evaluating.clone());
+    let apply = move |fetched: BTreeMap<TenantId, FetchedRules>| {
+        let (rules, cpu) = (rules.clone(), cpu.clone());
+        let offers = fetched.into_iter().map(|(tenant, fetched)| (tenant, offer_of(fetched)));
+        async move { cpu.run(move || rules.offer(Origin::Rings, offers.collect())).await }
     };
     process.tasks.spawn_until_stopped("ring-rules", fetcher.run(process.clock.clone(), apply));
     Ok(())
+}
+
+fn offer_of(FetchedRules { rings, warnings }: FetchedRules) -> sources::Offer {
+    let sources = rings.iter().flat_map(|(ring, rules)| {
+        rules.files.iter().map(move |(name, text)| Source::File {
+            name: format!("PrometheusRule {name} of ring {ring}"),
+            text: text.as_str().into(),
+            scope: rules.scope_of(name),
+        })
+    });
+    sources::Offer { sources: sources.collect(), warnings }
 }
 
 struct OverHttp(Peers);

@@ -1,0 +1,64 @@
+//! Follows what meta has for a ruler: the settings of tenants, and the groups of the configuration API.
+
+use std::borrow::Borrow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::SHARED_STATE;
+use model::TenantId;
+use ruler::{StoredGroups, StoredOfTenant};
+
+use super::sources::{Offer, Origin, Source};
+use super::tenants::TenantRules;
+use crate::process::Process;
+use crate::services::Services;
+
+/// How often meta is asked whether stored groups have changed.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+pub(super) fn follow_settings(process: &Process, services: &Services, rules: Arc<TenantRules>) {
+    let (client, tenants, cpu) = (services.client.clone(), services.tenants.clone(), process.pools.scraping.clone());
+    process.tasks.spawn_until_stopped("rule-settings", async move {
+        let mut changes = tenants.changes();
+        client.reached(1).await;
+        loop {
+            if client.state().feature_level < SHARED_STATE || tenants.if_loaded(TenantId::default().borrow()).is_some()
+            {
+                let rules = rules.clone();
+                cpu.run(move || rules.apply_settings()).await;
+            }
+            if changes.changed().await.is_err() {
+                return;
+            }
+        }
+    });
+}
+
+pub(super) fn follow_groups(process: &Process, services: &Services, rules: Arc<TenantRules>) {
+    let mut stored = StoredGroups::new(process.shared_state(&services.client));
+    let (client, clock, cpu) = (services.client.clone(), process.clock.clone(), process.pools.scraping.clone());
+    process.tasks.spawn_until_stopped("stored-rules", async move {
+        let mut has_failed = false;
+        client.reached(1).await;
+        loop {
+            let outcome = stored.update().await;
+            match &outcome {
+                Ok(true) => {
+                    let offers = stored.by_tenant().into_iter().map(|(tenant, found)| (tenant, offer_of(found)));
+                    let (rules, offers) = (rules.clone(), offers.collect());
+                    cpu.run(move || rules.offer(Origin::Api, offers)).await;
+                }
+                Err(error) if !has_failed => {
+                    tracing::warn!(%error, "can't read the stored rule groups; the known ones stay")
+                }
+                Ok(false) | Err(_) => {}
+            }
+            has_failed = outcome.is_err();
+            clock.sleep_about(INTERVAL).await;
+        }
+    });
+}
+
+fn offer_of(StoredOfTenant { groups, warnings }: StoredOfTenant) -> Offer {
+    Offer { sources: groups.into_iter().map(Source::Stored).collect(), warnings }
+}

@@ -1,0 +1,113 @@
+//! The rule groups of each tenant, from all places that have some.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use go_compat::quote;
+use model::{Labels, TenantId};
+use ruler::StoredGroup;
+use rules::{Defaults, Group};
+
+use crate::rule_files;
+
+/// A place with rules, apart from `rule_files`. If a tenant has too many groups, those of later places are left out first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Origin {
+    /// `--rules.tenants-path`.
+    Files,
+    /// The PrometheusRule objects beside this ruler.
+    Objects,
+    /// Those that come with the scrapers of rings.
+    Rings,
+    /// The configuration API.
+    Api,
+}
+
+/// Rules that are not parsed yet.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Source {
+    /// A rule file, whose rules see the series with the labels in `scope`.
+    File {
+        name: String,
+        text: Arc<str>,
+        scope: Labels,
+    },
+    Stored(Arc<StoredGroup>),
+}
+
+/// What one place has for one tenant.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Offer {
+    pub(crate) sources: Vec<Source>,
+    /// Why some are missing or out of date.
+    pub(crate) warnings: Vec<String>,
+}
+
+/// What one place has for all tenants.
+pub(crate) type Offers = BTreeMap<TenantId, Offer>;
+
+/// What all places have.
+#[derive(Default)]
+pub(super) struct Sources(BTreeMap<Origin, Offers>);
+
+impl Sources {
+    pub(super) fn of(&self, origin: Origin) -> Offers {
+        self.0.get(&origin).cloned().unwrap_or_default()
+    }
+
+    /// Replaces what a place has. Returns the tenants for which that is a change, each with whether its rules have changed.
+    pub(super) fn set(&mut self, origin: Origin, offers: Offers) -> BTreeMap<TenantId, bool> {
+        let (known, nothing) = (self.0.entry(origin).or_default(), Offer::default());
+        let mut changed = BTreeMap::new();
+        for tenant in known.keys().chain(offers.keys()) {
+            let [old, new] = [&*known, &offers].map(|offers| offers.get(tenant).unwrap_or(&nothing));
+            if old != new {
+                changed.insert(tenant.clone(), old.sources != new.sources);
+            }
+        }
+        *known = offers;
+        changed
+    }
+
+    /// The tenants for which some place has something.
+    pub(super) fn tenants(&self) -> impl Iterator<Item = &TenantId> {
+        self.0.values().flat_map(BTreeMap::keys)
+    }
+
+    pub(super) fn warnings(&self, tenant: &TenantId) -> impl Iterator<Item = &String> {
+        self.offers(tenant).flat_map(|offer| &offer.warnings)
+    }
+
+    /// Adds the groups of a tenant. Returns why some are left out.
+    pub(super) fn add_groups(&self, tenant: &TenantId, defaults: &Defaults, groups: &mut Vec<Group>) -> Vec<String> {
+        let mut mistakes = Vec::new();
+        for source in self.offers(tenant).flat_map(|offer| &offer.sources) {
+            let found = match source {
+                Source::File { name, text, scope } => rule_files::parse(name, text, defaults)
+                    .map(|found| found.into_iter().map(|group| group.within(scope)).collect()),
+                Source::Stored(stored) => stored.prepare(defaults).map(|group| vec![group]).map_err(|why| vec![why]),
+            };
+            match found {
+                Ok(found) => groups.extend(found),
+                Err(found) => mistakes.extend(found),
+            }
+        }
+        // A namespace of the API may have the name of a file.
+        let mut seen = BTreeSet::new();
+        groups.retain(|Group { file, name, .. }| {
+            let is_first = seen.insert((file.clone(), name.clone()));
+            if !is_first {
+                mistakes.push(format!(
+                    "{file}: group {} is not evaluated: another one has this file and name",
+                    quote(name)
+                ));
+            }
+            is_first
+        });
+        mistakes
+    }
+
+    fn offers(&self, tenant: &TenantId) -> impl Iterator<Item = &Offer> {
+        self.0.values().filter_map(move |offers| offers.get(tenant))
+    }
+}

@@ -1,0 +1,311 @@
+//! The rule groups that users store through the API, as shared state. See `docs/formats/rule-groups.md`.
+
+mod follow;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use go_compat::quote;
+use model::TenantId;
+use promql::ParseOptions;
+use rules::{Defaults, FileOptions, Group, Restriction, SingleGroup};
+use serde::{Deserialize, Serialize};
+use shared_state::{Key, Listing, SharedState, Space, StateError, Version};
+use stdx::CpuPool;
+use xxhash_rust::xxh3::xxh3_128;
+
+pub use self::follow::{StoredGroups, StoredOfTenant};
+use crate::limits::Limits;
+
+/// How often a change is tried while others change the same group.
+const ATTEMPTS: usize = 10;
+/// The longest name of a namespace or a group. Both are in the value of a label.
+const MAX_NAME_BYTES: usize = 255;
+
+/// Why a request has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StoreError {
+    /// The group is invalid, or exceeds a limit.
+    Invalid(String),
+    /// The user sees no such group or namespace.
+    NotFound,
+    /// The name is that of a group with other matchers.
+    Taken,
+    /// Meta does not answer, or has not reached the feature level. A change may have been made nevertheless.
+    Unavailable(String),
+}
+
+impl From<StateError> for StoreError {
+    fn from(error: StateError) -> Self {
+        match error {
+            StateError::Refused(why) => Self::Invalid(why),
+            other => Self::Unavailable(other.to_string()),
+        }
+    }
+}
+
+/// A stored group. Unknown members may be restrictions, so they make it unreadable.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StoredGroup {
+    namespace: String,
+    name: String,
+    /// The selector that binds it; empty: none.
+    matchers: String,
+    yaml: String,
+}
+
+impl StoredGroup {
+    /// The group for evaluation.
+    ///
+    /// # Errors
+    /// Its mistakes. The process that has stored it may allow more syntax than this one.
+    pub fn prepare(&self, defaults: &Defaults) -> Result<Group, String> {
+        let fail = |why: String| format!("{}: group {} is not evaluated: {why}", self.namespace, quote(&self.name));
+        let matchers = match self.matchers.as_str() {
+            "" => Vec::new(),
+            text => promql::parse_selector(text, &ParseOptions::default()).map_err(|error| fail(error.to_string()))?,
+        };
+        let group = read(self.yaml.as_bytes(), defaults).map_err(fail)?.prepare(&self.namespace, defaults);
+        Ok(group.map_err(|mistake| fail(mistake.to_string()))?.restricted(&Restriction::new(&matchers)))
+    }
+
+    fn decode(name: &str, value: &[u8]) -> Result<Self, String> {
+        serde_json::from_slice(value).map_err(|error| format!("the stored rule group {name} is damaged: {error}"))
+    }
+
+    fn encode(&self) -> String {
+        serde_json::to_string(self).expect("strings are valid JSON")
+    }
+
+    /// A user without matchers sees all groups, and others those with the same matchers.
+    fn is_visible_to(&self, user: &Restriction) -> bool {
+        user.is_empty() || self.matchers == user.to_string()
+    }
+}
+
+/// The stored groups of one tenant, as one user sees them.
+pub struct RuleStore {
+    /// Has the groups.
+    pub state: SharedState,
+    /// Parses and writes YAML.
+    pub cpu: CpuPool,
+    /// The tenant.
+    pub tenant: TenantId,
+    /// The matchers of the user.
+    pub user: Restriction,
+}
+
+impl RuleStore {
+    /// The groups of one namespace or of all, as YAML.
+    ///
+    /// # Errors
+    /// [`StoreError::Unavailable`].
+    pub async fn list(&self, namespace: Option<&str>) -> Result<String, StoreError> {
+        let mut groups = self.visible(namespace).await?;
+        let write = move || {
+            groups.sort_by(|a, b| a.name.cmp(&b.name));
+            let mut namespaces: BTreeMap<String, Vec<SingleGroup>> = BTreeMap::new();
+            for StoredGroup { namespace, name, yaml, .. } in groups {
+                let damaged = |why| StoreError::Unavailable(format!("{namespace}: group {name:?} is damaged: {why}"));
+                let group = SingleGroup::from_yaml(&yaml).map_err(damaged)?;
+                namespaces.entry(namespace).or_default().push(group);
+            }
+            Ok(SingleGroup::all_to_yaml(&namespaces))
+        };
+        self.cpu.run(write).await
+    }
+
+    /// One group as YAML.
+    ///
+    /// # Errors
+    /// [`StoreError::NotFound`], [`StoreError::Unavailable`].
+    pub async fn get(&self, namespace: &str, name: &str) -> Result<String, StoreError> {
+        let (_, group) = self.read(&self.key(name_of(namespace, name))).await?;
+        group.filter(|group| group.is_visible_to(&self.user)).map(|group| group.yaml).ok_or(StoreError::NotFound)
+    }
+
+    /// Adds or replaces the group in a document, and returns its name. A group keeps the matchers that it was added with.
+    ///
+    /// # Errors
+    /// See [`StoreError`].
+    pub async fn put(
+        &self,
+        namespace: &str,
+        document: Vec<u8>,
+        defaults: Defaults,
+        limits: Limits,
+    ) -> Result<String, StoreError> {
+        if !self.state.is_replicated().await? {
+            let why = "rule groups can be stored from feature level 5 on: run `ringwood ctl finalize`";
+            return Err(StoreError::Unavailable(why.to_owned()));
+        }
+        check_name("namespace", namespace).map_err(StoreError::Invalid)?;
+        let checked = self.cpu.run(move || check(&document, &defaults, &limits)).await;
+        let (name, yaml) = checked.map_err(StoreError::Invalid)?;
+        let key = self.key(name_of(namespace, &name));
+        let mut group = StoredGroup { namespace: namespace.to_owned(), name, matchers: String::new(), yaml };
+        for _ in 0..ATTEMPTS {
+            let (version, former) = self.read(&key).await?;
+            group.matchers = match former {
+                Some(former) if former.is_visible_to(&self.user) => former.matchers,
+                Some(_) => return Err(StoreError::Taken),
+                None => self.user.to_string(),
+            };
+            let swapped = match version {
+                Version::Absent if limits.max_groups > 0 => self.add_within(&key, &group, &limits).await?,
+                _ => self.state.swap(&key, version, Some(group.encode().into())).await.map(drop),
+            };
+            if swapped != Err(StateError::Conflict) {
+                return Ok(swapped.map(|()| group.name)?);
+            }
+        }
+        Err(StateError::Conflict.into())
+    }
+
+    /// Deletes a group.
+    ///
+    /// # Errors
+    /// [`StoreError::NotFound`], [`StoreError::Unavailable`].
+    pub async fn delete(&self, namespace: &str, name: &str) -> Result<(), StoreError> {
+        self.delete_key(&self.key(name_of(namespace, name))).await
+    }
+
+    /// Deletes the groups of a namespace that the user sees.
+    ///
+    /// # Errors
+    /// [`StoreError::NotFound`], [`StoreError::Unavailable`]. Some of the groups may be deleted then.
+    pub async fn delete_namespace(&self, namespace: &str) -> Result<(), StoreError> {
+        let mut outcome = Err(StoreError::NotFound);
+        for name in self.names(Some(namespace)).await? {
+            match self.delete_key(&self.key(name)).await {
+                Ok(()) => outcome = Ok(()),
+                Err(StoreError::NotFound) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        outcome
+    }
+
+    /// How many stored groups of the tenant are not among these, which are given by namespace and name.
+    ///
+    /// # Errors
+    /// If meta does not answer.
+    pub async fn count_others(&self, known: &[(&str, &str)]) -> Result<usize, StateError> {
+        let known: BTreeSet<String> = known.iter().map(|(namespace, name)| name_of(namespace, name)).collect();
+        Ok(self.names(None).await?.iter().filter(|name| !known.contains(*name)).count())
+    }
+
+    /// Adds a group unless the tenant has too many. The inner result is that of the swap.
+    async fn add_within(
+        &self,
+        key: &Key,
+        group: &StoredGroup,
+        limits: &Limits,
+    ) -> Result<Result<(), StateError>, StoreError> {
+        let refused = |why| StoreError::Invalid(format!("group {} is not stored: {why}", quote(&group.name)));
+        limits.check_groups(self.names(None).await?.len() + 1).map_err(refused)?;
+        let version = match self.state.swap(key, Version::Absent, Some(group.encode().into())).await {
+            Ok(version) => version,
+            Err(error) => return Ok(Err(error)),
+        };
+        // Other requests may have added groups since the first count.
+        if let Err(why) = limits.check_groups(self.names(None).await?.len()) {
+            self.state.swap(key, version, None).await?;
+            return Err(refused(why));
+        }
+        Ok(Ok(()))
+    }
+
+    async fn delete_key(&self, key: &Key) -> Result<(), StoreError> {
+        for _ in 0..ATTEMPTS {
+            let (version, group) = self.read(key).await?;
+            let is_visible = group.map_or(self.user.is_empty(), |group| group.is_visible_to(&self.user));
+            if version == Version::Absent || !is_visible {
+                return Err(StoreError::NotFound);
+            }
+            match self.state.swap(key, version, None).await {
+                Err(StateError::Conflict) => {}
+                swapped => return Ok(swapped.map(drop)?),
+            }
+        }
+        Err(StateError::Conflict.into())
+    }
+
+    /// A damaged group has a version, but no content. Rulers report it.
+    async fn read(&self, key: &Key) -> Result<(Version, Option<StoredGroup>), StateError> {
+        match self.state.get(key).await {
+            Ok(Some(entry)) => Ok((entry.version, StoredGroup::decode(&key.name, &entry.value).ok())),
+            Ok(None) => Ok((Version::Absent, None)),
+            Err(StateError::Damaged(version, _)) => Ok((version, None)),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Without damaged groups, which rulers report.
+    async fn visible(&self, namespace: Option<&str>) -> Result<Vec<StoredGroup>, StateError> {
+        let found = self.state.get_many(Space::RuleGroups, &self.tenant, self.names(namespace).await?).await?;
+        let groups = found.entries.iter().filter_map(|(name, entry)| StoredGroup::decode(name, &entry.value).ok());
+        Ok(groups.filter(|group| group.is_visible_to(&self.user)).collect())
+    }
+
+    async fn names(&self, namespace: Option<&str>) -> Result<Vec<String>, StateError> {
+        let (mut listing, prefix) = (Listing::default(), namespace.map_or_else(String::new, hash_of));
+        self.state.list(Space::RuleGroups, Some(&self.tenant), &mut listing).await?;
+        Ok(listing.versions.into_keys().map(|key| key.name).filter(|name| name.starts_with(&prefix)).collect())
+    }
+
+    fn key(&self, name: String) -> Key {
+        Key { space: Space::RuleGroups, tenant: self.tenant.clone(), name }
+    }
+}
+
+fn read(document: &[u8], defaults: &Defaults) -> Result<SingleGroup, String> {
+    let options = FileOptions { names: defaults.names, syntax: defaults.syntax, ..FileOptions::default() };
+    SingleGroup::read(document, &options)
+        .map_err(|mistakes| mistakes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
+}
+
+/// The name and the YAML of a valid group.
+fn check(document: &[u8], defaults: &Defaults, limits: &Limits) -> Result<(String, String), String> {
+    let group = read(document, defaults)?;
+    let spec = &group.spec;
+    check_name("group", &spec.name)?;
+    let refused = |why| format!("group {} is not stored: {why}", quote(&spec.name));
+    limits.check_rules(spec.rules.len()).map_err(refused)?;
+    if !spec.interval.is_zero() {
+        limits.check_interval(spec.interval).map_err(refused)?;
+    }
+    Ok((spec.name.clone(), group.to_yaml()))
+}
+
+fn check_name(what: &str, name: &str) -> Result<(), String> {
+    if name.len() > MAX_NAME_BYTES {
+        return Err(format!("the name of the {what} has {} bytes, and may have {MAX_NAME_BYTES}", name.len()));
+    }
+    // Clients remove such segments from paths, so the group could not be deleted.
+    if matches!(name, "." | "..") {
+        return Err(format!("a {what} can't have the name {}", quote(name)));
+    }
+    Ok(())
+}
+
+fn name_of(namespace: &str, name: &str) -> String {
+    format!("{}-{}", hash_of(namespace), hash_of(name))
+}
+
+fn hash_of(text: &str) -> String {
+    format!("{:032x}", xxh3_128(text.as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_format_is_stable() {
+        let golden = r#"{"namespace":"shop","name":"g","matchers":"{team=\"a\"}","yaml":"name: g\nrules: []\n"}"#;
+        assert_eq!(StoredGroup::decode("", golden.as_bytes()).unwrap().encode(), golden);
+        assert!(StoredGroup::decode("", golden.replacen('{', r#"{"later":1,"#, 1).as_bytes()).is_err());
+        assert_eq!(name_of("", ""), "99aa06d3014798d86001c324468d497f-99aa06d3014798d86001c324468d497f");
+    }
+}

@@ -1,0 +1,140 @@
+//! What the groups of one tenant share, and keep apart from other tenants: permits, an engine, and the notice of outages.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use engine::Engine;
+use model::{RingName, TenantId};
+use notifier::Notifiers;
+use parking_lot::Mutex;
+use row_writer::Sink;
+use series::{Consistency, Queryable};
+use shared_state::SharedState;
+use stdx::{ByteSize, Clock};
+use tokio::sync::{Semaphore, SemaphorePermit};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::backlog::BacklogWait;
+use crate::group_loop::Shared;
+use crate::metrics::Metrics;
+use crate::outage::Outage;
+use crate::queries::EngineQueries;
+use crate::ruler::Config;
+
+/// The metrics that a batch of queries is known to select. `None`: each query needs the consistency by itself.
+pub(crate) type Batch = Option<BTreeSet<String>>;
+/// Returns the series of a tenant for a consistency. If the queries are a batch, which needs the consistency only as of its first
+/// query, it also gets the metrics that they are known to select.
+pub type SeriesOf = Arc<dyn Fn(&TenantId, Consistency, Batch) -> Arc<dyn Queryable> + Send + Sync>;
+/// Returns the engine for a tenant. It is called once while the tenant has rules.
+pub type EngineOf = Box<dyn Fn(&TenantId) -> Engine + Send + Sync>;
+
+/// What the tenants of a ruler have in common.
+pub(crate) struct Common {
+    pub(crate) config: Config,
+    pub(crate) ring: RingName,
+    pub(crate) sink: Arc<dyn Sink>,
+    pub(crate) state: SharedState,
+    pub(crate) engine: EngineOf,
+    pub(crate) query_memory: ByteSize,
+    pub(crate) series: SeriesOf,
+    pub(crate) notifiers: Notifiers,
+    pub(crate) metrics: Metrics,
+    pub(crate) clock: Clock,
+    /// For the present ticks of all tenants but that of the ruler.
+    pub(crate) permits: Arc<Semaphore>,
+    /// For times that have passed, of all tenants.
+    pub(crate) late_permits: Arc<Semaphore>,
+}
+
+impl Common {
+    pub(crate) fn shared_of(&self, tenant: &TenantId, backlog: BacklogWait) -> Shared {
+        let (config, outage) = (&self.config, Arc::new(Outage::new(backlog)));
+        let (is_own, max_concurrency) = (*tenant == config.tenant, config.max_concurrency.max(1));
+        Shared {
+            writer: xxh3_64_with_seed(config.name.as_bytes(), config.incarnation).max(1),
+            name: config.name.clone(),
+            ring: self.ring.clone(),
+            tenant: tenant.clone(),
+            sink: self.sink.clone(),
+            state: self.state.clone(),
+            storage: Storage {
+                tenant: tenant.clone(),
+                engine: (self.engine)(tenant),
+                memory: self.query_memory,
+                max_results: config.max_results,
+                series: self.series.clone(),
+                outage: outage.clone(),
+                isolates_templates: !is_own,
+            },
+            outage,
+            notifiers: self.notifiers.clone(),
+            metrics: if is_own { self.metrics.clone() } else { self.metrics.of_tenant(tenant) },
+            permits: Permits { own: Semaphore::new(max_concurrency), common: (!is_own).then(|| self.permits.clone()) },
+            max_concurrency,
+            late_permits: Permits {
+                own: Semaphore::new(if is_own { config.late_concurrency() } else { 1 }),
+                common: Some(self.late_permits.clone()),
+            },
+            backfill_permit: Semaphore::new(1),
+            max_catch_up: config.max_catch_up,
+            resend_delay: config.resend_delay,
+            outage_tolerance: config.outage_tolerance,
+            grace_period: config.grace_period,
+            optional_metrics: config.optional_metrics.clone(),
+            context: Mutex::default(),
+            clock: self.clock.clone(),
+        }
+    }
+}
+
+/// Limits the concurrent expressions of a tenant, and those of several tenants together.
+pub(crate) struct Permits {
+    own: Semaphore,
+    common: Option<Arc<Semaphore>>,
+}
+
+impl Permits {
+    /// Only expressions with a permit of their tenant queue for a common one, so that tenants take turns.
+    pub(crate) async fn acquire(&self) -> (SemaphorePermit<'_>, Option<SemaphorePermit<'_>>) {
+        let own = self.own.acquire().await.expect("the semaphore is never closed");
+        match &self.common {
+            Some(common) => (own, Some(common.acquire().await.expect("the semaphore is never closed"))),
+            None => (own, None),
+        }
+    }
+}
+
+/// An engine, and the series of a tenant.
+pub(crate) struct Storage {
+    tenant: TenantId,
+    engine: Engine,
+    memory: ByteSize,
+    max_results: usize,
+    series: SeriesOf,
+    outage: Arc<Outage>,
+    isolates_templates: bool,
+}
+
+impl Storage {
+    /// The engine over the series of the tenant.
+    pub(crate) fn queries(&self, consistency: Consistency) -> EngineQueries {
+        self.engine_queries(consistency, None)
+    }
+
+    /// The same for one evaluation of rules that select these metrics.
+    pub(crate) fn queries_for(&self, consistency: Consistency, metrics: BTreeSet<String>) -> EngineQueries {
+        self.engine_queries(consistency, Some(metrics))
+    }
+
+    fn engine_queries(&self, consistency: Consistency, batch: Batch) -> EngineQueries {
+        EngineQueries {
+            engine: self.engine.clone(),
+            storage: (self.series)(&self.tenant, consistency, batch),
+            memory: self.memory,
+            max_results: self.max_results,
+            outage: self.outage.clone(),
+            isolates_templates: self.isolates_templates,
+        }
+    }
+}
