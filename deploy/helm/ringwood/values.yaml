@@ -231,6 +231,13 @@ querier:
   extraConfig: {}
   # Each client of the queriers may delete series and make snapshots. prometheusSpec.enableAdminAPI does not allow that.
   enableAdminAPI: false
+  tenantRules:
+    # Clients of the queriers may store rule groups through the API of Mimir's ruler, as Grafana's editor and mimirtool do.
+    configAPI: false
+    # The tenants of PrometheusRule objects by their namespaces: [{namespaces: "team-.*", tenant: "{namespace}"}]. The first match counts.
+    byNamespace: []
+    # Whether the PrometheusRule objects of edge clusters with another tenant are evaluated, each in that tenant.
+    ofRings: false
   terminationGracePeriodSeconds: 90
   # Further flags.
   extraArgs: []

@@ -110,6 +110,15 @@ fn the_admin_routes_need_a_value_of_this_chart() {
 }
 
 #[test]
+fn rules_of_tenants_are_flags_of_the_queriers() {
+    let rules = "{configAPI: true, ofRings: true, byNamespace: [{namespaces: 'team-.*', tenant: '{namespace}'}]}";
+    let Some(release) = Release::new(&format!("querier: {{tenantRules: {rules}}}")) else { return };
+    for flag in ["enable-config-api", "rings-of-all-tenants", "namespace-tenant=team-.*={namespace}"] {
+        assert!(flags(&release, "").contains(&&*format!("--rules.{flag}")), "{flag}");
+    }
+}
+
+#[test]
 fn the_approximate_mode_turns_on_downsampling() {
     let Some(exact) = Release::new("downsampling: {enabled: true}") else { return };
     assert!(flags(&exact, "-ingester").contains(&"--compaction.downsample"));

@@ -36,6 +36,11 @@
 {{- if $own.enableAdminAPI }}
 {{- $args = append $args "--web.enable-admin-api" }}
 {{- end }}
+{{- with $own.tenantRules }}
+{{- if .configAPI }}{{ $args = append $args "--rules.enable-config-api" }}{{ end }}
+{{- if .ofRings }}{{ $args = append $args "--rules.rings-of-all-tenants" }}{{ end }}
+{{- range .byNamespace }}{{ $args = append $args (printf "--rules.namespace-tenant=%s=%s" .namespaces .tenant) }}{{ end }}
+{{- end }}
 {{- range $own.extraArgs }}{{ $args = without $args . }}{{ end }}
 {{- $args = concat $args (include "ringwood.bucketArgs" . | fromYamlArray) (include "ringwood.retentionArgs" . | fromYamlArray) }}
 {{- range include "ringwood.bucketEnv" . | fromYamlArray }}
