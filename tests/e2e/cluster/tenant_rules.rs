@@ -85,11 +85,15 @@ fn rulers_evaluate_the_stored_groups_and_the_objects_of_tenants() {
         stored["rules"].as_array_mut().unwrap().push(json!({"alert": "A", "expr": "stored"}));
         assert_eq!(post(tenant, &stored.to_string()).0, 202);
     }
+    assert_eq!(post("team-b", "name: empty").0, 202);
     let (status, why) = post("team-a", "name: stored\nrules: [{record: a, expr: 'b('}]");
     assert!(status == 400 && why.starts_with("2:27: group \"stored\", rule 1"), "{why}");
     assert_eq!([post("team-a|team-b", "name: g").0, post("team-a", &"#".repeat((1 << 20) + 1)).0], [400, 413]);
     let listed = ask(api, "team-b", ("GET", CONFIG), "").1;
-    assert!(listed.starts_with("a/b:\n- name: stored\n") && !listed.contains("vector(1)"), "{listed}");
+    assert!(
+        listed.starts_with("a/b:\n- name: empty\n  rules: []\n- name: stored\n") && !listed.contains("vector(1)"),
+        "{listed}"
+    );
 
     let port = cluster.querier_port;
     for (tenant, metric, value) in [

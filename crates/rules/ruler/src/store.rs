@@ -186,13 +186,22 @@ impl RuleStore {
         outcome
     }
 
-    /// How many stored groups of the tenant are not among these, which are given by namespace and name.
+    /// How many stored groups of the tenant are not among these, which are given by namespace and name. Groups without rules do
+    /// not count: the status of a ruler leaves them out.
     ///
     /// # Errors
     /// If meta does not answer.
     pub async fn count_others(&self, known: &[(&str, &str)]) -> Result<usize, StateError> {
         let known: BTreeSet<String> = known.iter().map(|(namespace, name)| name_of(namespace, name)).collect();
-        Ok(self.names(None).await?.iter().filter(|name| !known.contains(*name)).count())
+        let others = self.names(None).await?.into_iter().filter(|name| !known.contains(name)).collect();
+        let found = self.state.get_many(Space::RuleGroups, &self.tenant, others).await?.entries;
+        let is_empty = |name: &str, value: &[u8]| {
+            let group = StoredGroup::decode(name, value).ok().and_then(|it| SingleGroup::from_yaml(&it.yaml).ok());
+            group.is_some_and(|group| group.spec.rules.is_empty())
+        };
+        let has_none = found.is_empty();
+        let count = move || found.iter().filter(|(name, entry)| !is_empty(name, &entry.value)).count();
+        Ok(self.cpu.run_unless(has_none, count).await)
     }
 
     /// Adds a group unless the tenant has too many. The inner result is that of the swap.

@@ -176,6 +176,8 @@ async fn limits_refuse_stored_groups_and_apply_to_all_others() {
         let refusal = put(&admin, document, limits).await;
         assert!(matches!(&refusal, Err(StoreError::Invalid(why)) if why.contains(expected)), "{refusal:?}");
     }
+    put(&admin, &format!("{{name: a, rules: [{rule}]}}"), limits).await.unwrap();
+    assert_eq!([admin.count_others(&[]).await, admin.count_others(&[("n", "a")]).await], [Ok(1), Ok(0)]);
     let mut groups = parse(&format!("{large}, {{name: a}}, {{name: b, interval: 1m}}, {{name: c}}"));
     assert_eq!(limits.enforce(&mut groups).len(), 3);
     assert_eq!(groups.iter().map(|it| (&*it.name, it.interval.as_secs())).collect::<Vec<_>>(), [("a", 30), ("b", 60)]);
