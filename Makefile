@@ -11,7 +11,7 @@ endif
 GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-s'
 
 .DEFAULT_GOAL := help
-.PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages lint test-binaries kubernetes-short unit cluster-tests other-tests test-neon \
+.PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages deny lint test-binaries kubernetes-short unit cluster-tests other-tests test-neon \
 	screenshots release s3-server alertmanager real-parts tools \
 	bench bench-memory bench-storage bench-history bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos upgrade figures soak
 
@@ -36,7 +36,7 @@ cluster: release s3-server alertmanager ## Start three ingesters, two scrapers, 
 cluster-down: ## Stop the cluster that `make cluster` started.
 	deploy/cluster down
 
-dist: packages ## Build with profile-guided optimization, pack a tarball, a Debian package and an OCI image into dist/, and try each.
+dist: packages ## Build with profile-guided optimization, write a tarball, a Debian package, an OCI image and an SBOM into dist/, and try each.
 	deploy/optimize $${CARGO_TARGET_DIR:-target}/optimized/ringwood
 	deploy/dist pack $${CARGO_TARGET_DIR:-target}/optimized/ringwood dist
 	deploy/dist try dist
@@ -46,12 +46,21 @@ dist: packages ## Build with profile-guided optimization, pack a tarball, a Debi
 packages:
 	@xtask/toolchain/packages test
 
-test: packages lint kubernetes-short unit ## Check everything that CI checks.
+test: packages deny lint kubernetes-short unit ## Check everything that CI checks.
 
 # The tools for the web application's tests; a build needs fewer.
 web-packages: packages
 	@{ [ -x web/node_modules/.bin/tsc ] && [ web/node_modules/.package-lock.json -nt web/package-lock.json ]; } || \
 		(cd web && npm ci --ignore-scripts)
+
+CARGO_DENY = target/tools/cargo-deny/bin/cargo-deny
+
+# Compiling cargo-deny would take minutes, so this needs micromamba. Advisories are not checked: their database is on the internet.
+deny: ## Check the licences and sources of all crates against deny.toml (needs micromamba).
+	@[ -x $(CARGO_DENY) ] || ! command -v micromamba >/dev/null || \
+		micromamba create --yes --quiet --prefix $(CURDIR)/target/tools/cargo-deny --override-channels --channel conda-forge cargo-deny=0.19
+	@if [ -x $(CARGO_DENY) ]; then $(CARGO_DENY) --locked check licenses sources; \
+		else echo "the check of licences and sources is skipped: it needs micromamba"; fi
 
 lint: packages web-packages
 	cd web && npm run --silent check && npm run --silent test
