@@ -4,24 +4,24 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use api::{
-    ApiConfig, MetadataByMetric, NotReady, QueryBackend, RulesBackend, RuntimeInfo, Scope, StatusBackend, TargetStates,
-    Targets, TargetsBackend, WriteBackend,
+    ApiConfig, LifecycleBackend, MetadataByMetric, NotReady, QueryBackend, RulesBackend, RuntimeInfo, Scope,
+    StatusBackend, TargetStates, Targets, TargetsBackend, WriteBackend,
 };
-use axum::Router;
-use axum::body::Body;
+use bytes::Bytes;
 use engine::{Engine, EngineOptions};
 use futures::future::BoxFuture;
 use http::{Request, StatusCode};
-use http_body_util::BodyExt;
+use http_body_util::{BodyExt, Full};
 use model::{Labels, TenantId};
 use promqltest::MemoryStorage;
 use series::{Consistency, QueryError, Queryable, Samples};
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
-use tokio::runtime::Runtime;
 use tower::ServiceExt;
 
-static SERVER: LazyLock<(Runtime, Router)> = LazyLock::new(|| {
+type Server = Box<dyn Fn(Request<Vec<u8>>) -> (StatusCode, Vec<u8>) + Send + Sync>;
+
+static SERVER: LazyLock<Server> = LazyLock::new(|| {
     let mut storage = MemoryStorage::default();
     for job in ["a", "b"] {
         let labels = Labels::from_pairs([("__name__", "up"), ("job", job)]);
@@ -34,18 +34,21 @@ static SERVER: LazyLock<(Runtime, Router)> = LazyLock::new(|| {
     let process = Arc::new(Process(Arc::new(storage)));
     let router = api::router(config, process, engine, Clock::system(), CpuPool::inline(), &Registry::new());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    (runtime.expect("a runtime can be had"), router.expect("the defaults make sense"))
+    let (runtime, router) = (runtime.expect("a runtime can be had"), router.expect("the defaults make sense"));
+    Box::new(move |request| {
+        runtime.block_on(async {
+            let request = request.map(Full::<Bytes>::from);
+            let response = router.clone().oneshot(request).await.expect("a router always answers");
+            let status = response.status();
+            let body = response.into_body().collect().await.expect("nothing breaks an answer off");
+            (status, body.to_bytes().to_vec())
+        })
+    })
 });
 
 /// Sends a request, and reads the whole answer.
-pub fn ask(request: Request<Body>) -> (StatusCode, Vec<u8>) {
-    let (runtime, router) = &*SERVER;
-    runtime.block_on(async {
-        let response = router.clone().oneshot(request).await.expect("a router always answers");
-        let status = response.status();
-        let body = response.into_body().collect().await.expect("nothing breaks an answer off");
-        (status, body.to_bytes().to_vec())
-    })
+pub(crate) fn ask(request: Request<Vec<u8>>) -> (StatusCode, Vec<u8>) {
+    SERVER(request)
 }
 
 struct Process(Arc<MemoryStorage>);
@@ -83,6 +86,8 @@ impl TargetsBackend for Process {
 }
 
 impl RulesBackend for Process {}
+
+impl LifecycleBackend for Process {}
 
 impl StatusBackend for Process {
     fn readiness(&self) -> Result<(), NotReady> {

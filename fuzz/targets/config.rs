@@ -1,8 +1,31 @@
-//! Any text as a configuration.
+//! Any text as a configuration, as the web configuration, and as the settings of an HTTP client.
 #![no_main]
 
-use std::path::Path;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use config::{Files, Mode};
+
+/// Every file has this text, so that no input reads the files of the machine.
+struct Everywhere<'a>(&'a str);
+
+impl Files for Everywhere<'_> {
+    fn read(&self, _: &Path) -> io::Result<Vec<u8>> {
+        Ok(self.0.into())
+    }
+
+    fn matching(&self, pattern: &Path) -> io::Result<Vec<PathBuf>> {
+        Ok(vec![pattern.to_owned()])
+    }
+
+    fn variable(&self, _: &str) -> Option<String> {
+        None
+    }
+}
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
-    let _ = config::parse(text, Path::new("/nowhere/prometheus.yml"), config::Mode::Server, &config::RealFiles);
+    let (path, files) = (Path::new("/nowhere/prometheus.yml"), Everywhere(text));
+    drop(config::load(path, Mode::Server, &files));
+    drop(config::load_web(path, &files));
+    drop(config::load_http(path, &files));
 });

@@ -15,7 +15,9 @@ fn segment(records: &[&[u8]]) -> File {
     file(records.iter().flat_map(fragment).collect())
 }
 
-libfuzzer_sys::fuzz_target!(|input: (Vec<&[u8]>, Vec<&[u8]>, &[u8], &[u8])| {
+type Records<'a> = Vec<&'a [u8]>;
+
+libfuzzer_sys::fuzz_target!(|input: (Records<'_>, Records<'_>, &[u8], &[u8])| {
     let (wal, wbl, any_segment, chunks) = input;
     // The series with the reference 0.
     let series = segment(&[b"\x01\0\0\0\0\0\0\0\0\x01\x01a\x01b"]);
