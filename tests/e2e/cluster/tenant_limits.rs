@@ -51,7 +51,10 @@ impl Tenant {
         command.args(["ctl", "tenant", "set", "--tenant", self.1, &format!("--url=http://127.0.0.1:{}", self.0)]);
         let output = command.args(settings).output().unwrap();
         let shown = String::from_utf8_lossy(&output.stdout);
-        assert!(output.status.success() && shown.contains("defaults of file"), "{output:?}");
+        assert!(
+            output.status.success() && shown.contains("defaults of file") && !shown.contains("hunter2"),
+            "{output:?}"
+        );
     }
 }
 
@@ -64,15 +67,32 @@ fn assert_refused((status, body): (u16, String), expected: u16, why: &str) {
 fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
     let (pages, folder) = (Pages::start(1, 0), tempfile::tempdir().unwrap());
     let target = format!("{{targets: ['127.0.0.1:{}'], labels: {{__tenant_id__: scraped}}}}", pages.port);
-    let config = format!("scrape_configs: [{{job_name: j, scrape_interval: 1s, static_configs: [{target}]}}]");
+    let config = format!(
+        "rule_files: [rules*.yml]\nscrape_configs: [{{job_name: j, scrape_interval: 1s, static_configs: [{target}]}}]"
+    );
     fs::write(folder.path().join("prometheus.yml"), config).unwrap();
     fs::write(folder.path().join("tenants.yml"), TENANTS).unwrap();
-    let flags = ["--config.file=prometheus.yml", "--tenants.file=tenants.yml", "--web.enable-influx-receiver"];
+    let deepest = format!("{}up{}{}", "abs(".repeat(198), "+up".repeat(999), ")".repeat(198));
+    let verbose = r#"'{{range 3}}{{printf "%1000000s" "x"}}{{end}}'"#;
+    let rules = format!(
+        "groups:
+- {{name: refused, interval: 1s, rules: [{{record: r, expr: 'vector(1)', labels: {{long: too-long-for-the-limit}}}}]}}
+- {{name: deep, interval: 1s, rules: [{{record: d, expr: '{deepest}'}}]}}
+- {{name: verbose, interval: 1s, rules: [{{alert: v, expr: 'vector(1)', annotations: {{a: &t {verbose}, b: *t, c: *t}}}}]}}"
+    );
+    let flags = [
+        "--config.file=prometheus.yml",
+        "--tenants.file=tenants.yml",
+        "--web.enable-influx-receiver",
+        "--web.enable-lifecycle",
+    ];
     let (_process, port) = Running::single(folder.path(), &flags);
     let [scraped, pushing, other] = ["scraped", "pushing", "other"].map(|name| Tenant(port, name));
     let is_applied = || other.ask("POST", "/api/v2/write", &format!("m,long={} value=1", free_text())).0 == 400;
     wait_until("the file applies", TIMEOUT, || is_applied().then_some(()));
 
+    fs::write(folder.path().join("rules.yml"), rules).unwrap();
+    assert_eq!(request(port, ("POST", "/-/reload"), &[], b"").unwrap().0, 200);
     pages.set(0, 300);
     wait_until("the tenant uses its limit", TIMEOUT, || {
         scraped.number("count(page_total)").filter(|count| *count == 300)
@@ -101,6 +121,7 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
 
     pushing.set(&[
         "max_global_series_per_user: 70",
+        "ruler_alertmanager_client_config: {alertmanager_url: 'http://a:hunter2@127.0.0.1:1,http://b:hunter2@127.0.0.1:2/x'}",
         "{max_fetched_series_per_query: 60, max_total_query_length: 1h}",
         "blocked_queries: [{pattern: 'sum(web_logins)', reason: ask the team}, {pattern: '.*topk.*', regex: true}]",
     ]);
@@ -118,6 +139,10 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
     let delayed = wait_until("the rate applies", TIMEOUT, || Some(pushing.push(0..70)).filter(|it| it.0 != 204));
     assert_refused(delayed, 429, "ingestion_rate is 1 samples per second");
     assert_refused(pushing.query(r#"web_logins{user="1"}"#), 422, "max_estimated_memory_consumption_per_query is 100");
+
+    // A refused series is tried again only after a minute, and its rule fails meanwhile too.
+    let (_, rules) = get(port, "/api/v1/rules").unwrap();
+    assert!(rules.contains("max_label_value_length is 20") && rules.contains("alerts have more than"), "{rules}");
 
     fs::write(folder.path().join("tenants.yml"), "defaults: {max_series: 1}").unwrap();
     let has = |line: &str| get(port, "/metrics").filter(|(_, page)| page.lines().any(|it| it == line));

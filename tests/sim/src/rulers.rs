@@ -207,6 +207,7 @@ fn config(number: u64, tenant: &TenantId) -> ruler::Config {
         tenant: tenant.clone(),
         max_concurrency: 4,
         max_total_concurrency: 4,
+        has_other_tenants: false,
         max_results: 0,
         max_catch_up: hour,
         resend_delay: 6 * hour,

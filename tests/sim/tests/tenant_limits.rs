@@ -210,7 +210,7 @@ async fn one_shard_gets_the_whole_limit_while_meta_is_away() {
     for (shard, from, to) in [(1, 1, 4), (2, 2, 5)] {
         let order = Order::Move(MoveReplica { from, to, force: false });
         // The order is refused until both nodes have reported.
-        while bench.outsider.client.place(ShardId(shard), order.clone(), LIMIT).await.is_err() {
+        while bench.outsider.client.place(ShardId(shard), order, LIMIT).await.is_err() {
             bench.clock.sleep(Duration::from_secs(1)).await;
         }
         let has_moved =

@@ -74,7 +74,7 @@ async fn answer(app: Arc<App>, caller: &Caller, body: Body) -> Result<Response, 
     let selects = selects?;
     app.usage.count(&caller.owner(), selects.iter().map(|select| &*select.matchers));
     let limit = app.engine.options().timeout;
-    let entering = (&caller.tenant, Limits::of(&app, &caller).concurrency());
+    let entering = (&caller.tenant, Limits::of(&app, caller).concurrency());
     let (turn, waited) = app.read_gate.enter(entering, &app.clock, limit, &app.metrics).await?;
     let left = limit.saturating_sub(waited);
     let (storage, budget) = (caller.storage(&app), caller.budget(&app));

@@ -83,6 +83,18 @@ fn whose(tenant: Option<&TenantId>) -> String {
     tenant.map_or_else(|| "the defaults".to_owned(), |tenant| format!("tenant {tenant}"))
 }
 
+/// Hides the user and the password of each URL in a text.
+fn without_passwords(text: &str) -> String {
+    let hide = |(at, rest): (usize, &str)| {
+        let authority = &rest[..rest.find('/').unwrap_or(rest.len())];
+        authority
+            .rfind('@')
+            .filter(|_| at > 0)
+            .map_or_else(|| rest.to_owned(), |end| format!("<secret>{}", &rest[end..]))
+    };
+    text.split("://").enumerate().map(hide).collect::<Vec<_>>().join("://")
+}
+
 fn show(stored: &Stored, only: Option<&TenantId>) -> CommandOutput {
     let all: BTreeSet<_> = stored.file.tenants().chain(stored.command.tenants()).map(Some).chain([None]).collect();
     let (mut table, mut data) = (Table::new(&["TENANT", "SETTING", "VALUE", "FROM"]), Vec::new());
@@ -90,7 +102,8 @@ fn show(stored: &Stored, only: Option<&TenantId>) -> CommandOutput {
         let mut settings = BTreeMap::new();
         for (source, is_default, layer) in stored.layers(tenant) {
             if only.is_some() || is_default == tenant.is_none() {
-                settings.extend(layer.entries().map(|(key, value)| (key, (value, source, is_default))));
+                settings
+                    .extend(layer.entries().map(|(key, value)| (key, (without_passwords(&value), source, is_default))));
             }
         }
         let name = tenant.map(TenantId::as_str);

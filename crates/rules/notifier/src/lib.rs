@@ -41,7 +41,7 @@ mod warnings;
 
 pub use alert::Alert;
 pub use alertmanagers::Alertmanagers;
-pub use notifier::Notifier;
+pub use notifier::{Notifier, TENANT_LABEL};
 pub use request::{Endpoint, NoAnswer, RequestError};
 pub use settings::{AlertmanagerSet, Settings};
 pub use tenants::Notifiers;

@@ -18,7 +18,7 @@ use crate::sender::{Connection, Sender};
 use crate::settings::{AlertmanagerSet, Settings};
 
 /// The label that tells the alerts of tenants apart in Alertmanagers that they share.
-const TENANT_LABEL: &str = "__tenant_id__";
+pub const TENANT_LABEL: &str = "__tenant_id__";
 
 /// Sends alerts to Alertmanagers. Cheap to clone; clones share the queues.
 ///

@@ -41,6 +41,8 @@ pub(crate) struct Shared {
     pub(crate) writer: u64,
     pub(crate) ring: RingName,
     pub(crate) tenant: TenantId,
+    /// See [`crate::Config::has_other_tenants`].
+    pub(crate) has_other_tenants: bool,
     pub(crate) clock: Clock,
     pub(crate) sink: Arc<dyn Sink>,
     pub(crate) storage: Storage,

@@ -343,7 +343,8 @@ fn notify(alerts: &mut Alerts, rule: &Rule, group: &Group, now_ms: i64, shared: 
         ends_at_ms: alert.resolved_at_ms.unwrap_or(alert.valid_until_ms),
         is_firing: alert.resolved_at_ms.is_none(),
         generator_url: generator_url.clone(),
-        labels: alert.labels,
+        // Only the notifier says whose alert it is.
+        labels: if shared.has_other_tenants { alert.labels.without(&[notifier::TENANT_LABEL]) } else { alert.labels },
     });
     shared.notifiers.of(&shared.tenant).send(alerts.collect());
 }

@@ -49,6 +49,8 @@ pub struct Config {
     pub max_concurrency: usize,
     /// The same for all tenants together, apart from its own.
     pub max_total_concurrency: usize,
+    /// Whether it may get the rules of other tenants. Then those of its own must not delay them, or pass for theirs.
+    pub has_other_tenants: bool,
     /// The most series in the result of a rule; 0: no limit.
     pub max_results: usize,
     /// How far back missed evaluations are made up for; zero: not at all.

@@ -18,6 +18,10 @@ pub trait Queries: Send + Sync {
     fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, String>>;
 }
 
+/// The labels and annotations of a rule's alerts may have this many bytes, and that many more for each alert.
+const TEXT_BYTES: usize = 8 << 20;
+const TEXT_BYTES_PER_ALERT: usize = 16 << 10;
+
 /// The time of an evaluation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct At {
@@ -48,6 +52,12 @@ pub enum RuleError {
     /// Two alerts have the same labels.
     #[error("vector contains metrics with the same labelset after applying alert labels")]
     RepeatedAlert,
+    /// The templates of the alerts have expanded to too much text.
+    #[error("the labels and annotations of the alerts have more than {limit_bytes} bytes")]
+    TooMuchText {
+        /// The limit for this number of alerts.
+        limit_bytes: usize,
+    },
     /// A series or an alert is outside of the rule's restriction.
     #[error("the result {result} does not match {matcher}, which binds the user who has stored this group")]
     NotAllowed {
@@ -159,13 +169,23 @@ impl Rule {
         results: Vec<Sample>,
         expander: &mut Expander<'_>,
     ) -> Result<Vec<Found>, RuleError> {
-        let mut found = Vec::with_capacity(results.len());
+        let (mut found, mut text_bytes) = (Vec::with_capacity(results.len()), 0);
+        let limit_bytes = TEXT_BYTES + results.len() * TEXT_BYTES_PER_ALERT;
         for sample in results {
             let labels = self.labels_of(alerting, &sample, expander).await;
             self.restriction.check(&labels)?;
             let mut annotations = BTreeMap::new();
+            text_bytes += labels.size_bytes();
             for (name, template) in &alerting.annotation_templates {
-                annotations.insert(name.clone(), expander.expand(template, &sample).await);
+                let text = expander.expand(template, &sample).await;
+                text_bytes += text.len();
+                if text_bytes > limit_bytes {
+                    break;
+                }
+                annotations.insert(name.clone(), text);
+            }
+            if text_bytes > limit_bytes {
+                return Err(RuleError::TooMuchText { limit_bytes });
             }
             found.push(Found { labels, annotations, value: number(&sample) });
         }

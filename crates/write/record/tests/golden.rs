@@ -7,6 +7,7 @@ use model::{Labels, Metadata, MetricType, TargetId, Value};
 use prost::Message;
 use proto::entry::entry::Entry as Command;
 use proto::entry::{self, record::Record as Body};
+use proto::quota;
 use record::{LayoutChange, LayoutDefinition, ScrapeKind, decode_samples, decode_scrape, encode_definition};
 
 /// The feature levels with an entry of their own, its file, and the ring of its records.
@@ -119,9 +120,16 @@ fn the_entries_of_all_levels_are_read() {
 fn the_commands_of_level_5_keep_their_bytes() {
     let shipped = entry::Shipped { cut: 1, drop_around_unshipped: true, ..entry::Shipped::default() };
     let forget = Command::ForgetResizes(entry::ForgetResizes { over: 7, tenants: vec!["a".to_owned()] });
-    for (command, bytes) in
-        [(Command::Shipped(shipped), &[0x1a, 4, 8, 1, 0x28, 1][..]), (forget, &[0x4a, 5, 8, 7, 0x12, 1, b'a'])]
-    {
+    let collect = Command::Collect(quota::Collect { round: 2, released: vec![3, 1], ..quota::Collect::default() });
+    let total = Some(quota::Room { left: 9, ..quota::Room::default() });
+    let rooms = Some(quota::Rooms { total, per_metric: Some(0), ..quota::Rooms::default() });
+    let grant = Command::Grant(quota::Grant { round: 2, rooms, ..quota::Grant::default() });
+    for (command, bytes) in [
+        (Command::Shipped(shipped), &[0x1a, 4, 8, 1, 0x28, 1][..]),
+        (forget, &[0x4a, 5, 8, 7, 0x12, 1, b'a']),
+        (collect, &[0x5a, 6, 0x10, 2, 0x22, 2, 3, 1]),
+        (grant, &[0x62, 10, 0x10, 2, 0x1a, 6, 0x22, 2, 0x18, 9, 0x30, 0]),
+    ] {
         assert_eq!(entry::Entry { entry: Some(command) }.encode_to_vec(), bytes);
     }
 }

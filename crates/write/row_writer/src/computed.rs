@@ -5,6 +5,7 @@
 
 mod buffered;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chunk::histograms::MAX_CELLS;
@@ -37,6 +38,8 @@ pub struct ComputedSeries {
     scratch: Scratch,
     /// How many of the next empty results end the series.
     ends_left: u32,
+    /// The last refusal of series of each part. A shard tries them again only at some ticks.
+    refusals: BTreeMap<u32, (u32, String)>,
 }
 
 /// The time of a result.
@@ -89,6 +92,7 @@ impl ComputedSeries {
             layouts: TargetRows::default(),
             scratch: Scratch::default(),
             ends_left: ENDS,
+            refusals: BTreeMap::new(),
         }
     }
 
@@ -179,6 +183,15 @@ impl ComputedSeries {
                     // Two writers may each be the first for some parts. Part 0 decides for all.
                     stored.is_of_other_writer |= part.part == 0 && ![0, self.writer].contains(&answer.writer);
                     stored.add(&answer)?;
+                    if answer.refused_series > 0 {
+                        self.refusals.insert(part.part, (answer.refused_series, answer.reason));
+                    } else if !answer.lacks_series {
+                        self.refusals.remove(&part.part);
+                    }
+                    if let Some((count, why)) = self.refusals.get(&part.part).filter(|_| part.samples > 0) {
+                        let before = stored.refused.take().map_or(0, |(count, _)| count);
+                        stored.refused = Some((before + count, why.clone()));
+                    }
                 }
                 Some(Err(dropped)) => return Err(dropped.into()),
                 None => {}
@@ -206,10 +219,6 @@ impl Stored {
             other => return Err(NotStored::Rejected(other)),
         }
         self.rejected += answer.out_of_order + answer.duplicate_timestamp + answer.too_old;
-        if answer.refused_series > 0 {
-            let before = self.refused.take().map_or(0, |(count, _)| count);
-            self.refused = Some((before + answer.refused_series, answer.reason.clone()));
-        }
         Ok(())
     }
 }

@@ -114,6 +114,7 @@ impl World {
             tenant: TenantId::default(),
             max_concurrency: 4,
             max_total_concurrency: 8,
+            has_other_tenants: true,
             max_results: 2,
             max_catch_up,
             resend_delay: Duration::from_secs(60),

@@ -77,6 +77,7 @@ impl Fixture {
             otlp_is_enabled: true,
             pushgateway_is_enabled: true,
             influx_is_enabled: true,
+            rule_config_is_enabled: true,
             ..ApiConfig::default()
         };
         let (writes, asked) = (Arc::<Writes>::default(), Arc::<Mutex<Vec<String>>>::default());

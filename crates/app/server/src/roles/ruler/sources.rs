@@ -78,8 +78,13 @@ impl Sources {
         self.offers(tenant).flat_map(|offer| &offer.warnings)
     }
 
-    /// Adds the groups of a tenant. Returns why some are left out.
-    pub(super) fn add_groups(&self, tenant: &TenantId, defaults: &Defaults, groups: &mut Vec<Group>) -> Vec<String> {
+    /// Adds the groups of a tenant to those of files and objects, and to those of the API. Returns why some are left out.
+    pub(super) fn add_groups(
+        &self,
+        tenant: &TenantId,
+        defaults: &Defaults,
+        [groups, of_api]: [&mut Vec<Group>; 2],
+    ) -> Vec<String> {
         let mut mistakes = Vec::new();
         for source in self.offers(tenant).flat_map(|offer| &offer.sources) {
             let found = match source {
@@ -88,13 +93,14 @@ impl Sources {
                 Source::Stored(stored) => stored.prepare(defaults).map(|group| vec![group]).map_err(|why| vec![why]),
             };
             match found {
+                Ok(found) if matches!(source, Source::Stored(_)) => of_api.extend(found),
                 Ok(found) => groups.extend(found),
                 Err(found) => mistakes.extend(found),
             }
         }
         // A namespace of the API may have the name of a file.
         let mut seen = BTreeSet::new();
-        groups.retain(|Group { file, name, .. }| {
+        let mut is_first = |Group { file, name, .. }: &Group| {
             let is_first = seen.insert((file.clone(), name.clone()));
             if !is_first {
                 mistakes.push(format!(
@@ -103,7 +109,9 @@ impl Sources {
                 ));
             }
             is_first
-        });
+        };
+        groups.retain(&mut is_first);
+        of_api.retain(is_first);
         mistakes
     }
 

@@ -25,6 +25,10 @@ pub(super) fn read(directory: &Path, defaults: &Defaults, before: &Offers) -> Re
             continue;
         }
         let name = folder.file_name().unwrap_or_default().to_string_lossy();
+        if name == "lost+found" {
+            // The directory is the root of a volume.
+            continue;
+        }
         let tenant: TenantId = shared_flags::tenant(&name).map_err(|why| fail(&folder, why))?;
         let former = before.get(&tenant).map_or(&[][..], |offer| &offer.sources);
         let offer = offers.entry(tenant).or_default();

@@ -141,8 +141,11 @@ impl TenantRules {
         let settings = self.settings.of(tenant);
         let (limits, alertmanagers) = (limits_of(&settings), settings.ruler_alertmanager_urls());
         let mut groups = if is_own { configuration.groups.clone() } else { Vec::new() };
-        let mut mistakes = inputs.sources.add_groups(tenant, &configuration.defaults, &mut groups);
-        let exceeded = limits.enforce(&mut groups);
+        let mut of_api = Vec::new();
+        let mut mistakes = inputs.sources.add_groups(tenant, &configuration.defaults, [&mut groups, &mut of_api]);
+        // The API counts only its own groups, and one that it has accepted must displace no other.
+        let exceeded = [limits.enforce(&mut groups), limits.enforce(&mut of_api)].concat();
+        groups.append(&mut of_api);
         let (limited, has_rules) = (exceeded.len(), is_own || !groups.is_empty());
         mistakes.extend(exceeded);
         self.ruler.apply(tenant, groups, configuration.context.clone(), &alertmanagers);
