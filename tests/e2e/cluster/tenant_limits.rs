@@ -131,7 +131,8 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
     });
     assert_refused(refused, 422, "max_fetched_series_per_query is 60");
     assert_refused(pushing.query("max_over_time(rate(x[31m])[30m:])"), 422, "is 1h, but the query covers 1h1m");
-    assert_refused(pushing.query("sum( web_logins )"), 422, "blocks this query: ask the team");
+    assert_refused(pushing.query("(sum( web_logins ))"), 422, "blocks this query: ask the team");
+    assert_refused(pushing.ask("GET", "/api/v1/query?query=x&lookback_delta=2h", ""), 422, "covers 2h");
     assert_refused(pushing.query("topk(1,\nx)"), 422, "blocked_queries");
     assert_eq!(other.query("topk(1, sum(rate(web_logins[2h])))").0, 200);
 

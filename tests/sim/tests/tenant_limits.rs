@@ -187,9 +187,12 @@ async fn idle_series_make_room_and_a_lower_limit_stops_no_active_one() {
         bench.clock.sleep(Duration::from_secs(4)).await;
         bench.add(&mut known, 0..0).await;
     }
-    // Samples with old timestamps don't make their series idle at once.
-    assert_eq!(bench.push(100..115, 600_000).await.0.len(), 15);
-    bench.clock.sleep(Duration::from_secs(5)).await;
+    // Series stay active for as long as their samples arrive, however old these are.
+    for _ in 0..5 {
+        assert_eq!(bench.push(100..115, 600_000).await.0.len(), 15);
+        bench.add(&mut known, 0..0).await;
+        bench.clock.sleep(Duration::from_secs(4)).await;
+    }
     // The idle series are new ones now.
     bench.add(&mut known, 10..40).await;
     assert_eq!(known.len(), 15);

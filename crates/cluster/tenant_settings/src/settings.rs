@@ -115,6 +115,6 @@ impl BlockedQuery {
     /// # Errors
     /// If it is none.
     pub fn expression(&self) -> Result<re2::Regex, re2::Error> {
-        re2::Regex::anchored(&self.pattern)
+        re2::Regex::anchored(self.pattern.trim())
     }
 }

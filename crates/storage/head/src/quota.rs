@@ -4,6 +4,7 @@
 //! series that count and the rooms of all shards together never exceed a limit.
 
 mod admission;
+mod late;
 mod rooms;
 
 use std::sync::Arc;
@@ -13,9 +14,10 @@ use model::{SLOT_COUNT, Slot, TenantId};
 use proto::quota;
 use ring::TenantSlots;
 
-pub(crate) use admission::{Admitted, Candidate};
+pub(crate) use admission::Candidate;
 pub use rooms::{matcher_to_proto, matchers_from_proto};
 
+use self::late::Late;
 use self::rooms::Rooms;
 use crate::head::Head;
 use crate::segment::SegmentError;
@@ -35,10 +37,7 @@ pub(crate) struct Quota {
     last_scrape_wait_ms: i64,
     /// The series that do not count.
     pub(crate) released: Arc<RoaringBitmap>,
-    /// The series that were admitted with old samples, and when the last one was, in ms. They would be idle at once, and make room
-    /// for any number of others.
-    late: Arc<RoaringBitmap>,
-    last_late_ms: i64,
+    pub(crate) late: Late,
 }
 
 /// How many series of a shard have found no room, for a round.
@@ -69,14 +68,7 @@ impl Quota {
     /// Forgets a series whose id is freed.
     pub(crate) fn forget(&mut self, series: u32) {
         self.set_released(series, false);
-        if self.late.contains(series) {
-            Arc::make_mut(&mut self.late).remove(series);
-        }
-    }
-
-    /// The series that are active although their samples are older than this time, in ms.
-    pub(crate) fn late_since(&self, since_ms: i64) -> Option<&RoaringBitmap> {
-        (self.last_late_ms >= since_ms).then_some(&self.late)
+        self.late.forget(series);
     }
 
     /// Gives up all room, because rounds without this shard may have given it to others.
@@ -96,8 +88,7 @@ impl Quota {
             waiting: self.waiting,
             last_scrape_wait_ms: self.last_scrape_wait_ms,
             released: to_gaps(&self.released),
-            late: to_gaps(&self.late),
-            last_late_ms: self.last_late_ms,
+            late: self.late.to_proto(),
         };
         (saved != quota::Quota::default()).then_some(saved)
     }
@@ -110,8 +101,7 @@ impl Quota {
             waiting: saved.waiting,
             last_scrape_wait_ms: saved.last_scrape_wait_ms,
             released: Arc::new(from_gaps(&saved.released)),
-            late: Arc::new(from_gaps(&saved.late)),
-            last_late_ms: saved.last_late_ms,
+            late: Late::from_proto(&saved.late),
         })
     }
 }
@@ -132,9 +122,6 @@ impl Head {
         (quota.round, quota.is_collected) = (collect.round, true);
         if has_same_ids && !collect.released.is_empty() {
             *Arc::make_mut(&mut quota.released) |= from_gaps(&collect.released);
-        }
-        if quota.last_late_ms < collect.idle_before_ms {
-            quota.late = Arc::default();
         }
         true
     }

@@ -156,24 +156,25 @@ impl TenantHead {
         additions: &mut Additions<'a>,
         answer: &mut RecordResult,
     ) -> Result<u32, Arc<str>> {
-        let id_at = |head: &Self, at: u32| head.standalone.get(at).expect("the series was found or added").id();
-        match (found, &options.refuse_new_series) {
-            (Some(at), _) if self.quota.released.is_empty() || !self.quota.released.contains(id_at(self, at)) => {
-                return Ok(at);
-            }
-            (None, Some(why)) => return Err(why.clone()),
-            _ => {}
+        if let (None, Some(why)) = (found, &options.refuse_new_series) {
+            return Err(why.clone());
         }
-        let time_ms = pushed.samples.iter().map(|(time, _)| *time).max().unwrap_or(i64::MIN);
-        let candidate = Candidate { labels: pushed.labels, time_ms, is_scraped: false };
-        let admitted =
-            options.limits.are_set().then(|| self.quota.admit(candidate, &options.limits, answer)).transpose()?;
+        let (limits, id_at) =
+            (&options.limits, |head: &Self, at| head.standalone.get(at).expect("it was found or added").id());
+        let has_limits = limits.are_set();
+        if has_limits && found.is_none_or(|at| self.quota.released.contains(id_at(self, at))) {
+            self.quota.admit(Candidate { labels: pushed.labels, is_scraped: false }, limits, answer)?;
+        }
         let at = found.unwrap_or_else(|| {
             answer.new_series += 1;
             self.add_pushed(pushed.labels, fingerprint, additions)
         });
-        if let Some(admitted) = admitted {
-            self.quota.count(id_at(self, at), admitted);
+        if has_limits {
+            let series = id_at(self, at);
+            self.quota.set_released(series, false);
+            if pushed.samples.iter().all(|(time, _)| limits.is_late(*time)) {
+                self.quota.late.note(series, limits);
+            }
         }
         Ok(at)
     }

@@ -102,6 +102,7 @@ impl Quotas {
                 max_name_bytes: settings.max_label_name_length,
                 max_value_bytes: settings.max_label_value_length,
                 continued: Vec::new(),
+                idle_ms: if settings.limits_series() { idle_ms(&settings) } else { 0 },
             },
         };
         (limits != quota::Limits::default()).then_some(limits)
@@ -153,8 +154,9 @@ impl Quotas {
         for record in records {
             record.verdict = None;
             let Some(Body::Scrape(scrape)) = &record.record else { continue };
-            let is_split_off =
-                scrape.part > 0 && scrape.definition.is_some() && scrape.kind() == entry::ScrapeKind::Row;
+            let is_split_off = scrape.part > 0
+                && (scrape.definition.is_some() || scrape.delta.is_some())
+                && scrape.kind() == entry::ScrapeKind::Row;
             if is_split_off && self.0.tenants.if_loaded(&record.tenant).is_some_and(|it| it.limits_series()) {
                 let continued = steps::ask_parents(&self.0.client, record, scrape).await;
                 let limits = Some(quota::Limits { continued, ..quota::Limits::default() });
@@ -167,6 +169,11 @@ impl Quotas {
     pub(crate) fn take_rate(&self, tenant: &TenantId, samples: u64) -> Duration {
         self.0.rates.take(tenant, &self.0.tenants.of(tenant), samples, self.0.clock.now())
     }
+}
+
+/// For how long a series of a tenant stays active, in ms.
+fn idle_ms(settings: &Settings) -> i64 {
+    i64::try_from(settings.active_series_idle_timeout.as_millis()).unwrap_or(i64::MAX)
 }
 
 /// Identifies the series limits of a tenant.

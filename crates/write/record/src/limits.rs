@@ -56,6 +56,8 @@ pub struct RecordLimits {
     pub max_value_bytes: u64,
     /// Series that are active in another part of the record's target, and need no room.
     pub continued: BTreeSet<SeriesHash>,
+    /// How long a series stays active after a sample has arrived, in ms; 0: unknown.
+    pub idle_ms: i64,
     /// The leader's wall clock, in ms.
     pub wall_ms: i64,
 }
@@ -66,14 +68,19 @@ impl RecordLimits {
         let Some(limits) = record.verdict.as_ref().and_then(|verdict| verdict.limits.as_ref()) else {
             return Self::default();
         };
-        let quota::Limits { series, max_labels, max_name_bytes, max_value_bytes, ref continued } = *limits;
+        let quota::Limits { series, max_labels, max_name_bytes, max_value_bytes, ref continued, idle_ms } = *limits;
         let series = match series {
             0 => SeriesLimits::None,
             1 => SeriesLimits::Unknown,
             hash => SeriesLimits::Hashed(hash),
         };
         let continued = continued.iter().copied().map(SeriesHash).collect();
-        Self { series, max_labels, max_name_bytes, max_value_bytes, continued, wall_ms }
+        Self { series, max_labels, max_name_bytes, max_value_bytes, continued, idle_ms, wall_ms }
+    }
+
+    /// Whether a sample is so old that its timestamp does not tell for how long its series is active.
+    pub fn is_late(&self, time_ms: i64) -> bool {
+        self.idle_ms > 0 && time_ms < self.wall_ms.saturating_sub(self.idle_ms / 10)
     }
 
     /// Whether any limit may apply.

@@ -59,7 +59,9 @@ impl Limits {
         }
         let Some(limit_ms) = self.lowest(|it| it.max_total_query_length.as_millis() as u64) else { return Ok(()) };
         let (start, end) = query.request().times.bounds();
-        let length_ms = end.saturating_sub(start).saturating_add(longest_range_ms(query.expr()));
+        let lookback_ms = query.request().lookback.map_or(0, |it| i64::try_from(it.as_millis()).unwrap_or(i64::MAX));
+        let length_ms =
+            end.saturating_sub(start).saturating_add(longest_range_ms(query.expr())).saturating_add(lookback_ms);
         if length_ms.unsigned_abs() > limit_ms {
             let (limit, length) = (format_duration(limit_ms as i64), format_duration(length_ms));
             let message =
@@ -91,11 +93,12 @@ impl Limits {
 
 /// Whether a pattern matches a query as it is written, or as it is printed on one line.
 fn blocks(blocked: &BlockedQuery, query: &Query) -> bool {
-    let texts = [query.request().text.trim(), &query.expr().to_string()];
+    let texts = [query.request().text.trim(), &query.expr().without_parens().to_string()];
     if blocked.regex {
         return blocked.expression().is_ok_and(|expression| texts.iter().any(|text| expression.is_match(text)));
     }
-    let printed = promql::parse(&blocked.pattern, &promql::ParseOptions::default()).map(|expr| expr.to_string());
+    let printed =
+        promql::parse(&blocked.pattern, &promql::ParseOptions::default()).map(|expr| expr.without_parens().to_string());
     texts.contains(&blocked.pattern.trim()) || printed.is_ok_and(|printed| printed == texts[1])
 }
 

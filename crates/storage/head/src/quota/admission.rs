@@ -8,8 +8,6 @@ use record::{RecordLimits, RecordResult, SeriesLimits, WAITS_FOR_ROOM};
 use super::Quota;
 use super::rooms::Taken;
 
-/// A series is admitted *late* if its sample is older than this, in ms.
-const LATE_MS: i64 = 60_000;
 /// How many characters of a label a message shows.
 const SHOWN_CHARS: usize = 60;
 
@@ -17,15 +15,7 @@ const SHOWN_CHARS: usize = 60;
 #[derive(Clone, Copy)]
 pub(crate) struct Candidate<'a> {
     pub(crate) labels: LabelsRef<'a>,
-    /// The time of its newest sample in the record, in ms.
-    pub(crate) time_ms: i64,
     pub(crate) is_scraped: bool,
-}
-
-/// The permission for a series, which [`Quota::count`] takes together with its id.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Admitted {
-    late_at_ms: Option<i64>,
 }
 
 impl Quota {
@@ -51,17 +41,17 @@ impl Quota {
         series: Candidate<'_>,
         limits: &RecordLimits,
         answer: &mut RecordResult,
-    ) -> Result<Admitted, Arc<str>> {
+    ) -> Result<(), Arc<str>> {
         let is_continued = !limits.continued.is_empty() && limits.continued.contains(&series.labels.series_hash());
         if is_continued {
-            return Ok(Admitted::default());
+            return Ok(());
         }
         if let Some((limit, why)) = label_fault(series.labels, limits) {
             answer.limit = Some(limit);
             return Err(why.into());
         }
         if !self.is_enforced(limits) {
-            return Ok(Admitted::default());
+            return Ok(());
         }
         let is_current =
             |hash: u64| hash != 0 && [SeriesLimits::Unknown, SeriesLimits::Hashed(hash)].contains(&limits.series);
@@ -75,8 +65,7 @@ impl Quota {
         match taken {
             Some(Taken::Room { is_low }) => {
                 answer.needs_room |= is_low;
-                let is_late = series.time_ms < limits.wall_ms.saturating_sub(LATE_MS);
-                return Ok(Admitted { late_at_ms: is_late.then_some(limits.wall_ms) });
+                return Ok(());
             }
             // A pushed sample would be lost, so it waits for a round. A scraper sends the series again anyway.
             Some(Taken::Refused(limit, why)) if series.is_scraped || !is_expired => {
@@ -89,15 +78,6 @@ impl Quota {
         }
         answer.needs_room = true;
         Err(WAITS_FOR_ROOM.into())
-    }
-
-    /// Makes an admitted series count.
-    pub(crate) fn count(&mut self, series: u32, admitted: Admitted) {
-        self.set_released(series, false);
-        if let Some(now_ms) = admitted.late_at_ms {
-            Arc::make_mut(&mut self.late).insert(series);
-            self.last_late_ms = now_ms;
-        }
     }
 }
 

@@ -5,11 +5,14 @@ use std::sync::Arc;
 
 use foldhash::fast::RandomState;
 use index::{PairId, Postings, RoaringBitmap};
-use model::{METRIC_NAME, Matcher, SeriesHash, Slot, TargetId, TenantId, TimeRange, Timestamp};
+use model::{
+    Labels, METRIC_NAME, Matcher, SeriesHash, Slot, TargetId, TenantId, TimeRange, Timestamp, Value, is_stale,
+};
 use proto::quota::Growth;
 use record::REPORT_SERIES;
-use series::Chunk;
+use series::{Samples, Series};
 
+use super::count::newest;
 use super::reading::Reading;
 use crate::members::NONE;
 use crate::quota::to_gaps;
@@ -59,12 +62,11 @@ impl HeadView {
     ) -> Result<Census, SegmentError> {
         let Census { head, mut series } = self.counted_series(tenant);
         series -= head.report_series();
-        let late = head.quota.late_since(since_ms);
-        let is_late = |series: u32| late.is_some_and(|late| late.contains(series));
-        let is_recent = |series: StandaloneSeries<'_>| series.last().is_some_and(|last| last.time >= since_ms);
+        let is_late = |series: u32| head.quota.late.has(series, since_ms);
+        let is_recent = |series: &StandaloneSeries<'_>| series.last().is_some_and(|last| last.time >= since_ms);
         let range = TimeRange::new(Timestamp(since_ms), Timestamp::MAX);
         let mut reading = Reading::new(head.clone(), self.0.granules.clone(), range).newest_only();
-        let (mut chunks, mut samples) = (Vec::<Chunk>::new(), series::Samples::new());
+        let (mut read, mut samples) = (Series { labels: Labels::empty(), chunks: Vec::new() }, Samples::new());
         for target in head.targets.iter().flatten() {
             let is_here = is_own.is_none_or(|is_own| is_own(ring::slot_of_target(target.id, target.part)));
             let is_scraped = target.last_time.is_some_and(|last| last >= since_ms);
@@ -72,22 +74,32 @@ impl HeadView {
                 if is_here && is_scraped && is_alive(target, member) || !series.contains(id) {
                     continue;
                 }
-                let mut has_sample = || -> Result<bool, SegmentError> {
-                    if target.members.timed.get(&member).and_then(|at| head.standalone.get(*at)).is_some_and(is_recent)
-                    {
-                        return Ok(true);
+                // Whether the series has a recent sample, and whether the last one is a staleness marker.
+                let mut has_ended = || -> Result<Option<bool>, SegmentError> {
+                    let timed = target.members.timed.get(&member).and_then(|at| head.standalone.get(*at));
+                    if let Some(last) = timed.filter(is_recent).and_then(StandaloneSeries::last) {
+                        return Ok(Some(match last.value {
+                            Value::Float(value) => is_stale(value),
+                            Value::Histogram(histogram) => histogram.is_stale(),
+                        }));
                     }
                     if !is_scraped || target.members.dormant.get(&member).is_some_and(|last| *last < since_ms) {
-                        return Ok(false);
+                        return Ok(None);
                     }
-                    chunks.clear();
-                    reading.read(id, &mut chunks)?;
-                    let read = series::Series { labels: model::Labels::empty(), chunks: std::mem::take(&mut chunks) };
-                    read.read(range, &mut samples).map_err(|error| SegmentError::Damaged(error.to_string()))?;
-                    chunks = read.chunks;
-                    Ok(!samples.is_empty())
+                    read.chunks.clear();
+                    reading.read(id, &mut read.chunks)?;
+                    let newest =
+                        newest(&read, range, &mut samples).map_err(|error| SegmentError::Damaged(error.to_string()))?;
+                    Ok(newest.map(|(_, is_stale)| is_stale))
                 };
-                if !(is_here && (is_late(id) || has_sample()?) && !head.is_split_off(target, member)) {
+                let is_active = is_here
+                    && match has_ended()? {
+                        // No other part has continued a series that was missing at the split.
+                        Some(true) => true,
+                        Some(false) => !head.is_split_off(target, member),
+                        None => is_late(id) && !head.is_split_off(target, member),
+                    };
+                if !is_active {
                     series.remove(id);
                 }
             }
@@ -95,7 +107,7 @@ impl HeadView {
         for pushed in head.standalone.iter().filter(|series| series.is_pushed()) {
             let is_here =
                 |is_own: IsOwn<'_>| is_own(ring::slot_of_series(tenant, &labels_of(&head.index, pushed.pairs())));
-            if !((is_recent(pushed) || is_late(pushed.id())) && is_own.is_none_or(is_here)) {
+            if !((is_recent(&pushed) || is_late(pushed.id())) && is_own.is_none_or(is_here)) {
                 series.remove(pushed.id());
             }
         }
@@ -113,7 +125,7 @@ impl HeadView {
         let Some(target) = head.by_target.get(&(id, parent)).and_then(|at| head.targets[*at as usize].as_ref()) else {
             return Vec::new();
         };
-        let members = (0u32..).zip(&target.members.series);
+        let members = (0u32..).zip(&target.members.series).filter(|(member, _)| !is_alive(target, *member));
         let counted = members.filter(|(_, series)| **series != NONE && !head.quota.released.contains(**series));
         let labels = counted.map(|(member, _)| target.members.labels(member, &head.index));
         labels.filter(|labels| ring::part_of(labels, parts) == part).map(|labels| labels.series_hash()).collect()

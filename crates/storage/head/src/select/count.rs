@@ -54,7 +54,11 @@ impl HeadView {
 }
 
 /// The time of the newest sample in a range, and whether it is a staleness marker. `samples` is overwritten.
-fn newest(series: &Series, range: TimeRange, samples: &mut Samples) -> Result<Option<(i64, bool)>, QueryError> {
+pub(super) fn newest(
+    series: &Series,
+    range: TimeRange,
+    samples: &mut Samples,
+) -> Result<Option<(i64, bool)>, QueryError> {
     if let [Chunk::Float { time_ms, value, .. }] = *series.chunks {
         return Ok(Some((time_ms, is_stale(value))));
     }

@@ -66,6 +66,7 @@ impl Scrape<'_, '_, '_> {
         self.claim_tick();
         answer.lacks_series = layout.lacks_series;
         self.admit_released(&layout, &mut present, &mut answer);
+        self.note_late(&layout, &present);
         if self.row.becomes_reference {
             self.target.put_reference(layout.hash, &values);
         }

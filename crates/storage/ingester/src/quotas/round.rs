@@ -18,10 +18,10 @@ use tokio::time::Instant;
 use transport::RpcError;
 
 use super::divide::{limited_selectors, rooms};
-use super::{Inner, Quotas, series_limits};
+use super::{Inner, Quotas, idle_ms, series_limits};
 use crate::slots::unavailable;
 
-/// The shortest time between two rounds of a tenant.
+/// The shortest time between two rounds of a tenant. Shards admit nothing during one, so the pause is also twice as long as that.
 const PAUSE: Duration = Duration::from_millis(100);
 /// The timeout of a step in one shard.
 const STEP_LIMIT: Duration = Duration::from_secs(5);
@@ -35,6 +35,8 @@ pub(super) struct Coordinators(Mutex<BTreeMap<TenantId, Arc<tokio::sync::Mutex<L
 #[derive(Default)]
 struct Last {
     began: Option<Instant>,
+    /// When the next one may begin.
+    next: Option<Instant>,
     /// The highest number of a round that is known.
     number: u64,
     failure: Option<RpcError>,
@@ -49,11 +51,13 @@ pub(super) async fn run(quotas: &Quotas, tenant: &TenantId) -> Result<(), RpcErr
     let last = inner.coordinators.0.lock().entry(tenant.clone()).or_default().clone();
     let mut last = last.lock().await;
     if last.began.is_none_or(|began| began < asked) {
-        inner.clock.sleep_until(last.began.map_or(asked, |began| began + PAUSE)).await;
+        inner.clock.sleep_until(last.next.unwrap_or(asked)).await;
         let began = inner.clock.now();
         let failure = coordinate(inner, tenant, &mut last).await.err();
         inner.rounds.get_or_create(&[("outcome", if failure.is_some() { "failed" } else { "granted" })]).inc();
-        (last.began, last.failure) = (Some(began), failure);
+        let (ended, is_granted) = (inner.clock.now(), failure.is_none());
+        let pause = if is_granted { PAUSE.max(2 * (ended - began)) } else { PAUSE };
+        (last.began, last.next, last.failure) = (Some(began), Some(ended + pause), failure);
     }
     last.failure.clone().map_or(Ok(()), Err)
 }
@@ -144,7 +148,7 @@ fn collect_request(map: &ShardMap, tenant: &TenantId, settings: &Settings, round
             ..Default::default()
         }),
         slots: map.slots_of(tenant.as_str()).count().into(),
-        idle_ms: i64::try_from(settings.active_series_idle_timeout.as_millis()).unwrap_or(i64::MAX),
+        idle_ms: idle_ms(settings),
         selectors: limited_selectors(settings).map(selector).collect(),
         by_metric: settings.max_global_series_per_metric > 0,
         ..Default::default()

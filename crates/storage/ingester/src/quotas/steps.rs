@@ -49,10 +49,10 @@ pub(super) async fn collect(
     let (has_moved, earlier) = usage.history(replica.shard, &tenant, &view, idle, replicas.clock().now());
     let own = has_moved.then(|| (slots, request.own_slots.iter().copied().collect()));
     let activity = Activity { tenant: tenant.clone(), since_ms: now_ms.saturating_sub(request.idle_ms), own };
-    let (idle_before_ms, last_shipped) = (activity.since_ms, view.last_cuts().1);
+    let (_, last_shipped) = view.last_cuts();
     let released = replicas.reading().run(move || activity.census(&view).map(|active| active.others())).await;
     let released = released.map_err(|error| unavailable(error.to_string()))?;
-    propose(&replica, Command::Collect(quota::Collect { released, last_shipped, idle_before_ms, ..collect })).await?;
+    propose(&replica, Command::Collect(quota::Collect { released, last_shipped, ..collect })).await?;
     let (_, view) = replica.group.view().await;
     let Some(demand) = view.demand(&tenant, round) else {
         return match view.last_round(&tenant) {

@@ -13,6 +13,7 @@ use tenant_settings::Settings;
 use tokio::time::Instant;
 
 use super::divide::limited_selectors;
+use super::idle_ms;
 use super::round::slots_by_shard;
 use crate::replica::Replica;
 use crate::replicas::Replicas;
@@ -161,7 +162,7 @@ async fn measure(
     let map = quotas.0.client.state().shard_map.clone().filter(|_| has_moved);
     let own =
         map.map(|map| (map.slots_of(tenant.as_str()), slots_by_shard(&map, tenant).remove(&shard).unwrap_or_default()));
-    let since_ms = replicas.clock().wall_ms().saturating_sub(i64::try_from(idle.as_millis()).unwrap_or(i64::MAX));
+    let since_ms = replicas.clock().wall_ms().saturating_sub(idle_ms(&settings));
     let activity = Activity { tenant: tenant.clone(), since_ms, own };
     let measuring = replicas.reading().run(move || {
         match activity.census(&view) {

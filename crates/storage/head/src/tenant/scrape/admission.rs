@@ -8,7 +8,7 @@ use record::{LayoutDefinition, REPORT_SERIES, RecordResult, WAITS_FOR_ROOM};
 use super::Scrape;
 use crate::bits::Bits;
 use crate::members::NONE;
-use crate::quota::{Admitted, Candidate};
+use crate::quota::Candidate;
 use crate::target::Layout;
 
 impl Scrape<'_, '_, '_> {
@@ -36,11 +36,13 @@ impl Scrape<'_, '_, '_> {
                     continue;
                 }
                 (None, Some(why)) => Err(why.clone()),
-                (None, None) if !has_limits || reports.contains(&at) => Ok(None),
-                (None, None) => self.admit(&Labels::from_pairs(common.iter().chain(labels.iter())), answer).map(Some),
+                (None, None) if !has_limits || reports.contains(&at) => Ok(false),
+                (None, None) => {
+                    self.admit(&Labels::from_pairs(common.iter().chain(labels.iter())), answer).map(|()| true)
+                }
             };
             slots.push(match admitted {
-                Ok(admitted) => self.add_member(common, labels, admitted, answer),
+                Ok(is_admitted) => self.add_member(common, labels, is_admitted, answer),
                 Err(why) => {
                     waits_for_room |= *why == *WAITS_FOR_ROOM;
                     refuse(why, answer);
@@ -52,20 +54,11 @@ impl Scrape<'_, '_, '_> {
     }
 
     /// Adds a member. If the tenant has series limits, it counts only if it was admitted.
-    fn add_member(
-        &mut self,
-        common: &Labels,
-        own: &Labels,
-        admitted: Option<Admitted>,
-        answer: &mut RecordResult,
-    ) -> u32 {
+    fn add_member(&mut self, common: &Labels, own: &Labels, is_admitted: bool, answer: &mut RecordResult) -> u32 {
         answer.new_series += 1;
         let member = self.tenant.new_member(self.target, self.at, common, own);
         let (series, quota) = (self.target.members.series[member as usize], &mut self.tenant.quota);
-        match admitted {
-            Some(admitted) => quota.count(series, admitted),
-            None => quota.set_released(series, quota.is_enforced(&self.row.limits)),
-        }
+        quota.set_released(series, !is_admitted && quota.is_enforced(&self.row.limits));
         member
     }
 
@@ -89,7 +82,7 @@ impl Scrape<'_, '_, '_> {
                 continue;
             }
             match self.admit(&self.target.members.labels(member, &self.tenant.index), answer) {
-                Ok(admitted) => self.tenant.quota.count(self.target.members.series[member as usize], admitted),
+                Ok(()) => self.tenant.quota.set_released(self.target.members.series[member as usize], false),
                 Err(why) => {
                     refuse(why, answer);
                     refused.insert(slot);
@@ -101,8 +94,20 @@ impl Scrape<'_, '_, '_> {
         }
     }
 
-    fn admit(&mut self, labels: &Labels, answer: &mut RecordResult) -> Result<Admitted, Arc<str>> {
-        let candidate = Candidate { labels: labels.borrowed(), time_ms: self.row.timestamp_ms, is_scraped: true };
+    /// Notes the series whose samples in the row are old.
+    pub(super) fn note_late(&mut self, layout: &Layout, present: &Bits) {
+        let (row, limits) = (self.row, &self.row.limits);
+        let timed = row.timed.iter().filter(|(_, offset)| limits.is_late(row.timestamp_ms.saturating_add(*offset)));
+        let of_late_row = limits.is_late(row.timestamp_ms).then(|| present.iter()).into_iter().flatten();
+        for slot in timed.map(|(slot, _)| *slot as usize).filter(|slot| present.contains(*slot)).chain(of_late_row) {
+            if let Some(member) = layout.slots.get(slot).filter(|member| **member != NONE) {
+                self.tenant.quota.late.note(self.target.members.series[*member as usize], limits);
+            }
+        }
+    }
+
+    fn admit(&mut self, labels: &Labels, answer: &mut RecordResult) -> Result<(), Arc<str>> {
+        let candidate = Candidate { labels: labels.borrowed(), is_scraped: true };
         self.tenant.quota.admit(candidate, &self.row.limits, answer)
     }
 }
