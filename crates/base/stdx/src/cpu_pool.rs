@@ -10,14 +10,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
-use tokio::task::JoinError;
+use tokio::task::{JoinError, JoinHandle};
 
-use crate::Driven;
+use crate::{Account, Driven};
 
 /// Runs work that would keep an async runtime busy for longer than half a millisecond.
 ///
 /// Each kind of work (applying entries, answering reads, building blocks) has a pool of its own, so that none starves
-/// another.
+/// another. The work of a heavy [`Account`] runs on the threads of that.
 #[derive(Clone, Debug)]
 pub struct CpuPool {
     threads: Threads,
@@ -106,7 +106,7 @@ impl CpuPool {
         if is_short {
             // A series of such calls must let other tasks run.
             tokio::task::coop::consume_budget().await;
-            return work();
+            return if matches!(self.threads, Threads::Real { .. }) { Account::run_short(work).await } else { work() };
         }
         self.run(work).await
     }
@@ -125,27 +125,46 @@ impl CpuPool {
             Threads::Real { permits, .. } => permits.clone(),
         };
         let counted = CountGuard::of(&self.under_way);
-        let begin = move |permit: OwnedSemaphorePermit| {
+        let work = move || {
+            let _counted = counted;
+            work()
+        };
+        if let Some(account) = Account::current_if_heavy() {
+            return account.run_in_background(work).await;
+        }
+        let account = Account::current();
+        let begin = move |permit| {
             tokio::task::spawn_blocking(move || {
-                let result = work();
-                drop((permit, counted));
+                let result = match account {
+                    Some(account) => account.measure(work),
+                    None => work(),
+                };
+                drop(permit);
                 result
             })
         };
-        let worked = match permits.clone().try_acquire_owned() {
-            Ok(permit) => begin(permit).await,
-            // The wait must not depend on polls of the caller, or a permit could be assigned to a future that is not polled.
-            Err(_) => {
-                let waiting = async move { permits.acquire_owned().await.expect("the semaphore is never closed") };
-                Driven::new(async move { begin(waiting.await).await }).await
-            }
-        };
-        match worked.map_err(JoinError::try_into_panic) {
-            Ok(result) => result,
-            Err(Ok(panic)) => resume_unwind(panic),
-            // The runtime is shutting down: it has cancelled the work, and drops the caller next.
-            Err(Err(_)) => std::future::pending().await,
+        run_with_permit(permits, begin).await
+    }
+}
+
+/// Waits for a permit, begins work on another thread with it, and returns the result of that.
+pub(crate) async fn run_with_permit<T: Send + 'static>(
+    permits: Arc<Semaphore>,
+    begin: impl FnOnce(OwnedSemaphorePermit) -> JoinHandle<T> + Send + 'static,
+) -> T {
+    let worked = match permits.clone().try_acquire_owned() {
+        Ok(permit) => begin(permit).await,
+        // The wait must not depend on polls of the caller, or a permit could be assigned to a future that is not polled.
+        Err(_) => {
+            let waiting = async move { permits.acquire_owned().await.expect("the semaphore is never closed") };
+            Driven::new(async move { begin(waiting.await).await }).await
         }
+    };
+    match worked.map_err(JoinError::try_into_panic) {
+        Ok(result) => result,
+        Err(Ok(panic)) => resume_unwind(panic),
+        // The runtime is shutting down: it has cancelled the work, and drops the caller next.
+        Err(Err(_)) => std::future::pending().await,
     }
 }
 

@@ -6,6 +6,8 @@ use std::task::{Context, Poll, ready};
 
 use tokio::task::JoinHandle;
 
+use crate::Account;
+
 /// A future that runs as a task of its own, so that it makes progress without being polled, and is aborted when dropped.
 ///
 /// Needed for work that holds a shared resource, such as a permit. If its caller is not polled for a while, for example as one
@@ -16,9 +18,13 @@ use tokio::task::JoinHandle;
 pub struct Driven<T>(JoinHandle<T>);
 
 impl<T: Send + 'static> Driven<T> {
-    /// Starts work.
+    /// Starts work, for the [`Account`] of the caller.
     #[expect(clippy::disallowed_methods, reason = "the task is aborted with its caller, so it needs no owner")]
     pub fn new(work: impl Future<Output = T> + Send + 'static) -> Self {
+        let work: Pin<Box<dyn Future<Output = T> + Send>> = match Account::current() {
+            Some(account) => Box::pin(account.run(work)),
+            None => Box::pin(work),
+        };
         Self(tokio::spawn(work))
     }
 }

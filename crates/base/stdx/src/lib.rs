@@ -4,6 +4,7 @@
 //! simulator can run a whole cluster in one process, reproducibly from one seed. The crate contains no types of the metrics
 //! domain.
 
+mod account;
 mod backoff;
 mod bug_injection;
 mod byte_size;
@@ -18,6 +19,7 @@ mod rng;
 mod tasks;
 mod throttle;
 
+pub use account::{Account, Competition};
 pub use backoff::Backoff;
 pub use bug_injection::*;
 pub use byte_size::{ByteSize, ParseByteSizeError};
