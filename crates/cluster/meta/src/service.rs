@@ -20,6 +20,7 @@ use consensus::{Group, RaftRole};
 use futures::Stream;
 use model::{NodeId, TargetId};
 use parking_lot::Mutex;
+use proto::lifecycle::change::Change as Lifecycle;
 use proto::meta::command::Command;
 use proto::meta::meta_server::{Meta, MetaServer};
 use proto::{lifecycle, meta};
@@ -207,6 +208,12 @@ impl FirstMembers {
 }
 
 type Stream_<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+
+/// Logs who asks for a change. The HTTP API logs its users itself.
+fn audit(client: &tonic::Extensions, change: &str) {
+    let certificate = transport::certificate_of(client).unwrap_or("none");
+    tracing::info!(target: "audit", certificate, change, "a client has requested a change");
+}
 
 #[tonic::async_trait]
 impl Meta for MetaService {
@@ -401,7 +408,15 @@ impl Meta for MetaService {
         request: Request<lifecycle::Change>,
     ) -> Result<Response<lifecycle::ChangeReply>, Status> {
         let (_, client, change) = request.into_parts();
-        let deletions_version = self.leading().await?.leader.request_lifecycle(change, is_operator(&client)).await?;
+        let leader = &self.leading().await?.leader;
+        match &change.change {
+            Some(Lifecycle::Delete(it)) => audit(&client, &format!("deletion {:016x} of tenant {}", it.id, it.tenant)),
+            Some(Lifecycle::Cancel(id)) => audit(&client, &format!("cancel deletion {id:016x}")),
+            Some(Lifecycle::Begin(_)) => audit(&client, "begin deletions"),
+            Some(Lifecycle::SetPolicy(it)) => audit(&client, &format!("the retention policy of tenant {}", it.tenant)),
+            Some(Lifecycle::Complete(_)) | None => {}
+        }
+        let deletions_version = leader.request_lifecycle(change, is_operator(&client)).await?;
         Ok(Response::new(lifecycle::ChangeReply { deletions_version }))
     }
 

@@ -21,7 +21,8 @@ pub use error::{ErrorKind, RpcError, deadline};
 pub use forbidden::Forbidden;
 pub use net::{Io, Listener, MemoryNet, Net, TcpNet};
 pub use peer::{
-    CertificateError, Certified, Peer, check_writer, is_ingester_or_operator, is_operator, may_share_state,
+    CertificateError, Certified, Peer, certificate_of, check_writer, is_ingester_or_operator, is_operator,
+    may_share_state,
 };
 pub use permissions::METHODS;
 pub use request_identity::{RequestIdentity, sender_of};

@@ -41,6 +41,8 @@ pub enum CertificateError {
 /// What a certificate allows a process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Certified {
+    /// The subject and the serial number of the certificate.
+    name: String,
     /// Only roles that have permissions of their own: see [`grants`].
     roles: BTreeSet<Role>,
     /// What a scraper may write.
@@ -87,6 +89,12 @@ impl Certified {
             }
         }
         if certified.roles.is_empty() { Err(CertificateError::NoRole) } else { Ok(certified) }
+    }
+
+    /// The same with a name for the log.
+    #[must_use]
+    pub fn named(self, name: String) -> Self {
+        Self { name, ..self }
     }
 
     /// The URIs for a process with these roles, in a form that release 0.2.0 accepts with the same permissions. `ring` is that of a
@@ -179,6 +187,14 @@ pub fn check_writer(extensions: &Extensions, ring: &str, tenant: &str) -> Result
             )))
         }
         _ => Ok(()),
+    }
+}
+
+/// The certificate of the sender of a request, for the log; `None` if it has none.
+pub fn certificate_of(extensions: &Extensions) -> Option<&str> {
+    match extensions.get::<Peer>()? {
+        Peer::Certified(certified) => Some(&certified.name),
+        Peer::Unknown => None,
     }
 }
 

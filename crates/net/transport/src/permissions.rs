@@ -107,7 +107,10 @@ mod tests {
         let peer = Peer::Certified(Arc::new(scraper));
         let allowed = METHODS.iter().filter(|(method, _)| check(&format!("/{method}"), Some(&peer)).is_ok());
         let allowed: Vec<_> = allowed.map(|(method, _)| method.rsplit('/').next().unwrap_or_default()).collect();
-        assert_eq!(allowed, ["Lease", "Leave", "Watch", "Status", "Get", "List", "Swap", "Status", "Append"]);
+        assert_eq!(
+            allowed,
+            ["Lease", "Leave", "Watch", "Status", "Get", "List", "Swap", "Status", "Append", "TakeRate"]
+        );
         assert!(check("/ringwood.raft.v1.Raft/Append", Some(&Peer::Unknown)).is_ok(), "without a certificate");
         assert!(check("/ringwood.new.v1.New/Method", Some(&peer)).is_err());
     }

@@ -7,7 +7,7 @@ use shared_state::{MESSAGE_BYTES, Space, Table, purpose, ring_of};
 use tonic::{Extensions, Request, Response, Status};
 use transport::{ErrorKind, QUERIERS, RECEIVERS, RpcError, is_ingester_or_operator, may_share_state};
 
-use super::{MetaService, Replica};
+use super::{MetaService, Replica, audit};
 
 impl MetaService {
     /// The service for shared state, to be added to a server.
@@ -66,6 +66,9 @@ impl SharedState for MetaService {
         let checked = table.check(&request).map_err(RpcError::from)?;
         if checked.version != request.expected_version {
             return Ok(Response::new(checked));
+        }
+        if key.space() == Space::TenantSettings {
+            audit(&client, &format!("the settings of tenants from {}", key.name));
         }
         Ok(Response::new(replica.leader.change_shared_state(Change::Swap(request)).await?))
     }

@@ -30,7 +30,7 @@ pub(super) fn certified(certificate: &CertificateDer<'_>) -> Result<Certified, p
         GeneralName::URI(uri) => Some(*uri),
         _ => None,
     });
-    Certified::from_uris(uris)
+    Ok(Certified::from_uris(uris)?.named(format!("{}, serial {}", parsed.subject(), parsed.raw_serial_as_string())))
 }
 
 fn refused() -> Error {
