@@ -383,6 +383,29 @@ tests:
               summary: "2 blocks or runs in the bucket are damaged or missing."
               runbook: docs/runbooks/RingwoodCompactionInputDamaged.md
       - {eval_time: 170m, alertname: RingwoodCompactionInputDamaged}
+  - name: usage is divided by the share of the series
+    interval: 1m
+    input_series:
+      - series: ringwood_tenant_active_series{job="ringwood", instance="a", tenant="t"}
+        values: 40x10
+      - series: ringwood_tenant_attributed_series{job="ringwood", instance="a", tenant="t", label="team", value="shop"}
+        values: 10x10
+      - series: ringwood_tenant_stored_samples_total{job="ringwood", instance="a", tenant="t"}
+        values: 0+480x10
+      - series: ringwood_tenant_bucket_bytes{job="ringwood", instance="a", tenant="t"}
+        values: 1000x10
+      - series: ringwood_tenant_cpu_seconds_total{job="ringwood", instance="a", tenant="t", activity="queries"}
+        values: 0+30x10
+    promql_expr_test:
+      - expr: round(sum by (value) (tenant_label_value:ringwood_tenant_bucket_bytes:max), 0.001)
+        eval_time: 10m
+        exp_samples: [{labels: '{value="shop"}', value: 250}]
+      - expr: round(sum by (value) (tenant_label_value:ringwood_tenant_stored_samples:rate5m), 0.001)
+        eval_time: 10m
+        exp_samples: [{labels: '{value="shop"}', value: 2}]
+      - expr: round(sum by (value) (tenant_label_value:ringwood_tenant_cpu_seconds:rate5m), 0.001)
+        eval_time: 10m
+        exp_samples: [{labels: '{value="shop"}', value: 0.125}]
   - name: limits of tenants are those of the whole cluster
     interval: 1m
     input_series:
@@ -398,6 +421,12 @@ tests:
         values: 6x20
       - series: ringwood_tenant_refused_series_total{job="ringwood", instance="a", tenant="t", limit="max_label_value_length"}
         values: 0+1x20
+      - series: ringwood_tenant_rate_limited_pushes_total{job="ringwood", instance="a", tenant="t"}
+        values: 0+5x20
+      - series: ringwood_tenant_delayed_samples{job="ringwood", instance="a", tenant="scraped"}
+        values: 100+100x20
+      - series: ringwood_tenant_delayed_samples{job="ringwood", instance="a", tenant="in-bursts"}
+        values: 9x11 0 9x8
       - series: ringwood_tenants_file_valid{job="ringwood", instance="a"}
         values: 0x20
     alert_rule_test:
@@ -416,6 +445,17 @@ tests:
             exp_annotations:
               summary: "The limit max_label_value_length refuses new series of tenant t."
               runbook: docs/runbooks/RingwoodTenantLimitReached.md
+      - eval_time: 15m
+        alertname: RingwoodTenantRateLimited
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: t}
+            exp_annotations:
+              summary: "The limit ingestion_rate delays the samples of tenant t."
+              runbook: docs/runbooks/RingwoodTenantRateLimited.md
+          - exp_labels: {severity: warning, tenant: scraped}
+            exp_annotations:
+              summary: "The limit ingestion_rate delays the samples of tenant scraped."
+              runbook: docs/runbooks/RingwoodTenantRateLimited.md
       - eval_time: 15m
         alertname: RingwoodTenantsFileInvalid
         exp_alerts:

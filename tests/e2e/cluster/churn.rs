@@ -14,6 +14,7 @@ use crate::running::Running;
 
 /// Part of the name of everything that goes away.
 const MARK: &str = "zq7churn";
+pub(crate) const BUCKET_BYTES: &str = "ringwood_tenant_bucket_bytes";
 const ROUNDS: usize = 3;
 /// How many targets, tenants and rule groups a round has.
 const EACH: usize = 4;
@@ -37,9 +38,10 @@ fn start(folder: &Path, flags: &str) -> Running {
     Running::ringwood(folder, &flags.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
 }
 
-/// The metrics and the status of a process.
+/// The metrics and the status of a process, without the bytes in the bucket, which stay.
 fn shown(port: u16) -> String {
-    ["/metrics", "/api/v1/status/cluster"].map(|path| get(port, path).unwrap().1).concat()
+    let all = ["/metrics", "/api/v1/status/cluster"].map(|path| get(port, path).unwrap().1).concat();
+    all.split_inclusive('\n').filter(|line| !line.starts_with(BUCKET_BYTES)).collect()
 }
 
 fn series_in_memory(shown: &str) -> usize {
@@ -57,12 +59,13 @@ fn nothing_is_kept_of_former_targets_tenants_groups_and_rings() {
         assert_eq!(post_with(port, "/-/reload", &[], b"").unwrap().0, 200);
     };
     configure(folder, &fleet, &steady);
+    fs::write(folder.join("tenants.yml"), "defaults: {active_series_idle_timeout: 10s}").unwrap();
     let _server = start(
         folder,
         &format!(
             "--web.listen-address=127.0.0.1:{port} --grpc.listen-address={grpc} --cluster.peers={grpc} --cluster.bootstrap-expect=1 \
              --replication-factor=1 --shards=1 --bucket.url=memory:// --block.duration=10s --storage.local-retention=0s \
-             --placement.shrink-tenants-after=1s"
+             --placement.shrink-tenants-after=1s --tenants.file=tenants.yml"
         ),
     );
     wait_until("the process is ready", TIMEOUT, || get(port, "/-/ready").filter(|(status, _)| *status == 200));
@@ -99,4 +102,5 @@ fn nothing_is_kept_of_former_targets_tenants_groups_and_rings() {
         // The steady group's own series may have begun later. Each rule group and target that remains would have more than that.
         Some(shown(port)).filter(|shown| !shown.contains(MARK) && series_in_memory(shown) <= before + 1)
     });
+    assert!(get(port, "/metrics").unwrap().1.contains(&format!("{BUCKET_BYTES}{{tenant=\"steady\"}}")));
 }

@@ -86,7 +86,13 @@ fn cached_results_show_late_samples_at_once() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("prometheus.yml"), "").unwrap();
     // Without a cache of open blocks, each tenant's queries close the blocks of the other one.
-    let more = ["--config.file=prometheus.yml", "--query.cache-bytes=0", "--compaction.wait-for-shards=0s"];
+    let more = [
+        "--config.file=prometheus.yml",
+        "--query.cache-bytes=0",
+        "--compaction.wait-for-shards=0s",
+        "--tenants.file=tenants.yml",
+    ];
+    std::fs::write(folder.path().join("tenants.yml"), "").unwrap();
     let (_server, port) = Running::single(folder.path(), &[&FLAGS[..], &more].concat());
     let (days, other) = (Days::of("team-a"), Days::of("team-b"));
     days.write(port, "first", 0..120, 1);
@@ -107,6 +113,15 @@ fn cached_results_show_late_samples_at_once() {
     let (sum, work) = days.compare(port, "disk_used");
     assert_eq!((sum, &work["cachedSlices"]), (1120, &3.into()));
     assert_eq!(other.compare(port, "sum(disk_used)").1["cachedSlices"], 5);
+
+    std::fs::write(folder.path().join("tenants.yml"), "overrides: {team-a: {max_bucket_bytes_per_query: 100}}")
+        .unwrap();
+    let (status, why) = wait_until("the limit applies", TIMEOUT, || {
+        let path = "/api/v1/query?query=count_over_time(disk_used[100d])";
+        get_with((Ipv4Addr::LOCALHOST, port).into(), path, &[("X-Scope-OrgID", days.tenant)]).filter(|it| it.0 != 200)
+    });
+    assert!(status == 422 && why.contains("more than 100 bytes from the bucket"), "{why}");
+    assert_eq!(other.compare(port, "disk_used").0, 240);
 }
 
 /// An ingester with the first two of five ports, and three queriers with the others.

@@ -15,10 +15,11 @@ fn rules() -> String {
     fs::read_to_string(testkit::workspace_root().join("deploy/monitoring/rules.yml")).unwrap()
 }
 
-/// The queries of the alerts: behind `expr:`, or on the lines after it, up to the next key.
+/// The queries of the rules: behind `expr:`, or on the lines after it, up to the next key.
 fn rule_queries() -> Vec<String> {
     let text = rules();
     let blocks = text.split("expr: ").skip(1).map(|block| block.split(" for:").next().unwrap());
+    let blocks = blocks.map(|block| block.split("- record:").next().unwrap());
     blocks.map(|block| block.trim_start_matches('|').trim().to_owned()).collect()
 }
 

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::churn::BUCKET_BYTES;
 use crate::cluster::{TIMEOUT, binary, wait_until};
 use crate::http::{get, request};
 use crate::monitoring::{OF_TENANTS, used_metrics};
@@ -14,7 +15,7 @@ use crate::running::Running;
 const TENANTS: &str = "
 defaults: {max_global_series_per_user: 50, max_label_value_length: 20}
 overrides:
-  scraped: {max_global_series_per_user: 300, cost_attribution_labels: [job]}
+  scraped: {max_global_series_per_user: 300, max_global_series_per_metric: 320, cost_attribution_labels: [job]}
 ";
 
 /// A process, asked as a tenant.
@@ -145,6 +146,13 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
     let (_, rules) = get(port, "/api/v1/rules").unwrap();
     assert!(rules.contains("max_label_value_length is 20") && rules.contains("alerts have more than"), "{rules}");
 
+    pages.set(0, 300);
+    scraped.set(&["ingestion_rate: 100", "ingestion_burst_size: 1"]);
+    let age = "time() - timestamp(up)";
+    wait_until("scrapes are delayed", TIMEOUT, || scraped.number(&format!("ceil({age})")).filter(|age| *age > 5));
+    let targets = scraped.ask("GET", "/api/v1/targets", "").1;
+    assert!(targets.contains(r#""health":"up""#) && targets.contains("ingestion_rate is 100 samples"), "{targets}");
+
     fs::write(folder.path().join("tenants.yml"), "defaults: {max_series: 1}").unwrap();
     let has = |line: &str| get(port, "/metrics").filter(|(_, page)| page.lines().any(|it| it == line));
     wait_until("the mistake is reported", TIMEOUT, || has("ringwood_tenants_file_valid 0"));
@@ -153,9 +161,15 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
         has(r#"ringwood_tenant_attributed_series{tenant="scraped",label="job",value="j"} 300.0"#)
     });
     let (_, page) = get(port, "/metrics").unwrap();
-    for name in used_metrics().iter().filter(|name| name.starts_with(OF_TENANTS)) {
+    // Nothing is in the bucket yet.
+    for name in used_metrics().iter().filter(|name| name.starts_with(OF_TENANTS) && *name != BUCKET_BYTES) {
         assert!(page.lines().any(|line| line.starts_with(name)), "an alert or a dashboard uses {name}");
     }
+    assert!(page.contains(r#"limit="max_global_series_per_metric",selector="page_total"} 3"#), "{page}");
+
+    scraped.set(&["ingestion_rate: 0"]);
+    wait_until("the backlog is delivered", TIMEOUT, || scraped.number(&format!("ceil({age})")).filter(|age| *age <= 2));
+    assert_eq!(scraped.number(&format!("max_over_time(({age})[30s:1s]) <= bool 3")), Some(1), "no scrape is lost");
 }
 
 /// A label value that is too long, and differs from all earlier ones.

@@ -125,7 +125,7 @@ fn rulers_evaluate_the_stored_groups_and_the_objects_of_tenants() {
     wait_until("the rules of the silent ring go on", TIMEOUT, || {
         (groups(port, "team-c").0 == ["of_object"]).then_some(())
     });
-    assert_eq!(groups(port, "team-a").0, ["of_object"]);
+    wait_until("the objects are read again", TIMEOUT, || (groups(port, "team-a").0 == ["of_object"]).then_some(()));
 }
 
 #[test]

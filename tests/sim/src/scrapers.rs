@@ -190,6 +190,7 @@ impl World {
             version: "0".to_owned(),
             journal,
             disk_buffer: None,
+            delay_buffer: stdx::ByteSize::mib(64),
         };
         let environment = Environment {
             cluster: Arc::new(client),

@@ -8,6 +8,7 @@ use engine::{Annotation, Severity};
 use futures::StreamExt;
 use http::header;
 use series::Charge;
+use stdx::Account;
 
 use crate::json::{Json, ToJson};
 
@@ -100,7 +101,7 @@ pub(crate) fn body_in_pieces(mut next_piece: impl FnMut() -> Option<Vec<u8>> + S
     let rest = futures::stream::unfold(next_piece, |mut next_piece| async move {
         // Yields to other tasks: a fast client could otherwise occupy the thread for the whole response.
         tokio::task::yield_now().await;
-        next_piece().map(|piece| (piece, next_piece))
+        Account::run_short(move || next_piece().map(|piece| (piece, next_piece))).await
     });
     // Compression polls a body again after its end.
     let pieces = futures::stream::iter([first, second]).chain(rest).fuse();

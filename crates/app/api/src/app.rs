@@ -6,7 +6,7 @@ use engine::Engine;
 use frontend::Frontend;
 use model::Timestamp;
 use promql::ParseOptions;
-use series::{Budget, QueryError};
+use series::QueryError;
 use stdx::{Clock, CpuPool};
 use usage::Usage;
 
@@ -14,6 +14,7 @@ use crate::backend::Backend;
 use crate::config::ApiConfig;
 use crate::metrics::{EngineMetrics, Metrics};
 use crate::query::{Gate, Queries};
+use crate::receive::Receiving;
 
 /// State shared by all requests.
 pub(crate) struct App {
@@ -32,8 +33,7 @@ pub(crate) struct App {
     pub(crate) read_gate: Gate,
     pub(crate) queries: Queries,
     pub(crate) usage: Usage,
-    /// The memory of requests with samples.
-    pub(crate) receiving: Budget,
+    pub(crate) receiving: Receiving,
     pub(crate) delta_totals: receiver::DeltaTotals,
     pub(crate) metrics: Metrics,
     pub(crate) engine_metrics: EngineMetrics,

@@ -9,7 +9,7 @@ use go_compat::quote;
 use http::HeaderMap;
 use http::request::Parts;
 use model::{Matcher, TenantId};
-use series::{Budget, Consistency, QueryError, Queryable, Restricted};
+use series::{Budget, Consistency, QueryError, Queryable, Restricted, Trace};
 use sha2::{Digest, Sha256};
 pub(crate) use usage::Owner;
 
@@ -146,7 +146,7 @@ impl Caller {
 
     /// The memory for one read.
     pub(crate) fn budget(&self, app: &App) -> Budget {
-        Budget::new(Limits::of(app, self).memory_bytes())
+        Limits::of(app, self).budget(Trace::default())
     }
 
     /// The storage to query.

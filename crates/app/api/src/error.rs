@@ -86,14 +86,23 @@ impl ErrorKind {
     }
 }
 
+/// The status for a failed remote read or federation. Clients must not take a limit of their tenant for a fault of the server.
+pub(crate) fn status_of_read(error: &QueryError) -> StatusCode {
+    match error {
+        QueryError::OverBucketLimit { .. } => StatusCode::UNPROCESSABLE_ENTITY,
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
+    }
+}
+
 impl From<QueryError> for ApiError {
     fn from(error: QueryError) -> Self {
         let kind = match error {
             QueryError::Timeout { .. } => ErrorKind::Timeout,
             QueryError::Canceled { .. } => ErrorKind::Canceled,
-            QueryError::TooManySamples | QueryError::OverBudget { .. } | QueryError::Execution(_) => {
-                ErrorKind::Execution
-            }
+            QueryError::TooManySamples
+            | QueryError::OverBudget { .. }
+            | QueryError::OverBucketLimit { .. }
+            | QueryError::Execution(_) => ErrorKind::Execution,
             QueryError::TooManySeries | QueryError::TooManySamplesRead => ErrorKind::CostLimit,
             QueryError::Unavailable(_) | QueryError::Corrupt(_) => ErrorKind::Internal,
         };

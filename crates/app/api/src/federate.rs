@@ -18,6 +18,7 @@ use crate::answer::body_in_pieces;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::endpoint::{Origin, Parameter};
+use crate::error::status_of_read;
 use crate::format::{Encoding, Format};
 use crate::lifecycle::failure;
 use crate::params::Params;
@@ -55,7 +56,7 @@ async fn federate(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMa
             let page = page(newest, &app.config.external_labels, format);
             ([(header::CONTENT_TYPE, format.content_type())], page).into_response()
         }
-        Err(error) => failure(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
+        Err(error) => failure(status_of_read(&error), &error.to_string()),
     }
 }
 

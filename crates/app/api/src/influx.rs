@@ -13,7 +13,7 @@ use crate::caller::Caller;
 use crate::endpoint::{Origin, Parameter, Right};
 use crate::lifecycle::failure;
 use crate::params::Params;
-use crate::receive::{compression_of, read_body, refuse, store, tenant_of};
+use crate::receive::{compression_of, read_samples, refuse, store, tenant_of};
 use crate::restriction;
 use crate::route::Route;
 
@@ -105,7 +105,7 @@ async fn receive(app: &App, caller: &Caller, query: &str, headers: &HeaderMap, b
     let database = [params.first("db"), params.first("bucket")].into_iter().find(|name| !name.is_empty());
     let database = database.unwrap_or_default().to_owned();
     let compression = compression_of(headers)?;
-    let (body, mut charge) = read_body(app, body).await?;
+    let (body, mut charge) = read_samples(app, caller, body).await?;
     let now = app.now();
     let mut received = Received::new(Protocol::Influx, now, app.config.start_timestamps_are_stored);
     let decoding = app.pool.run(move || {

@@ -32,6 +32,7 @@
 //!
 //! Each module declares its routes beside their handlers, with their scopes and descriptions. [`endpoint::subjects`] lists them all.
 
+mod accounting;
 mod admin;
 mod alertmanager;
 mod answer;

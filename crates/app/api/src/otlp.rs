@@ -16,7 +16,7 @@ use crate::app::App;
 use crate::caller::Caller;
 use crate::endpoint::{Origin, Right};
 use crate::lifecycle::{failure, no_otlp};
-use crate::receive::{read_body, refuse, store, tenant_of};
+use crate::receive::{read_samples, refuse, store, tenant_of};
 use crate::restriction;
 use crate::route::Route;
 
@@ -59,7 +59,7 @@ async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, 
 async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Faults, Refusal> {
     tenant_of(caller)?;
     let encoding = encoding_of(headers)?;
-    let (body, charge) = read_body(app, body).await?;
+    let (body, charge) = read_samples(app, caller, body).await?;
     let (received, charge) = convert(app, caller, body, encoding, charge).await?;
     store(app, caller, received, &charge).await.map(|(_, faults)| faults)
 }

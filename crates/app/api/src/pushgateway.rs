@@ -88,7 +88,7 @@ async fn push(
     let content_type =
         headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned();
     let compression = compression_of(headers)?;
-    let (body, charge) = read_body(app, body).await?;
+    let (body, charge) = read_body(app, caller, body).await?;
     let labels = group.clone();
     let reading =
         app.pool.run(move || compression.decompress(body).map(|body| read_pushed(&body, &content_type, &labels)));

@@ -19,7 +19,7 @@ use engine::{PushDown, Query, QueryRequest, QueryResult, Resolution, Value};
 use futures::FutureExt;
 use go_compat::quote;
 use http::StatusCode;
-use series::{Budget, QueryError, Trace};
+use series::{QueryError, Trace};
 
 pub(crate) use gate::{Gate, Turn};
 pub(crate) use limits::Limits;
@@ -272,7 +272,7 @@ fn set_options(app: &App, caller: &Caller, params: &Params, request: &mut QueryR
     let trace = if params.is_set("reads")? { Trace::timed() } else { Trace::default() };
     let of_tenant = Limits::of(app, caller);
     of_tenant.limit_series(request);
-    request.budget = Budget::traced(of_tenant.memory_bytes(), trace);
+    request.budget = of_tenant.budget(trace);
     let longest = limits.map_or(app.engine.options().timeout, |(_, longest)| longest);
     let limit = timeout.map(nanoseconds).map_or(longest, |timeout| timeout.min(longest));
     request.timeout = Some(limit);

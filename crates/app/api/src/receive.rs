@@ -1,5 +1,7 @@
 //! Requests with samples: what all receivers have in common.
 
+mod tenants;
+
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::{Bytes, BytesMut};
@@ -9,13 +11,15 @@ use model::TenantId;
 use receiver::{Compression, Counts, Faults, MAX_REQUEST_BYTES, Received, Refusal, Written};
 use series::Charge;
 
+pub(crate) use self::tenants::Receiving;
+
 use crate::app::App;
 use crate::caller::Caller;
 use crate::lifecycle::failure;
 use crate::restriction::hide_growth;
 
 /// The memory for all requests that are being received. A sender repeats a request that is refused because of it.
-pub(crate) const RECEIVING_BYTES: u64 = 512 << 20;
+const RECEIVING_BYTES: u64 = 512 << 20;
 /// While other requests take more memory than this, new series have to wait: they cost more than known ones.
 const OVERLOAD_BYTES: u64 = RECEIVING_BYTES / 2;
 /// After how many seconds a sender should repeat a request that was refused because of too much load.
@@ -57,10 +61,11 @@ pub(crate) fn compression_of(headers: &HeaderMap) -> Result<Compression, Refusal
 /// Reads the body of a request. Its memory is charged until the charge is dropped.
 ///
 /// # Errors
-/// If it is too large, or if there is no memory for it at the moment.
-pub(crate) async fn read_body(app: &App, mut body: Body) -> Result<(Bytes, Charge), Refusal> {
+/// If it names several tenants, if it is too large, or if there is no memory for it at the moment.
+pub(crate) async fn read_body(app: &App, caller: &Caller, mut body: Body) -> Result<(Bytes, Charge), Refusal> {
     let busy = |_| Refusal::Busy("too many requests with samples are being received".to_owned());
-    let mut charge = app.receiving.charge(0, String::new).map_err(busy)?;
+    let budget = app.receiving.budget(tenant_of(caller)?, app.clock.now())?;
+    let mut charge = budget.charge(0, String::new).map_err(busy)?;
     let mut read = BytesMut::new();
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| Refusal::Invalid(error.to_string()))?;
@@ -72,6 +77,16 @@ pub(crate) async fn read_body(app: &App, mut body: Body) -> Result<(Bytes, Charg
         read.extend_from_slice(&bytes);
     }
     Ok((read.freeze(), charge))
+}
+
+/// Like [`read_body`], for samples that the rate limit applies to.
+///
+/// # Errors
+/// Also if the tenant is known to be above its rate, which spares decoding the request.
+pub(crate) async fn read_samples(app: &App, caller: &Caller, body: Body) -> Result<(Bytes, Charge), Refusal> {
+    // A client that is still sending might not read the response.
+    let read = read_body(app, caller, body).await?;
+    app.receiving.check_rate(&caller.tenant, app.clock.now()).map(|()| read)
 }
 
 /// Stores the series of a request, whose memory is in `charge`. Returns what is stored, and what was rejected.
@@ -90,7 +105,10 @@ pub(crate) async fn store(
     let is_overloaded = app.receiving.used().saturating_sub(charge.bytes()) > OVERLOAD_BYTES;
     let rejections = match series.is_empty() && metadata.is_empty() {
         true => Vec::new(),
-        false => app.backend.write(&caller.tenant, Written { series, metadata, is_overloaded }).await?,
+        false => {
+            let written = app.backend.write(&caller.tenant, Written { series, metadata, is_overloaded }).await;
+            written.inspect_err(|error| app.receiving.note(&caller.tenant, error, app.clock.now()))?
+        }
     };
     for mut rejection in rejections {
         hide_growth(caller.matchers(), &mut rejection.reason);

@@ -22,6 +22,7 @@ use series::{Budget, Charge, Hints, QueryError, Queryable, Samples, Select};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::endpoint::Origin;
+use crate::error::status_of_read;
 use crate::lifecycle::failure;
 use crate::query::Limits;
 use crate::route::Route;
@@ -47,7 +48,7 @@ async fn read(State(app): State<Arc<App>>, caller: Caller, body: Body) -> Respon
     match answer(app, &caller, body).await {
         Ok(response) => response,
         Err(ReadError::Request(fault)) => failure(StatusCode::BAD_REQUEST, &fault),
-        Err(ReadError::Query(error)) => failure(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
+        Err(ReadError::Query(error)) => failure(status_of_read(&error), &error.to_string()),
     }
 }
 

@@ -13,7 +13,7 @@ use crate::caller::Caller;
 use crate::endpoint::{Origin, Right};
 use crate::lifecycle::{failure, no_remote_write};
 use crate::other_cluster;
-use crate::receive::{read_body, refuse, store, tenant_of};
+use crate::receive::{read_samples, refuse, store, tenant_of};
 use crate::restriction;
 use crate::route::Route;
 
@@ -75,7 +75,7 @@ async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, 
 /// Stores what is valid of a request.
 async fn receive(app: &App, caller: &Caller, protocol: Protocol, body: Body) -> Result<(Counts, Faults), Refusal> {
     tenant_of(caller)?;
-    let (body, mut charge) = read_body(app, body).await?;
+    let (body, mut charge) = read_samples(app, caller, body).await?;
     let mut received = Received::new(protocol, app.now(), app.config.start_timestamps_are_stored);
     let adds_types = app.engine.options().features.type_and_unit_labels;
     let decoding = app.pool.run(move || {

@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter};
 use http::Method;
 
+use crate::accounting::charge;
 use crate::app::App;
 use crate::caller::names_tenant;
 use crate::config::ApiConfig;
@@ -225,6 +226,9 @@ pub(crate) fn router_of(routes: Vec<Route>, app: &Arc<App>) -> Router<Arc<App>> 
     for route in routes.into_iter().filter(|route| (route.is_enabled)(&app.config)) {
         let Route { endpoint, mut handlers, has_cors, .. } = route;
         // A request passes the last layer first.
+        if endpoint.scope == RouteScope::Tenant {
+            handlers = handlers.layer(from_fn_with_state((app.clone(), endpoint.admits), charge));
+        }
         if !has_cors {
             handlers = handlers.layer(map_response(without_cors));
         }

@@ -9,7 +9,6 @@ use axum::response::Response;
 use axum::routing::get;
 use engine::Engine;
 use frontend::Frontend;
-use series::Budget;
 use stdx::{Clock, CpuPool, Rng};
 use telemetry::Registry;
 use tower_http::CompressionLevel;
@@ -91,7 +90,7 @@ pub fn routers(
     let engine_metrics = EngineMetrics::register(registry, config.max_concurrent_queries, &clock);
     let queries = Queries::default();
     let usage = backend.usage().unwrap_or_else(|| Usage::new(None, clock.clone(), Rng::from_entropy()));
-    let receiving = Budget::new(receive::RECEIVING_BYTES);
+    let receiving = receive::Receiving::default();
     let delta_totals = receiver::DeltaTotals::default();
     let frontend = Frontend::new(config.frontend.clone(), engine.clone(), clock.clone(), pool.clone(), registry);
     let app = App {

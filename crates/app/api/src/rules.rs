@@ -50,6 +50,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .returns_json("The objects, unless they are unchanged."),
         Route::of_tenant("/api/v1/rules/backfill", "Evaluate recording rules over the past, for about ten seconds.")
             .needs(Right::Rules)
+            .applying_matchers()
             .post(backfill)
             .changing()
             .refused_without("--rules.enable-backfill")
@@ -107,9 +108,16 @@ async fn backfill(
     if start < Timestamp(0) || start > end {
         return Err(ApiError::parameter("start", "it must be between 1970 and the end, which is now at the latest"));
     }
-    match app.backend.backfill(&caller.tenant, params.first("record"), TimeRange::new(start, end)).await {
+    match app
+        .backend
+        .backfill((&caller.tenant, caller.matchers()), params.first("record"), TimeRange::new(start, end))
+        .await
+    {
         Ok(progress) => Ok(success(progress)),
-        Err(WriteError::Invalid(why)) => Err(ApiError::bad_data(why)),
+        Err(WriteError::Invalid(mut why)) => {
+            crate::restriction::hide_growth(caller.matchers(), &mut why);
+            Err(ApiError::bad_data(why))
+        }
         Err(WriteError::Unavailable(why) | WriteError::Throttled(why, _)) => {
             Err(ApiError::new(ErrorKind::Unavailable, why))
         }

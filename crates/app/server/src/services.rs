@@ -70,6 +70,8 @@ impl Services {
             let following = tenants.clone().follow(process.shared_state(&client), process.clock.clone());
             process.tasks.spawn_until_stopped("tenant-settings", following);
         }
+        tenants.accounts().register(&process.registry);
+        process.tasks.spawn_until_stopped("tenant-accounts", tenants.clone().expire_accounts(process.clock.clone()));
         let (discovery, engine) = (discovery(process), engine(process)?);
         Ok(Self { client, querier, distributor, writer, discovery, engine, tenants })
     }

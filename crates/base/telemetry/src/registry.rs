@@ -9,6 +9,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::{encode_eof, encode_registry};
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
@@ -114,13 +115,26 @@ impl Registry {
         (name, help, labels): (&str, &'static str, [&'static str; N]),
         measure: impl Fn() -> Measurements<N> + Send + Sync + 'static,
     ) {
-        let (name, help) = self.describe(name, help, &labels, MetricType::Gauge.as_str());
-        self.set.lock().metrics.register_collector(Box::new(Measured {
-            name,
-            help,
-            labels,
-            measure: Box::new(measure),
-        }));
+        self.add_measured((name, help, labels), MetricType::Gauge, Box::new(measure));
+    }
+
+    /// The same for a family of counters.
+    pub fn register_counted<const N: usize>(
+        &self,
+        metric: (&str, &'static str, [&'static str; N]),
+        measure: impl Fn() -> Measurements<N> + Send + Sync + 'static,
+    ) {
+        self.add_measured(metric, MetricType::Counter, Box::new(measure));
+    }
+
+    fn add_measured<const N: usize>(
+        &self,
+        (name, help, labels): (&str, &'static str, [&'static str; N]),
+        kind: MetricType,
+        measure: Box<dyn Fn() -> Measurements<N> + Send + Sync>,
+    ) {
+        let (name, help) = self.describe(name, help, &labels, kind.as_str());
+        self.set.lock().metrics.register_collector(Box::new(Measured { name, help, labels, kind, measure }));
     }
 
     /// Adds the `process_*` metrics: CPU time, memory, file descriptors, start time. Only on Linux; elsewhere nothing is added.
@@ -156,20 +170,25 @@ impl Registry {
 /// The label values and the value of each series of a family.
 type Measurements<const N: usize> = Vec<([String; N], f64)>;
 
-/// Gauges that are measured on each scrape.
+/// Gauges or counters that are measured on each scrape.
 struct Measured<const N: usize> {
     name: String,
     help: &'static str,
     labels: [&'static str; N],
+    kind: MetricType,
     measure: Box<dyn Fn() -> Measurements<N> + Send + Sync>,
 }
 
 impl<const N: usize> Collector for Measured<N> {
     fn encode(&self, mut page: DescriptorEncoder<'_>) -> fmt::Result {
-        let mut family = page.encode_descriptor(&self.name, &format!("{}.", self.help), None, MetricType::Gauge)?;
+        let mut family = page.encode_descriptor(&self.name, &format!("{}.", self.help), None, self.kind)?;
         for (values, value) in (self.measure)() {
             let labels: Vec<(&str, String)> = self.labels.into_iter().zip(values).collect();
-            ConstGauge::new(value).encode(family.encode_family(&labels)?)?;
+            let series = family.encode_family(&labels)?;
+            match self.kind {
+                MetricType::Counter => ConstCounter::new(value).encode(series)?,
+                _ => ConstGauge::new(value).encode(series)?,
+            }
         }
         Ok(())
     }

@@ -172,6 +172,16 @@ impl Change {
 }
 
 impl ClusterState {
+    /// The size of the blocks and runs of each tenant in the catalog.
+    pub fn bytes_by_tenant(&self) -> BTreeMap<TenantId, u64> {
+        let mut sums = BTreeMap::new();
+        let runs = self.runs.manifests().map(|manifest| (&manifest.tenant, manifest.size_bytes));
+        for (tenant, bytes) in runs.chain(self.blocks.values().map(|block| (&block.tenant, block.size_bytes))) {
+            *sums.entry(tenant.clone()).or_default() += bytes;
+        }
+        sums
+    }
+
     /// Applies changes that lead to `version`.
     pub fn apply(&mut self, version: u64, changes: impl IntoIterator<Item = Change>) {
         self.version = version;

@@ -1,6 +1,6 @@
 //! The settings that one source gives: defaults, and overrides by tenant.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::TenantId;
@@ -60,6 +60,20 @@ impl Document {
             None => &mut self.defaults,
         });
         self.overrides.retain(|_, layer| !layer.0.is_empty());
+    }
+
+    /// The settings that differ in another document, as `TENANT/KEY`, or `KEY` for a default. Values may be secret.
+    pub(crate) fn changed_keys(&self, other: &Self) -> Vec<String> {
+        let [before, after] = [self, other].map(|document| {
+            let mut all: BTreeMap<_, _> =
+                document.defaults.entries().map(|(key, value)| (key.to_owned(), value)).collect();
+            for (TenantKey(tenant), layer) in &document.overrides {
+                all.extend(layer.entries().map(|(key, value)| (format!("{tenant}/{key}"), value)));
+            }
+            all
+        });
+        let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+        keys.into_iter().filter(|key| before.get(*key) != after.get(*key)).cloned().collect()
     }
 
     /// The tenants with overrides.

@@ -1,8 +1,9 @@
-//! The limits and other settings of tenants.
+//! The limits and other settings of tenants, and the [`Accounts`] of their CPU time.
 //!
 //! Meta has two [`Document`]s: that of the file, and that of `ringwood ctl tenant`. Each process follows both with [`Tenants`].
 //! `docs/operate/tenants.md` has the settings and their precedence.
 
+mod accounts;
 mod document;
 mod settings;
 mod store;
@@ -11,6 +12,7 @@ mod tenants;
 mod tests;
 mod values;
 
+pub use accounts::{Accounts, Activity};
 pub use document::{Document, Layer};
 pub use settings::{BlockedQuery, Settings};
 pub use store::{Source, Stored, change};

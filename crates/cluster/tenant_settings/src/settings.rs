@@ -27,14 +27,16 @@ yaml::record! {
         pub max_label_name_length: u64,
         /// The most bytes of a label value of a new series.
         pub max_label_value_length: u64,
-        /// The most pushed samples per second.
+        /// The most pushed and scraped samples per second.
         pub ingestion_rate: f64,
-        /// How many samples may be pushed at once above that rate; 0: those of ten seconds.
+        /// How many samples may come at once above that rate; 0: those of ten seconds.
         pub ingestion_burst_size: u64,
         /// The most memory of a query.
         pub max_estimated_memory_consumption_per_query: Bytes,
         /// The most series that a query reads.
         pub max_fetched_series_per_query: u64,
+        /// The most bytes that a query reads from the bucket.
+        pub max_bucket_bytes_per_query: Bytes,
         /// The longest range of a query, with the ranges of its selectors.
         pub max_total_query_length: Duration,
         /// The most queries that a querier runs at once.

@@ -10,12 +10,15 @@ use shared_state::{Listing, SharedState, Space, StateError};
 use stdx::Clock;
 use tokio::sync::watch;
 
+use crate::accounts::Accounts;
 use crate::document::Layer;
 use crate::settings::Settings;
-use crate::store::Stored;
+use crate::store::{Source, Stored};
 
 /// How often meta is asked whether the settings have changed.
 const INTERVAL: Duration = Duration::from_secs(2);
+/// How often the accounts of idle tenants are removed.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(15);
 
 /// The settings of all tenants. Cheap to clone. Until they are loaded, all tenants have the built-in defaults.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +30,7 @@ struct Inner {
     resolved: RwLock<Option<Resolved>>,
     built_in: Arc<Settings>,
     changes: watch::Sender<()>,
+    accounts: Arc<Accounts>,
 }
 
 #[derive(Debug)]
@@ -45,6 +49,20 @@ impl Tenants {
     pub fn if_loaded(&self, tenant: &str) -> Option<Arc<Settings>> {
         let resolved = self.0.resolved.read();
         resolved.as_ref().map(|resolved| resolved.overrides.get(tenant).unwrap_or(&resolved.defaults).clone())
+    }
+
+    /// The accounts of tenants in this process.
+    pub fn accounts(&self) -> &Arc<Accounts> {
+        &self.0.accounts
+    }
+
+    /// Removes the accounts of idle tenants. Never returns.
+    pub async fn expire_accounts(self, clock: Clock) {
+        let timeout = |tenant: &str| self.if_loaded(tenant).unwrap_or_default().active_series_idle_timeout;
+        loop {
+            clock.sleep_about(EXPIRY_INTERVAL).await;
+            self.0.accounts.age(EXPIRY_INTERVAL, timeout);
+        }
     }
 
     /// Is notified when the settings are loaded, and when they change.
@@ -67,9 +85,9 @@ impl Tenants {
 
     /// Follows the settings in meta. While that does not answer, the known ones stay. Never returns.
     pub async fn follow(self, state: SharedState, clock: Clock) {
-        let (mut listing, mut has_failed) = (Listing::default(), false);
+        let (mut listing, mut known, mut has_failed) = (Listing::default(), None, false);
         loop {
-            let outcome = self.update(&state, &mut listing).await;
+            let outcome = self.update(&state, &mut listing, &mut known).await;
             if let (Err(error), false) = (&outcome, std::mem::replace(&mut has_failed, outcome.is_err())) {
                 tracing::warn!(%error, "can't read the settings of tenants; the known ones stay");
             }
@@ -77,12 +95,33 @@ impl Tenants {
         }
     }
 
-    async fn update(&self, state: &SharedState, listing: &mut Listing) -> Result<(), StateError> {
+    async fn update(
+        &self,
+        state: &SharedState,
+        listing: &mut Listing,
+        known: &mut Option<Stored>,
+    ) -> Result<(), StateError> {
         let mut current = listing.clone();
         if state.is_replicated().await? && state.list(Space::TenantSettings, None, &mut current).await? {
-            self.set(&Stored::read(state).await?);
+            let stored = Stored::read(state).await?;
+            self.set(&stored);
+            if let Some(before) = known {
+                log_changes(before, &stored);
+            }
+            *known = Some(stored);
             *listing = current;
         }
         Ok(())
+    }
+}
+
+fn log_changes(before: &Stored, after: &Stored) {
+    for (source, before, after) in
+        [(Source::File, &before.file, &after.file), (Source::Command, &before.command, &after.command)]
+    {
+        let keys = before.changed_keys(after).join(" ");
+        if !keys.is_empty() {
+            tracing::info!(source = source.name(), keys, "settings of tenants have changed");
+        }
     }
 }

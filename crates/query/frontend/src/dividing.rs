@@ -127,6 +127,7 @@ impl Divided<'_> {
             match sharing.ask(&self.members[at], tenant, &asked, budget.limit()).await {
                 Some(Reply::Partial { aggregate, work }) => {
                     budget.trace().add_work(work);
+                    budget.trace().check_bucket_bytes(0)?;
                     return Ok(Some((*aggregate, at)));
                 }
                 Some(Reply::NeedsWhole) => return Ok(None),

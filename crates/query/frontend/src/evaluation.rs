@@ -82,6 +82,7 @@ impl Evaluation<'_> {
             lanes[at].running -= 1;
             obtained.peak_bytes.into_iter().for_each(|bytes| pace.measure(bytes));
             counted.add_work(Work { slices: 1, ..obtained.work });
+            self.budget().trace().check_bucket_bytes(counted.work().bucket_bytes)?;
             let is_short = obtained.result.size_bytes() as u64 <= SHORT_BYTES;
             let result = obtained.result.clone();
             let added = self.frontend.pool.run_unless(is_short, move || merge.add(steps, &result)).await?;

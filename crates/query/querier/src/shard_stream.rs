@@ -195,6 +195,7 @@ impl ShardSelection {
     /// The request in wire format. The remaining budget limits the response.
     pub(crate) fn to_wire(&self, push_down: Option<&wire::PushDownQuery>) -> wire::SelectRequest {
         wire::SelectRequest {
+            is_heavy: stdx::Account::current_if_heavy().is_some(),
             shards: vec![self.shard.0],
             tenant: self.tenant.as_str().to_owned(),
             matchers: self.matchers.iter().map(matcher_to_proto).collect(),

@@ -36,6 +36,14 @@ pub enum QueryError {
         /// What exceeded the limit, such as a selector.
         what: String,
     },
+    /// The query reads more from the bucket than its tenant may.
+    #[error(
+        "query reads more than {limit_bytes} bytes from the bucket (the tenant's limit max_bucket_bytes_per_query)"
+    )]
+    OverBucketLimit {
+        /// The limit.
+        limit_bytes: u64,
+    },
     /// Data could not be read, because a shard or a block is unavailable. Retrying may help.
     #[error("{0}")]
     Unavailable(String),

@@ -6,10 +6,14 @@ use std::time::Duration;
 
 use model::ShardId;
 
+use crate::QueryError;
+
 /// What storage reports about a query beside its series. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct Trace {
     is_timed: bool,
+    /// 0: no limit.
+    max_bucket_bytes: u64,
     reports: Arc<Mutex<Reports>>,
 }
 
@@ -67,6 +71,24 @@ impl Trace {
     /// A trace for which storage also measures its reads.
     pub fn timed() -> Self {
         Self { is_timed: true, ..Self::default() }
+    }
+
+    /// The same with the tenant's `max_bucket_bytes_per_query`; 0: no limit.
+    #[must_use]
+    pub fn with_max_bucket_bytes(self, max_bucket_bytes: u64) -> Self {
+        Self { max_bucket_bytes, ..self }
+    }
+
+    /// Checks the bytes from the bucket, with `pending` ones that are not added yet.
+    ///
+    /// # Errors
+    /// If they exceed the limit.
+    pub fn check_bucket_bytes(&self, pending: u64) -> Result<(), QueryError> {
+        let limit = self.max_bucket_bytes;
+        if limit > 0 && self.work().bucket_bytes.saturating_add(pending) > limit {
+            return Err(QueryError::OverBucketLimit { limit_bytes: limit });
+        }
+        Ok(())
     }
 
     /// Whether reads are measured.

@@ -6,15 +6,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use engine::{Engine, Matrix, PushDown, QueryRequest, Value};
+use engine::{CostLimits, Engine, Matrix, PushDown, QueryRequest, Value};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, LabelsBuilder};
 use promql::Expr;
 use rules::{Queries, Restriction, Rule};
-use series::{Budget, QueryError, Queryable, Restricted, Scoped};
-use stdx::ByteSize;
+use series::{Budget, QueryError, Queryable, Restricted, Scoped, Trace};
+use stdx::{Account, ByteSize};
 use template::Sample;
+use tenant_settings::Settings;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;
 
@@ -28,6 +29,9 @@ pub(crate) struct EngineQueries {
     pub(crate) storage: Arc<dyn Queryable>,
     /// The memory limit of a query.
     pub(crate) memory: ByteSize,
+    /// The tenant's limits for the memory, the series and the bucket bytes of a query apply too.
+    pub(crate) settings: Arc<Settings>,
+    pub(crate) account: Account,
     /// The most series in the result of a rule; 0: no limit.
     pub(crate) max_results: usize,
     /// While storage is unavailable, queries fail at once.
@@ -83,15 +87,27 @@ impl EngineQueries {
     }
 
     async fn run_now(&self, mut request: QueryRequest, parsed: Option<&Expr>) -> Result<Value, Failure> {
-        request.budget = Budget::new(self.memory.bytes());
+        let own_memory = self.settings.max_estimated_memory_consumption_per_query.0;
+        let own_memory = Some(own_memory).filter(|own| (1..self.memory.bytes()).contains(own));
+        let trace = Trace::default().with_max_bucket_bytes(self.settings.max_bucket_bytes_per_query.0);
+        request.budget = Budget::traced(own_memory.unwrap_or(self.memory.bytes()), trace);
+        let series = self.settings.max_fetched_series_per_query;
+        request.cost_limits = (series > 0).then_some(CostLimits { series, samples: 0 });
         request.push_down = PushDown::Uncounted;
         let query = match parsed {
             Some(expr) => Engine::prepare_parsed(request, expr.clone()),
             None => self.engine.prepare(request),
         };
         let query = query.map_err(|error| Failure::permanent(error.to_string()))?;
-        let result = self.engine.run(query, self.storage.clone()).await.map_err(|error| match error {
+        let result = self.account.clone().run(self.engine.run(query, self.storage.clone())).await;
+        let result = result.map_err(|error| match error {
             QueryError::Unavailable(_) => Failure::temporary(error.to_string()),
+            QueryError::TooManySeries => {
+                Failure::permanent(format!("{error} (the tenant's limit max_fetched_series_per_query is {series})"))
+            }
+            QueryError::OverBudget { .. } if own_memory.is_some() => {
+                Failure::permanent(format!("{error} (the tenant's limit max_estimated_memory_consumption_per_query)"))
+            }
             _ => Failure::permanent(error.to_string()),
         })?;
         Ok(result.value)

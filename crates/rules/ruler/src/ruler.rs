@@ -84,6 +84,8 @@ pub struct Environment {
     pub engine: EngineOf,
     /// The memory limit of an expression.
     pub query_memory: ByteSize,
+    /// The limits of tenants for their queries, and their accounts.
+    pub settings: tenant_settings::Tenants,
     /// Has the series.
     pub storage: SeriesOf,
     /// Send alerts.
@@ -143,8 +145,19 @@ struct Entry {
 impl Ruler {
     /// A ruler without groups, which joins the cluster at once.
     pub fn start(config: Config, environment: Environment) -> Self {
-        let Environment { cluster, sink, state, engine, query_memory, storage, notifiers, clock, registry, tasks } =
-            environment;
+        let Environment {
+            cluster,
+            sink,
+            state,
+            engine,
+            query_memory,
+            settings,
+            storage,
+            notifiers,
+            clock,
+            registry,
+            tasks,
+        } = environment;
         let ring = WorkerRing::Rulers.name();
         let Config { name, incarnation, address, tenant, .. } = config.clone();
         let identity = Identity { ring: ring.clone(), name, incarnation, address };
@@ -155,6 +168,7 @@ impl Ruler {
             state,
             engine,
             query_memory,
+            settings,
             series: storage,
             notifiers,
             metrics: Metrics::register(&registry, &clock),
@@ -231,18 +245,26 @@ impl Ruler {
         groups
     }
 
-    /// Prepares to evaluate the rules that record a metric over a range that has passed.
+    /// Prepares to evaluate the rules that record a metric over a range that has passed. With the matchers of a user, only
+    /// the groups that are bound to them count.
     ///
     /// # Errors
     /// If there are no such rules, or they need their own results.
-    pub fn backfill(&self, tenant: &TenantId, metric: &str, range: TimeRange) -> Result<Backfill, WriteError> {
+    pub fn backfill(
+        &self,
+        tenant: &TenantId,
+        user: &rules::Restriction,
+        metric: &str,
+        range: TimeRange,
+    ) -> Result<Backfill, WriteError> {
         let (shared, groups): (_, Vec<Arc<Group>>) = {
             let tenants = self.tenants.lock();
             let state = tenants.get(tenant);
             let state = state.ok_or_else(|| WriteError::Invalid(format!("tenant {tenant} has no rules")))?;
             (state.shared.clone(), state.current().map(|(_, entry)| entry.group.clone()).collect())
         };
-        Backfill::new(shared, groups.iter(), metric, range)
+        let is_own = |group: &&Arc<Group>| user.is_empty() || group.rules.iter().all(|rule| rule.restriction == *user);
+        Backfill::new(shared, groups.iter().filter(is_own), metric, range)
     }
 
     /// Whether a tenant is its own one, or has groups.

@@ -11,6 +11,7 @@ use row_writer::Sink;
 use series::{Consistency, Queryable};
 use shared_state::SharedState;
 use stdx::{ByteSize, Clock};
+use tenant_settings::{Activity, Tenants};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -37,6 +38,7 @@ pub(crate) struct Common {
     pub(crate) state: SharedState,
     pub(crate) engine: EngineOf,
     pub(crate) query_memory: ByteSize,
+    pub(crate) settings: Tenants,
     pub(crate) series: SeriesOf,
     pub(crate) notifiers: Notifiers,
     pub(crate) metrics: Metrics,
@@ -62,6 +64,7 @@ impl Common {
                 tenant: tenant.clone(),
                 engine: (self.engine)(tenant),
                 memory: self.query_memory,
+                settings: self.settings.clone(),
                 max_results: config.max_results,
                 series: self.series.clone(),
                 outage: outage.clone(),
@@ -111,6 +114,7 @@ pub(crate) struct Storage {
     tenant: TenantId,
     engine: Engine,
     memory: ByteSize,
+    settings: Tenants,
     max_results: usize,
     series: SeriesOf,
     outage: Arc<Outage>,
@@ -133,6 +137,8 @@ impl Storage {
             engine: self.engine.clone(),
             storage: (self.series)(&self.tenant, consistency, batch),
             memory: self.memory,
+            settings: self.settings.of(&self.tenant),
+            account: self.settings.accounts().of(&self.tenant, Activity::Rules),
             max_results: self.max_results,
             outage: self.outage.clone(),
             isolates_templates: self.isolates_templates,

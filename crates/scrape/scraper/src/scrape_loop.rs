@@ -15,7 +15,7 @@ use http_client::HttpClient;
 use model::{RingName, TenantId};
 use parking_lot::Mutex;
 use proto::entry::Outcome;
-use row_writer::{Header, Outbox, PartOrder, PartRow, Shipment, Shipped, Stamp};
+use row_writer::{Header, Outbox, Pacing, PartOrder, PartRow, Shipment, Shipped, Stamp};
 use stdx::{Clock, CpuPool};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -41,6 +41,8 @@ pub(crate) struct Shared {
     pub(crate) tenant: TenantId,
     pub(crate) user_agent: HeaderValue,
     pub(crate) outbox: Outbox,
+    /// Leads to the outbox.
+    pub(crate) pacing: Pacing,
     pub(crate) pools: Pools,
     pub(crate) clock: Clock,
     pub(crate) cpu: CpuPool,
@@ -277,7 +279,7 @@ impl ScrapeLoop {
 
     fn send(&mut self, stamp: Stamp, shipments: Vec<Shipment>, part_order: PartOrder) {
         self.newest_ms = self.newest_ms.max(Some(stamp.timestamp_ms));
-        self.under_way.push(self.shared.outbox.send(shipments, part_order));
+        self.under_way.push(self.shared.pacing.send(shipments, part_order));
     }
 
     /// Sends samples that do not fit into rows.
@@ -295,10 +297,10 @@ impl ScrapeLoop {
     /// Sends shipments at a later time.
     fn send_at(&mut self, time: Instant, stamp: Stamp, shipments: Vec<Shipment>, part_order: PartOrder) {
         self.newest_ms = self.newest_ms.max(Some(stamp.timestamp_ms));
-        let (clock, outbox) = (self.shared.clock.clone(), self.shared.outbox.clone());
+        let (clock, pacing) = (self.shared.clock.clone(), self.shared.pacing.clone());
         let later = async move {
             clock.sleep_until(time).await;
-            outbox.send(shipments, part_order).await
+            pacing.send(shipments, part_order).await
         };
         self.under_way.push(later.boxed());
     }
@@ -312,7 +314,8 @@ impl ScrapeLoop {
             self.shared.metrics.delivery.count_answer(answer);
             let outcome = match answer.outcome() {
                 Outcome::Stored => {
-                    self.status.lock().note_stored(shipped.part, answer);
+                    let waited_ms = self.shared.clock.wall_ms() - shipped.stamp.wall_ms;
+                    self.status.lock().note_stored(shipped.part, answer, waited_ms);
                     "stored"
                 }
                 Outcome::Duplicate => "duplicate",

@@ -12,8 +12,8 @@ use http_client::{HttpClient, HttpClientConfig, HttpError};
 use membership::{Cluster, Identity, LastMembership, LeaseKeeper, Ownership};
 use model::{RingName, TenantId};
 use parking_lot::Mutex;
-use row_writer::{DiskBufferConfig, Outbox, Sink};
-use stdx::{Clock, CpuPool, Rng, Tasks};
+use row_writer::{DiskBufferConfig, Outbox, Pacing, Sink};
+use stdx::{ByteSize, Clock, CpuPool, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
 
@@ -46,6 +46,8 @@ pub struct Config {
     pub journal: Option<PathBuf>,
     /// Where scrapes are kept while the cluster does not accept them; `None`: in memory.
     pub disk_buffer: Option<DiskBufferConfig>,
+    /// The memory for scrapes that wait for the rate limits of their tenants.
+    pub delay_buffer: ByteSize,
 }
 
 /// Creates the HTTP client of a job.
@@ -95,8 +97,18 @@ impl Scraper {
     pub fn new(config: Config, environment: Environment) -> io::Result<Self> {
         let Environment { cluster, sink, make_client, clock, rng, cpu, registry, tasks } = environment;
         let metrics = Metrics::register(&registry, &clock);
-        let Config { ring, name, incarnation, address, tenant, is_behind_gateway, version, journal, disk_buffer } =
-            config;
+        let Config {
+            ring,
+            name,
+            incarnation,
+            address,
+            tenant,
+            is_behind_gateway,
+            version,
+            journal,
+            disk_buffer,
+            delay_buffer,
+        } = config;
         let last_membership = disk_buffer.as_ref().map(|config| LastMembership {
             ring: ring.clone(),
             disk: config.disk.clone(),
@@ -132,6 +144,7 @@ impl Scraper {
             ring,
             tenant,
             user_agent: user_agent.unwrap_or(HeaderValue::from_static("Ringwood")),
+            pacing: Pacing::new(outbox.clone(), delay_buffer, clock.clone(), &registry, &buffering),
             outbox,
             pools: Pools::default(),
             clock,
@@ -242,6 +255,7 @@ impl Scraper {
     /// Like [`Self::drain`]. But if the cluster is away and there is a disk buffer, this returns false, and the scraper goes on until
     /// [`Self::stop`]: no other one takes its targets while the rest of the process shuts down.
     pub async fn drain_unless_away(&self, limit: Duration) -> bool {
+        self.shared.pacing.stop_delaying();
         self.membership.stop();
         if self.shared.clock.timeout(limit, self.membership.wait()).await.is_some() {
             self.shared.outbox.drain(limit).await;

@@ -34,6 +34,9 @@ impl Health {
     }
 }
 
+/// A scrape that is stored within this time in ms has not waited for a rate limit.
+const UNDELAYED_MS: i64 = 2000;
+
 /// The result of the last scrape of a target by this scraper.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ScrapeStatus {
@@ -43,6 +46,8 @@ pub struct ScrapeStatus {
     pub last_error: String,
     /// Why shards refuse series of the target, by part. The target is up nevertheless.
     pub refusals: BTreeMap<u32, String>,
+    /// Why scrapes of the target are stored late; empty if they are not.
+    pub delay: String,
     /// Its start, in ms since the epoch; `None` if there was none.
     pub last_scrape_ms: Option<i64>,
     /// Its duration.
@@ -52,14 +57,21 @@ pub struct ScrapeStatus {
 }
 
 impl ScrapeStatus {
-    /// The error of the last scrape, or else why series are refused; empty if neither.
+    /// The error of the last scrape, or else why series are refused or delayed; empty if none of these.
     pub fn problem(&self) -> String {
-        let refusal = self.refusals.values().next().filter(|_| self.last_error.is_empty());
-        refusal.map_or_else(|| self.last_error.clone(), |why| format!("some series are not stored: {why}"))
+        match self.refusals.values().next() {
+            _ if !self.last_error.is_empty() => self.last_error.clone(),
+            Some(why) => format!("some series are not stored: {why}"),
+            None if !self.delay.is_empty() => format!("samples are delayed: {}", self.delay),
+            None => String::new(),
+        }
     }
 
     /// Notes the answer to a stored part of a scrape. A shard tries refused series again only in some scrapes.
-    pub(crate) fn note_stored(&mut self, part: u32, answer: &RecordAnswer) {
+    pub(crate) fn note_stored(&mut self, part: u32, answer: &RecordAnswer, waited_ms: i64) {
+        if answer.delay_ms > 0 || waited_ms <= UNDELAYED_MS {
+            self.delay.clone_from(&answer.delay_reason);
+        }
         if answer.refused_series > 0 {
             self.refusals.insert(part, answer.reason.clone());
         } else if !answer.lacks_series {

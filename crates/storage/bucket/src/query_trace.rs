@@ -2,6 +2,10 @@
 //!
 //! Queries share open blocks, so the trace of a query travels with its task, not with the reader.
 
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
+
 use futures::{StreamExt, stream};
 use series::{QueryError, SeriesStream, Trace, Work};
 
@@ -12,13 +16,23 @@ tokio::task_local! {
 /// Adds the reads of a selection, and those of the stream that it returns, to a trace.
 ///
 /// # Errors
-/// That of the selection.
+/// That of the selection. Both fail as soon as the query has read more than its limit.
 pub async fn traced(
     trace: Trace,
     select: impl Future<Output = Result<SeriesStream, QueryError>>,
 ) -> Result<SeriesStream, QueryError> {
-    let mut series = TRACE.scope(trace.clone(), select).await?;
-    Ok(stream::poll_fn(move |context| TRACE.sync_scope(trace.clone(), || series.poll_next_unpin(context))).boxed())
+    let mut select = pin!(select);
+    let mut series = poll_fn(|context| poll_traced(&trace, || select.as_mut().poll(context))?).await?;
+    let polled = stream::poll_fn(move |context| {
+        poll_traced(&trace, || series.poll_next_unpin(context)).unwrap_or_else(|error| Poll::Ready(Some(Err(error))))
+    });
+    Ok(polled.boxed())
+}
+
+fn poll_traced<T>(trace: &Trace, poll: impl FnOnce() -> Poll<T>) -> Result<Poll<T>, QueryError> {
+    trace.check_bucket_bytes(0)?;
+    let polled = TRACE.sync_scope(trace.clone(), poll);
+    trace.check_bucket_bytes(0).map(|()| polled)
 }
 
 /// Adds the reads of other work of a query to its trace.

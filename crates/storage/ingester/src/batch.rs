@@ -15,6 +15,7 @@ use shard::ShardMachine;
 use stdx::{Clock, Tasks};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
+use transport::{RECEIVERS, RULERS, without_tenant};
 
 use crate::budget::{Admitted, MemoryBudget, Reservation};
 use crate::loads::{Loads, slot_of};
@@ -180,13 +181,17 @@ impl Batching {
                 let (loads, admitted, quotas) = (self.loads.clone(), self.admitted.clone(), self.quotas.clone());
                 self.tasks.spawn("shard-entry", async move {
                     let answers = outcome.await.map(|done| {
-                        let answers = decode_answers(done.answer);
+                        let mut answers = decode_answers(done.answer);
                         room.shrink_to(answers.iter().map(|answer| u64::from(answer.new_series)).sum());
                         admitted.committed(done.log_index, room);
                         loads.count(&slots, &answers);
-                        let mut rest = &answers[..];
-                        for (tenant, count) in &tenants {
-                            quotas.note(tenant, rest.split_off(..*count).unwrap_or_default());
+                        let mut rest = &mut answers[..];
+                        for Run { tenant, is_scraped, records } in &tenants {
+                            let answers = rest.split_off_mut(..*records).unwrap_or_default();
+                            quotas.note(tenant, answers);
+                            if *is_scraped {
+                                quotas.pace_scrapes(tenant, answers);
+                            }
                         }
                         answers
                     });
@@ -249,13 +254,21 @@ fn verdict(
     })
 }
 
-/// The tenants of records, each with the number of its consecutive records.
-fn runs_of_tenants<'a>(records: impl Iterator<Item = &'a entry::Record>) -> Vec<(String, usize)> {
-    let mut runs: Vec<(String, usize)> = Vec::new();
+/// Consecutive records of one tenant.
+struct Run {
+    tenant: String,
+    /// Whether they come from scrapers, and not from receivers or rulers.
+    is_scraped: bool,
+    records: usize,
+}
+
+fn runs_of_tenants<'a>(records: impl Iterator<Item = &'a entry::Record>) -> Vec<Run> {
+    let mut runs: Vec<Run> = Vec::new();
     for record in records {
+        let is_scraped = ![RECEIVERS, RULERS].contains(&without_tenant(&record.ring));
         match runs.last_mut() {
-            Some((tenant, count)) if *tenant == record.tenant => *count += 1,
-            _ => runs.push((record.tenant.clone(), 1)),
+            Some(run) if run.tenant == record.tenant && run.is_scraped == is_scraped => run.records += 1,
+            _ => runs.push(Run { tenant: record.tenant.clone(), is_scraped, records: 1 }),
         }
     }
     runs

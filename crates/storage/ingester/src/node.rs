@@ -277,7 +277,7 @@ impl Ingester {
             campaign_after_disconnect(lost, meta_group.clone(), replicas.clone()),
         );
         env.tasks.spawn_until_stopped("shard-map", replicas.clone().follow_map());
-        env.tasks.spawn_until_stopped("tenant-usage", usage::follow(replicas.clone()));
+        env.tasks.spawn_until_stopped("tenant-usage", usage::follow(replicas.clone(), service.clone()));
         let bucket = BucketStatus::default();
         let asking = bucket.clone().follow(env.bucket.clone(), identity.node, bootstrap.incarnation, env.clock.clone());
         env.tasks.spawn_until_stopped("bucket-probe", asking);

@@ -3,9 +3,11 @@
 //! The leader of a shard writes the limits into its entries. When a shard lacks room, its leader asks the leader of the tenant's home
 //! shard for a [`round`], which takes the [`steps`] in all shards of the tenant.
 
+mod counters;
 mod divide;
 mod rate;
 mod round;
+mod scrapes;
 mod service;
 mod steps;
 pub(crate) mod usage;
@@ -20,15 +22,17 @@ use parking_lot::Mutex;
 use proto::entry::record::Record as Body;
 use proto::{entry, quota};
 use record::SeriesLimits;
-use stdx::{Clock, Tasks};
+use stdx::{Account, Clock, Tasks};
 use telemetry::{Counter, Family, Registry};
-use tenant_settings::{Settings, Tenants};
+use tenant_settings::{Activity, Settings, Tenants};
 use xxhash_rust::xxh3::Xxh3;
 
 pub(crate) use self::service::QuotaService;
 
-use self::rate::Rates;
+use self::counters::{Counters, Counts};
+use self::rate::{Rates, Samples};
 use self::round::Coordinators;
+use self::scrapes::Scrapes;
 use self::usage::Usage;
 
 /// How long a node waits for a round that it has asked for.
@@ -50,8 +54,8 @@ struct Inner {
     coordinators: Coordinators,
     rates: Rates,
     usage: Usage,
-    stored_samples: Family<[(&'static str, String); 1], Counter>,
-    refused_series: Family<[(&'static str, String); 2], Counter>,
+    scrapes: Scrapes,
+    counters: Counters,
     rounds: Family<[(&'static str, &'static str); 1], Counter>,
 }
 
@@ -64,16 +68,10 @@ enum Asking {
 
 impl Quotas {
     pub(crate) fn new(tenants: Tenants, client: Client, clock: Clock, tasks: Tasks, registry: &Registry) -> Self {
-        let help = "Samples of each tenant that the shards which this node leads have stored.";
-        let stored_samples = registry.register_family("tenant_stored_samples", help, ["tenant"], Family::default());
-        let help =
-            "How often a limit of a tenant has refused series in the shards that this node leads, by its setting.";
-        let refused_series =
-            registry.register_family("tenant_refused_series", help, ["tenant", "limit"], Family::default());
         let help = "Rounds in which this node has divided the series limits of a tenant among its shards, by outcome.";
         let rounds = registry.register_family("tenant_limit_rounds", help, ["outcome"], Family::default());
-        let (asking, coordinators, rates) = Default::default();
-        let usage = Usage::register(registry);
+        let (asking, coordinators, rates, scrapes) = Default::default();
+        let (usage, counters) = (Usage::register(registry), Counters::register(registry));
         Self(Arc::new(Inner {
             tenants,
             client,
@@ -83,8 +81,8 @@ impl Quotas {
             coordinators,
             rates,
             usage,
-            stored_samples,
-            refused_series,
+            scrapes,
+            counters,
             rounds,
         }))
     }
@@ -110,13 +108,14 @@ impl Quotas {
 
     /// Counts the answers to records of a tenant, and asks for a round if the shard needs room.
     pub(crate) fn note(&self, tenant: &str, answers: &[entry::RecordAnswer]) {
-        if let stored @ 1.. = answers.iter().map(|answer| u64::from(answer.stored)).sum() {
-            self.0.stored_samples.get_or_create(&[("tenant", tenant.to_owned())]).inc_by(stored);
-        }
-        for answer in answers.iter().filter(|answer| !answer.limit.is_empty()) {
-            let labels = [("tenant", tenant.to_owned()), ("limit", answer.limit.clone())];
-            self.0.refused_series.get_or_create(&labels).inc_by(answer.refused_series.into());
-        }
+        self.count(tenant, |counts| {
+            for answer in answers {
+                counts.stored_samples += u64::from(answer.stored);
+                if !answer.limit.is_empty() {
+                    *counts.refused_series.entry(answer.limit.clone()).or_default() += u64::from(answer.refused_series);
+                }
+            }
+        });
         if let Some(tenant) = answers.iter().any(|answer| answer.needs_room).then(|| TenantId::new(tenant)).flatten() {
             let mut asking = self.0.asking.lock();
             if let Some(known) = asking.get_mut(&tenant) {
@@ -165,9 +164,30 @@ impl Quotas {
         }
     }
 
-    /// Counts pushed samples of a tenant. Returns how long it is above its rate; zero: the samples may be stored.
-    pub(crate) fn take_rate(&self, tenant: &TenantId, samples: u64) -> Duration {
-        self.0.rates.take(tenant, &self.0.tenants.of(tenant), samples, self.0.clock.now())
+    /// Counts samples of a tenant. Returns how long it is above its rate; zero: pushed samples may be stored.
+    fn take_rate(&self, tenant: &TenantId, samples: Samples) -> Duration {
+        let wait = self.0.rates.take(tenant, &self.0.tenants.of(tenant), samples, self.0.clock.now());
+        let is_refused = matches!(samples, Samples::Pushed(_)) && !wait.is_zero();
+        self.count(tenant.as_str(), |counts| counts.rate_limited_pushes += u64::from(is_refused));
+        wait
+    }
+
+    fn count(&self, tenant: &str, change: impl FnOnce(&mut Counts)) {
+        self.0.tenants.accounts().note_active(tenant);
+        self.0.counters.change(tenant, change);
+    }
+
+    /// The account for the reads of a tenant.
+    pub(crate) fn account(&self, tenant: &TenantId) -> Account {
+        self.0.tenants.accounts().of(tenant, Activity::Queries)
+    }
+
+    /// Forgets the tenants that are no longer active.
+    fn forget_idle_tenants(&self) {
+        let is_active = |tenant: &str| self.0.tenants.accounts().is_active(tenant);
+        self.0.counters.retain(is_active);
+        self.0.rates.retain(is_active);
+        self.0.scrapes.retain(is_active);
     }
 }
 

@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 
-use futures::Stream;
 use futures::future::{self, join_all};
+use futures::{FutureExt, Stream};
 use head::{HeadView, IsWanted};
 use model::{MatchOp, Matcher, ShardId, TenantId, TimeRange, Timestamp};
 use proto::select;
@@ -75,10 +75,12 @@ impl Select for SelectService {
         }
         let (sender, frames) = mpsc::channel(FRAMES);
         let (replicas, scope) = (self.0.clone(), Arc::new(scope));
-        match request.merges {
-            true => self.0.tasks().spawn_until_stopped("select", merged::select(replicas, request, scope, sender)),
-            false => self.0.tasks().spawn_until_stopped("select", select(replicas, request, scope, sender)),
+        let account = self.0.quotas().account(&scope.tenant).asked_by(request.is_heavy);
+        let answering = match request.merges {
+            true => merged::select(replicas, request, scope, sender).boxed(),
+            false => select(replicas, request, scope, sender).boxed(),
         };
+        self.0.tasks().spawn_until_stopped("select", account.run(answering));
         Ok(Response::new(Box::pin(ReceiverStream::new(frames))))
     }
 
@@ -138,7 +140,8 @@ impl Select for SelectService {
         let selectors = selectors.collect::<Result<Vec<_>, Status>>()?;
         let (_, view) = self.view(ShardId(request.shard), consistency).await?;
         let times = request.start_ms..=request.end_ms;
-        let found = self.0.reading().run(move || view.exemplars(&tenant, &selectors, times)).await;
+        let account = self.0.quotas().account(&tenant);
+        let found = account.run(self.0.reading().run(move || view.exemplars(&tenant, &selectors, times))).await;
         Ok(Response::new(exemplars::reply(found, request.limit_bytes)))
     }
 }
@@ -151,9 +154,9 @@ impl SelectService {
     ) -> Result<Response<select::LabelsReply>, Status> {
         let consistency = consistency_of(request.consistency());
         let scope = scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency)?;
-        let scope = Arc::new(scope);
+        let (account, scope) = (self.0.quotas().account(&scope.tenant), Arc::new(scope));
         if request.merges {
-            return Ok(Response::new(merged::labels(&self.0, request, scope, read).await));
+            return Ok(Response::new(account.run(merged::labels(&self.0, request, scope, read)).await));
         }
         let form = labels::ReplyFormat::of(&request);
         let shards = request.shards.iter().map(|shard| {
@@ -179,7 +182,7 @@ impl SelectService {
                 form.reply(*shard, header, texts)
             }
         });
-        Ok(Response::new(select::LabelsReply { shards: join_all(shards).await }))
+        Ok(Response::new(select::LabelsReply { shards: account.run(join_all(shards)).await }))
     }
 
     async fn view(&self, shard: ShardId, consistency: Consistency) -> Result<(u64, ShardView), RpcError> {

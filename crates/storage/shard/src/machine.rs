@@ -304,5 +304,7 @@ fn answer_to_proto(answer: RecordResult) -> entry::RecordAnswer {
         needs_room: answer.needs_room,
         limit: answer.limit.unwrap_or_default().to_owned(),
         lacks_series: answer.lacks_series,
+        delay_ms: 0,
+        delay_reason: String::new(),
     }
 }

@@ -112,7 +112,8 @@ impl Writer {
     async fn check_rate(&self, tenant: &TenantId, samples: usize, rate: f64) -> Result<(), WriteError> {
         let map = self.client.state().shard_map.clone().filter(|_| rate > 0.0 && samples > 0);
         let Some(shard) = map.map(|map| map.home_shard_of(tenant)) else { return Ok(()) };
-        let request = || RateRequest { shard: shard.0, tenant: tenant.to_string(), samples: samples as u64 };
+        let request =
+            || RateRequest { shard: shard.0, tenant: tenant.to_string(), samples: samples as u64, are_stored: false };
         match self
             .client
             .ask_quotas(shard, RATE_LIMIT, |mut leader| async move { leader.take_rate(request()).await })

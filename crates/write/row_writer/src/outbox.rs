@@ -12,7 +12,7 @@ use stdx::{Clock, CpuPool, Tasks};
 
 use crate::disk_buffer::{DiskBuffer, DiskBufferConfig};
 use crate::metrics::DeliveryMetrics;
-use crate::shipment::{PartOrder, Shipment, Shipped, ship_scrape};
+use crate::shipment::{PartOrder, Shipment, Shipped, ship_within};
 use crate::sink::Sink;
 
 /// How long a scrape may wait for its answer in memory, if there is a disk buffer: longer than an election takes. A process
@@ -85,9 +85,20 @@ impl Outbox {
         self.sink.push(tenant, ring, series)
     }
 
-    /// Sends the parts of a scrape: the first ones are being sent, or kept, when this returns.
+    /// Sends the parts of a scrape: the first ones are being sent, or kept, when this returns. They may wait for those of other
+    /// scrapes for a quarter of the interval.
     pub fn send(&self, shipments: Vec<Shipment>, part_order: PartOrder) -> BoxFuture<'static, Vec<Shipped>> {
-        let Some(disk) = self.disk.clone() else { return ship_scrape(self.sink.clone(), shipments, part_order) };
+        let limit = shipments.first().map_or(Duration::ZERO, |shipment| shipment.interval() / 4);
+        self.send_within(shipments, part_order, limit)
+    }
+
+    pub(crate) fn send_within(
+        &self,
+        shipments: Vec<Shipment>,
+        part_order: PartOrder,
+        limit: Duration,
+    ) -> BoxFuture<'static, Vec<Shipped>> {
+        let Some(disk) = self.disk.clone() else { return ship_within(self.sink.clone(), shipments, part_order, limit) };
         let own = shipments.iter().map(|shipment| shipment.size_bytes() as u64).sum();
         if !self.sink.is_ready() || self.waiting_bytes.load(Ordering::Relaxed) + own > disk.memory_limit() {
             disk.begin();
@@ -98,7 +109,7 @@ impl Outbox {
         };
         self.waiting_bytes.fetch_add(own, Ordering::Relaxed);
         let waiting = WaitingBytes { total: self.waiting_bytes.clone(), own };
-        let mut sent = ship_scrape(self.sink.clone(), shipments, part_order);
+        let mut sent = ship_within(self.sink.clone(), shipments, part_order, limit);
         let clock = self.clock.clone();
         async move {
             tokio::select! {

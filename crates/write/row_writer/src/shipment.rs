@@ -181,8 +181,16 @@ impl Shipment {
         Some(pieces)
     }
 
+    pub(crate) fn tenant(&self) -> &TenantId {
+        &self.header.tenant
+    }
+
+    pub(crate) fn interval(&self) -> Duration {
+        Duration::from_millis(self.header.interval_ms.unsigned_abs())
+    }
+
     /// Its outcome.
-    fn shipped(self, delivery: Delivery) -> Shipped {
+    pub(crate) fn shipped(self, delivery: Delivery) -> Shipped {
         let answer = delivery.as_ref().ok();
         let reply = Reply {
             exchange: self.exchange,
@@ -206,17 +214,8 @@ pub fn ship(sink: Arc<dyn Sink>, shipments: Vec<Shipment>, part_order: PartOrder
     ship_within(sink, shipments, part_order, Duration::ZERO)
 }
 
-/// Like [`ship`] for a scrape, whose first parts may wait for those of other scrapes for a quarter of its interval.
-pub(crate) fn ship_scrape(
-    sink: Arc<dyn Sink>,
-    shipments: Vec<Shipment>,
-    part_order: PartOrder,
-) -> BoxFuture<'static, Vec<Shipped>> {
-    let interval_ms = shipments.first().map_or(0, |shipment| shipment.header.interval_ms);
-    ship_within(sink, shipments, part_order, Duration::from_millis(interval_ms.unsigned_abs() / 4))
-}
-
-fn ship_within(
+/// Like [`ship`], but the first parts may wait for other records up to `limit`.
+pub(crate) fn ship_within(
     sink: Arc<dyn Sink>,
     shipments: Vec<Shipment>,
     part_order: PartOrder,

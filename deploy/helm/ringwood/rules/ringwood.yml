@@ -1,4 +1,4 @@
-# Alerts about Ringwood itself. They expect each process to be scraped as job="ringwood"; each has a page in docs/runbooks.
+# Rules about Ringwood itself. They expect each process to be scraped as job="ringwood"; each alert has a page in docs/runbooks.
 groups:
   - name: ringwood
     rules:
@@ -135,6 +135,16 @@ groups:
         annotations:
           summary: "The limit {{ $labels.limit }} refuses new series of tenant {{ $labels.tenant }}."
           runbook: docs/runbooks/RingwoodTenantLimitReached.md
+      - alert: RingwoodTenantRateLimited
+        expr: |
+          sum by (tenant) (increase(ringwood_tenant_rate_limited_pushes_total{job="ringwood"}[2m])) > 0
+            or
+          sum by (tenant) (ringwood_tenant_delayed_samples{job="ringwood"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The limit ingestion_rate delays the samples of tenant {{ $labels.tenant }}."
+          runbook: docs/runbooks/RingwoodTenantRateLimited.md
       - alert: RingwoodTenantsFileInvalid
         expr: ringwood_tenants_file_valid{job="ringwood"} == 0
         for: 5m
@@ -235,3 +245,26 @@ groups:
         annotations:
           summary: "Alerts do not reach the Alertmanager {{ $labels.alertmanager }}."
           runbook: docs/runbooks/RingwoodNotificationsFailing.md
+  # The usage of tenants, divided among the values of their cost_attribution_labels by the share of the series.
+  - name: ringwood-usage
+    rules:
+      - record: tenant_label_value:ringwood_tenant_attributed_series:ratio
+        expr: |
+          sum by (tenant, label, value) (ringwood_tenant_attributed_series{job="ringwood"})
+            / on (tenant) group_left ()
+          (sum by (tenant) (ringwood_tenant_active_series{job="ringwood"}) > 0)
+      - record: tenant_label_value:ringwood_tenant_stored_samples:rate5m
+        expr: |
+          tenant_label_value:ringwood_tenant_attributed_series:ratio
+            * on (tenant) group_left
+          sum by (tenant) (rate(ringwood_tenant_stored_samples_total{job="ringwood"}[5m]))
+      - record: tenant_label_value:ringwood_tenant_bucket_bytes:max
+        expr: |
+          tenant_label_value:ringwood_tenant_attributed_series:ratio
+            * on (tenant) group_left
+          max by (tenant) (ringwood_tenant_bucket_bytes{job="ringwood"})
+      - record: tenant_label_value:ringwood_tenant_cpu_seconds:rate5m
+        expr: |
+          tenant_label_value:ringwood_tenant_attributed_series:ratio
+            * on (tenant) group_left
+          sum by (tenant) (rate(ringwood_tenant_cpu_seconds_total{job="ringwood"}[5m]))

@@ -7,7 +7,8 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use model::{Metadata, TenantId};
 use series::{Consistency, QueryError, Queryable};
-use tenant_settings::Settings;
+use stdx::Account;
+use tenant_settings::{Activity, Settings};
 use usage::Usage;
 
 /// What the routes for queries need of a process.
@@ -30,6 +31,11 @@ pub trait QueryBackend {
     /// The limits and other settings of a tenant.
     fn tenant_settings(&self, _tenant: &TenantId) -> Arc<Settings> {
         Arc::default()
+    }
+
+    /// The account for the CPU time of a tenant's requests.
+    fn account(&self, _tenant: &TenantId, _activity: Activity) -> Account {
+        Account::default()
     }
 
     /// The cost limits of queries, if there are any.

@@ -41,9 +41,10 @@ pub trait RulesBackend {
     }
 
     /// Evaluates the rules that record a metric, and those that they need, from the start of a range on, for a limited time.
+    /// For a user with matchers, only the groups that are bound to the same ones count.
     fn backfill<'a>(
         &'a self,
-        _tenant: &'a TenantId,
+        _user: (&'a TenantId, &'a [Matcher]),
         _metric: &'a str,
         _range: TimeRange,
     ) -> BoxFuture<'a, Result<Backfilled, WriteError>> {

@@ -19,13 +19,14 @@ use hyper::body::Frame;
 use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 use prost::Message;
 use receiver::{OtlpEncoding, Refusal};
+use tenant_settings::Activity;
 
 use super::convert;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::guard::admit;
 use crate::lifecycle::failure;
-use crate::receive::{read_body, store, tenant_of};
+use crate::receive::{read_samples, store, tenant_of};
 
 const EXPORT: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
 const CONTENT_TYPE: &str = "application/grpc";
@@ -92,12 +93,16 @@ async fn export(State(app): State<Arc<App>>, mut request: Parts, body: Body) -> 
     crate::ready::serves(&app).map_err(|why| Status(Code::Unavailable, why.to_string()))?;
     let caller = Caller::from_request_parts(&mut request, &()).await;
     let caller = caller.map_err(|error| Status(Code::InvalidArgument, error.message))?;
-    tenant_of(&caller)?;
-    let (body, charge) = read_body(&app, body).await?;
-    let (message, is_gzip) = unframe(body, &request.headers)?;
-    let (received, charge) = convert(&app, &caller, message, (OtlpEncoding::Protobuf, is_gzip), charge).await?;
+    let account = app.backend.account(tenant_of(&caller)?, Activity::Pushes);
+    account.run(receive(&app, &caller, &request.headers, body)).await
+}
+
+async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Response, Status> {
+    let (body, charge) = read_samples(app, caller, body).await?;
+    let (message, is_gzip) = unframe(body, headers)?;
+    let (received, charge) = convert(app, caller, message, (OtlpEncoding::Protobuf, is_gzip), charge).await?;
     let sent = received.counts.samples + received.counts.histograms + received.rejected;
-    let (stored, faults) = store(&app, &caller, received, &charge).await?;
+    let (stored, faults) = store(app, caller, received, &charge).await?;
     let stored = stored.samples + stored.histograms;
     // Many exporters do not show a partial success.
     if stored == 0 && !faults.is_empty() {

@@ -18,10 +18,14 @@ const QUEUE: &str = "query queue";
 /// The maximum queue length of a tenant: further queries would time out before they run.
 const MAX_WAITING: usize = 1000;
 
+/// Once there are several tenants, each gets a slot only while it has fewer than this many for each free one.
+const SLOTS_PER_FREE_SLOT: usize = 3;
+
 /// Limits the number of concurrent queries. Waiting queries of a tenant run in order of arrival, and tenants take
-/// turns, so that no tenant can block the others.
+/// turns. Busy tenants leave some slots free, so that the queries of the others need not wait for theirs to end.
 pub(crate) struct Gate(Arc<Mutex<Queues>>);
 
+#[derive(Default)]
 struct Queues {
     /// The number of free slots.
     free: usize,
@@ -33,6 +37,10 @@ struct Queues {
     limits: BTreeMap<TenantId, usize>,
     /// The tenants with waiting queries, in the order of their turns.
     rotation: VecDeque<TenantId>,
+    /// The tenant of the first query.
+    first: Option<TenantId>,
+    /// Whether another tenant has sent one since.
+    is_shared: bool,
 }
 
 /// A slot for a running query. When dropped, it is passed to the next waiting query.
@@ -47,8 +55,7 @@ pub(crate) struct Turn {
 impl Gate {
     /// Creates a gate with `width` slots, at least one.
     pub(crate) fn new(width: usize) -> Self {
-        let (waiting, running, limits, rotation) = Default::default();
-        Self(Arc::new(Mutex::new(Queues { free: width.max(1), waiting, running, limits, rotation })))
+        Self(Arc::new(Mutex::new(Queues { free: width.max(1), ..Queues::default() })))
     }
 
     /// Waits for a slot for a tenant that may have `most` of them, and returns the waiting time.
@@ -80,7 +87,10 @@ impl Gate {
     fn try_enter(&self, tenant: &TenantId, most: usize) -> Admission {
         let mut queues = self.0.lock();
         queues.limits.insert(tenant.clone(), most);
-        if queues.free > 0 && queues.has_room(tenant) {
+        if queues.first.get_or_insert_with(|| tenant.clone()) != tenant {
+            queues.is_shared = true;
+        }
+        if queues.free > 0 && queues.has_room(tenant, queues.free) {
             queues.free -= 1;
             *queues.running.entry(tenant.clone()).or_default() += 1;
             return Admission::Passed(Pass(Some(self.0.clone()), tenant.clone()));
@@ -107,8 +117,11 @@ enum Admission {
 }
 
 impl Queues {
-    fn has_room(&self, tenant: &TenantId) -> bool {
-        self.running.get(tenant).is_none_or(|running| self.limits.get(tenant).is_none_or(|most| running < most))
+    /// Whether a tenant may take one of `free` slots.
+    fn has_room(&self, tenant: &TenantId, free: usize) -> bool {
+        let Some(running) = self.running.get(tenant) else { return true };
+        let leaves_enough = !self.is_shared || *running < free.saturating_mul(SLOTS_PER_FREE_SLOT);
+        leaves_enough && self.limits.get(tenant).is_none_or(|most| running < most)
     }
 
     /// Counts the end of a running query.
@@ -125,7 +138,7 @@ impl Queues {
 
     /// The next query, which counts as running: the oldest waiting one of the first tenant in turn that is below its limit.
     fn next(&mut self) -> Option<(TenantId, oneshot::Sender<Pass>)> {
-        while let Some(at) = self.rotation.iter().position(|tenant| self.has_room(tenant)) {
+        while let Some(at) = self.rotation.iter().position(|tenant| self.has_room(tenant, self.free + 1)) {
             let tenant = self.rotation.remove(at).expect("it was found");
             let Some(queue) = self.waiting.get_mut(&tenant) else { continue };
             let call = loop {
@@ -212,6 +225,18 @@ mod tests {
             order.push(waiting.remove(at).0);
         }
         assert_eq!(order, ["a", "b", "c", "a", "b", "a"]);
+    }
+
+    #[test]
+    fn busy_tenants_leave_slots_free_once_there_are_several() {
+        let gate = Gate::new(20);
+        let fill = |name: &str| {
+            let admissions = std::iter::repeat_with(|| gate.try_enter(&tenant(name), usize::MAX));
+            admissions.take_while(|it| matches!(it, Admission::Passed(_))).collect::<Vec<_>>()
+        };
+        assert_eq!(fill("a").len(), 20);
+        let all = [fill("b"), fill("a"), fill("c")];
+        assert_eq!(all.each_ref().map(Vec::len), [15, 4, 1]);
     }
 
     #[tokio::test]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use engine::{CostLimits, Query, QueryRequest};
 use model::format_duration;
 use promql::{Descend, Expr};
-use series::QueryError;
+use series::{Budget, QueryError, Trace};
 use tenant_settings::{BlockedQuery, Settings};
 
 use crate::app::App;
@@ -33,6 +33,12 @@ impl Limits {
     pub(crate) fn memory_bytes(&self) -> u64 {
         let own = self.lowest(|it| it.max_estimated_memory_consumption_per_query.0);
         own.map_or(self.server_memory_bytes, |own| own.min(self.server_memory_bytes))
+    }
+
+    /// The budget for the memory of a query, and for its bytes from the bucket.
+    pub(crate) fn budget(&self, trace: Trace) -> Budget {
+        let bucket_bytes = self.lowest(|it| it.max_bucket_bytes_per_query.0).unwrap_or(0);
+        Budget::traced(self.memory_bytes(), trace.with_max_bucket_bytes(bucket_bytes))
     }
 
     /// The most queries of the first tenant that run at once.

@@ -32,6 +32,10 @@ impl QueryBackend for ProcessBackend {
         self.tenants.of(tenant)
     }
 
+    fn account(&self, tenant: &TenantId, activity: tenant_settings::Activity) -> stdx::Account {
+        self.tenants.accounts().of(tenant, activity)
+    }
+
     fn metadata<'a>(
         &'a self,
         tenant: &'a TenantId,

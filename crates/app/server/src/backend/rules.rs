@@ -43,11 +43,11 @@ impl RulesBackend for ProcessBackend {
 
     fn backfill<'a>(
         &'a self,
-        tenant: &'a TenantId,
+        user: (&'a TenantId, &'a [model::Matcher]),
         metric: &'a str,
         range: TimeRange,
     ) -> BoxFuture<'a, Result<Backfilled, WriteError>> {
-        self.backfill_rules(tenant, metric, range).boxed()
+        self.backfill_rules(user, metric, range).boxed()
     }
 
     fn alertmanagers(&self, tenant: Option<&TenantId>) -> Alertmanagers {

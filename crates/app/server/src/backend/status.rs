@@ -90,12 +90,7 @@ impl StatusBackend for ProcessBackend {
     }
 
     fn bytes_by_tenant(&self) -> BTreeMap<TenantId, u64> {
-        let (state, mut sums) = (self.client.state(), BTreeMap::new());
-        let runs = state.runs.manifests().map(|manifest| (&manifest.tenant, manifest.size_bytes));
-        for (tenant, bytes) in runs.chain(state.blocks.values().map(|block| (&block.tenant, block.size_bytes))) {
-            *sums.entry(tenant.clone()).or_default() += bytes;
-        }
-        sums
+        self.client.state().bytes_by_tenant()
     }
 
     fn config_yaml(&self) -> String {

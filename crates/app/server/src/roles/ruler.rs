@@ -98,6 +98,7 @@ impl RulerRole {
             state,
             engine: engines(process, services),
             query_memory: flags.query.memory_limit,
+            settings: services.tenants.clone(),
             storage: Arc::new(move |tenant, consistency, batch| match batch {
                 Some(metrics) => querier.storage_for(tenant, consistency, metrics),
                 None => querier.storage(tenant, consistency),

@@ -51,6 +51,7 @@ impl ScraperRole {
                 memory: flags.scrape.buffer,
                 disk: Arc::new(RealDisk),
             }),
+            delay_buffer: stdx::ByteSize(flags.scrape.buffer.bytes() / 2),
         };
         let environment = Environment {
             cluster: Arc::new(client.clone()),

@@ -62,6 +62,7 @@ struct World {
 
 /// A running ruler.
 struct Running {
+    settings: tenant_settings::Tenants,
     ruler: Ruler,
     tasks: Tasks,
     registry: Registry,
@@ -123,19 +124,21 @@ impl World {
             optional_metrics: Some(model::Matcher::equal("__name__", "optional_errors")),
         };
         let (storage, engine) = (self.storage.clone(), self.engine());
+        let settings = tenant_settings::Tenants::default();
         let environment = Environment {
             cluster: self.cluster.clone(),
             sink: self.storage.clone(),
             state: SharedState::new(self.meta.clone(), &self.bucket, CpuPool::inline(), clock.clone()),
             engine: Box::new(move |_| engine.clone()),
             query_memory: ByteSize(64 << 20),
+            settings: settings.clone(),
             storage: Arc::new(move |tenant, consistency, _| storage.read(tenant, consistency)),
             notifiers: Notifiers::new(notifier, TenantId::default()),
             clock,
             registry: registry.clone(),
             tasks: tasks.clone(),
         };
-        let running = Running { ruler: Ruler::start(config, environment), tasks, registry };
+        let running = Running { ruler: Ruler::start(config, environment), tasks, registry, settings };
         running.load(&format!("{{name: g, rules: [{rules}]}}"));
         running
     }

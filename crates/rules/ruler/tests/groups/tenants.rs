@@ -10,6 +10,7 @@ use rules::{Context, Group, Restriction};
 use series::Consistency;
 use shared_state::{Key, MemoryMeta, SharedState, Space};
 use stdx::CpuPool;
+use tenant_settings::{Document, Stored};
 
 use crate::storage::{AWAY, SLOW};
 use crate::{Running, World, defaults, parse};
@@ -102,6 +103,23 @@ async fn slow_rules_and_unreadable_storage_of_a_tenant_delay_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_query_limits_of_a_tenant_apply_to_its_rules() {
+    let rules = "{record: m, expr: 'vector(1)', labels: {a: x}}, {record: m, expr: 'vector(1)', labels: {a: y}}, \
+                 {record: all, expr: sum(m)}";
+    let (world, file) = (World::new(), Document::parse(b"overrides: {a: {max_fetched_series_per_query: 1}}").unwrap());
+    let running = world.start(rules, Duration::ZERO);
+    running.settings.set(&Stored { file, ..Stored::default() });
+    load(&running, "a", group(rules));
+    world.sleep(1).await;
+    let error = |name| running.ruler.groups(&tenant(name))[0].rules[2].last_error.clone();
+    assert!(
+        error("anonymous").is_empty() && error("a").contains("max_fetched_series_per_query is 1"),
+        "{}",
+        error("a")
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn matchers_bind_what_rules_read_write_and_restore() {
     let world = World::new();
     let running = world.start("", Duration::ZERO);
@@ -123,6 +141,9 @@ async fn matchers_bind_what_rules_read_write_and_restore() {
         alerts.into_iter().find(|alert| alert["labels"]["alertname"] == "A").unwrap()
     };
     assert_eq!(sent("x")["annotations"]["seen"], "1");
+    let backfills =
+        |user, metric| running.ruler.backfill(&tenant("a"), &team(user), metric, model::TimeRange::ALL).is_ok();
+    assert_eq!([backfills("x", "total"), backfills("y", "total"), backfills("x", "m")], [true, false, false]);
     // The same rules of another team neither show nor resolve the saved alerts of the first one.
     running.kill().await;
     let running = world.start("", Duration::ZERO);

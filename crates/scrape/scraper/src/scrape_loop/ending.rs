@@ -65,7 +65,7 @@ impl ScrapeLoop {
             return self.send(stamp, records(known), PartOrder::Together);
         }
         // Part 0 of a whole target has all continued series, whichever of them it has to spare.
-        let first = self.shared.outbox.send(records(1), PartOrder::Together);
+        let first = self.shared.pacing.send(records(1), PartOrder::Together);
         let mut orders = self.orders.clone();
         let shipped = tokio::select! {
             shipped = self.settle_during(first) => shipped,

@@ -93,6 +93,7 @@ impl World {
             version: "1.2.3".to_owned(),
             journal: Some(self.folder.path().join(name)),
             disk_buffer: None,
+            delay_buffer: stdx::ByteSize::mib(64),
         };
         let environment = Environment {
             cluster: self.cluster.clone(),

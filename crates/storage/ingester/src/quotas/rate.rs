@@ -12,15 +12,28 @@ use tokio::time::Instant;
 const BURST_SECONDS: f64 = 10.0;
 /// The longest wait that is reported.
 const LONGEST_WAIT: Duration = Duration::from_secs(3600);
+/// Scraped samples beyond the burst count up to those of this many seconds, or to [`LEAST_DEBT`] if that is more. Scrapers deliver
+/// the backlog of an outage at once, and the newest samples must not wait for as long again.
+const DEBT_SECONDS: f64 = 60.0;
+const LEAST_DEBT: f64 = 100_000.0;
 
-/// For each tenant, how many samples it has pushed above its rate, and when.
+/// For each tenant, how many samples it has sent above its rate, and when.
 #[derive(Default)]
 pub(super) struct Rates(Mutex<BTreeMap<TenantId, (f64, Instant)>>);
 
+/// Samples for a rate limit.
+#[derive(Clone, Copy)]
+pub(super) enum Samples {
+    /// They are refused while the tenant is above its rate.
+    Pushed(u64),
+    /// They are stored already.
+    Scraped(u64),
+}
+
 impl Rates {
-    /// Counts samples, unless the tenant has used its burst up: then it returns how long that lasts. A request that is larger than
-    /// the rest of the burst passes, and delays the next ones. So none waits forever.
-    pub(super) fn take(&self, tenant: &TenantId, settings: &Settings, samples: u64, now: Instant) -> Duration {
+    /// Counts samples, and returns how long the tenant has used its burst up. A push that is larger than the rest of the burst
+    /// passes, and delays the next ones. So none waits forever.
+    pub(super) fn take(&self, tenant: &TenantId, settings: &Settings, samples: Samples, now: Instant) -> Duration {
         let (rate, mut all) = (settings.ingestion_rate, self.0.lock());
         if rate <= 0.0 {
             all.remove(tenant);
@@ -31,12 +44,27 @@ impl Rates {
         let (excess, since) = all.entry(tenant.clone()).or_insert((0.0, now));
         *excess = (*excess - rate * now.duration_since(*since).as_secs_f64()).max(0.0);
         *since = now;
-        if *excess >= burst {
-            let wait = Duration::try_from_secs_f64((*excess - burst) / rate).unwrap_or(LONGEST_WAIT);
-            return wait.clamp(Duration::from_millis(1), LONGEST_WAIT);
+        match samples {
+            Samples::Scraped(count) => {
+                let most = burst + LEAST_DEBT.max(rate * DEBT_SECONDS);
+                *excess = (*excess + count as f64).min(most.max(*excess));
+            }
+            Samples::Pushed(count) if *excess < burst => {
+                *excess += count as f64;
+                return Duration::ZERO;
+            }
+            Samples::Pushed(_) => {}
         }
-        *excess += samples as f64;
-        Duration::ZERO
+        if *excess < burst {
+            return Duration::ZERO;
+        }
+        let wait = Duration::try_from_secs_f64((*excess - burst) / rate).unwrap_or(LONGEST_WAIT);
+        wait.clamp(Duration::from_millis(1), LONGEST_WAIT)
+    }
+
+    /// Forgets the other tenants.
+    pub(super) fn retain(&self, keep: impl Fn(&str) -> bool) {
+        self.0.lock().retain(|tenant, _| keep(tenant.as_str()));
     }
 }
 
@@ -50,11 +78,20 @@ mod tests {
         let (rates, tenant, start) = (Rates::default(), TenantId::default(), stdx::Clock::system().now());
         let (mut now, mut passed) = (start, 0);
         while passed < 10 {
-            let wait = rates.take(&tenant, &settings, 1000, now);
+            let wait = rates.take(&tenant, &settings, Samples::Pushed(1000), now);
             passed += u32::from(wait.is_zero());
             now += wait;
         }
         assert_eq!((now - start).as_secs(), (9 * 1000 - 500) / 100);
-        assert_eq!(rates.take(&TenantId::new("other").unwrap(), &settings, 1000, now), Duration::ZERO);
+        assert_eq!(rates.take(&TenantId::new("other").unwrap(), &settings, Samples::Pushed(1000), now), Duration::ZERO);
+    }
+
+    #[test]
+    fn scraped_samples_delay_pushes_and_a_backlog_does_for_a_minute() {
+        let settings = Settings { ingestion_rate: 10_000.0, ..Settings::default() };
+        let (rates, tenant, now) = (Rates::default(), TenantId::default(), stdx::Clock::system().now());
+        let samples =
+            [Samples::Scraped(90_000), Samples::Scraped(30_000), Samples::Pushed(1), Samples::Scraped(1 << 40)];
+        assert_eq!(samples.map(|samples| rates.take(&tenant, &settings, samples, now).as_secs()), [0, 2, 2, 60]);
     }
 }

@@ -8,6 +8,7 @@ use proto::quota::quotas_server::Quotas;
 use tonic::{Request, Response, Status};
 use transport::{RECEIVERS, check_writer};
 
+use super::rate::Samples;
 use super::{round, steps};
 use crate::replicas::Replicas;
 use crate::slots;
@@ -50,7 +51,9 @@ impl Quotas for QuotaService {
         let (_, sender, request) = request.into_parts();
         check_writer(&sender, RECEIVERS, &request.tenant)?;
         slots::led(&self.0, ShardId(request.shard))?;
-        let wait = self.0.quotas().take_rate(&steps::tenant_of(&request.tenant)?, request.samples);
+        let samples =
+            if request.are_stored { Samples::Scraped(request.samples) } else { Samples::Pushed(request.samples) };
+        let wait = self.0.quotas().take_rate(&steps::tenant_of(&request.tenant)?, samples);
         Ok(Response::new(quota::RateReply { wait_ms: wait.as_millis() as u64 }))
     }
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use head::{Census, EarlierSeries, HeadView, SegmentError};
-use model::{ShardId, Slot, TenantId};
+use meta::MetaService;
+use model::{METRIC_NAME, ShardId, Slot, TenantId};
 use parking_lot::Mutex;
 use ring::TenantSlots;
 use telemetry::Registry;
@@ -25,6 +26,10 @@ const GROWTH_WINDOW: Duration = Duration::from_secs(600);
 /// The most values of a label for which a shard reports the series. The others are reported together.
 const MAX_ATTRIBUTED_VALUES: usize = 200;
 const OTHER_VALUES: &str = "__overflow__";
+/// For the limit of each metric, a shard reports this many of its largest ones, ...
+const LARGEST_METRICS: usize = 10;
+/// ... unless they would use less than this share of it if they were as large in all shards.
+const SMALL_METRIC: f64 = 0.05;
 
 /// The usage of the shards that this node leads.
 pub(super) struct Usage {
@@ -40,6 +45,7 @@ struct Measured {
     limits: BTreeMap<[String; 3], u64>,
     growing: BTreeMap<[String; 3], u64>,
     attributed: BTreeMap<[String; 3], u64>,
+    bucket_bytes: BTreeMap<[String; 1], u64>,
 }
 
 /// What is known of the past of a tenant in a shard.
@@ -97,6 +103,8 @@ impl Usage {
         register(registry, &measured, ("tenant_attributed_series", help, ["tenant", "label", "value"]), |it| {
             &it.attributed
         });
+        let help = "Bytes of each tenant in the bucket, on the leader of meta.";
+        register(registry, &measured, ("tenant_bucket_bytes", help, ["tenant"]), |it| &it.bucket_bytes);
         Self { measured, histories: Mutex::default() }
     }
 
@@ -131,7 +139,7 @@ impl Usage {
 }
 
 /// Keeps the metrics current. Never returns.
-pub(crate) async fn follow(replicas: Arc<Replicas>) {
+pub(crate) async fn follow(replicas: Arc<Replicas>, meta: MetaService) {
     let usage = &replicas.quotas().0.usage;
     loop {
         replicas.clock().sleep_about(INTERVAL).await;
@@ -143,7 +151,12 @@ pub(crate) async fn follow(replicas: Arc<Replicas>) {
                 measured = measure(&replicas, &replica, (HeadView::clone(&view), tenant), measured).await;
             }
         }
+        if let Some(Ok(state)) = replicas.clock().timeout(INTERVAL, meta.leader_state()).await {
+            let bytes = state.bytes_by_tenant().into_iter();
+            measured.bucket_bytes = bytes.map(|(tenant, bytes)| ([tenant.to_string()], bytes)).collect();
+        }
         usage.histories.lock().retain(|key, _| seen.contains(key));
+        replicas.quotas().forget_idle_tenants();
         *usage.measured.lock() = measured;
     }
 }
@@ -159,15 +172,18 @@ async fn measure(
     let (settings, shard) = (quotas.0.tenants.of(tenant), replica.shard);
     let idle = settings.active_series_idle_timeout;
     let (has_moved, earlier) = quotas.0.usage.history(shard, tenant, &view, idle, now);
-    let map = quotas.0.client.state().shard_map.clone().filter(|_| has_moved);
-    let own =
-        map.map(|map| (map.slots_of(tenant.as_str()), slots_by_shard(&map, tenant).remove(&shard).unwrap_or_default()));
+    let map = quotas.0.client.state().shard_map.clone();
+    let limits_metrics = settings.max_global_series_per_metric > 0;
+    let shards = map.as_ref().filter(|_| limits_metrics).map_or(1, |map| slots_by_shard(map, tenant).len());
+    let own = map
+        .filter(|_| has_moved)
+        .map(|map| (map.slots_of(tenant.as_str()), slots_by_shard(&map, tenant).remove(&shard).unwrap_or_default()));
     let since_ms = replicas.clock().wall_ms().saturating_sub(idle_ms(&settings));
     let activity = Activity { tenant: tenant.clone(), since_ms, own };
     let measuring = replicas.reading().run(move || {
         match activity.census(&view) {
             Ok(active) => {
-                measured.add(activity.tenant.as_str(), &settings, &active, &earlier);
+                measured.add(activity.tenant.as_str(), &settings, (&active, &earlier), shards);
                 if settings.limits_series() {
                     quotas.0.usage.remember((shard, activity.tenant), &active, now);
                 }
@@ -180,7 +196,7 @@ async fn measure(
 }
 
 impl Measured {
-    fn add(&mut self, tenant: &str, settings: &Settings, active: &Census, earlier: &EarlierSeries) {
+    fn add(&mut self, tenant: &str, settings: &Settings, (active, earlier): (&Census, &EarlierSeries), shards: usize) {
         let key = |second: &str, third: &str| [tenant, second, third].map(str::to_owned);
         *self.active.entry([tenant.to_owned()]).or_default() += active.count();
         let total = Some(settings.max_global_series_per_user).filter(|limit| *limit > 0);
@@ -188,7 +204,10 @@ impl Measured {
         let selectors = limited_selectors(settings).map(|(selector, limit)| {
             (key("max_global_series_per_selector", &selector.text), limit, active.matching(&selector.matchers).count())
         });
-        for (key, limit, count) in total.into_iter().chain(selectors) {
+        let of_metric = settings.max_global_series_per_metric;
+        let metrics = largest_metrics(active, of_metric, shards).into_iter();
+        let metrics = metrics.map(|(name, count)| (key("max_global_series_per_metric", name), of_metric, count));
+        for (key, limit, count) in total.into_iter().chain(selectors).chain(metrics) {
             self.limits.insert(key.clone(), limit);
             *self.limited.entry(key).or_default() += count;
         }
@@ -205,4 +224,16 @@ impl Measured {
             }
         }
     }
+}
+
+/// The metrics of one of a tenant's shards that may be near their limit, with their series.
+fn largest_metrics(active: &Census, limit: u64, shards: usize) -> Vec<(&str, u64)> {
+    if limit == 0 {
+        return Vec::new();
+    }
+    let is_large = |(_, count): &(&str, u64)| (count * shards as u64) as f64 >= limit as f64 * SMALL_METRIC;
+    let mut metrics: Vec<_> = active.by_value(METRIC_NAME).filter(is_large).collect();
+    metrics.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+    metrics.truncate(LARGEST_METRICS);
+    metrics
 }

@@ -4,4 +4,5 @@
 
 mod growth;
 mod outage;
+mod pacing;
 mod target;

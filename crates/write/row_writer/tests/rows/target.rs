@@ -16,11 +16,19 @@ pub(crate) struct Target {
     pub(crate) layouts: TargetRows,
     /// Whether the samples of results have timestamps of their own, which are those of their ticks minus a second.
     pub(crate) has_timestamps: bool,
+    pub(crate) tenant: TenantId,
 }
 
 impl Target {
     pub(crate) fn new(id: u128, interval_ms: i64, layouts: TargetRows) -> Self {
-        Self { id: TargetId(id), interval_ms, instance: format!("i{id}"), layouts, has_timestamps: false }
+        Self {
+            id: TargetId(id),
+            interval_ms,
+            instance: format!("i{id}"),
+            layouts,
+            has_timestamps: false,
+            tenant: TenantId::default(),
+        }
     }
 
     /// The shipments of a tick with this result or without one, and the number of new series.
@@ -50,7 +58,7 @@ impl Target {
         let header = Header {
             ring: RingName::default(),
             feature_level: 0,
-            tenant: TenantId::default(),
+            tenant: self.tenant.clone(),
             target: self.id,
             owner_epoch: 1,
             interval_ms: self.interval_ms,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Backfilled, WriteError};
-use model::{TenantId, TimeRange};
+use model::{Matcher, TenantId, TimeRange};
 use push_writer::{PairLabels, WriteOptions};
 use receiver::Written;
 use record::PushedBatch;
@@ -16,14 +16,15 @@ const REQUEST_TIME: Duration = Duration::from_secs(10);
 impl ProcessBackend {
     pub(super) async fn backfill_rules(
         &self,
-        tenant: &TenantId,
+        (tenant, matchers): (&TenantId, &[Matcher]),
         metric: &str,
         range: TimeRange,
     ) -> Result<Backfilled, WriteError> {
         if !self.flags.rules.enables_backfill {
             return Err(WriteError::Invalid("backfills need the flag --rules.enable-backfill".to_owned()));
         }
-        let mut backfill = self.ruler_of(tenant).map_err(WriteError::Invalid)?.ruler.backfill(tenant, metric, range)?;
+        let ruler = &self.ruler_of(tenant).map_err(WriteError::Invalid)?.ruler;
+        let mut backfill = ruler.backfill(tenant, &rules::Restriction::new(matchers), metric, range)?;
         let (mut samples, started) = (0, self.clock.now());
         while backfill.next_start().is_some() && self.clock.now() - started < REQUEST_TIME {
             samples += backfill.advance(|series| self.store_past(tenant, series)).await? as u64;

@@ -1,0 +1,116 @@
+//! Keeps the pushes of one tenant from displacing those of others.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use model::TenantId;
+use parking_lot::Mutex;
+use receiver::{Refusal, WriteError};
+use series::Budget;
+use stdx::{Account, Instant};
+
+use super::RECEIVING_BYTES;
+
+/// A tenant with competitors begins no request while its other ones take this much memory.
+const TENANT_BYTES: u64 = RECEIVING_BYTES / 4;
+/// For how long a refusal by the rate limit is repeated without asking, at most. The limit may be raised meanwhile.
+const REPEAT_REFUSAL: Duration = Duration::from_secs(1);
+/// How often tenants without requests are removed.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The requests with samples that are being received.
+pub(crate) struct Receiving {
+    memory: Budget,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    tenants: BTreeMap<TenantId, Tenant>,
+    swept: Option<Instant>,
+}
+
+struct Tenant {
+    /// Its part of the memory.
+    memory: Budget,
+    /// The last refusal by the rate limit: its time, its message, and how long it lasts.
+    refusal: Option<(Instant, String, Duration)>,
+}
+
+impl Default for Receiving {
+    fn default() -> Self {
+        Self { memory: Budget::new(RECEIVING_BYTES), state: Mutex::default() }
+    }
+}
+
+impl Receiving {
+    /// The memory of all requests.
+    pub(super) fn used(&self) -> u64 {
+        self.memory.used()
+    }
+
+    /// The budget for a new request.
+    pub(super) fn budget(&self, tenant: &TenantId, now: Instant) -> Result<Budget, Refusal> {
+        let mut state = self.state.lock();
+        if state.swept.is_none_or(|swept| now >= swept + SWEEP_INTERVAL) {
+            state.tenants.retain(|_, tenant| tenant.memory.used() > 0);
+            state.swept = Some(now);
+        }
+        let new = || Tenant { memory: self.memory.part(), refusal: None };
+        let memory = &state.tenants.entry(tenant.clone()).or_insert_with(new).memory;
+        if memory.used() >= TENANT_BYTES && Account::current().is_some_and(|account| account.has_competitors()) {
+            return Err(Refusal::Busy(format!("too many requests of tenant {tenant} are being received")));
+        }
+        Ok(memory.clone())
+    }
+
+    /// Repeats a recent refusal by the rate limit.
+    pub(super) fn check_rate(&self, tenant: &TenantId, now: Instant) -> Result<(), Refusal> {
+        match self.state.lock().tenants.get(tenant).and_then(|tenant| tenant.refusal.as_ref()) {
+            Some((at, why, wait)) if now < *at + REPEAT_REFUSAL.min(*wait) => {
+                Err(Refusal::Throttled(why.clone(), *at + *wait - now))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Notes why a request was not stored.
+    pub(super) fn note(&self, tenant: &TenantId, error: &WriteError, now: Instant) {
+        if let (WriteError::Throttled(why, wait), Some(tenant)) = (error, self.state.lock().tenants.get_mut(tenant)) {
+            tenant.refusal = Some((now, why.clone(), *wait));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use stdx::{Clock, Competition};
+
+    use super::*;
+
+    #[test]
+    fn a_tenant_with_competitors_gets_a_part_of_the_memory() {
+        let (receiving, now) = (Receiving::default(), Clock::system().now());
+        let [busy, other] = ["busy", "other"].map(|name| TenantId::new(name).unwrap());
+        let _charge = receiving.budget(&busy, now).unwrap().charge(TENANT_BYTES, String::new).unwrap();
+        assert!(receiving.budget(&busy, now).is_ok());
+        let competition = Arc::<Competition>::default();
+        competition.set(true);
+        Account::competing(competition).measure(|| {
+            assert!(matches!(receiving.budget(&busy, now + SWEEP_INTERVAL), Err(Refusal::Busy(_))));
+            assert!(receiving.budget(&other, now).is_ok());
+        });
+    }
+
+    #[test]
+    fn a_refusal_is_repeated_for_a_moment() {
+        let (receiving, tenant, now) = (Receiving::default(), TenantId::default(), Clock::system().now());
+        receiving.budget(&tenant, now).unwrap();
+        receiving.note(&tenant, &WriteError::Throttled("why".to_owned(), Duration::from_secs(5)), now);
+        let refusal = receiving.check_rate(&tenant, now + Duration::from_millis(500));
+        assert!(matches!(refusal, Err(Refusal::Throttled(_, wait)) if wait.as_millis() == 4500));
+        assert!(receiving.check_rate(&tenant, now + REPEAT_REFUSAL).is_ok());
+    }
+}
