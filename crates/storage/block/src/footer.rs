@@ -341,7 +341,7 @@ impl Trailer {
         let (checked, sum) = tail.split_at(tail.len() - MAGIC.len() - size_of::<u64>());
         let expected = sum.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
         let found = xxh3_64(checked);
-        if found != expected {
+        if found != expected && !cfg!(fuzzing) {
             return Err(Damage::Checksum { found, expected });
         }
         let page = &tail[..tail.len() - TRAILER_BYTES];

@@ -54,7 +54,7 @@ impl Page {
     /// Verifies the checksum.
     pub(crate) fn check(&self, bytes: &[u8]) -> Result<(), Damage> {
         let found = xxh3_64(bytes);
-        if found != self.checksum {
+        if found != self.checksum && !cfg!(fuzzing) {
             return Err(Damage::Checksum { found, expected: self.checksum });
         }
         Ok(())

@@ -172,7 +172,7 @@ impl Segment {
         let is_within = |start: &usize| (MAGIC.len()..=footer).contains(start) && u32::try_from(footer - start).is_ok();
         let start = usize::try_from(start).ok().filter(is_within);
         let start = start.ok_or_else(|| damaged("its directory is out of bounds"))?;
-        if xxh3_64(&bytes[start..footer + 16]) != checksum {
+        if xxh3_64(&bytes[start..footer + 16]) != checksum && !cfg!(fuzzing) {
             return Err(damaged("its directory has a wrong checksum"));
         }
         let (first_id, mut marks) = (all.len(), Vec::new());
@@ -303,7 +303,7 @@ impl Segment {
         Listed { place, checksum, first, last, .. }: &Listed<'_>,
         bytes: &[u8],
     ) -> Result<(), SegmentError> {
-        if xxh3_64(&bytes[place.clone()]) == *checksum {
+        if xxh3_64(&bytes[place.clone()]) == *checksum || cfg!(fuzzing) {
             return Ok(());
         }
         Err(self.damaged(format_args!("the granule from {first} to {last} has a wrong checksum")))
