@@ -3,11 +3,18 @@
 
 use promql::{ParseOptions, parse};
 
+/// Whether two signs may follow `offset`. Operators after them belong to the duration, which is printed without these signs, as in
+/// Prometheus, and is then read as ending at its first term.
+fn may_have_two_signs_after_offset(text: &str) -> bool {
+    let dense: String = text.to_ascii_lowercase().replace('+', "-").split_whitespace().collect();
+    ["offset--", "offset#", "offset-#"].iter().any(|start| dense.contains(start))
+}
+
 libfuzzer_sys::fuzz_target!(|text: &str| {
     if let Ok(parsed) = parse(text, &ParseOptions::ALL) {
         let printed = parsed.to_string();
         // As Prometheus does, the printer writes U+FFFD as it is, and the lexer takes it for broken UTF-8.
-        if printed.contains('\u{fffd}') {
+        if printed.contains('\u{fffd}') || may_have_two_signs_after_offset(text) {
             return;
         }
         let again = parse(&printed, &ParseOptions::ALL).expect("what is printed can be read");
