@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use api::{
     ApiConfig, LifecycleBackend, MetadataByMetric, NotReady, QueryBackend, RulesBackend, RuntimeInfo, Scope,
@@ -29,8 +30,18 @@ static SERVER: LazyLock<Server> = LazyLock::new(|| {
         let floats = (0..100).map(f64::from).collect();
         storage.add(labels, Samples { float_times, floats, ..Samples::default() });
     }
-    let engine = Engine::new(EngineOptions::default(), Clock::system(), CpuPool::inline());
-    let config = ApiConfig { search_is_enabled: true, ..ApiConfig::default() };
+    // No input may look like a hang, or like a leak.
+    let options = EngineOptions { timeout: Duration::from_secs(1), max_samples: 100_000, ..EngineOptions::default() };
+    let engine = Engine::new(options, Clock::system(), CpuPool::inline());
+    let config = ApiConfig {
+        search_is_enabled: true,
+        rule_config_is_enabled: true,
+        remote_write_is_enabled: true,
+        otlp_is_enabled: true,
+        pushgateway_is_enabled: true,
+        influx_is_enabled: true,
+        ..ApiConfig::default()
+    };
     let process = Arc::new(Process(Arc::new(storage)));
     let router = api::router(config, process, engine, Clock::system(), CpuPool::inline(), &Registry::new());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

@@ -1,4 +1,4 @@
-//! Any bytes as a block.
+//! Any bytes as a block. Checksums are not verified under the fuzzer.
 #![no_main]
 
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Any text as a number, a time, a duration, a size, a quoted string, a selector and a content type.
+//! Any text as a number, a time, a duration, a size, a quoted string, a selector, a content type, a URL, and the
+//! credentials file of AWS.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
@@ -10,4 +11,6 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
     let _ = text.parse::<stdx::ByteSize>();
     let _ = promql::parse_selector(text, &promql::ParseOptions::ALL);
     let _ = exposition::Format::of_content_type(text, None, true);
+    let _ = http_client::parse_url(text);
+    let _ = aws::of_profile(text, "default");
 });

@@ -56,7 +56,7 @@ pub fn endpoint(service: &str, region: &str) -> String {
 }
 
 /// The keys of a profile in a credentials file.
-fn of_profile(file: &str, profile: &str) -> Option<AwsCredential> {
+pub fn of_profile(file: &str, profile: &str) -> Option<AwsCredential> {
     let heading = format!("[{profile}]");
     let value = |name: &str| {
         let lines =

@@ -120,7 +120,7 @@ impl Rules {
             .map_err(|why| format!("{}: {why}", path.display()))
     }
 
-    fn parse(text: &str, has_defaults: bool, window: Duration) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str, has_defaults: bool, window: Duration) -> Result<Self, String> {
         let read = |text: &str| {
             let mistakes = |all: yaml::Mistakes| all.0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
             yaml::from_text::<File>(text).map_err(mistakes)
