@@ -1,7 +1,7 @@
 //! Any text as an expression: what is printed means the same.
 #![no_main]
 
-use promql::{ParseOptions, parse};
+use promql::{Expr, ParseOptions, parse};
 
 /// Whether two signs may follow `offset`. Operators after them belong to the duration, which is printed without these signs, as in
 /// Prometheus, and is then read as ending at its first term.
@@ -10,11 +10,19 @@ fn may_have_two_signs_after_offset(text: &str) -> bool {
     ["offset--", "offset#", "offset-#"].iter().any(|start| dense.contains(start))
 }
 
+/// Whether it has the selector `{}`, as in `info(a, {})`. As in Prometheus, nothing is printed for it.
+fn has_empty_selector(expr: &Expr) -> bool {
+    match expr {
+        Expr::Vector(selector) => selector.matchers.is_empty(),
+        _ => expr.children().any(has_empty_selector),
+    }
+}
+
 libfuzzer_sys::fuzz_target!(|text: &str| {
     if let Ok(parsed) = parse(text, &ParseOptions::ALL) {
         let printed = parsed.to_string();
         // As Prometheus does, the printer writes U+FFFD as it is, and the lexer takes it for broken UTF-8.
-        if printed.contains('\u{fffd}') || may_have_two_signs_after_offset(text) {
+        if printed.contains('\u{fffd}') || may_have_two_signs_after_offset(text) || has_empty_selector(&parsed) {
             return;
         }
         let again = parse(&printed, &ParseOptions::ALL).expect("what is printed can be read");
