@@ -25,9 +25,7 @@ impl Output {
     /// A map whose keys are put in order as Go's writer does it: numbers in them are compared as numbers, and other characters
     /// come before letters.
     pub fn map(entries: impl IntoIterator<Item = (String, Output)>) -> Self {
-        let mut entries: Vec<_> = entries.into_iter().map(|(key, value)| (Cow::Owned(key), value)).collect();
-        entries.sort_by(|a, b| compare_keys(&a.0, &b.0));
-        Self::Map(entries)
+        Self::Map(sorted(entries.into_iter().map(|(key, value)| (Cow::Owned(key), value)).collect()))
     }
 
     /// Converts any node. Comments, anchors and styles are lost.
@@ -69,14 +67,46 @@ fn compare_keys(a: &str, b: &str) -> Ordering {
     number(&a).cmp(&number(&b)).then(a[at].cmp(&b[at]))
 }
 
+/// A stable merge sort by keys. Go's order has cycles, such as `a2`, `a10`, `a1b`, on which the standard library's sort may panic.
+fn sorted(mut entries: Vec<(Cow<'static, str>, Output)>) -> Vec<(Cow<'static, str>, Output)> {
+    if entries.len() < 2 {
+        return entries;
+    }
+    let mut merged = Vec::with_capacity(entries.len());
+    let mut right = sorted(entries.split_off(entries.len() / 2)).into_iter().peekable();
+    for left in sorted(entries) {
+        merged.extend(std::iter::from_fn(|| right.next_if(|(key, _)| compare_keys(key, &left.0).is_lt())));
+        merged.push(left);
+    }
+    merged.extend(right);
+    merged
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn keys_of_map(keys: impl IntoIterator<Item = String>) -> Vec<String> {
+        let Output::Map(entries) = Output::map(keys.into_iter().map(|key| (key, Output::List(Vec::new())))) else {
+            panic!("it is no map");
+        };
+        entries.into_iter().map(|(key, _)| key.into_owned()).collect()
+    }
+
     #[test]
     fn keys_are_in_natural_order() {
-        let mut keys = ["b", "a10", "a9", "a", "a-1", "a_b", "B", "a09", "1", "a100"];
-        keys.sort_by(|a, b| compare_keys(a, b));
-        assert_eq!(keys, ["1", "B", "a", "a-1", "a_b", "a9", "a09", "a10", "a100", "b"]);
+        let keys = ["b", "a10", "a9", "a", "a-1", "a_b", "B", "a09", "1", "a100"].map(str::to_owned);
+        assert_eq!(keys_of_map(keys), ["1", "B", "a", "a-1", "a_b", "a9", "a09", "a10", "a100", "b"]);
+    }
+
+    #[test]
+    fn keys_whose_order_has_cycles_are_all_kept() {
+        for count in 1..60 {
+            let mut keys: Vec<_> = (0..count).flat_map(|at| [format!("a{at}"), format!("a{at}b")]).collect();
+            keys.sort_unstable();
+            let mut found = keys_of_map(keys.clone());
+            found.sort_unstable();
+            assert_eq!(found, keys);
+        }
     }
 }
