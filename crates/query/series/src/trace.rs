@@ -121,16 +121,16 @@ impl Trace {
         self.reports().reads.clone()
     }
 
-    /// Adds work.
+    /// Adds work, which another querier may have reported.
     pub fn add_work(&self, more: Work) {
         let work = &mut self.reports().work;
-        work.slices += more.slices;
-        work.cached_slices += more.cached_slices;
-        work.shared_slices += more.shared_slices;
-        work.key_ranges += more.key_ranges;
-        work.shared_key_ranges += more.shared_key_ranges;
-        work.bucket_requests += more.bucket_requests;
-        work.bucket_bytes += more.bucket_bytes;
+        work.slices = work.slices.saturating_add(more.slices);
+        work.cached_slices = work.cached_slices.saturating_add(more.cached_slices);
+        work.shared_slices = work.shared_slices.saturating_add(more.shared_slices);
+        work.key_ranges = work.key_ranges.saturating_add(more.key_ranges);
+        work.shared_key_ranges = work.shared_key_ranges.saturating_add(more.shared_key_ranges);
+        work.bucket_requests = work.bucket_requests.saturating_add(more.bucket_requests);
+        work.bucket_bytes = work.bucket_bytes.saturating_add(more.bucket_bytes);
     }
 
     /// The work so far.
