@@ -174,7 +174,8 @@ impl Retention {
         // The limits apply even if some files can't be deleted.
         let deleted = self.delete_removed(&records, state, now_ms).await;
         let may_delete = self.apply_limits(limits, &records, state, now_ms).await?;
-        if sweeps {
+        // `state` lacks the manifests that were written just now.
+        if sweeps && self.saved_sequence == Some(sequence) {
             self.sweep(state, &records, may_delete, now_ms).await?;
         }
         // Queries that read an earlier catalog end within the delay.
@@ -229,7 +230,8 @@ impl Retention {
         Ok(unconfirmed == 0 && limits.is_set())
     }
 
-    async fn remove_runs(&self, edit: Edit) -> Result<(), RetentionError> {
+    async fn remove_runs(&mut self, edit: Edit) -> Result<(), RetentionError> {
+        self.saved_sequence = None;
         match self.editor.commit(&*self.catalog, &edit).await {
             // Compaction has just replaced one of them. The next check sees the result.
             Err(RunsError::Gone(_)) => return Ok(()),
