@@ -219,9 +219,11 @@ pub(crate) fn parse_hash(text: &str) -> Option<[u8; 32]> {
 }
 
 /// The text of a file with a secret, without the white space around it. A relative path begins in `folder`.
-pub(crate) fn read_secret(folder: &Path, path: &str) -> Result<String, String> {
+///
+/// A path that can't be read may be the secret itself, so the error has `setting` in its place.
+pub(crate) fn read_secret(folder: &Path, setting: &str, path: &str) -> Result<String, String> {
     let path = folder.join(path);
-    let bytes = std::fs::read(&path).map_err(|error| format!("read {}: {error}", path.display()))?;
+    let bytes = std::fs::read(&path).map_err(|error| format!("read the file in {setting}: {error}"))?;
     let text = yaml::decode(&bytes).map_err(|_| format!("{} has no text", path.display()))?;
     match text.trim_start_matches('\u{feff}').trim() {
         "" => Err(format!("{} is empty", path.display())),
@@ -281,6 +283,12 @@ mod tests {
         assert_eq!(File::parse(windows.as_bytes()).unwrap(), File::parse(ENTRY.as_bytes()).unwrap());
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("token"), "\u{feff}secret\r\n").unwrap();
-        assert_eq!(read_secret(folder.path(), "token").unwrap(), "secret");
+        assert_eq!(read_secret(folder.path(), "file", "token").unwrap(), "secret");
+    }
+
+    #[test]
+    fn a_secret_in_place_of_its_path_is_in_no_error() {
+        let fault = read_secret(tempfile::tempdir().unwrap().path(), "token_files[1]", "s3cret").unwrap_err();
+        assert!(fault.starts_with("read the file in token_files[1]: No such") && !fault.contains("s3cret"), "{fault}");
     }
 }

@@ -42,9 +42,9 @@ pub(crate) struct Identity {
 impl Provider {
     /// Takes over the keys of `former` if it has the same issuer, so that a reload needs no provider.
     pub(crate) fn new(settings: Oidc, folder: &Path, clock: &Clock, former: Option<&Self>) -> Result<Self, String> {
-        let read = |path: &str| (!path.is_empty()).then(|| read_secret(folder, path)).transpose();
+        let read = |setting, path: &str| (!path.is_empty()).then(|| read_secret(folder, setting, path)).transpose();
         let config = HttpClientConfig {
-            tls: TlsConfig { ca: read(&settings.ca_file)?.map(Source::Text), ..TlsConfig::default() },
+            tls: TlsConfig { ca: read("ca_file", &settings.ca_file)?.map(Source::Text), ..TlsConfig::default() },
             proxy: Proxy::FromEnvironment { connect_headers: Vec::new() },
             // A redirect could lead to a URL without TLS.
             follow_redirects: false,
@@ -56,7 +56,7 @@ impl Provider {
             None => Arc::new(Discovery::new(&settings.issuer, clock.clone())),
         };
         Ok(Self {
-            client_secret: read(&settings.client_secret_file)?,
+            client_secret: read("client_secret_file", &settings.client_secret_file)?,
             settings,
             client,
             discovery,

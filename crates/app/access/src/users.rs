@@ -51,8 +51,8 @@ impl Users {
     fn add(&mut self, entry: &Entry, folder: &Path) -> Result<(), String> {
         let grant = Arc::new(grant_of(entry)?);
         let mut hashes: Vec<TokenHash> = entry.token_hashes.iter().filter_map(|hash| parse_hash(hash)).collect();
-        for path in &entry.token_files {
-            let token = read_secret(folder, path)?;
+        for (at, path) in entry.token_files.iter().enumerate() {
+            let token = read_secret(folder, &format!("token_files[{at}]"), path)?;
             if token.len() < MIN_TOKEN_BYTES || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
                 return Err(format!(
                     "{path} must have one token of {MIN_TOKEN_BYTES} or more ASCII characters, without spaces"
