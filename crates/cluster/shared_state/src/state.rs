@@ -267,7 +267,7 @@ impl SharedState {
 
     /// The objects in the bucket, unless meta has the state.
     async fn in_bucket(&self) -> Result<Option<InBucket>, StateError> {
-        let unknown = || StateError::Unavailable("the state of the cluster is not loaded yet".to_owned());
+        let unknown = || StateError::Unavailable("meta has not answered yet".to_owned());
         let (cluster, level) = self.clock.timeout(self.limit, self.meta.cluster()).await.ok_or_else(unknown)?;
         Ok((level < SHARED_STATE).then(|| InBucket { bucket: self.bucket.with_deadline(self.limit), cluster }))
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use yaml::At;
+use yaml::{At, Node};
 
 use crate::values::{Bytes, Selector};
 
@@ -93,6 +93,15 @@ impl Settings {
     fn check_all(&mut self, at: &mut At<'_>) {
         if !(self.ingestion_rate.is_finite() && self.ingestion_rate >= 0.0) {
             at.invalid_key("ingestion_rate", "the rate must be a number of samples per second, or 0 for no limit");
+        }
+        let node = at.node();
+        let is_fraction =
+            |value: &Node| value.text().and_then(|it| it.parse().ok()).is_some_and(|it: f64| it > 0.0 && it < 1.0);
+        for key in node.keys().into_iter().filter(|key| *key != "ingestion_rate") {
+            // It would be rounded down to 0, which is no limit.
+            if node.get(key).is_some_and(|value| is_fraction(value) || value.entries().any(|(_, it)| is_fraction(it))) {
+                at.invalid_key(key, "a limit must be at least 1, or 0 for no limit");
+            }
         }
         if self.active_series_idle_timeout < Duration::from_secs(1) {
             at.invalid_key("active_series_idle_timeout", "the timeout must be at least 1s");

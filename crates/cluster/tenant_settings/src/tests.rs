@@ -75,3 +75,11 @@ fn a_setting_of_a_later_release_is_kept_and_disables_no_other() {
     assert_eq!(document.layer(None).unwrap().settings().ingestion_rate, 3.0);
     assert!(yaml::to_text(&document).contains("later: 1"));
 }
+
+#[test]
+fn a_fraction_does_not_turn_a_limit_off() {
+    for text in ["max_global_series_per_user: 0.5", "max_global_series_per_selector: {up: 0.5}"] {
+        assert!(Layer::parse(text).unwrap_err().contains("a limit must be at least 1"), "{text}");
+    }
+    assert_eq!(Layer::parse("ingestion_rate: 0.5").unwrap().settings().ingestion_rate, 0.5);
+}
