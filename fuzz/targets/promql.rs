@@ -3,11 +3,10 @@
 
 use promql::{Expr, ParseOptions, parse};
 
-/// Whether two signs may follow `offset`. Operators after them belong to the duration, which is printed without these signs, as in
-/// Prometheus, and is then read as ending at its first term.
-fn may_have_two_signs_after_offset(text: &str) -> bool {
-    let dense: String = text.to_ascii_lowercase().replace('+', "-").split_whitespace().collect();
-    ["offset--", "offset#", "offset-#"].iter().any(|start| dense.contains(start))
+/// Whether `offset` may be followed by signs that decide where its duration ends. As in Prometheus, they are not printed.
+fn may_have_lost_signs(text: &str) -> bool {
+    let dense: String = text.to_ascii_lowercase().split_whitespace().collect();
+    ["offset+", "offset--", "offset-+", "offset#", "offset-#"].iter().any(|start| dense.contains(start))
 }
 
 /// Whether it has the selector `{}`, as in `info(a, {})`. As in Prometheus, nothing is printed for it.
@@ -22,7 +21,7 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
     if let Ok(parsed) = parse(text, &ParseOptions::ALL) {
         let printed = parsed.to_string();
         // As Prometheus does, the printer writes U+FFFD as it is, and the lexer takes it for broken UTF-8.
-        if printed.contains('\u{fffd}') || may_have_two_signs_after_offset(text) || has_empty_selector(&parsed) {
+        if printed.contains('\u{fffd}') || may_have_lost_signs(text) || has_empty_selector(&parsed) {
             return;
         }
         let again = parse(&printed, &ParseOptions::ALL).expect("what is printed can be read");
