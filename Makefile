@@ -13,7 +13,7 @@ GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -l
 .DEFAULT_GOAL := help
 .PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages deny lint test-binaries kubernetes-short unit cluster-tests other-tests test-neon \
 	screenshots release s3-server alertmanager real-parts tools \
-	bench bench-memory bench-storage bench-history bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos upgrade figures soak
+	bench bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos upgrade figures soak
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -237,6 +237,10 @@ bench-rules: release tools ## Compare the CPU time of public rules with Promethe
 	cargo build --release --package ringwood-bench-query --package ringwood-fleet
 	$${CARGO_TARGET_DIR:-target}/release/bench-rules --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
 		--fleet=$${CARGO_TARGET_DIR:-target}/release/fleet $(WITH)
+
+bench-tenants: release ## Measure the latencies of a quiet tenant while another floods the cluster, and the cost of 1,000 idle tenants.
+	cargo build --release --package ringwood-bench-query
+	$${CARGO_TARGET_DIR:-target}/release/bench-tenants --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
 
 bench-access: ## Measure the time that access control adds to a request.
 	cargo bench --package ringwood-api --bench access

@@ -26,8 +26,9 @@ pub struct Programs {
     /// Ends the processes with SIGTERM instead of killing them, so that an instrumented binary writes its profile.
     #[arg(long)]
     end_gracefully: bool,
+    /// The binary of Ringwood.
     #[arg(long, default_value = "target/release/ringwood")]
-    ringwood: PathBuf,
+    pub ringwood: PathBuf,
     #[arg(long, default_value = "target/tools/prometheus")]
     prometheus: PathBuf,
     /// The VictoriaMetrics binary, which is omitted by default.
@@ -42,7 +43,7 @@ pub enum Contender<'a> {
     Prometheus,
     /// One VictoriaMetrics, with its binary.
     Victoria(&'a Path),
-    /// The processes of `make cluster`, with a folder as the bucket.
+    /// The processes of `make cluster`, with a folder as the bucket. If the configuration has rule files, the last one is a ruler.
     Cluster,
     /// Ringwood with all roles.
     OneProcess,
@@ -87,8 +88,7 @@ impl<'a> Contender<'a> {
             let pinned = ["--cpu-list".to_owned(), setup.cores.to_owned(), self.program(flags).display().to_string()];
             System::start(&client, (Path::new("taskset"), &[&pinned, &arguments[..]].concat()), port, &log).await
         };
-        let started =
-            try_join_all(self.processes(flags, setup.ringwood_flags, folder.path()).into_iter().map(start)).await;
+        let started = try_join_all(self.processes(flags, setup, folder.path()).into_iter().map(start)).await;
         let log = || std::fs::read_to_string(&log).unwrap_or_else(|error| format!("no log: {error}"));
         Ok(Running { processes: started.with_context(log)?, client, _folder: folder })
     }
@@ -112,8 +112,8 @@ impl<'a> Contender<'a> {
     }
 
     /// The HTTP port and the arguments of each process. The first one answers queries.
-    fn processes(self, flags: &Programs, ringwood_flags: &[String], folder: &Path) -> Vec<(u16, Vec<String>)> {
-        let (ports, folder) = (processes::free_ports(10), folder.display());
+    fn processes(self, flags: &Programs, setup: &Setup<'_>, folder: &Path) -> Vec<(u16, Vec<String>)> {
+        let (ports, folder) = (processes::free_ports(11), folder.display());
         let common = |port: u16, storage: &str| {
             vec![
                 format!("--config.file={folder}/{CONFIG}"),
@@ -123,7 +123,7 @@ impl<'a> Contender<'a> {
         };
         let ringwood = |port: u16, more: Vec<String>| {
             let uncached = vec!["--query.results-cache-bytes=0".to_owned()];
-            (port, [common(port, "--storage.path"), uncached, more, ringwood_flags.to_vec()].concat())
+            (port, [common(port, "--storage.path"), uncached, more, setup.ringwood_flags.to_vec()].concat())
         };
         match self {
             Self::Prometheus => vec![(ports[0], common(ports[0], "--storage.tsdb.path"))],
@@ -140,7 +140,7 @@ impl<'a> Contender<'a> {
             }
             Self::OneProcess => vec![ringwood(ports[0], Vec::new())],
             Self::Cluster => {
-                let peers: Vec<String> = ports[7..].iter().map(|port| format!("127.0.0.1:{port}")).collect();
+                let peers: Vec<String> = ports[8..].iter().map(|port| format!("127.0.0.1:{port}")).collect();
                 let roles = ["querier", "scraper", "scraper", "compactor", "ingester", "ingester", "ingester"];
                 let mut addresses = peers.iter();
                 let process = |(role, port): (&str, &u16)| {
@@ -156,7 +156,8 @@ impl<'a> Contender<'a> {
                     }
                     ringwood(*port, more)
                 };
-                roles.into_iter().zip(&ports).map(process).collect()
+                let ruler = setup.configuration.contains("rule_files").then_some("ruler");
+                roles.into_iter().chain(ruler).zip(&ports).map(process).collect()
             }
         }
     }
