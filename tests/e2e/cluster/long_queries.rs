@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use processes::free_ports;
+use prost::Message;
 use serde_json::Value;
 
 use crate::cluster::{TIMEOUT, wait_until};
@@ -33,6 +34,20 @@ impl Days {
             hours.map(|hour| format!("disk,name={name} used={value} {}\n", self.start + hour * HOUR)).collect();
         let answer = post_with(port, "/api/v2/write?precision=s", &[("X-Scope-OrgID", self.tenant)], lines.as_bytes());
         assert_eq!(answer, Some((204, String::new())));
+    }
+
+    /// The response to a remote read of all hours.
+    fn read_remotely(&self, port: u16) -> (u16, String) {
+        let matcher = prompb::LabelMatcher { name: "__name__".into(), value: "disk_used".into(), ..Default::default() };
+        let query = prompb::Query {
+            start_ms: self.start * 1000,
+            end_ms: (self.start + 5 * DAY) * 1000,
+            matchers: vec![matcher],
+            ..Default::default()
+        };
+        let request = prompb::ReadRequest { queries: vec![query], ..Default::default() };
+        let body = snap::raw::Encoder::new().compress_vec(&request.encode_to_vec()).unwrap();
+        post_with(port, "/api/v1/read", &[("X-Scope-OrgID", self.tenant)], &body).unwrap()
     }
 
     /// The data in the response to a query over all hours, with or without slices.
@@ -121,6 +136,8 @@ fn cached_results_show_late_samples_at_once() {
         get_with((Ipv4Addr::LOCALHOST, port).into(), path, &[("X-Scope-OrgID", days.tenant)]).filter(|it| it.0 != 200)
     });
     assert!(status == 422 && why.contains("more than 100 bytes from the bucket"), "{why}");
+    let (status, why) = days.read_remotely(port);
+    assert!(status == 422 && why.contains("max_bucket_bytes_per_query"), "{status} {why}");
     assert_eq!(other.compare(port, "disk_used").0, 240);
 }
 
