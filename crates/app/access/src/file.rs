@@ -8,7 +8,7 @@ use std::path::Path;
 
 use model::{Matcher, TenantId};
 use promql::ParseOptions;
-use yaml::{At, Reader};
+use yaml::At;
 
 use crate::Right;
 
@@ -66,13 +66,8 @@ impl File {
     /// All mistakes, each with its line.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, String> {
         let text = yaml::decode(bytes).map_err(|error| error.to_string())?;
-        let root = yaml::parse(&text).map_err(|error| yaml::Mistake::from(error).to_string())?;
-        let (mut reader, mut file) = (Reader::default(), Self::default());
-        if let Some(root) = root {
-            reader.read(&root, &mut file);
-        }
         let listed = |all: yaml::Mistakes| all.0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-        let file = reader.finish(file).map_err(listed)?;
+        let file: Self = yaml::from_single(&text).map_err(listed)?;
         // Most likely the file is being written.
         if file.users.is_empty() { Err("there are no users".to_owned()) } else { Ok(file) }
     }
@@ -246,6 +241,7 @@ mod tests {
     #[test]
     fn mistakes_name_their_place() {
         check("", "there are no users");
+        check(&format!("{ENTRY}---\n{ENTRY}"), "line 7: expected one document");
         check("users: [~]", "line 1: users[0]: the entry is empty");
         check(&ENTRY.replace("read", "reed"), r#"line 5: users[0].rights[0]: "reed" is none of"#);
         check(&ENTRY.replace("[t]", "[t, team-*]"), r#"line 4: users[0].tenants[1]: "team-*": there are no patterns"#);

@@ -32,7 +32,7 @@ impl Document {
     /// All its mistakes, one in each line.
     pub fn parse(bytes: &[u8]) -> Result<Self, String> {
         let text = yaml::decode(bytes).map_err(|error| lines(&error.into()))?;
-        yaml::from_text(&text).map_err(|mistakes| lines(&mistakes))
+        yaml::from_single(&text).map_err(|mistakes| lines(&mistakes))
     }
 
     /// Reads what meta has. Settings that only a later release knows are kept, and have no effect.
@@ -88,7 +88,7 @@ impl Layer {
     /// # Errors
     /// All mistakes, one in each line.
     pub fn parse(text: &str) -> Result<Self, String> {
-        yaml::from_text(text).map_err(|mistakes| lines(&mistakes))
+        yaml::from_single(text).map_err(|mistakes| lines(&mistakes))
     }
 
     /// Adds the settings of another layer, which replace those with the same keys.

@@ -77,6 +77,12 @@ fn a_setting_of_a_later_release_is_kept_and_disables_no_other() {
 }
 
 #[test]
+fn a_second_document_is_a_mistake() {
+    let mistake = Document::parse(b"defaults: {}\n---\noverrides: {a: {ingestion_rate: 1}}").unwrap_err();
+    assert!(mistake.contains("line 3") && mistake.contains("expected one document"), "{mistake}");
+}
+
+#[test]
 fn a_fraction_does_not_turn_a_limit_off() {
     for text in ["max_global_series_per_user: 0.5", "max_global_series_per_selector: {up: 0.5}"] {
         assert!(Layer::parse(text).unwrap_err().contains("a limit must be at least 1"), "{text}");

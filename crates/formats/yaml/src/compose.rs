@@ -39,6 +39,18 @@ const MAX_REPEATED_BYTES: usize = 64 << 20;
 /// # Errors
 /// The first mistake in the syntax. Further documents are not parsed.
 pub fn parse(text: &str) -> Result<Option<Arc<Node>>, SyntaxError> {
+    parse_documents(text, false)
+}
+
+/// Like [`parse`], for a format that need not ignore further documents as Prometheus does.
+///
+/// # Errors
+/// Also if a further document has content.
+pub fn parse_single(text: &str) -> Result<Option<Arc<Node>>, SyntaxError> {
+    parse_documents(text, true)
+}
+
+fn parse_documents(text: &str, is_single: bool) -> Result<Option<Arc<Node>>, SyntaxError> {
     if text.chars().any(|c| !is_allowed(c)) {
         return Err(SyntaxError { line: 0, column: 0, message: "control characters are not allowed".to_owned() });
     }
@@ -46,7 +58,7 @@ pub fn parse(text: &str) -> Result<Option<Arc<Node>>, SyntaxError> {
     let mut read_bytes = 0;
     let mut last_tab: Option<ScanError> = None;
     loop {
-        let mut composer = Composer::default();
+        let mut composer = Composer { is_single, ..Composer::default() };
         let result = composer.read(&text);
         if let Some(error) = last_tab.take().filter(|error| !composer.begins_in_brackets(error.marker().line())) {
             return Err(syntax_error(&error));
@@ -124,6 +136,8 @@ fn is_allowed(c: char) -> bool {
 /// Builds nodes bottom-up from a stream of events.
 #[derive(Default)]
 struct Composer {
+    /// Whether content after the first document is a mistake.
+    is_single: bool,
     root: Option<Arc<Node>>,
     open: Vec<Open>,
     /// Nodes that aliases may refer to, with the number of nodes in each.
@@ -160,6 +174,13 @@ impl Composer {
                 self.note_scalar(text, matches!(style, ScalarStyle::Plain { .. }), span);
             }
             self.take(event, span)?;
+        }
+        while let Some(event) = self.is_single.then(|| parser.next_event()).flatten() {
+            match event? {
+                (Event::DocumentStart { .. } | Event::DocumentEnd { .. } | Event::StreamEnd { .. }, _) => {}
+                (Event::Scalar { value, style: ScalarStyle::Plain { .. }, .. }, _) if matches!(&*value, "" | "~") => {}
+                (_, span) => return Err(error_at(span, "expected one document, and found a second one".to_owned())),
+            }
         }
         Ok(())
     }
@@ -320,6 +341,17 @@ mod tests {
         let other = root.get("other").unwrap();
         assert_eq!(other.get("x").unwrap().text(), Some("1"));
         assert_eq!(other.get("y").unwrap().text(), Some("3"));
+    }
+
+    #[test]
+    fn a_single_document_may_be_followed_by_empty_ones() {
+        for text in ["a", "---\na\n...\n", "a\n---\n# b\n---\n"] {
+            assert_eq!(parse_single(text).unwrap().unwrap().text(), Some("a"), "{text}");
+        }
+        for text in ["a\n---\nb: 1", "---\n---\nb"] {
+            let error = parse_single(text).unwrap_err();
+            assert_eq!((error.line, &*error.message), (3, "expected one document, and found a second one"));
+        }
     }
 
     #[test]

@@ -42,12 +42,12 @@ mod url;
 mod value;
 mod writer;
 
-pub use compose::{SyntaxError, parse};
+pub use compose::{SyntaxError, parse, parse_single};
 pub use encoding::{decode, has_byte_order_mark};
 pub use mistake::{Mistake, MistakeKind, Mistakes};
 pub use node::{Content, Node};
 pub use output::Output;
-pub use reader::{At, Reader, from_text};
+pub use reader::{At, Reader, from_single, from_text};
 pub use record::{Fields, Record, plain_name, read_record};
 pub use text::Text;
 pub use url::Url;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::mistake::{Mistake, MistakeKind, Mistakes};
 use crate::node::{Content, Node};
 use crate::scalar::{self, Scalar};
-use crate::{Text, Value, parse};
+use crate::{Text, Value, parse, parse_single};
 
 /// The maximum number of collected mistakes. Each new one is compared with all of them, and a generated file may repeat a
 /// mistake a million times.
@@ -17,10 +17,22 @@ const MAX_MISTAKES: usize = 1000;
 /// # Errors
 /// Everything that is wrong with the text.
 pub fn from_text<T: Value + Default>(text: &str) -> Result<T, Mistakes> {
+    from_root(parse(text)?.as_deref())
+}
+
+/// Like [`from_text`], with [`parse_single`].
+///
+/// # Errors
+/// Everything that is wrong with the text.
+pub fn from_single<T: Value + Default>(text: &str) -> Result<T, Mistakes> {
+    from_root(parse_single(text)?.as_deref())
+}
+
+fn from_root<T: Value + Default>(root: Option<&Node>) -> Result<T, Mistakes> {
     let mut reader = Reader::default();
     let mut value = T::default();
-    if let Some(root) = parse(text)? {
-        reader.read(&root, &mut value);
+    if let Some(root) = root {
+        reader.read(root, &mut value);
     }
     reader.finish(value)
 }

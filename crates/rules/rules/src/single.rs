@@ -32,7 +32,7 @@ impl SingleGroup {
     pub fn read(bytes: &[u8], options: &FileOptions) -> Result<Self, Vec<Mistake>> {
         let text = yaml::decode(bytes).map_err(|error| misread(error.into()))?;
         let empty = || vec![Mistake { line: 0, column: 0, message: "the rule group is empty".to_owned() }];
-        let root = yaml::parse(&text).map_err(|error| misread(error.into()))?.ok_or_else(empty)?;
+        let root = yaml::parse_single(&text).map_err(|error| misread(error.into()))?.ok_or_else(empty)?;
         let (mut reader, mut group, mut mistakes) = (Reader::default(), Self::default(), Vec::new());
         reader.read(&root, &mut group);
         reader.finish(()).map_err(misread)?;
