@@ -43,18 +43,21 @@ impl Access {
     /// # Errors
     /// The mistakes in the file, after its path.
     pub fn load(path: &Path, clock: Clock) -> Result<Self, String> {
-        let loaded = RwLock::new(Arc::new(Loaded::read(path, &clock, None)?));
-        Ok(Self(Arc::new(Inner { path: path.to_owned(), clock, loaded })))
+        let loaded = Loaded::read(path, &clock, None)?;
+        loaded.check_tokens(path)?;
+        Ok(Self(Arc::new(Inner { path: path.to_owned(), clock, loaded: RwLock::new(Arc::new(loaded)) })))
     }
 
     /// Loads the files again. All later requests are decided by them.
     ///
     /// # Errors
-    /// As [`Self::load`]. The active version stays then.
+    /// As [`Self::load`]. The active version stays then, unless only token files are at fault: to delete or empty one revokes
+    /// its token.
     pub fn reload(&self) -> Result<(), String> {
         let loaded = Loaded::read(&self.0.path, &self.0.clock, self.current().provider.as_ref())?;
+        let checked = loaded.check_tokens(&self.0.path);
         *self.0.loaded.write() = Arc::new(loaded);
-        Ok(())
+        checked.map_err(|faults| format!("{faults}. The file is applied without these tokens"))
     }
 
     /// The user of a request. The first credentials that it has decide: a header, the cookie of a login, a client certificate.
@@ -122,6 +125,11 @@ impl Loaded {
             sessions: Verified::default(),
             clock: clock.clone(),
         })
+    }
+
+    fn check_tokens(&self, path: &Path) -> Result<(), String> {
+        let faults = &self.users.token_faults;
+        if faults.is_empty() { Ok(()) } else { Err(format!("{}: {}", path.display(), faults.join("; "))) }
     }
 
     fn of_connection(&self, certificate: Option<&CertificateNames>) -> Result<Arc<User>, Denial> {

@@ -33,13 +33,15 @@ pub(crate) struct Users {
     subjects: HashMap<Subject, Vec<usize>>,
     /// A lookup takes a time that depends on the hash, which says nothing about a token.
     tokens: HashMap<TokenHash, Arc<User>>,
+    /// Why some token files can't be used.
+    pub(crate) token_faults: Vec<String>,
 }
 
 impl Users {
     /// Reads the tokens of entries that were checked.
     ///
     /// # Errors
-    /// If the file of a token can't be used.
+    /// If their matchers are invalid.
     pub(crate) fn new(entries: &[Entry], folder: &Path) -> Result<Self, String> {
         let mut users = Self::default();
         for entry in entries {
@@ -52,13 +54,10 @@ impl Users {
         let grant = Arc::new(grant_of(entry)?);
         let mut hashes: Vec<TokenHash> = entry.token_hashes.iter().filter_map(|hash| parse_hash(hash)).collect();
         for (at, path) in entry.token_files.iter().enumerate() {
-            let token = read_secret(folder, &format!("token_files[{at}]"), path)?;
-            if token.len() < MIN_TOKEN_BYTES || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-                return Err(format!(
-                    "{path} must have one token of {MIN_TOKEN_BYTES} or more ASCII characters, without spaces"
-                ));
+            match read_token(folder, at, path) {
+                Ok(hash) => hashes.push(hash),
+                Err(fault) => self.token_faults.push(format!("user {:?}: {fault}", entry.name)),
             }
-            hashes.push(hash_of(&token));
         }
         for hash in hashes {
             // An entry that repeats a token adds to its user, who has the name of the first one.
@@ -104,6 +103,16 @@ impl Users {
         let grants = positions.into_iter().map(|at| self.grants[*at].clone()).collect();
         Ok(Arc::new(User { name: name.to_owned(), method, grants }))
     }
+}
+
+fn read_token(folder: &Path, at: usize, path: &str) -> Result<TokenHash, String> {
+    let token = read_secret(folder, &format!("token_files[{at}]"), path)?;
+    if token.len() < MIN_TOKEN_BYTES || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err(format!(
+            "{path} must have one token of {MIN_TOKEN_BYTES} or more ASCII characters, without spaces"
+        ));
+    }
+    Ok(hash_of(&token))
 }
 
 fn grant_of(entry: &Entry) -> Result<Grant, String> {

@@ -33,13 +33,21 @@ async fn a_reload_replaces_the_users_unless_the_file_is_invalid() {
     assert_eq!(fixture.user(&[("authorization", &bearer("team"))]).await, "401 the token is not known");
     assert_eq!(user_of(&fixture, "abc").await, "team");
     assert_eq!(user_of(&fixture, &token).await, format!("403 user {ANN:?} is in no entry of the access file"));
+}
 
+#[tokio::test]
+async fn a_token_file_that_cant_be_used_revokes_its_token_and_no_other() {
+    let fixture = Fixture::new().await;
     std::fs::write(fixture.folder.path().join("part"), "short").unwrap();
+    std::fs::remove_file(fixture.folder.path().join("team")).unwrap();
     let fault = fixture.access.reload().unwrap_err();
-    assert!(
-        fault.ends_with(r#"user "part": part must have one token of 16 or more ASCII characters, without spaces"#),
-        "{fault}"
-    );
+    assert!(fault.contains(r#"user "team": read the file in token_files[0]"#), "{fault}");
+    assert!(fault.contains(r#"user "part": part must have one token of 16 or more ASCII characters"#), "{fault}");
+    for name in ["part", "team"] {
+        assert_eq!(fixture.user(&[("authorization", &bearer(name))]).await, "401 the token is not known");
+    }
+    assert_eq!(fixture.user(&[("authorization", &bearer("stranger"))]).await, "stranger");
+    assert!(access::Access::load(&fixture.folder.path().join("access.yml"), stdx::Clock::system()).is_err());
 }
 
 #[tokio::test]
