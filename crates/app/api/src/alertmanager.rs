@@ -6,7 +6,7 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::{Method, StatusCode};
-use model::MatchOp;
+use model::{MatchOp, Matcher};
 use serde_json::Value;
 
 use crate::answer::success;
@@ -19,6 +19,7 @@ use crate::json::Raw;
 use crate::params::Params;
 use crate::restriction::silences::{IsOwn, SILENCE_KEYS, bound, is_own_alert, is_own_schedule, is_own_silence};
 use crate::route::Route;
+use crate::tenants::TENANT;
 
 const SILENCES: Request<'static> = Request::Forward(Method::GET, "silences", Bytes::new());
 
@@ -79,8 +80,9 @@ async fn silences(State(app): State<Arc<App>>, caller: Caller) -> Result<Respons
 
 /// `POST /alertmanagers/silences`
 async fn create_silence(State(app): State<Arc<App>>, caller: Caller, mut body: Bytes) -> Result<Response, ApiError> {
-    if !caller.matchers().is_empty() {
-        let mut silence = bound(caller.matchers(), &body)?;
+    let matchers = matchers_of(&app, &caller);
+    if !matchers.is_empty() {
+        let mut silence = bound(&matchers, &body)?;
         silence.retain(|key, _| SILENCE_KEYS.contains(&key.as_str()));
         // With an id, the silence replaces another one.
         if let Some(id) = silence.get("id").and_then(Value::as_str).filter(|id| !id.is_empty()) {
@@ -111,6 +113,9 @@ async fn delivery(State(app): State<Arc<App>>, caller: Caller, params: Params) -
     let pairs = matchers.filter(|all| all.iter().all(|matcher| matcher.op() == MatchOp::Equal));
     let pairs = pairs
         .ok_or_else(|| ApiError::parameter("labels", r#"expected a label set like {alertname="Down", job="db"}"#))?;
+    if is_kept_from_others(&app, &caller) && pairs.iter().any(|pair| pair.name() == TENANT) {
+        return Err(ApiError::new(ErrorKind::Forbidden, format!("an alert with {TENANT} is of another tenant")));
+    }
     let labels = pairs.iter().map(|pair| (pair.name(), pair.value())).collect();
     ask(&app, &caller, Request::Delivery(labels)).await
 }
@@ -122,8 +127,9 @@ async fn schedules(State(app): State<Arc<App>>, caller: Caller) -> Result<Respon
 
 /// `POST /alertmanagers/schedules`
 async fn add_schedule(State(app): State<Arc<App>>, caller: Caller, mut body: Bytes) -> Result<Response, ApiError> {
-    if !caller.matchers().is_empty() {
-        body = Value::Object(bound(caller.matchers(), &body)?).to_string().into();
+    let matchers = matchers_of(&app, &caller);
+    if !matchers.is_empty() {
+        body = Value::Object(bound(&matchers, &body)?).to_string().into();
     }
     log_request(&caller, &body);
     ask(&app, &caller, Request::AddSchedule(body)).await
@@ -142,6 +148,17 @@ async fn remove_schedule(
     ask(&app, &caller, Request::RemoveSchedule(&id)).await
 }
 
+/// Whether the caller's Alertmanagers have alerts of tenants that the caller does not have.
+fn is_kept_from_others(app: &App, caller: &Caller) -> bool {
+    !caller.has_all_tenants() && app.backend.shares_alertmanagers(&caller.tenant)
+}
+
+/// What the alerts that the caller sees and silences must pass. Empty: there is no restriction.
+fn matchers_of(app: &App, caller: &Caller) -> Vec<Matcher> {
+    let of_own_tenant = is_kept_from_others(app, caller).then(|| Matcher::equal(TENANT, ""));
+    caller.matchers().iter().cloned().chain(of_own_tenant).collect()
+}
+
 /// Logs what a user wants to mute. The author in a silence is only what its sender says.
 fn log_request(caller: &Caller, body: &[u8]) {
     if let (Some(user), Ok(silence)) = (caller.user(), serde_json::from_slice::<Value>(body)) {
@@ -151,7 +168,7 @@ fn log_request(caller: &Caller, body: &[u8]) {
 
 /// Responds with the items of a list that the caller may see.
 async fn list(app: &App, caller: &Caller, request: Request<'_>, is_own: IsOwn) -> Result<Response, ApiError> {
-    if caller.matchers().is_empty() {
+    if matchers_of(app, caller).is_empty() {
         return ask(app, caller, request).await;
     }
     Ok(success(Raw(&Value::Array(own_items(app, caller, request, is_own).await?).to_string())))
@@ -159,7 +176,9 @@ async fn list(app: &App, caller: &Caller, request: Request<'_>, is_own: IsOwn) -
 
 /// Refuses the id of an item that a caller with matchers does not see, whether it exists or not.
 async fn check_own(app: &App, caller: &Caller, list: Request<'_>, is_own: IsOwn, id: &str) -> Result<(), ApiError> {
-    if caller.matchers().is_empty() || own_items(app, caller, list, is_own).await?.iter().any(|item| item["id"] == id) {
+    if matchers_of(app, caller).is_empty()
+        || own_items(app, caller, list, is_own).await?.iter().any(|item| item["id"] == id)
+    {
         return Ok(());
     }
     Err(ApiError::new(ErrorKind::NotFound, format!("nothing with the id {id:?} is within the matchers of the user")))
@@ -169,7 +188,8 @@ async fn own_items(app: &App, caller: &Caller, list: Request<'_>, is_own: IsOwn)
     let no_list = |error| unavailable(format!("Alertmanager did not answer with a list: {error}"));
     let text = answer_to(app, caller, list).await?;
     let mut items: Vec<Value> = serde_json::from_str(&text).map_err(no_list)?;
-    items.retain(|item| is_own(caller.matchers(), item));
+    let matchers = matchers_of(app, caller);
+    items.retain(|item| is_own(&matchers, item));
     Ok(items)
 }
 

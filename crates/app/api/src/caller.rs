@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::Permit;
+use access::{Permit, Tenants};
 use axum::extract::FromRequestParts;
 use futures::future::BoxFuture;
 use go_compat::quote;
@@ -103,6 +103,11 @@ impl Caller {
     /// What all series that the user reads or changes must pass. Empty: there is no restriction.
     pub(crate) fn matchers(&self) -> &[Matcher] {
         self.permit.as_ref().map_or(&[], |permit| &permit.grant.matchers)
+    }
+
+    /// Whether the user may do the same for every tenant.
+    pub(crate) fn has_all_tenants(&self) -> bool {
+        self.permit.as_ref().is_none_or(|permit| matches!(permit.grant.tenants, Tenants::All))
     }
 
     /// The name of the user; `None` without access control.

@@ -13,7 +13,7 @@ use series::{
 };
 
 /// The label with the tenant of a series.
-const TENANT: &str = "__tenant_id__";
+pub(crate) const TENANT: &str = "__tenant_id__";
 /// The name that a label of this name gets, which a series may have had before.
 const ORIGINAL: &str = "original___tenant_id__";
 /// How many tenants are asked at a time. Each asks all shards, which takes memory that no budget counts.

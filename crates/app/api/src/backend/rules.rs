@@ -56,6 +56,11 @@ pub trait RulesBackend {
         Alertmanagers::default()
     }
 
+    /// Whether the Alertmanagers of a tenant may also have alerts of other tenants, which then have the label `__tenant_id__`.
+    fn shares_alertmanagers(&self, _tenant: &TenantId) -> bool {
+        false
+    }
+
     /// Carries out a request with the Alertmanagers that get alerts of this tenant from this process. Returns the status code, and
     /// the body, which is JSON if the code reports success.
     fn alertmanager<'a>(

@@ -323,6 +323,10 @@ impl RulesBackend for Process {
         Box::pin(async { Ok(RuleGroups { groups: self.rule_groups.clone(), warnings: Vec::new() }) })
     }
 
+    fn shares_alertmanagers(&self, tenant: &TenantId) -> bool {
+        tenant.as_str() == "other"
+    }
+
     fn alertmanager<'a>(
         &'a self,
         _: &'a TenantId,

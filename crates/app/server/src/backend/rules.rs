@@ -57,6 +57,10 @@ impl RulesBackend for ProcessBackend {
             .map_or_else(Alertmanagers::default, |found| Alertmanagers { active: found.active, dropped: found.dropped })
     }
 
+    fn shares_alertmanagers(&self, tenant: &TenantId) -> bool {
+        self.flags.rules.has_other_tenants() && self.ruler_of(tenant).is_ok_and(|role| !role.notifiers.has_urls(tenant))
+    }
+
     fn alertmanager<'a>(
         &'a self,
         tenant: &'a TenantId,

@@ -98,6 +98,16 @@ pub(crate) struct RuleFlags {
     pub(crate) renews_silences: bool,
 }
 
+impl RuleFlags {
+    /// Whether rules may belong to other tenants than that of the process.
+    pub(crate) fn has_other_tenants(&self) -> bool {
+        self.enables_config_api
+            || self.tenants_path.is_some()
+            || !self.namespace_tenants.is_empty()
+            || self.has_rings_of_all_tenants
+    }
+}
+
 /// A value of `--rules.namespace-tenant`.
 #[derive(Clone, Debug)]
 pub(crate) struct NamespaceTenant {

@@ -78,10 +78,7 @@ impl RulerRole {
             tenant: own.clone(),
             max_concurrency: rules.max_concurrency,
             max_total_concurrency: rules.max_total_concurrency,
-            has_other_tenants: rules.enables_config_api
-                || rules.tenants_path.is_some()
-                || !rules.namespace_tenants.is_empty()
-                || rules.has_rings_of_all_tenants,
+            has_other_tenants: rules.has_other_tenants(),
             max_results: rules.max_results,
             max_catch_up: rules.max_catch_up,
             resend_delay: rules.resend_delay,

@@ -1,4 +1,4 @@
-//! Writes and silences of a user with matchers.
+//! Writes and silences of restricted users.
 
 use serde_json::{Value, json};
 
@@ -80,4 +80,24 @@ async fn a_silence_mutes_only_alerts_that_pass_the_matchers() {
         let was_asked = fixture.asked.lock().unwrap().contains(&format!("DELETE silence/{id} "));
         assert_eq!((status.as_u16(), was_asked), (if is_ended { 200 } else { 404 }, is_ended), "{id}");
     }
+}
+
+#[tokio::test]
+async fn shared_alertmanagers_show_and_mute_other_tenants_only_for_users_who_have_all() {
+    let fixture = Fixture::new().await;
+    let operator = [("authorization", &*bearer("operator")), ("x-scope-orgid", "other")];
+    for path in ["/api/v1/alertmanagers/alerts", SILENCES] {
+        let answer = fixture.send_as("stranger", ("GET", path), "").await;
+        assert!(answer.status == 200 && !answer.body.contains("far"), "{}", answer.body);
+        assert!(fixture.send(("GET", path), &operator, "").await.body.contains("far"));
+    }
+    let delivery = "/api/v1/alertmanagers/delivery?labels=%7B__tenant_id__%3D%22far%22%7D";
+    assert_eq!(fixture.send_as("stranger", ("GET", delivery), "").await.status, 403);
+    assert_eq!(fixture.send_as("stranger", ("DELETE", &format!("{SILENCES}/5")), "").await.status, 404);
+    let silence = |name| json!({"matchers": [{"name": name, "value": "far"}]}).to_string();
+    assert_eq!(fixture.send_as("stranger", ("POST", SILENCES), silence("__tenant_id__")).await.status, 403);
+    assert_eq!(fixture.send_as("stranger", ("POST", SILENCES), silence("alertname")).await.status, 200);
+    let sent = fixture.asked.lock().unwrap().pop().unwrap();
+    let sent: Value = serde_json::from_str(sent.strip_prefix("POST silences ").unwrap()).unwrap();
+    assert_eq!(sent["matchers"][1], json!({"name": "__tenant_id__", "value": "", "isRegex": false, "isEqual": true}));
 }

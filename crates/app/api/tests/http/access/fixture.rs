@@ -32,7 +32,8 @@ pub(super) const SECRET: &str = "a-secret-token-of";
 const OF_ALERTMANAGER: &str = r#"[
     {"id": "1", "labels": {"namespace": "zq7own"}, "matchers": [{"name": "namespace", "value": "zq7own", "isRegex": false}]},
     {"id": "2", "labels": {"namespace": "zq7hidden"}, "matchers": [{"name": "namespace", "value": "zq7hidden", "isRegex": false}]},
-    {"id": "3", "labels": {"namespace": "zq7hidden"}, "matchers": [{"name": "namespace", "value": "zq7own|zq7hidden", "isRegex": true}]}
+    {"id": "3", "labels": {"namespace": "zq7hidden"}, "matchers": [{"name": "namespace", "value": "zq7own|zq7hidden", "isRegex": true}]},
+    {"id": "5", "labels": {"__tenant_id__": "far"}, "matchers": [{"name": "__tenant_id__", "value": "far", "isRegex": false}]}
 ]"#;
 
 pub(super) struct Fixture {
