@@ -144,13 +144,20 @@ impl RuleStore {
         let (name, yaml) = checked.map_err(StoreError::Invalid)?;
         let key = self.key(name_of(namespace, &name));
         let mut group = StoredGroup { namespace: namespace.to_owned(), name, matchers: String::new(), yaml };
+        let mut replaced = None;
         for _ in 0..ATTEMPTS {
             let (version, former) = self.read(&key).await?;
-            group.matchers = match former {
-                Some(former) if former.is_visible_to(&self.user) => former.matchers,
+            group.matchers = match &former {
+                Some(former) if former.is_visible_to(&self.user) => former.matchers.clone(),
                 Some(_) => return Err(StoreError::Taken),
                 None => self.user.to_string(),
             };
+            // If another request has replaced the group since the last attempt, this one counts as the earlier of the two.
+            let is_overtaken = replaced.is_some() && former.is_some() && former != replaced;
+            if is_overtaken || former.as_ref() == Some(&group) {
+                return Ok(group.name);
+            }
+            replaced = former;
             let swapped = match version {
                 Version::Absent if limits.max_groups > 0 => self.add_within(&key, &group, &limits).await?,
                 _ => self.state.swap(&key, version, Some(group.encode().into())).await.map(drop),

@@ -53,6 +53,17 @@ async fn put(store: &RuleStore, document: &str, limits: Limits) -> Result<String
 }
 
 #[tokio::test(start_paused = true)]
+async fn concurrent_changes_of_a_group_all_succeed() {
+    let world = World::new();
+    let store = store(&world, Restriction::default());
+    let documents = Vec::from_iter((0..100).map(|at| format!("{{name: g, rules: [{{record: r, expr: 'x + {at}'}}]}}")));
+    let outcomes = futures::future::join_all(documents.iter().map(|it| put(&store, it, Limits::default()))).await;
+    assert!(outcomes.iter().all(|outcome| outcome.as_deref() == Ok("g")), "{outcomes:?}");
+    put(&store, "{name: g, rules: [{record: r, expr: last}]}", Limits::default()).await.unwrap();
+    assert!(store.get("n", "g").await.unwrap().contains("expr: last"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn equal_groups_of_tenants_have_their_own_series_alerts_and_alertmanagers() {
     let world = World::new();
     let rules = |value: u8| {
