@@ -12,9 +12,9 @@ use super::{now, thread};
 use crate::cpu_pool::{Work, run_with_permit};
 
 pub(super) const THREAD_NAME: &str = "heavy-tenant";
-/// Work has starved if it took this long, ...
-const STARVED_AFTER: Duration = Duration::from_millis(250);
-/// ... and this many times its CPU time.
+/// Work with low priority starves if it was pending for this long, ...
+const STARVED_AFTER: Duration = Duration::from_secs(3);
+/// ... and that is this many times the CPU time that it got.
 const STARVED_RATIO: u32 = 20;
 /// For how long work has normal priority after some has starved.
 const RELIEF: Duration = Duration::from_secs(30);
@@ -34,8 +34,76 @@ static LOW_PRIORITY: LazyLock<Runtime> = LazyLock::new(|| {
     runtime.expect("a runtime without drivers needs no resources")
 });
 
-/// When work with low priority has last starved.
-static STARVED_AT: Mutex<Option<Instant>> = Mutex::new(None);
+static PROGRESS: Mutex<Progress> = Mutex::new(Progress::new());
+
+/// How much CPU time all work with low priority gets. One piece says little: it may wait for others of its priority, or for a burst.
+struct Progress {
+    /// The pieces that have not ended.
+    pending: usize,
+    /// Up to when `waited` is counted.
+    counted: Option<Instant>,
+    /// For how long work was pending since the last verdict, and its CPU time.
+    waited: Duration,
+    used: Duration,
+    starved_at: Option<Instant>,
+}
+
+impl Progress {
+    const fn new() -> Self {
+        Self { pending: 0, counted: None, waited: Duration::ZERO, used: Duration::ZERO, starved_at: None }
+    }
+
+    /// Notes a piece of work, unless it must have normal priority.
+    fn begin(&mut self, now: Instant) -> bool {
+        let is_relieved = self.starved_at.is_some_and(|at| now.saturating_duration_since(at) < RELIEF);
+        if !is_relieved {
+            self.count(now);
+            self.pending += 1;
+        }
+        !is_relieved
+    }
+
+    fn end(&mut self, used: Duration, now: Instant) {
+        self.count(now);
+        self.pending -= 1;
+        self.used += used;
+        if self.waited >= STARVED_AFTER {
+            let (waited, used) = (std::mem::take(&mut self.waited), std::mem::take(&mut self.used));
+            if waited > used * STARVED_RATIO {
+                tracing::debug!(?waited, ?used, "the processors are busy; heavy tenants get normal priority");
+                self.starved_at = Some(now);
+            }
+        }
+    }
+
+    fn count(&mut self, now: Instant) {
+        let since = self.counted.replace(now).filter(|_| self.pending > 0);
+        self.waited += since.map_or(Duration::ZERO, |since| now.saturating_duration_since(since));
+    }
+}
+
+/// A piece of work with low priority. It ends when it is dropped, also by a panic.
+struct Piece {
+    used: Duration,
+}
+
+impl Piece {
+    fn begin() -> Option<Self> {
+        PROGRESS.lock().begin(now()).then(|| Self { used: Duration::ZERO })
+    }
+
+    fn run(mut self, work: Work) {
+        let before = thread::cpu_time();
+        work();
+        self.used = thread::cpu_time().saturating_sub(before);
+    }
+}
+
+impl Drop for Piece {
+    fn drop(&mut self) {
+        PROGRESS.lock().end(self.used, now());
+    }
+}
 
 /// The threads of one account: one for each processor, so that the kernel gives all heavy accounts the same share.
 #[derive(Clone, Debug)]
@@ -50,25 +118,42 @@ impl Default for Background {
 impl Background {
     pub(super) async fn run(self, work: Work) {
         let begin = move |permit| {
-            let (caller, submitted) = (Handle::current(), now());
-            let is_relieved = STARVED_AT.lock().is_some_and(|at| submitted.saturating_duration_since(at) < RELIEF);
-            if is_relieved {
+            let caller = Handle::current();
+            let Some(piece) = Piece::begin() else {
                 return caller.spawn_blocking(move || {
                     work();
                     drop(permit);
                 });
-            }
+            };
             LOW_PRIORITY.spawn_blocking(move || {
-                let (_entered, before) = (caller.enter(), thread::cpu_time());
-                work();
-                let (took, used) = (now() - submitted, thread::cpu_time().saturating_sub(before));
-                if took > STARVED_AFTER.max(used * STARVED_RATIO) {
-                    tracing::debug!(?took, ?used, "the processors are busy; heavy tenants get normal priority");
-                    *STARVED_AT.lock() = Some(now());
-                }
+                let _entered = caller.enter();
+                piece.run(work);
                 drop(permit);
             })
         };
         run_with_permit(self.0, begin).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn work_starves_only_if_all_of_it_gets_little_time_for_seconds() {
+        let (mut progress, mut time, ms) = (Progress::new(), now(), Duration::from_millis);
+        let mut run = |pause, took, used| {
+            time += ms(pause);
+            let is_low = progress.begin(time);
+            if is_low {
+                time += ms(took);
+                progress.end(ms(used), time);
+            }
+            is_low
+        };
+        assert!(run(0, 1000, 1) && run(60_000, 2500, 500) && run(0, 1, 1), "a burst and a pause are no starvation");
+        assert!(run(0, 2000, 10) && run(0, 2000, 10));
+        assert!(!run(0, 1, 1) && !run(29_000, 1, 1));
+        assert!(run(1000, 1, 1));
     }
 }
