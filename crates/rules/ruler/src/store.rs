@@ -158,10 +158,10 @@ impl RuleStore {
                 return Ok(group.name);
             }
             replaced = former;
-            let swapped = match version {
-                Version::Absent if limits.max_groups > 0 => self.add_within(&key, &group, &limits).await?,
-                _ => self.state.swap(&key, version, Some(group.encode().into())).await.map(drop),
-            };
+            if version == Version::Absent && limits.max_groups > 0 {
+                self.check_room(&key, &group, &limits).await?;
+            }
+            let swapped = self.state.swap(&key, version, Some(group.encode().into())).await.map(drop);
             if swapped != Err(StateError::Conflict) {
                 return Ok(swapped.map(|()| group.name)?);
             }
@@ -211,25 +211,12 @@ impl RuleStore {
         Ok(self.cpu.run_unless(has_none, count).await)
     }
 
-    /// Adds a group unless the tenant has too many. The inner result is that of the swap.
-    async fn add_within(
-        &self,
-        key: &Key,
-        group: &StoredGroup,
-        limits: &Limits,
-    ) -> Result<Result<(), StateError>, StoreError> {
+    /// Refuses a new group if the tenant has too many. Concurrent requests may all pass; rulers then leave out the last groups.
+    /// A group is never removed again because of that, since another request may have been told that it is stored.
+    async fn check_room(&self, key: &Key, group: &StoredGroup, limits: &Limits) -> Result<(), StoreError> {
+        let others = self.names(None).await?.iter().filter(|name| **name != key.name).count();
         let refused = |why| StoreError::Invalid(format!("group {} is not stored: {why}", quote(&group.name)));
-        limits.check_groups(self.names(None).await?.len() + 1).map_err(refused)?;
-        let version = match self.state.swap(key, Version::Absent, Some(group.encode().into())).await {
-            Ok(version) => version,
-            Err(error) => return Ok(Err(error)),
-        };
-        // Other requests may have added groups since the first count.
-        if let Err(why) = limits.check_groups(self.names(None).await?.len()) {
-            self.state.swap(key, version, None).await?;
-            return Err(refused(why));
-        }
-        Ok(Ok(()))
+        limits.check_groups(others + 1).map_err(refused)
     }
 
     async fn delete_key(&self, key: &Key) -> Result<(), StoreError> {

@@ -57,7 +57,8 @@ async fn concurrent_changes_of_a_group_all_succeed() {
     let world = World::new();
     let store = store(&world, Restriction::default());
     let documents = Vec::from_iter((0..100).map(|at| format!("{{name: g, rules: [{{record: r, expr: 'x + {at}'}}]}}")));
-    let outcomes = futures::future::join_all(documents.iter().map(|it| put(&store, it, Limits::default()))).await;
+    let limits = Limits { max_groups: 1, ..Limits::default() };
+    let outcomes = futures::future::join_all(documents.iter().map(|it| put(&store, it, limits))).await;
     assert!(outcomes.iter().all(|outcome| outcome.as_deref() == Ok("g")), "{outcomes:?}");
     put(&store, "{name: g, rules: [{record: r, expr: last}]}", Limits::default()).await.unwrap();
     assert!(store.get("n", "g").await.unwrap().contains("expr: last"));
