@@ -170,21 +170,18 @@ impl Notifier {
     }
 
     /// Queues alerts for each Alertmanager. Never blocks.
-    pub fn send(&self, mut alerts: Vec<Alert>) {
+    pub fn send(&self, alerts: Vec<Alert>) {
         let state = self.0.state.lock();
         if state.is_stopping {
             return;
         }
-        if let Some(tenant) = &state.tenant {
-            for alert in &mut alerts {
-                alert.labels = LabelsBuilder::from(&alert.labels).set(TENANT_LABEL, tenant.as_str()).build();
-            }
-        }
-        let settings = &state.settings;
-        let alerts = alerts.into_iter().map(Arc::new).collect();
+        let (settings, mut alerts) = (&state.settings, alerts.into_iter().map(Arc::new).collect::<Vec<_>>());
+        label_with_tenant(&mut alerts, state.tenant.as_ref());
         let alerts = relabelled(alerts, &settings.external_labels, &settings.alert_relabel);
         for discovered in state.sets.iter().filter(|discovered| !discovered.senders.is_empty()) {
-            let alerts = relabelled(alerts.clone(), &Labels::empty(), &discovered.set.alert_relabel);
+            let mut alerts = relabelled(alerts.clone(), &Labels::empty(), &discovered.set.alert_relabel);
+            // Access control relies on the label, and a rule such as `labeldrop` of `__.*` removes it.
+            label_with_tenant(&mut alerts, state.tenant.as_ref());
             discovered.senders.iter().for_each(|sender| sender.push(&alerts, settings.queue_capacity));
         }
     }
@@ -314,5 +311,12 @@ impl Shared {
 impl fmt::Debug for Notifier {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Notifier").field("alertmanagers", &self.alertmanagers()).finish_non_exhaustive()
+    }
+}
+
+fn label_with_tenant(alerts: &mut [Arc<Alert>], tenant: Option<&TenantId>) {
+    let Some(tenant) = tenant.map(TenantId::as_str) else { return };
+    for alert in alerts.iter_mut().filter(|alert| alert.labels.value(TENANT_LABEL) != tenant) {
+        Arc::make_mut(alert).labels = LabelsBuilder::from(&alert.labels).set(TENANT_LABEL, tenant).build();
     }
 }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use http_client::{Authentication, HttpClientConfig, Source, TlsConfig};
-use model::{Labels, NameScheme};
-use notifier::{AlertmanagerSet, Alertmanagers, Notifier, Settings};
+use model::{Labels, NameScheme, TenantId};
+use notifier::{AlertmanagerSet, Alertmanagers, Notifier, Notifiers, Settings};
 use relabel::{Action, Rule, RuleConfig};
 use stdx::{Clock, Tasks};
 use telemetry::Registry;
@@ -117,6 +117,20 @@ async fn each_set_relabels_its_alerts() {
     assert_eq!(alertmanagers.sizes("nothing"), [0; 0]);
     let active = ["renamed", "nothing", "all"].map(url).to_vec();
     assert_eq!(notifier.alertmanagers(), Alertmanagers { active, dropped: Vec::new() });
+}
+
+#[tokio::test(start_paused = true)]
+async fn relabelling_does_not_remove_the_label_of_a_tenant() {
+    let Simulation { notifier, alertmanagers, .. } = Simulation::new();
+    let drop = RuleConfig { action: Some(Action::LabelDrop), regex: Some("__.*".to_owned()), ..RuleConfig::default() };
+    let settings = Settings { alert_relabel: vec![Rule::new(drop, NameScheme::Utf8).unwrap()], ..Settings::default() };
+    notifier.apply(settings, vec![set("config-0")]).unwrap();
+    notifier.set_targets("config-0", targets(&["shared"]));
+    let notifiers = Notifiers::new(notifier, TenantId::default());
+    let of_team = notifiers.of(&TenantId::new("team").unwrap());
+    of_team.send(alerts([0]));
+    of_team.drain(Duration::from_secs(1)).await;
+    assert_eq!(alertmanagers.received("shared")[0].tenant.as_deref(), Some("team"));
 }
 
 #[tokio::test]

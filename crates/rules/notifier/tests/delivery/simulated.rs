@@ -28,6 +28,8 @@ pub(crate) struct Received {
     pub(crate) host: String,
     pub(crate) authorization: Option<String>,
     pub(crate) names: Vec<String>,
+    /// The label `__tenant_id__` of the first alert.
+    pub(crate) tenant: Option<String>,
 }
 
 /// The simulated Alertmanagers by host. Unknown hosts accept everything at once.
@@ -64,6 +66,7 @@ impl Transport for Alertmanagers {
             self.received.lock().push(Received {
                 host,
                 authorization: authorization.map(|value| value.to_str().unwrap().to_owned()),
+                tenant: alerts.first().and_then(|it| it["labels"]["__tenant_id__"].as_str()).map(str::to_owned),
                 names: alerts.iter().map(|alert| alert["labels"]["alertname"].as_str().unwrap().to_owned()).collect(),
             });
             let status = match behaviour.unwrap_or(Answers::After(Duration::ZERO, 200)) {
