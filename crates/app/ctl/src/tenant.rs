@@ -83,16 +83,14 @@ fn whose(tenant: Option<&TenantId>) -> String {
     tenant.map_or_else(|| "the defaults".to_owned(), |tenant| format!("tenant {tenant}"))
 }
 
-/// Hides the user and the password of each URL in a text.
-fn without_passwords(text: &str) -> String {
-    let hide = |(at, rest): (usize, &str)| {
-        let authority = &rest[..rest.find('/').unwrap_or(rest.len())];
-        authority
-            .rfind('@')
-            .filter(|_| at > 0)
-            .map_or_else(|| rest.to_owned(), |end| format!("<secret>{}", &rest[end..]))
-    };
-    text.split("://").enumerate().map(hide).collect::<Vec<_>>().join("://")
+/// Hides the users and passwords in the URLs of Alertmanagers. They may be malformed, so that is all before the last `@`.
+fn without_passwords(key: &str, value: &str) -> String {
+    match value.rfind('@') {
+        Some(end) if key == "ruler_alertmanager_client_config" => {
+            format!("alertmanager_url: <secret>{}", &value[end..])
+        }
+        _ => value.to_owned(),
+    }
 }
 
 fn show(stored: &Stored, only: Option<&TenantId>) -> CommandOutput {
@@ -102,8 +100,9 @@ fn show(stored: &Stored, only: Option<&TenantId>) -> CommandOutput {
         let mut settings = BTreeMap::new();
         for (source, is_default, layer) in stored.layers(tenant) {
             if only.is_some() || is_default == tenant.is_none() {
-                settings
-                    .extend(layer.entries().map(|(key, value)| (key, (without_passwords(&value), source, is_default))));
+                settings.extend(
+                    layer.entries().map(|(key, value)| (key, (without_passwords(key, &value), source, is_default))),
+                );
             }
         }
         let name = tenant.map(TenantId::as_str);
@@ -120,4 +119,18 @@ fn show(stored: &Stored, only: Option<&TenantId>) -> CommandOutput {
     }
     let text = if data.is_empty() { "no setting is set\n".to_owned() } else { table.to_text() };
     CommandOutput::good(json!({"settings": data}), text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn passwords_are_hidden_also_in_malformed_urls() {
+        for urls in ["http://u:p@a", "http://u:p/w@a", "u:p@a", "http://u:p@b,http://u:p,w@a"] {
+            let shown = without_passwords("ruler_alertmanager_client_config", &format!("alertmanager_url: {urls}"));
+            assert_eq!(shown, "alertmanager_url: <secret>@a");
+        }
+        assert_eq!(without_passwords("blocked_queries", "- pattern: up @ 1"), "- pattern: up @ 1");
+    }
 }

@@ -94,6 +94,11 @@ impl Settings {
         if !(self.ingestion_rate.is_finite() && self.ingestion_rate >= 0.0) {
             at.invalid_key("ingestion_rate", "the rate must be a number of samples per second, or 0 for no limit");
         }
+        // The message has no URL: in a malformed one, a password can be anywhere.
+        if let Some(index) = self.ruler_alertmanager_urls().iter().position(|url| !is_alertmanager_url(url)) {
+            let expected = "http(s)://[user:password@]host[:port][/path]; percent-encode / , # and ? in a password";
+            at.invalid_key("ruler_alertmanager_client_config", format!("URL {} is not {expected}", index + 1));
+        }
         let node = at.node();
         let is_fraction =
             |value: &Node| value.text().and_then(|it| it.parse().ok()).is_some_and(|it: f64| it > 0.0 && it < 1.0);
@@ -128,4 +133,11 @@ impl BlockedQuery {
     pub fn expression(&self) -> Result<re2::Regex, re2::Error> {
         re2::Regex::anchored(self.pattern.trim())
     }
+}
+
+fn is_alertmanager_url(text: &str) -> bool {
+    url::Url::parse(text).is_ok_and(|url| {
+        let is_plain = !url.path().contains('@') && url.query().is_none() && url.fragment().is_none();
+        is_plain && matches!(url.scheme(), "http" | "https")
+    })
 }

@@ -77,6 +77,16 @@ fn a_setting_of_a_later_release_is_kept_and_disables_no_other() {
 }
 
 #[test]
+fn a_malformed_url_of_an_alertmanager_is_refused_and_not_shown() {
+    let parse = |urls| Layer::parse(&format!("ruler_alertmanager_client_config: {{alertmanager_url: '{urls}'}}"));
+    assert!(parse("https://u:zq%2F7@a:9093/base, http://b").is_ok());
+    for urls in ["http://u:zq/7@a", "http://u:1/zq@a", "http://u:1,zq@a", "http://u:1#zq@a", "u:zq@a", "ftp://u:zq@a"] {
+        let mistake = parse(urls).unwrap_err();
+        assert!(mistake.contains("percent-encode") && !mistake.contains("zq"), "{mistake}");
+    }
+}
+
+#[test]
 fn a_second_document_is_a_mistake() {
     let mistake = Document::parse(b"defaults: {}\n---\noverrides: {a: {ingestion_rate: 1}}").unwrap_err();
     assert!(mistake.contains("line 3") && mistake.contains("expected one document"), "{mistake}");
