@@ -254,8 +254,14 @@ impl Settings {
     }
 
     fn try_reload(&self) -> Result<(), String> {
-        // It comes first, so that a mistake in another file does not keep a removed user in.
-        access_control::reload(self.access.as_ref())?;
+        // A mistake in another file must not keep a removed user in, and a missing token must not hold up the other files.
+        match (access_control::reload(self.access.as_ref()), self.reload_configuration()) {
+            (Err(access), Err(configuration)) => Err(format!("{access}\n{configuration}")),
+            (access, configuration) => access.and(configuration),
+        }
+    }
+
+    fn reload_configuration(&self) -> Result<(), String> {
         let loaded = match &self.file {
             Some(file) => settings::load(file),
             None => settings::without_file(&self.own_address, *self.has_node_exporter.lock()),
