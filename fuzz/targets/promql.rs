@@ -30,7 +30,8 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
             return;
         }
         let again = parse(&printed, &ParseOptions::ALL).expect("what is printed can be read");
-        if !has_milliseconds(&printed) {
+        // As in Prometheus, infinity is printed with a sign, which is read as an operator before a power.
+        if !has_milliseconds(&printed) && !printed.contains("+Inf ^") {
             assert_eq!(again.to_string(), printed);
         }
     }
