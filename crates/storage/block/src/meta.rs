@@ -132,7 +132,9 @@ impl BlockMeta {
 
     fn from_document(document: Document) -> Result<Self, MetaError> {
         let field = |field, value: &str| MetaError::Field { field, value: value.to_owned() };
-        if document.file.is_empty() || document.file.contains('/') || document.file.starts_with('.') {
+        // Buckets refuse keys with control characters, which would look like a failure of the bucket.
+        let is_forbidden = |character: char| character == '/' || character.is_control();
+        if document.file.is_empty() || document.file.contains(is_forbidden) || document.file.starts_with('.') {
             return Err(field("file", &document.file));
         }
         let hex = |name, text: &str| match u128::from_str_radix(text, 16) {
@@ -269,6 +271,7 @@ mod tests {
         check("team-a", "team/a", "meta.json has the invalid tenant \"team/a\"");
         check("000006VQ80", "ü00006VQ80", "meta.json has the invalid id \"ü00006VQ800000000000000033\"");
         check("0abc.rwb", "/../x.rwb", "meta.json has the invalid file \"0000000000000000000000000000/../x.rwb\"");
+        check(".rwb", ".r\x7fb", r#"meta.json has the invalid file "00000000000000000000000000000abc.r\u{7f}b""#);
         let short = DOCUMENT.replace("\"00000000000000000000000000000abc\"", "\"abc\"");
         assert!(matches!(BlockMeta::from_json(short.as_bytes()), Err(MetaError::Field { field: "hash", .. })));
     }

@@ -88,26 +88,36 @@ async fn every_damaged_page_is_listed() {
     assert!(found.faults.iter().all(|fault| fault.offset.is_some()), "{:?}", found.faults);
 }
 
+/// A flipped bit is harmless if it changes the case of a hexadecimal digit.
+#[tokio::test]
+async fn every_flipped_bit_of_meta_json_is_found_or_harmless() {
+    let (folder, bucket) = open_folder();
+    let block = upload(&bucket, 1).await;
+    let path = folder.path().join(block.meta_key());
+    let intact = std::fs::read(&path).unwrap();
+    for bit in 0..intact.len() * 8 {
+        let mut bytes = intact.clone();
+        bytes[bit / 8] ^= 1 << (bit % 8);
+        std::fs::write(&path, &bytes).unwrap();
+        let found = check(&bucket).await;
+        assert!(!found.faults.is_empty() || found.blocks == [block.clone()], "bit {bit}: {:?}", found.blocks);
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
 
-    /// A flipped bit in the file of a block is always found. One in meta.json is found unless it is harmless: it may change the
-    /// case of a hexadecimal digit.
     #[test]
-    fn flipped_bits_are_found(in_meta: bool, at: prop::sample::Index, bit in 0u8..8) {
+    fn flipped_bits_of_a_block_are_found(at: prop::sample::Index, bit in 0u8..8) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             let (folder, bucket) = open_folder();
-            let block = upload(&bucket, 1).await;
-            let file = folder.path().join(&block.key);
-            let path = if in_meta { file.with_file_name("meta.json") } else { file };
+            let path = folder.path().join(upload(&bucket, 1).await.key);
             let mut bytes = std::fs::read(&path).unwrap();
             let at = at.index(bytes.len());
             bytes[at] ^= 1 << bit;
             std::fs::write(&path, &bytes).unwrap();
-            let found = check(&bucket).await;
-            let is_harmless = in_meta && found.blocks == [block];
-            prop_assert!(!found.faults.is_empty() || is_harmless, "byte {at}: {:?}", found.blocks);
+            prop_assert!(!check(&bucket).await.faults.is_empty(), "byte {at}");
             Ok(())
         })?;
     }
