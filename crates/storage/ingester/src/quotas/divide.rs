@@ -104,8 +104,6 @@ mod tests {
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn exactly_the_rest_is_divided_and_first_among_those_that_ask(
             limit in 1..2000u64,
