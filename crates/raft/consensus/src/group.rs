@@ -140,6 +140,8 @@ impl<S: StateMachine> Group<S> {
         let led = log.resign(env.node.0);
         let raft = Raft::new(env.node.0, Arc::new(config), peers, log, machine).await;
         let raft = raft.map_err(|error| fatal(error.to_string()))?;
+        // openraft reports a group without members until its task runs, which it does before it answers.
+        raft.with_raft_state(|_| ()).await.map_err(|error| fatal(error.to_string()))?;
         let (pace, receiving, log) = (Arc::default(), env.receiving, env.log);
         let group = Self { id, raft, shared, leader_transfers, pace, known, retention, receiving, promise, log };
         if led && group.elect().await.is_err() {

@@ -259,6 +259,15 @@ async fn a_restarted_sole_voter_leads_at_once_in_a_new_term() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_replica_reports_its_members_as_soon_as_it_is_open() {
+    let mut cluster = Cluster::new(3).await;
+    let leader = cluster.leader(None).await.id;
+    let follower = cluster.nodes.iter().map(|node| node.id).find(|node| *node != leader).unwrap();
+    cluster.restart(follower).await;
+    assert_eq!(cluster.node(follower).group.status().voters.len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_restart_restores_the_snapshot_and_the_log() {
     let mut cluster = Cluster::new(1).await;
     let proposed: Vec<String> = (0..250).map(|number| format!("word{number}")).collect();
