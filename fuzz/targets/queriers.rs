@@ -38,7 +38,7 @@ impl Queriers for Other {
     fn send<'a>(&'a self, _: &'a str, _: &'a TenantId, request: Bytes, _: u64) -> BoxFuture<'a, Result<Bytes, String>> {
         Box::pin(async move {
             let request = SliceRequest::from_bytes(&[&request[..], &self.after_request].concat()).ok_or("invalid")?;
-            let reply = frontend(None).serve(&request, QueryRequest::instant("", 0), STORED.clone()).await;
+            let reply = frontend(None).serve(&request, QueryRequest::instant("", 0), STORED.clone(), &|_| true).await;
             Ok([&reply[..], &self.after_reply].concat().into())
         })
     }

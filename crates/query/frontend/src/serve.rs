@@ -15,9 +15,16 @@ use crate::split::{Slice, first_slice};
 impl Frontend {
     /// Evaluates a slice or a key range of a tenant whose storage this is, and returns the reply. `own` has the limits of this process.
     ///
-    /// The work is never passed on. The reply has nothing that a query of the tenant could not return.
-    pub async fn serve(&self, asked: &SliceRequest, own: QueryRequest, storage: Arc<dyn Queryable>) -> Bytes {
-        match self.reply(asked, own, storage).await {
+    /// The work is never passed on. The reply has nothing that a query of the tenant could not return. `is_allowed` tells whether
+    /// the tenant may run a query at all, since users can send such requests too.
+    pub async fn serve(
+        &self,
+        asked: &SliceRequest,
+        own: QueryRequest,
+        storage: Arc<dyn Queryable>,
+        is_allowed: &(dyn Fn(&Query) -> bool + Sync),
+    ) -> Bytes {
+        match self.reply(asked, own, storage, is_allowed).await {
             Ok(reply) => self.pool.run_unless(reply.is_small(), move || reply.into_bytes()).await,
             Err(why) => declined(why),
         }
@@ -28,6 +35,7 @@ impl Frontend {
         asked: &SliceRequest,
         own: QueryRequest,
         storage: Arc<dyn Queryable>,
+        is_allowed: &(dyn Fn(&Query) -> bool + Sync),
     ) -> Result<Reply, String> {
         let restriction = asked.restriction().ok_or("the request has an invalid matcher")?;
         let settings = settings_of(self.engine.options(), &own, &restriction);
@@ -39,6 +47,9 @@ impl Frontend {
         let history = history.filter(|history| asked.is_for(&**history));
         let history = Some(history.ok_or("the request is for another cluster or tenant")?);
         let query = self.query_of(asked, own).ok_or("the request has no valid query")?;
+        if !is_allowed(&query) {
+            return Ok(Reply::Failed);
+        }
         if let Some(part) = asked.keys() {
             return self.reply_for_keys(&query, part, storage).await;
         }
@@ -74,7 +85,8 @@ impl Frontend {
         let request = QueryRequest {
             text: asked.text.clone(),
             times: asked.times(),
-            lookback: Some(Duration::from_millis(asked.lookback_ms)),
+            // Only a lookback that the user has chosen counts for the length of a query.
+            lookback: Some(Duration::from_millis(asked.lookback_ms)).filter(|it| *it != self.engine.options().lookback),
             start_timestamps: Some(asked.use_start_times),
             ..own
         };

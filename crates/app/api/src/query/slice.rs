@@ -40,9 +40,10 @@ pub(super) async fn evaluate(
 
 async fn reply(app: &App, caller: &Caller, asked: &SliceRequest, own: QueryRequest) -> Result<Bytes, QueryError> {
     let limit = app.engine.options().timeout;
-    let entering = (&caller.tenant, super::Limits::of(app, caller).concurrency());
+    let limits = super::Limits::of(app, caller);
+    let entering = (&caller.tenant, limits.concurrency());
     let _turn = app.slice_gate.enter(entering, &app.clock, limit, &app.metrics).await?;
-    Ok(app.frontend.serve(asked, own, caller.storage(app)).await)
+    Ok(app.frontend.serve(asked, own, caller.storage(app), &|query| limits.check(query).is_ok()).await)
 }
 
 fn has_few_steps(asked: &SliceRequest) -> bool {

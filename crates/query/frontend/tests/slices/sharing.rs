@@ -27,6 +27,8 @@ pub(crate) enum Fault {
     /// The last byte of its replies is missing.
     CutsShort,
     HasNoBucket,
+    /// It has settings of the tenant that forbid the query.
+    Forbids,
 }
 
 /// Three queriers beside the one that is asked.
@@ -70,11 +72,11 @@ impl Queriers for Others {
                     storage = Storage { tenant: TenantId::new("other").unwrap(), ..Storage::default() }
                 }
                 Some(Fault::HasNoBucket) => storage.is_unavailable = true,
-                Some(Fault::CutsShort) | None => {}
+                Some(Fault::CutsShort | Fault::Forbids) | None => {}
             }
             let request = SliceRequest::from_bytes(&request).unwrap();
-            let reply =
-                self.all[address].frontend.serve(&request, QueryRequest::instant("", 0), Arc::new(storage)).await;
+            let (own, is_allowed) = (QueryRequest::instant("", 0), fault != Some(Fault::Forbids));
+            let reply = self.all[address].frontend.serve(&request, own, Arc::new(storage), &|_| is_allowed).await;
             Ok(reply.slice(..reply.len() - usize::from(fault == Some(Fault::CutsShort))))
         })
     }
@@ -123,6 +125,15 @@ async fn shared_slices_change_no_answer() {
     assert_eq!(own.compare(request("topk(1, sum by (job) (same))"), &others.storage).await.unwrap().slices, 0);
     assert!(own.compare(request(r#"z * on() same{i!="3"}"#), &others.storage).await.is_err());
     assert_eq!(own.metric("ringwood_frontend_sharing_failures_total"), 0);
+}
+
+#[tokio::test]
+async fn a_querier_evaluates_nothing_of_a_forbidden_query_and_is_not_paused() {
+    let (own, others) = cluster(options()).await;
+    *others.fault.lock().unwrap() = Some((Fault::Forbids, false));
+    own.compare(request("x"), &others.storage).await.unwrap();
+    assert!(*others.fault.lock().unwrap() == Some((Fault::Forbids, true)));
+    assert_eq!((evaluated(&others.all["b"]), own.metric("ringwood_frontend_sharing_failures_total")), (0, 0));
 }
 
 #[tokio::test(start_paused = true)]
