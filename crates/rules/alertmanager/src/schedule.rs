@@ -7,6 +7,7 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ToSpan};
 use model::{MatchOp, Matcher, parse_duration};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 /// The maximum size of a schedule as JSON.
 const MAX_BYTES: usize = 64 << 10;
@@ -89,6 +90,12 @@ impl Schedule {
         Ok(Self { spec, start, length, zone })
     }
 
+    /// Whether a silence of Alertmanager has all its matchers. One that lacks some is for other alerts, whatever its comment says.
+    pub(crate) fn covers(&self, silence: &Value) -> bool {
+        let listed = silence["matchers"].as_array().map_or(&[][..], Vec::as_slice);
+        self.spec.matchers.iter().all(|own| listed.iter().any(|listed| own.is(listed)))
+    }
+
     /// The windows that have not ended at `now`, in order.
     pub(crate) fn windows(&self, now: Timestamp) -> impl Iterator<Item = Range<Timestamp>> {
         let days = self.zone.to_datetime(now - self.length).date().series(1.day());
@@ -106,6 +113,11 @@ impl Spec {
 }
 
 impl SilenceMatcher {
+    fn is(&self, listed: &Value) -> bool {
+        let flags = (listed["isRegex"] == true, listed["isEqual"] != false);
+        listed["name"] == self.name && listed["value"] == self.value && flags == (self.is_regex, self.is_equal)
+    }
+
     fn compile(&self) -> Result<Matcher, String> {
         let op = match (self.is_regex, self.is_equal) {
             _ if self.name.is_empty() => return Err("matchers: a name is empty".to_owned()),
@@ -135,6 +147,16 @@ mod tests {
         // On March 29, clocks skip 02:30.
         let expected = ["2026-03-22T01:30:00Z", "2026-03-29T01:30:00Z", "2026-04-05T00:30:00Z"];
         assert_eq!(windows.map(|window| window.start.to_string()).collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn only_silences_with_all_its_matchers_can_be_those_of_a_schedule() {
+        let schedule = Schedule::parse(GOLDEN.as_bytes()).unwrap();
+        let covers = |from, to| schedule.covers(&serde_json::from_str(&GOLDEN.replace(from, to)).unwrap());
+        assert!(covers(r#","isEqual":true"#, "") && covers("[{", r#"[{"name":"a","value":"b"},{"#));
+        for (from, to) in [("db", "web"), ("job", "app"), ("false", "true"), ("true", "false"), ("matchers", "x")] {
+            assert!(!covers(from, to), "{to}");
+        }
     }
 
     #[test]

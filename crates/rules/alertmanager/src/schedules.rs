@@ -77,7 +77,11 @@ impl Schedules {
     /// If meta or Alertmanager fails.
     pub async fn remove(&self, id: &str) -> Result<(), ScheduleError> {
         let (silences, mark) = (list(&self.notifier, "silences").await?, mark_of(id));
-        for silence in silences.iter().filter(|it| comment_of(it).contains(&mark) && !has_expired(it)) {
+        // Only the mark tells the silences of a schedule that is missing or can't be read.
+        let schedule = self.state.get(&self.key(id)).await?.and_then(|entry| Schedule::parse(&entry.value).ok());
+        let is_own =
+            |silence| comment_of(silence).contains(&mark) && schedule.as_ref().is_none_or(|it| it.covers(silence));
+        for silence in silences.iter().filter(|it| is_own(it) && !has_expired(it)) {
             end_silence(&self.notifier, silence).await?;
         }
         Ok(self.state.put(&self.key(id), None).await?)
@@ -116,7 +120,7 @@ impl Schedules {
         let due: Vec<_> = schedule.windows(now).take_while(|window| window.start <= now + LEAD).collect();
         for window in due {
             let mark = format!("{}{}]", mark_of(id), window.start);
-            if !silences.iter().any(|silence| comment_of(silence).contains(&mark)) {
+            if !silences.iter().any(|silence| comment_of(silence).contains(&mark) && schedule.covers(silence)) {
                 let silence = json!({
                     "matchers": spec.matchers,
                     "startsAt": window.start.to_string(),
