@@ -83,14 +83,13 @@ fn whose(tenant: Option<&TenantId>) -> String {
     tenant.map_or_else(|| "the defaults".to_owned(), |tenant| format!("tenant {tenant}"))
 }
 
-/// Hides the users and passwords in the URLs of Alertmanagers. They may be malformed, so that is all before the last `@`.
+/// Hides the users and passwords in the URLs of Alertmanagers: all between the scheme of each and its last `@`.
 fn without_passwords(key: &str, value: &str) -> String {
-    match value.rfind('@') {
-        Some(end) if key == "ruler_alertmanager_client_config" => {
-            format!("alertmanager_url: <secret>{}", &value[end..])
-        }
-        _ => value.to_owned(),
+    if key != "ruler_alertmanager_client_config" {
+        return value.to_owned();
     }
+    let hide = |part: &str| part.rfind('@').map_or_else(|| part.to_owned(), |end| format!("<secret>{}", &part[end..]));
+    value.split_inclusive("://").map(hide).collect()
 }
 
 fn show(stored: &Stored, only: Option<&TenantId>) -> CommandOutput {
@@ -126,10 +125,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn passwords_are_hidden_also_in_malformed_urls() {
-        for urls in ["http://u:p@a", "http://u:p/w@a", "u:p@a", "http://u:p@b,http://u:p,w@a"] {
+    fn passwords_are_hidden_and_hosts_are_not() {
+        for (urls, expected) in [
+            ("http://u:p@w@a", "http://<secret>@a"),
+            ("http://u:p/w@a", "http://<secret>@a"),
+            ("http://u:p@a,http://b,https://u:p,w@c", "http://<secret>@a,http://b,https://<secret>@c"),
+        ] {
             let shown = without_passwords("ruler_alertmanager_client_config", &format!("alertmanager_url: {urls}"));
-            assert_eq!(shown, "alertmanager_url: <secret>@a");
+            assert_eq!(shown, format!("alertmanager_url: {expected}"));
         }
         assert_eq!(without_passwords("blocked_queries", "- pattern: up @ 1"), "- pattern: up @ 1");
     }
