@@ -17,9 +17,6 @@ use crate::process::Process;
 use crate::roles::{RoleFlag, Roles};
 use crate::{http_server, node_exporter, settings};
 
-/// The stack of each thread. Planning the deepest expression that the parser accepts needs more than the default of 2 MiB.
-const STACK_BYTES: usize = 16 << 20;
-
 /// Runs the server until it is stopped.
 ///
 /// # Errors
@@ -33,7 +30,7 @@ pub fn run(flags: ServerFlags) -> Result<ExitCode, String> {
         // Checked first, so that a process with an invalid configuration creates no files.
         settings::load(file).map_err(|errors| errors.to_string())?;
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build();
+    let runtime = tokio::runtime::Builder::new_multi_thread().thread_stack_size(stdx::STACK_BYTES).enable_all().build();
     let runtime = runtime.map_err(|error| format!("start the runtime: {error}"))?;
     let outcome = runtime.block_on(serve(flags));
     // The results of the remaining tasks are not needed.

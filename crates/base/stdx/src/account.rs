@@ -1,11 +1,13 @@
 //! Accounts for CPU time, by which the users of a process share its processors: docs/adr/0015-fairness.md.
 
 mod background;
+mod low_priority;
 mod thread;
 
 use std::future::poll_fn;
-use std::sync::Arc;
+use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -19,6 +21,9 @@ const WINDOW: Duration = Duration::from_secs(2);
 const HEAVY_LOAD: f64 = 0.1;
 /// ... unless it has less than this share of the highest load of its competitors.
 const HEAVY_SHARE: f64 = 0.5;
+
+static PROCESSORS: LazyLock<usize> =
+    LazyLock::new(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get));
 
 tokio::task_local! {
     static CURRENT: Account;
@@ -173,6 +178,11 @@ impl Account {
 
 #[cfg(test)]
 mod tests {
+    use std::hint::black_box;
+    use std::panic::AssertUnwindSafe;
+
+    use futures::FutureExt;
+
     use super::*;
     use crate::{CpuPool, Driven};
 
@@ -182,7 +192,7 @@ mod tests {
     }
 
     fn is_in_background() -> bool {
-        std::thread::current().name() == Some(background::THREAD_NAME)
+        std::thread::current().name() == Some(low_priority::THREAD_NAME)
     }
 
     #[tokio::test]
@@ -211,6 +221,18 @@ mod tests {
         assert_eq!([is_moved(&loaded).await, is_moved(&idle).await], [true, false]);
         most_loaded.add(Duration::from_secs(1 << 40), now());
         assert_eq!([loaded.is_heavy(), most_loaded.is_heavy(), idle.asked_by(true).is_heavy()], [false, true, true]);
+    }
+
+    #[tokio::test]
+    async fn work_in_the_background_has_a_large_stack_and_its_panic_reaches_the_caller() {
+        let account = Account::default();
+        for _ in 0..=*PROCESSORS {
+            let failing = account.clone().run_in_background(|| panic!("on purpose"));
+            let panic = AssertUnwindSafe(failing).catch_unwind().await.unwrap_err();
+            assert_eq!(panic.downcast_ref(), Some(&"on purpose"));
+        }
+        let deep = || (is_in_background(), black_box(&[black_box(1u8); 4 << 20])[7]);
+        assert_eq!(account.run_in_background(deep).await, (true, 1));
     }
 
     #[test]

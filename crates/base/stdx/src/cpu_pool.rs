@@ -14,6 +14,10 @@ use tokio::task::{JoinError, JoinHandle};
 
 use crate::{Account, Driven};
 
+/// The stack of each thread that runs tasks or the work of pools. Planning the deepest expression that the parser accepts needs more
+/// than the default of 2 MiB.
+pub const STACK_BYTES: usize = 16 << 20;
+
 /// Runs work that would keep an async runtime busy for longer than half a millisecond.
 ///
 /// Each kind of work (applying entries, answering reads, building blocks) has a pool of its own, so that none starves

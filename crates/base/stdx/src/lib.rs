@@ -24,7 +24,7 @@ pub use backoff::Backoff;
 pub use bug_injection::*;
 pub use byte_size::{ByteSize, ParseByteSizeError};
 pub use clock::{Clock, Instant, TimeSource};
-pub use cpu_pool::{CpuPool, Work, Workers};
+pub use cpu_pool::{CpuPool, STACK_BYTES, Work, Workers};
 pub use disk::{Disk, Entry, NewFile};
 pub use driven::Driven;
 pub use error_chain::error_chain;

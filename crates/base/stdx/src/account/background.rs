@@ -1,38 +1,22 @@
 //! The threads of heavy accounts.
 
-use std::num::NonZeroUsize;
-use std::sync::{Arc, LazyLock, Once};
+use std::panic::resume_unwind;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::Semaphore;
 
-use super::{now, thread};
+use super::low_priority::LowThread;
+use super::{PROCESSORS, now};
 use crate::cpu_pool::{Work, run_with_permit};
 
-pub(super) const THREAD_NAME: &str = "heavy-tenant";
 /// Work with low priority starves if it was pending for this long, ...
 const STARVED_AFTER: Duration = Duration::from_secs(3);
 /// ... and that is this many times the CPU time that it got.
 const STARVED_RATIO: u32 = 20;
 /// For how long work has normal priority after some has starved.
 const RELIEF: Duration = Duration::from_secs(30);
-
-static PROCESSORS: LazyLock<usize> =
-    LazyLock::new(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get));
-
-/// A thread can't raise its priority again, so these are apart from the runtime of the process. Only its blocking threads are used.
-static LOW_PRIORITY: LazyLock<Runtime> = LazyLock::new(|| {
-    static WARNING: Once = Once::new();
-    let lower_priority = || {
-        if let Err(error) = thread::lower_priority() {
-            WARNING.call_once(|| tracing::warn!(%error, "the work of heavy tenants runs with normal priority"));
-        }
-    };
-    let runtime = Builder::new_current_thread().thread_name(THREAD_NAME).on_thread_start(lower_priority).build();
-    runtime.expect("a runtime without drivers needs no resources")
-});
 
 static PROGRESS: Mutex<Progress> = Mutex::new(Progress::new());
 
@@ -92,10 +76,8 @@ impl Piece {
         PROGRESS.lock().begin(now()).then(|| Self { used: Duration::ZERO })
     }
 
-    fn run(mut self, work: Work) {
-        let before = thread::cpu_time();
-        work();
-        self.used = thread::cpu_time().saturating_sub(before);
+    async fn run(mut self, thread: LowThread, work: Work) {
+        self.used = thread.run(work).await.unwrap_or_else(|panic| resume_unwind(panic));
     }
 }
 
@@ -116,20 +98,18 @@ impl Default for Background {
 }
 
 impl Background {
+    #[expect(clippy::disallowed_methods, reason = "the task ends with the work, which can't be stopped")]
     pub(super) async fn run(self, work: Work) {
-        let begin = move |permit| {
-            let caller = Handle::current();
-            let Some(piece) = Piece::begin() else {
-                return caller.spawn_blocking(move || {
-                    work();
-                    drop(permit);
-                });
-            };
-            LOW_PRIORITY.spawn_blocking(move || {
-                let _entered = caller.enter();
-                piece.run(work);
+        let begin = move |permit| match Piece::begin().and_then(|piece| Some((piece, LowThread::take()?))) {
+            // The task keeps the permit, so that the thread never has the lock of the semaphore.
+            Some((piece, thread)) => tokio::spawn(async move {
+                piece.run(thread, work).await;
                 drop(permit);
-            })
+            }),
+            None => tokio::task::spawn_blocking(move || {
+                work();
+                drop(permit);
+            }),
         };
         run_with_permit(self.0, begin).await;
     }
