@@ -86,7 +86,17 @@ pub(crate) async fn read_body(app: &App, caller: &Caller, mut body: Body) -> Res
 pub(crate) async fn read_samples(app: &App, caller: &Caller, body: Body) -> Result<(Bytes, Charge), Refusal> {
     // A client that is still sending might not read the response.
     let read = read_body(app, caller, body).await?;
-    app.receiving.check_rate(&caller.tenant, app.clock.now()).map(|()| read)
+    let Err(refusal) = app.receiving.check_rate(&caller.tenant, app.clock.now()) else { return Ok(read) };
+    drop(read);
+    Err(delayed(app, caller, refusal).await)
+}
+
+/// Returns a refusal when its response is due.
+async fn delayed(app: &App, caller: &Caller, refusal: Refusal) -> Refusal {
+    if matches!(refusal, Refusal::Throttled(..)) {
+        app.clock.sleep(app.receiving.delay_refusal(&caller.tenant, app.clock.now())).await;
+    }
+    refusal
 }
 
 /// Stores the series of a request, whose memory is in `charge`. Returns what is stored, and what was rejected.
@@ -107,7 +117,10 @@ pub(crate) async fn store(
         true => Vec::new(),
         false => {
             let written = app.backend.write(&caller.tenant, Written { series, metadata, is_overloaded }).await;
-            written.inspect_err(|error| app.receiving.note(&caller.tenant, error, app.clock.now()))?
+            match written.inspect_err(|error| app.receiving.note(&caller.tenant, error, app.clock.now())) {
+                Ok(rejections) => rejections,
+                Err(error) => return Err(delayed(app, caller, error.into()).await),
+            }
         }
     };
     for mut rejection in rejections {

@@ -15,6 +15,10 @@ use super::RECEIVING_BYTES;
 const TENANT_BYTES: u64 = RECEIVING_BYTES / 4;
 /// For how long a refusal by the rate limit is repeated without asking, at most. The limit may be raised meanwhile.
 const REPEAT_REFUSAL: Duration = Duration::from_secs(1);
+/// The refusals of a tenant with competitors are this far apart, so that clients that ignore `Retry-After` cost little, ...
+const REFUSAL_INTERVAL: Duration = Duration::from_millis(100);
+/// ... but none is delayed for longer than this.
+const LONGEST_DELAY: Duration = Duration::from_secs(1);
 /// How often tenants without requests are removed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -35,6 +39,8 @@ struct Tenant {
     memory: Budget,
     /// The last refusal by the rate limit: its time, its message, and how long it lasts.
     refusal: Option<(Instant, String, Duration)>,
+    /// The earliest time for the response with its next refusal.
+    next_refusal: Instant,
 }
 
 impl Default for Receiving {
@@ -56,9 +62,9 @@ impl Receiving {
             state.tenants.retain(|_, tenant| tenant.memory.used() > 0);
             state.swept = Some(now);
         }
-        let new = || Tenant { memory: self.memory.part(), refusal: None };
+        let new = || Tenant { memory: self.memory.part(), refusal: None, next_refusal: now };
         let memory = &state.tenants.entry(tenant.clone()).or_insert_with(new).memory;
-        if memory.used() >= TENANT_BYTES && Account::current().is_some_and(|account| account.has_competitors()) {
+        if memory.used() >= TENANT_BYTES && has_competitors() {
             return Err(Refusal::Busy(format!("too many requests of tenant {tenant} are being received")));
         }
         Ok(memory.clone())
@@ -74,12 +80,25 @@ impl Receiving {
         }
     }
 
+    /// How long the response with a refusal by the rate limit has to wait.
+    pub(super) fn delay_refusal(&self, tenant: &TenantId, now: Instant) -> Duration {
+        let mut state = self.state.lock();
+        let Some(tenant) = state.tenants.get_mut(tenant).filter(|_| has_competitors()) else { return Duration::ZERO };
+        let at = tenant.next_refusal.clamp(now, now + LONGEST_DELAY);
+        tenant.next_refusal = at + REFUSAL_INTERVAL;
+        at - now
+    }
+
     /// Notes why a request was not stored.
     pub(super) fn note(&self, tenant: &TenantId, error: &WriteError, now: Instant) {
         if let (WriteError::Throttled(why, wait), Some(tenant)) = (error, self.state.lock().tenants.get_mut(tenant)) {
             tenant.refusal = Some((now, why.clone(), *wait));
         }
     }
+}
+
+fn has_competitors() -> bool {
+    Account::current().is_some_and(|account| account.has_competitors())
 }
 
 #[cfg(test)]
@@ -101,6 +120,20 @@ mod tests {
         Account::competing(competition).measure(|| {
             assert!(matches!(receiving.budget(&busy, now + SWEEP_INTERVAL), Err(Refusal::Busy(_))));
             assert!(receiving.budget(&other, now).is_ok());
+        });
+    }
+
+    #[test]
+    fn refusals_of_a_tenant_with_competitors_take_turns() {
+        let (receiving, tenant, now) = (Receiving::default(), TenantId::default(), Clock::system().now());
+        receiving.budget(&tenant, now).unwrap();
+        let delays_ms = |now| [(); 12].map(|()| receiving.delay_refusal(&tenant, now).as_millis());
+        assert_eq!(delays_ms(now), [0; 12]);
+        let competition = Arc::<Competition>::default();
+        competition.set(true);
+        Account::competing(competition).measure(|| {
+            assert_eq!(delays_ms(now), [0, 100, 200, 300, 400, 500, 600, 700, 800, 900, 1000, 1000]);
+            assert_eq!(delays_ms(now + LONGEST_DELAY * 2)[0], 0);
         });
     }
 
