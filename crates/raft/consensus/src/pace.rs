@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures::future::join_all;
+use model::NodeId;
 use proto::raft::AppendReply;
 use proto::raft::append_reply::Result as Outcome;
 
@@ -20,6 +21,10 @@ const STEPS_AT_FIRST: u32 = 2;
 const STEPS_PER_HEARTBEAT: u32 = 4;
 /// A replica that answered no coalesced heartbeat for this many steps gets an openraft heartbeat at each step.
 const STEPS_TO_ANSWER: u32 = 2;
+/// A leader without a quorum for this long does not work, ...
+const WITHOUT_QUORUM: Duration = Duration::from_secs(5);
+/// ... and neither does one of which a replica has heard nothing for this many steps, which usually take as long.
+const STEPS_WITHOUT_LEADER: u32 = 25;
 
 impl Groups {
     /// Drives the timers of all groups of this node. Never returns.
@@ -86,6 +91,19 @@ impl Pace {
 }
 
 impl<S: StateMachine> Group<S> {
+    /// The leader, unless it has not worked for seconds. [`GroupStatus::leader`](crate::GroupStatus::leader) stays the same when a
+    /// group loses its majority. Unlike [`Group::is_in_touch`], this does not wait for a group whose disk stalls.
+    pub fn working_leader(&self) -> Option<NodeId> {
+        let status = self.status();
+        let works = match status.role {
+            RaftRole::Leader => {
+                status.voters.iter().eq([&self.own_id()]) || status.quorum_age.is_none_or(|age| age < WITHOUT_QUORUM)
+            }
+            _ => self.pace().silent_steps() < STEPS_WITHOUT_LEADER,
+        };
+        status.leader.filter(|_| works)
+    }
+
     /// Takes a step of the node's timer. `length` is the time between two steps.
     pub(crate) async fn step_timer(&self, length: Duration) {
         self.release_rejoin_guard().await;

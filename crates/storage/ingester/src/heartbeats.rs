@@ -60,8 +60,9 @@ impl Heartbeats {
             note_damage(&mut reports, replicas.damage().all());
             let meta_status = self.meta_group.status();
             if meta_status.voters.contains(&self.own) || meta_status.learners.contains(&self.own) {
-                reports.push(report(ShardId::META, meta_status));
+                reports.push(report(&self.meta_group));
             }
+            replicas.metrics().leaderless_shards.set(reports.iter().filter(|report| report.leader == 0).count() as i64);
             let configured = *self.configured_shards.borrow();
             let request = wire::HeartbeatRequest {
                 node_id: self.own.0,
@@ -130,7 +131,6 @@ impl Heartbeats {
         let metrics = replicas.metrics();
         metrics.shards.set(reports.len() as i64);
         metrics.leaderships.set(reports.iter().filter(|report| report.is_leader).count() as i64);
-        metrics.leaderless_shards.set(reports.iter().filter(|report| report.leader == 0).count() as i64);
         metrics.follower_lag_entries.set(follower_lag(replicas) as i64);
         metrics.series.set(reports.iter().map(|report| report.series_count as i64).sum());
         metrics.unshipped_cuts.set(reports.iter().map(|report| i64::from(report.unshipped_cuts)).sum());

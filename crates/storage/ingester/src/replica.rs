@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use consensus::{Group, GroupStatus, RaftRole};
+use consensus::{Group, RaftRole, StateMachine};
 use model::{ShardId, TenantId};
 use parking_lot::Mutex;
 use proto::ingest::ingest_client::IngestClient;
@@ -183,17 +183,18 @@ impl Replica {
             newest_ms: Some(view.time_range()).filter(|range| !range.is_empty()).map(|range| range.end().as_ms() - 1),
             digest: digest.map(|digest| Bytes::copy_from_slice(&digest.hash.to_be_bytes())).unwrap_or_default(),
             digest_count: digest.map_or(0, |digest| digest.count),
-            ..report(self.shard, self.group.status())
+            ..report(&self.group)
         }
     }
 }
 
 /// The status of a replica's Raft group, without the fields that only data shards have.
-pub(crate) fn report(shard: ShardId, status: GroupStatus) -> meta::ReplicaStatus {
+pub(crate) fn report(group: &Group<impl StateMachine>) -> meta::ReplicaStatus {
+    let (status, leader) = (group.status(), group.working_leader());
     meta::ReplicaStatus {
-        shard: shard.0,
-        is_leader: status.role == RaftRole::Leader,
-        leader: status.leader.map_or(0, |leader| leader.0),
+        shard: group.id().0,
+        is_leader: status.role == RaftRole::Leader && leader.is_some(),
+        leader: leader.map_or(0, |leader| leader.0),
         term: status.term,
         log_count: status.log_count,
         committed_count: status.committed_count,

@@ -117,6 +117,21 @@ async fn isolated_and_removed_replicas_report_lost_contact() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_group_without_a_majority_has_no_working_leader() {
+    let cluster = Cluster::new(2).await;
+    let leader = cluster.leader(None).await.id;
+    let after = async |seconds| {
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        cluster.nodes.iter().map(|node| node.group.working_leader()).collect::<Vec<_>>()
+    };
+    assert_eq!(after(20).await, [Some(leader); 2]);
+    cluster.wires.set_down(leader, true);
+    assert_eq!(after(7).await, [None; 2]);
+    cluster.wires.set_down(leader, false);
+    assert!(after(5).await.iter().all(Option::is_some));
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_interrupted_membership_change_is_completed() {
     let cluster = Cluster::new(3).await;
     let group = &cluster.leader(None).await.group;
