@@ -71,6 +71,10 @@ fn shards_can_be_recovered_without_a_majority() {
     cluster.add_ingester("ingester-4", "b");
     cluster.wait_for_scrapes(8);
     wait_until("node 4 is filled", TIMEOUT, || (!shards_of(&cluster, 4).is_empty()).then_some(()));
+    // Placement must begin no further move. It leaves these shards alone, half of which are led by a node that will be lost.
+    for (shard, name) in (1..=4).zip(["ingester-1", "ingester-3"].into_iter().cycle()) {
+        order_when_possible(&cluster, &["transfer-leader", &shard.to_string(), &cluster.node_of(name).to_string()]);
+    }
     cluster.wait_until_settled();
 
     // Node 4 and another node of the same shard are lost: meta still has two of its three replicas, the shard has one.
@@ -84,6 +88,9 @@ fn shards_can_be_recovered_without_a_majority() {
     let survivor =
         |id: u64| cluster.holders(id).into_iter().find(|node| ![4, lost].contains(node)).unwrap().to_string();
     let survivors: Vec<(String, String)> = of.iter().map(|id| (id.to_string(), survivor(*id))).collect();
+    wait_until("the survivor reports shards without a leader", TIMEOUT, || {
+        (cluster.sum("ingester", "ringwood_ingester_leaderless_shards") >= of.len() as f64).then_some(())
+    });
     let (id, node) = &survivors[0];
     let (code, refused) = cluster.ctl(&["recover", "shard", id, "--survivor", node, "--yes"]);
     assert!(code == 1 && refused["error"].as_str().unwrap().contains("may still have most"), "{refused}");

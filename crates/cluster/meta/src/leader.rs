@@ -87,6 +87,8 @@ pub struct Leader {
     steps: ShardSteps,
     delays: PlacementDelays,
     observed: Mutex<LeaderObservations>,
+    /// Held while a change of replicas or an operator's order is proposed, so that the first can't undo the second.
+    placing: tokio::sync::Mutex<()>,
     /// The last known cluster time, and when it was determined.
     time: Mutex<Option<(Instant, i64)>>,
 }
@@ -135,7 +137,15 @@ fn is_reusable(at: Instant, now: Instant, members: usize) -> bool {
 impl Leader {
     /// `steps` calls the leaders of data shards.
     pub fn new(group: Group<MetaMachine>, clock: Clock, steps: ShardSteps, delays: PlacementDelays) -> Self {
-        Self { group, clock, steps, delays, observed: Mutex::default(), time: Mutex::default() }
+        Self {
+            group,
+            clock,
+            steps,
+            delays,
+            observed: Mutex::default(),
+            placing: tokio::sync::Mutex::default(),
+            time: Mutex::default(),
+        }
     }
 
     /// Does the leader's work whenever this node is the leader. Never returns.
@@ -256,7 +266,7 @@ impl Leader {
         changes.retain(|id, _| *id == ShardId::META || leaders.contains_key(id) || !map.shards[id].is_stable());
         for (id, shard) in &changes {
             // The new replicas must see the map before the leader contacts them, so the first step is taken at the next check.
-            if self.set_replicas(*id, shard).await {
+            if self.set_replicas(*id, &map.shards[id], shard).await {
                 tracing::info!(shard = %id, from = ?ids(&shard.replicas), to = ?ids(&shard.wanted()), "moving the replicas of a shard");
             }
         }
@@ -312,7 +322,7 @@ impl Leader {
             Ok(Step::Done) if shard.is_stable() => {}
             Ok(Step::Done) => {
                 let done = Shard { replicas: wanted, joining: Vec::new(), leaving: Vec::new(), ..shard.clone() };
-                if self.set_replicas(id, &done).await {
+                if self.set_replicas(id, shard, &done).await {
                     tracing::info!(shard = %id, replicas = ?ids(&done.replicas), "replicas have changed");
                 }
             }
@@ -327,7 +337,7 @@ impl Leader {
             let heartbeat = self.heartbeat_of(*node);
             heartbeat.as_ref().and_then(|it| it.report(id)).is_some_and(|it| it.is_leader && it.voters == [node.0])
         });
-        if leads && self.set_replicas(id, &Shard { forced: false, ..shard.clone() }).await {
+        if leads && self.set_replicas(id, shard, &Shard { forced: false, ..shard.clone() }).await {
             tracing::warn!(shard = %id, "a shard was recovered from one of its replicas");
         }
     }
@@ -341,13 +351,17 @@ impl Leader {
         }
         let rebuilding = shard.rebuilding.iter().copied().filter(|node| !joining.contains(node)).collect();
         let back = Shard { joining, rebuilding, ..shard.clone() };
-        if self.set_replicas(id, &back).await {
+        if self.set_replicas(id, shard, &back).await {
             tracing::info!(shard = %id, nodes = ?ids(&back.joining), "rebuilding replicas");
         }
     }
 
-    async fn set_replicas(&self, id: ShardId, shard: &Shard) -> bool {
-        self.try_propose(Command::SetReplicas(wire::shard_to_proto(id, shard))).await
+    /// Replaces a shard, unless it is no longer as it was `before`. A check may take seconds, in which operators give orders.
+    async fn set_replicas(&self, id: ShardId, before: &Shard, next: &Shard) -> bool {
+        let _placing = self.placing.lock().await;
+        let state = self.group.view().await.1.into_state();
+        let is_unchanged = state.shard_map.as_ref().and_then(|map| map.shards.get(&id)) == Some(before);
+        is_unchanged && self.try_propose(Command::SetReplicas(wire::shard_to_proto(id, next))).await
     }
 
     /// Proposes a command that the next check would propose again. Returns whether it was committed, which callers log only

@@ -35,14 +35,18 @@ impl Leader {
             self.group.transfer_leader(NodeId(*node)).await?;
             return Ok(meta::PlaceReply { version: state.version });
         }
+        let _placing = self.placing.lock().await;
         let answer = self.propose(Command::Place(request)).await?;
         Ok(meta::PlaceReply { version: answer.version })
     }
 
     fn check(&self, state: &ClusterState, id: ShardId, order: &Order) -> Result<(), String> {
         if let Order::Recover(order) = order {
-            self.check_is_lost(id, NodeId(order.survivor))?;
-            return if order.survivor == 0 { self.check_former_replicas_are_gone(state, id) } else { Ok(()) };
+            self.check_is_lost(state, id, NodeId(order.survivor))?;
+            return match order.survivor {
+                0 => self.check_former_replicas_are_gone(state, id),
+                survivor => self.check_none_is_ahead(id, NodeId(survivor)),
+            };
         }
         if id != ShardId::META && !self.shard_leaders().contains_key(&id) {
             return Err(format!("shard {id} has no leader: nothing can be changed before it has one"));
@@ -56,7 +60,9 @@ impl Leader {
     }
 
     /// Checks that a shard has no leader and that the survivor, if there is one, has an intact replica.
-    fn check_is_lost(&self, id: ShardId, survivor: NodeId) -> Result<(), String> {
+    fn check_is_lost(&self, state: &ClusterState, id: ShardId, survivor: NodeId) -> Result<(), String> {
+        // The last heartbeat of a node that was just removed may be recent.
+        self.drop_gone_nodes(state);
         let now = self.clock.now();
         let heartbeats = self.heartbeats();
         let mut fresh = heartbeats.iter().filter(|(_, heartbeat)| now.duration_since(heartbeat.at) < LEASE);
@@ -67,6 +73,20 @@ impl Leader {
             |heartbeat: &super::Heartbeat| heartbeat.request.replicas.iter().any(|it| it.shard == id.0 && it.is_leader);
         match fresh.find(|(node, heartbeat)| **node != survivor && leads(heartbeat)) {
             Some((node, _)) => Err(format!("node {node} leads shard {id}: there is nothing to recover")),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that no other replica has committed entries that the survivor lacks. They would be lost, and that replica could join
+    /// again with a state that the others don't have.
+    fn check_none_is_ahead(&self, id: ShardId, survivor: NodeId) -> Result<(), String> {
+        let heartbeats = self.heartbeats();
+        let own = heartbeats.get(&survivor).and_then(|it| it.report(id)).map_or(0, |report| report.log_count);
+        let is_ahead = |heartbeat: &super::Heartbeat| heartbeat.report(id).is_some_and(|it| it.committed_count > own);
+        match heartbeats.iter().find(|(node, heartbeat)| is_ahead(heartbeat) && self.has_intact(**node, id)) {
+            Some((node, _)) => Err(format!(
+                "node {node} has entries of shard {id} that node {survivor} lacks: let it be the survivor, or try again if the shard has moved away from it"
+            )),
             None => Ok(()),
         }
     }

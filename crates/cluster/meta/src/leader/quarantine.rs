@@ -48,7 +48,8 @@ impl Leader {
         let Some((node, why)) = shard.joining.iter().find_map(damage_of) else { return false };
         let wanted = shard.wanted();
         let intact = wanted.iter().filter(|other| self.has_intact(**other, id)).count();
-        let is_changed = 2 * intact > wanted.len() && self.set_replicas(id, &with_rebuilt_joiner(shard, node)).await;
+        let is_changed =
+            2 * intact > wanted.len() && self.set_replicas(id, shard, &with_rebuilt_joiner(shard, node)).await;
         if is_changed {
             tracing::error!(shard = %id, %node, why, "a joining replica is damaged; rebuilding it");
         }

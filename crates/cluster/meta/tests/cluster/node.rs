@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use cluster_state::{Client, ClientConfig, ClusterParams, FEATURE_LEVEL};
 use consensus::{Group, GroupEnv, Groups, LOG_TAIL, RaftRole, Step, Timing};
@@ -15,6 +16,8 @@ use stdx::{Clock, CpuPool, RealDisk, Rng, Tasks, Throttle};
 use tempfile::TempDir;
 use tonic::service::Routes;
 use transport::{MemoryNet, Net, Nodes, RequestIdentity, serve};
+
+pub(crate) const STEP_TIME: Duration = Duration::from_secs(4);
 
 /// The parts of a cluster that survive a restart of its nodes: the network and the disks.
 pub(crate) struct World {
@@ -109,17 +112,15 @@ impl World {
         };
         let group = Group::open(ShardId::META, MetaMachine::new(), folder.path().join("meta"), env).await.unwrap();
         groups.insert(&group);
-        // There are no data shards.
+        // There are no data shards. Those that heartbeats report change their members in one slow step.
         let steps = ShardSteps {
-            change_replicas: Arc::new(|_, _, _, _| {
-                async { Ok(Step::Waiting("nothing to wait for".to_owned())) }.boxed()
-            }),
+            change_replicas: Arc::new(|_, _, _, _| tokio::time::sleep(STEP_TIME).map(|()| Ok(Step::Done)).boxed()),
             give_slot: Arc::new(|_, _| async { Ok(()) }.boxed()),
             give_tenant: Arc::new(|_, _| async { Ok(()) }.boxed()),
         };
         let leader = Arc::new(Leader::new(group.clone(), clock.clone(), steps, PlacementDelays::default()));
         service.serve(group.clone(), leader.clone());
-        if let Some(first) = &founding {
+        if let Some(first) = founding.as_ref().filter(|first| first.meta_nodes().contains(&identity.node)) {
             first.bootstrap_meta(identity, &group, &leader, &clock).await.unwrap();
         }
         tasks.spawn_until_stopped("meta-leader", async move { leader.run().await });
