@@ -35,9 +35,14 @@ impl Budget {
 
     /// Creates a budget that measures a part of the query. Its charges also count for this one, whose limit and trace it has.
     pub fn part(&self) -> Self {
+        self.limited_part(self.limit())
+    }
+
+    /// Like [`Self::part`], with a limit of its own.
+    pub fn limited_part(&self, limit_bytes: u64) -> Self {
         let (used, peak) = (AtomicU64::new(0), AtomicU64::new(0));
         Self(Arc::new(Account {
-            limit: self.limit(),
+            limit: limit_bytes,
             used,
             peak,
             trace: self.trace().clone(),

@@ -11,8 +11,10 @@ use stdx::{Account, Instant};
 
 use super::RECEIVING_BYTES;
 
-/// A tenant with competitors begins no request while its other ones take this much memory.
+/// A tenant with competitors begins no request while its other ones take this much memory, ...
 const TENANT_BYTES: u64 = RECEIVING_BYTES / 4;
+/// ... and those that have begun can't grow beyond this.
+const MOST_TENANT_BYTES: u64 = RECEIVING_BYTES / 4 * 3;
 /// For how long a refusal by the rate limit is repeated without asking, at most. The limit may be raised meanwhile.
 const REPEAT_REFUSAL: Duration = Duration::from_secs(1);
 /// The refusals of a tenant with competitors are this far apart, so that clients that ignore `Retry-After` cost little, ...
@@ -37,6 +39,8 @@ struct State {
 struct Tenant {
     /// Its part of the memory.
     memory: Budget,
+    /// The part of that for requests that begin while it has competitors.
+    limited: Budget,
     /// The last refusal by the rate limit: its time, its message, and how long it lasts.
     refusal: Option<(Instant, String, Duration)>,
     /// The earliest time for the response with its next refusal.
@@ -62,12 +66,16 @@ impl Receiving {
             state.tenants.retain(|_, tenant| tenant.memory.used() > 0);
             state.swept = Some(now);
         }
-        let new = || Tenant { memory: self.memory.part(), refusal: None, next_refusal: now };
-        let memory = &state.tenants.entry(tenant.clone()).or_insert_with(new).memory;
-        if memory.used() >= TENANT_BYTES && has_competitors() {
-            return Err(Refusal::Busy(format!("too many requests of tenant {tenant} are being received")));
+        let new = || {
+            let memory = self.memory.part();
+            Tenant { limited: memory.limited_part(MOST_TENANT_BYTES), memory, refusal: None, next_refusal: now }
+        };
+        let Tenant { memory, limited, .. } = state.tenants.entry(tenant.clone()).or_insert_with(new);
+        match has_competitors() {
+            false => Ok(memory.clone()),
+            true if memory.used() < TENANT_BYTES => Ok(limited.clone()),
+            true => Err(Refusal::Busy(format!("too many requests of tenant {tenant} are being received"))),
         }
-        Ok(memory.clone())
     }
 
     /// Repeats a recent refusal by the rate limit.
@@ -113,13 +121,17 @@ mod tests {
     fn a_tenant_with_competitors_gets_a_part_of_the_memory() {
         let (receiving, now) = (Receiving::default(), Clock::system().now());
         let [busy, other] = ["busy", "other"].map(|name| TenantId::new(name).unwrap());
-        let _charge = receiving.budget(&busy, now).unwrap().charge(TENANT_BYTES, String::new).unwrap();
+        let first = receiving.budget(&busy, now).unwrap().charge(TENANT_BYTES, String::new).unwrap();
         assert!(receiving.budget(&busy, now).is_ok());
         let competition = Arc::<Competition>::default();
         competition.set(true);
         Account::competing(competition).measure(|| {
             assert!(matches!(receiving.budget(&busy, now + SWEEP_INTERVAL), Err(Refusal::Busy(_))));
-            assert!(receiving.budget(&other, now).is_ok());
+            let begun = [(); 2].map(|()| receiving.budget(&other, now).unwrap());
+            let _charge = begun[0].charge(MOST_TENANT_BYTES - 1, String::new).unwrap();
+            assert_eq!(receiving.used(), RECEIVING_BYTES - 1);
+            drop(first);
+            assert!(begun[1].charge(2, String::new).is_err(), "requests that begin together share a limit");
         });
     }
 
