@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::cluster::{self, Cluster};
 use crate::flags::{CatalogCommand, Ctl, CtlCommand, Place, RecoverCommand, RetentionCommand};
-use crate::output::{CommandOutput, Output};
+use crate::output::{CommandOutput, Output, print};
 use crate::policy::Update;
 use crate::{backups, catalog, deletions, orders, policy, recover, restore, slots, status, tenant, verify};
 
@@ -20,14 +20,14 @@ pub fn run(ctl: Ctl) -> Result<ExitCode, String> {
     match (runtime.block_on(execute(ctl)), output) {
         (Ok(result), _) => {
             match output {
-                Output::Table => print!("{}", result.text),
-                Output::Json => println!("{}", result.data),
+                Output::Table => print(&result.text)?,
+                Output::Json => print(&format!("{}\n", result.data))?,
             }
             Ok(if result.is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
         }
         (Err(message), Output::Table) => Err(message),
         (Err(message), Output::Json) => {
-            println!("{}", json!({"error": message}));
+            print(&format!("{}\n", json!({"error": message})))?;
             Ok(ExitCode::FAILURE)
         }
     }

@@ -1,6 +1,6 @@
 //! What commands print, and what they ask.
 
-use std::io::IsTerminal;
+use std::io::{ErrorKind, IsTerminal, Write};
 
 use clap::{Args, ValueEnum};
 use cluster_status::ClusterStatus;
@@ -66,6 +66,14 @@ pub(crate) fn confirm(yes: bool, question: &str) -> Result<(), String> {
     let mut answer = String::new();
     std::io::stdin().read_line(&mut answer).map_err(|error| format!("read the answer: {error}"))?;
     if answer.trim() == "yes" { Ok(()) } else { Err("nothing was done".to_owned()) }
+}
+
+/// Prints a result. A reader that has had enough, such as `head`, is no error.
+pub(crate) fn print(text: &str) -> Result<(), String> {
+    match std::io::stdout().write_all(text.as_bytes()) {
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(format!("print the result: {error}")),
+        _ => Ok(()),
+    }
 }
 
 /// Prints progress: to stderr with `--output=json`, because scripts expect only one object on stdout.
