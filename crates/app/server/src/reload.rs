@@ -247,7 +247,7 @@ impl Settings {
                 tracing::info!(file, "configuration loaded");
             }
             Err(why) => {
-                tracing::error!(file, why, "can't load the configuration; the previous one stays active")
+                tracing::error!(file, why, "can't load a file of the configuration; its previous content stays active")
             }
         }
         outcome
