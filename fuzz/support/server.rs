@@ -45,7 +45,8 @@ static SERVER: LazyLock<Server> = LazyLock::new(|| {
     let process = Arc::new(Process(Arc::new(storage)));
     let router = api::router(config, process, engine, Clock::system(), CpuPool::inline(), &Registry::new());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let (runtime, router) = (runtime.expect("a runtime can be had"), router.expect("the defaults make sense"));
+    let runtime = runtime.expect("a runtime can be had");
+    let router = router.expect("the defaults make sense");
     Box::new(move |request| {
         runtime.block_on(async {
             let request = request.map(Full::<Bytes>::from);

@@ -24,7 +24,8 @@ impl Files for Everywhere<'_> {
 }
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
-    let (path, files) = (Path::new("/nowhere/prometheus.yml"), Everywhere(text));
+    let path = Path::new("/nowhere/prometheus.yml");
+    let files = Everywhere(text);
     drop(config::load(path, Mode::Server, &files));
     drop(config::load_web(path, &files));
     drop(config::load_http(path, &files));

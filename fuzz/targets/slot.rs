@@ -11,7 +11,8 @@ use model::Slot;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     let exported = &zstd::bulk::compress(bytes, 1).expect("any bytes can be compressed");
-    let (mut head, slot) = (Head::new(HeadLimits::default()), Slot(0));
+    let mut head = Head::new(HeadLimits::default());
+    let slot = Slot(0);
     for by in [1, 2] {
         if head.adopt(&SlotPiece { by, slot, export: 0, piece: 0, pieces: 1, exported }).is_err() {
             return;

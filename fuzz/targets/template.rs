@@ -12,7 +12,8 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
     let data = Value::alert(labels, Labels::empty(), "http://localhost", model::Value::Float(1.5));
     for (parsed, format) in [(Template::alert("a", text), Format::Text), (Template::parse("a", text), Format::Html)] {
         let Ok(template) = parsed else { continue };
-        let (environment, mut answers) = (Environment { format, ..Environment::default() }, Answers::new());
+        let environment = Environment { format, ..Environment::default() };
+        let mut answers = Answers::new();
         while answers.len() <= QUERIES
             && let Ok(Expansion::Query(query)) = template.expand(&data, &environment, &answers)
         {

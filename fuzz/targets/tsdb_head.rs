@@ -28,7 +28,8 @@ libfuzzer_sys::fuzz_target!(|input: (Records<'_>, Records<'_>, &[u8], &[u8])| {
     };
     let head = Head::scan(files, Timestamp::MIN).expect("bytes in memory can be read");
     let range = head.range();
-    let (mut reader, mut samples) = (HeadReader::new(head), series::Samples::new());
+    let mut reader = HeadReader::new(head);
+    let mut samples = series::Samples::new();
     loop {
         match reader.next_piece(&mut samples) {
             Ok(Some(_)) => assert!(samples.iter().all(|sample| range.contains(sample.timestamp))),

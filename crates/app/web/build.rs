@@ -30,7 +30,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     for file in files {
         let path = file.strip_prefix(&built)?.display().to_string();
         let include = |ending| format!("include_bytes!(concat!(env!(\"OUT_DIR\"), \"/web/{path}{ending}\"))");
-        let (plain, gzip, brotli) = (include(""), include(".gz"), include(".br"));
+        let plain = include("");
+        let gzip = include(".gz");
+        let brotli = include(".br");
         writeln!(code, "    api::Asset {{ path: {path:?}, plain: {plain}, gzip: {gzip}, brotli: {brotli} }},")?;
     }
     code.push_str("];\n");

@@ -18,7 +18,8 @@ access:
 fn each_process_loads_its_file_with_the_keys_that_it_gets() {
     let Some(release) = Release::new(VALUES) else { return };
     for (ending, key_count) in [("", 3), ("-ingester", 1), ("-scraper", 1), ("-compactor", 1)] {
-        let (folder, volume) = (tempfile::tempdir().unwrap(), release.volume_at(ending, "/etc/access"));
+        let folder = tempfile::tempdir().unwrap();
+        let volume = release.volume_at(ending, "/etc/access");
         std::fs::create_dir(folder.path().join("secrets")).unwrap();
         for (name, text) in release.object("ConfigMap", "-access")["data"].as_object().unwrap() {
             std::fs::write(folder.path().join(name), text.as_str().unwrap()).unwrap();

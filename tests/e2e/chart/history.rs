@@ -71,7 +71,8 @@ fn the_keys_of_a_thanos_bucket_stay_in_their_secret() {
 import: {tenant: a, thanos: {url: 's3://thanos/eu', settings: {aws_region: eu-west-1}, existingSecret: old}}";
     let Some(release) = Release::new(values) else { return };
     assert_eq!(check(&release), 9);
-    let (name, given) = (job(&release), flags(&release, job(&release)));
+    let name = job(&release);
+    let given = flags(&release, job(&release));
     assert_eq!(given[2], "s3://thanos/eu");
     for flag in ["--tenant=a", "--source.setting=aws_region=eu-west-1", "--source.setting=credentials_path=/etc/source"]
     {

@@ -27,7 +27,8 @@ fn rendering_is_stable() {
 fn compose_builds_one_image_and_has_the_images_of_the_chart() {
     let text = include_str!("../../../docker-compose.yml");
     assert_eq!(text.matches("dockerfile:").count(), 1);
-    let (compose, listed) = (parse(text), include_str!("../../../deploy/helm/ringwood/images.txt"));
+    let compose = parse(text);
+    let listed = include_str!("../../../deploy/helm/ringwood/images.txt");
     assert!(compose["x-ringwood"]["build"].is_null());
     for service in ["store", "alertmanager-1", "node-exporter", "grafana"] {
         let image = &compose["services"][service]["image"];

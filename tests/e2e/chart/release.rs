@@ -47,7 +47,8 @@ impl Release {
             return None;
         };
         let folder = tempfile::tempdir().unwrap();
-        let (copy, file) = (folder.path().join("chart"), folder.path().join("values.yaml"));
+        let copy = folder.path().join("chart");
+        let file = folder.path().join("values.yaml");
         copy_as_flux(&chart(), &copy);
         let description = fs::read_to_string(copy.join("Chart.yaml")).unwrap();
         let description =
@@ -130,7 +131,8 @@ impl Release {
 fn copy_as_flux(from: &Path, to: &Path) {
     fs::create_dir(to).unwrap();
     for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
-        let (kind, target) = (entry.file_type().unwrap(), to.join(entry.file_name()));
+        let kind = entry.file_type().unwrap();
+        let target = to.join(entry.file_name());
         if kind.is_dir() {
             copy_as_flux(&entry.path(), &target);
         } else if kind.is_file() {

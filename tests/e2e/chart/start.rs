@@ -12,7 +12,8 @@ use crate::release::{items, parse, with};
 fn the_commands_of_the_page_render_what_it_promises() {
     let page = Page::read("docs/start/kubernetes.md");
     let [build, values, install, forward, forward_grafana, rule, upgrade, _monitor, _events] = page.blocks();
-    let (install, upgrade) = (install.lines().next().unwrap(), upgrade.trim_end());
+    let install = install.lines().next().unwrap();
+    let upgrade = upgrade.trim_end();
     let Some(installed) = render(&install.replace("helm install", "helm template"), &values) else { return };
 
     let dockerfile = build.split_whitespace().skip_while(|word| *word != "--file").nth(1).unwrap();

@@ -38,14 +38,17 @@ fn comments_and_defaults_become_cells() {
 }
 
 fn sections(values: &str) -> String {
-    let (file, root) = (Source(values.lines().collect()), yaml::parse(values).unwrap().unwrap());
-    let (mut general, mut sections) = (format!("\n## General\n\n{COLUMNS}"), String::new());
+    let file = Source(values.lines().collect());
+    let root = yaml::parse(values).unwrap().unwrap();
+    let mut general = format!("\n## General\n\n{COLUMNS}");
+    let mut sections = String::new();
     for (key, value) in root.entries() {
         if !file.is_block_mapping(key, value) {
             general += &file.rows("", key, value);
             continue;
         }
-        let (name, comment) = (key.text().unwrap(), file.comment(key));
+        let name = key.text().unwrap();
+        let comment = file.comment(key);
         let paragraph = if comment.is_empty() { comment } else { format!("{comment}\n\n") };
         sections += &format!("\n## `{name}`\n\n{paragraph}{COLUMNS}");
         sections.extend(value.entries().map(|(key, value)| file.rows(&format!("{name}."), key, value)));
@@ -59,7 +62,8 @@ struct Source<'a>(Vec<&'a str>);
 impl Source<'_> {
     /// The rows of a value and of those below it.
     fn rows(&self, prefix: &str, key: &Node, value: &Node) -> String {
-        let (path, comment) = (format!("{prefix}{}", key.text().unwrap()), self.comment(key));
+        let path = format!("{prefix}{}", key.text().unwrap());
+        let comment = self.comment(key);
         let row = |default: &str| format!("| `{path}` | {} | {comment} |\n", default.replace('|', "\\|"));
         if self.is_block_mapping(key, value) {
             let own = if comment.is_empty() { String::new() } else { row("") };

@@ -166,7 +166,8 @@ fn check_grpc(otlp: u16, querier: u16) {
 
 #[test]
 fn users_keep_their_restrictions_in_all_processes() {
-    let (root, pages) = (tempfile::tempdir().unwrap(), serve_pages());
+    let root = tempfile::tempdir().unwrap();
+    let pages = serve_pages();
     let root = root.path();
     for user in ["process", "operator", "team", "stranger", "part"] {
         fs::write(root.join(user), format!("{SECRET}-{user}\n")).unwrap();

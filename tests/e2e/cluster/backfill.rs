@@ -90,7 +90,8 @@ fn rules_are_evaluated_over_the_past() {
 fn the_api_backfills_a_rule_and_those_that_it_needs() {
     let folder = tempfile::tempdir().unwrap();
     let start = stdx::Clock::system().wall_ms() / 1000 - 10 * 86_400;
-    let (last, end) = (start + 5 * 3600, start + 6 * 3600);
+    let last = start + 5 * 3600;
+    let end = start + 6 * 3600;
     let rules = format!(
         "groups: [{{name: a, rules: [{{record: double, expr: base * 2}}, {{record: own, expr: own + 1}}]}}, \
                   {{name: b, query_offset: 7s, rules: [{{record: base, expr: 'vector(4) and vector(time()) < {last}'}}]}}]"
@@ -109,7 +110,8 @@ fn the_api_backfills_a_rule_and_those_that_it_needs() {
     };
     for _ in 0..2 {
         // A request that takes long ends early, and tells where to continue.
-        let (mut samples, mut next) = (0, Some(start.to_string()));
+        let mut samples = 0;
+        let mut next = Some(start.to_string());
         while let Some(from) = next {
             let answer: Value = serde_json::from_str(&backfill_from("double", &from)).unwrap();
             assert_eq!(answer["status"], "success", "{answer}");

@@ -44,7 +44,8 @@ fn wait_until_merged(port: u16) {
 #[test]
 fn a_new_cluster_answers_as_the_old_one_did() {
     let folder = tempfile::tempdir().unwrap();
-    let (folder, start_ms) = (folder.path(), days_ago(4));
+    let folder = folder.path();
+    let start_ms = days_ago(4);
     let flags = [&FLAGS[..], &["--web.enable-pushgateway"]].concat();
     // A new cluster takes over the schedules in its bucket. The API would need an Alertmanager.
     let schedule = |name: &str| folder.join(name).join("data/bucket/silence-schedules/team/ff");
@@ -108,7 +109,8 @@ fn a_new_cluster_answers_as_the_old_one_did() {
 #[test]
 fn days_that_have_only_aggregates_are_restored_and_not_exported() {
     let folder = tempfile::tempdir().unwrap();
-    let (folder, start_ms) = (folder.path(), days_ago(5));
+    let folder = folder.path();
+    let start_ms = days_ago(5);
     let (_old, old) = start_single(&folder.join("old"), &FLAGS);
     write(old, "team", three_days(start_ms));
     write(old, "team", vec![floats(&[("__name__", "raw")], [(days_ago(1), 1.0)])]);
@@ -140,7 +142,8 @@ fn a_backup_has_all_samples_while_they_move_and_usage_survives_restarts() {
     let flags = ["--compaction.wait-for-shards=1s", "--compaction.deletion-delay=5s"].map(str::to_owned).into();
     let options = Options { block_window: "4s", local_retention: "0s", flags, ..Options::default() };
     let mut cluster = Cluster::start(&fleet, options);
-    let (backups, other) = (cluster.path("backups").display().to_string(), free_ports(1)[0]);
+    let backups = cluster.path("backups").display().to_string();
+    let other = free_ports(1)[0];
     cluster.add("counter", other, vec!["--role=querier".to_owned()]);
     wait_until("blocks are merged", TIMEOUT, || {
         (cluster.sum("ingester", "ringwood_compactor_samples_total") > 0.0).then_some(())
@@ -169,7 +172,8 @@ fn a_backup_has_all_samples_while_they_move_and_usage_survives_restarts() {
 
 #[test]
 fn certificates_allow_backups_to_operators_and_usage_to_queriers() {
-    let (folder, ports) = (tempfile::tempdir().unwrap(), free_ports(5));
+    let folder = tempfile::tempdir().unwrap();
+    let ports = free_ports(5);
     let _processes = start_cluster(folder.path(), &ports, &[]);
     write(ports[1], "team", three_days(days_ago(4)));
     let with = |role: &str, command: &[&str]| {

@@ -50,8 +50,12 @@ fn series_in_memory(shown: &str) -> usize {
 
 #[test]
 fn nothing_is_kept_of_former_targets_tenants_groups_and_rings() {
-    let (folder, ports, fleet) = (tempfile::tempdir().unwrap(), free_ports(2), Fleet::start(1));
-    let (folder, port, grpc) = (folder.path(), ports[0], format!("127.0.0.1:{}", ports[1]));
+    let folder = tempfile::tempdir().unwrap();
+    let ports = free_ports(2);
+    let fleet = Fleet::start(1);
+    let folder = folder.path();
+    let port = ports[0];
+    let grpc = format!("127.0.0.1:{}", ports[1]);
     // A shard finds its silent series when it is cut, and one without any samples is not cut.
     let steady = ["steady".to_owned()];
     let reload = |names: &[String]| {
@@ -70,7 +74,8 @@ fn nothing_is_kept_of_former_targets_tenants_groups_and_rings() {
     );
     wait_until("the process is ready", TIMEOUT, || get(port, "/-/ready").filter(|(status, _)| *status == 200));
     let has_samples = |tenant: &str, expression: &str| {
-        let (path, headers) = (format!("/api/v1/query?query={expression}"), [("X-Scope-OrgID", tenant)]);
+        let path = format!("/api/v1/query?query={expression}");
+        let headers = [("X-Scope-OrgID", tenant)];
         let ask = || get_with(([127, 0, 0, 1], port).into(), &path, &headers);
         wait_until("a tenant has samples", TIMEOUT, || ask().filter(|(_, body)| body.contains("\"value\"")));
     };
@@ -79,7 +84,8 @@ fn nothing_is_kept_of_former_targets_tenants_groups_and_rings() {
     let before = series_in_memory(&shown(port));
 
     for round in 0..ROUNDS {
-        let (ring, of_ring) = (format!("{MARK}-ring-{round}"), folder.join(round.to_string()));
+        let ring = format!("{MARK}-ring-{round}");
+        let of_ring = folder.join(round.to_string());
         let mut names: Vec<String> = (0..EACH).map(|number| format!("{MARK}_{round}_{number}")).collect();
         reload(&names);
         names.push(format!("{MARK}_{round}_of_ring"));

@@ -286,8 +286,9 @@ impl Cluster {
 
     /// Starts a process by a command that runs another one, in the same process.
     pub(crate) fn restart_under(&mut self, name: &str, command: Vec<String>) {
-        let (data, log, journal) =
-            (self.path(name), self.path(&format!("{name}.log")), self.path(&format!("{name}.journal")));
+        let data = self.path(name);
+        let log = self.path(&format!("{name}.log"));
+        let journal = self.path(&format!("{name}.journal"));
         let bucket = self.bucket_flags();
         let config = self.path("prometheus.yml");
         let process = self.processes.get_mut(name).unwrap();

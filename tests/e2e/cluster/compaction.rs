@@ -40,7 +40,8 @@ fn blocks_become_runs_from_which_a_new_cluster_answers() {
     let mut cluster =
         Cluster::start(&fleet, Options { block_window: "10s", local_retention: "0s", flags, ..Options::default() });
     cluster.add("compactor", free_ports(1)[0], vec!["--role=compactor".to_owned()]);
-    let (bucket, blocks) = (cluster.bucket_url(), cluster.path("bucket/blocks"));
+    let bucket = cluster.bucket_url();
+    let blocks = cluster.path("bucket/blocks");
     let first = wait_until("a block is shipped", TIMEOUT, || files(&blocks).pop());
     wait_until("it is merged and deleted", TIMEOUT, || (!first.try_exists().unwrap()).then_some(()));
     // Ingesters merge blocks as long as the compactor has not reported.

@@ -8,7 +8,8 @@ use crate::cluster::binary;
 fn packages_run_in_an_empty_root() {
     let folder = tempfile::tempdir().unwrap();
     let script = testkit::workspace_root().join("deploy/dist");
-    let (binary, out) = (binary(), folder.path().join("dist"));
+    let binary = binary();
+    let out = folder.path().join("dist");
     for arguments in
         [["pack".as_ref(), binary.as_os_str(), out.as_os_str()].as_slice(), &["try".as_ref(), out.as_os_str()]]
     {

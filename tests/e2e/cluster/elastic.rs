@@ -69,7 +69,8 @@ fn scaling_scrapers_misses_no_tick() {
     let mut cluster = Cluster::start(&fleet, Options { scrape_interval: INTERVAL.0, ..Options::default() });
     cluster.wait_for_scrapes(2 * targets);
     let mut scrapers = vec!["scraper-1".to_owned(), "scraper-2".to_owned()];
-    let (mut added, mut longest) = (2, 0);
+    let mut added = 2;
+    let mut longest = 0;
     let mut began = handover::newest(&cluster);
     for round in 0..rounds {
         let next = handover::newest(&cluster);

@@ -57,7 +57,8 @@ pub(crate) fn three_days(start_ms: i64) -> Vec<TimeSeries> {
     let special = [0.1, -0.0, f64::INFINITY, model::NORMAL_NAN, 1e300, STALE_NAN];
     let gauge = || times().map(|(time, step)| (time, special[step as usize % special.len()]));
     let histogram = |(time, step): (i64, i64)| {
-        let (count, positive_spans) = ((step % 300) as f64, vec![Span { offset: -1, length: 2 }]);
+        let count = (step % 300) as f64;
+        let positive_spans = vec![Span { offset: -1, length: 2 }];
         let positive_buckets = vec![count, 2.0 * count];
         let histogram =
             Histogram { count: 3.0 * count, sum: count, positive_spans, positive_buckets, ..<_>::default() };
@@ -108,7 +109,8 @@ pub(crate) fn start_single(folder: &Path, flags: &[&str]) -> (Running, u16) {
 }
 
 fn start_prometheus(program: &Path, blocks: &Path) -> (Running, u16) {
-    let (folder, port) = (blocks.parent().unwrap(), processes::free_ports(1)[0]);
+    let folder = blocks.parent().unwrap();
+    let port = processes::free_ports(1)[0];
     fs::write(folder.join("empty.yml"), "").unwrap();
     let flags = [
         "--config.file=empty.yml".to_owned(),
@@ -126,7 +128,8 @@ fn prometheus_gives_the_same_answers_from_exports_and_snapshots() {
         return testkit::skip("exports in Prometheus", "there is no prometheus: `make tools` builds it");
     };
     let folder = tempfile::tempdir().unwrap();
-    let (folder, start_ms) = (folder.path(), days_ago(4));
+    let folder = folder.path();
+    let start_ms = days_ago(4);
     let (_server, port) = start_single(&folder.join("server"), &FLAGS);
     write(port, "team", three_days(start_ms));
     write(port, "other", vec![floats(&[("__name__", "secret")], [(start_ms, 1.0)])]);

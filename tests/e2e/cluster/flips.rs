@@ -178,7 +178,8 @@ fn leave_behind(folder: &Path) {
 
 impl Remains {
     fn load(folder: &Path) -> Self {
-        let (node, objects) = (folder.join(NODE), folder.join("bucket"));
+        let node = folder.join(NODE);
+        let objects = folder.join("bucket");
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
         let config = BucketConfig::new(&format!("file://{}", objects.display()));
         let bucket = Bucket::open(config, Clock::system(), &Rng::from_seed(1), &Registry::new()).unwrap();

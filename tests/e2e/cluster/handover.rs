@@ -125,7 +125,8 @@ fn gaps(readable: &Samples, began: i64) -> BTreeMap<usize, i64> {
 /// Checks that since `began` every series was always present, and every target up: there was no staleness marker and no
 /// failure.
 fn nothing_ended(cluster: &Cluster, began: i64) {
-    let (start, end) = (began as f64 / 1000.0, newest(cluster) as f64 / 1000.0);
+    let start = began as f64 / 1000.0;
+    let end = newest(cluster) as f64 / 1000.0;
     for expression in ["count(fleet_0)", "sum(up%7Bfleet=~%22.%2B%22%7D)"] {
         let path = format!("/api/v1/query_range?query={expression}&start={start}&end={end}&step=0.1");
         let answer = wait_until("the query is answered", TIMEOUT, || get_json(cluster.querier_port, &path));

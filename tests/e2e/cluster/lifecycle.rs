@@ -27,7 +27,8 @@ impl Past {
     fn start(fleet: &Fleet) -> Self {
         let flags = ["--web.enable-admin-api", "--compaction.deletion-delay=2s"].map(str::to_owned).into();
         let cluster = Cluster::start(fleet, Options { flags, ..Options::default() });
-        let (start, mut text) = ((stdx::Clock::system().wall_ms() / 1000 / DAY - 6) * DAY, String::new());
+        let start = (stdx::Clock::system().wall_ms() / 1000 / DAY - 6) * DAY;
+        let mut text = String::new();
         for labels in [r#"ns="prod""#, r#"ns="dev""#, r#"ns="secret",owner="x""#] {
             for time in (start..start + 4 * DAY).step_by(300) {
                 writeln!(text, "old_total{{{labels}}} {} {time}", (time - start) % (30 * HOUR)).unwrap();

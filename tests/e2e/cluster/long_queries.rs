@@ -52,7 +52,8 @@ impl Days {
 
     /// The data in the response to a query over all hours, with or without slices.
     fn ask(&self, port: u16, query: &str, slices: &str) -> Value {
-        let (start, end) = (self.start, self.start + 5 * DAY - HOUR);
+        let start = self.start;
+        let end = self.start + 5 * DAY - HOUR;
         let path = format!("/api/v1/query_range?query={query}&start={start}&end={end}&step={HOUR}&stats=true");
         self.get(port, &path, ("X-Query-Slices", slices))
     }
@@ -79,7 +80,8 @@ impl Days {
 
     /// Checks that a query has the same result in slices as without. Returns the sum of its values, and its work.
     fn compare(&self, port: u16, query: &str) -> (u64, Value) {
-        let (mut sliced, whole) = (self.ask(port, query, "on"), self.ask(port, query, "off"));
+        let mut sliced = self.ask(port, query, "on");
+        let whole = self.ask(port, query, "off");
         assert_eq!(sliced["result"], whole["result"]);
         let values =
             sliced["result"].as_array().unwrap().iter().flat_map(|series| series["values"].as_array().unwrap());
@@ -109,7 +111,8 @@ fn cached_results_show_late_samples_at_once() {
     ];
     std::fs::write(folder.path().join("tenants.yml"), "").unwrap();
     let (_server, port) = Running::single(folder.path(), &[&FLAGS[..], &more].concat());
-    let (days, other) = (Days::of("team-a"), Days::of("team-b"));
+    let days = Days::of("team-a");
+    let other = Days::of("team-b");
     days.write(port, "first", 0..120, 1);
     other.write(port, "first", 0..120, 2);
     // The first query after a merge reads the new manifest.
@@ -178,9 +181,11 @@ fn count(port: u16, name: &str) -> u64 {
 
 #[test]
 fn queriers_share_a_query_and_survive_the_loss_of_one() {
-    let (folder, ports) = (tempfile::tempdir().unwrap(), free_ports(5));
+    let folder = tempfile::tempdir().unwrap();
+    let ports = free_ports(5);
     let (_ingester, [_a, _b, c]) = start_cluster(folder.path(), &ports, &[]);
-    let (days, other) = (Days::of("team-a"), Days::of("team-b"));
+    let days = Days::of("team-a");
+    let other = Days::of("team-b");
     days.write(ports[1], "first", 0..120, 1);
     other.write(ports[1], "first", 0..120, 2);
     days.wait_until_cached(ports[2], "sum(disk_used)", 120);
@@ -210,9 +215,11 @@ fn queriers_share_a_query_and_survive_the_loss_of_one() {
 
 #[test]
 fn queriers_divide_an_aggregation_and_survive_the_loss_of_one() {
-    let (folder, ports) = (tempfile::tempdir().unwrap(), free_ports(5));
+    let folder = tempfile::tempdir().unwrap();
+    let ports = free_ports(5);
     let (_ingester, [_a, _b, c]) = start_cluster(folder.path(), &ports, &["--query.key-range-samples=200"]);
-    let (days, other) = (Days::of("team-a"), Days::of("team-b"));
+    let days = Days::of("team-a");
+    let other = Days::of("team-b");
     for number in 0..12 {
         days.write(ports[1], &format!("disk{number:02}"), number..118, 1);
         other.write(ports[1], &format!("disk{number:02}"), 0..118, 2);
@@ -248,7 +255,8 @@ fn series_of_a_past_day_count_once() {
     std::fs::write(folder.path().join("prometheus.yml"), "").unwrap();
     let more = ["--config.file=prometheus.yml", "--compaction.wait-for-shards=0s"];
     let (_server, port) = Running::single(folder.path(), &[&FLAGS[..], &more].concat());
-    let (days, other) = (Days::of("team-a"), Days::of("team-b"));
+    let days = Days::of("team-a");
+    let other = Days::of("team-b");
     let status = |days: &Days, day: i64| {
         let date = go_compat::format_rfc3339((days.start + day * DAY) * 1000, go_compat::Decimals::Shortest);
         days.get(port, &format!("/api/v1/status/tsdb?date={}", &date[..10]), ("Accept", "application/json"))

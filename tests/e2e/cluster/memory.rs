@@ -35,7 +35,8 @@ fn excess_series_are_rejected_and_existing_ones_continue() {
         heads_stay_small(&cluster, stored(&cluster));
     }
     check(&cluster, &fleet);
-    let (crowded, stored_before) = (resident(&cluster), stored(&cluster));
+    let crowded = resident(&cluster);
+    let stored_before = stored(&cluster);
 
     // Replay and catching up must not need more memory than normal operation.
     cluster.kill("ingester-1");

@@ -52,7 +52,8 @@ fn the_page_of_metrics_matches_the_registries() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("kubeconfig"), kubeconfig(&kubernetes)).unwrap();
     fs::write(folder.path().join("prometheus.yml"), "global: {scrape_interval: 1s}").unwrap();
-    let (roles, peer) = (roles(), free_ports(1)[0]);
+    let roles = roles();
+    let peer = free_ports(1)[0];
     let processes: Vec<_> = roles.iter().map(|role| start(folder.path(), role, peer)).collect();
 
     let mut metrics: BTreeMap<String, (Metric, Vec<&str>)> = BTreeMap::new();
@@ -128,7 +129,8 @@ fn check_labels(registered: &BTreeMap<String, Metric>, exposed: &str) {
 }
 
 fn page(metrics: &BTreeMap<String, (Metric, Vec<&str>)>, role_count: usize) -> String {
-    let (mut page, mut section) = (INTRODUCTION.to_owned(), "");
+    let mut page = INTRODUCTION.to_owned();
+    let mut section = "";
     let (own, of_prometheus): (Vec<_>, Vec<_>) = metrics.iter().partition(|(name, _)| name.starts_with("ringwood_"));
     for (name, (Metric { kind, labels, help }, roles)) in own.into_iter().chain(of_prometheus) {
         let subject = match name.strip_prefix("ringwood_") {

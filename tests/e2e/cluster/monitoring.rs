@@ -137,7 +137,8 @@ fn promtool_passes_the_alerts_and_their_tests() {
     for name in ["rules", "kubernetes"] {
         let read =
             |file: String| fs::read_to_string(testkit::workspace_root().join("deploy/monitoring").join(file)).unwrap();
-        let (text, tests) = (read(format!("{name}.yml")), read(format!("{name}_test.yml")));
+        let text = read(format!("{name}.yml"));
+        let tests = read(format!("{name}_test.yml"));
         let tested: BTreeSet<&str> = values(&tests, "alertname:");
         let untested: Vec<&str> =
             values(&text, "- alert:").into_iter().filter(|alert| !tested.contains(alert)).collect();

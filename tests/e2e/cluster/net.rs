@@ -119,7 +119,8 @@ impl Net {
             let chain = format!("add chain inet impaired {hook} {{ type filter hook {hook} priority 0; }}\n");
             chain + &rules.collect::<String>()
         };
-        let (output, input) = (chain("output", "daddr", outgoing), chain("input", "saddr", incoming));
+        let output = chain("output", "daddr", outgoing);
+        let input = chain("input", "saddr", incoming);
         self.nft(machine, &["-f", "-"], &format!("add table inet impaired\n{output}{input}"));
     }
 

@@ -26,7 +26,8 @@ const OUTAGE: f64 = 8.0;
 fn start_balancer() {
     let listener = TcpListener::bind((OUTSIDE, BALANCER)).unwrap();
     let pass_on = |from: &TcpStream, to: &TcpStream| {
-        let (mut from, mut to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
+        let mut from = from.try_clone().unwrap();
+        let mut to = to.try_clone().unwrap();
         // Either side may have closed its connection.
         std::thread::spawn(move || drop((std::io::copy(&mut from, &mut to), to.shutdown(Shutdown::Both))));
     };
@@ -69,7 +70,8 @@ fn a_cut_link_and_killed_gateways_lose_no_scrape() {
     if !net::enter("networks::a_cut_link_and_killed_gateways_lose_no_scrape") {
         return;
     }
-    let (net, folder) = (Net::start(2), tempfile::tempdir().unwrap());
+    let net = Net::start(2);
+    let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
     let peers = format!("--cluster.peers={OUTSIDE}:{STORE}");
     let flags = format!(

@@ -21,7 +21,8 @@ fn slack_hears_once_that_a_target_is_down_and_once_that_it_is_up() {
     let Some(alertmanager) = testkit::tool("alertmanager") else {
         return testkit::skip("alerts in Slack", "there is no Alertmanager: `make real-parts` builds it");
     };
-    let (slack, folders) = (Receiver::start(), [(); 3].map(|()| tempfile::tempdir().unwrap()));
+    let slack = Receiver::start();
+    let folders = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let own = folders[0].path();
     let [port, alerting, target, absent] = free_ports(4)[..] else { unreachable!("four ports") };
     let config = format!(

@@ -59,7 +59,8 @@ fn check(version: &str, time: i64) {
     let path = format!("/api/v1/query?query=%7Bof=%22{version}{REST}{time}");
     // A process is ready before its replicas have applied their logs.
     let read = wait_until("the query is answered", TIMEOUT, || get_json(port, &path));
-    let (expected, read) = (series_of(&expected), series_of(&read));
+    let expected = series_of(&expected);
+    let read = series_of(&read);
     assert_eq!(expected.len(), 4);
     assert_eq!(read, expected);
 }

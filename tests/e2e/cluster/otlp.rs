@@ -181,7 +181,8 @@ fn start_both(folder: &Path, feature: &str) -> Option<([Server; 2], [u16; 2], f6
         testkit::skip("a comparison of OTLP", "there is no prometheus: `make tools` builds it");
         return None;
     };
-    let (path, feature) = (|name: &str| folder.join(name).display().to_string(), format!("--enable-feature={feature}"));
+    let path = |name: &str| folder.join(name).display().to_string();
+    let feature = format!("--enable-feature={feature}");
     let [ours, theirs] = free_ports(2)[..] else { unreachable!("two ports were requested") };
     let servers = [
         start(&binary(), folder, ours, &[&format!("--storage.path={}", path("ours")), "--shards=1", &feature]),
@@ -199,7 +200,8 @@ fn deltas_become_the_totals_that_prometheus_has() {
     for step in 1..=4 {
         let [start, time] = [step - 1, step].map(|step| format!("{}000000000", now - 50.0 + f64::from(step) * 10.0));
         let metric = |name: &str, kind: &str, mut point: Value| {
-            (point["startTimeUnixNano"], point["timeUnixNano"]) = (json!(start), json!(time));
+            point["startTimeUnixNano"] = json!(start);
+            point["timeUnixNano"] = json!(time);
             // The order of attributes does not matter.
             let mut attributes = [text("a", "1"), text("b", "2")];
             attributes.rotate_left(step as usize % 2);
@@ -244,7 +246,8 @@ fn series_are_those_of_prometheus() {
             assert_eq!(post_with(port, "/-/reload", &[], &[]).map(|(status, _)| status), Some(200), "{settings}");
             assert_eq!(post(port, "/api/v1/otlp/v1/metrics", &request), Some((200, String::new())), "{settings}");
         }
-        let (ours, theirs) = (series(ours, instance, now), series(theirs, instance, now));
+        let ours = series(ours, instance, now);
+        let theirs = series(theirs, instance, now);
         assert!(theirs.len() > NAMES.len() * UNITS.len() * 4, "{} series", theirs.len());
         for (labels, series) in &theirs {
             assert_eq!(ours.get(labels), Some(series), "{settings}: {labels}");

@@ -43,7 +43,8 @@ pub(crate) fn call_with(
 ) -> Result<Vec<u8>, Status> {
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let channel = Endpoint::try_from(format!("http://127.0.0.1:{port}")).unwrap().connect().await.unwrap();
-        let (mut client, mut request) = (tonic::client::Grpc::new(channel), tonic::Request::new(content));
+        let mut client = tonic::client::Grpc::new(channel);
+        let mut request = tonic::Request::new(content);
         request.metadata_mut().insert(header.0, header.1.parse().unwrap());
         client.ready().await.unwrap();
         client.unary(request, method.parse().unwrap(), ProstCodec::default()).await.map(tonic::Response::into_inner)

@@ -20,7 +20,8 @@ impl Pages {
         let scrapes: Arc<Vec<Mutex<u64>>> = Arc::new((0..targets).map(|_| Mutex::new(0)).collect());
         std::thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
-                let (counts, scrapes) = (serving.clone(), scrapes.clone());
+                let counts = serving.clone();
+                let scrapes = scrapes.clone();
                 // The client may close the connection.
                 std::thread::spawn(move || drop(serve(stream, &counts, &scrapes)));
             }

@@ -44,7 +44,8 @@ fn one_replica_is_stored_with_its_metadata_and_the_other_one_takes_over() {
     let Some(program) = testkit::tool("prometheus") else {
         return testkit::skip("a pair of Prometheus servers", "there is no prometheus: `make tools` builds it");
     };
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_ports(1)[0]);
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_ports(1)[0];
     fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n").unwrap();
     let listen = format!("--web.listen-address=127.0.0.1:{port}");
     let flags = [&listen, "--config.file=empty.yml", "--storage.path=data", "--web.enable-remote-write-receiver"];
@@ -65,7 +66,8 @@ fn one_replica_is_stored_with_its_metadata_and_the_other_one_takes_over() {
     wait_until("the second replica is stored", TIMEOUT, || (times(port, "from_b").len() > 2).then_some(()));
     wait_until("metadata of version 2 are stored", TIMEOUT, || has_type("from_b"));
 
-    let (of_first, of_second) = (times(port, "from_a"), times(port, "from_b"));
+    let of_first = times(port, "from_a");
+    let of_second = times(port, "from_b");
     // A late scrape on a busy machine shortens the measured interval.
     let distances = of_first.windows(2).chain(of_second.windows(2)).map(|pair| pair[0].abs_diff(pair[1]));
     let interval_ms = distances.fold(500, u64::min);

@@ -72,7 +72,8 @@ async fn exchange(mut sender: h2::client::SendRequest<Bytes>, url: String, messa
 
 /// Calls that write for a ring and a tenant.
 fn writes(ring: &str, tenant: &str) -> [(&'static str, Vec<u8>); 3] {
-    let (ring, name) = (|| ring.to_owned(), || "scraper".to_owned());
+    let ring = || ring.to_owned();
+    let name = || "scraper".to_owned();
     let record = entry::Record { ring: ring(), tenant: tenant.to_owned(), ..Default::default() };
     let append = ingest::AppendRequest { shard: 1, records: vec![record], ..Default::default() };
     let lease = meta::LeaseRequest { ring: ring(), name: name(), ..Default::default() };
@@ -86,7 +87,8 @@ fn writes(ring: &str, tenant: &str) -> [(&'static str, Vec<u8>); 3] {
 
 #[test]
 fn every_method_needs_a_certificate_for_its_role_ring_and_tenant() {
-    let (folder, ports) = (tempfile::tempdir().unwrap(), free_ports(4));
+    let folder = tempfile::tempdir().unwrap();
+    let ports = free_ports(4);
     let folder = folder.path();
     let start = |role: &str, grpc: u16, web: u16, more: &[&str]| {
         let mut flags = certificate(folder, role, &[role]);

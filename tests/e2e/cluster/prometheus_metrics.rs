@@ -31,9 +31,11 @@ fn dashboards_of_prometheus_find_their_metrics_or_the_manual_lists_them() {
     else {
         return;
     };
-    let (folder, ports) = (tempfile::tempdir().unwrap(), free_ports(2));
+    let folder = tempfile::tempdir().unwrap();
+    let ports = free_ports(2);
     // Nothing listens on the second port.
-    let (port, absent) = (ports[0], format!("127.0.0.1:{}", ports[1]));
+    let port = ports[0];
+    let absent = format!("127.0.0.1:{}", ports[1]);
     let config = format!(
         "global: {{scrape_interval: 1s, evaluation_interval: 1s}}\nrule_files: [rules.yml]\n\
          alerting: {{alertmanagers: [{{static_configs: [{{targets: ['{absent}']}}]}}]}}\nremote_write: [{{url: 'http://{absent}/'}}]\n\
@@ -74,7 +76,8 @@ fn three_replicas_count_once() {
     cluster.wait_for_scrapes(1);
     cluster.wait_for_scraping(2);
     let now_ms = stdx::Clock::system().wall_ms();
-    let (first_ms, last_ms) = (now_ms - 60_000, now_ms - 30_000);
+    let first_ms = now_ms - 60_000;
+    let last_ms = now_ms - 30_000;
     let lines: String = (0..SERIES).map(|at| format!("m,i={at} v=1 {first_ms}\nm,i={at} v=2 {last_ms}\n")).collect();
     let tenant = [("X-Scope-OrgID", "shop")];
     assert_eq!(post_with(port, "/write?precision=ms", &tenant, lines.as_bytes()).unwrap().0, 204);
@@ -92,7 +95,8 @@ fn three_replicas_count_once() {
         let head = get_json(cluster.querier_port, "/api/v1/status/tsdb")?["data"]["headStats"].take();
         let scraped =
             get_json(cluster.querier_port, "/api/v1/series?match[]=%7B__name__!=%22%22%7D")?["data"].as_array()?.len();
-        let (series, sum) = ((scraped + SERIES) as f64, |metric| cluster.sum("ingester", metric));
+        let series = (scraped + SERIES) as f64;
+        let sum = |metric| cluster.sum("ingester", metric);
         let agree = head["numSeries"].as_f64() == Some(series)
             && sum("prometheus_tsdb_head_series") == series
             && sum("ringwood_ingester_series") == 3.0 * series

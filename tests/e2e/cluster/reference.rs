@@ -59,7 +59,8 @@ fn help(command: &[&str]) -> Help {
     let text = String::from_utf8(output.stdout).unwrap();
     let (about, rest) = text.split_once("\nUsage: ").unwrap();
     let (usage, lists) = rest.split_once("\n\n").unwrap();
-    let (mut commands, mut arguments) = (Vec::new(), Vec::<Argument>::new());
+    let mut commands = Vec::new();
+    let mut arguments = Vec::<Argument>::new();
     let mut heading = "";
     for line in lists.lines().filter(|line| !line.trim().is_empty()) {
         let indent = line.len() - line.trim_start().len();
@@ -87,7 +88,8 @@ fn section(command: &[&str], inherited: &[String]) -> String {
     let help = help(command);
     let rows: Vec<String> = help.arguments.iter().map(row).collect();
     let own: Vec<String> = rows.iter().filter(|row| !inherited.contains(row)).cloned().collect();
-    let (level, name) = (if command.len() == 1 { "##" } else { "###" }, command.join(" "));
+    let level = if command.len() == 1 { "##" } else { "###" };
+    let name = command.join(" ");
     let mut text = format!("\n{level} `ringwood {name}`\n\n{}\n\n```text\n{}\n```\n", help.about, help.usage);
     text += &table(&own);
     for name in &help.commands {

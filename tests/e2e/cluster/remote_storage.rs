@@ -65,7 +65,8 @@ fn wait_for_delivery(sender: u16, receiver: u16, matchers: &str, start: i64) {
 #[test]
 fn queriers_share_the_sending_and_outages_lose_nothing() {
     let Some(program) = prometheus() else { return };
-    let (fleet, folder) = (Fleet::start(1), tempfile::tempdir().unwrap());
+    let fleet = Fleet::start(1);
+    let folder = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(&fleet, Options::default());
     let [receiver, first, second] = free_ports(3)[..] else { unreachable!("three ports were requested") };
     // Prometheus then accepts repeated samples. The unit tests of the sender have a receiver that rejects them.
@@ -87,10 +88,12 @@ fn queriers_share_the_sending_and_outages_lose_nothing() {
         Some(get(port, "/metrics")?.1.matches("ringwood_remote_storage_queue_highest_sent_timestamp_seconds{").count())
     };
     wait_until("each partition has one owner", TIMEOUT, || {
-        let (first, second) = (partitions(first)?, partitions(second)?);
+        let first = partitions(first)?;
+        let second = partitions(second)?;
         (first > 0 && second > 0 && first + second == 24).then_some(())
     });
-    let (querier, start_time) = (cluster.querier_port, now(cluster.querier_port) + 1);
+    let querier = cluster.querier_port;
+    let start_time = now(cluster.querier_port) + 1;
     let delivered = || wait_for_delivery(querier, receiver, "__name__=~'fleet_.*|up|scrape_.*'", start_time);
     cluster.wait_for_scrapes(1);
     cluster.wait_for_scraping(3);

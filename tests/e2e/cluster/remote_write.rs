@@ -95,7 +95,8 @@ fn a_real_sender_loses_nothing_while_processes_are_killed() {
     let Some(program) = testkit::tool("prometheus") else {
         return testkit::skip("remote write from a real Prometheus", "there is no prometheus: `make tools` builds it");
     };
-    let (own, fleet) = (Fleet::start(1), Fleet::start(TARGETS));
+    let own = Fleet::start(1);
+    let fleet = Fleet::start(TARGETS);
     let mut cluster = Cluster::start(&own, Options::default());
     let [receiver, sender] = free_ports(2)[..] else { unreachable!("two ports were requested") };
     let flags = ["--role=receiver"];
@@ -120,7 +121,8 @@ fn a_real_sender_loses_nothing_while_processes_are_killed() {
     wait_until("the sender has stored all scrapes until then", TIMEOUT, || {
         (value(sender, "min(timestamp(up))") > end).then_some(())
     });
-    let (expected, requests) = (samples(sender, "", end), histogram(sender, "", end));
+    let expected = samples(sender, "", end);
+    let requests = histogram(sender, "", end);
     assert!(requests["count"].is_string(), "{requests}");
     for protocol in ["v1", "v2"] {
         let matcher = format!("%2Cprotocol%3D%22{protocol}%22");
@@ -215,12 +217,13 @@ fn known_series_pass_first_while_a_receiver_is_overloaded() {
     let folder = tempfile::tempdir().unwrap();
     let (_server, port) = start_receiver(folder.path());
     let now = (value(port, "vector(time())") * 1000.0) as i64;
-    let (known, new) = (&[("__name__", "known")][..], &[("__name__", "new")][..]);
+    let known = &[("__name__", "known")][..];
+    let new = &[("__name__", "new")][..];
     assert_eq!(write(port, known, &[(1.0, now - 2)], &[]).0, 204);
 
     // These requests take 300 of the 512 MiB, and never end.
-    let (head, body) =
-        ("POST /api/v1/write HTTP/1.1\r\nHost: a\r\nContent-Length: 33000000\r\n\r\n", vec![0; 30 << 20]);
+    let head = "POST /api/v1/write HTTP/1.1\r\nHost: a\r\nContent-Length: 33000000\r\n\r\n";
+    let body = vec![0; 30 << 20];
     let unfinished = [(); 10].map(|()| {
         let mut connection = TcpStream::connect(("127.0.0.1", port)).unwrap();
         connection.write_all(head.as_bytes()).and_then(|()| connection.write_all(&body)).unwrap();

@@ -50,7 +50,8 @@ fn value(cluster: &Cluster, expression: &str) -> f64 {
 
 #[test]
 fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
-    let (fleet, tls) = (Fleet::start(TARGETS), tempfile::tempdir().unwrap());
+    let fleet = Fleet::start(TARGETS);
+    let tls = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(&fleet, Options::default());
     let ports = free_ports(4);
     let gateway = format!("127.0.0.1:{}", ports[0]);
@@ -121,7 +122,8 @@ fn rings_share_nothing_and_an_outage_of_the_link_loses_nothing() {
 
 #[test]
 fn a_certificate_is_for_one_ring_and_one_role() {
-    let (fleet, tls) = (Fleet::start(1), tempfile::tempdir().unwrap());
+    let fleet = Fleet::start(1);
+    let tls = tempfile::tempdir().unwrap();
     let mut flags = certificate(tls.path(), "all", &["ingester", "querier", "scraper"]);
     flags.push("--cluster.tls=required".to_owned());
     let operator = certificate(tls.path(), "operator", &["operator"]);
@@ -140,7 +142,8 @@ fn a_certificate_is_for_one_ring_and_one_role() {
 
 #[test]
 fn a_process_starts_while_its_certificate_is_replaced() {
-    let (folder, ports) = (tempfile::tempdir().unwrap(), free_ports(2));
+    let folder = tempfile::tempdir().unwrap();
+    let ports = free_ports(2);
     let path = |name: &str| folder.path().join(name);
     let mut flags = certificate(folder.path(), "own", &["querier"]);
     certificate(folder.path(), "next", &["querier"]);

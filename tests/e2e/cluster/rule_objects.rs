@@ -23,7 +23,8 @@ fn rules(port: u16) -> Option<(Vec<String>, Vec<String>)> {
     let answer = get_json(port, "/api/v1/rules")?;
     let groups = answer["data"]["groups"].as_array()?.iter();
     let rules = groups.map(|group| {
-        let (file, query) = (group["file"].as_str()?, group["rules"][0]["query"].as_str()?);
+        let file = group["file"].as_str()?;
+        let query = group["rules"][0]["query"].as_str()?;
         Some(format!("{file}: {query}"))
     });
     let warnings = answer["warnings"].as_array().into_iter().flatten();
@@ -90,7 +91,8 @@ fn objects_come_with_the_scrapers_of_a_ring_and_see_only_its_series() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let server = runtime.block_on(FakeKubernetes::start()).unwrap();
     let count = "count(up{job='fleet'})";
-    let (mut local, mut global) = (object("local", "x", count), object("global", "x", count));
+    let mut local = object("local", "x", count);
+    let mut global = object("global", "x", count);
     global["metadata"]["annotations"] = json!({"ringwood/scope": "global"});
     // The sides match only if neither has the external label.
     let labels = json!({"seen": "{{ $externalLabels.cluster }} {{ query `up{job='fleet'}` | len }}", "cluster": "x"});
@@ -98,7 +100,8 @@ fn objects_come_with_the_scrapers_of_a_ring_and_see_only_its_series() {
     local["spec"]["groups"][0]["rules"].as_array_mut().unwrap().push(alert);
     server.put(RESOURCE, local);
     server.put(RESOURCE, global);
-    let (fleet, folder) = (Fleet::start(2), tempfile::tempdir().unwrap());
+    let fleet = Fleet::start(2);
+    let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("kubeconfig");
     std::fs::write(&path, kubeconfig(&server)).unwrap();
     let mut cluster = Cluster::start(&fleet, Options::default());

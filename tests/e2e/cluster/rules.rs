@@ -43,7 +43,8 @@ fn firing(cluster: &Cluster) -> BTreeSet<(String, String)> {
 fn is_complete(cluster: &Cluster, metric: &str) -> bool {
     let answer = get_json(cluster.querier_port, &format!("/api/v1/query?query={metric}%5B1h%5D")).unwrap_or_default();
     let series = answer["data"]["result"].as_array().cloned().unwrap_or_default();
-    let (interval, now) = (INTERVAL as f64, cluster.newest_scrape().unwrap() as f64 / 1000.0);
+    let interval = INTERVAL as f64;
+    let now = cluster.newest_scrape().unwrap() as f64 / 1000.0;
     let has_no_gap = |series: &Value| {
         let times = series["values"].as_array().unwrap().iter().map(|sample| sample[0].as_f64().unwrap());
         let times: Vec<f64> = times.collect();
@@ -79,7 +80,8 @@ fn wait_until_complete(cluster: &Cluster) {
 
 #[test]
 fn a_killed_ruler_misses_no_evaluation_and_resolves_no_alert() {
-    let (fleet, receiver) = (Fleet::start(4), Receiver::start());
+    let fleet = Fleet::start(4);
+    let receiver = Receiver::start();
     let mut cluster = Cluster::start(&fleet, Options::default());
     add_rulers(&mut cluster, &receiver, &[]);
     wait_until("each ruler has some groups", TIMEOUT, || {
@@ -95,7 +97,8 @@ fn a_killed_ruler_misses_no_evaluation_and_resolves_no_alert() {
     monitoring::check_metrics(&cluster, true);
 
     for round in 0..number("CHAOS_ROUNDS").unwrap_or(1) {
-        let (ruler, is_paused) = (format!("ruler-{}", 1 + round / 2 % 2), round % 2 == 0);
+        let ruler = format!("ruler-{}", 1 + round / 2 % 2);
+        let is_paused = round % 2 == 0;
         if is_paused {
             cluster.signal(&ruler, "STOP")
         } else {
@@ -129,7 +132,8 @@ fn a_killed_ruler_misses_no_evaluation_and_resolves_no_alert() {
     assert_eq!(names.len(), GROUPS);
     for alert in alerts {
         assert_eq!(alert["annotations"]["summary"], "4 targets");
-        let (starts, ends) = (alert["startsAt"].as_str().unwrap(), alert["endsAt"].as_str().unwrap());
+        let starts = alert["startsAt"].as_str().unwrap();
+        let ends = alert["endsAt"].as_str().unwrap();
         // A firing alert is sent with an end that is four minutes ahead, a resolved one with its real end.
         assert!((minute_of(ends) + 1440 - minute_of(starts)) % 1440 >= 4, "it is not resolved: {alert}");
         assert!(alert["generatorURL"].as_str().unwrap().contains("/graph?g0.expr="), "{alert}");
@@ -146,7 +150,8 @@ fn a_killed_ruler_misses_no_evaluation_and_resolves_no_alert() {
 #[test]
 fn alerts_go_on_without_ingesters_and_one_tells_about_it() {
     const ABOUT_IT: &str = "RingwoodRulesNotEvaluated";
-    let (fleet, receiver) = (Fleet::start(4), Receiver::start());
+    let fleet = Fleet::start(4);
+    let receiver = Receiver::start();
     let mut cluster = Cluster::start(&fleet, Options::default());
     add_rulers(&mut cluster, &receiver, &["--rules.alert.resend-delay=2s"]);
     wait_until("all alerts fire", TIMEOUT, || (firing(&cluster).len() == GROUPS).then_some(()));

@@ -66,7 +66,8 @@ fn assert_refused((status, body): (u16, String), expected: u16, why: &str) {
 
 #[test]
 fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
-    let (pages, folder) = (Pages::start(1, 0), tempfile::tempdir().unwrap());
+    let pages = Pages::start(1, 0);
+    let folder = tempfile::tempdir().unwrap();
     let target = format!("{{targets: ['127.0.0.1:{}'], labels: {{__tenant_id__: scraped}}}}", pages.port);
     let config = format!(
         "rule_files: [rules*.yml]\nscrape_configs: [{{job_name: j, scrape_interval: 1s, static_configs: [{target}]}}]"

@@ -47,7 +47,8 @@ fn rulers_evaluate_the_stored_groups_and_the_objects_of_tenants() {
     let server = runtime.block_on(FakeKubernetes::start()).unwrap();
     let object = json!({"metadata": {"namespace": "team-a", "name": "o"}, "spec": {"groups": [group("of_object", 5)]}});
     server.put("/apis/monitoring.coreos.com/v1/prometheusrules", object);
-    let (fleet, alertmanager) = (Fleet::start(1), Receiver::start());
+    let fleet = Fleet::start(1);
+    let alertmanager = Receiver::start();
     let mut cluster = Cluster::start(&fleet, Options::default());
     fs::write(cluster.path("kubeconfig"), kubeconfig(&server)).unwrap();
     let alerting = format!(

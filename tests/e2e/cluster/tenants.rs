@@ -106,7 +106,8 @@ fn fill(store: u16, shows_owners: impl Fn(&str) -> bool) -> String {
 
 #[test]
 fn no_route_shows_the_data_of_other_tenants() {
-    let (fleet, folder) = (Fleet::start(1), tempfile::tempdir().unwrap());
+    let fleet = Fleet::start(1);
+    let folder = tempfile::tempdir().unwrap();
     let [store, gateway, scraper, store_grpc, gateway_grpc] = free_ports(5)[..] else { unreachable!("five ports") };
     let peers = format!("--cluster.peers=127.0.0.1:{store_grpc}");
     let of_store = format!(

@@ -58,7 +58,8 @@ fn every_route_needs_the_password() {
     let _server = start(folder.path(), port);
     let address = std::net::SocketAddr::from((std::net::Ipv4Addr::LOCALHOST, port));
     // "ann:s3cret" and "ann:secret" in base64.
-    let (right, wrong) = ("Basic YW5uOnMzY3JldA==", "Basic YW5uOnNlY3JldA==");
+    let right = "Basic YW5uOnMzY3JldA==";
+    let wrong = "Basic YW5uOnNlY3JldA==";
     let get = |path: &str, credentials: Option<&str>| {
         let headers: Vec<_> = credentials.into_iter().map(|value| ("Authorization", value)).collect();
         get_with(address, path, &headers)

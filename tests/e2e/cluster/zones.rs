@@ -39,7 +39,8 @@ fn the_loss_of_a_zone_fails_no_query_and_loses_nothing() {
         let (zone, processes) = ZONES[loss as usize % ZONES.len()];
         let loses_disks = rng.below(3) == 0;
         eprintln!("zone {zone} is lost{}", if loses_disks { ", with its disks" } else { "" });
-        let (began, election_ms) = (newest(&cluster), if leads_meta(&cluster, processes) { ELECTION_MS } else { 0 });
+        let began = newest(&cluster);
+        let election_ms = if leads_meta(&cluster, processes) { ELECTION_MS } else { 0 };
         processes.iter().for_each(|name| cluster.kill(name));
         cluster.wait_for_more_scrapes(8 * TARGETS);
         let missed_ms = LOSS_MS + election_ms + 1;

@@ -47,8 +47,11 @@ impl BatchJobs {
 
     fn start(&self, number: u64) {
         let Shared { world, clock, rng, .. } = &self.shared;
-        let (process, registry) = (world.outsider(), Registry::new());
-        let (client, nodes, tasks) = (Arc::new(process.client.clone()), process.nodes().clone(), &process.tasks);
+        let process = world.outsider();
+        let registry = Registry::new();
+        let client = Arc::new(process.client.clone());
+        let nodes = process.nodes().clone();
+        let tasks = &process.tasks;
         let sink =
             Distributor::new(Default::default(), nodes, client.clone(), clock.clone(), rng.fork(), &registry, tasks);
         let name = format!("receiver-{number}");
@@ -82,7 +85,8 @@ impl BatchJobs {
 
     async fn push_until(&self, job: u32, until: Instant) {
         let Shared { clock, rng, world, .. } = &self.shared;
-        let (tenant, labels) = (TenantId::new(TENANT).unwrap(), read_group("job/batch").unwrap());
+        let tenant = TenantId::new(TENANT).unwrap();
+        let labels = read_group("job/batch").unwrap();
         for step in 0.. {
             // Jobs push at whole seconds, so that their pushes meet.
             clock.sleep(Duration::from_secs(1 + rng.below(LONGEST_PAUSE.as_secs()))).await;
@@ -102,11 +106,14 @@ impl BatchJobs {
     /// Checks that the answered metrics are stored, and stops the receivers.
     pub(crate) async fn finish(self) {
         let shared = &self.shared;
-        let (until, from) = (shared.clock.now() + STORE_LIMIT, Timestamp(shared.clock.wall_ms()));
-        let (tenant, mut missing) = (TenantId::new(TENANT).unwrap(), self.answered.into_inner());
+        let until = shared.clock.now() + STORE_LIMIT;
+        let from = Timestamp(shared.clock.wall_ms());
+        let tenant = TenantId::new(TENANT).unwrap();
+        let mut missing = self.answered.into_inner();
         while !missing.is_empty() && !shared.is_over() {
             shared.clock.sleep(Duration::from_secs(1)).await;
-            let (matcher, range) = (Matcher::equal("job", "batch"), TimeRange::new(from, TimeRange::ALL.end()));
+            let matcher = Matcher::equal("job", "batch");
+            let range = TimeRange::new(from, TimeRange::ALL.end());
             let stored = shared.outsider.read_tenant(&tenant, matcher, range, Consistency::Strong).await;
             for (labels, _) in stored.into_iter().flatten().filter(|(_, samples)| samples.iter().any(|it| it.1 == 1.0))
             {

@@ -85,7 +85,8 @@ impl Faults for Observer {
         if fault == Fault::Refused || !key.ends_with(".rwb") {
             return fault;
         }
-        let (mut ages, now) = (self.files.0.lock(), self.clock.now());
+        let mut ages = self.files.0.lock();
+        let now = self.clock.now();
         if matches!(operation, Operation::Create | Operation::Upload) {
             ages.uploaded.entry(key.to_owned()).or_insert(now);
         } else if operation == Operation::Delete
@@ -101,7 +102,8 @@ impl Faults for Observer {
 
 /// An empty bucket in memory, and the ages of its files.
 pub(crate) fn memory_bucket(clock: &Clock, rng: &Rng, outage: &Outage, coverage: &Coverage) -> (Bucket, Files) {
-    let (config, files) = (BucketConfig::new("memory://"), Files::default());
+    let config = BucketConfig::new("memory://");
+    let files = Files::default();
     let bucket = Bucket::open(config, clock.clone(), rng, &Registry::new()).unwrap();
     let observer =
         Observer { outage: outage.clone(), files: files.clone(), coverage: coverage.clone(), clock: clock.clone() };

@@ -38,7 +38,8 @@ pub fn run(
     stop_early: bool,
     on_failure: impl Fn(u64, &[String]) + Sync,
 ) -> Tally {
-    let (next, is_over) = (AtomicU64::new(0), AtomicBool::new(false));
+    let next = AtomicU64::new(0);
+    let is_over = AtomicBool::new(false);
     let tally = Mutex::new(Tally::default());
     std::thread::scope(|scope| {
         for _ in 0..jobs.max(1) {

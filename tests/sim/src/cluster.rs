@@ -126,8 +126,8 @@ impl Cluster {
     pub(crate) async fn rot(&self, machine: usize, lasts: Duration) {
         let mut place = self.places[machine].lock().await;
         self.end(machine, &mut place, End::PowerLoss).await;
-        let (disk, shards) =
-            (self.shared.world.machine(self.name(machine)).disk, Path::new(self.name(machine)).join("shards"));
+        let disk = self.shared.world.machine(self.name(machine)).disk;
+        let shards = Path::new(self.name(machine)).join("shards");
         for _ in 0..1 + self.shared.rng.below(3) {
             if let Some(path) = disk.flip_bit(&shards, &self.shared.rng) {
                 self.note(Event::BitFlipped);
@@ -188,7 +188,9 @@ impl Cluster {
 
     /// Reports a process that ends by itself without a disk failure.
     fn watch(&self, machine: usize, observer: Observer, ended: BoxFuture<'static, ingester::FatalError>) {
-        let (shared, running, name) = (self.shared.clone(), self.running.clone(), self.name(machine).to_owned());
+        let shared = self.shared.clone();
+        let running = self.running.clone();
+        let name = self.name(machine).to_owned();
         self.tasks.spawn_until_stopped("process", async move {
             let why = ended.await;
             let is_running = running.lock().get(&machine).is_some_and(|(_, other)| Arc::ptr_eq(other, &observer));

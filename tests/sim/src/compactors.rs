@@ -30,7 +30,8 @@ pub(crate) fn config(is_enabled: bool) -> CompactionConfig {
 pub(crate) fn start(shared: &Shared, tasks: &Tasks) {
     for number in 0..2 {
         // Files of this size stay in memory, so the disk is never used.
-        let (bucket, disk) = (shared.world.bucket.clone(), Arc::new(RealDisk));
+        let bucket = shared.world.bucket.clone();
+        let disk = Arc::new(RealDisk);
         let worker = Worker {
             name: format!("compactor {number}"),
             incarnation: shared.rng.u64(),

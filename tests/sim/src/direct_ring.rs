@@ -62,7 +62,8 @@ impl DirectRing {
         let mut ring = Self::start(shared);
         while shared.clock.now() < until {
             shared.clock.sleep(shared.rng.duration(STEP.0, STEP.1)).await;
-            let (event, at) = (shared.rng.below(4), shared.rng.below(TARGETS as u64) as usize);
+            let event = shared.rng.below(4);
+            let at = shared.rng.below(TARGETS as u64) as usize;
             shared.trace.note(format!("direct ring: event {event}, target {at}"));
             let now_ms = shared.clock.wall_ms();
             match event {
@@ -86,7 +87,8 @@ impl DirectRing {
 
     fn start(shared: &Shared) -> Self {
         let targets: Vec<Target> = std::iter::repeat_with(Target::default).take(TARGETS).collect();
-        let (discovered, pages) = (watch::Sender::new(discovered(&targets)), Arc::new(HostPages(shared.clock.clone())));
+        let discovered = watch::Sender::new(discovered(&targets));
+        let pages = Arc::new(HostPages(shared.clock.clone()));
         let place = Place { ring: RingName::new("near").unwrap(), gateway: None };
         let start =
             |name| shared.world.run_scraper(&place, name, job("job"), discovered.subscribe(), None, pages.clone());
@@ -96,7 +98,8 @@ impl DirectRing {
     /// Checks that all scrapes so far become readable, and stops the ring.
     pub(crate) async fn finish(self) {
         let shared = &self.shared;
-        let (until, until_ms) = (shared.clock.now() + DELIVERY_LIMIT, shared.clock.wall_ms());
+        let until = shared.clock.now() + DELIVERY_LIMIT;
+        let until_ms = shared.clock.wall_ms();
         while !shared.is_over() {
             shared.clock.sleep(INTERVAL).await;
             match self.check(until_ms).await {
@@ -112,7 +115,8 @@ impl DirectRing {
 
     async fn check(&self, until_ms: i64) -> Result<(), String> {
         for (number, target) in self.targets.iter().enumerate() {
-            let (tenant, instance) = (TenantId::new(TENANTS[number % 2]).unwrap(), format!("target-{number}"));
+            let tenant = TenantId::new(TENANTS[number % 2]).unwrap();
+            let instance = format!("target-{number}");
             let matcher = Matcher::equal("instance", &instance);
             let read = self.shared.outsider.read_tenant(&tenant, matcher, TimeRange::ALL, Consistency::Strong).await;
             let all = read.map_err(|error| error.to_string())?;
@@ -151,7 +155,8 @@ impl Target {
             return Err("is not delivered".to_owned());
         }
         let is_wrong = |pair: &&[(i64, f64)]| {
-            let (before, after) = (pair[0].0, pair[1].0);
+            let before = pair[0].0;
+            let after = pair[1].0;
             // A successor has another phase.
             match self.moves_ms.iter().any(|moved| (before..=after).contains(moved)) {
                 true => after - before > 2 * INTERVAL_MS,
@@ -168,7 +173,8 @@ fn job(name: &str) -> Job {
 
 fn discovered(targets: &[Target]) -> Discovered {
     let group = |(number, target): (usize, &Target)| {
-        let (instance, address) = (format!("target-{number}"), format!("{}:80", target.host(number)));
+        let instance = format!("target-{number}");
+        let address = format!("{}:80", target.host(number));
         let labels = [("__tenant_id__", TENANTS[number % 2]), ("instance", &instance), ("job", "near")];
         Arc::new(TargetGroup::new(&instance, [address.as_str()], Labels::from_pairs(labels)))
     };

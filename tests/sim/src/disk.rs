@@ -107,7 +107,8 @@ impl SimDisk {
 
     /// Simulates a power failure: each unsynced change of names, and the unsynced end of each file, may be lost.
     pub fn power_off(&self) {
-        let (mut files, rng) = (self.0.files.lock(), &self.0.rng);
+        let mut files = self.0.files.lock();
+        let rng = &self.0.rng;
         files.boot += 1;
         files.is_full = false;
         for change in std::mem::take(&mut files.unsynced) {
@@ -314,7 +315,8 @@ mod tests {
 
     #[test]
     fn only_synced_data_are_guaranteed_to_survive_a_power_failure() {
-        let (mut kept, mut torn) = (0, 0);
+        let mut kept = 0;
+        let mut torn = 0;
         for seed in 0..100 {
             let machine = SimDisk::new(Rng::from_seed(seed));
             let disk = machine.open();

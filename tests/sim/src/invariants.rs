@@ -37,7 +37,8 @@ impl Watcher {
     }
 
     pub(crate) async fn run(self) {
-        let (mut leaders, mut maps) = (leaders::Leaders::default(), maps::Maps::default());
+        let mut leaders = leaders::Leaders::default();
+        let mut maps = maps::Maps::default();
         let mut catalogs = catalogs::Catalogs::default();
         loop {
             leaders.look(&self.shared, &self.cluster);

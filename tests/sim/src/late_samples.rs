@@ -105,7 +105,8 @@ impl LateSamples {
 
     /// Pushes the oracle's values times a factor, until that is acknowledged. Returns the number of stored samples.
     pub(crate) async fn push(&self, target: u32, ticks: &[i64], factor: f64) -> u32 {
-        let (mut float_times, mut float_values) = (Vec::new(), Vec::new());
+        let mut float_times = Vec::new();
+        let mut float_values = Vec::new();
         let keys = (0..SERIES).flat_map(|series| ticks.iter().map(move |tick| (target, series, *tick)));
         chunk::times::encode(&ticks.repeat(SERIES as usize), &mut float_times);
         chunk::floats::encode(&keys.map(|key| factor * Oracle::value(key)).collect::<Vec<_>>(), &mut float_values);
@@ -143,7 +144,8 @@ impl LateSamples {
     /// Waits until no shard has samples of the tenant, or until a time. Returns the targets and ticks that no shard has.
     async fn wait_until_dropped(&self, until: Instant) -> Vec<(u32, i64)> {
         let Shared { clock, outsider, .. } = &self.shared;
-        let (storage, mut end_ms) = (outsider.querier.storage(&self.tenant, Consistency::Strong), i64::MIN);
+        let storage = outsider.querier.storage(&self.tenant, Consistency::Strong);
+        let mut end_ms = i64::MIN;
         while end_ms < self.days.end().as_ms() && clock.now() < until {
             clock.sleep(PAUSE).await;
             if let Ok(Some(history)) = storage.history(None).await {

@@ -99,7 +99,8 @@ impl Lifecycle {
 
     /// Checks that deletions complete, and that the answers stay the same when only aggregates are left.
     pub(crate) async fn finish(&self) {
-        let (tenant, days) = (&self.samples.tenant, self.samples.days);
+        let tenant = &self.samples.tenant;
+        let days = self.samples.days;
         self.settle().await;
         self.set_policy(|policy| policy.raw_ms = DAY_MS).await;
         let has_no_runs = || self.reader.client.state().runs.overlapping(tenant, days).all(|it| it.run_count == 0);
@@ -128,7 +129,9 @@ impl Lifecycle {
 
     /// Deletes the files of interrupted jobs and imports, as the cluster does after a day. Deletions wait for that. Never returns.
     async fn sweep(&self) {
-        let (Shared { world, clock, .. }, tenant, mut earlier) = (&self.shared, &self.samples.tenant, BTreeSet::new());
+        let Shared { world, clock, .. } = &self.shared;
+        let tenant = &self.samples.tenant;
+        let mut earlier = BTreeSet::new();
         loop {
             let state = self.reader.client.state();
             let manifests = self.reader.querier.manifests().overlapping(&state, tenant, TimeRange::ALL).await;
@@ -166,7 +169,8 @@ impl Lifecycle {
     }
 
     fn any_range(&self) -> TimeRange {
-        let (rng, days) = (&self.shared.rng, self.samples.days);
+        let rng = &self.shared.rng;
+        let days = self.samples.days;
         let start_ms = days.start().as_ms() + rng.below(days.end().as_ms().abs_diff(days.start().as_ms())) as i64;
         TimeRange::new(Timestamp(start_ms), Timestamp(start_ms + 1 + rng.below(DAY_MS as u64) as i64))
             .intersection(days)
@@ -176,7 +180,8 @@ impl Lifecycle {
     fn new_ticks(&self, target: u32, most: usize) -> Vec<i64> {
         let day = cluster_state::day_range(day_of(self.any_range().start()));
         let tick = |_| day.start().as_ms() + self.shared.rng.below((DAY_MS / GRID_MS) as u64) as i64 * GRID_MS;
-        let (mut known, covered) = (self.known.lock(), self.covered.lock());
+        let mut known = self.known.lock();
+        let covered = self.covered.lock();
         let is_covered = |tick: i64| covered.iter().any(|(of, range)| *of == target && range.contains(Timestamp(tick)));
         let ticks = (0..most).map(tick).filter(|tick| !known.contains_key(&(target, *tick)) && !is_covered(*tick));
         let ticks = Vec::from_iter(ticks.collect::<BTreeSet<_>>());
@@ -199,7 +204,8 @@ impl Lifecycle {
     }
 
     async fn import(&self, target: u32) {
-        let (Shared { outsider, world, clock, rng, .. }, tenant) = (&self.shared, &self.samples.tenant);
+        let Shared { outsider, world, clock, rng, .. } = &self.shared;
+        let tenant = &self.samples.tenant;
         let ticks = self.new_ticks(target, 24);
         let Some(day) = ticks.first().map(|tick| day_of(Timestamp(*tick))) else { return };
         let floats = ticks.iter().map(|tick| Oracle::value((target, 0, *tick))).collect();
@@ -221,7 +227,8 @@ impl Lifecycle {
 
     /// Deletes a range of a target, and then takes that back or lets it begin.
     async fn delete(&self, target: u32, range: TimeRange, is_canceled: bool) {
-        let (Shared { outsider, rng, trace, world, .. }, tenant) = (&self.shared, &self.samples.tenant);
+        let Shared { outsider, rng, trace, world, .. } = &self.shared;
+        let tenant = &self.samples.tenant;
         let is_meant = |(of, tick): Key| of == target && range.contains(Timestamp(tick));
         let before = self.known.lock().clone();
         let deletion = Deletion::request(rng.u64(), tenant.clone(), vec![selector_of(target)], range);
@@ -266,12 +273,14 @@ impl Lifecycle {
 
     /// Compares the sum of each hour with what is known. Returns whether there was an answer.
     async fn check(&self, resolution: Resolution) -> bool {
-        let ((engine, frontend), days) = (&self.frontend, self.samples.days);
-        let (start_ms, end_ms) = (days.start().as_ms(), days.end().as_ms());
+        let (engine, frontend) = &self.frontend;
+        let days = self.samples.days;
+        let start_ms = days.start().as_ms();
+        let end_ms = days.end().as_ms();
         let request =
             QueryRequest { resolution, ..QueryRequest::range("sum_over_time(m0[1h])", start_ms, end_ms, HOUR_MS) };
-        let (before, storage) =
-            (self.known.lock().clone(), self.reader.querier.storage(&self.samples.tenant, Consistency::Strong));
+        let before = self.known.lock().clone();
+        let storage = self.reader.querier.storage(&self.samples.tenant, Consistency::Strong);
         let Ok(result) = frontend.run(engine.prepare(request).unwrap(), storage).await else { return false };
         let Value::Matrix(matrix) = &result.value else { unreachable!("a range query returns a matrix") };
         let mut sums: BTreeMap<Key, f64> = BTreeMap::new();
@@ -290,8 +299,9 @@ impl Lifecycle {
         for (target, time) in
             (0..TARGETS).flat_map(|it| (start_ms..=end_ms).step_by(HOUR_MS as usize).map(move |time| (it, time)))
         {
-            let (firsts, lasts, sum) =
-                (values((target, time - GRID_MS)), values((target, time)), sums.get(&(target, time)));
+            let firsts = values((target, time - GRID_MS));
+            let lasts = values((target, time));
+            let sum = sums.get(&(target, time));
             if !firsts.iter().any(|first| lasts.iter().any(|last| first + last == sum.copied().unwrap_or_default())) {
                 let what = format!(
                     "target {target} has the sum {sum:?} at {time}, of {firsts:?} and {lasts:?} ({resolution:?})"

@@ -161,7 +161,8 @@ impl SimLog {
         if vote.is_none() {
             state.unsynced.push(write);
         }
-        let (device, boot) = (self.clone(), state.boot);
+        let device = self.clone();
+        let boot = state.boot;
         let delay = self.0.rng.duration(DELAYED_SYNC[0], DELAYED_SYNC[1]);
         self.0.tasks.spawn("delayed-sync", async move {
             device.0.clock.sleep(delay).await;
@@ -182,7 +183,9 @@ impl SimLog {
         state.under_way = state.queue.len();
         let syncs = state.queue.iter().any(|(write, _)| write.must_be_durable());
         let latency = if syncs { state.latency } else { [Duration::ZERO, UNSYNCED_LATENCY] };
-        let (device, boot, latency) = (self.clone(), state.boot, self.0.rng.duration(latency[0], latency[1]));
+        let device = self.clone();
+        let boot = state.boot;
+        let latency = self.0.rng.duration(latency[0], latency[1]);
         self.0.tasks.spawn("write", async move {
             device.0.clock.sleep(latency).await;
             device.end_writing(boot, syncs);

@@ -63,7 +63,8 @@ pub(crate) struct LongQueries {
 impl LongQueries {
     /// Writes late samples until a time. The queries go on until `tasks` are stopped.
     pub(crate) async fn run_until(shared: &Shared, until: Instant, tasks: &Tasks) -> Arc<Self> {
-        let (samples, world) = (LateSamples::new(shared), &shared.world);
+        let samples = LateSamples::new(shared);
+        let world = &shared.world;
         let bucket = world.bucket.with_faults(Arc::new(Latency(world.outage.clone(), shared.rng.fork())));
         // Without caches, it has to find the files that its catalog names.
         let process = world.outsider_at(PAUSED, bucket, CacheLimits { page_bytes: 0, index_bytes: 0 });
@@ -135,7 +136,8 @@ impl LongQueries {
 
     /// Checks that all samples get into runs, and that all queries are answered then.
     pub(crate) async fn finish(&self) {
-        let (shared, tenant) = (&self.shared, &self.samples.tenant);
+        let shared = &self.shared;
+        let tenant = &self.samples.tenant;
         let until = shared.clock.now() + MERGE_LIMIT;
         while shared.outsider.client.state().blocks.overlapping(tenant, TimeRange::ALL).next().is_some() {
             if shared.clock.now() > until {
@@ -161,8 +163,10 @@ impl LongQueries {
 
     /// Runs a query without its first `skipped` steps, and checks the answer. Returns whether there was one.
     async fn check(&self, sums: Sums, mode: Mode, skipped: i64, (moment, storage): Source) -> bool {
-        let (shared, LateSamples { days, oracle, .. }) = (&self.shared, &self.samples);
-        let (start_ms, end_ms) = (days.start().as_ms() + skipped * STEP_MS, days.end().as_ms() + DAY_MS / 2);
+        let shared = &self.shared;
+        let LateSamples { days, oracle, .. } = &self.samples;
+        let start_ms = days.start().as_ms() + skipped * STEP_MS;
+        let end_ms = days.end().as_ms() + DAY_MS / 2;
         let request = QueryRequest::range(sums.to_string(), start_ms, end_ms, STEP_MS);
         let trace = request.budget.trace().clone();
         let result = match self.frontends[mode as usize].run(self.engine.prepare(request).unwrap(), storage).await {

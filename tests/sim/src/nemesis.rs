@@ -39,7 +39,8 @@ impl Nemesis {
     }
 
     async fn inject(&self, fault: &Fault, lasts: Duration) {
-        let (world, cluster) = (&self.shared.world, &self.cluster);
+        let world = &self.shared.world;
+        let cluster = &self.cluster;
         match fault {
             Fault::Crash { machine, silent } => {
                 let (end, event) = if *silent { (End::PowerLoss, Event::PowerLoss) } else { (End::Kill, Event::Crash) };
@@ -53,7 +54,8 @@ impl Nemesis {
             Fault::Partition { machines, one_way } => self.partition(machines, *one_way, lasts).await,
             Fault::Split { machines: [a, b] } => {
                 cluster.note(Event::Split);
-                let (a, b) = (cluster.name(*a), cluster.name(*b));
+                let a = cluster.name(*a);
+                let b = cluster.name(*b);
                 self.cut(&[(a, b), (b, a)], lasts).await;
             }
             Fault::Slow { machine, one_way, delay } => {
@@ -140,7 +142,8 @@ impl Nemesis {
     }
 
     async fn slow(&self, machine: usize, one_way: bool, delay: Duration, lasts: Duration) {
-        let (wires, cluster) = (&self.shared.world.wires, &self.cluster);
+        let wires = &self.shared.world.wires;
+        let cluster = &self.cluster;
         let name = cluster.name(machine);
         let others = if one_way { cluster.other_machines(&[machine]) } else { cluster.others(&[machine]) };
         let mut links: Vec<(&str, &str)> = others.iter().map(|other| (&**other, name)).collect();

@@ -131,7 +131,8 @@ impl Outsider {
     /// Appends a record at the leader of its shard. Retries until there is an answer or the time is over.
     pub async fn append_within(&self, slot: model::Slot, record: &entry::Record, limit: Duration) -> Appended {
         let until = self.clock.now() + limit;
-        let (mut record, mut is_first) = (record.clone(), true);
+        let mut record = record.clone();
+        let mut is_first = true;
         while self.clock.now() < until {
             let state = self.client.state();
             let Some(map) = &state.shard_map else {

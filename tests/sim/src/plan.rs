@@ -175,7 +175,8 @@ impl Plan {
         let net_latency = Duration::from_micros(100 + rng.below(5000));
         for _ in 0..rng.below(5) {
             let at = rng.duration(Duration::from_secs(2), lasts - MIN_GAP);
-            let (target, shard) = (rng.below(TARGETS.into()) as u32, 1 + rng.below(SHARDS.into()) as u32);
+            let target = rng.below(TARGETS.into()) as u32;
+            let shard = 1 + rng.below(SHARDS.into()) as u32;
             faults.push(Planned { at: whole_ms(at), lasts: MIN_GAP, fault: Fault::MoveSlot { target, shard } });
         }
         faults.extend(Self::moves_with_link_faults(&rng, machines, lasts, &faults));

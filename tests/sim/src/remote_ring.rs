@@ -57,7 +57,8 @@ impl Transport for RecordedPages {
 impl RemoteRing {
     /// Starts the ring, and injects faults until a time. The ring is connected when this returns.
     pub(crate) async fn run_until(shared: &Shared, until: Instant) -> Self {
-        let (mut ring, world) = (Self::start(shared).await, &shared.world);
+        let mut ring = Self::start(shared).await;
+        let world = &shared.world;
         let mut targets = 1;
         while shared.clock.now() < until {
             shared.clock.sleep(shared.rng.duration(Duration::ZERO, LONGEST_STEP)).await;
@@ -134,7 +135,8 @@ impl RemoteRing {
     }
 
     async fn remove_readable(&self, tenant: &str, missing: &mut Vec<(String, i64)>) {
-        let (id, matcher) = (TenantId::new(tenant).unwrap(), Matcher::equal("__name__", "asked_ms"));
+        let id = TenantId::new(tenant).unwrap();
+        let matcher = Matcher::equal("__name__", "asked_ms");
         let read = self.shared.outsider.read_tenant(&id, matcher, TimeRange::ALL, Consistency::Strong).await;
         // A read that fails is repeated.
         for (labels, samples) in read.unwrap_or_default() {

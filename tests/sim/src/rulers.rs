@@ -67,7 +67,8 @@ impl Transport for Alertmanager {
 impl Rulers {
     /// Starts the rulers, and replaces the older one again and again until a time.
     pub(crate) async fn run_until(shared: &Shared, tenant: &str, until: Instant) -> Self {
-        let (tenant, alertmanager) = (TenantId::new(tenant).unwrap(), Arc::default());
+        let tenant = TenantId::new(tenant).unwrap();
+        let alertmanager = Arc::default();
         let mut rulers =
             Self { shared: shared.clone(), tenant, alertmanager, running: Vec::new(), renames: 0, saved_ms: None };
         rulers.start(0);
@@ -91,9 +92,14 @@ impl Rulers {
     }
 
     fn start(&mut self, number: u64) {
-        let (process, clock, registry) = (self.shared.world.outsider(), &self.shared.clock, Registry::new());
-        let (client, querier, tasks) = (Arc::new(process.client.clone()), process.querier.clone(), &process.tasks);
-        let (nodes, rng) = (process.nodes().clone(), self.shared.rng.fork());
+        let process = self.shared.world.outsider();
+        let clock = &self.shared.clock;
+        let registry = Registry::new();
+        let client = Arc::new(process.client.clone());
+        let querier = process.querier.clone();
+        let tasks = &process.tasks;
+        let nodes = process.nodes().clone();
+        let rng = self.shared.rng.fork();
         let sink = Distributor::new(Default::default(), nodes, client.clone(), clock.clone(), rng, &registry, tasks);
         let notifier = Notifier::with_transport(clock.clone(), &registry, tasks, self.alertmanager.clone());
         add_alertmanager(&notifier);
@@ -137,7 +143,8 @@ impl Rulers {
         let Shared { outsider, world, clock, .. } = &self.shared;
         let state =
             SharedState::new(Arc::new(outsider.client.clone()), &world.bucket, CpuPool::inline(), clock.clone());
-        let (state, mut listing) = (state.with_limit(Duration::from_millis(100)), Listing::default());
+        let state = state.with_limit(Duration::from_millis(100));
+        let mut listing = Listing::default();
         if state.list(Space::Alerts, Some(&self.tenant), &mut listing).await.is_ok()
             && listing.versions.len() == ALERTS.len()
         {
@@ -148,7 +155,8 @@ impl Rulers {
     /// Checks the results and the alerts, and stops the rulers.
     pub(crate) async fn finish(self) {
         let shared = &self.shared;
-        let (until, end_ms) = (shared.clock.now() + CATCH_UP_LIMIT, shared.clock.wall_ms());
+        let until = shared.clock.now() + CATCH_UP_LIMIT;
+        let end_ms = shared.clock.wall_ms();
         while !shared.is_over()
             && let Err(fault) = self.check_results(end_ms).await
         {

@@ -84,7 +84,9 @@ struct Env {
 
 impl Env {
     fn client(&self, nodes: Nodes, catalog: bool, tasks: &Tasks) -> Client {
-        let (seeds, clock, rng) = ((0..ZONES).map(ingester::name).collect(), self.clock.clone(), self.rng.fork());
+        let seeds = (0..ZONES).map(ingester::name).collect();
+        let clock = self.clock.clone();
+        let rng = self.rng.fork();
         Client::start(ClientConfig { seeds, catalog, gateway: None, nodes, clock, rng }, tasks)
     }
 }
@@ -95,7 +97,8 @@ impl Env {
 /// # Panics
 /// If the cluster does not recover within ten minutes of virtual time.
 pub fn measure(size: Size) -> Vec<Phase> {
-    let (meters, mut runtime) = (Meters::default(), Builder::new_current_thread());
+    let meters = Meters::default();
+    let mut runtime = Builder::new_current_thread();
     meters.attach(runtime.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(b"scale")));
     runtime.build().unwrap().block_on(async { Cluster::start(size, meters).await.run_phases().await })
 }
@@ -110,8 +113,10 @@ struct Cluster {
 
 impl Cluster {
     async fn start(size: Size, meters: Meters) -> Self {
-        let (clock, rng) = (virtual_clock(START_MS), Rng::from_seed(1));
-        let (wires, counting) = (Wires::new(clock.clone(), rng.fork()), meters.clone());
+        let clock = virtual_clock(START_MS);
+        let rng = Rng::from_seed(1);
+        let wires = Wires::new(clock.clone(), rng.fork());
+        let counting = meters.clone();
         wires.set_latency(Duration::from_millis(1), Duration::from_millis(1));
         wires.observe(move |from, to, bytes| counting.packet(from, to, bytes));
         let env = Env { clock, rng, wires, meters, shards: Arc::default() };
@@ -136,7 +141,8 @@ impl Cluster {
     }
 
     async fn run_phases(mut self) -> Vec<Phase> {
-        let (env, mut phases) = (self.env.clone(), Vec::new());
+        let env = self.env.clone();
+        let mut phases = Vec::new();
         env.meters.take();
         let mut began = env.clock.now();
         let mut end_phase = |name| {
@@ -184,7 +190,8 @@ impl Cluster {
 
     /// Gives each tenant series in the shard that it has once it is small.
     fn add_tenants(&self, numbers: Range<u32>) -> Vec<TenantId> {
-        let (map, one_slot) = (self.map(), TenantSlots::new(0, 1).unwrap());
+        let map = self.map();
+        let one_slot = TenantSlots::new(0, 1).unwrap();
         let add = |number: u32| {
             let tenant = TenantId::new(&format!("team-{number}")).unwrap();
             self.env.shards.add_tenant(map.shard_of(one_slot.slot(tenant.as_str(), Slot(0))), &tenant);
@@ -195,7 +202,8 @@ impl Cluster {
 
     /// Proposes the resizes of the first tenants, of which the leader would do only two in a second.
     async fn list_tenants(&self) {
-        let (meta, count) = (&self.leader().meta, self.size.tenants);
+        let meta = &self.leader().meta;
+        let count = self.size.tenants;
         for first in (0..count).step_by(TENANTS_AT_ONCE) {
             let tenants = self.add_tenants(first..count.min(first + TENANTS_AT_ONCE as u32));
             let last_move = meta.view().await.1.state().shard_map.as_ref().unwrap().last_move;
@@ -216,7 +224,8 @@ impl Cluster {
 
     /// Kills and starts one scraper after the other, and waits until all targets have owners.
     async fn restart_scrapers(&mut self) {
-        let (Size { scrapers, ring, .. }, began) = (self.size, self.env.clock.now());
+        let Size { scrapers, ring, .. } = self.size;
+        let began = self.env.clock.now();
         let mut former = std::mem::take(&mut self.scrapers).into_iter();
         for number in 0..scrapers {
             self.env.clock.sleep_until(began + STARTING * number / scrapers).await;

@@ -72,7 +72,8 @@ impl Scenario {
 
 async fn removed_node_is_cut_off(stage: &mut Stage<'_>) -> Option<()> {
     let roles = stage.roles().await?;
-    let (shard, leaving) = (roles.shard, roles.followers[0]);
+    let shard = roles.shard;
+    let leaving = roles.followers[0];
     stage.move_replica(shard, leaving, roles.spare).await?;
     // The node has the new map by then, and keeps the replica for some seconds in any case.
     stage.sleep_ms(2000).await;
@@ -87,7 +88,8 @@ async fn removed_node_is_cut_off(stage: &mut Stage<'_>) -> Option<()> {
 
 async fn empty_replica_meets_stale_one(stage: &mut Stage<'_>) -> Option<()> {
     let roles = stage.roles().await?;
-    let (shard, [stale, returning]) = (roles.shard, roles.followers);
+    let shard = roles.shard;
+    let [stale, returning] = roles.followers;
     stage.isolate(&[stale]);
     stage.sleep_ms(3000).await;
     stage.move_replica(shard, returning, roles.spare).await?;
@@ -135,7 +137,8 @@ async fn leaders_restart_at_once(stage: &mut Stage<'_>) -> Option<()> {
 
 async fn isolated_leader_is_read(stage: &mut Stage<'_>) -> Option<()> {
     let roles = stage.roles().await?;
-    let (shard, leader) = (roles.shard, roles.leader);
+    let shard = roles.shard;
+    let leader = roles.leader;
     let mut client = stage.ingest(leader).await?;
     stage.isolate(&[leader]);
     // Replies that were under way have arrived by then.
@@ -149,7 +152,8 @@ async fn isolated_leader_is_read(stage: &mut Stage<'_>) -> Option<()> {
 
 async fn lagging_follower_is_read(stage: &mut Stage<'_>) -> Option<()> {
     let roles = stage.roles().await?;
-    let (shard, follower) = (roles.shard, roles.followers[0]);
+    let shard = roles.shard;
+    let follower = roles.followers[0];
     let shards = stage.cluster.local_shards(follower).await?;
     stage.delay_messages_to(follower, Duration::from_millis(600));
     for (consistency, staleness_ms) in [(Consistency::Strong, 0), (Consistency::Bounded, 250)].repeat(10) {
@@ -196,7 +200,8 @@ async fn stale_leader_drops_data(stage: &mut Stage<'_>) -> Option<()> {
     stage.sleep_ms(3500).await;
     stage.repair();
     stage.isolate(&[stale, helper]);
-    let (mut at_helper, to) = (stage.ingest(helper).await?, stage.cluster.id(stale).await?.0);
+    let mut at_helper = stage.ingest(helper).await?;
+    let to = stage.cluster.id(stale).await?.0;
     for _ in 0..20 {
         stage.sleep_ms(300).await;
         if stage.status(stale, shard)?.role == RaftRole::Leader {

@@ -160,7 +160,8 @@ impl World {
         journal: Option<PathBuf>,
         pages: Arc<dyn Transport>,
     ) -> ScraperNode {
-        let (tasks, registry) = (Tasks::new(), Registry::new());
+        let tasks = Tasks::new();
+        let registry = Registry::new();
         let nodes = Nodes::new(self.wires.at(name), RequestIdentity::new());
         let config = cluster_state::ClientConfig {
             seeds: place.gateway.clone().map_or_else(|| self.names.clone(), |gateway| vec![gateway]),

@@ -146,7 +146,8 @@ async fn run_cluster(shared: &Shared, cluster: Arc<Cluster>, plan: Plan) {
     }
     let readers = shared.clone();
     tasks.spawn_until_stopped("reader", async move { read_continuously(readers).await });
-    let (writing, nemesis) = (Writers::new(shared.clone()), Nemesis::new(shared.clone(), cluster.clone()));
+    let writing = Writers::new(shared.clone());
+    let nemesis = Nemesis::new(shared.clone(), cluster.clone());
     let until = shared.clock.now() + plan.lasts;
     let remote = OptionFuture::from(plan.has_remote_ring.then(|| RemoteRing::run_until(shared, until)));
     let tenants = rulers::TENANTS.into_iter().filter(|_| plan.has_rulers);

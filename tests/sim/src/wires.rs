@@ -174,8 +174,10 @@ impl Wires {
         let (here, near) = tokio::io::duplex(PIPE_BYTES);
         let (there, far) = tokio::io::duplex(PIPE_BYTES);
         listener.send(Io::new(there)).await.map_err(|_| refused())?;
-        let ((near_out, near_in), (far_out, far_in)) = (tokio::io::split(near), tokio::io::split(far));
-        let (from, to) = (from.to_owned(), to.to_owned());
+        let (near_out, near_in) = tokio::io::split(near);
+        let (far_out, far_in) = tokio::io::split(far);
+        let from = from.to_owned();
+        let to = to.to_owned();
         self.0.tasks.spawn("wire", self.clone().carry(near_out, far_in, from.clone(), to.clone()));
         self.0.tasks.spawn("wire", self.clone().carry(far_out, near_in, to, from));
         Ok(Io::new(here))

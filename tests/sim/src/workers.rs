@@ -171,7 +171,8 @@ impl Workers for Pool {
         reason = "the caller waits for a place first, and then for the end of the work"
     )]
     fn run(&self, work: Work) -> Pin<Box<dyn Future<Output = ()> + Send>> {
-        let (threads, places) = (self.threads.clone(), self.places.clone());
+        let threads = self.threads.clone();
+        let places = self.places.clone();
         // Like `CpuPool`, it waits for a place even while the caller is not polled, but not after the caller has dropped the
         // future.
         let waiting = Driven::new(async move {
@@ -264,7 +265,9 @@ mod tests {
         runtime.block_on(async {
             let clock = Clock::system();
             let threads = Threads::new(clock.clone(), Rng::from_seed(seed), Duration::from_millis(10), Bug::NONE);
-            let (pool, steps, began) = (threads.pool(2), Arc::<Mutex<String>>::default(), clock.now());
+            let pool = threads.pool(2);
+            let steps = Arc::<Mutex<String>>::default();
+            let began = clock.now();
             let work = |name: char| {
                 let steps = steps.clone();
                 move || {
@@ -294,7 +297,8 @@ mod tests {
     async fn started_work_continues_without_its_caller() {
         let clock = Clock::system();
         let threads = Threads::new(clock.clone(), Rng::from_seed(1), Duration::from_secs(1), Bug::NONE);
-        let (pool, steps) = (threads.pool(1), Arc::<Mutex<u32>>::default());
+        let pool = threads.pool(1);
+        let steps = Arc::<Mutex<u32>>::default();
         let work = || {
             let steps = steps.clone();
             move || {

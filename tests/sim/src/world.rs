@@ -85,7 +85,8 @@ impl World {
 
     /// An environment with random numbers from `rng`, and an injected bug.
     pub fn with_bug(names: &[&str], params: ClusterParams, clock: Clock, rng: Rng, bug: Bug) -> Self {
-        let (outage, coverage) = (Outage::new(rng.fork()), Coverage::default());
+        let outage = Outage::new(rng.fork());
+        let coverage = Coverage::default();
         let (bucket, files) = memory_bucket(&clock, &rng, &outage, &coverage);
         let world = Self {
             bucket,

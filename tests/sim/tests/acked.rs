@@ -59,7 +59,8 @@ async fn acknowledged_samples_survive_single_crashes_and_a_full_restart() {
     let mut nodes = world.start_all().await;
     let outsider = world.outsider();
     let targets: Vec<_> = (0..5).map(|number| FakeTarget::new(number, 3)).collect();
-    let (mut acked, mut tick) = (Readable::new(), START_MS - 100_000);
+    let mut acked = Readable::new();
+    let mut tick = START_MS - 100_000;
     for _ in 0..nodes.len() {
         for _ in 0..10 {
             scrape_all(&outsider, &targets, tick, &mut acked).await;
@@ -148,7 +149,8 @@ async fn a_cluster_grows_from_one_to_six_nodes_and_shrinks_again() {
     let mut nodes = world.start_all().await;
     let outsider = world.outsider();
     let targets: Vec<_> = (0..5).map(|number| FakeTarget::new(number, 3)).collect();
-    let (mut acked, mut tick) = (Readable::new(), START_MS);
+    let mut acked = Readable::new();
+    let mut tick = START_MS;
     scrape_all(&outsider, &targets, tick, &mut acked).await;
     tick += 1000;
     for names in [["b", "c"].as_slice(), &["d", "e", "f"]] {
@@ -192,7 +194,8 @@ async fn readded_founders_do_not_initialize_shards_again() {
     let nodes = world.start_all().await;
     let outsider = world.outsider();
     let targets: Vec<_> = (0..5).map(|number| FakeTarget::new(number, 3)).collect();
-    let (mut acked, mut tick) = (Readable::new(), START_MS);
+    let mut acked = Readable::new();
+    let mut tick = START_MS;
     scrape_all(&outsider, &targets, tick, &mut acked).await;
     tick += 1000;
     let ids: Vec<NodeId> = nodes.iter().map(|node| node.ingester.identity().node).collect();
@@ -223,11 +226,13 @@ async fn a_lost_node_is_replaced_and_refused_when_it_returns() {
     let mut nodes = world.start_all().await;
     let outsider = world.outsider();
     let targets: Vec<_> = (0..5).map(|number| FakeTarget::new(number, 3)).collect();
-    let (mut acked, mut tick) = (Readable::new(), START_MS);
+    let mut acked = Readable::new();
+    let mut tick = START_MS;
     scrape_all(&outsider, &targets, tick, &mut acked).await;
     tick += 1000;
     let lost = nodes.remove(1);
-    let (name, id) = (lost.name.clone(), lost.ingester.identity().node);
+    let name = lost.name.clone();
+    let id = lost.ingester.identity().node;
     lost.kill().await;
     let ids: Vec<NodeId> = nodes.iter().map(|node| node.ingester.identity().node).collect();
     let reached = |state: &ClusterState| state.nodes[&id].state == NodeState::Gone && has_settled(state, 3, &ids);
@@ -254,7 +259,8 @@ async fn count_in_batch(reader: &Outsider) -> Result<usize, QueryError> {
 async fn a_reader_in_the_process_of_a_node_needs_no_requests_unless_its_replicas_are_behind() {
     let world = World::new(&["a", "b", "c"], params(7_200_000), virtual_clock(START_MS));
     let nodes = world.start_all().await;
-    let (writer, reader) = (world.outsider(), world.outsider_with(&nodes[0]));
+    let writer = world.outsider();
+    let reader = world.outsider_with(&nodes[0]);
     let targets: Vec<_> = (0..6).map(|number| FakeTarget::new(number, 3)).collect();
     scrape_all(&writer, &targets[..5], START_MS, &mut Readable::new()).await;
     reader.client.watch().wait_for(|state| state.shard_map.is_some()).await.unwrap();

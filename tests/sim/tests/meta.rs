@@ -228,15 +228,20 @@ async fn members_that_differ_from_the_map_are_corrected() {
 #[tokio::test(start_paused = true)]
 async fn later_watchers_use_relays_and_leave_one_that_is_cut_off() {
     let params = ClusterParams { shards: 2, replication: 3, block_window_ms: 7_200_000 };
-    let (names, clock, tasks) = (["a", "b", "c"], virtual_clock(START_MS), stdx::Tasks::new());
+    let names = ["a", "b", "c"];
+    let clock = virtual_clock(START_MS);
+    let tasks = stdx::Tasks::new();
     let world = World::new(&names, params, clock.clone());
     let mut nodes = world.start_all().await;
     world.wipe("relay");
     nodes.push(world.start("relay").await);
-    let (outsider, mut watchers) = (world.outsider(), Vec::new());
+    let outsider = world.outsider();
+    let mut watchers = Vec::new();
     for number in 0..40 {
         let nodes = transport::Nodes::new(world.wires.at("watchers"), transport::RequestIdentity::new());
-        let (seeds, clock, rng) = (names.map(str::to_owned).to_vec(), clock.clone(), stdx::Rng::from_seed(number));
+        let seeds = names.map(str::to_owned).to_vec();
+        let clock = clock.clone();
+        let rng = stdx::Rng::from_seed(number);
         let client = Client::start(ClientConfig { seeds, catalog: true, gateway: None, nodes, clock, rng }, &tasks);
         client.reached(1).await;
         watchers.push(client);
@@ -252,7 +257,8 @@ async fn later_watchers_use_relays_and_leave_one_that_is_cut_off() {
 
     // An ingester that reaches itself at a reused address must not follow its own state.
     let connections = transport::Nodes::new(world.wires.at("watchers"), transport::RequestIdentity::new());
-    let (node_id, route) = (id(&nodes[3]).0, WatchRoute::Relay.into());
+    let node_id = id(&nodes[3]).0;
+    let route = WatchRoute::Relay.into();
     let request = WatchRequest { node_id, route, feature_level: FEATURE_LEVEL, ..WatchRequest::default() };
     let refused = MetaClient::new(connections.client_at("relay")).watch(request).await.unwrap_err();
     assert!(refused.message().contains("higher ids"), "{refused}");

@@ -112,10 +112,12 @@ async fn compare(outsider: &Outsider, clock: &Clock, length_ms: i64) -> usize {
         let now = clock.wall_ms();
         let request = QueryRequest::range(query, now - length_ms, now, 5_000);
         let never = QueryRequest { push_down: PushDown::Never, ..request.clone() };
-        let (pushed, whole) = (ask(storage.clone(), clock, request).await, ask(storage.clone(), clock, never).await);
+        let pushed = ask(storage.clone(), clock, request).await;
+        let whole = ask(storage.clone(), clock, never).await;
         assert_same(query, floats(pushed.value), floats(whole.value));
         assert_eq!(pushed.annotations, whole.annotations, "{query}");
-        let (pushed, whole) = (pushed.statistics, whole.statistics);
+        let pushed = pushed.statistics;
+        let whole = whole.statistics;
         assert_eq!(pushed.queryable_samples_by_step, whole.queryable_samples_by_step, "{query}");
         assert_eq!(pushed.samples_read_by_step, whole.samples_read_by_step, "{query}");
         assert_eq!(pushed.peak_samples, whole.peak_samples, "{query}");
@@ -160,7 +162,8 @@ async fn compare_in_scope(outsider: &Outsider, clock: &Clock) -> usize {
 
 /// Compares the counts of shards by label pair with those of the selected series. Returns whether the shards have counted.
 async fn compare_pairs(outsider: &Outsider, clock: &Clock) -> bool {
-    let (storage, budget) = (outsider.storage(Consistency::Strong), Budget::unlimited());
+    let storage = outsider.storage(Consistency::Strong);
+    let budget = Budget::unlimited();
     let select = Select {
         matchers: [Matcher::equal("job", "fake")].into(),
         range: TimeRange::inclusive(Timestamp(clock.wall_ms() - 20_000), Timestamp::MAX),
@@ -197,9 +200,11 @@ async fn push_down_is_correct_while_blocks_are_cut_shipped_and_dropped() {
     let clock = virtual_clock(START_MS);
     let world = World::new(&["a"], ClusterParams { shards: 4, replication: 1, block_window_ms: 60_000 }, clock.clone());
     let nodes = world.start_all().await;
-    let (outsider, rng) = (world.outsider(), Rng::from_seed(7));
+    let outsider = world.outsider();
+    let rng = Rng::from_seed(7);
     let mut targets: Vec<_> = (0..9).map(|number| FakeTarget::new(number, SERIES)).collect();
-    let (mut short, mut long) = (0, 0);
+    let mut short = 0;
+    let mut long = 0;
     for round in 0..80 {
         scrape(&outsider, &targets, &clock, &rng).await;
         clock.sleep(Duration::from_secs(5)).await;
@@ -220,7 +225,8 @@ async fn push_down_is_correct_while_blocks_are_cut_shipped_and_dropped() {
     assert_eq!(compare(&outsider, &clock, 20_000).await, 0);
     // Counts can, because they find series that are in two shards. Just after a cut these lack a part of the range, so a whole
     // window is tried.
-    let (mut counts, mut pairs) = (0, false);
+    let mut counts = 0;
+    let mut pairs = false;
     for _ in 0..6 {
         scrape(&outsider, &targets, &clock, &rng).await;
         clock.sleep(Duration::from_secs(10)).await;
@@ -240,7 +246,8 @@ async fn push_down_is_correct_while_replicas_crash() {
     let params = ClusterParams { shards: 3, replication: 3, block_window_ms: 7_200_000 };
     let world = World::new(&["a", "b", "c"], params, clock.clone());
     let mut nodes = world.start_all().await;
-    let (outsider, rng) = (world.outsider(), Rng::from_seed(11));
+    let outsider = world.outsider();
+    let rng = Rng::from_seed(11);
     let targets: Vec<_> = (0..9).map(|number| FakeTarget::new(number, SERIES)).collect();
     for _ in 0..3 {
         for _ in 0..10 {

@@ -35,7 +35,8 @@ async fn read(outsider: &Outsider, metric: &str) -> Readable {
         let mut samples = Samples::default();
         series.read(TimeRange::ALL, &mut samples).unwrap();
         let samples = samples.float_times.iter().copied().zip(samples.floats.iter().copied());
-        let (ring, instance) = (series.labels.value("cluster"), series.labels.value("instance"));
+        let ring = series.labels.value("cluster");
+        let instance = series.labels.value("instance");
         let before = readable.insert(format!("{ring}{instance}"), samples.collect());
         assert_eq!(before, None, "{} is there twice", series.labels);
     }
@@ -93,7 +94,8 @@ async fn acknowledged_scrapes_are_readable_and_no_target_is_missed_for_long() {
     let start = |name: &str| world.start_scraper(name, job.clone(), discovered.clone(), folder.path().join(name));
     let some_time = || clock.sleep(Duration::from_secs(21));
 
-    let (one, two) = (start(names[0]), start(names[1]));
+    let one = start(names[0]);
+    let two = start(names[1]);
     some_time().await;
     let lost = ingesters.remove(0);
     let name = lost.name.clone();
@@ -156,7 +158,8 @@ async fn an_outage_of_half_an_hour_between_two_networks_loses_no_scrape() {
     let start = |name: &str| {
         world.start_scraper_at(&east, name, job.clone(), discovered.clone(), folder.path().join(format!("east-{name}")))
     };
-    let (one, two) = (start("one"), start("two"));
+    let one = start("one");
+    let two = start("two");
     minutes(2).await;
     let began = clock.wall_ms();
     let names = ["one", "two"];
@@ -250,7 +253,8 @@ async fn targets_that_are_removed_while_their_owner_is_dead_get_staleness_marker
         watch::channel(targets((0..TARGETS).map(|at| format!("target-{at}:80")), Labels::empty()));
     let job = Job { interval: INTERVAL, timeout: INTERVAL, ..Job::new("job") };
     let start = |name: &str| world.start_scraper(name, job.clone(), discovered.clone(), folder.path().join(name));
-    let (one, two) = (start("one"), start("two"));
+    let one = start("one");
+    let two = start("two");
     clock.sleep(Duration::from_secs(21)).await;
     one.kill().await;
     found.send_replace(targets(std::iter::empty(), Labels::empty()));
@@ -276,7 +280,8 @@ async fn the_shard_map_forgets_tenants_that_have_gone_and_takes_them_back() {
     let clock = virtual_clock(START_MS);
     let world = World::new(&["a", "b", "c"], params, clock.clone());
     let ingesters = world.start_all().await;
-    let (folder, outsider) = (tempfile::tempdir().unwrap(), world.outsider());
+    let folder = tempfile::tempdir().unwrap();
+    let outsider = world.outsider();
     let of_tenant =
         |tenant: &str| targets(["target:80".to_owned()].into_iter(), Labels::from_pairs([("__tenant_id__", tenant)]));
     let (found, discovered) = watch::channel(of_tenant("team-0"));
@@ -284,7 +289,8 @@ async fn the_shard_map_forgets_tenants_that_have_gone_and_takes_them_back() {
     let scraper = world.start_scraper("one", job, discovered, folder.path().join("one"));
     let listed = || outsider.client.state().shard_map.as_ref().unwrap().tenants.clone();
     for number in (0..12).chain([0]) {
-        let (tenant, began_ms) = (TenantId::new(&format!("team-{number}")).unwrap(), clock.wall_ms());
+        let tenant = TenantId::new(&format!("team-{number}")).unwrap();
+        let began_ms = clock.wall_ms();
         found.send_replace(of_tenant(tenant.as_str()));
         clock.sleep(Duration::from_secs(20)).await;
         assert!(listed().contains_key(&tenant) && listed().len() <= 5, "{:?}", listed());

@@ -78,7 +78,8 @@ async fn counters_are_continuous_while_their_slots_move_and_old_owners_ship_thei
     let params = ClusterParams { shards: SHARDS, replication: 1, block_window_ms: 60_000 };
     let world = World::new(&["a"], params, clock.clone());
     let nodes = world.start_all().await;
-    let (outsider, local) = (world.outsider(), world.outsider_with(&nodes[0]));
+    let outsider = world.outsider();
+    let local = world.outsider_with(&nodes[0]);
     let targets: Vec<_> = (0..TARGETS).map(|number| FakeTarget::new(number, 2)).collect();
     for round in 0..80 {
         for target in &targets {
@@ -116,7 +117,8 @@ async fn a_querier_that_does_not_know_a_new_shard_returns_no_gap() {
     let params = ClusterParams { shards: 1, replication: 1, block_window_ms: 7_200_000 };
     let world = World::new(&["a"], params, clock.clone());
     let nodes = world.start_all().await;
-    let (outsider, stale) = (world.outsider(), world.outsider());
+    let outsider = world.outsider();
+    let stale = world.outsider();
     let target = FakeTarget::new(0, 1);
     assert!(is_stored(&stale.append(target.slot(), &target.scrape(clock.wall_ms(), &[1.0])).await));
     let storage = stale.storage(Consistency::Strong);
@@ -148,7 +150,8 @@ async fn pushed_samples_follow_their_slots() {
     let world = World::new(&["a"], params, clock.clone());
     let nodes = world.start_all().await;
     let outsider = world.outsider();
-    let (tenant, tasks) = (TenantId::default(), Tasks::new());
+    let tenant = TenantId::default();
+    let tasks = Tasks::new();
     let distributor = Distributor::new(
         Config::default(),
         outsider.nodes().clone(),
@@ -207,7 +210,9 @@ async fn tenants_shrink_and_grow_and_their_blocks_share_objects() {
     let outsider = world.outsider();
     let tenants: Vec<_> = (0..8).map(|number| TenantId::new(&format!("team-{number}")).unwrap()).collect();
     let slots = || outsider.client.state().shard_map.as_ref().unwrap().slots_of("team-0");
-    let (mut sizes, mut last, mut sent) = (Vec::new(), Vec::new(), vec![0; tenants.len()]);
+    let mut sizes = Vec::new();
+    let mut last = Vec::new();
+    let mut sent = vec![0; tenants.len()];
     for round in 0..16 {
         for (slot, record) in std::mem::take(&mut last) {
             assert_eq!(outsider.append(slot, &record).await.outcome(), Outcome::Duplicate, "round {round}");
@@ -255,13 +260,16 @@ async fn a_small_tenant_is_read_without_the_shards_that_have_none_of_its_samples
     let params = ClusterParams { shards: SHARDS, replication: 1, block_window_ms: 60_000 };
     let world = World::new(&["a", "b", "c"], params, clock.clone());
     let mut nodes = world.start_all().await;
-    let (outsider, stale, tenant) = (world.outsider(), world.outsider(), TenantId::new("team").unwrap());
+    let outsider = world.outsider();
+    let stale = world.outsider();
+    let tenant = TenantId::new("team").unwrap();
     stale.client.reached(1).await;
     let read = async |storage: &Arc<dyn Queryable>| {
         let select =
             Select { matchers: [Matcher::equal("job", "fake")].into(), range: TimeRange::ALL, hints: Hints::default() };
         let all: Vec<series::Series> = storage.select(select, &Budget::unlimited()).await?.try_concat().await?;
-        let (mut samples, mut count) = (Samples::default(), 0);
+        let mut samples = Samples::default();
+        let mut count = 0;
         for series in all {
             series.read(TimeRange::ALL, &mut samples)?;
             count += samples.floats.len();

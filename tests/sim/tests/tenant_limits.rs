@@ -37,7 +37,8 @@ struct Bench {
 }
 
 fn labels(number: u32) -> Labels {
-    let (metric, namespace) = (["large", "large", "large", "small"][number as usize % 4], (number % 5).to_string());
+    let metric = ["large", "large", "large", "small"][number as usize % 4];
+    let namespace = (number % 5).to_string();
     Labels::from_pairs([
         ("__name__", metric),
         ("job", "pushed"),
@@ -48,12 +49,15 @@ fn labels(number: u32) -> Labels {
 
 impl Bench {
     async fn start(tenant: &str, names: &[&str], (shards, replication): (u32, u32), seed: u64) -> Self {
-        let (clock, tasks) = (virtual_clock(START_MS), Tasks::new());
+        let clock = virtual_clock(START_MS);
+        let tasks = Tasks::new();
         let params = ClusterParams { shards, replication, block_window_ms: 7_200_000 };
         let world = World::with_bug(names, params, clock.clone(), Rng::from_seed(seed), Bug::NONE);
-        let (nodes, outsider) = (world.start_all().await, world.outsider());
+        let nodes = world.start_all().await;
+        let outsider = world.outsider();
         outsider.client.watch().wait_for(|state| state.shard_map.is_some()).await.unwrap();
-        let (routes, rng) = (Arc::new(outsider.client.clone()), Rng::from_seed(seed));
+        let routes = Arc::new(outsider.client.clone());
+        let rng = Rng::from_seed(seed);
         let distributor = Distributor::new(
             Config::default(),
             outsider.nodes().clone(),
@@ -123,8 +127,9 @@ impl Bench {
 #[tokio::test(start_paused = true)]
 async fn limits_are_reached_and_never_exceeded_while_nodes_restart_slots_move_and_the_tenant_is_resized() {
     for (seed, tenant) in [(1, "team"), (2, TenantId::DEFAULT)] {
-        let (mut bench, mut known, rng) =
-            (Bench::start(tenant, &THREE, (3, 3), seed).await, BTreeSet::new(), Rng::from_seed(seed));
+        let mut bench = Bench::start(tenant, &THREE, (3, 3), seed).await;
+        let mut known = BTreeSet::new();
+        let rng = Rng::from_seed(seed);
         bench.set(r#"max_global_series_per_user: 200, max_global_series_per_metric: 130, max_global_series_per_selector: {'{namespace="0"}': 20}"#);
         let mut reasons = BTreeSet::new();
         for round in 0..20 {
@@ -176,7 +181,8 @@ async fn limits_are_reached_and_never_exceeded_while_nodes_restart_slots_move_an
 
 #[tokio::test(start_paused = true)]
 async fn idle_series_make_room_and_a_lower_limit_stops_no_active_one() {
-    let (bench, mut known) = (Bench::start("team", &THREE, (3, 1), 3).await, BTreeSet::new());
+    let bench = Bench::start("team", &THREE, (3, 1), 3).await;
+    let mut known = BTreeSet::new();
     bench.add(&mut known, 0..40).await;
     bench.set("max_global_series_per_user: 30, active_series_idle_timeout: 15s");
     bench.add(&mut known, 40..50).await;
@@ -205,8 +211,8 @@ async fn idle_series_make_room_and_a_lower_limit_stops_no_active_one() {
 
 #[tokio::test(start_paused = true)]
 async fn one_shard_gets_the_whole_limit_while_meta_is_away() {
-    let (mut bench, mut known) =
-        (Bench::start(TenantId::DEFAULT, &["a", "b", "c", "d", "e"], (2, 1), 4).await, BTreeSet::new());
+    let mut bench = Bench::start(TenantId::DEFAULT, &["a", "b", "c", "d", "e"], (2, 1), 4).await;
+    let mut known = BTreeSet::new();
     bench.set("max_global_series_per_user: 100");
     bench.add(&mut known, 0..4).await;
     // The first three nodes have meta.

@@ -35,7 +35,9 @@ impl ServiceAccounts {
             path => ApiServer::Kubeconfig(folder.join(path)),
         };
         // Only watches use the tasks and the registry.
-        let (rng, tasks, service_account) = (Rng::from_entropy(), Tasks::new(), ServiceAccount::from_environment());
+        let rng = Rng::from_entropy();
+        let tasks = Tasks::new();
+        let service_account = ServiceAccount::from_environment();
         let kubernetes =
             Kubernetes::new(Environment { clock: clock.clone(), rng, tasks, service_account }, &Registry::new());
         let requests = kubernetes.requests(&server);

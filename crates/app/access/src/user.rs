@@ -220,7 +220,8 @@ mod tests {
     fn one_grant_must_allow_the_whole_request() {
         let grants =
             [grant("part", &["a"], &[Right::Read, Right::Write], true), grant("all", &["b"], &[Right::Read], false)];
-        let (read, write) = ((Right::Read, Reach::Series), (Right::Write, Reach::Series));
+        let read = (Right::Read, Reach::Series);
+        let write = (Right::Write, Reach::Series);
         check(&grants, read, Some("a"), "part");
         check(&grants, read, Some("b"), "all");
         check(&grants, read, Some("a|b"), r#"user "u" lacks the right read for the tenant "a|b""#);
@@ -235,7 +236,8 @@ mod tests {
 
     #[test]
     fn only_an_admin_of_everything_is_an_operator() {
-        let (read, both) = ((Right::Read, Reach::Series), [Right::Read, Right::Admin]);
+        let read = (Right::Read, Reach::Series);
+        let both = [Right::Read, Right::Admin];
         check(&[grant("g", &["*"], &both, false)], read, None, "g");
         check(&[grant("g", &["*"], &both, true)], read, None, "g as anonymous");
         check(&[grant("g", &["*"], &[Right::Read], false)], read, None, "g as anonymous");

@@ -38,7 +38,8 @@ const QUERIES: [(&str, &str); 3] = [
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let (mut file, mut tokens) = ("users:\n".to_owned(), Vec::new());
+    let mut file = "users:\n".to_owned();
+    let mut tokens = Vec::new();
     for (name, bytes, more) in
         [("short", 32, ""), ("long", 1000, ""), ("matchers", 33, "matchers: '{namespace=\"a\"}'")]
     {
@@ -48,10 +49,12 @@ async fn main() {
     }
     std::fs::write(folder.path().join("access.yml"), file).expect("a writable folder");
     let access = Access::load(&folder.path().join("access.yml"), Clock::system()).expect("a valid file");
-    let (open, guarded) = (router(None), router(Some(access)));
+    let open = router(None);
+    let guarded = router(Some(access));
     println!("| query | without | token | long token | token with matchers |\n| --- | --- | --- | --- | --- |");
     for (name, path) in QUERIES {
-        let (mut without, mut added) = (Vec::new(), [const { Vec::new() }; 3]);
+        let mut without = Vec::new();
+        let mut added = [const { Vec::new() }; 3];
         for _ in 0..ROUNDS {
             for (token, added) in tokens.iter().zip(&mut added) {
                 let base = microseconds(&open, path, token).await;
@@ -72,7 +75,8 @@ fn median(mut all: Vec<f64>) -> f64 {
 
 async fn microseconds(router: &Router, path: &str, token: &str) -> f64 {
     let request = Request::get(format!("/api/v1/{path}")).header("authorization", token).header("x-scope-orgid", "a");
-    let (request, clock) = (request.body(Body::empty()).expect("a valid request"), Clock::system());
+    let request = request.body(Body::empty()).expect("a valid request");
+    let clock = Clock::system();
     let start = clock.now();
     let response = router.clone().oneshot(request).await.expect("infallible");
     assert_eq!(response.status(), 200, "{path}");
@@ -88,7 +92,8 @@ fn router(access: Option<Access>) -> Router {
         storage.add(labels, Samples { float_times, floats, ..Samples::default() });
     }
     let engine = Engine::new(EngineOptions::default(), Clock::system(), CpuPool::inline());
-    let (config, process) = (ApiConfig { access, ..ApiConfig::default() }, Arc::new(Process(Arc::new(storage))));
+    let config = ApiConfig { access, ..ApiConfig::default() };
+    let process = Arc::new(Process(Arc::new(storage)));
     api::router(config, process, engine, Clock::system(), CpuPool::inline(), &Registry::new())
         .expect("a valid configuration")
 }

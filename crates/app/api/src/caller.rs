@@ -169,7 +169,8 @@ impl Caller {
         app: &App,
         storage: fn(&dyn Backend, &TenantId, Consistency) -> Arc<dyn Queryable>,
     ) -> Arc<dyn Queryable> {
-        let (backend, consistency) = (app.backend.clone(), self.consistency);
+        let backend = app.backend.clone();
+        let consistency = self.consistency;
         let all: Arc<dyn Queryable> = if self.others.is_empty() {
             storage(&*backend, &self.tenant, consistency)
         } else {

@@ -35,8 +35,10 @@ async fn query(
     caller: Caller,
     FormParams(params): FormParams,
 ) -> Result<Response, ApiError> {
-    let (start, end) = (params.optional_time("start")?, params.optional_time("end")?);
-    let (start, end) = (start.unwrap_or(Timestamp::MIN), end.unwrap_or(Timestamp::MAX));
+    let start = params.optional_time("start")?;
+    let end = params.optional_time("end")?;
+    let start = start.unwrap_or(Timestamp::MIN);
+    let end = end.unwrap_or(Timestamp::MAX);
     if end < start {
         return Err(ApiError::bad_data("end timestamp must not be before start timestamp"));
     }

@@ -60,7 +60,8 @@ pub(crate) async fn metadata_of(
     let keep = |found: MetadataByMetric| {
         let mut bytes = 0;
         for (metric, found) in found {
-            let (name_bytes, known) = (metric.len(), metadata.entry(metric).or_default());
+            let name_bytes = metric.len();
+            let known = metadata.entry(metric).or_default();
             bytes += found.difference(known).map(|new| name_bytes + size_bytes(new)).sum::<usize>();
             known.extend(found);
         }

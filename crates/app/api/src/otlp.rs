@@ -72,8 +72,8 @@ async fn convert(
     encoding: (OtlpEncoding, bool),
     mut charge: Charge,
 ) -> Result<(Received, Charge), Refusal> {
-    let (settings, totals) =
-        (app.backend.otlp_settings(), app.delta_totals.of(&caller.tenant).within(caller.matchers()));
+    let settings = app.backend.otlp_settings();
+    let totals = app.delta_totals.of(&caller.tenant).within(caller.matchers());
     let mut received = Received::new(Protocol::Otlp, app.now(), app.config.start_timestamps_are_stored);
     let decoding = app.pool.run(move || {
         read_otlp(body, encoding, &settings, &totals, &mut received, &mut charge)?;

@@ -69,8 +69,8 @@ async fn merge(
 /// `DELETE`: deletes the group.
 async fn delete(State(app): State<Arc<App>>, caller: Caller, Path(group): Path<String>) -> Response {
     let deleted = async {
-        let (tenant, group) =
-            (tenant_of(&caller)?, restriction::writes::own_group(caller.matchers(), read_group(&group)?)?);
+        let tenant = tenant_of(&caller)?;
+        let group = restriction::writes::own_group(caller.matchers(), read_group(&group)?)?;
         change(&app, tenant, &group, GroupChange::Delete).await
     };
     deleted.await.map_or_else(refuse, |()| StatusCode::ACCEPTED.into_response())
@@ -84,7 +84,8 @@ async fn push(
     body: Body,
     of: fn(Vec<PushedFamily>) -> GroupChange,
 ) -> Result<(), Refusal> {
-    let (tenant, group) = (tenant_of(caller)?, restriction::writes::own_group(caller.matchers(), read_group(group)?)?);
+    let tenant = tenant_of(caller)?;
+    let group = restriction::writes::own_group(caller.matchers(), read_group(group)?)?;
     let content_type =
         headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned();
     let compression = compression_of(headers)?;

@@ -169,7 +169,8 @@ fn instant_request(app: &App, params: &Params) -> Result<QueryRequest, ApiError>
 }
 
 fn range_request(params: &Params) -> Result<QueryRequest, ApiError> {
-    let (start, end) = (params.time("start")?.as_ms(), params.time("end")?.as_ms());
+    let start = params.time("start")?.as_ms();
+    let end = params.time("end")?.as_ms();
     if end < start {
         return Err(ApiError::parameter("end", "end timestamp must not be before start time"));
     }
@@ -292,13 +293,15 @@ async fn evaluate(
         return Err(QueryError::Timeout { during: EXECUTION, limit }.into());
     }
     let _counted = GaugeGuard::of(&app.engine_metrics.queries);
-    let (limits, costs) = (Limits::of(app, caller), query.request().cost_limits);
+    let limits = Limits::of(app, caller);
+    let costs = query.request().cost_limits;
     let (turn, waited) =
         app.gate.enter((&caller.tenant, limits.concurrency()), &app.clock, limit, &app.metrics).await?;
     let running = app.backend.query_began(&logged.text, &caller.tenant);
     let mut listed = app.queries.add(&logged.text, caller.asker(), &app.clock);
     listed.is_kept = !is_unlisted;
-    let (storage, trace) = (caller.storage_with_remote(app), query.request().budget.trace().clone());
+    let storage = caller.storage_with_remote(app);
+    let trace = query.request().budget.trace().clone();
     let left = limit.saturating_sub(waited);
     let evaluation =
         if caller.slices { app.frontend.run(query, storage).boxed() } else { app.engine.run(query, storage).boxed() };

@@ -78,7 +78,8 @@ async fn answer(app: Arc<App>, caller: &Caller, body: Body) -> Result<Response, 
     let entering = (&caller.tenant, Limits::of(&app, caller).concurrency());
     let (turn, waited) = app.read_gate.enter(entering, &app.clock, limit, &app.metrics).await?;
     let left = limit.saturating_sub(waited);
-    let (storage, budget) = (caller.storage(&app), caller.budget(&app));
+    let storage = caller.storage(&app);
+    let budget = caller.budget(&app);
     match response_type {
         ResponseType::Samples => {
             let results = samples(&app, &*storage, selects, (budget, left)).await?;

@@ -104,7 +104,8 @@ async fn backfill(
     caller: Caller,
     FormParams(params): FormParams,
 ) -> Result<Response, ApiError> {
-    let (start, end) = (params.time("start")?, params.time_or("end", app.now())?.min(app.now()));
+    let start = params.time("start")?;
+    let end = params.time_or("end", app.now())?.min(app.now());
     if start < Timestamp(0) || start > end {
         return Err(ApiError::parameter("start", "it must be between 1970 and the end, which is now at the latest"));
     }

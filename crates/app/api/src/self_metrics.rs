@@ -94,7 +94,8 @@ fn families(page: &str) -> Result<BTreeMap<String, Family>, ParseError> {
 
 impl Family {
     fn new(metric_type: MetricType, name: &str) -> Self {
-        let (help, unit) = (String::new(), String::new());
+        let help = String::new();
+        let unit = String::new();
         Self { name: name.to_owned(), help, unit, metric_type, metrics: BTreeMap::new() }
     }
 
@@ -114,7 +115,8 @@ impl Family {
     }
 
     fn described(&self, name: &str) -> Self {
-        let (help, unit) = (self.help.clone(), self.unit.clone());
+        let help = self.help.clone();
+        let unit = self.unit.clone();
         Self { name: name.to_owned(), help, unit, metric_type: self.metric_type, metrics: BTreeMap::new() }
     }
 

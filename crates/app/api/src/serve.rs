@@ -51,7 +51,8 @@ pub fn serve_with_certificates<C>(
 ) where
     C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let (stall_clock, stall_tasks) = (clock.clone(), tasks.clone());
+    let stall_clock = clock.clone();
+    let stall_tasks = tasks.clone();
     let end_stalled = move |response| stall::end_stalled(response, config.stall_timeout, &stall_clock, &stall_tasks);
     let router = router
         .layer(RequestBodyTimeoutLayer::new(config.read_timeout))
@@ -152,7 +153,8 @@ mod tests {
 
     /// The client side of a connection to a server that responds after a delay, and the server's tasks.
     fn connect(answer_takes: Duration) -> (DuplexStream, Tasks) {
-        let (tasks, clock) = (Tasks::new(), Clock::system());
+        let tasks = Tasks::new();
+        let clock = Clock::system();
         let (client, connection) = tokio::io::duplex(1 << 16);
         let answer = {
             let clock = clock.clone();
@@ -183,7 +185,8 @@ mod tests {
         for sent in ["", "G", "PRI * HTTP/2.0\r\n\r\n"] {
             let (mut client, _tasks) = connect(Duration::ZERO);
             client.write_all(sent.as_bytes()).await.unwrap();
-            let (clock, begun) = (Clock::system(), Clock::system().now());
+            let clock = Clock::system();
+            let begun = Clock::system().now();
             assert_eq!(client.read(&mut [0]).await.unwrap(), 0);
             assert_eq!((clock.now() - begun).as_secs(), ServeConfig::default().read_timeout.as_secs(), "{sent:?}");
         }

@@ -29,7 +29,8 @@ pub(crate) fn routes() -> Vec<Route> {
 
 async fn storage(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let limit = params.limit()?;
-    let (mut answer, mut metrics) = (Answer::default(), BTreeMap::<String, StoredMetric>::new());
+    let mut answer = Answer::default();
+    let mut metrics = BTreeMap::<String, StoredMetric>::new();
     let keep = |stored: Stored| {
         answer.bytes += stored.bytes;
         answer.days = answer.days.max(stored.days);

@@ -72,13 +72,15 @@ impl ManyTenants {
         let query = LabelQuery { matchers, ..query };
         let asked = stream::iter(tenants).map(|tenant| self.texts_of(tenant, name, query.clone()));
         let mut asked = asked.buffer_unordered(AT_ONCE).boxed();
-        let (mut found, mut added_bytes) = (vec![Texts::default()], 0);
+        let mut found = vec![Texts::default()];
+        let mut added_bytes = 0;
         while let Some(texts) = asked.try_next().await? {
             added_bytes += texts.size_bytes();
             found.push(texts);
             // Tenants have many strings in common. Uniting them at each doubling keeps the work linear.
             if added_bytes >= found[0].size_bytes() {
-                (found, added_bytes) = (vec![Texts::union(found, query.limit)], 0);
+                found = vec![Texts::union(found, query.limit)];
+                added_bytes = 0;
                 query.charge(&query.budget(), &found[0])?;
             }
         }
@@ -93,7 +95,8 @@ async fn read_ahead(
     tenants: usize,
 ) -> Result<Option<SeriesStream>, QueryError> {
     let what = || format!("the responses for {tenants} tenants");
-    let (mut read, mut charge) = (Vec::new(), budget.charge(0, what)?);
+    let mut read = Vec::new();
+    let mut charge = budget.charge(0, what)?;
     while charge.bytes() < READ_AHEAD_BYTES {
         let Some(batch) = series.try_next().await? else {
             return Ok((!read.is_empty()).then(|| charged(stream::iter([Ok(read)]).boxed(), charge)));
@@ -126,7 +129,8 @@ impl Queryable for ManyTenants {
         let budget = budget.clone();
         async move {
             let (tenants, matchers) = self.split(&select.matchers);
-            let (count, budget) = (tenants.len(), &budget);
+            let count = tenants.len();
+            let budget = &budget;
             let selected = stream::iter(tenants).map(|tenant| {
                 let select = Select { matchers: matchers.clone(), ..select.clone() };
                 async move {
@@ -168,7 +172,8 @@ impl Queryable for ManyTenants {
     ) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
         let budget = budget.clone();
         async move {
-            let (mut all, mut charge) = (Vec::new(), budget.charge(0, String::new)?);
+            let mut all = Vec::new();
+            let mut charge = budget.charge(0, String::new)?;
             for tenant in &self.tenants {
                 let selectors = query.selectors.iter().filter(|selector| {
                     let mut of_tenant = selector.iter().filter(|matcher| matcher.name() == TENANT);

@@ -120,7 +120,8 @@ pub(crate) fn env_of(cluster: &Cluster, bucket: Bucket, output: Output) -> Resul
 
 /// Makes a backup, and prunes older ones.
 pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Output) -> Result<CommandOutput, String> {
-    let (cluster, url) = (Cluster::with_catalog(place).await?, options.place.url()?);
+    let cluster = Cluster::with_catalog(place).await?;
+    let url = options.place.url()?;
     let bucket = cluster.bucket(&options.bucket).await?;
     if format!("{url}/").starts_with(&format!("{}/", canonical_url(bucket.url())?)) {
         return Err(format!("{url} is in the bucket of the cluster: a backup needs another bucket, prefix or folder"));
@@ -131,7 +132,8 @@ pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Outpu
     if let Some(folder) = bucket::folder_of(&url) {
         std::fs::create_dir_all(folder).map_err(|error| format!("create {}: {error}", folder.display()))?;
     }
-    let (repository, querier) = (options.place.open()?, cluster.querier(bucket.clone()).await?);
+    let repository = options.place.open()?;
+    let querier = cluster.querier(bucket.clone()).await?;
     let (env, _scratch) = env_of(&cluster, bucket, output)?;
     let creating = async { backup::create(&env, &querier, &repository).await.map_err(|error| error_chain(&error)) };
     let Created { id, backup, new_files, new_bytes } = until_interrupted(creating).await?;
@@ -143,7 +145,8 @@ pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Outpu
         ByteSize(new_bytes).rounded()
     );
     let mut result = CommandOutput::good(json_of(&id, &backup), text);
-    (result.data["newFiles"], result.data["newBytes"]) = (new_files.into(), new_bytes.into());
+    result.data["newFiles"] = new_files.into();
+    result.data["newBytes"] = new_bytes.into();
     let Some(keep) = options.keep else { return Ok(result) };
     match repository.prune(backup.cluster_id, keep).await {
         Ok(Some(backup::Pruned { backups, files, bytes })) => {
@@ -158,7 +161,8 @@ pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Outpu
         Err(error) => {
             let error = format!("can't prune older backups: {}", error_chain(&error));
             result.text += &format!("error: {error}\n");
-            (result.data["error"], result.is_good) = (error.into(), false);
+            result.data["error"] = error.into();
+            result.is_good = false;
         }
     }
     Ok(result)
@@ -169,7 +173,9 @@ pub(crate) async fn list(options: &ListOptions) -> Result<CommandOutput, String>
     let repository = options.place.open()?;
     let mut table = Table::new(&["BACKUP", "CLUSTER", "TENANTS", "FILES", "SIZE", "STATE"]);
     // Backups share most files, and each is read once.
-    let (mut rows, mut checked, mut faults) = (Vec::new(), BTreeMap::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut checked = BTreeMap::new();
+    let mut faults = Vec::new();
     for id in options.place.ids(&repository).await? {
         let backup = match repository.load(&id).await {
             Ok(backup) => backup,
@@ -189,7 +195,8 @@ pub(crate) async fn list(options: &ListOptions) -> Result<CommandOutput, String>
             faults.extend(found.values().map(ToString::to_string));
             state = if files.keys().all(|key| checked[*key]) { "intact" } else { "damaged" };
         }
-        let (tenants, size) = (backup.tenants().len().to_string(), ByteSize(backup.size_bytes()).rounded());
+        let tenants = backup.tenants().len().to_string();
+        let size = ByteSize(backup.size_bytes()).rounded();
         let cluster = format!("{:032x}", backup.cluster_id);
         table.row(vec![id.clone(), cluster, tenants, files.len().to_string(), size, state.to_owned()]);
         let mut row = json_of(&id, &backup);

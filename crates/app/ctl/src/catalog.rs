@@ -37,7 +37,8 @@ pub fn open(url: &str, settings: &BucketSettings) -> Result<Bucket, String> {
 
 /// The catalog entry for a block.
 pub fn entry_of(block: &Uploaded) -> (BlockId, Block) {
-    let (origin, summary) = (&block.meta.origin, &block.meta.summary);
+    let origin = &block.meta.origin;
+    let summary = &block.meta.summary;
     let entry = Block {
         tenant: origin.tenant.clone(),
         shard: origin.shard,
@@ -108,7 +109,8 @@ pub(crate) async fn confirm_retention(status: &ClusterStatus, place: &BucketPlac
 
 /// The blocks in a bucket, without those that retention has removed, and messages about those that can't be read.
 pub(crate) async fn blocks_of(bucket: &Bucket) -> Result<(Vec<Uploaded>, Vec<String>), String> {
-    let (mut blocks, mut unread) = (Vec::new(), Vec::new());
+    let mut blocks = Vec::new();
+    let mut unread = Vec::new();
     let removed = retention::removed_blocks(bucket).await.map_err(|error| stdx::error_chain(&error))?;
     for block in list_blocks(bucket).await.map_err(|error| stdx::error_chain(&error))? {
         match block {
@@ -170,7 +172,8 @@ pub(crate) async fn rebuild(cluster: &Cluster, place: &BucketPlace, dry_run: boo
 
 /// Adds the changes of runs to the output of a rebuild.
 fn add_runs(output: &mut CommandOutput, runs: &FoundRuns, is_restored: bool) {
-    let (added, manifests) = (runs.unlisted_keys(), runs.lost_manifests.iter().map(|lost| lost.key.clone()));
+    let added = runs.unlisted_keys();
+    let manifests = runs.lost_manifests.iter().map(|lost| lost.key.clone());
     let forgotten: Vec<String> = runs.missing.iter().cloned().chain(manifests).collect();
     let lines = added.iter().map(|key| format!("+ {key}\n")).chain(forgotten.iter().map(|key| format!("- {key}\n")));
     output.text.insert_str(0, &lines.collect::<String>());

@@ -49,7 +49,8 @@ impl Cluster {
 
     async fn follow(place: &Place, catalog: bool) -> Result<Self, String> {
         let seeds = if place.peers.is_empty() { addresses(place).await? } else { place.peers.clone() };
-        let (clock, tasks) = (Clock::system(), Tasks::new());
+        let clock = Clock::system();
+        let tasks = Tasks::new();
         let net = match seeds.iter().all(|address| address == IN_MEMORY_ADDRESS) {
             false => place.tls.net(&clock)?,
             true if catalog => Arc::new(socket_of(place).await?),
@@ -172,8 +173,8 @@ pub(crate) async fn status_with_leaders(place: &Place) -> Result<ClusterStatus, 
 }
 
 async fn status_at_url(place: &Place) -> Result<ClusterStatus, String> {
-    let (url, peers) =
-        (url_of(place).trim_end_matches('/'), Peers::new(place.http_config.as_deref(), Clock::system())?);
+    let url = url_of(place).trim_end_matches('/');
+    let peers = Peers::new(place.http_config.as_deref(), Clock::system())?;
     peers.cluster_status(url).await.map_err(|error| match error {
         PeerError::Status(..) => format!("{url}: {error}"),
         _ => format!("{url}: {error}. Is a process of the cluster running there? Set --url or --cluster.peers"),
@@ -193,8 +194,8 @@ async fn addresses(place: &Place) -> Result<Vec<String>, String> {
 
 /// The socket in the data directory of a cluster that is one process.
 async fn socket_of(place: &Place) -> Result<Socket, String> {
-    let (url, peers) =
-        (url_of(place).trim_end_matches('/'), Peers::new(place.http_config.as_deref(), Clock::system())?);
+    let url = url_of(place).trim_end_matches('/');
+    let peers = Peers::new(place.http_config.as_deref(), Clock::system())?;
     let socket = Socket(peers.data_directory(url).await.map_err(|error| format!("{url}: {error}"))?);
     socket.connect(IN_MEMORY_ADDRESS).await.map_err(|error| {
         format!(

@@ -96,7 +96,8 @@ pub(crate) async fn matching(
     (selector, earlier): (&Selector, &[Selector]),
     range: TimeRange,
 ) -> Result<BTreeMap<String, (u64, Labels)>, String> {
-    let (storage, mut metrics) = (querier.storage(tenant, Consistency::Strong), BTreeMap::new());
+    let storage = querier.storage(tenant, Consistency::Strong);
+    let mut metrics = BTreeMap::new();
     let select = Select { matchers: selector.0.clone(), range, hints: Hints { labels_only: true, ..Hints::default() } };
     let unread = |error| format!("look for the series of {selector}: {error}");
     let mut series = storage.select(select, &Budget::unlimited()).await.map_err(unread)?;
@@ -138,7 +139,8 @@ pub(crate) async fn delete_series(
         table.row(vec![metric.clone(), count.to_string(), example.to_string()]);
     }
     let from = start.map(|start| format!("from {} ", shown(start.as_ms()))).unwrap_or_default();
-    let (names, until) = (metrics.len(), shown(end.as_ms()));
+    let names = metrics.len();
+    let until = shown(end.as_ms());
     progress(
         output,
         &format!(
@@ -193,10 +195,11 @@ pub(crate) async fn run(cluster: &Cluster, command: DeletionsCommand) -> Result<
 }
 
 async fn list(querier: &Querier) -> Result<CommandOutput, String> {
-    let (mut table, mut data) =
-        (Table::new(&["ID", "TENANT", "STATE", "FILES LEFT", "FROM", "UP TO", "SERIES"]), Vec::new());
+    let mut table = Table::new(&["ID", "TENANT", "STATE", "FILES LEFT", "FROM", "UP TO", "SERIES"]);
+    let mut data = Vec::new();
     for (deletion, progress) in querier.deletions(None).await.map_err(|error| error.to_string())? {
-        let (id, end_ms) = (format!("{:016x}", deletion.id), deletion.range.end().as_ms() - 1);
+        let id = format!("{:016x}", deletion.id);
+        let end_ms = deletion.range.end().as_ms() - 1;
         let selectors: Vec<String> = deletion.selectors.iter().map(Selector::to_string).collect();
         let until = (!deletion.has_begun).then(|| format!(" until {}", shown(deletion.due_ms / 1000 * 1000)));
         let state = format!("{}{}", progress.stage.name(), until.unwrap_or_default());

@@ -8,7 +8,8 @@ use tokio::signal::unix::{SignalKind, signal};
 /// That of the work, or which signal has stopped it.
 pub async fn until_interrupted<T>(work: impl Future<Output = Result<T, String>>) -> Result<T, String> {
     let on = |kind| signal(kind).map_err(|error| format!("wait for signals: {error}"));
-    let (mut interrupt, mut terminate) = (on(SignalKind::interrupt())?, on(SignalKind::terminate())?);
+    let mut interrupt = on(SignalKind::interrupt())?;
+    let mut terminate = on(SignalKind::terminate())?;
     tokio::select! {
         outcome = work => outcome,
         _ = interrupt.recv() => Err("stopped by SIGINT".to_owned()),

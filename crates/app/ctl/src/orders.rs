@@ -208,7 +208,9 @@ mod tests {
         };
         let status = ClusterStatus { nodes: vec![node(1, 90), node(4, 7)], ..ClusterStatus::default() };
         let check = |joining: &[u64], leaving: &[u64], rebuilding: &[u64], expected: &str| {
-            let (joining, leaving, rebuilding) = (joining.to_vec(), leaving.to_vec(), rebuilding.to_vec());
+            let joining = joining.to_vec();
+            let leaving = leaving.to_vec();
+            let rebuilding = rebuilding.to_vec();
             let shard = ShardStatus { shard: 3, joining, leaving, rebuilding, ..ShardStatus::default() };
             assert_eq!(pending_changes(&status, &shard), expected);
         };

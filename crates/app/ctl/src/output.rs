@@ -45,7 +45,8 @@ impl CommandOutput {
     /// Scripts must not take the last known state for the current one.
     pub(crate) fn failed_if_stale(mut self, status: &ClusterStatus) -> Self {
         if let Some(why) = status.staleness() {
-            (self.data["error"], self.is_good) = (why.into(), false);
+            self.data["error"] = why.into();
+            self.is_good = false;
         }
         self
     }

@@ -100,9 +100,12 @@ fn entries_of(policy: &Policy) -> Vec<String> {
 }
 
 pub(crate) async fn show(cluster: &Cluster) -> Result<CommandOutput, String> {
-    let (state, mut table, mut data) = (cluster.state().await?, Table::new(&["TENANT", "ENTRY"]), Vec::new());
+    let state = cluster.state().await?;
+    let mut table = Table::new(&["TENANT", "ENTRY"]);
+    let mut data = Vec::new();
     for (tenant, policy) in &state.lifecycle.policies {
-        let (name, entries) = (tenant.as_ref().map(TenantId::as_str), entries_of(policy));
+        let name = tenant.as_ref().map(TenantId::as_str);
+        let entries = entries_of(policy);
         entries.iter().for_each(|entry| table.row(vec![name.unwrap_or("(all others)").to_owned(), entry.clone()]));
         data.push(json!({"tenant": name, "entries": entries}));
     }
@@ -126,7 +129,8 @@ pub(crate) async fn change(
     let state = cluster.state().await?;
     let policy_of =
         |tenant: &Option<TenantId>| state.lifecycle.policies.get(tenant).map(|policy| Policy::clone(policy));
-    let (expected, fallback) = (policy_of(&tenant), tenant.as_ref().and_then(|_| policy_of(&None)).unwrap_or_default());
+    let expected = policy_of(&tenant);
+    let fallback = tenant.as_ref().and_then(|_| policy_of(&None)).unwrap_or_default();
     let before = expected.clone().unwrap_or_else(|| fallback.clone());
     let new = match update {
         Update::Set(entries) => Some(with_entries(Policy::default(), entries)),
@@ -140,7 +144,8 @@ pub(crate) async fn change(
     let whose = tenant.as_ref().map_or_else(|| "all tenants without their own".to_owned(), |it| format!("tenant {it}"));
     let entries = entries_of(&after);
     progress(output, &format!("The policy of {whose} will be:\n  {}", entries.join("\n  ")));
-    let (keeps_all, mut losses) = (after.keeps_all_of(&before), Vec::new());
+    let keeps_all = after.keeps_all_of(&before);
+    let mut losses = Vec::new();
     if !keeps_all {
         let querier = cluster.querier(cluster.bucket(&bucket).await?).await?;
         for tenant in tenants_of(&state, tenant.as_ref()) {
@@ -173,7 +178,8 @@ async fn preview(
 ) -> Result<Vec<String>, String> {
     let filter = Filter { policy: Some(Arc::new(policy.clone())), now_ms, ..Filter::default() };
     let manifests = querier.manifests().overlapping(state, tenant, TimeRange::ALL).await;
-    let (mut stored, mut gone) = (Vec::<(i64, u64)>::new(), BTreeSet::new());
+    let mut stored = Vec::<(i64, u64)>::new();
+    let mut gone = BTreeSet::new();
     for manifest in manifests.map_err(|error| stdx::error_chain(&error))? {
         stored.extend(manifest.runs.iter().map(|run| (run.day(), run.size_bytes())));
         gone.extend(manifest.raw_gone_days());
@@ -185,10 +191,8 @@ async fn preview(
     let mut lines = Vec::new();
     let mut add_days = |what: &str, is_lost: &dyn Fn(i64) -> bool| {
         let lost = || stored.iter().filter(|(day, _)| is_lost(*day));
-        let (days, size) = (
-            lost().map(|(day, _)| *day).collect::<BTreeSet<_>>(),
-            ByteSize(lost().map(|(_, size)| size).sum()).rounded(),
-        );
+        let days = lost().map(|(day, _)| *day).collect::<BTreeSet<_>>();
+        let size = ByteSize(lost().map(|(_, size)| size).sum()).rounded();
         lines.extend(days.last().map(|last| {
             format!("{tenant}: {what} of {} days up to {}, which take {size}", days.len(), date_of(*last))
         }));

@@ -73,7 +73,8 @@ pub(crate) async fn bucket(
     let Some(before_ms) = ends.max() else {
         return Err(format!("{} has no blocks: is it the right bucket?", place.url));
     };
-    let (kept, count) = (kept(&blocks, &lost), blocks.len() + runs.keys().union(&own).count());
+    let kept = kept(&blocks, &lost);
+    let count = blocks.len() + runs.keys().union(&own).count();
     for line in lines(&kept, &unread) {
         progress(output, &line);
     }

@@ -11,13 +11,15 @@ pub(crate) async fn reshard(cluster: &Cluster, count: ShardCount, output: Output
     let ordered = cluster.client.set_shard_count(count, ORDER_LIMIT).await;
     let version = ordered.map_err(|error| failed(&format!("set the number of shards to {count}"), &error))?;
     cluster.client.reached(version).await;
-    let (mut states, mut reported) = (cluster.client.watch(), None);
+    let mut states = cluster.client.watch();
+    let mut reported = None;
     loop {
         let map = states.borrow_and_update().shard_map.clone().ok_or("the cluster has no shard map")?;
         if map.scaling.wanted != count {
             return Err(format!("the number of shards was set to {} meanwhile", map.scaling.wanted));
         }
-        let (shards, retired) = (map.shard_count(), map.shards_in(Stage::Retired).count());
+        let shards = map.shard_count();
+        let retired = map.shards_in(Stage::Retired).count();
         if count == ShardCount::Auto || (count == ShardCount::Fixed(shards) && !map.scaling.is_balancing) {
             let mut text = format!("the cluster has {shards} shards");
             if count == ShardCount::Auto {

@@ -74,7 +74,8 @@ pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output)
 }
 
 fn conflict_of((tenant, plan): (&TenantId, &TenantPlan)) -> Option<String> {
-    let (first, last) = (date_of(*plan.conflicts.first()?), date_of(*plan.conflicts.last()?));
+    let first = date_of(*plan.conflicts.first()?);
+    let last = date_of(*plan.conflicts.last()?);
     Some(format!(
         "{} days of tenant {tenant} from {first} to {last} are left out: hourly aggregates without raw samples can't be \
          merged with what the other side has. Restore into a new cluster",
@@ -96,11 +97,13 @@ fn policy_outcome(outcome: PolicyOutcome) -> (&'static str, &'static str) {
 }
 
 fn text_of(plan: &Plan) -> String {
-    let (mut table, mut lines) = (Table::new(&["TENANT", "DAYS", "FROM", "TO", "FILES", "SIZE"]), Vec::new());
+    let mut table = Table::new(&["TENANT", "DAYS", "FROM", "TO", "FILES", "SIZE"]);
+    let mut lines = Vec::new();
     for (tenant, plan) in &plan.tenants {
         let days = plan.all_days();
         let [from, to] = [days.first(), days.last()].map(|day| day.copied().map(date_of).unwrap_or_default());
-        let (files, size) = (plan.files().count().to_string(), ByteSize(bytes_of(plan)).rounded());
+        let files = plan.files().count().to_string();
+        let size = ByteSize(bytes_of(plan)).rounded();
         table.row(vec![tenant.to_string(), days.len().to_string(), from, to, files, size]);
         for deletion in &plan.deletions {
             let selectors = deletion.selectors.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");

@@ -56,7 +56,8 @@ impl FoundRuns {
         references: impl Iterator<Item = &'a ManifestRef>,
         objects: &Objects,
     ) -> Result<Self, String> {
-        let (manifests, mut found) = (Manifests::new(bucket.clone()), Self::default());
+        let manifests = Manifests::new(bucket.clone());
+        let mut found = Self::default();
         for reference in references {
             let manifest = match manifests.load(reference).await {
                 Err(RunsError::Damaged { .. }) => {
@@ -161,7 +162,8 @@ impl FoundRuns {
         self.list_unlisted(cluster, bucket).await?;
         for (tenant, runs) in &self.listed {
             for (run, left) in runs.iter().filter(|(run, left)| left.as_ref() != Some(run)) {
-                let (removed, added) = (vec![run.clone()], left.iter().cloned().collect());
+                let removed = vec![run.clone()];
+                let added = left.iter().cloned().collect();
                 edit(
                     cluster,
                     bucket,
@@ -266,19 +268,22 @@ pub(crate) async fn restore(cluster: &Cluster, state: &ClusterState, saved: &Sav
     adopt_lifecycle(cluster, saved).await?;
     let mut changes = BTreeMap::new();
     for reference in state.runs.manifests().map(Arc::as_ref).chain(&saved.manifests) {
-        let (tenant, period) = (reference.tenant.clone(), reference.period());
+        let tenant = reference.tenant.clone();
+        let period = reference.period();
         let expected_key = state.runs.manifest(&tenant, period).map(|current| current.key.clone());
         changes.insert((tenant.clone(), period), ManifestChange { tenant, period, expected_key, new: None });
     }
     for reference in &saved.manifests {
         changes.entry((reference.tenant.clone(), reference.period())).and_modify(|it| it.new = Some(reference.clone()));
     }
-    let (manifests, adopted) = (changes.into_values().collect(), Some(saved.history.clone()));
+    let manifests = changes.into_values().collect();
+    let adopted = Some(saved.history.clone());
     replace(cluster, &Replacement { merged_blocks: Vec::new(), manifests, adopted }).await
 }
 
 async fn edit(cluster: &Cluster, bucket: &Bucket, edit: &Edit) -> Result<(), String> {
-    let (editor, state) = (Editor::new(Manifests::new(bucket.clone()), Rng::from_entropy()), cluster.state().await?);
+    let editor = Editor::new(Manifests::new(bucket.clone()), Rng::from_entropy());
+    let state = cluster.state().await?;
     let replacement = editor.prepare(&state, cluster.clock.wall_ms(), edit).await;
     replace(cluster, &replacement.map_err(|error| format!("{}. {REPEAT}", error_chain(&error)))?).await
 }

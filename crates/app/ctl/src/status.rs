@@ -264,7 +264,9 @@ fn scrapers_text(status: &ClusterStatus) -> String {
     for scraper in &status.scrapers {
         let state = member_state(status, scraper);
         let silent = silence(scraper.since_heartbeat_ms);
-        let (name, ring, address) = (plain(&scraper.name), plain(&scraper.ring), plain(&scraper.address));
+        let name = plain(&scraper.name);
+        let ring = plain(&scraper.ring);
+        let address = plain(&scraper.address);
         table.row(vec![name, ring, address, state.to_owned(), reported(status, scraper.targets), silent]);
     }
     table.to_text()
@@ -380,7 +382,8 @@ mod tests {
         assert!(text.contains("bucket, from nodes 1, 2, 3: blocks can be written\n"), "{text}");
         assert_eq!(status.leaderless(), [2]);
         assert!(!text.contains("silent"), "{text}");
-        (status.nodes[1].since_heartbeat_ms, status.nodes[1].is_silent) = (9000, true);
+        status.nodes[1].since_heartbeat_ms = 9000;
+        status.nodes[1].is_silent = true;
         assert!(nodes_text(&status).contains("silent  9000 ms"), "{}", nodes_text(&status));
         status.shards.clear();
         assert!(!status.leaderless().is_empty(), "the map is not loaded yet");

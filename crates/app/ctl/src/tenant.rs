@@ -94,7 +94,8 @@ fn without_passwords(key: &str, value: &str) -> String {
 
 fn show(stored: &Stored, only: Option<&TenantId>) -> CommandOutput {
     let all: BTreeSet<_> = stored.file.tenants().chain(stored.command.tenants()).map(Some).chain([None]).collect();
-    let (mut table, mut data) = (Table::new(&["TENANT", "SETTING", "VALUE", "FROM"]), Vec::new());
+    let mut table = Table::new(&["TENANT", "SETTING", "VALUE", "FROM"]);
+    let mut data = Vec::new();
     for tenant in if only.is_some() { BTreeSet::from([only]) } else { all } {
         let mut settings = BTreeMap::new();
         for (source, is_default, layer) in stored.layers(tenant) {

@@ -56,7 +56,8 @@ pub(crate) async fn verify(what: &str, settings: &BucketSettings, place: &Place)
     let mut state = None;
     if let Some((before, cluster)) = &catalog {
         // Blocks that were merged meanwhile may be deleted already.
-        let (mut before, newest) = (ClusterState::clone(before), cluster.state().await?);
+        let mut before = ClusterState::clone(before);
+        let newest = cluster.state().await?;
         let merged: Vec<BlockId> =
             before.blocks.keys().filter(|id| !newest.blocks.contains_key(*id)).copied().collect();
         merged.iter().for_each(|id| before.blocks.remove(id));
@@ -134,7 +135,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn blocks_that_are_shipped_during_the_check_count_as_known() {
-        let (clock, before) = (Clock::system(), catalog(&[1]));
+        let clock = Clock::system();
+        let before = catalog(&[1]);
         let (sender, states) = watch::channel(Arc::new(before.clone()));
         // Cut 2 is being shipped, cut 3 never gets into the catalog, and cut 4 is uploaded after the listing.
         let listed = [1, 2, 3].map(|cut| block(7, cut));

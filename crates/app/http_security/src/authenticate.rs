@@ -94,7 +94,8 @@ impl Passwords {
             return *result;
         }
         let _one = self.comparing.lock().await;
-        let (password, hash) = (key.1.clone(), key.2.clone());
+        let password = key.1.clone();
+        let hash = key.2.clone();
         let compared = tokio::task::spawn_blocking(move || bcrypt::verify(password, &hash).unwrap_or(false));
         let matches = compared.await.unwrap_or(false);
         let mut results = self.results.lock();

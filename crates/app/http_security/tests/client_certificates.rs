@@ -77,7 +77,8 @@ async fn client_certificates_are_checked_as_configured() {
     for (name, text) in [("ca.pem", &authority), ("server.pem", &server), ("server-key.pem", &server_key)] {
         std::fs::write(folder.path().join(name), text).unwrap();
     }
-    let (ann, bob) = (sign(&["ann.example", "10.0.0.1"], &issuer), sign(&["bob.example"], &issuer));
+    let ann = sign(&["ann.example", "10.0.0.1"], &issuer);
+    let bob = sign(&["bob.example"], &issuer);
     let other_key = KeyPair::generate().unwrap();
     let stranger = CertificateParams::new(vec!["ann.example".to_owned()]).unwrap().self_signed(&other_key).unwrap();
     let stranger = (stranger.pem(), other_key.serialize_pem());

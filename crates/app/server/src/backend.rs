@@ -82,7 +82,8 @@ impl ProcessBackend {
             let silent = move |error| format!("{what} at {} did not answer: {error}", member.address);
             ask(member.address.clone()).map_err(silent)
         });
-        let (mut answers, mut silent) = (Vec::new(), Vec::new());
+        let mut answers = Vec::new();
+        let mut silent = Vec::new();
         for answer in join_all(others).await {
             match answer {
                 Ok(answer) => answers.push(answer),

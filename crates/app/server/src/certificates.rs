@@ -13,7 +13,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// # Errors
 /// Its last error, after a few seconds.
 pub(crate) async fn load_patiently<T>(clock: &Clock, load: impl Fn() -> Result<T, String>) -> Result<T, String> {
-    let (end, mut has_warned) = (clock.now() + PATIENCE, false);
+    let end = clock.now() + PATIENCE;
+    let mut has_warned = false;
     loop {
         match load() {
             Err(error) if clock.now() < end => {

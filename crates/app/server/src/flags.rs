@@ -116,7 +116,8 @@ impl ServerFlags {
     /// The same flags without those that name another cluster.
     #[must_use]
     pub fn without_peers(mut self) -> Self {
-        (self.cluster.peers, self.cluster.bootstrap_expect) = (Vec::new(), None);
+        self.cluster.peers = Vec::new();
+        self.cluster.bootstrap_expect = None;
         self
     }
 

@@ -32,7 +32,8 @@ pub(crate) async fn start(
     let flags = &process.flags;
     let backend = backend(process, roles, is_stopping)?;
     let config = api_config(flags, roles, backend.external_url.path.clone());
-    let (clock, working) = (process.clock.clone(), process.pools.evaluating.clone());
+    let clock = process.clock.clone();
+    let working = process.pools.evaluating.clone();
     let routers =
         api::routers(config, Arc::new(backend), roles.services.engine.clone(), clock, working, &process.registry);
     let api::Routers { http: router, otlp_grpc } = routers.map_err(|error| error.to_string())?;
@@ -75,7 +76,8 @@ pub(crate) async fn start(
 }
 
 fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Result<ProcessBackend, String> {
-    let (flags, services) = (&process.flags, &roles.services);
+    let flags = &process.flags;
+    let services = &roles.services;
     Ok(ProcessBackend {
         flags: flags.clone(),
         settings: roles.settings.clone(),

@@ -23,7 +23,8 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), 
     else {
         return Ok(());
     };
-    let (clock, cpu) = (process.clock.clone(), process.pools.scraping.clone());
+    let clock = process.clock.clone();
+    let cpu = process.pools.scraping.clone();
     let started =
         monitor_watch::start(config, kubernetes, scraper, clock, cpu.clone(), &process.registry, &process.tasks);
     let mut monitored = started.map_err(|error| format!("--kubernetes.prometheus: {error}"))?;
@@ -76,7 +77,8 @@ mod tests {
         let labels = |pairs: &[(&str, &str)]| Labels::from_pairs(pairs.iter().copied());
         let own = labels(&[("prometheus", "monitoring/k8s")]);
         let monitored = Monitored { external_labels: own.clone(), ..Monitored::default() };
-        let (ring, unnamed) = (RingName::new("east").unwrap(), RingName::default());
+        let ring = RingName::new("east").unwrap();
+        let unnamed = RingName::default();
         let of = |configured: &Labels, ring| external_labels(&monitored, configured.clone(), ring);
         assert_eq!(of(&Labels::empty(), &ring), labels(&[("cluster", "east"), ("prometheus", "monitoring/k8s")]));
         assert_eq!(of(&Labels::empty(), &unnamed), own);

@@ -17,7 +17,8 @@ pub(crate) fn watch(process: &Process, settings: &Arc<Settings>) {
     if settings.has_file() || settings.scraper().is_none() {
         return;
     }
-    let (clock, settings) = (process.clock.clone(), settings.clone());
+    let clock = process.clock.clone();
+    let settings = settings.clone();
     process.tasks.spawn_until_stopped("node-exporter", async move {
         let net = transport::TcpNet;
         loop {

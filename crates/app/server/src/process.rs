@@ -39,7 +39,9 @@ impl Process {
     /// # Errors
     /// If the certificate of the process or its bucket can't be used.
     pub(crate) async fn new(flags: ServerFlags, clock: Clock) -> Result<Self, String> {
-        let (rng, registry, tasks) = (Rng::from_entropy(), prometheus_metrics::registry(), Tasks::new());
+        let rng = Rng::from_entropy();
+        let registry = prometheus_metrics::registry();
+        let tasks = Tasks::new();
         registry.register_process();
         let started = Timestamp(clock.wall_ms());
         let net: Arc<dyn Net> = match (flags.is_single_process(), flags.tls.is_on()) {

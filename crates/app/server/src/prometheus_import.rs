@@ -66,7 +66,8 @@ pub(crate) fn may_have_prometheus(folder: &Path) -> bool {
 /// # Errors
 /// If the data directory can't be read or written.
 pub(crate) fn decide(process: &Process, node_folder: &Path) -> Result<Decision, String> {
-    let (folder, is_enabled) = (&process.flags.storage.path, process.flags.storage.import_prometheus);
+    let folder = &process.flags.storage.path;
+    let is_enabled = process.flags.storage.import_prometheus;
     let decide = || {
         if !import::is_prometheus_directory(folder)? {
             return Ok(Decision::Nothing);
@@ -93,7 +94,8 @@ pub(crate) fn decide(process: &Process, node_folder: &Path) -> Result<Decision, 
 
 /// Carries out a decision. An import runs in the background.
 pub(crate) fn start(process: &Process, client: &Client, decision: Decision) -> ImportNotice {
-    let (folder, notice) = (process.flags.storage.path.clone(), ImportNotice::default());
+    let folder = process.flags.storage.path.clone();
+    let notice = ImportNotice::default();
     match decision {
         Decision::Nothing => return notice,
         Decision::Report(failures) => {
@@ -190,7 +192,8 @@ impl Import {
             self.check_room(plan.estimate().unwrap_or_default())?;
             self.on_disk(|folder| State::Started.write(folder)).await?;
         }
-        let (mut logged, mut has_failed) = (clock.now(), false);
+        let mut logged = clock.now();
+        let mut has_failed = false;
         let mut observe = |event| match event {
             Event::Progress(progress) => {
                 self.show(format!(
@@ -228,10 +231,8 @@ impl Import {
     }
 
     fn check_room(&self, estimate: Estimate) -> Result<(), String> {
-        let (scratch, stored) = (
-            Plan::stored_bytes(estimate.scratch_samples),
-            Plan::stored_bytes(estimate.samples).min(estimate.source_bytes),
-        );
+        let scratch = Plan::stored_bytes(estimate.scratch_samples);
+        let stored = Plan::stored_bytes(estimate.samples).min(estimate.source_bytes);
         let bucket = bucket::folder_of(self.bucket.url()).map(|folder| (folder, stored));
         let measure = |folder: &Path| {
             rustix::fs::statvfs(folder).map_err(|error| format!("measure the disk of {}: {error}", folder.display()))

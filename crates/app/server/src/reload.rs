@@ -109,7 +109,9 @@ impl Settings {
         security: Option<&WebSecurity>,
         roles: ReloadedRoles,
     ) -> Result<Self, String> {
-        let (flags, clock, registry) = (&process.flags, process.clock.clone(), &process.registry);
+        let flags = &process.flags;
+        let clock = process.clock.clone();
+        let registry = &process.registry;
         let own_address = OwnAddress {
             host: format!("localhost:{}", flags.web.listen_address().port()),
             has_tls: security.is_some_and(WebSecurity::has_tls),
@@ -304,7 +306,8 @@ impl Settings {
         self.exemplars.apply(&loaded);
         self.retention.apply(&loaded);
         let mut state = self.state.lock();
-        (state.from_file, state.loaded) = (from_file, Arc::new(loaded));
+        state.from_file = from_file;
+        state.loaded = Arc::new(loaded);
         Ok(())
     }
 

@@ -23,7 +23,8 @@ pub(crate) fn defaults(loaded: &Loaded, syntax: ParseOptions) -> Defaults {
 /// # Errors
 /// All mistakes in them, a line each.
 pub fn load<'a>(patterns: impl Iterator<Item = &'a str>, defaults: &Defaults) -> Result<Vec<Group>, String> {
-    let (mut groups, mut mistakes) = (Vec::new(), Vec::new());
+    let mut groups = Vec::new();
+    let mut mistakes = Vec::new();
     for path in matching(patterns)? {
         let name = path.to_string_lossy();
         match text_of(&path).and_then(|text| parse(&name, &text, defaults)) {
@@ -59,7 +60,8 @@ pub(crate) fn text_of(path: &Path) -> Result<String, Vec<String>> {
 /// # Errors
 /// If a folder can't be listed.
 fn matching<'a>(patterns: impl Iterator<Item = &'a str>) -> Result<Vec<PathBuf>, String> {
-    let (mut paths, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut paths = Vec::new();
+    let mut seen = BTreeSet::new();
     for pattern in patterns {
         let found = RealFiles.matching(Path::new(pattern));
         let found = found.map_err(|error| format!("error retrieving rule files for {pattern}: {error}"))?;

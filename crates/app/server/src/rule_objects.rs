@@ -58,7 +58,9 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), 
     let selectors = Selectors { label, ..Selectors::default() };
     let objects = kubernetes.watch::<PrometheusRule>(&ApiServer::InCluster, None, &selectors);
     let objects = objects.map_err(|error| format!("--kubernetes.rules: {error}"))?;
-    let (settings, clock, cpu) = (settings.clone(), process.clock.clone(), process.pools.evaluating.clone());
+    let settings = settings.clone();
+    let clock = process.clock.clone();
+    let cpu = process.pools.evaluating.clone();
     let flags = Arc::new(process.flags.clone());
     process.tasks.spawn_until_stopped("rule-objects", async move {
         loop {
@@ -66,7 +68,9 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), 
             let status = objects.status();
             if status.is_complete || status.is_settled() && settings.ruler().is_some() {
                 objects.take_changes();
-                let (found, settings, flags) = (objects.objects(), settings.clone(), flags.clone());
+                let found = objects.objects();
+                let settings = settings.clone();
+                let flags = flags.clone();
                 cpu.run(move || apply(&found, &settings, &flags)).await;
             }
             objects.changed().await;
@@ -94,7 +98,8 @@ fn apply(objects: &[Arc<PrometheusRule>], settings: &Settings, flags: &ServerFla
 fn by_tenant(objects: &[Arc<PrometheusRule>], flags: &ServerFlags) -> Offers {
     let mut named: Vec<_> = objects.iter().map(|it| (format!("PrometheusRule {}", it.metadata.key()), it)).collect();
     named.sort_by(|(a, _), (b, _)| a.cmp(b));
-    let (mut offers, own) = (Offers::new(), &flags.scrape.tenant);
+    let mut offers = Offers::new();
+    let own = &flags.scrape.tenant;
     for (name, object) in named {
         let tenant = flags.rules.namespace_tenants.iter().find_map(|rule| rule.of(&object.metadata.namespace));
         match tenant.unwrap_or_else(|| Ok(own.clone())) {

@@ -72,7 +72,8 @@ impl Services {
         }
         tenants.accounts().register(&process.registry);
         process.tasks.spawn_until_stopped("tenant-accounts", tenants.clone().expire_accounts(process.clock.clone()));
-        let (discovery, engine) = (discovery(process), engine(process)?);
+        let discovery = discovery(process);
+        let engine = engine(process)?;
         Ok(Self { client, querier, distributor, writer, discovery, engine, tenants })
     }
 
@@ -106,13 +107,16 @@ fn connect(process: &Process, catalog: bool) -> Result<Client, String> {
 }
 
 fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> Result<Querier, String> {
-    let (page_bytes, mut bucket) = (process.flags.query.cache_bytes.bytes(), process.bucket.clone());
+    let page_bytes = process.flags.query.cache_bytes.bytes();
+    let mut bucket = process.bucket.clone();
     if let Some(limit) = process.flags.query.disk_cache_bytes.filter(|limit| limit.bytes() > 0 && !bucket.is_folder()) {
-        let (folder, pool) = (process.flags.storage.path.join("cache"), CpuPool::new(DISK_CACHE_THREADS));
+        let folder = process.flags.storage.path.join("cache");
+        let pool = CpuPool::new(DISK_CACHE_THREADS);
         let cache = DiskCache::open(&folder, limit.bytes(), pool, &process.registry, &process.tasks);
         let cache = cache.map_err(|error| format!("--query.disk-cache-bytes: open {}: {error}", folder.display()))?;
         bucket = bucket.with_disk_cache(cache.clone());
-        let (mut states, mut known) = (client.watch(), 0);
+        let mut states = client.watch();
+        let mut known = 0;
         process.tasks.spawn_until_stopped("disk-cache-deletions", async move {
             let id_of = |state: &ClusterState| state.lifecycle.last_completed;
             while let Ok(completed) = states.wait_for(|it| ![0, known].contains(&id_of(it))).await.map(|it| id_of(&it))
@@ -136,7 +140,10 @@ fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> R
 }
 
 fn distributor(process: &Process, client: &Client) -> Arc<Distributor> {
-    let (flags, clock, registry, tasks) = (&process.flags, &process.clock, &process.registry, &process.tasks);
+    let flags = &process.flags;
+    let clock = &process.clock;
+    let registry = &process.registry;
+    let tasks = &process.tasks;
     let config = distributor::Config { buffer: flags.scrape.buffer, ..distributor::Config::default() };
     let routes = Arc::new(client.clone());
     let distributor =
@@ -145,7 +152,9 @@ fn distributor(process: &Process, client: &Client) -> Arc<Distributor> {
 }
 
 fn discovery(process: &Process) -> Context {
-    let (clock, registry, tasks) = (&process.clock, &process.registry, &process.tasks);
+    let clock = &process.clock;
+    let registry = &process.registry;
+    let tasks = &process.tasks;
     let metrics = discovery::Metrics::register(registry);
     let environment = kubernetes::Environment {
         clock: clock.clone(),

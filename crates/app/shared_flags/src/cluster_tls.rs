@@ -54,7 +54,9 @@ impl ClusterTlsFlags {
         let is_required = self.is_required();
         match (&self.cluster_tls_cert, &self.cluster_tls_key, &self.cluster_tls_ca) {
             (Some(certificate), Some(key), Some(authority)) => {
-                let (certificate, key, authority) = (certificate.clone(), key.clone(), authority.clone());
+                let certificate = certificate.clone();
+                let key = key.clone();
+                let authority = authority.clone();
                 let tls = ClusterTls::load(TlsFiles { certificate, key, authority }, is_required);
                 let tls = tls.map_err(|error| format!("--cluster.tls-cert: {error}"))?;
                 Ok(Arc::new(TlsNet::new(Arc::new(TcpNet), tls, clock.clone())))

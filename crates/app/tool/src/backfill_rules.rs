@@ -188,7 +188,8 @@ impl Destination {
         let uploaded = uploaded.map_err(|error| format!("write a block: {}", stdx::error_chain(&error)))?;
         let entry = entry_of(&uploaded);
         repair_catalog(&self.cluster, CatalogMend { blocks: vec![entry], ..CatalogMend::default() }).await?;
-        let (from, samples) = (rfc3339(summary.range.start()), summary.sample_count);
+        let from = rfc3339(summary.range.start());
+        let samples = summary.sample_count;
         println!("{from}: {samples} samples of {} series in {}", summary.series_count, uploaded.key);
         written.blocks += 1;
         written.samples += samples;

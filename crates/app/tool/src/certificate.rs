@@ -21,7 +21,8 @@ const AUTHORITY_DAYS: u32 = 3650;
 
 /// Makes a certificate, and the authority if there is none.
 pub(crate) fn run(options: &Certificate) -> Result<ExitCode, String> {
-    let (authority, authority_key) = (options.authority.join("ca.pem"), options.authority.join("ca-key.pem"));
+    let authority = options.authority.join("ca.pem");
+    let authority_key = options.authority.join("ca-key.pem");
     let exists = authority.try_exists().map_err(|error| format!("look for {}: {error}", authority.display()))?;
     if !exists {
         std::fs::create_dir_all(&options.authority)
@@ -39,7 +40,8 @@ pub(crate) fn run(options: &Certificate) -> Result<ExitCode, String> {
     let made = issue(&issuer, &names.join(" and "), &uris, options.days)
         .map_err(|error| format!("{}: {error}", authority.display()))?;
     let path = options.out.clone().unwrap_or_else(|| options.authority.join(&names[0]));
-    let (certificate_file, key_file) = (with_ending(&path, ".pem"), with_ending(&path, "-key.pem"));
+    let certificate_file = with_ending(&path, ".pem");
+    let key_file = with_ending(&path, "-key.pem");
     write(&key_file, &made.key, true)?;
     write(&certificate_file, &made.certificate, false)?;
     println!("made {} and {}", certificate_file.display(), key_file.display());

@@ -45,7 +45,8 @@ type Finding = Result<String, String>;
 
 /// Prints a line for each check.
 pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
-    let (client, clock) = (Client::new(&options.server, &[], options.http_config.as_deref())?, Clock::system());
+    let client = Client::new(&options.server, &[], options.http_config.as_deref())?;
+    let clock = Clock::system();
     let deadline = clock.now() + options.wait;
     let mut findings = loop {
         let mut findings = check_targets(&client, &options.jobs).await.unwrap_or_else(|why| vec![Err(why)]);
@@ -124,7 +125,8 @@ mod tests {
     use super::*;
 
     fn target(pool: &str, health: Health, error: &str) -> ActiveTarget {
-        let (scrape_pool, scrape_url) = (pool.to_owned(), format!("http://{pool}"));
+        let scrape_pool = pool.to_owned();
+        let scrape_url = format!("http://{pool}");
         ActiveTarget { scrape_pool, scrape_url, health, last_error: error.to_owned(), ..ActiveTarget::default() }
     }
 

@@ -73,10 +73,12 @@ fn check(options: &Options, input: &mut dyn Read, out: &mut dyn Write, errors: &
             unknown => writeln!(out, "WARNING: unknown lint option: {unknown:?}")?,
         }
     }
-    let (mut outcome, mut has_warnings) = (Outcome::Valid, false);
+    let mut outcome = Outcome::Valid;
+    let mut has_warnings = false;
     let mut check = |prefix: &str, bytes, out: &mut dyn Write| -> io::Result<()> {
         let (of_file, warnings) = check_file(prefix, bytes, lints, &reading, (out, errors))?;
-        (outcome, has_warnings) = (outcome.max(of_file), has_warnings || warnings > 0);
+        outcome = outcome.max(of_file);
+        has_warnings = has_warnings || warnings > 0;
         Ok(())
     };
     if options.files.is_empty() {
@@ -191,7 +193,8 @@ mod tests {
         let Command::CheckRules(options) = promtool::command(&[&["check-rules"], arguments].concat()) else {
             panic!("{arguments:?} are for another command");
         };
-        let (mut out, mut errors) = (Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut errors = Vec::new();
         let code = check(&options, &mut &*input, &mut out, &mut errors).unwrap();
         (code, String::from_utf8([out, errors].concat()).unwrap())
     }

@@ -66,7 +66,9 @@ enum Format {
 /// # Errors
 /// If an argument is invalid, no sample matches, the cluster or its bucket can't be read, or the destination can't be written.
 pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
-    let (format, range, selectors) = (options.format(), options.range()?, options.selectors()?);
+    let format = options.format();
+    let range = options.range()?;
+    let selectors = options.selectors()?;
     check_destination(&options.destination, format)?;
     let cluster = Cluster::with_catalog(&options.place).await?;
     let querier = cluster.querier(cluster.bucket(&options.bucket).await?).await?;
@@ -80,7 +82,8 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
     if days.is_empty() {
         return Err(nothing);
     }
-    let (budget, cpu) = (Budget::unlimited(), CpuPool::new(1));
+    let budget = Budget::unlimited();
+    let cpu = CpuPool::new(1);
     let export = Export { storage, selectors, days, budget, cpu, on_progress: Arc::new(progress()) };
     let summary = until_interrupted(write(&export, format, &options.destination)).await?;
     if summary == Summary::default() {
@@ -104,7 +107,8 @@ impl Options {
         let parse = |name: &str, text: &Option<String>, default| {
             text.as_deref().map_or(Ok(default), parse_time).map_err(|error| format!("--{name}: {error}"))
         };
-        let (start, end) = (parse("start", &self.start, Timestamp::MIN)?, parse("end", &self.end, Timestamp::MAX)?);
+        let start = parse("start", &self.start, Timestamp::MIN)?;
+        let end = parse("end", &self.end, Timestamp::MAX)?;
         if end < start {
             return Err(format!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start)));
         }

@@ -103,12 +103,14 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
 }
 
 async fn import_all(options: &Options) -> Result<ExitCode, String> {
-    let (clock, rng) = (Clock::system(), Rng::from_entropy());
+    let clock = Clock::system();
+    let rng = Rng::from_entropy();
     let wanted = options.wanted()?;
     let sources: Vec<_> =
         options.sources.iter().map(|text| options.source(text, &clock, &rng)).collect::<Result<_, _>>()?;
     let scratch_dir = options.scratch_dir.clone().unwrap_or_else(std::env::temp_dir);
-    let (mut connection, mut is_complete) = (None, true);
+    let mut connection = None;
+    let mut is_complete = true;
     for (number, (name, source)) in sources.into_iter().enumerate() {
         let scratch = ScratchFolder::create(&scratch_dir)
             .map_err(|error| format!("--scratch-dir: create a folder in {}: {error}", scratch_dir.display()))?;
@@ -130,7 +132,8 @@ async fn import_all(options: &Options) -> Result<ExitCode, String> {
                 Err(error) => return Err(error),
             }
         }
-        let (destination, estimate) = (connection.as_ref().map(|(_, destination)| destination), plan.estimate());
+        let destination = connection.as_ref().map(|(_, destination)| destination);
+        let estimate = plan.estimate();
         let mut printer = Printer::new(clock.clone());
         let mut observe = |event| printer.print(event);
         let importer = Importer::new(&context, &mut observe);
@@ -152,7 +155,8 @@ async fn import_all(options: &Options) -> Result<ExitCode, String> {
 
 impl Options {
     fn wanted(&self) -> Result<import::Options, String> {
-        let (start, end) = (self.start.unwrap_or(Timestamp::MIN), self.end.unwrap_or(Timestamp::MAX));
+        let start = self.start.unwrap_or(Timestamp::MIN);
+        let end = self.end.unwrap_or(Timestamp::MAX);
         if end < start {
             return Err(format!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start)));
         }

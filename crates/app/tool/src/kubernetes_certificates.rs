@@ -84,7 +84,8 @@ pub(crate) fn is_fresh(secret: &Value, issuer: &Pair, uris: &[String], clock: &C
         return false;
     }
     let validity = certificate.validity();
-    let (begin, end) = (validity.not_before.timestamp(), validity.not_after.timestamp());
+    let begin = validity.not_before.timestamp();
+    let end = validity.not_after.timestamp();
     (end - clock.wall_ms() / 1000) * 3 > end - begin
 }
 

@@ -56,7 +56,8 @@ pub(crate) async fn run(options: &KubernetesMetricsApi) -> Result<ExitCode, Stri
 /// Returns the certificate of the authority.
 async fn keep_certificate(options: &KubernetesMetricsApi, secrets: &Secrets, clock: &Clock) -> Result<String, String> {
     let (namespace, service) = &options.service;
-    let (issuer, name) = (secrets.authority().await?, format!("{service}-tls"));
+    let issuer = secrets.authority().await?;
+    let name = format!("{service}-tls");
     let known = secrets.read(&name).await?;
     if !known.as_ref().is_some_and(|known| is_fresh(known, &issuer, &[], clock)) {
         let made = issue_for_host(&issuer, &format!("{service}.{namespace}.svc"), DAYS)?;
@@ -74,7 +75,8 @@ async fn register(
     requests: &Requests,
 ) -> Result<String, String> {
     let failed = |failure: Failure| failure.to_string();
-    let ((namespace, service), group) = (&options.service, api.group());
+    let (namespace, service) = &options.service;
+    let group = api.group();
     let role = format!("{}-{}", options.owner, api.name());
     let owner =
         requests.get(&format!("/apis/rbac.authorization.k8s.io/v1/clusterroles/{role}")).await.map_err(failed)?;
@@ -109,7 +111,8 @@ async fn register(
         return Ok(format!("{group} is not registered for Ringwood, because {other} serves it"));
     }
 
-    let (target, bundle) = (json!({"namespace": namespace, "name": service, "port": 443}), STANDARD.encode(authority));
+    let target = json!({"namespace": namespace, "name": service, "port": 443});
+    let bundle = STANDARD.encode(authority);
     for (rank, (version, known, path)) in versions.into_iter().enumerate() {
         let mut wanted = known.clone().unwrap_or_else(|| {
             json!({

@@ -64,7 +64,8 @@ struct StatefulSet {
 impl StatefulSet {
     /// `None` if it does not exist: Argo CD runs this command before the first installation, too.
     async fn read(requests: &Requests, options: &Options, component: &str) -> Result<Option<Self>, String> {
-        let (namespace, name) = (options.namespace.clone(), format!("{}-{component}", options.prefix));
+        let namespace = options.namespace.clone();
+        let name = format!("{}-{component}", options.prefix);
         let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}");
         let object = requests.get(&path).await.map_err(|failure| format!("read StatefulSet {name}: {failure}"))?;
         Ok(object.map(|object| Self {

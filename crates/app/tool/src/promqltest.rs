@@ -20,7 +20,8 @@ const SCRIPTS_AT_ONCE: usize = 8;
 /// # Errors
 /// If a script can't be read, or clusters were to merge blocks or share slices, and none did.
 pub(crate) async fn run(options: &Promqltest) -> Result<ExitCode, String> {
-    let (mut total, counts) = (Report::default(), &Counts::default());
+    let mut total = Report::default();
+    let counts = &Counts::default();
     let mut reports = stream::iter(&options.files)
         .map(|file| async move { (file.display(), run_file(file, options, counts).await) })
         .buffered(if options.cluster { SCRIPTS_AT_ONCE } else { 1 });

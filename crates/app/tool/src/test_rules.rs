@@ -180,7 +180,8 @@ mod tests {
         let Command::TestRules(options) = promtool::command(&[&["test-rules"], arguments].concat()) else {
             panic!("{arguments:?} are for another command");
         };
-        let (mut out, mut errors) = (Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut errors = Vec::new();
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
         let has_passed = runtime.block_on(test(&options, &mut out, &mut errors)).unwrap();
         (u8::from(!has_passed), String::from_utf8([out, errors].concat()).unwrap())

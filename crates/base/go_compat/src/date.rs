@@ -33,7 +33,8 @@ impl Date {
     pub fn from_unix_days(days: i64) -> Self {
         // Years start in March here, so that a leap day is the last of its year. Every five months then have 153 days.
         let days = days + EPOCH_DAYS;
-        let (era, day) = (days.div_euclid(ERA_DAYS), days.rem_euclid(ERA_DAYS));
+        let era = days.div_euclid(ERA_DAYS);
+        let day = days.rem_euclid(ERA_DAYS);
         let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
         let day = day - days_before(year);
         let month = (5 * day + 2) / 153;
@@ -49,7 +50,8 @@ impl Date {
     pub fn unix_days(self) -> i64 {
         let year = if self.month <= 2 { self.year - 1 } else { self.year };
         let month = (self.month + 9) % 12;
-        let (era, year) = (year.div_euclid(400), year.rem_euclid(400));
+        let era = year.div_euclid(400);
+        let year = year.rem_euclid(400);
         era * ERA_DAYS + days_before(year) + (153 * month + 2) / 5 + self.day - 1 - EPOCH_DAYS
     }
 

@@ -13,10 +13,13 @@ pub enum Decimals {
 
 /// Writes milliseconds since the Unix epoch in UTC: `2026-08-21T16:53:52.5Z`. Years have at least four digits.
 pub fn format_rfc3339(ms: i64, decimals: Decimals) -> String {
-    let (seconds, ms) = (ms.div_euclid(1000), ms.rem_euclid(1000));
+    let seconds = ms.div_euclid(1000);
+    let ms = ms.rem_euclid(1000);
     let Date { year, month, day } = Date::from_unix_days(seconds.div_euclid(DAY_SECONDS));
     let second = seconds.rem_euclid(DAY_SECONDS);
-    let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
+    let hour = second / 3600;
+    let minute = second / 60 % 60;
+    let second = second % 60;
     let fraction = format!(".{ms:03}");
     let fraction = match decimals {
         Decimals::Shortest => fraction.trim_end_matches('0').trim_end_matches('.'),
@@ -38,8 +41,12 @@ pub fn parse_rfc3339(text: &str) -> Option<i64> {
     if !separated {
         return None;
     }
-    let (year, month, day) = (digits(0, 4)?, digits(5, 2)?, digits(8, 2)?);
-    let (hour, minute, second) = (digits(11, 2)?, digits(14, 2)?, digits(17, 2)?);
+    let year = digits(0, 4)?;
+    let month = digits(5, 2)?;
+    let day = digits(8, 2)?;
+    let hour = digits(11, 2)?;
+    let minute = digits(14, 2)?;
+    let second = digits(17, 2)?;
     let days = Date::new(year, month, day)?.unix_days();
     if hour > 23 || minute > 59 || second > 59 {
         return None;

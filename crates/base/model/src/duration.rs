@@ -49,7 +49,8 @@ pub fn parse_duration(text: &str) -> Result<i64, ParseDurationError> {
         let number: u64 = number.parse().map_err(|_| invalid())?;
         let (unit, tail) = tail.split_at(tail.find(|c: char| c.is_ascii_digit()).unwrap_or(tail.len()));
         if !unit.is_empty() && !UNITS.iter().any(|(name, _)| *name == unit) {
-            let (unit, duration) = (unit.to_owned(), text.to_owned());
+            let unit = unit.to_owned();
+            let duration = text.to_owned();
             return Err(ParseDurationError::UnknownUnit { unit, duration });
         }
         // Units are in descending order: a previous one cannot be found again.

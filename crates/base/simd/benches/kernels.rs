@@ -29,15 +29,16 @@ fn values(count: u32) -> Vec<f64> {
 
 #[divan::bench(args = TWINS)]
 fn line_feeds_of_a_page(bencher: Bencher<'_, '_>, twin: &str) {
-    let (page, find) = (page(), choose::<fn(&[u8], &mut Vec<u64>)>(twin, scalar::line_feeds, simd::line_feeds));
+    let page = page();
+    let find = choose::<fn(&[u8], &mut Vec<u64>)>(twin, scalar::line_feeds, simd::line_feeds);
     bencher.with_inputs(|| Vec::with_capacity(page.len() / 32)).bench_refs(|words| find(black_box(&page), words));
 }
 
 /// The twin uses SSE2 on x86-64.
 #[divan::bench(args = TWINS)]
 fn hash_of_a_page(bencher: Bencher<'_, '_>, twin: &str) {
-    let (page, hash) =
-        (page(), choose::<fn(&[u8], u64) -> u128>(twin, xxhash_rust::xxh3::xxh3_128_with_seed, simd::hash));
+    let page = page();
+    let hash = choose::<fn(&[u8], u64) -> u128>(twin, xxhash_rust::xxh3::xxh3_128_with_seed, simd::hash);
     bencher.bench(|| hash(black_box(&page), 1));
 }
 
@@ -49,8 +50,8 @@ fn decimal_of_12_digits(bencher: Bencher<'_, '_>, twin: &str) {
 
 #[divan::bench(args = TWINS)]
 fn changes_of_512_values(bencher: Bencher<'_, '_>, twin: &str) {
-    let (values, find) =
-        (values(513), choose::<fn(&[f64], &[f64], &mut Vec<u64>)>(twin, scalar::changes, simd::changes));
+    let values = values(513);
+    let find = choose::<fn(&[f64], &[f64], &mut Vec<u64>)>(twin, scalar::changes, simd::changes);
     bencher
         .with_inputs(|| Vec::with_capacity(8))
         .bench_refs(|words| find(black_box(&values[1..]), &values[..512], words));
@@ -59,7 +60,8 @@ fn changes_of_512_values(bencher: Bencher<'_, '_>, twin: &str) {
 #[divan::bench(args = TWINS)]
 fn integers_of_128_values(bencher: Bencher<'_, '_>, twin: &str) {
     let convert = choose::<fn(&[f64], f64, &mut [i64]) -> simd::Scaled>(twin, scalar::to_integers, simd::to_integers);
-    let (values, mut integers) = (values(128), [0; 128]);
+    let values = values(128);
+    let mut integers = [0; 128];
     bencher.bench_local(|| convert(black_box(&values), 100.0, &mut integers));
 }
 
@@ -72,6 +74,7 @@ fn quotients_of_128_integers(bencher: Bencher<'_, '_>, twin: &str) {
 #[divan::bench(args = TWINS)]
 fn sums_of_four_windows_of_20(bencher: Bencher<'_, '_>, twin: &str) {
     type Sums = fn([&[f64]; 4]) -> ([f64; 4], [f64; 4]);
-    let (values, sum) = (values(32), choose::<Sums>(twin, scalar::compensated_sums, simd::compensated_sums));
+    let values = values(32);
+    let sum = choose::<Sums>(twin, scalar::compensated_sums, simd::compensated_sums);
     bencher.bench(|| sum(black_box([0, 4, 8, 12].map(|from| &values[from..from + 20]))));
 }

@@ -38,7 +38,8 @@ pub(crate) fn last_decimal(text: &[u8; 16]) -> Decimal {
 
 #[target_feature(enable = "avx2")]
 pub(crate) fn changes(values: &[f64], reference: &[f64], words: &mut Vec<u64>) {
-    let ((blocks, rest), (references, reference_rest)) = (values.as_chunks::<64>(), reference.as_chunks::<64>());
+    let (blocks, rest) = values.as_chunks::<64>();
+    let (references, reference_rest) = reference.as_chunks::<64>();
     for (values, reference) in blocks.iter().zip(references) {
         let mut same = 0;
         for (at, (values, reference)) in values.as_chunks::<4>().0.iter().zip(reference.as_chunks::<4>().0).enumerate()
@@ -53,9 +54,12 @@ pub(crate) fn changes(values: &[f64], reference: &[f64], words: &mut Vec<u64>) {
 
 #[target_feature(enable = "avx2")]
 pub(crate) fn to_integers(values: &[f64], factor: f64, integers: &mut [i64]) -> Scaled {
-    let ((values, last_values), (integers, last_integers)) = (values.as_chunks::<4>(), integers.as_chunks_mut::<4>());
-    let (factors, round) = (_mm256_set1_pd(factor), _mm256_set1_pd(ROUND));
-    let (mut differences, mut fitting) = (_mm256_setzero_pd(), cast([u64::MAX; 4]));
+    let (values, last_values) = values.as_chunks::<4>();
+    let (integers, last_integers) = integers.as_chunks_mut::<4>();
+    let factors = _mm256_set1_pd(factor);
+    let round = _mm256_set1_pd(ROUND);
+    let mut differences = _mm256_setzero_pd();
+    let mut fitting = cast([u64::MAX; 4]);
     for (values, integers) in values.iter().zip(integers) {
         let products = _mm256_mul_pd(cast(*values), factors);
         let fit = _mm256_cmp_pd::<_CMP_LT_OQ>(abs(products), _mm256_set1_pd(LIMIT));
@@ -91,13 +95,16 @@ pub(crate) fn to_quotients(integers: &mut [i64], divisor: f64) {
 
 #[target_feature(enable = "avx2")]
 pub(crate) fn compensated_sums(lists: [&[f64]; 4]) -> ([f64; 4], [f64; 4]) {
-    let (mut sums, mut errors) = (_mm256_setzero_pd(), _mm256_setzero_pd());
+    let mut sums = _mm256_setzero_pd();
+    let mut errors = _mm256_setzero_pd();
     for_each_column(lists, |values| {
         let values = cast(values);
-        let (totals, sum_is_large) = (_mm256_add_pd(sums, values), _mm256_cmp_pd::<_CMP_GE_OQ>(abs(sums), abs(values)));
-        let (large, small) =
-            (_mm256_blendv_pd(values, sums, sum_is_large), _mm256_blendv_pd(sums, values, sum_is_large));
-        (sums, errors) = (totals, _mm256_add_pd(errors, _mm256_add_pd(_mm256_sub_pd(large, totals), small)));
+        let totals = _mm256_add_pd(sums, values);
+        let sum_is_large = _mm256_cmp_pd::<_CMP_GE_OQ>(abs(sums), abs(values));
+        let large = _mm256_blendv_pd(values, sums, sum_is_large);
+        let small = _mm256_blendv_pd(sums, values, sum_is_large);
+        sums = totals;
+        errors = _mm256_add_pd(errors, _mm256_add_pd(_mm256_sub_pd(large, totals), small));
     });
     (cast(sums), cast(errors))
 }

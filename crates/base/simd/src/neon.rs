@@ -34,7 +34,8 @@ pub(crate) fn last_decimal(text: &[u8; 16]) -> Decimal {
 
 #[target_feature(enable = "neon")]
 pub(crate) fn changes(values: &[f64], reference: &[f64], words: &mut Vec<u64>) {
-    let ((blocks, rest), (references, reference_rest)) = (values.as_chunks::<64>(), reference.as_chunks::<64>());
+    let (blocks, rest) = values.as_chunks::<64>();
+    let (references, reference_rest) = reference.as_chunks::<64>();
     for (values, reference) in blocks.iter().zip(references) {
         let mut same = vdupq_n_u64(0);
         for (values, reference) in values.as_chunks::<2>().0.iter().zip(reference.as_chunks::<2>().0).rev() {
@@ -49,9 +50,12 @@ pub(crate) fn changes(values: &[f64], reference: &[f64], words: &mut Vec<u64>) {
 
 #[target_feature(enable = "neon")]
 pub(crate) fn to_integers(values: &[f64], factor: f64, integers: &mut [i64]) -> Scaled {
-    let ((values, last_values), (integers, last_integers)) = (values.as_chunks::<2>(), integers.as_chunks_mut::<2>());
-    let (factors, round) = (vdupq_n_f64(factor), vdupq_n_f64(ROUND));
-    let (mut differences, mut fitting) = (vdupq_n_u64(0), vdupq_n_u64(u64::MAX));
+    let (values, last_values) = values.as_chunks::<2>();
+    let (integers, last_integers) = integers.as_chunks_mut::<2>();
+    let factors = vdupq_n_f64(factor);
+    let round = vdupq_n_f64(ROUND);
+    let mut differences = vdupq_n_u64(0);
+    let mut fitting = vdupq_n_u64(u64::MAX);
     for (values, integers) in values.iter().zip(integers) {
         let products = vmulq_f64(cast(*values), factors);
         let fit = vcaltq_f64(products, vdupq_n_f64(LIMIT));
@@ -80,13 +84,17 @@ pub(crate) fn to_quotients(integers: &mut [i64], divisor: f64) {
 
 #[target_feature(enable = "neon")]
 pub(crate) fn compensated_sums(lists: [&[f64]; 4]) -> ([f64; 4], [f64; 4]) {
-    let (mut sums, mut errors) = ([vdupq_n_f64(0.0); 2], [vdupq_n_f64(0.0); 2]);
+    let mut sums = [vdupq_n_f64(0.0); 2];
+    let mut errors = [vdupq_n_f64(0.0); 2];
     for_each_column(lists, |values| {
         let halves: [float64x2_t; 2] = cast(values);
         for ((sums, errors), values) in sums.iter_mut().zip(&mut errors).zip(halves) {
-            let (totals, sum_is_large) = (vaddq_f64(*sums, values), vcageq_f64(*sums, values));
-            let (large, small) = (vbslq_f64(sum_is_large, *sums, values), vbslq_f64(sum_is_large, values, *sums));
-            (*sums, *errors) = (totals, vaddq_f64(*errors, vaddq_f64(vsubq_f64(large, totals), small)));
+            let totals = vaddq_f64(*sums, values);
+            let sum_is_large = vcageq_f64(*sums, values);
+            let large = vbslq_f64(sum_is_large, *sums, values);
+            let small = vbslq_f64(sum_is_large, values, *sums);
+            *sums = totals;
+            *errors = vaddq_f64(*errors, vaddq_f64(vsubq_f64(large, totals), small));
         }
     });
     (cast(sums), cast(errors))

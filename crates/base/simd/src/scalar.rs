@@ -9,7 +9,8 @@ pub fn line_feeds(bytes: &[u8], words: &mut Vec<u64>) {
 
 /// See [`crate::last_decimal`].
 pub fn last_decimal(text: &[u8; 16]) -> Decimal {
-    let (mut found, mut weight) = (Decimal { digits: 0, decimals: None, length: 0 }, 1);
+    let mut found = Decimal { digits: 0, decimals: None, length: 0 };
+    let mut weight = 1;
     for character in text.iter().rev() {
         match character {
             b'0'..=b'9' => {
@@ -33,7 +34,8 @@ pub fn changes(values: &[f64], reference: &[f64], words: &mut Vec<u64>) {
 
 /// See [`crate::to_integers`].
 pub fn to_integers(values: &[f64], factor: f64, integers: &mut [i64]) -> Scaled {
-    let (mut differences, mut all_fit) = (0, true);
+    let mut differences = 0;
+    let mut all_fit = true;
     for (value, integer) in values.iter().zip(integers) {
         let product = value * factor;
         let fits = product.abs() < LIMIT;

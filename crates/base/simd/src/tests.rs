@@ -32,7 +32,8 @@ proptest! {
         bytes in vec(prop_oneof![Just(b'\n'), any::<u8>()], 0..200),
         (repeats, seed) in (1usize..20, any::<u64>()),
     ) {
-        let (mut found, mut expected) = (vec![7], vec![7]);
+        let mut found = vec![7];
+        let mut expected = vec![7];
         line_feeds(&bytes, &mut found);
         scalar::line_feeds(&bytes, &mut expected);
         prop_assert_eq!(found, expected);
@@ -50,7 +51,8 @@ proptest! {
     #[test]
     fn changes_are_the_same(pairs in vec((float(), prop::option::of(float())), 0..200)) {
         let (values, reference): (Vec<_>, Vec<_>) = pairs.iter().map(|(one, other)| (*one, other.unwrap_or(*one))).unzip();
-        let (mut found, mut expected) = (vec![7], vec![7]);
+        let mut found = vec![7];
+        let mut expected = vec![7];
         changes(&values, &reference, &mut found);
         scalar::changes(&values, &reference, &mut expected);
         prop_assert_eq!(found, expected);
@@ -58,7 +60,8 @@ proptest! {
 
     #[test]
     fn integers_are_the_same(values in floats(40), factor in power()) {
-        let (mut found, mut expected) = (vec![7; values.len()], vec![7; values.len()]);
+        let mut found = vec![7; values.len()];
+        let mut expected = vec![7; values.len()];
         prop_assert_eq!(to_integers(&values, factor, &mut found), scalar::to_integers(&values, factor, &mut expected));
         prop_assert_eq!(found, expected);
     }
@@ -72,7 +75,8 @@ proptest! {
         ], 0..40),
         divisor in power(),
     ) {
-        let (mut found, mut expected) = (integers.clone(), integers);
+        let mut found = integers.clone();
+        let mut expected = integers;
         to_quotients(&mut found, divisor);
         scalar::to_quotients(&mut expected, divisor);
         prop_assert_eq!(found, expected);

@@ -197,7 +197,9 @@ mod tests {
 
     #[tokio::test]
     async fn time_in_tasks_and_pools_counts_once_and_waiting_does_not() {
-        let (account, pool, piece) = (Account::default(), CpuPool::new(1), Duration::from_millis(20));
+        let account = Account::default();
+        let pool = CpuPool::new(1);
+        let piece = Duration::from_millis(20);
         let work = async {
             compute(piece);
             pool.run(move || compute(piece)).await;
@@ -212,7 +214,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_the_most_loaded_of_competing_accounts_leave_the_threads_of_a_pool() {
-        let (competition, pool) = (Arc::<Competition>::default(), CpuPool::new(1));
+        let competition = Arc::<Competition>::default();
+        let pool = CpuPool::new(1);
         let [loaded, most_loaded, idle] = [(); 3].map(|()| Account::competing(competition.clone()));
         let is_moved = |account: &Account| account.clone().run(pool.run(is_in_background));
         loaded.add(Duration::from_secs(1 << 30), now());
@@ -237,7 +240,8 @@ mod tests {
 
     #[test]
     fn the_load_follows_the_last_seconds() {
-        let (mut load, start) = (Load::default(), now());
+        let mut load = Load::default();
+        let start = now();
         for step in 0..200 {
             load.add(Duration::from_millis(50), start + Duration::from_millis(100) * step);
         }

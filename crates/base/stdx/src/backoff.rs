@@ -40,7 +40,8 @@ mod tests {
 
     #[test]
     fn pauses_are_bounded_grow_and_can_be_reset() {
-        let (shortest, longest) = (Duration::from_millis(10), Duration::from_secs(1));
+        let shortest = Duration::from_millis(10);
+        let longest = Duration::from_secs(1);
         let mut backoff = Backoff::new(shortest, longest, Rng::from_seed(7));
         let pauses: Vec<_> = (0..200).map(|_| backoff.next_pause()).collect();
         assert!(pauses.iter().all(|pause| (shortest..=longest).contains(pause)));

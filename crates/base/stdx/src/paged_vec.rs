@@ -92,7 +92,8 @@ mod tests {
     proptest! {
         #[test]
         fn clones_are_independent(changes in prop::collection::vec((any::<bool>(), 0usize..600, any::<u8>()), 0..600)) {
-            let (mut array, mut plain) = (PagedVec::<u8>::new(), Vec::new());
+            let mut array = PagedVec::<u8>::new();
+            let mut plain = Vec::new();
             let mut copies = Vec::new();
             for (push, at, value) in changes {
                 if push || plain.is_empty() {

@@ -45,7 +45,8 @@ impl Summary {
 
     /// Adds a duration to the series with a label value, which is empty if the summary has no label.
     pub fn observe(&self, label_value: &str, duration: Duration) {
-        let (now, seconds) = (self.0.clock.now(), duration.as_secs_f64());
+        let now = self.0.clock.now();
+        let seconds = duration.as_secs_f64();
         let mut all = self.0.series.lock();
         let series = match all.get_mut(label_value) {
             Some(series) => series,

@@ -98,7 +98,8 @@ mod tests {
 
     #[test]
     fn the_index_finds_what_a_scan_finds() {
-        let (rng, mut catalog) = (Rng::from_seed(1), Catalog::default());
+        let rng = Rng::from_seed(1);
+        let mut catalog = Catalog::default();
         let tenant = || TenantId::new(["a", "b"][rng.below(2) as usize]).unwrap();
         let range = || {
             let start_ms = rng.below(2000) as i64 - 1000;
@@ -122,7 +123,8 @@ mod tests {
             };
             catalog.insert(BlockId(rng.below(200).into()), Arc::new(block));
             catalog.remove(&BlockId(rng.below(400).into()));
-            let (tenant, range) = (tenant(), range());
+            let tenant = tenant();
+            let range = range();
             let mut found: Vec<BlockId> = catalog.overlapping(&tenant, range).map(|(id, _)| id).collect();
             found.sort_unstable();
             let scanned = catalog.iter().filter(|(_, block)| block.tenant == tenant && block.range.overlaps(range));

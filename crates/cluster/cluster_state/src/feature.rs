@@ -62,7 +62,8 @@ pub fn how_to_raise(state: &ClusterState, needed: u32) -> String {
 /// # Errors
 /// [`ErrorKind::Rejected`], with both levels.
 pub fn check_level(state: &ClusterState, who: impl Display, reported: u32) -> Result<(), RpcError> {
-    let (supported, needed) = (level_of(reported), level_of(state.feature_level));
+    let supported = level_of(reported);
+    let needed = level_of(state.feature_level);
     if supported >= needed {
         return Ok(());
     }

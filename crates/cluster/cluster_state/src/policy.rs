@@ -65,7 +65,8 @@ impl Policy {
         let periods = |policy: &Self| -> Vec<i64> {
             policy.rules.iter().map(|rule| rule.keep_ms).chain([policy.default_ms()]).collect()
         };
-        let (own, others) = (periods(self), periods(other));
+        let own = periods(self);
+        let others = periods(other);
         let is_longer = if self.rules.iter().map(|it| &it.selector).eq(other.rules.iter().map(|it| &it.selector)) {
             own.iter().zip(&others).all(|(own, other)| own >= other)
         } else {
@@ -104,7 +105,8 @@ mod tests {
             selector: Selector([Matcher::equal("job", job)].into()),
             keep_ms: days * DAY_MS,
         };
-        let (raw_ms, hourly_ms) = (raw * DAY_MS, hourly.map(|days| days * DAY_MS));
+        let raw_ms = raw * DAY_MS;
+        let hourly_ms = hourly.map(|days| days * DAY_MS);
         Policy { raw_ms, hourly_ms, rules: rules.iter().map(rule).collect(), is_approximate: false }
     }
 

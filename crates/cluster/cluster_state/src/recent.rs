@@ -66,7 +66,8 @@ mod tests {
 
     #[test]
     fn only_changes_that_stay_push_out_older_ones() {
-        let (mut recent, count) = (Recent::after(5), VERSIONS as u64);
+        let mut recent = Recent::after(5);
+        let count = VERSIONS as u64;
         recent.push(6, [Change::Adopted(6)].into());
         (7..7 + 2 * count).for_each(|version| recent.push(version, [Change::Scrapers(Arc::default())].into()));
         assert_eq!([4, 5, 6].map(|version| recent.since(version).map(|all| all.len())), [None, Some(2), Some(1)]);

@@ -59,7 +59,8 @@ impl LastMembership {
             let members =
                 Some(ownership.borrow_and_update().clone()).filter(|it| !it.is_leaving()).and_then(|it| it.members());
             if let Some((epoch, members)) = members.filter(|(epoch, _)| written != Some(*epoch)) {
-                let (disk, path) = (self.disk.clone(), self.folder.join(FILE));
+                let disk = self.disk.clone();
+                let path = self.folder.join(FILE);
                 let saved = Saved { ring: self.ring.as_str().to_owned(), epoch, members };
                 let written_file = cpu.run(move || {
                     let text = serde_json::to_vec(&saved).map_err(io::Error::other)?;

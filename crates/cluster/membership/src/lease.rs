@@ -195,7 +195,8 @@ impl LeaseKeeper {
             self.wait_for_ring_support().await;
             let asked_ms = self.clock.wall_ms();
             let request = self.request();
-            let (cluster, asks_for_backlog) = (self.cluster.clone(), request.asks_for_backlog);
+            let cluster = self.cluster.clone();
+            let asks_for_backlog = request.asks_for_backlog;
             let reply = self.meanwhile(async move { cluster.lease(request, RENEWAL_LIMIT).await }).await;
             match reply {
                 Ok(reply) => {

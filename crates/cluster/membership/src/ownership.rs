@@ -144,7 +144,8 @@ mod tests {
             settled: 1,
             stand_in: Arc::default(),
         };
-        let (mut live, mut dead) = (0, 0);
+        let mut live = 0;
+        let mut dead = 0;
         for item in (0..1_000).map(|number| TargetId(number << 64 | number)).filter(|item| ownership.owns(*item)) {
             let was_alive = before.owner(item) == Some("a");
             assert_eq!(ownership.has_live_predecessor(item), was_alive);

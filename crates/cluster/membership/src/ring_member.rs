@@ -67,7 +67,8 @@ impl RingMember {
         if let Backlogs::Watch(backlog) = &worker.backlogs {
             keeper.watch_backlogs(backlog.clone());
         }
-        let (membership, work) = (tasks.child(), tasks.child());
+        let membership = tasks.child();
+        let work = tasks.child();
         let stop = membership.clone();
         membership.spawn("ring-membership", keeper.run(async move { stop.stopped().await }, work.clone()));
         Self { ownership, worker, lost: HashMap::new(), leaving: Leaving { membership, work, clock } }
@@ -204,7 +205,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_member_that_watches_backlogs_asks_meta_for_them() {
-        let (tasks, (sender, backlog)) = (Tasks::new(), watch::channel(Backlog::Unknown));
+        let tasks = Tasks::new();
+        let (sender, backlog) = watch::channel(Backlog::Unknown);
         let (cluster, _member) = join(Backlogs::Watch(sender), &tasks).await;
         let request = next_request(&cluster).await;
         assert!(request.asks_for_backlog && !request.has_backlog);

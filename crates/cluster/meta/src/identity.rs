@@ -194,7 +194,8 @@ mod tests {
         let founding =
             Founding { members, shards: 64, replication: 3, block_window_ms: 7_200_000, tell: false, feature_level: 3 };
         file.save(&Stored::new(Identity { cluster_id: 0xabcd, node: NodeId(3) }, Some(founding))).unwrap();
-        let (written, stored) = (std::fs::read(&path).unwrap(), file.load_stored().unwrap());
+        let written = std::fs::read(&path).unwrap();
+        let stored = file.load_stored().unwrap();
         for bit in 0..written.len() * 8 {
             let mut bytes = written.clone();
             bytes[bit / 8] ^= 1 << (bit % 8);

@@ -449,7 +449,8 @@ impl MetaMachine {
         let shipped = message.shipped.into_iter().map(|cut| (ShardId(cut.shard), (cut.cut, cut.version)));
         let shared_state =
             message.shared_state.map(Table::from_proto).transpose().map_err(|error| error.to_string())?;
-        let (next_node_id, recent) = (message.next_node_id, Recent::after(message.version));
+        let next_node_id = message.next_node_id;
+        let recent = Recent::after(message.version);
         Ok(Self { state, next_node_id, shipped: shipped.collect(), shared_state, recent })
     }
 }

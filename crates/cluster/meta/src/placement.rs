@@ -184,7 +184,8 @@ impl<'a> Plan<'a> {
         let free = self.loads.iter().filter(|(node, _)| !held.contains(node) && accept(**node));
         let order = |node: NodeId, load: f64| (zones.contains(&self.zone(node)), load, node);
         let best = free.min_by(|(a, a_load), (b, b_load)| {
-            let (a, b) = (order(**a, **a_load), order(**b, **b_load));
+            let a = order(**a, **a_load);
+            let b = order(**b, **b_load);
             a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)).then(a.2.cmp(&b.2))
         });
         best.map(|(node, _)| *node)

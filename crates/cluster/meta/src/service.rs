@@ -370,8 +370,9 @@ impl Meta for MetaService {
             }
         }
         let (sender, replies) = mpsc::channel(4);
-        let (clock, watchers, map_changes) =
-            (self.0.clock.clone(), self.0.watchers.clone(), self.0.map_changes.clone());
+        let clock = self.0.clock.clone();
+        let watchers = self.0.watchers.clone();
+        let map_changes = self.0.map_changes.clone();
         let counted = watchers.count(level_of(request.feature_level));
         self.0.tasks.spawn_until_stopped("meta-watch", async move {
             let _counted = counted;
@@ -488,7 +489,9 @@ fn replicated(request: &meta::LeaseRequest) -> meta::LeaseRequest {
 }
 
 fn status(state: &ClusterState, replica: &Replica, own: u64) -> meta::StatusReply {
-    let (heartbeats, leases, now) = (replica.leader.heartbeats(), replica.leader.leases(), replica.leader.now());
+    let heartbeats = replica.leader.heartbeats();
+    let leases = replica.leader.leases();
+    let now = replica.leader.now();
     let silences = replica.leader.silences(state);
     let silence = |at: tokio::time::Instant| now.duration_since(at).as_millis() as i64;
     let nodes = state.nodes.iter().map(|(id, node)| {

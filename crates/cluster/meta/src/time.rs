@@ -14,7 +14,8 @@ pub(crate) fn agreed(mut clocks: Vec<i64>, ingesters: usize, going_on: Option<i6
         return going_on;
     }
     // A time outside `low..=high` would require more wrong clocks than are tolerated.
-    let (last, middle) = (clocks.len() - 1, clocks.len() / 2);
+    let last = clocks.len() - 1;
+    let middle = clocks.len() / 2;
     let low = clocks[(last - wrong).min(last / 2)];
     let high = clocks[wrong.max(middle)];
     match going_on {

@@ -187,7 +187,8 @@ impl ShardMap {
         self.slots().iter().for_each(|owner| *surplus.entry(*owner).or_default() += 1);
         round_robin().for_each(|owner| *surplus.entry(owner).or_default() -= 1);
 
-        let (mut moves, mut given) = (Vec::new(), BTreeMap::<ShardId, usize>::new());
+        let mut moves = Vec::new();
+        let mut given = BTreeMap::<ShardId, usize>::new();
         for to_any in [false, true] {
             for ((slot, from), preferred) in (0u16..).map(Slot).zip(self.slots()).zip(round_robin()) {
                 if moves.len() == limit || surplus[from] <= 0 || given.get(from) == Some(&MOVES_PER_SHARD) {

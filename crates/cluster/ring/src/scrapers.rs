@@ -126,7 +126,8 @@ mod tests {
 
     #[test]
     fn a_new_scraper_takes_targets_and_moves_none_between_others() {
-        let (before, after) = (ring(&["a", "b", "c"]), ring(&["a", "b", "c", "d"]));
+        let before = ring(&["a", "b", "c"]);
+        let after = ring(&["a", "b", "c", "d"]);
         let moved: Vec<_> = targets().filter(|target| before.owner(*target) != after.owner(*target)).collect();
         assert!(moved.iter().all(|target| after.owner(*target) == Some("d")));
         assert!((4_000..6_000).contains(&moved.len()), "{}", moved.len());

@@ -357,7 +357,8 @@ mod tests {
     #[test]
     fn a_slot_belongs_to_its_old_owner_until_the_move_ends() {
         let mut map = map(2);
-        let (slot, [one, two]) = (Slot(4), [ShardId(1), ShardId(2)]);
+        let slot = Slot(4);
+        let [one, two] = [ShardId(1), ShardId(2)];
         map.begin_move(slot, two);
         let sent = SlotMove { id: 1, slot, from: one, to: two };
         assert_eq!((map.shard_of(slot), &map.moves[..]), (one, &[sent][..]));
@@ -369,7 +370,8 @@ mod tests {
 
     #[test]
     fn a_forgotten_tenant_is_routed_as_after_its_last_resize() {
-        let (mut map, team) = (map(2), TenantId::new("team").unwrap());
+        let mut map = map(2);
+        let team = TenantId::new("team").unwrap();
         assert!(map.begin_resize(team.clone(), 1) && map.end_resize(1));
         assert!(!map.forget_tenant("team"), "its records would change their shards without a fence");
         assert!(map.begin_resize(team, SLOT_COUNT.into()));

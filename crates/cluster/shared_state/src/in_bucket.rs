@@ -64,7 +64,8 @@ impl InBucket {
         if newest.map_or(Version::Absent, Version::InBucket) != expected {
             return Err(StateError::Conflict);
         }
-        let (mut swapped, mut created) = (Version::Absent, None);
+        let mut swapped = Version::Absent;
+        let mut created = None;
         if let Some(value) = value {
             let version = if separator(key.space).is_none() { 1 } else { newest.unwrap_or(0) + 1 };
             let path = self.path(key, version).ok_or_else(|| StateError::Refused(format!("{key} needs meta")))?;
@@ -76,7 +77,8 @@ impl InBucket {
             if self.versions(key).await?.last().map(|newest| newest.version) != Some(version) {
                 return Err(StateError::Conflict);
             }
-            (swapped, created) = (Version::InBucket(version), Some(path));
+            swapped = Version::InBucket(version);
+            created = Some(path);
         }
         for old in before.iter().filter(|old| Some(&old.path) != created.as_ref()) {
             match self.bucket.delete(&old.path).await {

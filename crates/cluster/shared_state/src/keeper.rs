@@ -65,7 +65,8 @@ impl Keeper {
                 self.clock.sleep_about(INTERVAL).await;
                 continue;
             };
-            let (objects, version) = (InBucket { bucket: self.bucket.clone(), cluster }, table.version_of(space));
+            let objects = InBucket { bucket: self.bucket.clone(), cluster };
+            let version = table.version_of(space);
             let outcome = match SETTINGS.contains(&space) {
                 _ if table.is_pending(space) => self.take_over(&objects, space).await.map(|()| None),
                 true if finished != Some(version) => self.save(&objects, space).await.map(|()| Some(version)),

@@ -152,7 +152,8 @@ impl SharedState {
             found.upgraded_ago =
                 reply.upgraded_ago_ms.map(|ago_ms| Duration::from_millis(ago_ms.max(0).unsigned_abs()));
             for entry in reply.entries {
-                let (name, version) = (entry.key.unwrap_or_default().name, Version::Replicated(entry.version));
+                let name = entry.key.unwrap_or_default().name;
+                let version = Version::Replicated(entry.version);
                 let is_short = plain_bytes(&entry.value).is_none_or(|bytes| bytes <= SHORT_BYTES);
                 let value = self.cpu.run_unless(is_short, move || decompress(&entry.value)).await;
                 let value =
@@ -195,7 +196,8 @@ impl SharedState {
                 *listing = current;
                 return Ok(true);
             }
-            (request.after, request.known_version) = (reply.next, 0);
+            request.after = reply.next;
+            request.known_version = 0;
             reply = self.meta.list(request.clone(), self.limit).await?;
         }
     }

@@ -147,7 +147,8 @@ impl Table {
             return Ok(());
         };
         if own > MAX_WEIGHT {
-            let (plain, compressed) = (ByteSize(plain_bytes(value).unwrap_or(0)), ByteSize(value.len() as u64));
+            let plain = ByteSize(plain_bytes(value).unwrap_or(0));
+            let compressed = ByteSize(value.len() as u64);
             return Err(TableError::ValueTooLarge { space: *space, plain, compressed });
         }
         if self.weights.get(&(*space, tenant.clone())).unwrap_or(&0) + growth > TENANT_WEIGHT {
@@ -194,7 +195,8 @@ impl Table {
     /// The values with the requested names, as far as they fit into a message.
     pub fn get(&self, request: &GetRequest, now_ms: i64) -> GetReply {
         let upgraded_ago_ms = self.upgraded_ms.map(|upgraded_ms| now_ms - upgraded_ms);
-        let (mut reply, mut bytes) = (GetReply { upgraded_ago_ms, ..GetReply::default() }, 0);
+        let mut reply = GetReply { upgraded_ago_ms, ..GetReply::default() };
+        let mut bytes = 0;
         for name in &request.names {
             let place = (request.space(), request.tenant.clone(), name.clone());
             if let Some(stored) = self.entries.get(&place) {

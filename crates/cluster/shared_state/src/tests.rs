@@ -35,13 +35,15 @@ struct World {
 
 impl World {
     fn new(meta: fn(Clock) -> MemoryMeta, seed: u64) -> Self {
-        let (clock, rng) = (Clock::system(), Rng::from_seed(seed));
+        let clock = Clock::system();
+        let rng = Rng::from_seed(seed);
         let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &Registry::new()).unwrap();
         Self::with_bucket(meta, bucket.with_faults(Arc::new(Jitter(rng))))
     }
 
     fn with_bucket(meta: fn(Clock) -> MemoryMeta, bucket: Bucket) -> Self {
-        let (clock, tasks) = (Clock::system(), Tasks::new());
+        let clock = Clock::system();
+        let tasks = Tasks::new();
         let meta = Arc::new(meta(clock.clone()));
         let keeper =
             Keeper { leader: meta.clone(), bucket: bucket.clone(), cpu: CpuPool::inline(), clock: clock.clone() };
@@ -95,7 +97,8 @@ fn noise(length: usize) -> Bytes {
 #[tokio::test(start_paused = true)]
 async fn no_concurrent_change_is_lost_before_during_or_after_the_takeover() {
     for seed in 0..20 {
-        let (world, key) = (&World::new(MemoryMeta::of_previous_release, seed), &key(Space::BatchJobs, "a", "group"));
+        let world = &World::new(MemoryMeta::of_previous_release, seed);
+        let key = &key(Space::BatchJobs, "a", "group");
         let writers = (0..8).map(|writer| async move {
             for step in 0..10 {
                 world.add(key, writer * 10 + step).await;
@@ -114,7 +117,8 @@ async fn no_concurrent_change_is_lost_before_during_or_after_the_takeover() {
 #[tokio::test(start_paused = true)]
 async fn objects_of_the_previous_release_are_taken_over_and_only_settings_stay_in_the_bucket() {
     let world = World::new(MemoryMeta::of_previous_release, 1);
-    let (cluster, version) = (format!("{:032x}", 1), format!("{:020}", 1));
+    let cluster = format!("{:032x}", 1);
+    let version = format!("{:020}", 1);
     let values = [
         (key(Space::BatchJobs, "a", "07"), format!("pushed/{cluster}/a/07/{version}")),
         (key(Space::RemoteWrite, "a", "0e/3"), format!("remote-write/{cluster}/a/0e/3-{version}")),
@@ -145,7 +149,8 @@ async fn objects_of_the_previous_release_are_taken_over_and_only_settings_stay_i
 
 #[tokio::test(start_paused = true)]
 async fn a_new_cluster_takes_over_the_last_version_of_a_setting() {
-    let (mut world, key) = (World::new(MemoryMeta::new, 1), key(Space::RuleGroups, "a", "group"));
+    let mut world = World::new(MemoryMeta::new, 1);
+    let key = key(Space::RuleGroups, "a", "group");
     for values in [&["first", "second", "third"][..], &["fourth"]] {
         for value in values {
             world.state.put(&key, Some((*value).into())).await.unwrap();
@@ -162,7 +167,8 @@ async fn a_new_cluster_takes_over_the_last_version_of_a_setting() {
 
 #[tokio::test(start_paused = true)]
 async fn versions_are_never_used_again_and_repeated_requests_succeed() {
-    let (world, key) = (World::new(MemoryMeta::new, 1), key(Space::Alerts, "a", "rule"));
+    let world = World::new(MemoryMeta::new, 1);
+    let key = key(Space::Alerts, "a", "rule");
     let swap =
         async |expected, value: Option<&'static str>| world.state.swap(&key, expected, value.map(Bytes::from)).await;
     let first = swap(Version::Absent, Some("1")).await.unwrap();
@@ -206,7 +212,8 @@ async fn listings_come_in_pages_and_only_after_changes() {
     for key in keys.iter().chain([&key(Space::RemoteWrite, "a", "0")]) {
         world.state.put(key, Some("x".into())).await.unwrap();
     }
-    let (mut all, mut of_a) = (Listing::default(), Listing::default());
+    let mut all = Listing::default();
+    let mut of_a = Listing::default();
     assert_eq!(world.state.list(Space::BatchJobs, None, &mut all).await, Ok(true));
     assert_eq!(world.state.list(Space::BatchJobs, None, &mut all).await, Ok(false));
     assert!(all.versions.keys().eq(&keys));

@@ -92,8 +92,8 @@ impl Accounts {
 
     /// Registers the metric of the CPU time.
     pub fn register(self: &Arc<Self>, registry: &Registry) {
-        let (accounts, help) =
-            (self.clone(), "CPU time of this process for the queries, pushes and rules of each tenant.");
+        let accounts = self.clone();
+        let help = "CPU time of this process for the queries, pushes and rules of each tenant.";
         registry.register_counted(("tenant_cpu_seconds", help, ["tenant", "activity"]), move || {
             let mut counted = Vec::new();
             for (tenant, entry) in accounts.tenants.lock().iter() {
@@ -112,7 +112,8 @@ mod tests {
 
     #[test]
     fn tenants_compete_until_all_but_one_are_idle() {
-        let (accounts, minute) = (Accounts::default(), Duration::from_secs(60));
+        let accounts = Accounts::default();
+        let minute = Duration::from_secs(60);
         let running = accounts.of(&TenantId::default(), Activity::Queries);
         assert!(!running.has_competitors());
         accounts.note_active("other");

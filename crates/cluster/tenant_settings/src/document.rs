@@ -37,7 +37,8 @@ impl Document {
 
     /// Reads what meta has. Settings that only a later release knows are kept, and have no effect.
     pub(crate) fn parse_stored(bytes: &[u8]) -> Self {
-        let (mut document, mut reader) = (Self::default(), Reader::default());
+        let mut document = Self::default();
+        let mut reader = Reader::default();
         let read = yaml::decode(bytes).and_then(|text| yaml::parse(&text)).map_err(Mistakes::from).and_then(|root| {
             root.inspect(|root| reader.read(root, &mut document));
             reader.finish(())
@@ -108,7 +109,8 @@ impl Layer {
 
     /// The built-in defaults with these settings. Their mistakes were reported when they were read.
     pub(crate) fn settings(&self) -> Settings {
-        let (mut settings, mut reader) = (Settings::default(), Reader::default());
+        let mut settings = Settings::default();
+        let mut reader = Reader::default();
         for (key, Written(node)) in &self.0 {
             match (settings.field(key), node) {
                 (Some(field), Some(node)) => reader.read(node, field),

@@ -85,7 +85,9 @@ impl Tenants {
 
     /// Follows the settings in meta. While that does not answer, the known ones stay. Never returns.
     pub async fn follow(self, state: SharedState, clock: Clock) {
-        let (mut listing, mut known, mut has_failed) = (Listing::default(), None, false);
+        let mut listing = Listing::default();
+        let mut known = None;
+        let mut has_failed = false;
         loop {
             let outcome = self.update(&state, &mut listing, &mut known).await;
             if let (Err(error), false) = (&outcome, std::mem::replace(&mut has_failed, outcome.is_err())) {

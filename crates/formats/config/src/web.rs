@@ -190,7 +190,8 @@ fn check_headers(headers: &BTreeMap<String, String>, at: &mut At<'_>) {
             None => at.invalid_key(name, format!("HTTP header {} can not be configured", quote(name))),
             Some((_, allowed)) if !allowed.is_empty() && !value.is_empty() && !allowed.contains(&value.as_str()) => {
                 let listed: Vec<_> = allowed.iter().map(|value| quote(value)).collect();
-                let (listed, value) = (listed.join(" "), quote(value));
+                let listed = listed.join(" ");
+                let value = quote(value);
                 at.invalid_key(
                     name,
                     format!("invalid value for {name}. Expected one of: [{listed}], but got: {value}"),
@@ -204,7 +205,10 @@ fn check_headers(headers: &BTreeMap<String, String>, at: &mut At<'_>) {
 /// Whether a text has the form of a bcrypt hash: `$2b$10$` and 53 characters.
 fn is_bcrypt(text: &str) -> bool {
     let mut parts = text.split('$');
-    let (first, version, cost, rest) = (parts.next(), parts.next(), parts.next(), parts.next());
+    let first = parts.next();
+    let version = parts.next();
+    let cost = parts.next();
+    let rest = parts.next();
     let is_base64 = |c: char| c.is_ascii_alphanumeric() || c == '.' || c == '/';
     first == Some("")
         && version.is_some_and(|version| version.starts_with('2'))

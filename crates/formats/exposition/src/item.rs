@@ -75,7 +75,8 @@ impl<'p> Sample<'p> {
 
     /// The exemplars, in the page's order: at most one, except for native histograms.
     pub fn exemplars(&self) -> impl Iterator<Item = Exemplar<'p>> {
-        let (page, labels) = (self.series.page, self.exemplar_labels);
+        let page = self.series.page;
+        let labels = self.exemplar_labels;
         self.exemplars.iter().map(move |raw| Exemplar::new(page, raw, labels))
     }
 }
@@ -183,7 +184,8 @@ impl Series<'_> {
         let added = if self.tells_type_and_unit { pairs.len() } else { 0 };
         for label in self.labels {
             let (name, value) = label.texts(self.page);
-            let (name, value) = (self.decode(name), self.decode(value));
+            let name = self.decode(name);
+            let value = self.decode(value);
             if pairs[..added].iter().any(|(added, known)| *added == name && !known.is_empty()) {
                 continue;
             }

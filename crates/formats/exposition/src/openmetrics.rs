@@ -183,7 +183,8 @@ impl<'a> Reader<'a> {
         if unit.is_empty() || before.is_some_and(|before| before.ends_with(b"_")) {
             return Ok(());
         }
-        let (unit, family) = (quote_bytes(unit), quote_bytes(family));
+        let unit = quote_bytes(unit);
+        let family = quote_bytes(family);
         Err(self.error(&format!("unit {unit} not a suffix of metric {family}")))
     }
 

@@ -127,7 +127,8 @@ impl<'a> ProtobufParser<'a> {
                 .ok()
                 .filter(|length| *length <= u64::from(u32::MAX))
                 .ok_or_else(|| self.error("clientpb: invalid varint encountered".to_owned()))?;
-            let (start, have) = (fields.at(), self.page.len() - self.at);
+            let start = fields.at();
+            let have = self.page.len() - self.at;
             let required = start - self.at + length as usize;
             if required > have {
                 return Err(self.error(format!(
@@ -145,7 +146,9 @@ impl<'a> ProtobufParser<'a> {
 
     fn read_family(&mut self, place: Range<usize>) -> Result<(), ParseError> {
         let mut kind = 0;
-        (self.family.name, self.family.help, self.family.unit) = (0..0, 0..0, 0..0);
+        self.family.name = 0..0;
+        self.family.help = 0..0;
+        self.family.unit = 0..0;
         let mut fields = Fields::new(self.page, place.clone());
         let mut has_metrics = false;
         let mut read = || -> Result<(), WireError> {

@@ -167,7 +167,8 @@ pub fn accept_header(protocols: &[ScrapeProtocol], escaping: EscapingScheme) -> 
     let mut weight = ScrapeProtocol::ALL.len() + 1;
     let mut header = String::new();
     for protocol in protocols {
-        let (media_type, parameters) = (protocol.fallback_format().media_type(), protocol.parameters());
+        let media_type = protocol.fallback_format().media_type();
+        let parameters = protocol.parameters();
         header += &format!("{media_type};{parameters}");
         if protocol.escapes() {
             header += &format!(";escaping={}", escaping.as_str());

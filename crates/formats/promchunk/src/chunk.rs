@@ -159,8 +159,12 @@ impl Growing {
 /// # Errors
 /// If the bytes are invalid for this encoding. Bytes after the last sample are ignored.
 pub fn decode(encoding: Encoding, bytes: &[u8]) -> Result<Vec<Sample>, DecodeError> {
-    let (mut times, mut starts, mut floats, mut histograms) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    let (mut histogram_times, mut histogram_starts) = (Vec::new(), Vec::new());
+    let mut times = Vec::new();
+    let mut starts = Vec::new();
+    let mut floats = Vec::new();
+    let mut histograms = Vec::new();
+    let mut histogram_times = Vec::new();
+    let mut histogram_starts = Vec::new();
     decode_into(
         encoding,
         bytes,

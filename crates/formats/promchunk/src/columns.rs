@@ -29,7 +29,8 @@ impl<V> Columns<'_, V> {
         mut self,
         decode: impl FnOnce(&mut Self) -> Result<(), DecodeError>,
     ) -> Result<(), DecodeError> {
-        let (samples, starts) = (self.times.len(), self.starts.len());
+        let samples = self.times.len();
+        let starts = self.starts.len();
         let decoded = decode(&mut self);
         if decoded.is_err() {
             self.times.truncate(samples);

@@ -98,7 +98,9 @@ impl HistogramWriter {
             Numbers::Floats(floats) => floats.push(&mut self.out, &histogram),
             Numbers::Whole(whole) => whole.push(&mut self.out, &histogram),
         }
-        (self.last, self.time, self.distance) = (histogram, time, distance);
+        self.last = histogram;
+        self.time = time;
+        self.distance = distance;
         self.count += 1;
     }
 
@@ -159,11 +161,13 @@ pub(crate) fn decode(
         let too_many = DecodeError::Corrupt("spans have more buckets than there are");
         if buckets > MOST_BUCKETS { Err(too_many) } else { Ok(buckets) }
     };
-    let (positive, negative) = (buckets(&layout.positive_spans)?, buckets(&layout.negative_spans)?);
+    let positive = buckets(&layout.positive_spans)?;
+    let negative = buckets(&layout.negative_spans)?;
     if (layout.size_bytes() + 8 * (positive + negative)).saturating_mul(count as usize) > MOST_DECODED_BYTES {
         return Err(DecodeError::Corrupt("the histograms of the chunk need more than 256 MiB"));
     }
-    let (mut time, mut distance) = (read_int(&mut bits)?, 0i64);
+    let mut time = read_int(&mut bits)?;
+    let mut distance = 0i64;
     let mut numbers = if are_whole {
         Numbers::Whole(Whole::read_first(&mut bits, positive, negative)?)
     } else {

@@ -27,7 +27,8 @@ pub(crate) fn write(out: &mut BitWriter, histogram: &Histogram) {
 pub(crate) fn read(bits: &mut BitReader<'_>) -> Result<Histogram, DecodeError> {
     let zero_threshold = read_zero_threshold(bits)?;
     let schema = read_int(bits)?.try_into().map_err(|_| DecodeError::Corrupt("the schema is out of range"))?;
-    let (positive_spans, negative_spans) = (read_spans(bits)?, read_spans(bits)?);
+    let positive_spans = read_spans(bits)?;
+    let negative_spans = read_spans(bits)?;
     let mut custom_values = Vec::new();
     if schema == CUSTOM_BUCKETS_SCHEMA {
         for _ in 0..read_uint(bits)? {

@@ -38,7 +38,8 @@ impl XorValue {
         if difference == 0 {
             return out.write(0, 1);
         }
-        let (leading, trailing) = (difference.leading_zeros().min(MOST_LEADING), difference.trailing_zeros());
+        let leading = difference.leading_zeros().min(MOST_LEADING);
+        let trailing = difference.trailing_zeros();
         if let Some((old_leading, old_trailing)) = self.window
             && leading >= old_leading
             && trailing >= old_trailing
@@ -122,7 +123,8 @@ impl FloatWriter {
             self.out.write(change as u64, WIDTHS[ones]);
         }
         self.value.write(&mut self.out, value);
-        (self.time, self.distance) = (time, distance);
+        self.time = time;
+        self.distance = distance;
         self.count += 1;
     }
 

@@ -54,7 +54,8 @@ impl Checker<'_> {
         let Some(second) = before.iter().find(|matcher| matcher.name() == METRIC_NAME) else {
             return Ok(());
         };
-        let (first, second) = (quote(selector.name()), quote(second.value()));
+        let first = quote(selector.name());
+        let second = quote(second.value());
         let message = format!("metric name must not be set twice: {first} or {second}");
         Err(self.error(selector.span, message))
     }
@@ -95,7 +96,8 @@ impl Checker<'_> {
     }
 
     fn argument_count(&self, call: &Call) -> Result<(), ParseError> {
-        let (types, given) = (call.function.args.len(), call.args.len());
+        let types = call.function.args.len();
+        let given = call.args.len();
         let (least, most) = match call.function.arity {
             Arity::Exact => (types, types),
             Arity::Optional(most) => (types - 1, types - 1 + usize::from(most)),
@@ -165,7 +167,8 @@ impl Checker<'_> {
                 return Err(self.error(operand.span(), message));
             }
         }
-        let (op, span) = (binary.op, binary.span);
+        let op = binary.op;
+        let span = binary.span;
         if (left, right) == (ValueType::Vector, ValueType::Vector) {
             self.set_matching(binary)?;
             return Ok(ValueType::Vector);
@@ -225,7 +228,8 @@ impl Checker<'_> {
 
     /// An error at the text between the operands, without its last character, as in Prometheus.
     fn operator_error(&self, binary: &Binary, message: impl Into<Box<str>>) -> ParseError {
-        let (start, end) = (binary.left.span().end as usize, binary.right.span().start as usize);
+        let start = binary.left.span().end as usize;
+        let end = binary.right.span().start as usize;
         let between = self.text.get(start..end).unwrap_or_default();
         let blanks = between.len() - between.trim_ascii_start().len();
         let length = between.trim_ascii_end().len().max(1);

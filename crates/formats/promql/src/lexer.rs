@@ -207,7 +207,8 @@ impl<'a> Lexer<'a> {
         }
         self.at += 1;
         self.open_bracket = true;
-        (self.seen_colon, self.seen_duration) = (false, false);
+        self.seen_colon = false;
+        self.seen_duration = false;
         self.place = Place::Duration;
         Ok(self.token(TokenKind::LeftBracket, start))
     }

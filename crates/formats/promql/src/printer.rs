@@ -65,7 +65,8 @@ impl VectorSelector {
             !(is_name && self.name.as_deref() == Some(matcher.value()))
         };
         let show = |matcher: &Matcher| {
-            let (name, op) = (LabelName(matcher.name(), self.names), matcher.op().as_str());
+            let name = LabelName(matcher.name(), self.names);
+            let op = matcher.op().as_str();
             format!("{name}{op}{}", quote(matcher.value()))
         };
         let mut matchers: Vec<_> = self.matchers.iter().filter(is_shown).map(show).collect();

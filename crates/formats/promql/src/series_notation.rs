@@ -219,7 +219,8 @@ impl Scanner<'_> {
             }
             let (histogram, is_given) = self.histogram()?;
             if first.schema > histogram.schema {
-                let (from, to) = (histogram.schema, first.schema);
+                let from = histogram.schema;
+                let to = first.schema;
                 let message = format!("error combining histograms: cannot merge from schema {from} to {to}");
                 return Err(self.error_since(start, message));
             }

@@ -125,7 +125,9 @@ fn extensions_of_other_systems_are_rejected() {
 
 #[test]
 fn test_scripts_are_parsed() {
-    let (mut queries, mut series, mut faults) = (0, 0, Vec::new());
+    let mut queries = 0;
+    let mut series = 0;
+    let mut faults = Vec::new();
     for file in shared_files("conformance/promqltest", ".test") {
         let script = fs::read_to_string(&file).unwrap();
         let mut is_in_block = false;

@@ -26,7 +26,8 @@ fn expand(bencher: Bencher, name: &str) {
         ("job", "node"),
         ("mountpoint", "/"),
     ]);
-    let (environment, answers) = (Environment::default(), Answers::new());
+    let environment = Environment::default();
+    let answers = Answers::new();
     bencher.bench_local(|| {
         let data = Value::alert(labels.clone(), Labels::empty(), "", model::Value::Float(0.9));
         template.expand(black_box(&data), &environment, &answers)

@@ -282,7 +282,8 @@ impl<'t> Execution<'t> {
         let before = &self.text[..part.position()];
         let line = 1 + before.matches('\n').count();
         let column = before.len() - before.rfind('\n').map_or(0, |newline| newline + 1);
-        let (name, template) = (self.source_name, quote(self.template));
+        let name = self.source_name;
+        let template = quote(self.template);
         Stop::Failed(format!("template: {name}:{line}:{column}: executing {template} at <{part}>: {message}"))
     }
 }

@@ -67,7 +67,8 @@ impl BlockReader {
     /// If the index can't be read. There are no more series then.
     pub fn next_series(&mut self) -> Result<Option<Labels>, Error> {
         while let Some(mut entry) = self.index.next()? {
-            let (start_ms, end_ms) = (self.range.start().as_ms(), self.range.end().as_ms());
+            let start_ms = self.range.start().as_ms();
+            let end_ms = self.range.end().as_ms();
             entry.chunks.retain(|chunk| chunk.last_ms >= start_ms && chunk.first_ms < end_ms);
             if !entry.chunks.is_empty() {
                 self.chunks = entry.chunks.into_iter();
@@ -109,7 +110,8 @@ impl BlockReader {
     }
 
     fn read_chunk(&mut self, reference: u64, samples: &mut Samples) -> Result<(), Error> {
-        let (number, offset) = ((reference >> 32) + 1, reference & 0xffff_ffff);
+        let number = (reference >> 32) + 1;
+        let offset = reference & 0xffff_ffff;
         let segment = match &mut self.segment {
             Some((current, segment)) if *current == number => segment,
             other => {

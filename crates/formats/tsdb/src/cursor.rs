@@ -46,7 +46,8 @@ impl<'a> Cursor<'a> {
 
     #[inline]
     pub(crate) fn uvarint(&mut self) -> Result<u64, Invalid> {
-        let (mut value, mut shift) = (0, 0);
+        let mut value = 0;
+        let mut shift = 0;
         loop {
             let byte = self.byte()?;
             if shift == 63 && byte > 1 {

@@ -117,7 +117,8 @@ impl Buffered {
 
     /// Exactly `length` bytes.
     pub(crate) fn get(&mut self, offset: u64, length: u64) -> Result<&[u8], Error> {
-        let (wanted, held) = (self.file.range(offset, length)?, self.bytes.len() as u64);
+        let wanted = self.file.range(offset, length)?;
+        let held = self.bytes.len() as u64;
         if offset < self.start || wanted.end > self.start + held {
             let is_sequential = (self.start..=self.start + 2 * held).contains(&offset);
             let ahead = if is_sequential { (2 * held).clamp(SMALLEST_READ, LARGEST_READ) } else { SMALLEST_READ };
@@ -131,7 +132,8 @@ impl Buffered {
     pub(crate) fn length(&mut self, offset: u64) -> Result<(u64, u64), Error> {
         let available = self.file.size().saturating_sub(offset).clamp(1, VARINT_BYTES);
         let mut cursor = Cursor(self.get(offset, available)?);
-        let (length, rest) = (cursor.uvarint(), cursor.0.len() as u64);
+        let length = cursor.uvarint();
+        let rest = cursor.0.len() as u64;
         match length {
             Ok(length @ ..=LARGEST_ENTRY) => Ok((length, offset + available - rest)),
             _ => Err(self.file.damaged(offset, "the length of an entry is invalid")),

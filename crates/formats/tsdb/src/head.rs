@@ -55,10 +55,13 @@ impl Head {
     /// # Errors
     /// [`Error::Io`].
     pub fn scan(files: HeadFiles, blocks_end: Timestamp) -> Result<Self, Error> {
-        let (mut series, mut defined) = (Vec::<HeadSeries>::new(), Vec::new());
-        let (mut references, mut by_labels) = (HashMap::default(), HashMap::<Labels, usize>::default());
+        let mut series = Vec::<HeadSeries>::new();
+        let mut defined = Vec::new();
+        let mut references = HashMap::default();
+        let mut by_labels = HashMap::<Labels, usize>::default();
         let mut min_valid_ms = blocks_end.as_ms();
-        let (mut in_order, mut out_of_order) = (Extent::default(), Extent::default());
+        let mut in_order = Extent::default();
+        let mut out_of_order = Extent::default();
         scan_log(&files.wal, |item| match item {
             Item::Series { reference, labels } => {
                 let position = *by_labels.entry(labels).or_insert_with_key(|labels| {

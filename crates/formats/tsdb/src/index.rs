@@ -100,7 +100,8 @@ fn read_entry(bytes: &[u8], symbols: &Symbols, id: u64) -> Result<Entry, Invalid
     let mut cursor = Cursor(bytes);
     let mut size = 0;
     let pairs = cursor.list(|cursor| {
-        let (name, value) = (symbols.get(cursor.uvarint()?)?, symbols.get(cursor.uvarint()?)?);
+        let name = symbols.get(cursor.uvarint()?)?;
+        let value = symbols.get(cursor.uvarint()?)?;
         size += name.len() + value.len();
         if size > MOST_LABEL_BYTES {
             return Err("the labels of a series have more than 16 MiB".into());

@@ -64,7 +64,8 @@ pub fn of_profile(file: &str, profile: &str) -> Option<AwsCredential> {
         let mut pairs = lines.take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once('='));
         pairs.find(|(key, _)| key.trim() == name).map(|(_, value)| value.trim().to_owned())
     };
-    let (key_id, secret_key) = (value("aws_access_key_id")?, value("aws_secret_access_key")?);
+    let key_id = value("aws_access_key_id")?;
+    let secret_key = value("aws_secret_access_key")?;
     Some(AwsCredential { key_id, secret_key, token: value("aws_session_token") })
 }
 
@@ -80,7 +81,8 @@ pub fn sign(request: &mut Request, credential: &AwsCredential, service: &str, re
         return Err("the access key, the token, the service or the region has a control character".to_owned());
     }
     let mut signed = http::Request::new(request.body.clone().into());
-    (*signed.method_mut(), *signed.uri_mut()) = (request.method.clone(), request.uri.clone());
+    *signed.method_mut() = request.method.clone();
+    *signed.uri_mut() = request.uri.clone();
     for name in [CONTENT_TYPE, HeaderName::from_static("x-amz-target")] {
         signed.headers_mut().extend(request.headers.get(&name).map(|value| (name, value.clone())));
     }

@@ -95,7 +95,9 @@ impl Network {
             return Ok(current.clone());
         }
         // Off the runtime: files are read here, and the first time the system's authorities.
-        let (tls, enable_http2, route) = (self.tls.clone(), self.enable_http2, self.route.clone());
+        let tls = self.tls.clone();
+        let enable_http2 = self.enable_http2;
+        let route = self.route.clone();
         let build = move || {
             let pem = Pem::read(&tls)?;
             match current.filter(|current| current.pem == pem) {
@@ -144,7 +146,8 @@ impl Network {
 impl Secure {
     fn new(tls: &TlsConfig, pem: Pem, enable_http2: bool, route: Route) -> Result<Self, HttpError> {
         let config = Arc::new(client_config(tls, &pem, enable_http2)?);
-        let (server_name, trusts_all) = (tls.server_name.clone(), tls.insecure_skip_verify);
+        let server_name = tls.server_name.clone();
+        let trusts_all = tls.insecure_skip_verify;
         let security = Security { config, server_name, trusts_all };
         let pool = pool(Connector { route, security: Some(security.clone()) });
         Ok(Self { pem, security, pool })

@@ -54,7 +54,8 @@ pub(crate) fn follow(request: &mut Request, status: StatusCode, location: &str) 
 /// port.
 pub(crate) fn may_share_credentials(asked: &Uri, other: &Uri) -> bool {
     let (Some(asked), Some(other)) = (asked.host(), other.host()) else { return false };
-    let (asked, other) = (asked.to_ascii_lowercase(), other.to_ascii_lowercase());
+    let asked = asked.to_ascii_lowercase();
+    let other = other.to_ascii_lowercase();
     // The zone of an IPv6 address could end like a domain.
     let is_name = !other.starts_with('[');
     other.strip_suffix(&asked).is_some_and(|before| before.is_empty() || is_name && before.ends_with('.'))

@@ -211,7 +211,8 @@ async fn self_signed_certificates_can_be_trusted() {
 #[tokio::test]
 async fn certificates_with_the_ca_flag_are_checked_like_others() {
     let tasks = Tasks::new();
-    let (trusted, other) = (authority("name.example"), authority("name.example"));
+    let trusted = authority("name.example");
+    let other = authority("name.example");
     let mut constrained = CertificateParams::new(Vec::new()).unwrap();
     constrained.is_ca = IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     let permitted_subtrees = vec![rcgen::GeneralSubtree::DnsName("other.example".to_owned())];
@@ -267,7 +268,8 @@ async fn corrupted_authorities_do_not_affect_others() {
     let tasks = Tasks::new();
     let authority = authority("localhost");
     let port = serve(&tasks, Some(authority.server())).await.rsplit(':').next().unwrap().to_owned();
-    let (begin, end) = ("-----BEGIN CERTIFICATE-----\n", "-----END CERTIFICATE-----\n");
+    let begin = "-----BEGIN CERTIFICATE-----\n";
+    let end = "-----END CERTIFICATE-----\n";
     for damaged in [format!("{begin}AAAA\n{end}"), format!("{begin}???\n{end}"), format!("{begin}AAAA\n")] {
         for text in [format!("{damaged}{}", authority.pem), format!("{}{damaged}", authority.pem)] {
             let tls = TlsConfig { ca: Some(Source::Text(text)), ..TlsConfig::default() };
@@ -353,7 +355,8 @@ async fn files_of_authorities_are_read_again() {
     let tasks = Tasks::new();
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ca.pem");
-    let (one, two) = (authority("localhost"), authority("localhost"));
+    let one = authority("localhost");
+    let two = authority("localhost");
     fs::write(&path, &one.pem).unwrap();
     let address = serve(&tasks, Some(two.server())).await;
     let url = format!("https://localhost:{}/", address.rsplit(':').next().unwrap());

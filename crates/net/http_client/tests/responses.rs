@@ -24,8 +24,10 @@ impl Server {
         let answers: Arc<[String]> = answers.iter().map(|answer| (*answer).to_owned()).collect();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());
-        let (tasks, requests) = (Tasks::new(), Arc::new(AtomicUsize::new(0)));
-        let (connections, count) = (tasks.clone(), requests.clone());
+        let tasks = Tasks::new();
+        let requests = Arc::new(AtomicUsize::new(0));
+        let connections = tasks.clone();
+        let count = requests.clone();
         tasks.spawn_until_stopped("server", async move {
             while let Ok((stream, _)) = listener.accept().await {
                 connections.spawn_until_stopped("connection", serve(stream, answers.clone(), count.clone()));

@@ -168,7 +168,8 @@ impl Kubernetes {
 
     fn start<T: Kind>(&self, connection: Arc<Connection>, path: String) -> Running<T> {
         let Environment { clock, rng, tasks, .. } = &self.0.environment;
-        let (store, tasks) = (Arc::new(Store::new()), tasks.child());
+        let store = Arc::new(Store::new());
+        let tasks = tasks.child();
         let reflector =
             Reflector::new(connection, path, store.clone(), clock.clone(), rng.fork(), self.0.failures.clone());
         tasks.spawn_until_stopped("kubernetes watch", reflector.run());

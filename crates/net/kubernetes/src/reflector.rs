@@ -64,7 +64,8 @@ impl<T: Kind> Reflector<T> {
 
     /// Reads all objects, and returns the version from which to watch.
     async fn list(&mut self) -> Result<String, Failure> {
-        let (mut objects, mut undecodable) = (Vec::new(), Vec::new());
+        let mut objects = Vec::new();
+        let mut undecodable = Vec::new();
         let mut next = String::new();
         loop {
             let path = format!("{}&limit={PAGE_LENGTH}&continue={}", self.path, encode(&next));
@@ -85,7 +86,8 @@ impl<T: Kind> Reflector<T> {
     /// Watches from a version, with as many requests as it takes, until the server has forgotten the last known version.
     async fn follow(&mut self, mut version: String) {
         loop {
-            let (started, before) = (self.clock.now(), version.clone());
+            let started = self.clock.now();
+            let before = version.clone();
             let result = self.watch(&mut version).await;
             let was_steady = self.clock.now() - started >= STEADY;
             if was_steady || version != before {
@@ -160,7 +162,9 @@ impl<T: Kind> Reflector<T> {
     async fn fail(&mut self, failure: Failure) {
         self.failures.inc();
         if self.logged.as_ref() != Some(&failure.message) {
-            let (kind, path, error) = (T::PLURAL, &self.path, &failure.message);
+            let kind = T::PLURAL;
+            let path = &self.path;
+            let error = &failure.message;
             tracing::warn!(
                 kind,
                 path,

@@ -97,7 +97,8 @@ const RESERVED: &AsciiSet = &CONTROLS
 pub(crate) fn path<T: Kind>(namespace: Option<&str>, selectors: &Selectors) -> String {
     let group = if T::GROUP.is_empty() { "/api".to_owned() } else { format!("/apis/{}", T::GROUP) };
     let namespace = namespace.map(|name| format!("/namespaces/{}", encode(name))).unwrap_or_default();
-    let (label, field) = (encode(&selectors.label), encode(&selectors.field));
+    let label = encode(&selectors.label);
+    let field = encode(&selectors.field);
     format!("{group}/{}{namespace}/{}?labelSelector={label}&fieldSelector={field}", T::VERSION, T::PLURAL)
 }
 

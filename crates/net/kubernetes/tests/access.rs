@@ -23,7 +23,8 @@ fn kubernetes(service_account: Option<ServiceAccount>) -> Kubernetes {
 }
 
 fn account(server: &FakeKubernetes, directory: &Path) -> ServiceAccount {
-    let (host, port) = (server.address().ip().to_string(), server.address().port().to_string());
+    let host = server.address().ip().to_string();
+    let port = server.address().port().to_string();
     ServiceAccount { host, port, directory: directory.to_owned() }
 }
 

@@ -127,7 +127,8 @@ async fn objects_are_listed_in_pages_and_followed() {
 async fn users_of_the_same_objects_share_a_watch() {
     let process = Process::start().await;
     process.server.put(WIDGETS, widget("a", "one", 1));
-    let (first, second) = (process.watch_all(), process.watch_all());
+    let first = process.watch_all();
+    let second = process.watch_all();
     let other = process.watch(Some("a"), &Selectors { label: "name in (one, two)".into(), field: String::new() });
     until(&first, |watch| watch.status().is_complete).await;
     until(&other, |watch| watch.status().is_complete).await;
@@ -207,10 +208,13 @@ async fn an_object_that_cannot_be_decoded_is_skipped_alone() {
 #[tokio::test]
 async fn random_faults_lose_no_change() {
     let process = Process::start().await;
-    let (watch, selected) = (process.watch_all(), process.watch(Some("a"), &small()));
-    let (rng, clock) = (Rng::from_seed(7), Clock::system());
+    let watch = process.watch_all();
+    let selected = process.watch(Some("a"), &small());
+    let rng = Rng::from_seed(7);
+    let clock = Clock::system();
     for round in 0..400 {
-        let (namespace, name) = (["a", "b"][rng.below(2) as usize], format!("w{}", rng.below(20)));
+        let namespace = ["a", "b"][rng.below(2) as usize];
+        let name = format!("w{}", rng.below(20));
         match rng.below(100) {
             0 => process.server.forget(),
             1 => {
@@ -226,8 +230,8 @@ async fn random_faults_lose_no_change() {
         }
         clock.sleep(rng.duration(Duration::ZERO, Duration::from_millis(10))).await;
     }
-    let (all, some) =
-        (process.watch(Some("a"), &Selectors::default()), process.watch(Some("b"), &Selectors::default()));
+    let all = process.watch(Some("a"), &Selectors::default());
+    let some = process.watch(Some("b"), &Selectors::default());
     until(&all, |watch| watch.status().is_complete).await;
     until(&some, |watch| watch.status().is_complete).await;
     let expected = [sizes(&all), sizes(&some)].concat();

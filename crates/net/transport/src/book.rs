@@ -167,7 +167,8 @@ fn connect(net: Arc<dyn Net>, address: String) -> Channel {
         .keep_alive_timeout(KEEP_ALIVE)
         .keep_alive_while_idle(true);
     endpoint.connect_with_connector_lazy(tower::service_fn(move |_| {
-        let (net, address) = (net.clone(), address.clone());
+        let net = net.clone();
+        let address = address.clone();
         async move { net.connect(&address).await.map(TokioIo::new) }
     }))
 }

@@ -36,7 +36,8 @@ impl Forbidden {
         if self.0.is_empty() {
             return allowed;
         }
-        let (mut all, mut allowed) = (Vec::new(), allowed.into_iter());
+        let mut all = Vec::new();
+        let mut allowed = allowed.into_iter();
         for (at, reason) in self.0 {
             all.extend(allowed.by_ref().take(at.saturating_sub(all.len())));
             all.push(refusal(reason));

@@ -72,7 +72,8 @@ impl Certified {
                 Err(_) if uri.starts_with(OPTIONAL) => continue,
                 role => role?,
             };
-            let (mut ring, mut tenants) = ("", BTreeSet::new());
+            let mut ring = "";
+            let mut tenants = BTreeSet::new();
             for pair in query.split('&').filter(|pair| !pair.is_empty()) {
                 match pair.split_once('=') {
                     Some(("ring", name)) => ring = name,

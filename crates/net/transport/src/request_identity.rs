@@ -119,7 +119,8 @@ mod tests {
 
     #[test]
     fn requests_for_another_node_or_cluster_are_refused() {
-        let (sender, receiver) = (RequestIdentity::new(), RequestIdentity::new());
+        let sender = RequestIdentity::new();
+        let receiver = RequestIdentity::new();
         send(&sender, None, &receiver).unwrap();
         let refused = send(&sender, Some(NodeId(2)), &receiver).unwrap_err();
         assert!(refused.message().contains("has no node id yet"), "{refused}");

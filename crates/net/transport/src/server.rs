@@ -55,7 +55,8 @@ pub fn serve(listener: Box<dyn Listener>, routes: Routes, identity: RequestIdent
             tracing::error!(%error, "the gRPC server failed");
         }
     });
-    let (clock, stopping) = (clock.clone(), tasks.clone());
+    let clock = clock.clone();
+    let stopping = tasks.clone();
     tasks.spawn("grpc-sever", async move {
         stopping.stopped().await;
         clock.sleep(GRACE).await;

@@ -33,7 +33,8 @@ impl Socket {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
-        let (listener, connections) = (UnixListener::bind(&path)?, tasks.child());
+        let listener = UnixListener::bind(&path)?;
+        let connections = tasks.child();
         fs::set_permissions(&path, Permissions::from_mode(0o600))?;
         let removal = Removal(self.0.join(NAME));
         tasks.spawn_until_stopped("command-socket", async move {
@@ -58,7 +59,8 @@ impl Socket {
 
 /// A path of the socket that is short enough, as long as the returned folder is open.
 fn short_path(folder: &Path) -> io::Result<(PathBuf, File)> {
-    let (path, open) = (folder.join(NAME), File::open(folder)?);
+    let path = folder.join(NAME);
+    let open = File::open(folder)?;
     let is_short = path.as_os_str().len() <= LONGEST_PATH;
     Ok((if is_short { path } else { format!("/proc/self/fd/{}/{NAME}", open.as_raw_fd()).into() }, open))
 }

@@ -89,7 +89,8 @@ impl Loaded {
         if roots.is_empty() {
             return Err(invalid(authority, &"there is no certificate in it"));
         }
-        let (provider, roots) = (Arc::new(rustls::crypto::ring::default_provider()), Arc::new(roots));
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let roots = Arc::new(roots);
         let wrong = |error: rustls::Error| invalid(key, &error);
         let clients = ClientsOfCluster::new(roots.clone(), &provider).map_err(|error| invalid(authority, &error))?;
         let server = ServerConfig::builder_with_provider(provider.clone());

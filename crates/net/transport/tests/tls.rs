@@ -73,11 +73,13 @@ async fn meet(server: &Arc<dyn Net>, client: &Arc<dyn Net>) -> Option<Peer> {
 
 #[tokio::test(start_paused = true)]
 async fn processes_with_and_without_certificates_work_together_unless_tls_is_required() {
-    let (net, authority) = (MemoryNet::default(), Authority::new());
+    let net = MemoryNet::default();
+    let authority = Authority::new();
     let plain: Arc<dyn Net> = Arc::new(net.clone());
     let node = || authority.sign("ringwood:ingester");
     let scraper = || authority.sign("ringwood:scraper?ring=east");
-    let (optional, required) = (with_tls(&net, node(), false), with_tls(&net, node(), true));
+    let optional = with_tls(&net, node(), false);
+    let required = with_tls(&net, node(), true);
     let client = with_tls(&net, scraper(), false);
     let strict = with_tls(&net, scraper(), true);
 
@@ -94,7 +96,8 @@ async fn processes_with_and_without_certificates_work_together_unless_tls_is_req
 
 #[tokio::test(start_paused = true)]
 async fn only_certificates_of_the_authority_with_the_right_role_are_accepted() {
-    let (net, authority) = (MemoryNet::default(), Authority::new());
+    let net = MemoryNet::default();
+    let authority = Authority::new();
     let node = with_tls(&net, authority.sign("ringwood:ingester"), true);
     let scraper = with_tls(&net, authority.sign("ringwood:scraper"), true);
     assert!(meet(&scraper, &node).await.is_none(), "a scraper can't act as an ingester");
@@ -106,7 +109,8 @@ async fn only_certificates_of_the_authority_with_the_right_role_are_accepted() {
 
 #[tokio::test(start_paused = true)]
 async fn a_ruler_is_known_by_its_own_uri_and_by_the_issued_ones() {
-    let (net, authority) = (MemoryNet::default(), Authority::new());
+    let net = MemoryNet::default();
+    let authority = Authority::new();
     let node = with_tls(&net, authority.sign("ringwood:ingester"), true);
     let expected = Certified::from_uris(["ringwood:querier", "ringwood:scraper?ring=_rulers"].into_iter()).unwrap();
     for uris in ["ringwood:ruler", "urn:ringwood:ruler", &Certified::uris(&[Role::Ruler], "", &[]).join(" ")] {

@@ -82,7 +82,8 @@ fn two_hours() -> MemoryStorage {
         for instance in 0..10 {
             for le in ["0.005", "0.01", "0.05", "0.1", "0.25", "0.5", "1", "2.5", "5", "10", "+Inf"] {
                 let name = "http_request_duration_seconds_bucket";
-                let (handler, instance) = (handler.to_string(), instance.to_string());
+                let handler = handler.to_string();
+                let instance = instance.to_string();
                 let labels = [("__name__", name), ("handler", &handler), ("instance", &instance), ("le", le)];
                 storage.add(Labels::from_pairs(labels), counter(handler.len() as i64, TWO_HOURS_MS));
             }

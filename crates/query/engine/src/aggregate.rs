@@ -56,7 +56,8 @@ impl Parameter {
         };
         if let Scalar::Steps(_) = values {
             for value in values.values(grid.len()) {
-                (least, largest) = (min(least, value), max(largest, value));
+                least = min(least, value);
+                largest = max(largest, value);
                 has_nan |= value.is_nan();
             }
         }

@@ -123,7 +123,8 @@ mod tests {
 
     #[test]
     fn min_and_max_prefer_infinities_then_nan() {
-        let (inf, nan) = (f64::INFINITY, f64::NAN);
+        let inf = f64::INFINITY;
+        let nan = f64::NAN;
         assert_eq!((min(1.0, 2.0), max(1.0, 2.0), min(-inf, nan), max(nan, inf)), (1.0, 2.0, -inf, inf));
         assert!(min(inf, nan).is_nan() && max(nan, -inf).is_nan());
     }

@@ -123,8 +123,11 @@ impl Engine {
     async fn try_evaluate(&self, run: &Run, request: &Arc<QueryRequest>) -> Result<(QueryOutput, Instant), QueryError> {
         let executed = run.execute().await?;
         let evaluated = self.clock.now();
-        let (clock, max_samples) = (self.clock.clone(), self.options.max_samples);
-        let (plan, request, meter) = (run.plan.clone(), request.clone(), run.meter.clone());
+        let clock = self.clock.clone();
+        let max_samples = self.options.max_samples;
+        let plan = run.plan.clone();
+        let request = request.clone();
+        let meter = run.meter.clone();
         let mut answer = run.workload.run(move || into_output(executed, &plan, &request, max_samples, &clock)).await?;
         if let Some(meter) = meter {
             (answer.statistics.series_touched, answer.statistics.samples_read) = meter.total();

@@ -227,10 +227,12 @@ impl Ledger {
             }
         }
         let mut outputs = record.tally.vector_sizes();
-        let (mut before, mut peak) = (0, 0);
+        let mut before = 0;
+        let mut peak = 0;
         let steps = inputs.len().max(record.tally.counts().count());
         for step in 0..steps {
-            let (input, output) = (inputs.get(step).copied().unwrap_or_default(), outputs.next().unwrap_or_default());
+            let input = inputs.get(step).copied().unwrap_or_default();
+            let output = outputs.next().unwrap_or_default();
             peak = peak.max(before + input + output);
             before += output;
         }
@@ -275,11 +277,13 @@ fn hand_over(
             outer.new[0] += total(&inner.new);
         }
         Relation::Subquery { reference, range } => {
-            let (queryable, new) = (sums(&inner.queryable), sums(&inner.new));
+            let queryable = sums(&inner.queryable);
+            let new = sums(&inner.new);
             let mut last_to = 0;
             for (step, time) in outer_grid.times().enumerate() {
                 let end = reference.time(time);
-                let (from, to) = (inner_grid.count_until(end.saturating_sub(range)), inner_grid.count_until(end));
+                let from = inner_grid.count_until(end.saturating_sub(range));
+                let to = inner_grid.count_until(end);
                 // Each window contains all of its samples, but reads only those that are in no earlier window.
                 outer.queryable[step] += queryable[to] - queryable[from];
                 let from = if counted == Counted::All { last_to } else { from.clamp(last_to, to) };

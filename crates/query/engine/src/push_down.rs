@@ -100,7 +100,8 @@ fn options(query: &PushDownQuery, features: Features) -> EngineOptions {
 }
 
 fn request(query: &PushDownQuery, budget: Budget) -> QueryRequest {
-    let (start, end) = (query.start_ms, query.end_ms);
+    let start = query.start_ms;
+    let end = query.end_ms;
     let times = match query.step_ms {
         ..=0 => QueryTimes::Instant(start),
         step => QueryTimes::Range { start, end, step },

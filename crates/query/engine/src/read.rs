@@ -111,7 +111,8 @@ impl Reader {
     /// The first and last ms of the samples that are needed for steps between two times.
     pub(crate) fn time_range(&self, reference: Reference, (first, last): (i64, i64)) -> (i64, i64) {
         let (before, after) = self.reach();
-        let (first, last) = (reference.time(first), reference.time(last));
+        let first = reference.time(first);
+        let last = reference.time(last);
         (first.saturating_sub(before).saturating_add(1), last.saturating_add(after))
     }
 

@@ -97,7 +97,8 @@ impl Engine {
     /// # Errors
     /// If a function has an invalid argument.
     pub fn resolve(&self, query: &mut Query, storage: &dyn Queryable) -> Result<Option<Annotation>, QueryError> {
-        (query.reads, query.raw_after_ms) = (Resolution::Raw, None);
+        query.reads = Resolution::Raw;
+        query.raw_after_ms = None;
         if query.request.resolution == Resolution::Raw || storage.aggregated(model::TimeRange::ALL) == Aggregated::No {
             return Ok(None);
         }

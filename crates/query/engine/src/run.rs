@@ -197,7 +197,8 @@ impl Run {
                     running.push(under(*id, self.compute(stage, outputs.take_table(*from), None)));
                 }
                 Source::Join { left, right, .. } => {
-                    let (left, right) = (outputs.take_table(*left), outputs.take_table(*right));
+                    let left = outputs.take_table(*left);
+                    let right = outputs.take_table(*right);
                     running.push(under(*id, self.compute(stage, left, Some(right))));
                 }
                 Source::Vector(_) => running.push(under(*id, self.compute(stage, Charged::default(), None))),

@@ -73,7 +73,8 @@ impl ScalarExpr {
                 values => Scalar::Steps(values.to_vec()),
             },
             Self::Operation(operation, operands) => {
-                let (left, right) = (operands.0.evaluate(grid, results), operands.1.evaluate(grid, results));
+                let left = operands.0.evaluate(grid, results);
+                let right = operands.1.evaluate(grid, results);
                 match (&left, &right) {
                     (Scalar::Constant(left), Scalar::Constant(right)) => {
                         Scalar::Constant(operation.apply(*left, *right))

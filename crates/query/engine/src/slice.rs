@@ -145,7 +145,9 @@ impl SlicedQuery {
         }
         let output = self.engine.output(part, storage).await?;
         let (false, Value::Matrix(matrix)) = (output.depends_on_range, output.value) else { return Ok(None) };
-        let (annotations, statistics, mut charge) = (output.annotations, output.statistics, output.charge);
+        let annotations = output.annotations;
+        let statistics = output.statistics;
+        let mut charge = output.charge;
         let convert = move || SliceResult::new(steps, &matrix, annotations, &statistics);
         let result = self.engine.pool().run_unless(charge.bytes() <= SHORT_BYTES, convert).await;
         charge.resize(result.size_bytes() as u64, || "the result".to_owned())?;

@@ -383,7 +383,8 @@ mod tests {
         for steps in [1, 63, 64, 241, 8191, 8192, 8193, 11_000] {
             let mut tables = [Table::new(), Table::new()];
             for row in 0..100 {
-                let (table, floats) = (&mut tables[row / 60], column(row, steps));
+                let table = &mut tables[row / 60];
+                let floats = column(row, steps);
                 match row % 3 {
                     0 => drop(push(table, &row.to_string(), &floats)),
                     1 => table.push_column(id(&row.to_string()), floats, Vec::new()),

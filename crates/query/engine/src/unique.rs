@@ -104,7 +104,8 @@ impl Seen {
             hasher.write(value.as_bytes());
             hasher.write_u8(0xfe);
         }
-        let (first, last) = (row.first_step(), row.last_step());
+        let first = row.first_step();
+        let last = row.last_step();
         let has_holes = row.present_steps().count() < last + 1 - first;
         let present = has_holes.then(|| {
             let mut words = vec![0u64; last / 64 + 1];
@@ -115,7 +116,8 @@ impl Seen {
     }
 
     fn overlaps(&self, other: &Self) -> bool {
-        let (from, to) = (self.first.max(other.first), self.last.min(other.last));
+        let from = self.first.max(other.first);
+        let to = self.last.min(other.last);
         (from..=to).any(|step| self.has(step) && other.has(step))
     }
 

@@ -165,7 +165,8 @@ impl RowOp {
             Self::Math(function) => map(table, naming, |_, value| function.apply(value)),
             Self::Round(_) => map(table, naming, |step, value| round(value, scalar(0).at(step))),
             Self::Clamp(..) => map(table, naming, |step, value| {
-                let (least, largest) = (scalar(0).at(step), scalar(1).at(step));
+                let least = scalar(0).at(step);
+                let largest = scalar(1).at(step);
                 if largest < least { ABSENT } else { max(least, min(largest, value)) }
             }),
             Self::Date(part) => map(table, naming, |_, value| part.of_seconds(value)),

@@ -56,9 +56,14 @@ impl Queryable for Storage {
 
 /// Counters with resets, start timestamps, gaps, staleness markers and NaN, some of which become histograms for a while.
 fn irregular(aggregated: Aggregated) -> Arc<Storage> {
-    let (rng, mut storage) = (Rng::from_seed(1), MemoryStorage::default());
+    let rng = Rng::from_seed(1);
+    let mut storage = MemoryStorage::default();
     for number in 0..12 {
-        let (mut samples, mut time_ms, mut value, mut start_ms, mut is_histogram) = (Samples::new(), 0, 0.0, 0, false);
+        let mut samples = Samples::new();
+        let mut time_ms = 0;
+        let mut value = 0.0;
+        let mut start_ms = 0;
+        let mut is_histogram = false;
         while time_ms < HOURS * HOUR_MS {
             time_ms += if rng.below(40) == 0 { 5 * HOUR_MS / 2 } else { [240_000, 1_800_000, 77_777][number % 3] };
             is_histogram ^= number >= 9 && rng.below(30) == 0;
@@ -86,7 +91,8 @@ fn irregular(aggregated: Aggregated) -> Arc<Storage> {
 
 /// A counter that rises by one each second.
 fn steady(aggregated: Aggregated) -> Arc<Storage> {
-    let (mut storage, float_times) = (MemoryStorage::default(), Vec::from_iter((0..HOURS * 60).map(|at| at * 60_000)));
+    let mut storage = MemoryStorage::default();
+    let float_times = Vec::from_iter((0..HOURS * 60).map(|at| at * 60_000));
     let floats = float_times.iter().map(|time| *time as f64 / 1000.0).collect();
     storage.add(Labels::from_pairs([("__name__", "x_total")]), Samples { float_times, floats, ..Samples::new() });
     Arc::new(Storage(storage, aggregated, Mutex::default()))
@@ -129,7 +135,8 @@ async fn whole_hours_give_the_results_of_raw_samples() {
             let (raw, _) = run(&storage, Resolution::Raw, request.clone()).await;
             let (hourly, is_hourly) = run(&storage, Resolution::Exact, request).await;
             assert!(is_hourly && !is_approximate(&hourly), "{text}");
-            let (raw, hourly) = (points(&raw), points(&hourly));
+            let raw = points(&raw);
+            let hourly = points(&hourly);
             assert!(raw.len() > 100 && raw.keys().eq(hourly.keys()), "{text}");
             for ((key, raw), hourly) in raw.iter().zip(hourly.values()) {
                 let is_equal = (raw - hourly).abs() <= 1e-12 * raw.abs() || raw.is_nan() && hourly.is_nan();

@@ -19,7 +19,8 @@ fn storage() -> MemoryStorage {
         let mut samples = Samples::new();
         samples.float_times = (0..240).map(|at| at * 15_000).collect();
         samples.floats = (0..240).map(|at| f64::from(at * (series % 7)) + 0.1).collect();
-        let (job, instance) = ((series % 10).to_string(), series.to_string());
+        let job = (series % 10).to_string();
+        let instance = series.to_string();
         storage.add(Labels::from_pairs([("__name__", "x_total"), ("job", &job), ("instance", &instance)]), samples);
     }
     storage

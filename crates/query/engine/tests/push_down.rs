@@ -68,7 +68,8 @@ impl Queryable for Parts {
             let Some(counted) = &self.counted else { return Ok(None) };
             counted.fetch_add(1, Ordering::Relaxed);
             let by: Vec<&str> = request.by.iter().map(String::as_str).collect();
-            let (mut all, mut samples) = (CountPart::default(), Samples::new());
+            let mut all = CountPart::default();
+            let mut samples = Samples::new();
             for part in &self.parts {
                 for series in part.select(request.select.clone(), &budget).await?.try_concat().await? {
                     series.read(request.select.range, &mut samples)?;
@@ -229,7 +230,8 @@ fn floats(value: &Value) -> Vec<Row> {
 
 #[track_caller]
 fn assert_same(pushed: &Value, whole: &Value) {
-    let (pushed, whole) = (floats(pushed), floats(whole));
+    let pushed = floats(pushed);
+    let whole = floats(whole);
     assert_eq!(pushed.len(), whole.len());
     for (one, other) in pushed.iter().zip(&whole) {
         assert_eq!((&one.0, one.2, one.1.len()), (&other.0, other.2, other.1.len()));
@@ -266,7 +268,8 @@ fn check(all: &[Made], query: &str, delayed: bool, instant: bool) -> bool {
             (Ok(pushed), Ok(whole)) => {
                 assert_same(&pushed.value, &whole.value);
                 assert_eq!(pushed.annotations, whole.annotations);
-                let (pushed, whole) = (&pushed.statistics, &whole.statistics);
+                let pushed = &pushed.statistics;
+                let whole = &whole.statistics;
                 assert_eq!(pushed.queryable_samples_by_step, whole.queryable_samples_by_step);
                 assert_eq!(pushed.samples_read_by_step, whole.samples_read_by_step);
                 assert!(pushed.peak_samples >= whole.peak_samples);

@@ -72,7 +72,8 @@ impl Dividing {
         if let Some(partials) = self.storage.push_down(asked.clone(), &budget).await? {
             return Ok(Some(partials));
         }
-        let (matchers, members) = (asked.select.matchers.clone(), self.sharing.members());
+        let matchers = asked.select.matchers.clone();
+        let members = self.sharing.members();
         let Some(division) = self.division(asked.select, &members, &budget).await? else { return Ok(None) };
         // A querier gets the same range of a selector from every other one, so that it has those pages in its cache.
         let selector = matchers.iter().fold(0, |seed, matcher| xxh3_64_with_seed(matcher.value().as_bytes(), seed));
@@ -101,10 +102,13 @@ impl Dividing {
 impl Divided<'_> {
     /// The aggregates of all ranges in their order, with their charge. `None` as soon as one has none, which cancels the others.
     async fn run(&self) -> Result<Option<(Vec<RangeAggregate>, Charge)>, QueryError> {
-        let (budget, count) = (&self.request.budget, self.division.ranges.len());
+        let budget = &self.request.budget;
+        let count = self.division.ranges.len();
         let obtain = |number| async move { self.obtain(number).await.map(|obtained| (number, obtained)) };
         let mut running: FuturesUnordered<_> = (0..count).map(obtain).collect();
-        let (mut all, mut charge, mut shared) = (Vec::with_capacity(count), budget.charge(0, String::new)?, 0);
+        let mut all = Vec::with_capacity(count);
+        let mut charge = budget.charge(0, String::new)?;
+        let mut shared = 0;
         while let Some((number, obtained)) = running.try_next().await? {
             let Some((aggregate, member)) = obtained else { return Ok(None) };
             charge.grow(aggregate.partial.size_bytes() as u64, || "groups".to_owned())?;
@@ -118,8 +122,10 @@ impl Divided<'_> {
 
     /// The aggregate of a range, and the position of the member that has evaluated it: its own, or else one of the next.
     async fn obtain(&self, number: usize) -> Result<Option<(RangeAggregate, usize)>, QueryError> {
-        let (Dividing { frontend, sharing, storage, .. }, budget) = (self.dividing, &self.request.budget);
-        let (keys, tenant) = (&self.division.ranges[number], &self.division.tenant);
+        let Dividing { frontend, sharing, storage, .. } = self.dividing;
+        let budget = &self.request.budget;
+        let keys = &self.division.ranges[number];
+        let tenant = &self.division.tenant;
         let asked =
             SliceRequest::for_keys(frontend.engine.options(), &self.request, (self.stage, keys), &self.division);
         // The ranking has this process, which ends the cycle.

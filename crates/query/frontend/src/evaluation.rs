@@ -65,7 +65,9 @@ impl Evaluation<'_> {
     ) -> Result<Option<QueryResult>, QueryError> {
         let mut merge = self.query.start_merge()?;
         let (members, mut lanes) = self.lanes(slices, pace);
-        let (members, counted, mut running) = (members.as_slice(), Trace::default(), FuturesUnordered::new());
+        let members = members.as_slice();
+        let counted = Trace::default();
+        let mut running = FuturesUnordered::new();
         loop {
             for (at, lane) in lanes.iter_mut().enumerate() {
                 let most = if at == 0 { usize::MAX } else { MAX_REQUESTS };

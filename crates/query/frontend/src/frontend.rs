@@ -111,7 +111,8 @@ impl Frontend {
             }
             Err(error) => return Err(error),
         };
-        let (query_preparation, total) = (prepared - started, self.clock.now() - started);
+        let query_preparation = prepared - started;
+        let total = self.clock.now() - started;
         let inner_eval = total.saturating_sub(query_preparation);
         result.statistics.timings =
             Timings { query_preparation, inner_eval, eval_total: total, exec_total: total, ..Timings::default() };

@@ -61,7 +61,8 @@ struct InRange {
 impl Queryable for InRange {
     fn select(&self, mut select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
         select.hints.keys = self.keys.clone();
-        let (selecting, keys) = (self.storage.select(select, budget), self.keys.clone());
+        let selecting = self.storage.select(select, budget);
+        let keys = self.keys.clone();
         let has_names_first = self.has_names_first.clone();
         let restrict = move |mut batch: Vec<Series>| {
             // The range is only a hint, and shards of 0.2.0 return all their series.

@@ -59,7 +59,8 @@ mod tests {
     fn owners(tenant: &str, names: &[&str]) -> BTreeMap<i64, String> {
         let slice = |day| first_slice(Steps { first_ms: day * DAY, step_ms: DAY / 24, count: 24 }, DAY as u64, true);
         let member = |name: &&str| Member { name: (*name).to_owned(), address: String::new() };
-        let (slices, members): (Vec<_>, Vec<_>) = ((0..30).map(slice).collect(), names.iter().map(member).collect());
+        let slices: Vec<_> = (0..30).map(slice).collect();
+        let members: Vec<_> = names.iter().map(member).collect();
         let lanes = lanes(&slices, &TenantId::new(tenant).unwrap(), &members).into_iter().zip(names);
         lanes
             .flat_map(|(lane, name)| lane.waiting.into_iter().map(|it| (it.steps.first_ms, (*name).to_owned())))

@@ -79,7 +79,8 @@ impl Sharing {
     pub(crate) fn members(&self) -> Vec<Member> {
         let now = self.clock.now();
         self.paused.lock().retain(|_, until| *until > now);
-        let (members, mut turns) = (self.queriers.members(), self.turns.lock());
+        let members = self.queriers.members();
+        let mut turns = self.turns.lock();
         if turns.members != members {
             *turns = Turns { members: members.clone(), permits: BTreeMap::new() };
         }

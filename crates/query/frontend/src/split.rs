@@ -73,7 +73,8 @@ fn are_history(reads: &[TimeRange], history_end_ms: i64) -> bool {
 
 /// The number of first steps that read only the history.
 fn count_in_history(query: &SlicedQuery, end_ms: i64) -> Result<usize, QueryError> {
-    let (mut least, mut most) = (0, query.steps().count);
+    let mut least = 0;
+    let mut most = query.steps().count;
     while least < most {
         let count = (least + most).div_ceil(2);
         if are_history(&query.reads(query.steps().part(0..count))?, end_ms) {
@@ -96,9 +97,11 @@ fn add_slices(slices: &mut Vec<Slice>, steps: Steps, period_ms: u64, is_history:
 
 /// The slice with those of some steps that are in the period of the first one.
 pub(crate) fn first_slice(steps: Steps, period_ms: u64, is_history: bool) -> Slice {
-    let (length_ms, step_ms) = (period_ms as i64, steps.step_ms);
+    let length_ms = period_ms as i64;
+    let step_ms = steps.step_ms;
     let since_start = steps.first_ms.rem_euclid(length_ms);
-    let (earlier, rest) = (since_start / step_ms, (length_ms - 1 - since_start) / step_ms + 1);
+    let earlier = since_start / step_ms;
+    let rest = (length_ms - 1 - since_start) / step_ms + 1;
     let period = Steps { first_ms: steps.first_ms - earlier * step_ms, step_ms, count: (earlier + rest) as usize };
     Slice { steps: steps.part(0..steps.count.min(rest as usize)), period, period_ms, is_history }
 }

@@ -50,7 +50,8 @@ impl Authorizer {
             }
             _ => spec["nonResourceAttributes"] = json!({"verb": "get", "path": path}),
         }
-        let (key, now) = (spec.to_string(), self.clock.now());
+        let key = spec.to_string();
+        let now = self.clock.now();
         let known = self.decisions.lock().get(&key).copied().filter(|(_, expiry)| now < *expiry);
         let is_allowed = match known {
             Some((is_allowed, _)) => is_allowed,

@@ -41,8 +41,10 @@ pub(crate) struct CustomMetric {
 
 /// Reads the rules and lists the metrics again and again. What fails leaves the last result in place.
 pub(crate) async fn keep(service: Arc<Service>) {
-    let (config, clock) = (&service.config, &service.clock);
-    let (mut resources, mut next_discovery) = (Vec::new(), clock.now());
+    let config = &service.config;
+    let clock = &service.clock;
+    let mut resources = Vec::new();
+    let mut next_discovery = clock.now();
     loop {
         match Rules::load(config) {
             Ok(rules) => *service.rules.lock() = Arc::new(rules),

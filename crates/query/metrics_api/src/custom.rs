@@ -64,7 +64,8 @@ pub(crate) async fn values(service: &Service, request: &ValuesRequest) -> Result
         return Err(Status::not_found(format!("the metric {metric_name} has no value for {} {name}", resource.kind)));
     }
 
-    let (timestamp, mut items) = (service.timestamp(), Vec::new());
+    let timestamp = service.timestamp();
+    let mut items = Vec::new();
     for (labels, value) in found {
         let object = json!({
             "apiVersion": resource.api_version, "kind": resource.kind, "namespace": namespace, "name": labels.value(label),

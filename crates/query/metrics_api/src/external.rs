@@ -23,7 +23,8 @@ pub(crate) async fn values(service: &Service, request: &ValuesRequest) -> Result
     if request.namespace.is_empty() || !request.name.is_empty() {
         return Err(Status::not_found("the path must end with namespaces/NAMESPACE/METRIC"));
     }
-    let (name, catalog) = (&request.resource, service.catalog()?);
+    let name = &request.resource;
+    let catalog = service.catalog()?;
     // Autoscalers send the name in lower case.
     let similar = || catalog.external.iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, it)| it);
     let Some(metric) = catalog.external.get(name).or_else(similar) else {
@@ -32,7 +33,8 @@ pub(crate) async fn values(service: &Service, request: &ValuesRequest) -> Result
     let mut conditions = selector::parse(request.parameter("labelSelector"))?;
     conditions.extend(metric.rule.in_namespace(&request.namespace)?);
     let arguments = Arguments { series: &metric.series, conditions: &conditions, group_by: &[] };
-    let (timestamp, mut items) = (service.timestamp(), Vec::new());
+    let timestamp = service.timestamp();
+    let mut items = Vec::new();
     for (labels, value) in service.source.evaluate(&metric.rule.query, &arguments).await? {
         let labels: BTreeMap<&str, &str> = labels.iter().collect();
         items.push(

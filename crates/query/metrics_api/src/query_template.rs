@@ -87,7 +87,9 @@ fn with_braces(mut text: &str) -> String {
 
 /// Where the first `>>` is that is neither in a string nor in a comment.
 fn action_length(action: &str) -> Option<usize> {
-    let (bytes, mut at, mut quote) = (action.as_bytes(), 0, None);
+    let bytes = action.as_bytes();
+    let mut at = 0;
+    let mut quote = None;
     loop {
         match (quote, bytes.get(at..)?) {
             (_, []) => return None,

@@ -126,7 +126,8 @@ impl Rules {
             yaml::from_text::<File>(text).map_err(mistakes)
         };
         let window = model::format_duration(window.as_millis() as i64);
-        let (defaults, own) = (read(&include_str!("defaults.yaml").replace("WINDOW", &window))?, read(text)?);
+        let defaults = read(&include_str!("defaults.yaml").replace("WINDOW", &window))?;
+        let own = read(text)?;
         let section = |key: &str, defaults: &[RuleText], own: &[RuleText], is_external| {
             let defaults = defaults.iter().enumerate().map(|(at, rule)| (format!("default {key}[{at}]"), rule));
             let own = own.iter().enumerate().map(|(at, rule)| (format!("{key}[{at}]"), rule));

@@ -57,7 +57,8 @@ pub(crate) fn check_certificate(config: &Config) -> Result<(), String> {
 }
 
 fn tls(config: &Config, verifier: Arc<dyn ClientCertVerifier>) -> Result<ServerConfig, String> {
-    let (certificate_file, key_file) = (config.certificate.display(), config.key.display());
+    let certificate_file = config.certificate.display();
+    let key_file = config.key.display();
     let chain = CertificateDer::pem_file_iter(&config.certificate).and_then(Iterator::collect);
     let chain = chain.map_err(|error| format!("read {certificate_file}: {error}"))?;
     let key = PrivateKeyDer::from_pem_file(&config.key).map_err(|error| format!("read {key_file}: {error}"))?;

@@ -32,7 +32,8 @@ pub(crate) struct Service {
 
 impl Service {
     pub(crate) fn new(config: Config, rules: Rules, environment: &Environment) -> Result<Self, ConnectError> {
-        let (requests, clock) = (environment.kubernetes.requests(&config.server)?, environment.clock.clone());
+        let requests = environment.kubernetes.requests(&config.server)?;
+        let clock = environment.clock.clone();
         Ok(Self {
             rules: Mutex::new(Arc::new(rules)),
             catalog: Mutex::default(),

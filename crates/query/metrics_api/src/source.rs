@@ -97,7 +97,8 @@ impl Source {
         arguments: &Arguments<'_>,
         names: &[String],
     ) -> Result<Vec<(Labels, f64)>, Status> {
-        let (label, mut all) = (arguments.group_by[0], Vec::new());
+        let label = arguments.group_by[0];
+        let mut all = Vec::new();
         for names in names.chunks(OBJECTS_PER_QUERY) {
             let conditions = [arguments.conditions, &[Condition::one_of(label, names)]].concat();
             let found = self.evaluate(template, &Arguments { conditions: &conditions, ..*arguments }).await?;

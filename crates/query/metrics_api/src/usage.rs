@@ -41,10 +41,12 @@ pub(crate) async fn values(service: &Service, request: &ValuesRequest) -> Result
         by_namespace.entry(object.namespace.clone()).or_default().push(object);
     }
 
-    let (rules, kind) = (service.rules.lock().clone(), format!("{}Metrics", resource.kind));
+    let rules = service.rules.lock().clone();
+    let kind = format!("{}Metrics", resource.kind);
     let UsageRules { cpu, memory, window } = &rules.usage;
     let window = go_compat::format_nanoseconds(i64::try_from(window.as_nanos()).unwrap_or(i64::MAX));
-    let (timestamp, mut items) = (service.timestamp(), Vec::new());
+    let timestamp = service.timestamp();
+    let mut items = Vec::new();
     for (namespace, objects) in by_namespace {
         let names: Vec<String> = objects.iter().map(|object| object.name.clone()).collect();
         let (cpu, memory) =

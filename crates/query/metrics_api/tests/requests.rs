@@ -106,7 +106,8 @@ struct Cluster {
 
 impl Cluster {
     async fn start(rules: &str) -> Self {
-        let (server, reviews) = (FakeKubernetes::start().await.unwrap(), Arc::new(Mutex::new(Vec::new())));
+        let server = FakeKubernetes::start().await.unwrap();
+        let reviews = Arc::new(Mutex::new(Vec::new()));
         let resource = |name, kind, namespaced| json!({"name": name, "kind": kind, "namespaced": namespaced});
         let core = [resource("namespaces", "Namespace", false), resource("pods", "Pod", true)];
         server.answer("/api/v1", move |_| json!({"resources": core}));
@@ -126,7 +127,8 @@ impl Cluster {
         }
         server.put("/api/v1/nodes", json!({"metadata": {"name": "n1"}}));
 
-        let (folder, own) = (tempfile::tempdir().unwrap(), rcgen::generate_simple_self_signed(["api".into()]).unwrap());
+        let folder = tempfile::tempdir().unwrap();
+        let own = rcgen::generate_simple_self_signed(["api".into()]).unwrap();
         let file = |name, text: &str| {
             std::fs::write(folder.path().join(name), text).unwrap();
             folder.path().join(name)
@@ -142,7 +144,9 @@ impl Cluster {
             query_memory: "64MiB".parse().unwrap(),
             server: ApiServer::Url { url: server.url(), client: Box::default() },
         };
-        let (clock, tasks, registry) = (Clock::system(), Tasks::new(), Registry::new());
+        let clock = Clock::system();
+        let tasks = Tasks::new();
+        let registry = Registry::new();
         let shared = kubernetes::Environment {
             clock: clock.clone(),
             rng: Rng::from_entropy(),
@@ -157,7 +161,8 @@ impl Cluster {
             tasks,
         };
         let listener = TcpNet.listen("127.0.0.1:0").await.unwrap();
-        let (address, certificate) = (listener.address().unwrap(), own.cert.der().clone());
+        let address = listener.address().unwrap();
+        let certificate = own.cert.der().clone();
         metrics_api::start(config, listener, &environment, &registry).unwrap();
         let cluster = Self { server, authority: authority(), address, certificate, reviews, folder };
         cluster.publish_authority();
@@ -307,7 +312,8 @@ async fn a_custom_metric_never_has_the_series_of_another_namespace() {
 async fn only_the_api_server_is_believed_and_it_decides_what_a_user_may_read() {
     let mut cluster = Cluster::start("").await;
     let path = format!("{CUSTOM}/namespaces/shop/pods/web-1/orders");
-    let (proxy, other_name) = (identity(&cluster.authority, "front-proxy"), identity(&cluster.authority, "other"));
+    let proxy = identity(&cluster.authority, "front-proxy");
+    let other_name = identity(&cluster.authority, "other");
     let administrator = "X-Remote-User: admin\r\nX-Remote-Group: system:masters\r\n";
     let guest =
         "X-Remote-User: guest\r\nX-Remote-Group: a\r\nX-Remote-Group: b\r\nX-Remote-Extra-Acme.com%2fTeam: x\r\n";

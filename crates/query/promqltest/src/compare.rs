@@ -159,7 +159,8 @@ fn is_almost(a: f64, b: f64) -> bool {
     if (a.is_nan() && b.is_nan()) || a == b {
         return true;
     }
-    let (difference, sum) = ((a - b).abs(), a.abs() + b.abs());
+    let difference = (a - b).abs();
+    let sum = a.abs() + b.abs();
     if a == 0.0 || b == 0.0 || sum < f64::MIN_POSITIVE {
         return difference < EPSILON * f64::MIN_POSITIVE;
     }
@@ -167,7 +168,8 @@ fn is_almost(a: f64, b: f64) -> bool {
 }
 
 fn is_almost_histogram(expected: &Histogram, actual: &Histogram) -> bool {
-    let (mut a, mut b) = (expected.clone(), actual.clone());
+    let mut a = expected.clone();
+    let mut b = actual.clone();
     a.compact(0);
     b.compact(0);
     let are_almost = |a: &[f64], b: &[f64]| a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_almost(*a, *b));

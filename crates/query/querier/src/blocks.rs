@@ -104,8 +104,8 @@ pub(crate) struct Blocks {
 impl Blocks {
     pub(crate) fn new(bucket: Bucket, limits: CacheLimits, clock: Clock, registry: &Registry) -> Self {
         let page_bytes = if bucket.is_folder() { 0 } else { limits.page_bytes };
-        let (pages, open) =
-            (PageCache::new(page_bytes, registry), Arc::new(Mutex::new(Cache::new(limits.index_bytes))));
+        let pages = PageCache::new(page_bytes, registry);
+        let open = Arc::new(Mutex::new(Cache::new(limits.index_bytes)));
         Self { bucket: bucket.with_deadline(DEADLINE), pages, open, clock }
     }
 
@@ -144,7 +144,8 @@ impl Blocks {
         let timer = Timer::of_block(&self.clock, budget, &reader);
         let rest = timer.wait(listed.select(reader.beside(count), select, budget)).await;
         let index_bytes = self.keep(listed.id(), reader);
-        let (mut rest, mut ahead) = (timer.stream(rest?), ReadAhead::new(budget)?);
+        let mut rest = timer.stream(rest?);
+        let mut ahead = ReadAhead::new(budget)?;
         while let Some(batch) = rest.try_next().await? {
             ahead.add(batch, count)?;
             if ahead.charge.bytes() > READ_AHEAD_BYTES.min(index_bytes as u64) {
@@ -175,8 +176,8 @@ impl Blocks {
             self.keep(blocks[at].id(), reader);
             texts
         };
-        let (mut found, mut charges) =
-            (stream::iter(0..blocks.len()).map(read).buffer_unordered(CONCURRENCY), Vec::new());
+        let mut found = stream::iter(0..blocks.len()).map(read).buffer_unordered(CONCURRENCY);
+        let mut charges = Vec::new();
         while let Some(more) = found.try_next().await? {
             charges.push(query.charge(budget, &more)?);
             texts.push(more);

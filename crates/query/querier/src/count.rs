@@ -27,11 +27,13 @@ pub(crate) async fn count(
     request: &CountRequest,
     state_version: u64,
 ) -> Option<(CountParts, u64)> {
-    let (budget, count) = (&selections.first()?.budget, Some(wire::CountQuery { by: request.by.to_vec() }));
+    let budget = &selections.first()?.budget;
+    let count = Some(wire::CountQuery { by: request.by.to_vec() });
     let request_of = |any: &ShardSelection| wire::SelectRequest { count: count.clone(), ..any.to_wire(None) };
     let (responses, last_move) = if_exact(ask_nodes(shards, selections, request_of).await, selections, state_version)?;
     let reading = responses.into_iter().map(|frames| async { read(shards, frames, budget).await.ok_or(()) });
-    let (mut parts, mut charge) = (Vec::new(), budget.charge(0, String::new).ok()?);
+    let mut parts = Vec::new();
+    let mut charge = budget.charge(0, String::new).ok()?;
     for (of_node, own) in try_join_all(reading.collect::<Vec<_>>()).await.ok()? {
         let bytes = own.bytes();
         drop(own);
@@ -61,7 +63,8 @@ pub(crate) fn if_exact(
 
 /// The parts in the response of a node. `None` if it declines or fails, or they exceed the budget.
 async fn read(shards: &Shards, mut frames: Frames, budget: &Budget) -> Option<(BTreeMap<ShardId, CountPart>, Charge)> {
-    let (mut parts, mut charge) = (BTreeMap::<ShardId, CountPart>::new(), budget.charge(0, String::new).ok()?);
+    let mut parts = BTreeMap::<ShardId, CountPart>::new();
+    let mut charge = budget.charge(0, String::new).ok()?;
     loop {
         match frames.next_with_shard(&shards.clock).await.ok()? {
             (_, Frame::End(_)) => return Some((parts, charge)),

@@ -69,7 +69,8 @@ impl Mask {
             return Ok(Some(series));
         }
         series.delete(&deleted, range)?;
-        let (mut hours, mut samples) = (Vec::new(), Samples::new());
+        let mut hours = Vec::new();
+        let mut samples = Samples::new();
         match series.chunks.iter().any(|chunk| matches!(chunk, Chunk::Hourly(_))) {
             true => series.read_hours(Hour::around(range), &mut hours, &mut samples)?,
             false => series.read(range, &mut samples)?,
@@ -167,7 +168,8 @@ impl Mask {
         range: TimeRange,
         budget: &Budget,
     ) -> Result<(BTreeSet<Labels>, Charge), QueryError> {
-        let (mut found, mut charge) = (BTreeSet::new(), budget.charge(0, String::new)?);
+        let mut found = BTreeSet::new();
+        let mut charge = budget.charge(0, String::new)?;
         for (deleted, selector) in self.selectors(matchers) {
             let sides =
                 [TimeRange::new(Timestamp::MIN, deleted.start()), TimeRange::new(deleted.end(), Timestamp::MAX)];

@@ -39,7 +39,8 @@ impl Querier {
         dropped: &Dropped,
         budget: Budget,
     ) -> Result<Option<Division>, QueryError> {
-        let (matchers, range) = (&request.select.matchers, request.select.range.intersection(dropped.range()));
+        let matchers = &request.select.matchers;
+        let range = request.select.range.intersection(dropped.range());
         if range.is_empty() {
             return Ok(None);
         }

@@ -61,7 +61,8 @@ impl Querier {
     /// # Errors
     /// If a manifest can't be read.
     pub async fn deletions(&self, tenants: Option<&[TenantId]>) -> Result<Vec<(Arc<Deletion>, Progress)>, QueryError> {
-        let (state, mut found) = (self.state()?, Vec::new());
+        let state = self.state()?;
+        let mut found = Vec::new();
         let mut shipped_before: BTreeMap<&TenantId, Option<i64>> = BTreeMap::new();
         for deletion in state.lifecycle.deletions.iter().filter(|it| tenants.is_none_or(|all| all.contains(&it.tenant)))
         {

@@ -33,7 +33,8 @@ pub(crate) async fn count_pairs(
 ) -> Option<(PairCounts, u64)> {
     let budget = &selections.first()?.budget;
     let (responses, last_move) = ask(shards, selections, &[], state_version).await?;
-    let (mut counts, mut identities) = (PairCounts::new(budget).ok()?, Identities::new());
+    let mut counts = PairCounts::new(budget).ok()?;
+    let mut identities = Identities::new();
     let mut charge = budget.charge(0, String::new).ok()?;
     for frames in responses {
         let add = |shard, pairs: &[wire::PairCount], series: Vec<u64>| {
@@ -55,7 +56,8 @@ pub(crate) async fn count_pairs(
     });
     let mut responses = stream::iter(asking.collect::<Vec<_>>()).buffered(CONCURRENCY);
     while let Some(response) = responses.next().await {
-        let ((frames, asked), mut found) = (response?, 0);
+        let (frames, asked) = response?;
+        let mut found = 0;
         let subtract = |_, pairs: &[wire::PairCount], series: Vec<u64>| {
             found += series.len();
             pairs.iter().try_for_each(|it| counts.subtract(&it.name, &it.value, it.series_count))

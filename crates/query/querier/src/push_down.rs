@@ -43,7 +43,8 @@ pub(crate) async fn push_down(
     };
     match aggregation.of_all(&selections).await {
         Ok(all) => {
-            let (mut parts, mut charge) = (Vec::new(), first.budget.charge(0, String::new)?);
+            let mut parts = Vec::new();
+            let mut charge = first.budget.charge(0, String::new)?;
             for (partial, own) in all.into_values().flatten() {
                 // A single charge for all shards.
                 let bytes = own.bytes();

@@ -73,7 +73,8 @@ impl Reading<'_> {
         // A file has the labels of all its series, whenever these have their samples.
         let is_coarse = self.querier.aggregated(self.tenant, query.range) == Aggregated::Only;
         let margin_ms = if is_coarse { PERIOD_DAYS * DAY_MS } else { DAY_MS };
-        let (start_ms, end_ms) = (query.range.start().as_ms(), query.range.end().as_ms());
+        let start_ms = query.range.start().as_ms();
+        let end_ms = query.range.end().as_ms();
         let coarse =
             TimeRange::new(Timestamp(start_ms.saturating_sub(margin_ms)), Timestamp(end_ms.saturating_add(margin_ms)));
         let mut asked = query.clone();

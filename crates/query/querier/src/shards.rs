@@ -123,7 +123,8 @@ impl Shards {
 
     /// Groups shards by the node to ask first, with as few nodes as the consistency and the zone allow.
     pub(crate) fn by_node(&self, shards: &[ShardId], consistency: Consistency) -> BTreeMap<NodeId, Vec<ShardId>> {
-        let (state, mut grouped) = (self.client.state(), BTreeMap::<NodeId, Vec<ShardId>>::new());
+        let state = self.client.state();
+        let mut grouped = BTreeMap::<NodeId, Vec<ShardId>>::new();
         for shard in shards {
             let candidates = self.candidates(&state, *shard, consistency);
             let Some(first) = candidates.first() else { continue };

@@ -112,7 +112,9 @@ impl Querier {
 
     pub(crate) fn plain_storage(&self, tenant: &TenantId, consistency: Consistency) -> Storage {
         let locations = MetricLocations::new(BTreeSet::new());
-        let (querier, tenant, dropped) = (self.clone(), tenant.clone(), Dropped::default());
+        let querier = self.clone();
+        let tenant = tenant.clone();
+        let dropped = Dropped::default();
         Storage { querier, tenant, consistency, locations, local: None, dropped }
     }
 
@@ -252,12 +254,14 @@ impl Storage {
         let Some(replicas) = local else {
             return self.ask_shards(asked, select, budget).boxed().await;
         };
-        let (mut all_held, mut streams) = (Vec::with_capacity(replicas.len()), Vec::new());
+        let mut all_held = Vec::with_capacity(replicas.len());
+        let mut streams = Vec::new();
         for (shard, replica) in replicas.iter() {
             let timer = Timer::new(&self.querier.shards.clock, budget, Source::Shard(*shard));
             let LocalSelection { held_from_ms, catalog_version, series } =
                 timer.wait(replica.select(&self.tenant, select)).await;
-            let (deletions_version, last_move) = (replica.deletions_version(), replica.last_move());
+            let deletions_version = replica.deletions_version();
+            let last_move = replica.last_move();
             let held = Held { from_ms: held_from_ms, catalog_version, oldest_ms: None, deletions_version, last_move };
             all_held.push((*shard, held));
             streams.extend(series.map(|series| {
@@ -270,7 +274,8 @@ impl Storage {
 
     async fn ask_shards(&self, asked: Asked, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
         let (mut selections, mut held) = self.selections(asked, select, budget).await?;
-        let (shards, mut streams) = (&self.querier.shards, Vec::new());
+        let shards = &self.querier.shards;
+        let mut streams = Vec::new();
         for response in ask_nodes(shards, &selections, |any| any.to_wire(None)).await {
             let answered = selections.extract_if(.., |selection| response.headers.contains_key(&selection.shard));
             let Some(any) = answered.last() else { continue };
@@ -326,7 +331,9 @@ impl Storage {
         if !self.only_in_shards(&request.select)?.is_some_and(knows_deletions) {
             return Ok(None);
         }
-        let (mut parts, mut charge, mut last_move) = (Vec::new(), budget.charge(0, String::new)?, 0);
+        let mut parts = Vec::new();
+        let mut charge = budget.charge(0, String::new)?;
+        let mut last_move = 0;
         for (_, replica) in replicas.iter() {
             let Some(part) = replica.count(&self.tenant, request).await else { return Ok(None) };
             // The parts are copied when they are merged. Series that are streamed may need less memory.

@@ -97,7 +97,8 @@ impl Querier {
 
     /// The former shards of a tenant, if they are to be asked now.
     fn begin_check(&self, state: &ClusterState, tenant: &TenantId, placement: &Placement) -> Option<Vec<ShardId>> {
-        let (now, mut all) = (self.shards.clock.now(), self.tenant_shards.0.lock());
+        let now = self.shards.clock.now();
+        let mut all = self.tenant_shards.0.lock();
         let map = state.shard_map.as_ref()?;
         match all.get_mut(tenant).filter(|known| known.placement == *placement) {
             Some(known) if known.former.is_empty() || now < known.checked_at + CHECK_INTERVAL => return None,

@@ -5,7 +5,8 @@ use series::Select;
 
 /// The request for the series of one selector.
 pub(crate) fn request_for(Select { matchers, range, hints }: &Select) -> ReadRequest {
-    let (start_ms, end_ms) = (range.start().as_ms(), range.end().as_ms().saturating_sub(1));
+    let start_ms = range.start().as_ms();
+    let end_ms = range.end().as_ms().saturating_sub(1);
     let matchers = matchers.iter().map(|matcher| LabelMatcher {
         op: Operator::from(matcher.op()).into(),
         name: matcher.name().to_owned(),

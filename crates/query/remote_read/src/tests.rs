@@ -59,15 +59,18 @@ async fn read(settings: &str, answer: Answer) -> Result<Vec<String>, QueryError>
     let text = format!("remote_read: [{{url: 'http://localhost/read', name: old, {settings}}}]");
     let config = config::parse(&text, "test.yml".as_ref(), config::Mode::Server, &config::RealFiles).unwrap().config;
     let reader = Reader::new(Clock::system(), CpuPool::inline(), &Registry::new());
-    let (labels, tenant) = (Labels::from_pairs([("dc", "east")]), model::TenantId::default());
+    let labels = Labels::from_pairs([("dc", "east")]);
+    let tenant = model::TenantId::default();
     let mut endpoints = reader.endpoints(&config.remote_read, &labels, &tenant).unwrap().remove(&tenant).unwrap();
     let server = Arc::new(Server(answer, Mutex::default()));
     Arc::get_mut(&mut endpoints.0).unwrap()[0].client =
         HttpClient::with_transport(HttpClientConfig::default(), Clock::system(), server.clone());
-    let (mut local, mut samples) = (MemoryStorage::default(), Samples::new());
+    let mut local = MemoryStorage::default();
+    let mut samples = Samples::new();
     samples.push(&Sample { timestamp: Timestamp(20), value: Value::Float(0.0) }, 0);
     local.add(Labels::from_pairs([("__name__", "m"), ("i", "a")]), samples.clone());
-    let (range, budget) = (TimeRange::new(Timestamp(0), Timestamp(100)), Budget::new(10_000));
+    let range = TimeRange::new(Timestamp(0), Timestamp(100));
+    let budget = Budget::new(10_000);
     let select = Select { matchers: [Matcher::equal("__name__", "m")].into(), range, hints: Hints::default() };
     let found = endpoints.beside(Arc::new(local), || Timestamp(50)).select(select, &budget).await?.try_concat().await?;
     let mut lines = server.1.lock().unwrap().clone();
@@ -106,7 +109,8 @@ fn frame(time_ms: i64) -> Vec<u8> {
 
 #[tokio::test]
 async fn series_are_sorted_and_merged_and_local_samples_win() {
-    let (asked, b) = ("asked for m,east in 0..=49", r#"m{i="b"} [10, 20] [1.0, 1.0]"#);
+    let asked = "asked for m,east in 0..=49";
+    let b = r#"m{i="b"} [10, 20] [1.0, 1.0]"#;
     assert_eq!(read("", samples()).await.unwrap(), [asked, r#"m{i="a"} [10, 20] [1.0, 0.0]"#, b]);
     assert_eq!(read("", (200, STREAMED, [10, 20, 60].map(frame).concat())).await.unwrap(), [asked, LOCAL, b]);
 }

@@ -90,7 +90,8 @@ pub(crate) fn retain(series: &mut Vec<Outgoing>, keep: impl Fn(&Sample) -> bool)
 
 /// Applies the settings of an endpoint to stored series.
 pub(crate) fn convert(endpoint: &Endpoint, mut all: Vec<Outgoing>) -> Vec<Outgoing> {
-    let (remote, metrics) = (endpoint.remote(), &endpoint.metrics);
+    let remote = endpoint.remote();
+    let metrics = &endpoint.metrics;
     if !endpoint.settings.external_labels.is_empty() || !endpoint.relabel.is_empty() {
         let dropped: Vec<Outgoing> = all.extract_if(.., |series| !relabel(endpoint, series)).collect();
         metrics.dropped_series.add(Counts::of(&dropped));
@@ -165,7 +166,9 @@ fn pieces(series: Outgoing, max_samples: usize) -> Vec<Outgoing> {
 pub(crate) fn divide_by_time(batch: Batch) -> Vec<Batch> {
     let mut singles: Vec<Outgoing> = batch.into_iter().flat_map(|series| pieces(series, 1)).collect();
     singles.sort_by_key(|single| single.samples[0].0.timestamp);
-    let (mut batches, mut current, mut seen) = (Vec::new(), Batch::new(), HashSet::new());
+    let mut batches = Vec::new();
+    let mut current = Batch::new();
+    let mut seen = HashSet::new();
     for single in singles {
         if seen.contains(&single.labels) {
             batches.push(std::mem::take(&mut current));

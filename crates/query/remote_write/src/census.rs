@@ -64,7 +64,8 @@ impl Census {
 
     /// Merges the periods that are not recent any more, and forgets those before the floor.
     pub(crate) fn advance(&mut self, position_ms: i64, floor_ms: i64) {
-        let (from_ms, to_ms) = (self.recent_from_ms, recent_from(position_ms).max(self.recent_from_ms));
+        let from_ms = self.recent_from_ms;
+        let to_ms = recent_from(position_ms).max(self.recent_from_ms);
         self.recent_from_ms = to_ms;
         for (start_ms, counts) in self.periods.extract_if(from_ms..to_ms, |_, _| true).collect::<Vec<_>>() {
             let slice = self.counts_mut(slice_of(start_ms) * SLICE_MS);
@@ -75,7 +76,9 @@ impl Census {
 
     /// The periods of a time range, each with its start and the part of the range that it has.
     pub(crate) fn periods_of(&self, range: TimeRange) -> Vec<(i64, TimeRange)> {
-        let (mut periods, mut from_ms, until_ms) = (Vec::new(), range.start().as_ms(), range.end().as_ms());
+        let mut periods = Vec::new();
+        let mut from_ms = range.start().as_ms();
+        let until_ms = range.end().as_ms();
         while from_ms < until_ms {
             let (start_ms, end_ms) = period_of(from_ms, self.recent_from_ms);
             periods.push((start_ms, TimeRange::new(Timestamp(from_ms), Timestamp(end_ms.min(until_ms)))));

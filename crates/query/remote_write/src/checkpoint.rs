@@ -85,14 +85,15 @@ pub(crate) fn encode(progress: &Progress, claim: Claim, detail: Detail) -> Vec<u
     let mut stored = Stored { floor_ms: progress.floor_ms, claimed_until_ms, is_released, ..Stored::default() };
     match detail {
         Detail::Series => {
-            (stored.samples, stored.exemplars) = (newest(&progress.samples), newest(&progress.exemplars));
+            stored.samples = newest(&progress.samples);
+            stored.exemplars = newest(&progress.exemplars);
             (stored.slices, stored.metrics) = progress.tally.keys().copied().unzip();
             stored.counts = progress.tally.values().copied().collect();
         }
         Detail::Census => {
             let Census { complete_from_ms, recent_from_ms, ref periods } = progress.census;
-            let (starts_ms, counts) =
-                (periods.keys().copied().collect(), periods.values().flatten().copied().collect());
+            let starts_ms = periods.keys().copied().collect();
+            let counts = periods.values().flatten().copied().collect();
             stored.census = Some(StoredCensus { complete_from_ms, recent_from_ms, starts_ms, counts });
         }
     }
@@ -145,7 +146,8 @@ pub(crate) struct Checkpoint {
 
 impl Checkpoint {
     pub(crate) fn new(endpoint: &Endpoint, partition: u32) -> Self {
-        let (shared, name) = (&endpoint.shared, |partition| format!("{:032x}/{partition}", endpoint.settings.id));
+        let shared = &endpoint.shared;
+        let name = |partition| format!("{:032x}/{partition}", endpoint.settings.id);
         Self {
             state: shared.env.state.clone(),
             key: Key { space: Space::RemoteWrite, tenant: endpoint.settings.tenant.clone(), name: name(partition) },
@@ -161,7 +163,8 @@ impl Checkpoint {
     /// After [`StateError::Damaged`], it can be replaced.
     pub(crate) async fn load(&mut self) -> Result<Option<(Progress, Claim, Detail)>, StateError> {
         let Some(entry) = self.state.get(&self.key).await? else { return Ok(None) };
-        (self.version, self.own) = (entry.version, vec![xxh3_64(&entry.value)]);
+        self.version = entry.version;
+        self.own = vec![xxh3_64(&entry.value)];
         let damaged = || StateError::Damaged(entry.version, "the checkpoint is damaged".to_owned());
         decode(&entry.value).map(Some).ok_or_else(damaged)
     }
@@ -185,7 +188,8 @@ impl Checkpoint {
                     self.state.swap(&self.key, current.map_or(Version::Absent, |it| it.version), Some(bytes)).await;
             }
         }
-        (self.version, self.own) = (swapped?, vec![hash]);
+        self.version = swapped?;
+        self.own = vec![hash];
         Ok(())
     }
 
@@ -222,7 +226,9 @@ mod tests {
     fn the_formats_are_stable_and_damage_is_found() {
         let empty =
             Progress { position_ms: 1000, floor_ms: 5, census: Census::starting_at(1000, 1000), ..Progress::default() };
-        let (samples, exemplars, tally) = ([(7, 990)].into(), [(7, 980)].into(), [((0, 9), 3)].into());
+        let samples = [(7, 990)].into();
+        let exemplars = [(7, 980)].into();
+        let tally = [((0, 9), 3)].into();
         check(
             Progress { samples, exemplars, tally, ..empty.clone() },
             Detail::Series,

@@ -122,7 +122,9 @@ async fn send_new_runs(endpoint: &Endpoint, mut part: Batch, families: &Arc<Fami
 
 /// Sends one request, without the samples that are or become too old.
 async fn send(endpoint: &Endpoint, batch: &mut Batch, families: &Arc<Families>) -> Result<(), Rejected> {
-    let (remote, mut attempts, mut body) = (endpoint.remote(), Attempts::new(endpoint), Bytes::new());
+    let remote = endpoint.remote();
+    let mut attempts = Attempts::new(endpoint);
+    let mut body = Bytes::new();
     loop {
         if !remote.queue_config.sample_age_limit.is_zero() {
             let oldest = Timestamp(endpoint.clock().wall_ms()).saturating_sub(remote.queue_config.sample_age_limit);
@@ -136,7 +138,9 @@ async fn send(endpoint: &Endpoint, batch: &mut Batch, families: &Arc<Families>) 
             return Ok(());
         }
         if body.is_empty() {
-            let (series, families, is_version_2) = (std::mem::take(batch), families.clone(), remote.is_version_2());
+            let series = std::mem::take(batch);
+            let families = families.clone();
+            let is_version_2 = remote.is_version_2();
             let encode =
                 move || (if is_version_2 { encode_v2(&series, &families) } else { encode_v1(&series) }, series);
             (body, *batch) = endpoint.shared.env.cpu.run(encode).await;
@@ -245,7 +249,8 @@ impl<'a> Attempts<'a> {
             exemplars: count("exemplars"),
             metadata: 0,
         };
-        let (status, counts) = (response.status, sent.without(written));
+        let status = response.status;
+        let counts = sent.without(written);
         if !status.is_success() {
             return Err(Rejected { status, message: message_of(response), counts });
         }

@@ -42,7 +42,8 @@ pub(crate) struct Settings {
 impl Settings {
     /// Each with the position of its entry. `own` is the tenant of entries that name none.
     pub(crate) fn all(config: &config::Config, external_labels: &Labels, own: &TenantId) -> Vec<(usize, Self)> {
-        let (mut all, mut seen) = (Vec::new(), BTreeMap::<(TenantId, String), u32>::new());
+        let mut all = Vec::new();
+        let mut seen = BTreeMap::<(TenantId, String), u32>::new();
         for (index, written) in config.remote_write.iter().enumerate() {
             let key = if written.name.is_empty() { shown_url(written) } else { written.name.clone() };
             for tenant in tenants::named_or(&written.tenants, own) {
@@ -53,7 +54,8 @@ impl Settings {
                 if !written.tenants.is_empty() {
                     tenants::add_header(&mut remote.headers, &remote.http, &tenant);
                 }
-                let (id, names) = (xxh3_128(format!("{count} {key}").as_bytes()), config.global.names());
+                let id = xxh3_128(format!("{count} {key}").as_bytes());
+                let names = config.global.names();
                 all.push((index, Self { id, tenant, remote, external_labels: external_labels.clone(), names }));
             }
         }
@@ -94,7 +96,8 @@ pub(crate) struct Endpoint {
 
 impl Endpoint {
     pub(crate) fn new(settings: Settings, shared: Arc<Shared>) -> Result<Self, String> {
-        let (remote, clock) = (&settings.remote, &shared.env.clock);
+        let remote = &settings.remote;
+        let clock = &shared.env.clock;
         let relabel = config::relabel::compile(&remote.write_relabel_configs, settings.names);
         let http = HttpClientConfig { round_robin_dns: remote.round_robin_dns, ..remote.http.client() };
         let name = if remote.name.is_empty() { format!("{:06x}", settings.id >> 104) } else { remote.name.clone() };
@@ -142,7 +145,8 @@ impl Endpoint {
 
     /// Logs a failure, and keeps it for [`Self::problem`], unless there has just been another one.
     pub(crate) fn warn(&self, error: String) {
-        let (now, mut last) = (self.clock().now(), self.last_warning.lock());
+        let now = self.clock().now();
+        let mut last = self.last_warning.lock();
         if last.as_ref().is_none_or(|(at, _)| now - *at >= WARNING_INTERVAL) {
             let [(_, remote_name), (_, url)] = &self.labels;
             tracing::warn!(remote_name, url, error, "remote write failed");

@@ -44,7 +44,8 @@ pub(crate) fn encode_v1(batch: &[Outgoing]) -> Bytes {
 /// metadata   1 type   3 help reference   4 unit reference
 /// ```
 pub(crate) fn encode_v2(batch: &[Outgoing], families: &Families) -> Bytes {
-    let (mut symbols, mut out) = (Symbols::default(), Vec::new());
+    let mut symbols = Symbols::default();
+    let mut out = Vec::new();
     symbols.reference("");
     for series in batch {
         let metadata = find(families, series.stored.metric());

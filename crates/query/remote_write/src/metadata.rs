@@ -44,7 +44,8 @@ impl MetadataCache {
         if !endpoint.remote().is_version_2() {
             return Arc::default();
         }
-        let (mut cached, now) = (self.0.lock().await, endpoint.clock().now());
+        let mut cached = self.0.lock().await;
+        let now = endpoint.clock().now();
         let mut is_outdated = cached.expires.is_none_or(|expires| now >= expires);
         if is_outdated {
             cached.missing.clear();
@@ -75,7 +76,8 @@ pub(crate) async fn send_periodically(endpoint: &Endpoint) {
         let all: Vec<(&str, &Metadata)> =
             families.iter().flat_map(|(name, all)| all.iter().map(move |metadata| (&**name, metadata))).collect();
         for part in all.chunks(settings.max_samples_per_send.max(1) as usize) {
-            let (body, counts) = (encode_metadata(part), Counts { metadata: part.len() as u64, ..Counts::default() });
+            let body = encode_metadata(part);
+            let counts = Counts { metadata: part.len() as u64, ..Counts::default() };
             let mut attempts = Attempts::new(endpoint);
             loop {
                 match attempts.next(&body, counts).await {

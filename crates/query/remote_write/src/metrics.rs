@@ -144,7 +144,8 @@ impl Metrics {
 fn register_positions(registry: &Registry, clock: &Clock) -> Positions {
     const SENT: &str = "remote_storage_queue_highest_sent_timestamp_seconds";
     let positions = Positions::default();
-    let (all, help) = (positions.clone(), "Time up to which the samples of a partition are sent");
+    let all = positions.clone();
+    let help = "Time up to which the samples of a partition are sent";
     registry.register_measured((SENT, help, ["remote_name", "url", "partition"]), move || {
         let mut series = Vec::new();
         for ([(_, name), (_, url)], partitions) in all.lock().iter() {
@@ -154,7 +155,8 @@ fn register_positions(registry: &Registry, clock: &Clock) -> Positions {
         series
     });
     let by_endpoint = |name, help, measure: fn(&BTreeMap<u32, i64>, i64) -> f64| {
-        let (all, clock) = (positions.clone(), clock.clone());
+        let all = positions.clone();
+        let clock = clock.clone();
         registry.of_prometheus().register_measured((name, help, ["remote_name", "url"]), move || {
             let values = |labels: &EndpointLabels| labels.clone().map(|(_, value)| value);
             all.lock()

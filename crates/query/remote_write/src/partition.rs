@@ -153,10 +153,12 @@ impl Partition {
 
     /// Sends until the task is stopped, or another sender has saved a checkpoint.
     async fn send(mut self, stop: &Tasks) {
-        let (endpoint, uncertain_until_ms) = (self.endpoint.clone(), self.reader.uncertain_until_ms);
+        let endpoint = self.endpoint.clone();
+        let uncertain_until_ms = self.reader.uncertain_until_ms;
         let interval = endpoint.remote().queue_config.batch_send_deadline.max(POLL_INTERVAL);
         while !stop.is_stopped() {
-            let (started, now_ms) = (endpoint.clock().now(), endpoint.clock().wall_ms());
+            let started = endpoint.clock().now();
+            let now_ms = endpoint.clock().wall_ms();
             let position_ms = self.reader.progress.lock().position_ms;
             endpoint.shared.metrics.set_position(&endpoint.labels, self.number, Some(position_ms));
             if now_ms - position_ms > MAX_LEAD_MS && self.is_far_ahead(position_ms).await {
@@ -236,7 +238,8 @@ impl Partition {
 
     /// Returns false if another sender has the partition. Another failure does not stop the sending.
     async fn save(&mut self, claim: Claim) -> bool {
-        let (env, progress) = (&self.endpoint.shared.env, self.reader.progress.clone());
+        let env = &self.endpoint.shared.env;
+        let progress = self.reader.progress.clone();
         let saving = async {
             let detail = if env.state.is_replicated().await? { Detail::Census } else { Detail::Series };
             let bytes = env.cpu.run(move || encode(&progress.lock(), claim, detail)).await;

@@ -50,7 +50,8 @@ impl Reader {
     /// Sends everything of a slice that is not sent yet. A metric with samples that were stored out of order is sent again as a
     /// whole, because only their number is known.
     pub(crate) async fn audit(&self, slice: i64) -> Result<(), QueryError> {
-        let (start_ms, end_ms) = (slice * SLICE_MS, (slice + 1) * SLICE_MS);
+        let start_ms = slice * SLICE_MS;
+        let end_ms = (slice + 1) * SLICE_MS;
         let sent: Tally =
             self.progress.lock().tally.range((slice, 0)..(slice + 1, 0)).map(|(key, count)| (*key, *count)).collect();
         let counted = self.progress.lock().census.counts(start_ms);

@@ -30,9 +30,11 @@ pub(crate) async fn rebuild(reader: &Reader, checkpoint: &Progress) -> Result<(P
     let counted = Census { recent_from_ms: census.recent_from_ms, ..Census::default() };
     let mut progress =
         Progress { position_ms, floor_ms, inherited_ms: position_ms, census: counted, ..Progress::default() };
-    let (mut is_late, mut has_late) = ([false; CLASSES], false);
+    let mut is_late = [false; CLASSES];
+    let mut has_late = false;
     for (start_ms, range) in census.periods_of(checkpoint.range(floor_ms, position_ms)) {
-        let (stored, sent) = (read(reader, range).await?, census.counts(start_ms));
+        let stored = read(reader, range).await?;
+        let sent = census.counts(start_ms);
         // What follows a late sample in the recent past is sent again after it, which keeps the order.
         let is_following = start_ms > census.recent_from_ms;
         for (class, is_late) in is_late.iter_mut().enumerate() {
@@ -66,8 +68,8 @@ impl Stored {
         for series in batch {
             series.read(self.range, &mut samples)?;
             let Some(newest_ms) = samples.float_times.last().max(samples.histogram_times.last()) else { continue };
-            let (class, count) =
-                (class_of(&series.labels), (samples.float_times.len() + samples.histogram_times.len()) as u64);
+            let class = class_of(&series.labels);
+            let count = (samples.float_times.len() + samples.histogram_times.len()) as u64;
             self.series.push((series.labels.series_hash().0, class, *newest_ms));
             self.counts[class] += count;
             *self.metrics.entry((metric_of(&series.labels), class)).or_default() += count;

@@ -85,7 +85,8 @@ impl Scan {
         progress: &mut Progress,
     ) -> Result<(), QueryError> {
         let labels = &series.labels;
-        let (hash, metric) = (labels.series_hash().0, metric_of(labels));
+        let hash = labels.series_hash().0;
+        let metric = metric_of(labels);
         match &self.wanted {
             Wanted::UnsentOf(hashes) if !hashes.contains(&hash) => return Ok(()),
             Wanted::SentOf(metrics) if !metrics.contains(&metric) => return Ok(()),
@@ -94,7 +95,8 @@ impl Scan {
         let newest_ms = progress.samples.get(&hash).copied();
         let columns = [&samples.float_times, &samples.histogram_times];
         let columns = columns.map(|times| times.split_at(times.partition_point(|time| Some(*time) <= newest_ms)));
-        let (sent_count, class) = (columns.iter().map(|(sent, _)| sent.len()).sum(), class_of(labels));
+        let sent_count = columns.iter().map(|(sent, _)| sent.len()).sum();
+        let class = class_of(labels);
         self.seen_classes[class] += sent_count as u64;
         columns.iter().for_each(|(sent, _)| count(&mut self.seen, metric, sent));
         if let Wanted::SentOf(_) = self.wanted {

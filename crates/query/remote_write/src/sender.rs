@@ -151,7 +151,8 @@ struct Assigning {
 
 impl Assigning {
     async fn run(mut self, cluster: Arc<dyn Cluster>, tasks: Tasks) {
-        let (mut states, tenant) = (cluster.watch(), self.shared.config.tenant.clone());
+        let mut states = cluster.watch();
+        let tenant = self.shared.config.tenant.clone();
         let ring_in = |state: &ClusterState| WorkerRing::Senders.of_tenant(&tenant, state.feature_level);
         while !self.stop.is_stopped() {
             let is_ready = async {
@@ -162,7 +163,8 @@ impl Assigning {
                 is_ready = is_ready => if !is_ready { return },
                 () = self.stop.stopped() => return,
             }
-            let (Config { name, address, .. }, ring) = (self.shared.config.clone(), ring_in(&states.borrow()));
+            let Config { name, address, .. } = self.shared.config.clone();
+            let ring = ring_in(&states.borrow());
             let identity = Identity { ring: ring.clone(), name, incarnation: self.shared.env.rng.u64(), address };
             let mut member =
                 RingMember::join(identity, Backlogs::Ignore, cluster.clone(), self.shared.env.clock.clone(), &tasks);

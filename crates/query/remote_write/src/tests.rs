@@ -71,8 +71,11 @@ impl World {
     }
 
     fn with_meta(meta: fn(Clock) -> MemoryMeta) -> Self {
-        let (clock, rng) = (Clock::new(Wall(Clock::system(), Clock::system().now())), Rng::from_seed(1));
-        let (stored, registry, server) = (Stored::default(), Registry::new(), Arc::new(Server::new(clock.clone())));
+        let clock = Clock::new(Wall(Clock::system(), Clock::system().now()));
+        let rng = Rng::from_seed(1);
+        let stored = Stored::default();
+        let registry = Registry::new();
+        let server = Arc::new(Server::new(clock.clone()));
         let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &registry).unwrap();
         let meta = Arc::new(meta(clock.clone()));
         let state = SharedState::new(meta.clone(), &bucket, CpuPool::inline(), clock.clone());
@@ -103,7 +106,8 @@ impl World {
         );
         let mut endpoint = Endpoint::new(settings, self.shared.clone()).unwrap();
         if let Some(cloud) = &mut endpoint.cloud {
-            (cloud.context.client, cloud.context.direct) = (client.clone(), client.clone());
+            cloud.context.client = client.clone();
+            cloud.context.direct = client.clone();
             cloud.context.variable = |name| {
                 ["AWS_ENDPOINT_URL_STS", "AZURE_AUTHORITY_HOST"].contains(&name).then(|| "http://localhost/".into())
             };
@@ -113,8 +117,8 @@ impl World {
     }
 
     fn start(&self, settings: &str) -> Process {
-        let (endpoint, process) =
-            (Arc::new(self.endpoint(settings)), Process { stop: Tasks::new(), tasks: Tasks::new() });
+        let endpoint = Arc::new(self.endpoint(settings));
+        let process = Process { stop: Tasks::new(), tasks: Tasks::new() };
         for number in 0..PARTITIONS {
             process
                 .tasks
@@ -129,7 +133,8 @@ impl World {
 
     /// The sum of the counters whose name continues with this after `ringwood_remote_storage_`.
     fn counter(&self, name: &str) -> u64 {
-        let (text, name) = (self.registry.encode().unwrap(), format!("ringwood_remote_storage_{name}_total"));
+        let text = self.registry.encode().unwrap();
+        let name = format!("ringwood_remote_storage_{name}_total");
         let values = text
             .lines()
             .filter(|line| line.starts_with(&name))
@@ -140,7 +145,8 @@ impl World {
     /// Checks that the receiver has exactly the stored samples.
     #[track_caller]
     fn assert_complete(&self) {
-        let (stored, received) = (self.stored.0.lock(), self.server.state.lock());
+        let stored = self.stored.0.lock();
+        let received = self.server.state.lock();
         for (labels, samples) in &stored.series {
             let found = received.series.get(labels).cloned().unwrap_or_default();
             assert_eq!(found.len(), samples.len(), "{labels}");

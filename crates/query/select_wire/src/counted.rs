@@ -38,7 +38,9 @@ pub fn add_counted(batch: &wire::CountedBatch, part: &mut CountPart) -> Option<(
     let is_whole = all.remainder().is_empty();
     part.series.reserve(all.len());
     for mut bytes in all {
-        let (identity, time_ms, group) = (bytes.get_u128_le(), bytes.get_i64_le(), bytes.get_u32_le());
+        let identity = bytes.get_u128_le();
+        let time_ms = bytes.get_i64_le();
+        let group = bytes.get_u32_le();
         part.groups.get(group as usize)?;
         part.series.push(CountedSeries { identity, time_ms, group, is_stale: bytes.get_u8() != 0 });
     }
@@ -62,7 +64,8 @@ mod tests {
 
     #[test]
     fn a_part_of_several_messages_arrives_unchanged() {
-        let (sent, mut received) = (part(BATCH as u32 + 1), CountPart::default());
+        let sent = part(BATCH as u32 + 1);
+        let mut received = CountPart::default();
         counted_to_wire(&sent).for_each(|batch| add_counted(&batch, &mut received).unwrap());
         assert_eq!(format!("{received:?}"), format!("{sent:?}"));
     }

@@ -11,7 +11,8 @@ const BATCH_BYTES: usize = 256 << 10;
 
 /// The messages for a part.
 pub fn pairs_to_wire(PairsPart { pairs, series }: PairsPart) -> Vec<wire::PairsBatch> {
-    let (mut batches, mut bytes) = (vec![wire::PairsBatch::default()], 0);
+    let mut batches = vec![wire::PairsBatch::default()];
+    let mut bytes = 0;
     for PairCount { name, value, series } in pairs {
         if bytes > BATCH_BYTES {
             batches.push(wire::PairsBatch::default());

@@ -29,7 +29,8 @@ impl Budget {
 
     /// Creates a budget that takes a trace to all storage that the query reads.
     pub fn traced(limit_bytes: u64, trace: Trace) -> Self {
-        let (used, peak) = (AtomicU64::new(0), AtomicU64::new(0));
+        let used = AtomicU64::new(0);
+        let peak = AtomicU64::new(0);
         Self(Arc::new(Account { limit: limit_bytes, used, peak, trace, whole: None }))
     }
 
@@ -40,7 +41,8 @@ impl Budget {
 
     /// Like [`Self::part`], with a limit of its own.
     pub fn limited_part(&self, limit_bytes: u64) -> Self {
-        let (used, peak) = (AtomicU64::new(0), AtomicU64::new(0));
+        let used = AtomicU64::new(0);
+        let peak = AtomicU64::new(0);
         Self(Arc::new(Account {
             limit: limit_bytes,
             used,
@@ -208,7 +210,8 @@ mod tests {
     #[test]
     fn parts_share_the_limit_and_are_measured_separately() {
         let whole = Budget::new(100);
-        let (one, other) = (whole.part(), whole.part());
+        let one = whole.part();
+        let other = whole.part();
         let first = one.charge(60, String::new).unwrap();
         assert!(other.charge(50, String::new).is_err());
         let _second = other.charge(40, String::new).unwrap();

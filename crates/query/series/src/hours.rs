@@ -110,7 +110,8 @@ impl Hour {
 
     /// The aggregate of some floats of one hour. `starts` may be empty.
     fn of(start_ms: i64, times: &[i64], values: &[f64], starts: &[i64]) -> Self {
-        let (mut hour, mut sum) = (Self { start_ms, ..Self::default() }, CompensatedSum::default());
+        let mut hour = Self { start_ms, ..Self::default() };
+        let mut sum = CompensatedSum::default();
         for (at, (&time_ms, &value)) in times.iter().zip(values).enumerate() {
             if is_stale(value) {
                 hour.stale_ms = Some(time_ms);
@@ -119,7 +120,9 @@ impl Hour {
             // Columns are floats, which hold every plausible start timestamp.
             let edge = Edge { value, time_ms, start_ms: starts.get(at).map_or(0, |start| *start as f64 as i64) };
             if hour.count == 0 {
-                (hour.first, hour.min, hour.max) = (edge, value, value);
+                hour.first = edge;
+                hour.min = value;
+                hour.max = value;
             } else if value < hour.last.value {
                 hour.resets += hour.last.value;
             } else if edge.start_ms != 0 && hour.last.restarts_before(edge) {
@@ -132,7 +135,9 @@ impl Hour {
                 hour.max = value;
             }
             sum.add(value);
-            (hour.count, hour.last, hour.stale_ms) = (hour.count + 1, edge, None);
+            hour.count = hour.count + 1;
+            hour.last = edge;
+            hour.stale_ms = None;
         }
         hour.sum = if sum.sum.is_infinite() { sum.sum } else { sum.total() };
         hour
@@ -146,7 +151,8 @@ fn hour_start_ms(time_ms: i64) -> i64 {
 
 /// Appends the aggregates of those floats whose hours are wanted.
 fn aggregate(samples: &Samples, is_wanted: impl Fn(Timestamp) -> bool, hours: &mut Vec<Hour>) {
-    let (times, mut from) = (&samples.float_times, 0);
+    let times = &samples.float_times;
+    let mut from = 0;
     while let Some(&time_ms) = times.get(from) {
         let in_day_ms = time_ms.rem_euclid(DAY_MS);
         let start_ms = if in_day_ms == 0 { time_ms } else { hour_start_ms(time_ms) };

@@ -55,7 +55,9 @@ impl KeyRange {
     pub fn divide(mut sample: Vec<KeySample>, count: usize) -> Vec<Self> {
         sample.sort_unstable_by(|one, other| order(&one.labels, &other.labels));
         let total: u128 = sample.iter().map(|key| u128::from(key.sample_count)).sum();
-        let (mut ranges, mut from, mut passed) = (Vec::new(), None, 0);
+        let mut ranges = Vec::new();
+        let mut from = None;
+        let mut passed = 0;
         for same in sample.chunk_by(|one, other| one.labels == other.labels) {
             let own: u128 = same.iter().map(|key| u128::from(key.sample_count)).sum();
             let number = ranges.len() + 1;

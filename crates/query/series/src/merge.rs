@@ -89,7 +89,8 @@ impl Merge {
     /// Adds a source that has a series buffered to `ready`.
     fn sort_in(&mut self, source: usize) {
         let labels = self.sources[source].labels();
-        let (mut low, mut high) = (0, self.ready.len());
+        let mut low = 0;
+        let mut high = self.ready.len();
         while low < high {
             let middle = low.midpoint(high);
             let other = self.sources[self.ready[middle][0]].labels();

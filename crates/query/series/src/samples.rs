@@ -107,7 +107,8 @@ impl Samples {
     /// The samples in time order, each with its start timestamp in ms (0 if unknown).
     pub fn iter_with_starts(&self) -> impl Iterator<Item = (Sample, i64)> {
         let start = |starts: &[i64], at: usize| starts.get(at).copied().unwrap_or(0);
-        let (mut float, mut histogram) = (0, 0);
+        let mut float = 0;
+        let mut histogram = 0;
         std::iter::from_fn(move || {
             let next_float = self.float_times.get(float);
             let next_histogram = self.histogram_times.get(histogram);

@@ -33,7 +33,8 @@ impl Queryable for Scoped {
             let select = Select { matchers: narrow(&select.matchers, &self.scope), ..select };
             let mut batches = self.all.select(select, &budget).await?;
             let names: Vec<&str> = self.scope.iter().map(|(name, _)| name).collect();
-            let (mut found, mut charge) = (Vec::new(), budget.charge(0, String::new)?);
+            let mut found = Vec::new();
+            let mut charge = budget.charge(0, String::new)?;
             while let Some(batch) = batches.try_next().await? {
                 let bytes: usize = batch.iter().map(Series::size_bytes).sum();
                 charge.grow(bytes as u64, || format!("series with {}", self.scope))?;

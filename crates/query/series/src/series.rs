@@ -227,7 +227,8 @@ fn append_histograms(
     hints: ResetHints,
     samples: &mut Samples,
 ) -> Result<(), DecodeError> {
-    let (mut all_times, mut all) = (Vec::new(), Vec::<Histogram>::new());
+    let mut all_times = Vec::new();
+    let mut all = Vec::<Histogram>::new();
     chunk.read_into(times, TimeRange::ALL, Markers::Keep, &mut all_times, &mut all)?;
     let wanted = within(&all_times, range);
     for at in wanted.clone().filter(|_| hints == ResetHints::Observed) {

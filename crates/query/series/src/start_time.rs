@@ -52,7 +52,8 @@ mod tests {
             (10, 200, false, false),
             (10, 250, false, false),
         ] {
-            let (before, now) = (SampleStart { time: 100, start: before_start }, SampleStart { time: 200, start });
+            let before = SampleStart { time: 100, start: before_start };
+            let now = SampleStart { time: 200, start };
             assert_eq!((is_reset(before, now), is_overlap(before, now)), (reset, overlap), "{before:?} {now:?}");
         }
         let is_after = |time, start| is_reset_after(time, SampleStart { time: 200, start });

@@ -11,7 +11,8 @@ use telemetry::Registry;
 use crate::{Counts, Owner, Usage, Used};
 
 fn process(meta: &Arc<MemoryMeta>) -> Usage {
-    let (clock, rng) = (Clock::system(), Rng::from_entropy());
+    let clock = Clock::system();
+    let rng = Rng::from_entropy();
     let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &Registry::new()).unwrap();
     Usage::new(Some(SharedState::new(meta.clone(), &bucket, CpuPool::inline(), clock.clone())), clock, rng)
 }
@@ -32,7 +33,8 @@ async fn queries(usage: &Usage, tenant: &str) -> String {
 #[tokio::test(start_paused = true)]
 async fn the_counts_of_all_processes_add_up_and_outlive_them() {
     let meta = Arc::new(MemoryMeta::new(Clock::system()));
-    let (first, second) = (process(&meta), process(&meta));
+    let first = process(&meta);
+    let second = process(&meta);
     let pattern = Matcher::new(MatchOp::Regex, "__name__", "go_.*").unwrap();
     let named = [Matcher::equal("__name__", "up"), Matcher::new(MatchOp::Regex, "__name__", ".+").unwrap()];
     first.count(&owner("a"), [&named[..], &named[..], &[pattern], &[Matcher::equal("job", "x")]]);

@@ -64,7 +64,8 @@ impl Usage {
 
     /// Counts a query once for each metric that its selectors name, and for each regular expression by which they match names.
     pub fn count<'a>(&self, owner: &Owner, selectors: impl IntoIterator<Item = &'a [Matcher]>) {
-        let (mut names, mut patterns) = (BTreeSet::new(), BTreeSet::new());
+        let mut names = BTreeSet::new();
+        let mut patterns = BTreeSet::new();
         for matchers in selectors {
             let values = |op| {
                 let of_name = matchers.iter().filter(move |it| it.name() == METRIC_NAME && it.op() == op);

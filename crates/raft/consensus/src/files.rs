@@ -111,7 +111,8 @@ impl SnapshotFolder {
     /// A snapshot may have been installed while this one was built. The log is purged up to the newer one, so the older one
     /// must not replace it.
     pub(crate) async fn publish(&self, manifest: raft::Manifest, pool: &CpuPool) -> io::Result<()> {
-        let (turn, folder) = (self.publishing.clone().lock_owned().await, self.clone());
+        let turn = self.publishing.clone().lock_owned().await;
+        let folder = self.clone();
         let publish = move || {
             let result = folder.publish_in_turn(&manifest);
             drop(turn);

@@ -158,7 +158,8 @@ impl<S: StateMachine> Group<S> {
     fn quorum_age(&self, led: &Led) -> Option<Duration> {
         let now = self.known().clock.now();
         let following = self.known().following.lock();
-        let (own, answers) = (self.own_id(), (following.term == led.term).then_some(&following.asked));
+        let own = self.own_id();
+        let answers = (following.term == led.term).then_some(&following.asked);
         let asked = |node: &NodeId| if *node == own { Some(now) } else { answers?.get(node).copied() };
         let by_heartbeats = quorum_asked(&led.configs, asked).map(|asked| now.duration_since(asked));
         by_heartbeats.into_iter().chain(led.quorum_age).min()
@@ -172,7 +173,8 @@ impl<S: StateMachine> Group<S> {
         }
         let membership = metrics.membership_config.membership();
         let configs = membership.get_joint_config().iter();
-        let (nodes, own) = (membership.nodes().map(|(node, _)| NodeId(*node)), self.own_id());
+        let nodes = membership.nodes().map(|(node, _)| NodeId(*node));
+        let own = self.own_id();
         let is_own = |id: &LogId| term_of(id) == metrics.current_term;
         let committed = metrics.local_committed;
         let committed =

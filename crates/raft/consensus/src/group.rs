@@ -91,10 +91,15 @@ pub struct Group<S: StateMachine> {
 
 impl<S: StateMachine> Clone for Group<S> {
     fn clone(&self) -> Self {
-        let (raft, shared, receiving) = (self.raft.clone(), self.shared.clone(), self.receiving.clone());
+        let raft = self.raft.clone();
+        let shared = self.shared.clone();
+        let receiving = self.receiving.clone();
         let log = self.log.clone();
-        let (leader_transfers, promise) = (self.leader_transfers.clone(), self.promise.clone());
-        let (pace, known, retention) = (self.pace.clone(), self.known.clone(), self.retention.clone());
+        let leader_transfers = self.leader_transfers.clone();
+        let promise = self.promise.clone();
+        let pace = self.pace.clone();
+        let known = self.known.clone();
+        let retention = self.retention.clone();
         Self { id: self.id, raft, shared, leader_transfers, pace, known, retention, receiving, promise, log }
     }
 }
@@ -114,7 +119,9 @@ impl<S: StateMachine> Group<S> {
             saving: env.saving.clone(),
             installing: env.saving.sibling("received snapshots"),
         };
-        let (device, reads, left) = (env.log.clone(), env.saving.sibling("log reads"), folder.clone());
+        let device = env.log.clone();
+        let reads = env.saving.sibling("log reads");
+        let left = folder.clone();
         let open_log = move || {
             if device.state(id.0)?.is_removed() {
                 left.remove()?;
@@ -132,7 +139,9 @@ impl<S: StateMachine> Group<S> {
         let mut config = env.timing.to_openraft();
         config.enable_elect = promise.get().is_none();
         let config = config.validate().map_err(|error| fatal(error.to_string()))?;
-        let (network, clock, tasks) = (env.network, env.clock, env.tasks);
+        let network = env.network;
+        let clock = env.clock;
+        let tasks = env.tasks;
         let leader_transfers = LeaderTransfers::new(clock.clone(), tasks.clone());
         let known = Arc::new(Known::new(clock.clone()));
         let retention = Arc::new(Retention::new(env.log_tail));
@@ -142,7 +151,9 @@ impl<S: StateMachine> Group<S> {
         let raft = raft.map_err(|error| fatal(error.to_string()))?;
         // openraft reports a group without members until its task runs, which it does before it answers.
         raft.with_raft_state(|_| ()).await.map_err(|error| fatal(error.to_string()))?;
-        let (pace, receiving, log) = (Arc::default(), env.receiving, env.log);
+        let pace = Arc::default();
+        let receiving = env.receiving;
+        let log = env.log;
         let group = Self { id, raft, shared, leader_transfers, pace, known, retention, receiving, promise, log };
         if led && group.elect().await.is_err() {
             return Err(fatal("it stopped as soon as it was opened".to_owned()));
@@ -387,7 +398,8 @@ impl<S: StateMachine> Group<S> {
             return Ok(Step::Waiting(format!("node {newcomer} is added as a learner")));
         }
         if let Some(learner) = status.learners.intersection(wanted).find(|node| !status.is_caught_up(**node)) {
-            let (count, all) = (status.entries_on(*learner), status.committed_count);
+            let count = status.entries_on(*learner);
+            let all = status.committed_count;
             return Ok(Step::Waiting(format!("node {learner} has {count} of {all} entries")));
         }
         if let Some(leftover) = status.learners.difference(wanted).next() {

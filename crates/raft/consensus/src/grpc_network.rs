@@ -48,7 +48,8 @@ impl RaftNetwork {
     fn exchange(&self, to: NodeId) -> Arc<Exchange> {
         let mut exchanges = self.exchanges.lock();
         let start = || {
-            let (clock, nodes) = (self.clock.clone(), self.nodes.clone());
+            let clock = self.clock.clone();
+            let nodes = self.nodes.clone();
             Arc::new(Exchange::start(to, nodes, clock, &self.tasks))
         };
         exchanges.entry(to).or_insert_with(start).clone()

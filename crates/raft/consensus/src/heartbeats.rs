@@ -46,7 +46,9 @@ impl Groups {
             for (to, groups) in by_node {
                 let Some((number, answered)) = peers.lock().entry(to).or_default().begin() else { continue };
                 let message = raft::CoalescedHeartbeat { from: own.0, number, answered, groups };
-                let (groups, network, peers) = (self.clone(), network.clone(), peers.clone());
+                let groups = self.clone();
+                let network = network.clone();
+                let peers = peers.clone();
                 tasks.spawn_until_stopped("coalesced-heartbeat", async move {
                     let answer = groups.send_heartbeat(&*network, to, message).await;
                     peers.lock().entry(to).or_default().end(answer);

@@ -50,7 +50,8 @@ impl<S: StateMachine> Group<S> {
         }
         self.request_campaign(to).await?;
         if status.role == RaftRole::Leader && self.leader_transfers().begin(status.term) {
-            let (group, term) = (self.clone(), status.term);
+            let group = self.clone();
+            let term = status.term;
             self.leader_transfers().tasks.spawn_until_stopped("hand-over", async move {
                 group.retry_until_transferred(term).await;
             });

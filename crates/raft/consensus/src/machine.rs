@@ -146,7 +146,8 @@ impl<S: StateMachine> RaftStateMachine<TypeConfig> for Machine<S> {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<TypeConfig, SnapshotData>>> {
-        let (folder, folder_use) = (self.0.folder.clone(), self.0.folder.begin_use().await);
+        let folder = self.0.folder.clone();
+        let folder_use = self.0.folder.begin_use().await;
         let read = move || {
             let manifest = folder.manifest()?;
             Ok::<_, io::Error>(manifest.map(|manifest| {
@@ -171,7 +172,8 @@ impl<S: StateMachine> RaftSnapshotBuilder<TypeConfig> for Builder<S> {
             let meta = SnapshotMeta { last_log_id: state.last, last_membership: state.membership.clone() };
             (state.machine.view(), meta)
         };
-        let (folder, folder_use) = (self.0.folder.clone(), self.0.folder.begin_use().await);
+        let folder = self.0.folder.clone();
+        let folder_use = self.0.folder.begin_use().await;
         let saved = self.0.pools.saving.run(move || {
             let mut writer = SnapshotWriter::new(&folder);
             S::save(&view, &mut writer)?;

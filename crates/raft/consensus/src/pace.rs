@@ -108,7 +108,8 @@ impl<S: StateMachine> Group<S> {
     pub(crate) async fn step_timer(&self, length: Duration) {
         self.release_rejoin_guard().await;
         self.purge_log().await;
-        let (in_contact, role) = (self.pace().step(), self.role());
+        let in_contact = self.pace().step();
+        let role = self.role();
         let leads = role == RaftRole::Leader;
         let sleeps = leads || (in_contact && matches!(role, RaftRole::Follower | RaftRole::Learner));
         self.raft().runtime_config().tick(!sleeps);

@@ -52,7 +52,8 @@ impl Receiving {
         };
         let file = &self.manifest.files[*index as usize];
         self.buffer.extend_from_slice(&chunk.data);
-        let (have, want) = (self.buffer.len() as u64, file.size_bytes);
+        let have = self.buffer.len() as u64;
+        let want = file.size_bytes;
         if have > want {
             return Err(invalid(format!("{} is longer than the {want} bytes in the manifest", file.name)));
         }

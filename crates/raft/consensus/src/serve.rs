@@ -159,7 +159,8 @@ async fn begin<S: StateMachine>(
 ) -> Result<(snapshot_reply::Reply, Step<S>), Refusal> {
     let vote = wire::vote(offer.vote.as_ref())?;
     let manifest = offer.manifest.ok_or_else(|| Refusal("the offer has no manifest".to_owned()))?;
-    let (folder, folder_use) = (group.folder().clone(), group.folder().begin_use().await);
+    let folder = group.folder().clone();
+    let folder_use = group.folder().begin_use().await;
     let receiving = group.installing().run(move || Receiving::new(folder, &folder_use, manifest)).await;
     let receiving = receiving.map_err(|error| Refusal(error.to_string()))?;
     let want = snapshot_reply::Reply::Want(receiving.want());

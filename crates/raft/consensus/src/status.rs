@@ -95,7 +95,8 @@ pub(crate) fn count_of(last: Option<raftlog::LogId>) -> u64 {
 
 pub(crate) fn status_of(metrics: &RaftMetrics<TypeConfig>) -> GroupStatus {
     let membership = metrics.membership_config.membership();
-    let (replication, answered) = (metrics.replication.iter().flatten(), metrics.heartbeat.iter().flatten());
+    let replication = metrics.replication.iter().flatten();
+    let answered = metrics.heartbeat.iter().flatten();
     GroupStatus {
         role: role_of(metrics),
         leader: metrics.current_leader.map(NodeId),

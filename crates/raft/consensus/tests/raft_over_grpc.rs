@@ -57,7 +57,9 @@ struct Node {
 }
 
 async fn start(id: u64, net: Arc<dyn Net>, address: &str, folder: &std::path::Path) -> Node {
-    let (id, tasks, identity) = (NodeId(id), Tasks::new(), RequestIdentity::new());
+    let id = NodeId(id);
+    let tasks = Tasks::new();
+    let identity = RequestIdentity::new();
     identity.set(7, Some(id));
     let nodes = Nodes::new(net.clone(), identity.clone());
     let network = RaftNetwork::new(nodes.clone(), Clock::system(), tasks.clone());

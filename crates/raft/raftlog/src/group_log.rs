@@ -130,7 +130,9 @@ impl GroupLog {
             }
             start..tail_start.min(end)
         };
-        let (group, device, first) = (self.group, self.device.clone(), on_device.start);
+        let group = self.group;
+        let device = self.device.clone();
+        let first = on_device.start;
         let stored = self.reads.run(move || device.entries(group, on_device, READ_BYTES)).await?;
         if stored.is_empty() {
             return Err(missing(group, first));

@@ -47,7 +47,8 @@ impl LogDevice for MemoryDevice {
         let Some(group) = groups.get(&group) else {
             return Ok(Vec::new());
         };
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         for ((log_index, entry), expected) in group.entries.range(range.clone()).zip(range.start..) {
             bytes += entry.len();
             if *log_index != expected || (bytes > limit_bytes && !entries.is_empty()) {

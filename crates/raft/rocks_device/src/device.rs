@@ -141,7 +141,8 @@ impl RocksDevice {
 
     /// The index of the entry at one end of a group's log.
     fn end(&self, group: u32, direction: Direction) -> io::Result<Option<u64>> {
-        let (low, high) = (log_key(group, 0), log_key(group, u64::MAX));
+        let low = log_key(group, 0);
+        let high = log_key(group, u64::MAX);
         let mut options = ReadOptions::default();
         options.set_iterate_lower_bound(low);
         options.set_iterate_upper_bound(high);
@@ -177,7 +178,8 @@ impl LogDevice for RocksDevice {
         let start = log_key(group, range.start);
         let log = handle(&self.db, LOG)?;
         let items = self.db.iterator_cf_opt(log, options, IteratorMode::From(&start, Direction::Forward));
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         for (item, log_index) in items.zip(range.start..) {
             let (key, value) = item.map_err(to_io)?;
             bytes += value.len();

@@ -62,7 +62,8 @@ fn satisfies_the_contract(device: &dyn LogDevice) {
     let state = device.state(3).unwrap();
     assert_eq!((state.purged, state.entries), (Some(log_id(2, 1)), Some((2, 3))));
 
-    let (kept, promised) = (Some(vote), Some(log_id(2, 3)));
+    let kept = Some(vote);
+    let promised = Some(log_id(2, 3));
     write(device, Write::Remove { group: 3, vote: kept, promised }).unwrap();
     assert_eq!(device.state(3).unwrap(), GroupState { vote: kept, promised, ..GroupState::default() });
     assert_eq!(device.entries(3, 2..9, 1 << 20).unwrap(), Vec::<Bytes>::new());
@@ -185,7 +186,8 @@ proptest! {
     #[test]
     fn memory_and_rocksdb_devices_agree(writes in prop::collection::vec((1u32..3, 0u8..5, 0u64..20), 1..40)) {
         let folder = tempfile::tempdir().unwrap();
-        let (rocks, memory) = (open(folder.path()).unwrap(), MemoryDevice::new());
+        let rocks = open(folder.path()).unwrap();
+        let memory = MemoryDevice::new();
         for (group, kind, log_index) in writes {
             let make = || match kind {
                 0 | 1 => append(group, log_index, &["one", "two"]),

@@ -62,7 +62,8 @@ impl Schedules {
     /// # Errors
     /// If meta or Alertmanager fails.
     pub async fn add(&self, schedule: &Schedule) -> Result<String, ScheduleError> {
-        let (mut silences, json) = (list(&self.notifier, "silences").await?, schedule.spec.to_json());
+        let mut silences = list(&self.notifier, "silences").await?;
+        let json = schedule.spec.to_json();
         let id = format!("{:016x}", xxhash_rust::xxh3::xxh3_64(json.as_bytes()));
         self.state.put(&self.key(&id), Some(json.into())).await?;
         // The same schedule may have been removed a moment ago.
@@ -76,7 +77,8 @@ impl Schedules {
     /// # Errors
     /// If meta or Alertmanager fails.
     pub async fn remove(&self, id: &str) -> Result<(), ScheduleError> {
-        let (silences, mark) = (list(&self.notifier, "silences").await?, mark_of(id));
+        let silences = list(&self.notifier, "silences").await?;
+        let mark = mark_of(id);
         // Only the mark tells the silences of a schedule that is missing or can't be read.
         let schedule = self.state.get(&self.key(id)).await?.and_then(|entry| Schedule::parse(&entry.value).ok());
         let is_own =
@@ -116,7 +118,8 @@ impl Schedules {
 
     /// Creates the silences that are due and not among `silences`. So one that a person has ended stays ended.
     async fn create_due(&self, id: &str, schedule: &Schedule, silences: &[Value]) -> Result<(), ApiError> {
-        let (now, spec) = (now(&self.clock), &schedule.spec);
+        let now = now(&self.clock);
+        let spec = &schedule.spec;
         let due: Vec<_> = schedule.windows(now).take_while(|window| window.start <= now + LEAD).collect();
         for window in due {
             let mark = format!("{}{}]", mark_of(id), window.start);

@@ -53,7 +53,8 @@ mod tests {
     use super::*;
 
     fn alert(labels: &[(&str, &str)]) -> Arc<Alert> {
-        let (labels, annotations) = (Labels::from_pairs(labels.iter().copied()), Labels::empty());
+        let labels = Labels::from_pairs(labels.iter().copied());
+        let annotations = Labels::empty();
         Arc::new(Alert {
             labels,
             annotations,

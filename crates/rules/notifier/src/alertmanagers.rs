@@ -76,7 +76,8 @@ fn url(labels: &LabelsBuilder) -> String {
     let value = |name| labels.get(name).unwrap_or_default();
     let path = value(PATH);
     let slash = if path.is_empty() || path.starts_with('/') { "" } else { "/" };
-    let (host, path) = (utf8_percent_encode(value(ADDRESS), IN_HOST), utf8_percent_encode(path, IN_PATH));
+    let host = utf8_percent_encode(value(ADDRESS), IN_HOST);
+    let path = utf8_percent_encode(path, IN_PATH);
     format!("{}://{host}{slash}{path}", value(SCHEME))
 }
 

@@ -70,14 +70,16 @@ impl Notifier {
     }
 
     fn create(clock: Clock, registry: &Registry, tasks: &Tasks, transport: Option<Arc<dyn Transport>>) -> Self {
-        let (metrics, tasks) = (Metrics::register(registry), tasks.child());
+        let metrics = Metrics::register(registry);
+        let tasks = tasks.child();
         Self(Arc::new(Shared { clock, metrics, tasks, transport, state: Mutex::default() }))
     }
 
     /// A notifier without Alertmanagers for the queues of a tenant. It stops with this one.
     pub(crate) fn for_tenant(&self, tenant: &TenantId) -> Self {
         let Shared { clock, metrics, tasks, transport, .. } = &*self.0;
-        let (metrics, tasks) = (metrics.of_tenant(tenant), tasks.child());
+        let metrics = metrics.of_tenant(tenant);
+        let tasks = tasks.child();
         Self(Arc::new(Shared {
             clock: clock.clone(),
             metrics,
@@ -115,7 +117,8 @@ impl Notifier {
         let mut state = self.0.state.lock();
         let before = std::mem::replace(&mut state.sets, sets);
         state.leaving.extend(before.into_iter().flat_map(|removed| removed.senders));
-        (state.settings, state.tenant) = (settings, Some(tenant.clone()));
+        state.settings = settings;
+        state.tenant = Some(tenant.clone());
         self.update_senders(&mut state);
     }
 
@@ -175,7 +178,8 @@ impl Notifier {
         if state.is_stopping {
             return;
         }
-        let (settings, mut alerts) = (&state.settings, alerts.into_iter().map(Arc::new).collect::<Vec<_>>());
+        let settings = &state.settings;
+        let mut alerts = alerts.into_iter().map(Arc::new).collect::<Vec<_>>();
         label_with_tenant(&mut alerts, state.tenant.as_ref());
         let alerts = relabelled(alerts, &settings.external_labels, &settings.alert_relabel);
         for discovered in state.sets.iter().filter(|discovered| !discovered.senders.is_empty()) {
@@ -233,7 +237,8 @@ impl Notifier {
         known.append(&mut state.leaving);
         let mut active_count = 0;
         for Discovered { set, client, alertmanagers, senders, .. } in &mut state.sets {
-            let (client, batch_size) = (client.clone(), state.settings.batch_size.max(1));
+            let client = client.clone();
+            let batch_size = state.settings.batch_size.max(1);
             let connection = Connection { client, timeout: set.timeout, batch_size };
             for url in &alertmanagers.active {
                 let kept = known.iter().position(|sender| sender.url == *url).map(|at| known.remove(at));

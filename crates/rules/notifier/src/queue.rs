@@ -98,7 +98,8 @@ mod tests {
     use super::*;
 
     fn alerts(times: impl IntoIterator<Item = i64>) -> Vec<Arc<Alert>> {
-        let (labels, annotations) = (Labels::empty(), Labels::empty());
+        let labels = Labels::empty();
+        let annotations = Labels::empty();
         let plain = Alert {
             labels,
             annotations,

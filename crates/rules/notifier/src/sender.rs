@@ -45,7 +45,8 @@ pub(crate) struct Connection {
 
 impl Sender {
     pub(crate) fn new(url: String, connection: Connection, clock: Clock, metrics: AlertmanagerMetrics) -> Self {
-        let (failures, overflows) = (Warnings::default(), Warnings::default());
+        let failures = Warnings::default();
+        let overflows = Warnings::default();
         let queue = Queue::new(metrics.queue_length.clone());
         Self {
             url,

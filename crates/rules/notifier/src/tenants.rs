@@ -56,7 +56,8 @@ impl Notifiers {
         if !urls.is_empty() {
             let known = self.entry(&mut tenants, tenant);
             if known.urls != urls {
-                (known.urls, known.version) = (urls.to_vec(), None);
+                known.urls = urls.to_vec();
+                known.version = None;
             }
             self.update(tenant, known);
         }
@@ -104,7 +105,8 @@ impl Notifiers {
         let mut all: Vec<Notifier> = self.tenants.lock().values().map(|known| known.notifier.clone()).collect();
         // The others stop with this one.
         all.push(self.common.clone());
-        let (clock, began) = (self.common.clock(), self.common.clock().now());
+        let clock = self.common.clock();
+        let began = self.common.clock().now();
         for notifier in all {
             notifier.drain(limit.saturating_sub(clock.now() - began)).await;
         }
@@ -128,7 +130,9 @@ impl Notifiers {
         if known.urls.is_empty() {
             return known.notifier.copy(&self.common, tenant);
         }
-        let (mut sets, mut targets, mut mistakes) = (Vec::new(), Vec::new(), Vec::new());
+        let mut sets = Vec::new();
+        let mut targets = Vec::new();
+        let mut mistakes = Vec::new();
         for (number, url) in (1..).zip(&known.urls) {
             let name = format!("URL {number} of alertmanager_url");
             match set_of(name.clone(), url, tenant) {

@@ -38,7 +38,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn warnings_are_rare_and_complete() {
-        let (clock, warnings) = (Clock::system(), Warnings::default());
+        let clock = Clock::system();
+        let warnings = Warnings::default();
         assert_eq!(warnings.count(0, &clock), None);
         let mut logged = Vec::new();
         for _ in 0..25 {

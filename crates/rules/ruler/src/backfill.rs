@@ -39,7 +39,8 @@ impl RuleOf {
     }
 
     fn needs(&self, other: &Self) -> bool {
-        let (own, theirs) = (&self.0.scope, &other.0.scope);
+        let own = &self.0.scope;
+        let theirs = &other.0.scope;
         (own == theirs || own.is_empty() || theirs.is_empty()) && rules::needs(self.rule(), other.rule())
     }
 }
@@ -79,7 +80,8 @@ impl Backfill {
         F: Future<Output = Result<(), WriteError>>,
     {
         let _permit = self.shared.backfill_permit.acquire().await.expect("the semaphore is never closed");
-        let (clock, started) = (&self.shared.clock, self.shared.clock.now());
+        let clock = &self.shared.clock;
+        let started = self.shared.clock.now();
         let shortest_ms = self.rules.iter().map(|it| Schedule::of(&it.0).interval_ms).min().unwrap_or(1);
         let end = Timestamp(self.rest.start().as_ms().saturating_add(shortest_ms.saturating_mul(SLICE_TICKS)))
             .min(self.rest.end());
@@ -100,11 +102,14 @@ impl Backfill {
 
     /// The samples and staleness markers that a ruler would have stored in a range.
     async fn evaluate(&self, of: &RuleOf, range: TimeRange) -> Result<PushedBatch, Failure> {
-        let (group, rule, schedule) = (&of.0, of.rule(), Schedule::of(&of.0));
+        let group = &of.0;
+        let rule = of.rule();
+        let schedule = Schedule::of(&of.0);
         let schedule = Schedule { phase_ms: at(group, schedule.phase_ms).time_ms, ..schedule };
         // The evaluation before the range tells which series end at its start.
         let end_ms = range.end().as_ms().min(at(group, self.shared.clock.wall_ms()).time_ms);
-        let (first_ms, last_ms) = (schedule.at_or_before(range.start().as_ms() - 1), schedule.at_or_before(end_ms - 1));
+        let first_ms = schedule.at_or_before(range.start().as_ms() - 1);
+        let last_ms = schedule.at_or_before(end_ms - 1);
         let mut batch = PushedBatch::default();
         if last_ms <= first_ms {
             return Ok(batch);

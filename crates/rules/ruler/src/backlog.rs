@@ -73,7 +73,8 @@ impl BacklogWait {
 
     /// Reports that storage has answered a query that began at this time.
     pub(crate) fn note_answer(&self, began: Instant) {
-        let (now, mut since) = (self.clock.now(), self.since.lock());
+        let now = self.clock.now();
+        let mut since = self.since.lock();
         if now.duration_since(began) >= SLOW && !self.is_delivered() {
             // Once the limit is over, expensive rules must not begin another wait.
             since.get_or_insert(now);
@@ -159,7 +160,8 @@ mod tests {
 
     impl Test {
         async fn new() -> Self {
-            let (reports, clock) = (watch::Sender::default(), Clock::system());
+            let reports = watch::Sender::default();
+            let clock = Clock::system();
             let wait = Arc::new(BacklogWait::new(reports.subscribe(), clock.clone()));
             let following = wait.clone();
             Tasks::new().spawn("backlog", async move { following.follow(|| ()).await });

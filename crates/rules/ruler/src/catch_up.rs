@@ -93,9 +93,11 @@ async fn attempt(shared: &Arc<Shared>, request: &Request, results: &mpsc::Sender
 
 /// Evaluates all missing ticks. Returns their number, and the alerts if the last tick was among them.
 async fn catch_up(shared: &Arc<Shared>, request: &Request) -> Result<(u64, Option<CaughtUp>), Failure> {
-    let (group, until_ms) = (&request.order.group, request.until_ms);
+    let group = &request.order.group;
+    let until_ms = request.until_ms;
     let interval_ms = Schedule::of(group).interval_ms;
-    let (mut count, mut caught_up) = (0, None);
+    let mut count = 0;
+    let mut caught_up = None;
     for Gap { first_ms, last_ms } in find_gaps(group, until_ms, shared).await? {
         let mut late = LateGroup::begin(shared, &request.order, first_ms).await?;
         let mut tick_ms = first_ms;
@@ -133,7 +135,8 @@ impl<'a> LateGroup<'a> {
     /// The group as it was before `first_ms`.
     async fn begin(shared: &'a Arc<Shared>, order: &'a Order, first_ms: i64) -> Result<Self, Failure> {
         let group = &order.group;
-        let (interval_ms, queries) = (Schedule::of(group).interval_ms, shared.storage.queries(Consistency::Strong));
+        let interval_ms = Schedule::of(group).interval_ms;
+        let queries = shared.storage.queries(Consistency::Strong);
         let at = at(group, first_ms - interval_ms);
         let mut rules = Vec::with_capacity(group.rules.len());
         for (id, rule) in ids_of(group).into_iter().zip(&group.rules) {
@@ -152,7 +155,8 @@ impl<'a> LateGroup<'a> {
     }
 
     async fn evaluate(&mut self, tick_ms: i64) -> Result<(), Failure> {
-        let (group, tick) = (&self.order.group, self.tick(tick_ms));
+        let group = &self.order.group;
+        let tick = self.tick(tick_ms);
         // All groups take turns, one tick each, so that none waits for another with a longer gap.
         let _permit = self.shared.late_permits.acquire().await;
         for (late, rule) in self.rules.iter_mut().zip(&group.rules) {

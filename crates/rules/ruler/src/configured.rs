@@ -61,7 +61,8 @@ impl Configured {
         let mut rules: BTreeMap<String, Vec<Namesake>> = BTreeMap::new();
         for Group { rules: of_group, scope, interval, .. } in groups {
             for rule in of_group {
-                let (identity, is_alerting) = (Identity::of(rule), rule.alerting().is_some());
+                let identity = Identity::of(rule);
+                let is_alerting = rule.alerting().is_some();
                 let namesake = Namesake { identity, scope: scope.clone(), interval: *interval, is_alerting };
                 rules.entry(rule.name.clone()).or_default().push(namesake);
             }
@@ -92,8 +93,8 @@ impl Configured {
 
     /// The successor of a rule that is not configured any more.
     pub(crate) fn successor_of(&self, rule: &Rule, scope: &Labels) -> Successor {
-        let (own, others) =
-            (Identity::of(rule), || self.namesakes(rule).filter(|other| may_overlap(&other.scope, scope)));
+        let own = Identity::of(rule);
+        let others = || self.namesakes(rule).filter(|other| may_overlap(&other.scope, scope));
         match others().map(|other| other.interval).max() {
             None => Successor::None,
             Some(interval) if others().any(|other| other.identity == own) => Successor::Certain(interval),

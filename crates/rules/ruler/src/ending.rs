@@ -89,7 +89,8 @@ impl Ending {
         let selector = format!("{{{matchers}}}[{}ms]", (now.at.tick_ms - last_ms).max(0) + 1);
         let queries = shared.storage.queries(Consistency::Strong).restricted(&self.rule.restriction);
         let found = queries.matrix(&selector, now.at.tick_ms).await?;
-        let (mut ended, mut has_continued) = (Vec::new(), false);
+        let mut ended = Vec::new();
+        let mut has_continued = false;
         for series in found.iter() {
             let floats = series.floats.iter().map(|(time, _)| *time);
             let times: Vec<i64> = floats.chain(series.histograms.iter().map(|(time, _)| *time)).collect();

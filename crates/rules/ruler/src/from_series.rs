@@ -26,8 +26,10 @@ pub(crate) async fn restore(
     shared: &Shared,
     queries: &EngineQueries,
 ) -> Result<Alerts, Failure> {
-    let (group, restoring) = (&order.group, order.restoring(rule, shared));
-    let (mut alerts, mut ticks) = (Alerts::default(), BTreeSet::new());
+    let group = &order.group;
+    let restoring = order.restoring(rule, shared);
+    let mut alerts = Alerts::default();
+    let mut ticks = BTreeSet::new();
     for stored in read(rule, now, shared, &queries.clone().restricted(&rule.restriction)).await? {
         if alerts.restore(rule, &stored, now.tick_ms, &restoring) {
             let before = |since_ms| since_ms - Schedule::of(group).interval_ms;
@@ -35,8 +37,9 @@ pub(crate) async fn restore(
         }
     }
     // Annotations are not stored. They come from the last evaluation in which the expression had a result for the alert.
-    let (context, queries, started) =
-        (shared.context_of(group), RuleQueries::new(queries, rule, &group.scope), shared.clock.now());
+    let context = shared.context_of(group);
+    let queries = RuleQueries::new(queries, rule, &group.scope);
+    let started = shared.clock.now();
     for tick_ms in ticks.into_iter().rev() {
         if let Err(error) = queries.expanding(rule.describe(at(group, tick_ms), &mut alerts, &context, &queries)).await
         {
@@ -52,7 +55,8 @@ pub(crate) async fn restore(
 }
 
 async fn read(rule: &Rule, now: At, shared: &Shared, queries: &EngineQueries) -> Result<Vec<StoredAlert>, Failure> {
-    let (selector, offset_ms) = (rule.stored_alerts(ALERTS_FOR_STATE), now.tick_ms - now.time_ms);
+    let selector = rule.stored_alerts(ALERTS_FOR_STATE);
+    let offset_ms = now.tick_ms - now.time_ms;
     let ms = |seconds: &f64| (seconds * 1000.0).round() as i64;
     let values = |expression: String| async move {
         let samples = queries.evaluate(&expression, now.time_ms, Some(shared.outage_tolerance)).await?;

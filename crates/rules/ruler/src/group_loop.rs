@@ -132,7 +132,8 @@ impl State {
         let kept: BTreeSet<&TargetId> = current.iter().flat_map(|plan| &plan.ids).collect();
         for (id, rule) in former.ids.iter().zip(&former.group.rules).filter(|(id, _)| !kept.contains(id)) {
             let Some(state) = self.rules.remove(id) else { continue };
-            let (rule, scope) = (rule.clone(), former.group.scope.clone());
+            let rule = rule.clone();
+            let scope = former.group.scope.clone();
             self.ending.push(Ending { id: *id, rule, scope, state, tick, is_of_removed_group: current.is_none() });
         }
     }
@@ -297,7 +298,8 @@ impl GroupLoop {
 
     /// Waits until the evaluation of a tick is to be recorded.
     async fn wait_to_record(&self, progress: &Progress, tick: Tick) {
-        let (clock, delay) = (&self.shared.clock, progress.delay(tick, self.shared.clock.wall_ms()));
+        let clock = &self.shared.clock;
+        let delay = progress.delay(tick, self.shared.clock.wall_ms());
         if !self.shared.max_catch_up.is_zero() && !delay.is_zero() {
             // The next owner of the group must find the record.
             let mut orders = self.orders.clone();
@@ -308,7 +310,8 @@ impl GroupLoop {
 
     /// Evaluates all rules. Returns false if storage was unavailable for one of them.
     async fn evaluate(&self, plan: &Plan, states: &mut BTreeMap<TargetId, RuleState>, tick: Tick) -> bool {
-        let (shared, started) = (&self.shared, self.shared.clock.now());
+        let shared = &self.shared;
+        let started = self.shared.clock.now();
         let started_ms = shared.clock.wall_ms();
         let Plan { group, ids, .. } = plan;
         let mut current: Vec<RuleState> =
@@ -333,7 +336,9 @@ impl GroupLoop {
     }
 
     async fn evaluate_stages(&self, plan: &Plan, states: &mut [RuleState], tick: Tick) -> bool {
-        let (shared, group, mut is_complete) = (&self.shared, &plan.group, true);
+        let shared = &self.shared;
+        let group = &plan.group;
+        let mut is_complete = true;
         let mut bounded = shared.storage.queries_for(Consistency::Bounded, plan.metrics.clone());
         // Only a few rules of a group queue for the tenant's permits, so that a small group does not wait for all of a large one.
         let turns = Semaphore::new(shared.max_concurrency);

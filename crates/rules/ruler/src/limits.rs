@@ -21,7 +21,8 @@ impl Limits {
     /// Leaves out the groups with too many rules, and the last ones if there are too many. Lengthens intervals that are too short.
     /// Returns a warning for each group that this concerns.
     pub fn enforce(&self, groups: &mut Vec<Group>) -> Vec<String> {
-        let (mut warnings, mut count) = (Vec::new(), 0);
+        let mut warnings = Vec::new();
+        let mut count = 0;
         groups.retain_mut(|group| {
             let name = format!("{}: group {}", group.file, quote(&group.name));
             if let Err(why) = self.check_rules(group.rules.len()).and_then(|()| self.check_groups(count + 1)) {

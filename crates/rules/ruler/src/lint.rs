@@ -102,8 +102,8 @@ impl Linter<'_> {
             checked.findings.push(failed(error));
         }
         checked.delay.take_if(|_| checked.probes.is_empty());
-        let (context, queries) =
-            (self.shared.context_of(self.group), RuleQueries::new(&self.queries, rule, &self.group.scope));
+        let context = self.shared.context_of(self.group);
+        let queries = RuleQueries::new(&self.queries, rule, &self.group.scope);
         let now = at(self.group, self.shared.clock.wall_ms());
         let found = queries.expanding(rule.lint_templates(now, &context, &queries)).await;
         checked.findings.extend(found.unwrap_or_else(|error| vec![failed(error)]));
@@ -112,11 +112,12 @@ impl Linter<'_> {
 
     async fn check_selectors(&self, rule: &Rule, checked: &mut Checked) -> Result<(), QueryError> {
         for selector in rule.expected_selectors() {
-            let (matchers, read_at_ms) = (narrow(selector, &self.group.scope), self.shared.clock.wall_ms());
+            let matchers = narrow(selector, &self.group.scope);
+            let read_at_ms = self.shared.clock.wall_ms();
             let time_ms = at(self.group, read_at_ms).time_ms;
             let last = |ms: i64| TimeRange::inclusive(Timestamp(time_ms - ms), Timestamp(time_ms));
-            let (newest, any) =
-                (Hints { newest_only: true, ..Hints::default() }, Hints { labels_only: true, ..Hints::default() });
+            let newest = Hints { newest_only: true, ..Hints::default() };
+            let any = Hints { labels_only: true, ..Hints::default() };
             if let Some(series) = self.some_series(&matchers, last(RECENT_MS), newest).await?.pop() {
                 let newest_ms = times(&series, last(RECENT_MS))?.pop().unwrap_or(time_ms);
                 if newest_ms < time_ms - USUAL_DELAY_MS {
@@ -160,8 +161,8 @@ impl Linter<'_> {
         range: TimeRange,
         hints: Hints,
     ) -> Result<Vec<Series>, QueryError> {
-        let (select, budget) =
-            (Select { matchers: matchers.clone(), range, hints }, Budget::new(self.queries.memory.bytes()));
+        let select = Select { matchers: matchers.clone(), range, hints };
+        let budget = Budget::new(self.queries.memory.bytes());
         let batches = self.queries.storage.select(select, &budget).await?;
         Ok(batches.try_filter(|batch| std::future::ready(!batch.is_empty())).try_next().await?.unwrap_or_default())
     }

@@ -80,8 +80,10 @@ async fn check_storage(shared: &Shared) {
 
 /// Sends the alert while storage is unavailable, and then sends it as resolved.
 async fn last_until_over(shared: &Shared, mut cause: Failure) {
-    let (clock, outage) = (&shared.clock, &shared.outage);
-    let (began, began_ms) = (clock.now(), clock.wall_ms());
+    let clock = &shared.clock;
+    let outage = &shared.outage;
+    let began = clock.now();
+    let began_ms = clock.wall_ms();
     tracing::warn!(tenant = %shared.tenant, %cause, "storage is unavailable, and rules are not evaluated");
     let mut sent = None;
     loop {

@@ -23,7 +23,9 @@ pub(crate) struct Plan {
 impl Plan {
     pub(crate) fn new(group: Arc<Group>) -> Self {
         let rules = &group.rules;
-        let (mut inputs, mut stages, mut stage_of) = (Vec::new(), Vec::<Vec<usize>>::new(), Vec::<usize>::new());
+        let mut inputs = Vec::new();
+        let mut stages = Vec::<Vec<usize>>::new();
+        let mut stage_of = Vec::<usize>::new();
         for (at, rule) in rules.iter().enumerate() {
             let own: Vec<usize> = (0..at).filter(|earlier| needs(rule, &rules[*earlier])).collect();
             // An earlier rule must see this one's result of the previous tick.

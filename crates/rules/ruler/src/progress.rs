@@ -136,7 +136,8 @@ fn selector(group: &Group) -> String {
 
 /// The missing ticks of a group before `until_ms`, as far back as they are made up for.
 pub(crate) async fn find_gaps(group: &Group, until_ms: i64, shared: &Shared) -> Result<Vec<Gap>, Failure> {
-    let (queries, back_ms) = (shared.storage.queries(Consistency::Strong), shared.max_catch_up.as_millis());
+    let queries = shared.storage.queries(Consistency::Strong);
+    let back_ms = shared.max_catch_up.as_millis();
     // A range does not include its start.
     let selector = format!("{}[{}ms]", selector(group), back_ms + 1);
     let evaluated: Vec<_> =
@@ -152,7 +153,8 @@ fn gaps(schedule: Schedule, evaluated: &[(i64, f64)], since_ms: i64, until_ms: i
         evaluated.iter().map(|(time, seconds)| (time - (seconds * 1000.0).round() as i64, *time)).collect();
     covered.sort_unstable();
     covered.push((until_ms, until_ms));
-    let (mut gaps, mut reached) = (Vec::new(), since_ms - 1);
+    let mut gaps = Vec::new();
+    let mut reached = since_ms - 1;
     for (after, up_to) in covered {
         let first_ms = schedule.at_or_before(reached) + schedule.interval_ms;
         let last_ms = schedule.at_or_before(after.min(until_ms - 1));

@@ -43,7 +43,8 @@ pub(crate) async fn restore(
     let waiting: Vec<_> = alerting(plan, states).filter(|(_, state)| state.needs_restoring()).collect();
     let state = shared.state.with_limit(order.group.interval.min(LONGEST_WAIT));
     let rules: Vec<&Rule> = waiting.iter().map(|(rule, _)| *rule).collect();
-    let (found, queries) = (saved::read(rules.into_iter(), &state, &shared.tenant).await, from_series::queries(shared));
+    let found = saved::read(rules.into_iter(), &state, &shared.tenant).await;
+    let queries = from_series::queries(shared);
     let restore_rule = async |rule: &Rule, state: &mut RuleState| {
         let found = found.as_ref().map_err(|error| Failure::temporary(error.to_string()))?;
         if let Some(loaded) = saved::load(found, rule, order, tick.at.tick_ms, shared) {

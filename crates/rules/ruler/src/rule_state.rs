@@ -141,7 +141,10 @@ impl RuleState {
 
     /// Continues with saved alerts.
     pub(crate) fn resume(&mut self, Loaded { saved, alerts, tick_ms }: Loaded) {
-        (self.saved, self.alerts, self.alerts_tick_ms, self.needs_restoring) = (saved, alerts, tick_ms, false);
+        self.saved = saved;
+        self.alerts = alerts;
+        self.alerts_tick_ms = tick_ms;
+        self.needs_restoring = false;
     }
 
     /// Records that there is nothing to restore.
@@ -287,7 +290,8 @@ impl RuleState {
         shared: &Shared,
         queries: &EngineQueries,
     ) -> Result<Vec<(Labels, Value)>, Failure> {
-        let (context, queries) = (shared.context_of(group), RuleQueries::new(queries, rule, &group.scope));
+        let context = shared.context_of(group);
+        let queries = RuleQueries::new(queries, rule, &group.scope);
         let evaluated = queries.expanding(rule.evaluate(at, group.limit, &mut self.alerts, &context, &queries)).await;
         let mut series = evaluated.map_err(|error| match queries.storage_failed() {
             true => Failure::temporary(error.to_string()),

@@ -179,7 +179,8 @@ impl Ruler {
         };
         let own = Arc::new(common.shared_of(&tenant, BacklogWait::new(reported, clock.clone())));
         let tenants = Arc::new(Mutex::new(BTreeMap::from([(tenant, Tenant::start(own.clone(), &tasks))])));
-        let ((leaving, left), changed) = (watch::channel(None), Arc::<Notify>::default());
+        let (leaving, left) = watch::channel(None);
+        let changed = Arc::<Notify>::default();
         let assigning = Assigning {
             shared: own.clone(),
             tenants: tenants.clone(),
@@ -220,7 +221,8 @@ impl Ruler {
                 status: status(),
                 orders: None,
             });
-            (entry.group, entry.is_configured) = (group, true);
+            entry.group = group;
+            entry.is_configured = true;
         }
         self.changed.notify_one();
     }
@@ -305,7 +307,8 @@ impl Assigning {
         while !is_leaving {
             let ring = ring_in(&states.borrow());
             let identity = Identity { ring: ring.clone(), ..identity.clone() };
-            let (cluster, clock) = (self.cluster.clone(), self.shared.clock.clone());
+            let cluster = self.cluster.clone();
+            let clock = self.shared.clock.clone();
             let mut member =
                 RingMember::join(identity, Backlogs::Watch(self.backlog.clone()), cluster, clock, &self.tasks);
             let handle = member.leaving();
@@ -351,7 +354,8 @@ impl Assigning {
                     ItemWork::HandOver if entry.orders.is_some() => Work::Evaluate,
                     ItemWork::HandOver | ItemWork::Stop => Work::Stop,
                 };
-                let (owner_epoch, group) = (assignment.epoch, entry.group.clone());
+                let owner_epoch = assignment.epoch;
+                let group = entry.group.clone();
                 let order = Order { work, owner_epoch, group, configured: configured.clone() };
                 match &entry.orders {
                     Some(orders) => drop(orders.send_replace(order)),
@@ -387,7 +391,8 @@ impl Assigning {
         let span = tracing::warn_span!("rules", tenant = %shared.tenant);
         let span = if shared.tenant == self.shared.tenant { tracing::Span::none() } else { span };
         let group_loop = GroupLoop { shared: shared.clone(), orders, status, takes_over };
-        let (tasks, changed) = (work.clone(), self.changed.clone());
+        let tasks = work.clone();
+        let changed = self.changed.clone();
         work.spawn("rule-group", async move {
             tokio::select! {
                 () = group_loop.run().instrument(span) => changed.notify_one(),

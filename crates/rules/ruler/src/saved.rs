@@ -85,7 +85,8 @@ impl Saved {
         if is_empty && self.place.is_none() {
             return Ok(());
         }
-        let (identity, essence) = (Identity::of(rule), essence(alerts));
+        let identity = Identity::of(rule);
+        let essence = essence(alerts);
         let hash = order.configured.key_of(rule, identity);
         let is_due = tick_ms >= self.due_ms && alerts.active().next().is_some();
         if !is_due && essence == self.essence && self.place.is_some_and(|(saved, _)| saved == hash) {
@@ -141,7 +142,9 @@ impl Writer<'_> {
         expected: Version,
         value: Option<Vec<u8>>,
     ) -> Result<Option<Version>, StateError> {
-        let (state, key, value) = (&self.shared.state, key_of(hash, self.shared), value.map(Into::into));
+        let state = &self.shared.state;
+        let key = key_of(hash, self.shared);
+        let value = value.map(Into::into);
         match state.swap_expiring(&key, expected, value.clone(), self.keep_for).await {
             Err(StateError::Conflict) => {}
             swapped => return swapped.map(Some),

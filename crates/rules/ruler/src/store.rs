@@ -252,7 +252,8 @@ impl RuleStore {
     }
 
     async fn names(&self, namespace: Option<&str>) -> Result<Vec<String>, StateError> {
-        let (mut listing, prefix) = (Listing::default(), namespace.map_or_else(String::new, hash_of));
+        let mut listing = Listing::default();
+        let prefix = namespace.map_or_else(String::new, hash_of);
         self.state.list(Space::RuleGroups, Some(&self.tenant), &mut listing).await?;
         Ok(listing.versions.into_keys().map(|key| key.name).filter(|name| name.starts_with(&prefix)).collect())
     }

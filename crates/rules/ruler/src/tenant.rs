@@ -51,8 +51,10 @@ pub(crate) struct Common {
 
 impl Common {
     pub(crate) fn shared_of(&self, tenant: &TenantId, backlog: BacklogWait) -> Shared {
-        let (config, outage) = (&self.config, Arc::new(Outage::new(backlog)));
-        let (is_own, max_concurrency) = (*tenant == config.tenant, config.max_concurrency.max(1));
+        let config = &self.config;
+        let outage = Arc::new(Outage::new(backlog));
+        let is_own = *tenant == config.tenant;
+        let max_concurrency = config.max_concurrency.max(1);
         Shared {
             writer: xxh3_64_with_seed(config.name.as_bytes(), config.incarnation).max(1),
             name: config.name.clone(),

@@ -131,10 +131,12 @@ impl Alerts {
                 None => drop(self.alerts.insert(labels.clone(), Alert::pending(labels, annotations, value, now_ms))),
             }
         }
-        let (mut active, mut series) = (0, Vec::new());
+        let mut active = 0;
+        let mut series = Vec::new();
         self.alerts.retain(|labels, alert| {
             let is_kept = if present.contains(labels) {
-                (alert.keep_firing_since_ms, alert.is_assumed) = (None, false);
+                alert.keep_firing_since_ms = None;
+                alert.is_assumed = false;
                 true
             } else {
                 match alert.absent(settings.keep_firing_for, now_ms) {
@@ -236,7 +238,9 @@ impl Alert {
             }
             AlertState::Firing if !is_long_enough => {
                 self.state = AlertState::Pending;
-                (self.fired_at_ms, self.last_sent_ms, self.keep_firing_since_ms) = (None, None, None);
+                self.fired_at_ms = None;
+                self.last_sent_ms = None;
+                self.keep_firing_since_ms = None;
             }
             _ => {}
         }

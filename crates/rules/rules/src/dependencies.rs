@@ -25,7 +25,8 @@ pub fn selected_metrics<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> BTreeS
 
 /// Splits rules into consecutive runs. No rule of a run needs the results of another one in it.
 pub(crate) fn stages(rules: &[Rule]) -> Vec<Range<usize>> {
-    let (mut stages, mut start) = (Vec::new(), 0);
+    let mut stages = Vec::new();
+    let mut start = 0;
     for at in 1..rules.len() {
         if rules[start..at].iter().any(|earlier| needs(&rules[at], earlier)) {
             stages.push(start..at);

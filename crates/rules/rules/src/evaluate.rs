@@ -169,7 +169,8 @@ impl Rule {
         results: Vec<Sample>,
         expander: &mut Expander<'_>,
     ) -> Result<Vec<Found>, RuleError> {
-        let (mut found, mut text_bytes) = (Vec::with_capacity(results.len()), 0);
+        let mut found = Vec::with_capacity(results.len());
+        let mut text_bytes = 0;
         let limit_bytes = TEXT_BYTES + results.len() * TEXT_BYTES_PER_ALERT;
         for sample in results {
             let labels = self.labels_of(alerting, &sample, expander).await;

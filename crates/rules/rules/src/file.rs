@@ -73,7 +73,8 @@ pub struct FileOptions {
 /// Everything that is wrong with it.
 pub fn read_file(text: &str, options: &FileOptions) -> Result<RuleFile, Vec<Mistake>> {
     let Some(root) = yaml::parse(text).map_err(|error| misread(error.into()))? else { return Ok(RuleFile::default()) };
-    let (mut reader, mut file) = (Reader::default(), RuleFile::default());
+    let mut reader = Reader::default();
+    let mut file = RuleFile::default();
     reader.read(&root, &mut file);
     if let Err(Mistakes(mut mistakes)) = reader.finish(()) {
         if options.ignores_unknown_fields {

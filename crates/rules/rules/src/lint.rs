@@ -92,7 +92,8 @@ impl Rule {
         }
         let candidates = queries.query(&left_side(&self.expr).unwrap_or(&self.expr).to_string(), at.time_ms).await?;
         let Some(sample) = candidates.first() else { return Ok(Vec::new()) };
-        let (mut expander, mut findings) = (Expander::new(at, context, queries), Vec::new());
+        let mut expander = Expander::new(at, context, queries);
+        let mut findings = Vec::new();
         for (name, template) in alerting.label_templates.iter().chain(&alerting.annotation_templates) {
             if let Err(error) = expander.try_expand(template, sample).await {
                 findings.push(format!("the template of {name} fails for {}: {error}", sample.labels));

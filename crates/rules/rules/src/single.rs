@@ -33,7 +33,9 @@ impl SingleGroup {
         let text = yaml::decode(bytes).map_err(|error| misread(error.into()))?;
         let empty = || vec![Mistake { line: 0, column: 0, message: "the rule group is empty".to_owned() }];
         let root = yaml::parse_single(&text).map_err(|error| misread(error.into()))?.ok_or_else(empty)?;
-        let (mut reader, mut group, mut mistakes) = (Reader::default(), Self::default(), Vec::new());
+        let mut reader = Reader::default();
+        let mut group = Self::default();
+        let mut mistakes = Vec::new();
         reader.read(&root, &mut group);
         reader.finish(()).map_err(misread)?;
         check_group(&group.spec, &root, options, &mut mistakes);
@@ -95,7 +97,8 @@ mod tests {
         let group = read(text).unwrap();
         assert_eq!(group.spec.rules[0].labels["code"], "010");
         assert_eq!(SingleGroup::from_yaml(&group.to_yaml()).unwrap(), group);
-        let (interval, query_offset) = (Duration::from_secs(30), Duration::ZERO);
+        let interval = Duration::from_secs(30);
+        let query_offset = Duration::ZERO;
         let defaults = Defaults { interval, query_offset, syntax: Default::default(), names: NameScheme::Utf8 };
         let prepared = group.prepare("n", &defaults).unwrap();
         assert_eq!((prepared.query_offset, prepared.phase()), (Duration::from_secs(60), Duration::ZERO));

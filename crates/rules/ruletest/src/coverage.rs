@@ -35,7 +35,9 @@ impl Coverage {
                 let mut checks = tests.iter().flat_map(|test| &test.alert_rule_test);
                 let is_covered = checks.any(|check| check.alertname == rule.name)
                     || exprs.iter().any(|expr| selects_alert(expr, &rule.name));
-                let (file, group, alert) = (group.file.clone(), group.name.clone(), rule.name.clone());
+                let file = group.file.clone();
+                let group = group.name.clone();
+                let alert = rule.name.clone();
                 *self.alerts.entry(AlertName { file, group, alert }).or_default() |= is_covered;
             }
         }

@@ -8,7 +8,8 @@ use crate::item::{Content, Item, Pairs, Precision, series};
 
 /// The differences, a line each: what is different, missing or unexpected. Empty if there are none.
 pub(crate) fn differences(expected: &[Item], actual: &[Item], precision: Precision) -> Vec<String> {
-    let (mut missing, mut unexpected) = (Vec::new(), actual.iter().collect::<Vec<_>>());
+    let mut missing = Vec::new();
+    let mut unexpected = actual.iter().collect::<Vec<_>>();
     for item in expected {
         match unexpected.iter().position(|actual| item.is_same(actual, precision)) {
             Some(same) => drop(unexpected.remove(same)),
@@ -59,7 +60,8 @@ fn describe_pairs(what: &str, expected: &Pairs, actual: &Pairs, lines: &mut Vec<
     let names: BTreeSet<&String> = expected.keys().chain(actual.keys()).collect();
     let value = |value: Option<&String>| value.map_or("none".to_owned(), |value| quote(value));
     for name in names.into_iter().filter(|name| expected.get(*name) != actual.get(*name)) {
-        let (expected, actual) = (value(expected.get(name)), value(actual.get(name)));
+        let expected = value(expected.get(name));
+        let actual = value(actual.get(name));
         lines.push(format!("  {what} {name}: expected {expected}, got {actual}"));
     }
 }

@@ -107,7 +107,8 @@ impl RuleState<'_> {
         let at = At { tick_ms, time_ms: tick_ms - self.group.query_offset.as_millis() as i64 };
         let results = self.rule.evaluate(at, self.group.limit, &mut self.alerts, context, database).await;
         let results = results.map_err(|error| error.to_string())?;
-        let (mut stored, mut outcome) = (BTreeSet::new(), Ok(()));
+        let mut stored = BTreeSet::new();
+        let mut outcome = Ok(());
         for (labels, value) in results {
             match database.storage().append(&labels, at.time_ms, value) {
                 Ok(()) => drop(stored.insert(labels)),

@@ -31,7 +31,8 @@ impl Input {
         let count = duration_ms / interval_ms + 1;
         let times = |at: i64| Timestamp(test.start_timestamp.0 + at * interval_ms);
         // A map, since the last one of equal series counts.
-        let (mut all, mut warning) = (BTreeMap::new(), None);
+        let mut all = BTreeMap::new();
+        let mut warning = None;
         'all: for (index, input) in test.input_series.iter().enumerate() {
             let text = format!("{} {}", input.series, input.values);
             for line in text.split('\n').map(str::trim) {

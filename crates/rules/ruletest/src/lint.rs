@@ -36,7 +36,8 @@ pub fn duplicate_rules(file: &RuleFile) -> Option<String> {
 
 /// Describes the mistakes in labels and expressions of a file that was read with these options. promtool does not look for them.
 pub fn rule_warnings(file: &RuleFile, options: &FileOptions) -> Vec<String> {
-    let (syntax, names) = (options.syntax, options.names);
+    let syntax = options.syntax;
+    let names = options.names;
     let defaults = Defaults { interval: Duration::ZERO, query_offset: Duration::ZERO, syntax, names };
     let mut warnings = Vec::new();
     for spec in &file.groups {
@@ -95,7 +96,8 @@ groups:
             ("alert: A, expr: a, labels: {v: '{{ if gt $value 1.0 }}high{{ end }}'}", ""),
             ("alert: A, expr: sum by (job) (a), annotations: {s: '{{ $labels.job }} {{ $value }}'}", ""),
         ] {
-            let (text, options) = (format!("groups: [{{name: g, rules: [{{{rule}}}]}}]"), FileOptions::default());
+            let text = format!("groups: [{{name: g, rules: [{{{rule}}}]}}]");
+            let options = FileOptions::default();
             let warnings = rule_warnings(&read_file(&text, &options).unwrap(), &options);
             assert_eq!(warnings.len(), usize::from(!expected.is_empty()), "{rule}: {warnings:?}");
             let is_expected = |it: &String| it.starts_with("group \"g\", rule 1, \"A\": ") && it.contains(expected);

@@ -105,7 +105,8 @@ impl Stored {
                 return Err(AppendError::OutOfOrder);
             }
             if time_ms == last.timestamp.as_ms() {
-                let (existing, new) = (shown(&last.value), shown(&value));
+                let existing = shown(&last.value);
+                let new = shown(&value);
                 let is_same = is_same(&last.value, &value);
                 return if is_same { Ok(()) } else { Err(AppendError::Duplicate { time_ms, existing, new }) };
             }

@@ -119,7 +119,8 @@ impl Suite {
             labels: pairs(&alert.labels),
             content: Content::Annotations(alert.annotations.clone()),
         });
-        let (mut expected, firing) = (sorted(expected), sorted(firing));
+        let mut expected = sorted(expected);
+        let firing = sorted(firing);
         if check.partial_match {
             crate::partial::complete(&mut expected, &firing);
         }

@@ -76,7 +76,8 @@ pub enum FileError {
 
 impl Files {
     pub(crate) fn new(config: FileConfig, context: &Context) -> Self {
-        let (clock, metrics) = (context.clock.clone(), context.metrics.clone());
+        let clock = context.clock.clone();
+        let metrics = context.metrics.clone();
         Self { config, clock, metrics, known: BTreeMap::new() }
     }
 

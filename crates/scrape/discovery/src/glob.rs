@@ -44,7 +44,8 @@ pub fn matching_files(pattern: &Path) -> io::Result<Vec<PathBuf>> {
 /// Only the last star has to be tried again when what follows does not match, so this takes at most the product of both
 /// lengths, however many stars there are.
 fn matches(pattern: &[char], name: &[char]) -> bool {
-    let (mut pattern, mut name) = (pattern, name);
+    let mut pattern = pattern;
+    let mut name = name;
     // The pattern after the last star, and the part of the name that the star has not matched yet.
     let mut last_star = None;
     loop {
@@ -58,7 +59,8 @@ fn matches(pattern: &[char], name: &[char]) -> bool {
         } else {
             let Some((after_star, [_, rest @ ..])) = last_star else { return false };
             last_star = Some((after_star, rest));
-            (pattern, name) = (after_star, rest);
+            pattern = after_star;
+            name = rest;
         }
     }
 }

@@ -44,7 +44,8 @@ impl<S: Source> Poller<S> {
                 Ok(groups) => updates.send(groups),
                 Err(error) => {
                     self.metrics.refresh_failed(S::NAME);
-                    let (mechanism, source) = (S::NAME, self.source.name());
+                    let mechanism = S::NAME;
+                    let source = self.source.name();
                     tracing::warn!(mechanism, source, error, "cannot refresh targets, keeping the last ones");
                 }
             }

@@ -51,7 +51,8 @@ struct Node {
 fn node(answers: impl IntoIterator<Item = http::Response<String>>) -> (Node, Arc<Script>) {
     let registry = Registry::new();
     let script = Arc::new(Script { answers: Mutex::new(answers.into_iter().collect()), seen: Mutex::default() });
-    let (clock, tasks) = (Clock::system(), Tasks::new());
+    let clock = Clock::system();
+    let tasks = Tasks::new();
     let environment =
         Environment { clock: clock.clone(), rng: Rng::from_seed(1), tasks: tasks.clone(), service_account: None };
     let context = Context {

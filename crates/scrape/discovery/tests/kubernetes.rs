@@ -25,7 +25,9 @@ struct Node {
 
 impl Node {
     fn new(service_account: Option<ServiceAccount>) -> Self {
-        let (registry, clock, tasks) = (Registry::new(), Clock::system(), Tasks::new());
+        let registry = Registry::new();
+        let clock = Clock::system();
+        let tasks = Tasks::new();
         let environment =
             Environment { clock: clock.clone(), rng: Rng::from_seed(1), tasks: tasks.clone(), service_account };
         let kubernetes = Kubernetes::new(environment, &registry);
@@ -118,7 +120,8 @@ async fn the_own_namespace_is_that_of_the_service_account() {
     let server = FakeKubernetes::start_for_pods(directory.path()).await.unwrap();
     server.put(SERVICES, service("monitoring", "x"));
     server.put(SERVICES, service("other", "y"));
-    let (host, port) = (server.address().ip().to_string(), server.address().port().to_string());
+    let host = server.address().ip().to_string();
+    let port = server.address().port().to_string();
     let account = ServiceAccount { host, port, directory: directory.path().to_owned() };
     let own = KubernetesConfig { api_server: ApiServer::InCluster, own_namespace: true, ..services(&server, &[]) };
     let (_discoverer, mut discovered) = Node::new(Some(account)).start(own.clone());

@@ -28,7 +28,9 @@ pub(crate) struct Subject {
 
 impl Subject {
     pub(crate) fn new<R: Resource>(metadata: &Metadata) -> Self {
-        let (namespace, name, uid) = (metadata.namespace.clone(), metadata.name.clone(), metadata.uid.clone());
+        let namespace = metadata.namespace.clone();
+        let name = metadata.name.clone();
+        let uid = metadata.uid.clone();
         Self { kind: R::KIND, version: R::VERSION, namespace, name, uid }
     }
 }
@@ -67,7 +69,8 @@ impl Event {
 
 /// Keeps an event in the API server for each current warning.
 pub(crate) async fn write(mut warnings: watch::Receiver<BTreeSet<Event>>, requests: Requests, clock: Clock) {
-    let (mut tried, mut renewal) = (BTreeSet::new(), clock.now() + RENEWAL);
+    let mut tried = BTreeSet::new();
+    let mut renewal = clock.now() + RENEWAL;
     loop {
         let current = warnings.borrow_and_update().clone();
         for event in current.difference(&tried) {

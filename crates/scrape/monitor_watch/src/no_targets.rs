@@ -77,7 +77,8 @@ mod tests {
     #[test]
     fn the_last_rule_that_drops_a_target_is_the_reason() {
         let keep = |label: &str, regex: &str| {
-            let (source_labels, regex) = (Some(vec![label.to_owned()]), Some(regex.to_owned()));
+            let source_labels = Some(vec![label.to_owned()]);
+            let regex = Some(regex.to_owned());
             let config = RuleConfig { source_labels, regex, action: Some(Action::Keep), ..RuleConfig::default() };
             Rule::new(config, NameScheme::Utf8).unwrap()
         };

@@ -144,7 +144,8 @@ struct Source {
 
 impl Source {
     async fn run(mut self, cpu: CpuPool) {
-        let (started, mut unsettled_since) = (self.clock.now(), None);
+        let started = self.clock.now();
+        let mut unsettled_since = None;
         loop {
             let now = self.clock.now();
             let is_late = |since| now.duration_since(since) > FIRST_READ_LIMIT;
@@ -271,7 +272,8 @@ fn in_files(folder: &std::path::Path, prometheus: &Value) -> Result<Objects, Str
         if object["metadata"]["namespace"].is_null() {
             object["metadata"]["namespace"] = prometheus["metadata"]["namespace"].clone();
         }
-        let (kind, name) = (object["kind"].as_str().unwrap_or_default(), &object["metadata"]["name"]);
+        let kind = object["kind"].as_str().unwrap_or_default();
+        let name = &object["metadata"]["name"];
         let fail = |invalid: Invalid| format!("{kind} {name} in {}: {invalid}", folder.display());
         match kind {
             ServiceMonitor::KIND => objects.service_monitors.push(Arc::new(Resource::read(&object).map_err(fail)?)),

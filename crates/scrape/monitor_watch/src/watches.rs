@@ -24,7 +24,8 @@ pub(crate) struct Watches {
 
 impl Watches {
     pub(crate) fn new(config: &Config, kubernetes: &Kubernetes) -> Result<Self, ConnectError> {
-        let (server, all) = (&config.server, &Selectors::default());
+        let server = &config.server;
+        let all = &Selectors::default();
         let prometheus = match &config.prometheus {
             PrometheusSource::File(_) => None,
             PrometheusSource::Api { namespace, name } => {

@@ -64,7 +64,8 @@ fn write_log_files(global: &mut Section, context: &Context<'_>) {
 
 /// Labels that name the Prometheus resource and the pod, and those that users add.
 fn external_labels(context: &Context<'_>) -> BTreeMap<String, String> {
-    let (spec, metadata) = (&context.prometheus.spec, &context.prometheus.metadata);
+    let spec = &context.prometheus.spec;
+    let metadata = &context.prometheus.metadata;
     let mut labels = spec.external_labels.clone();
     let mut reserve = |name: &Option<String>, default: &str, value: String| {
         let name = name.as_deref().unwrap_or(default);

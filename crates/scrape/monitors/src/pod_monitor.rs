@@ -62,7 +62,8 @@ impl PodMonitor {
     }
 
     fn job(&self, index: usize, port: &PodEndpoint, class: &ScrapeClass, context: &Context<'_>) -> Output {
-        let (monitored, endpoint) = (&self.spec.monitored, &port.endpoint);
+        let monitored = &self.spec.monitored;
+        let endpoint = &port.endpoint;
         let Metadata { namespace, name, .. } = &self.metadata;
         let scope = context.scope(namespace);
         let object = ObjectId::new(Kind::PodMonitor, &self.metadata);

@@ -24,7 +24,8 @@ object! {
 impl Proxy {
     fn check_form(&self) -> Result<(), Invalid> {
         let is_given = |text: &Option<String>| text.as_ref().is_some_and(|text| !text.is_empty());
-        let (has_url, has_exceptions) = (is_given(&self.url), is_given(&self.no_proxy));
+        let has_url = is_given(&self.url);
+        let has_exceptions = is_given(&self.no_proxy);
         let from_environment = self.from_environment == Some(true);
         let has_headers = self.connect_header.as_ref().is_some_and(|headers| !headers.is_empty());
         ensure(!has_headers || has_url || from_environment, "needs proxyUrl or proxyFromEnvironment")

@@ -64,7 +64,8 @@ pub(crate) fn selected(role: &str, selector: &LabelSelector) -> Vec<Output> {
         rules.push(keep(&[&value(key), &is_present(key)], one_of(wanted)));
     }
     for expression in &selector.match_expressions {
-        let (key, values) = (&expression.key, one_of(&expression.values.join("|")));
+        let key = &expression.key;
+        let values = one_of(&expression.values.join("|"));
         rules.extend(expression.operator().map(|operator| match operator {
             Operator::In => keep(&[&value(key), &is_present(key)], values),
             Operator::NotIn => drop(&[&value(key), &is_present(key)], values),

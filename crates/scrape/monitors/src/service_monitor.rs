@@ -69,7 +69,8 @@ impl ServiceMonitor {
     }
 
     fn job(&self, index: usize, port: &ServiceEndpoint, class: &ScrapeClass, context: &Context<'_>) -> Output {
-        let (monitored, endpoint) = (&self.spec.monitored, &port.endpoint);
+        let monitored = &self.spec.monitored;
+        let endpoint = &port.endpoint;
         let Metadata { namespace, name, .. } = &self.metadata;
         let scope = context.scope(namespace);
         let object = ObjectId::new(Kind::ServiceMonitor, &self.metadata);
@@ -103,7 +104,8 @@ impl ServiceMonitor {
 
     /// The rules that select targets and set their usual labels.
     fn rules(&self, port: &ServiceEndpoint, role: &str, context: &Context<'_>) -> Vec<Output> {
-        let (spec, prefix) = (&self.spec, prefix(role));
+        let spec = &self.spec;
+        let prefix = prefix(role);
         let mut rules = vec![job_name()];
         if spec.monitored.selects_by_rules() {
             rules.extend(selected("service", &spec.monitored.selector));

@@ -157,7 +157,8 @@ impl Translation {
 
 /// Checks what holds for all objects.
 fn check_resource(context: &Context<'_>) -> Result<(), Invalid> {
-    let (spec, metadata) = (&context.prometheus.spec, &context.prometheus.metadata);
+    let spec = &context.prometheus.spec;
+    let metadata = &context.prometheus.metadata;
     context.prometheus.check_selectors()?;
     let interval = or_default(&spec.scrape_interval);
     let reason = format!("{} is longer than the interval of {}", spec.scrape_timeout.0, interval.0);

@@ -27,7 +27,8 @@ impl Journal {
     /// Logs an acknowledged part of a scrape.
     pub(crate) fn note(&self, target: &Target, shipped: &Shipped, outcome: &str) {
         let Shipped { part, stamp, samples, .. } = shipped;
-        let (id, labels) = (target.id, &target.labels);
+        let id = target.id;
+        let labels = &target.labels;
         let pairs: Vec<String> =
             labels.iter().map(|(name, value)| format!("{}:{}", json_text(name), json_text(value))).collect();
         let line = format!(

@@ -159,7 +159,8 @@ impl Pages {
                 // Only the parser assigns several samples to one series.
                 self.shape = if parsed.several.is_empty() { shape_of(reader, page) } else { None };
                 self.counts = parsed.counts;
-                let (series, families) = (&parsed.series, &parsed.families);
+                let series = &parsed.series;
+                let families = &parsed.families;
                 let added = self.layouts.set_series(ResultSeries {
                     series,
                     families,

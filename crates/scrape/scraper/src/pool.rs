@@ -166,7 +166,8 @@ impl Pool {
         let mut relabelled = Relabelled::new(self.context.shared.tenant.clone());
         loop {
             if let Some((job, client, Discovered { groups, is_complete })) = self.take_changes() {
-                let (own, started) = (job.clone(), self.context.shared.clock.now());
+                let own = job.clone();
+                let started = self.context.shared.clock.now();
                 let found;
                 // Thousands of targets take long enough to delay scrapes and the renewal of the lease.
                 let cpu = self.context.shared.cpu.sibling("relabelling");
@@ -232,7 +233,8 @@ impl Pool {
                 Settings { job: job.clone(), target, client: client.clone(), forced_error: forced_error.clone() };
             match state.entries.entry(id) {
                 MapEntry::Vacant(place) => {
-                    let (settings, status) = (Arc::new(settings), SharedStatus::default());
+                    let settings = Arc::new(settings);
+                    let status = SharedStatus::default();
                     place.insert(Entry {
                         settings,
                         status,
@@ -245,7 +247,8 @@ impl Pool {
                 }
                 MapEntry::Occupied(mut place) => {
                     let entry = place.get_mut();
-                    (entry.removed_ms, entry.has_ended) = (None, false);
+                    entry.removed_ms = None;
+                    entry.has_ended = false;
                     if !entry.settings.is_same(&settings) {
                         entry.settings = Arc::new(settings);
                     }
@@ -256,7 +259,9 @@ impl Pool {
 
     /// Sends each loop its orders, and starts missing loops.
     fn send_orders(self: &Arc<Self>, state: &mut State, ownership: &Ownership) {
-        let (mut owned, now_ms, is_leaving) = (0, self.context.shared.clock.wall_ms(), ownership.is_leaving());
+        let mut owned = 0;
+        let now_ms = self.context.shared.clock.wall_ms();
+        let is_leaving = ownership.is_leaving();
         state.entries.retain(|id, entry| {
             let work = entry.work(*id, ownership, is_leaving);
             owned += u32::from(work == Work::Scrape);
@@ -266,7 +271,8 @@ impl Pool {
             // The owner ends a removed target even if it has never scraped it.
             let needs_loop =
                 work == Work::Scrape || matches!(work, Work::End { .. }) && !entry.has_ended && ownership.owns(*id);
-            let (owner_epoch, is_shared) = (ownership.epoch(), ownership.has_live_predecessor(*id));
+            let owner_epoch = ownership.epoch();
+            let is_shared = ownership.has_live_predecessor(*id);
             let order = Order {
                 work,
                 owner_epoch,

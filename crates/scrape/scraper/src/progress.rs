@@ -114,7 +114,8 @@ mod tests {
 
     #[test]
     fn the_slowest_job_determines_the_epoch() {
-        let (progress, names) = (Progress::default(), ["a".to_owned(), "b".to_owned()]);
+        let progress = Progress::default();
+        let names = ["a".to_owned(), "b".to_owned()];
         let note = |job: &str, epoch| progress.note(job, epoch, [].into());
         let set = |count: usize| progress.set_jobs(names[..count].iter(), String::new());
         let applied = || progress.jobs.lock().applied_epoch();
@@ -136,7 +137,8 @@ mod tests {
     #[test]
     fn scrapers_with_the_same_targets_report_the_same_digest() {
         let digest = |jobs: [&[u128]; 2]| {
-            let (progress, names) = (Progress::default(), ["a".to_owned(), "b".to_owned()]);
+            let progress = Progress::default();
+            let names = ["a".to_owned(), "b".to_owned()];
             progress.set_jobs(names.iter(), "{}".to_owned());
             for (name, targets) in names.iter().zip(jobs) {
                 progress.note(name, 1, targets.iter().copied().map(TargetId).collect());

@@ -144,7 +144,8 @@ impl ScrapeLoop {
     pub(crate) async fn run(mut self) {
         let clock = self.shared.clock.clone();
         let mut last_tick = clock.wall_ms() - 1;
-        let (mut was_shared, mut has_ended) = (false, false);
+        let mut was_shared = false;
+        let mut has_ended = false;
         loop {
             let order = self.orders.borrow_and_update().clone();
             if std::mem::replace(&mut was_shared, order.is_shared) || order.is_shared {
@@ -297,7 +298,8 @@ impl ScrapeLoop {
     /// Sends shipments at a later time.
     fn send_at(&mut self, time: Instant, stamp: Stamp, shipments: Vec<Shipment>, part_order: PartOrder) {
         self.newest_ms = self.newest_ms.max(Some(stamp.timestamp_ms));
-        let (clock, pacing) = (self.shared.clock.clone(), self.shared.pacing.clone());
+        let clock = self.shared.clock.clone();
+        let pacing = self.shared.pacing.clone();
         let later = async move {
             clock.sleep_until(time).await;
             pacing.send(shipments, part_order).await

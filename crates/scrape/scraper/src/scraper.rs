@@ -115,7 +115,8 @@ impl Scraper {
             folder: config.folder.clone(),
         });
         let last = last_membership.as_ref().map(LastMembership::load).transpose()?.flatten();
-        let (mut outbox, buffering) = (Outbox::new(sink, clock.clone()), tasks.child());
+        let mut outbox = Outbox::new(sink, clock.clone());
+        let buffering = tasks.child();
         if let Some(config) = disk_buffer {
             outbox = outbox.with_disk_buffer(config, cpu.clone(), metrics.delivery.clone(), &buffering)?;
         }
@@ -165,7 +166,8 @@ impl Scraper {
             membership: tasks.child(),
             buffering,
         };
-        let (stop, loops) = (scraper.membership.clone(), scraper.loops.clone());
+        let stop = scraper.membership.clone();
+        let loops = scraper.loops.clone();
         scraper.membership.spawn("scraper-membership", keeper.run(async move { stop.stopped().await }, loops));
         Ok(scraper)
     }

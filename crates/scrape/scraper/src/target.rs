@@ -204,7 +204,8 @@ fn times(labels: &LabelsBuilder) -> Result<(Duration, Duration), TargetError> {
             ms => Ok(Duration::from_millis(ms.unsigned_abs())),
         }
     };
-    let (interval, timeout) = (read(INTERVAL, "interval")?, read(TIMEOUT, "timeout")?);
+    let interval = read(INTERVAL, "interval")?;
+    let timeout = read(TIMEOUT, "timeout")?;
     if timeout > interval {
         let text = |name: &str| labels.get(name).unwrap_or_default().to_owned();
         return Err(TargetError::TimeoutAboveInterval(text(TIMEOUT), text(INTERVAL)));

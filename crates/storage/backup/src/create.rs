@@ -46,7 +46,8 @@ pub struct Created {
 /// next attempt uses the files that were copied.
 pub async fn create(env: &Env, querier: &Querier, repository: &Repository) -> Result<Created, BackupError> {
     let creating = async {
-        let (began_ms, began) = (env.clock.wall_ms(), env.clock.now());
+        let began_ms = env.clock.wall_ms();
+        let began = env.clock.now();
         let before = repository.files().await?;
         let mut copier = Copier { env, querier, repository, present: before.clone() };
         copier.copy_runs().await?;
@@ -61,7 +62,8 @@ pub async fn create(env: &Env, querier: &Querier, repository: &Repository) -> Re
             for (tenant, run) in recent {
                 manifests.entry((tenant, period_of(run.range().start()))).or_default().runs.push(Arc::new(run));
             }
-            let (lifecycle, settings) = (Lifecycle::clone(&state.lifecycle), Settings::read(env).await?);
+            let lifecycle = Lifecycle::clone(&state.lifecycle);
+            let settings = Settings::read(env).await?;
             let backup = Backup { cluster_id: state.cluster_id, began_ms, manifests, lifecycle, settings };
             return finish(repository, backup, &before).await;
         }
@@ -86,12 +88,14 @@ async fn finish(
     before: &BTreeMap<String, u64>,
 ) -> Result<Created, BackupError> {
     // The lock of a process that was paused for long has expired.
-    let (present, mut files) = (repository.files().await?, backup.files());
+    let present = repository.files().await?;
+    let mut files = backup.files();
     if let Some(key) = files.keys().find(|key| !present.contains_key(**key)) {
         return Err(BackupError::Missing(format!("{key} in {}", repository.bucket.url())));
     }
     files.retain(|key, file| before.get(*key) != Some(&file.size_bytes));
-    let (new_files, new_bytes) = (files.len(), files.values().map(|file| file.size_bytes).sum());
+    let new_files = files.len();
+    let new_bytes = files.values().map(|file| file.size_bytes).sum();
     Ok(Created { id: repository.save(&backup).await?, backup, new_files, new_bytes })
 }
 
@@ -128,7 +132,8 @@ impl Copier<'_> {
 
     async fn copy_state(&mut self, state: &ClusterState) -> Result<Periods, BackupError> {
         let manifests = load_manifests(&self.querier.manifests(), state).await?;
-        let (mut periods, mut missing) = (Periods::new(), BTreeMap::new());
+        let mut periods = Periods::new();
+        let mut missing = BTreeMap::new();
         for (reference, (tenant, manifest)) in state.runs.manifests().zip(&manifests) {
             let folder = folder_of(tenant);
             let keyed = manifest.files().map(|file| (key_in(&folder, file), &**file));
@@ -141,7 +146,8 @@ impl Copier<'_> {
 
     /// A missing file is reported only after all others are copied, so that the next attempt is short.
     async fn copy_files(&mut self, files: BTreeMap<String, &RunFile>) -> Result<(), BackupError> {
-        let (env, target) = (self.env, &self.repository.bucket);
+        let env = self.env;
+        let target = &self.repository.bucket;
         let all = ByteSize(files.values().map(|file| file.size_bytes).sum()).rounded();
         if !files.is_empty() {
             (env.progress)(&format!("Copying {} files with {all}.", files.len()));
@@ -151,7 +157,9 @@ impl Copier<'_> {
             copy((&env.bucket, file), (target, &key), scratch).await.map(|()| (key, file.size_bytes))
         };
         let mut copies = stream::iter(files).map(copy).buffer_unordered(FILES_AT_ONCE);
-        let (mut outcome, mut done_bytes, mut shown) = (Ok(()), 0, env.clock.now());
+        let mut outcome = Ok(());
+        let mut done_bytes = 0;
+        let mut shown = env.clock.now();
         while let Some(copied) = copies.next().await {
             match copied {
                 Ok((key, size_bytes)) => {

@@ -99,7 +99,9 @@ impl Plan {
     }
 
     pub(crate) fn compare(backup: &Backup, present: &Present, options: PlanOptions, now_ms: i64) -> Self {
-        let (mut plan, own, nothing) = (Self::default(), own_days(backup, present), Manifest::default());
+        let mut plan = Self::default();
+        let own = own_days(backup, present);
+        let nothing = Manifest::default();
         for (place @ (tenant, period), saved) in &backup.manifests {
             let current = present.manifests.get(place).map_or(&nothing, |manifest| manifest);
             let of_tenant = plan.tenants.entry(tenant.clone()).or_default();
@@ -137,7 +139,8 @@ impl Plan {
         for (tenant, of_tenant) in plan.tenants.iter_mut().filter(|(_, of_tenant)| of_tenant.has_work()) {
             of_tenant.deletions = backup.lifecycle.deletions_of(tenant).cloned().collect();
             // What the policy of the backup had removed by then is gone already.
-            let (before, after) = (backup.lifecycle.policy_of(tenant), lifecycle.policy_of(tenant));
+            let before = backup.lifecycle.policy_of(tenant);
+            let after = lifecycle.policy_of(tenant);
             let ended =
                 |policy: &Policy, day, at_ms| periods(policy).filter(|it| Policy::has_ended(*it, day, at_ms)).count();
             let is_expired = |day: &&i64| {
@@ -207,7 +210,8 @@ impl TenantPlan {
 
     /// `own` has the days with samples that are not from the backup.
     fn add_aggregates(&mut self, (period, saved): (i64, &Arc<Aggregates>), current: &Manifest, own: &BTreeSet<i64>) {
-        let (only_aggregated, raw_gone) = (only_aggregated(saved), current.raw_gone_days());
+        let only_aggregated = only_aggregated(saved);
+        let raw_gone = current.raw_gone_days();
         let can_add = if only_aggregated.is_empty() {
             // The cluster can compute these itself.
             current.aggregates.is_none() && self.days.keys().any(|day| day.div_euclid(PERIOD_DAYS) == period)
@@ -244,7 +248,8 @@ fn has_aggregates(current: &Manifest, saved: &Aggregates) -> bool {
 
 /// The days on which the cluster has samples that an earlier restore of this backup has not added.
 fn own_days(backup: &Backup, present: &Present) -> Days {
-    let (mut own, nothing) = (present.recent.clone(), Manifest::default());
+    let mut own = present.recent.clone();
+    let nothing = Manifest::default();
     for (place @ (tenant, _), current) in &present.manifests {
         let saved = backup.manifests.get(place).unwrap_or(&nothing);
         let saved_days = saved.days();

@@ -31,7 +31,8 @@ pub(crate) type Days = BTreeMap<TenantId, BTreeSet<i64>>;
 
 /// The newest state, and the days that may have samples which were acknowledged before `since` and are in none of its runs.
 pub(crate) async fn days(env: &Env, since: Instant) -> Result<(Arc<ClusterState>, Days), BackupError> {
-    let (end, fresh_from) = (env.clock.now() + LEADERS_LIMIT, since + REPORT_DELAY);
+    let end = env.clock.now() + LEADERS_LIMIT;
+    let fresh_from = since + REPORT_DELAY;
     loop {
         let fresh_ms = env.clock.now().saturating_duration_since(fresh_from).as_millis() as i64;
         let status = env.client.status(META_LIMIT).await?;

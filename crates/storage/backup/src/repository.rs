@@ -82,7 +82,8 @@ impl Repository {
         let time = format_rfc3339(backup.began_ms, Decimals::Three).replace(['-', ':'], "");
         let id = format!("{time}-{:08x}", self.rng.u64() as u32);
         let damaged = |what| BackupError::Damaged { place: self.place_of(&id), what };
-        let (key, bytes) = (document_key(&id), backup.encode().map_err(damaged)?);
+        let key = document_key(&id);
+        let bytes = backup.encode().map_err(damaged)?;
         self.bucket.create(&key, bytes.clone()).await?;
         if self.bucket.read(&key, LIMIT_BYTES).await? != bytes {
             self.bucket.delete(&key).await?;
@@ -129,7 +130,9 @@ impl Repository {
     /// If a request fails, or a document is damaged: the files that it needs are unknown then.
     pub async fn prune(&self, cluster_id: u128, keep: NonZeroUsize) -> Result<Option<Pruned>, BackupError> {
         let pruning = async {
-            let (mut pruned, mut needed, mut kept) = (Pruned::default(), BTreeSet::new(), 0);
+            let mut pruned = Pruned::default();
+            let mut needed = BTreeSet::new();
+            let mut kept = 0;
             for id in self.ids().await?.into_iter().rev() {
                 let backup = self.load(&id).await?;
                 // A new and empty cluster must not push out the backups of the one that it is to replace.

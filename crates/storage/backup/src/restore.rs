@@ -74,7 +74,8 @@ impl Restore<'_> {
             let added = self.add_day(*day, runs, keys).await;
             done_bytes += runs.iter().map(|run| run.size_bytes()).sum::<u64>();
             if added.is_ok() {
-                let (date, done) = (date_of(*day), ByteSize(done_bytes).rounded());
+                let date = date_of(*day);
+                let done = ByteSize(done_bytes).rounded();
                 (self.env.progress)(&format!("Restored {date} for {}: {done} of {all}.", self.tenant));
             }
             note(added)?;
@@ -96,7 +97,8 @@ impl Restore<'_> {
         if self.plan.deletions.is_empty() {
             return Ok(());
         }
-        let (state, due_ms) = (self.env.state().await?, self.env.clock.wall_ms() + Deletion::DELAY_MS);
+        let state = self.env.state().await?;
+        let due_ms = self.env.clock.wall_ms() + Deletion::DELAY_MS;
         for deletion in &self.plan.deletions {
             if state.lifecycle.deletions.iter().all(|other| other.id != deletion.id) {
                 let waiting = Deletion { due_ms, has_begun: false, ..Deletion::clone(deletion) };
@@ -110,7 +112,8 @@ impl Restore<'_> {
         let mut added = Vec::new();
         for run in runs {
             // No shard of this cluster has had these samples.
-            let (id, backfilled) = (self.new_id(), Some(run.range()));
+            let id = self.new_id();
+            let backfilled = Some(run.range());
             added.push(Arc::new(Run { id, files: self.copy(&run.files).await?, backfilled, ..Run::clone(run) }));
         }
         self.commit(Edit { added, imported: Some((day, keys.to_vec())), ..Edit::default() }).await
@@ -118,7 +121,8 @@ impl Restore<'_> {
 
     async fn add_aggregates(&self, period: i64, saved: &Aggregates) -> Result<(), BackupError> {
         let new = Aggregates { id: self.new_id(), files: self.copy(&saved.files).await?, ..saved.clone() };
-        let (state, manifests) = (self.env.state().await?, Manifests::new(self.env.bucket.clone()));
+        let state = self.env.state().await?;
+        let manifests = Manifests::new(self.env.bucket.clone());
         let expected = match state.runs.manifest(self.tenant, period) {
             Some(reference) => manifests.load(reference).await?.aggregates.clone(),
             None => None,
@@ -137,7 +141,8 @@ impl Restore<'_> {
 
     async fn commit(&self, edit: Edit) -> Result<(), BackupError> {
         let is_recognized = edit.imported.as_ref().is_some_and(|(_, keys)| !keys.is_empty());
-        let (edit, mut attempt) = (Edit { tenant: self.tenant.clone(), ..edit }, 1);
+        let edit = Edit { tenant: self.tenant.clone(), ..edit };
+        let mut attempt = 1;
         loop {
             self.add_deletions().await?;
             match self.destination.commit(&edit).await {
@@ -151,7 +156,8 @@ impl Restore<'_> {
 
     /// Copies files to a new folder of the cluster's bucket, and returns them with these keys.
     async fn copy(&self, files: &[Arc<RunFile>]) -> Result<Vec<Arc<RunFile>>, BackupError> {
-        let (env, folder) = (self.env, self.destination.new_folder(self.tenant));
+        let env = self.env;
+        let folder = self.destination.new_folder(self.tenant);
         let copy = async |file: &Arc<RunFile>| {
             let scratch = Scratch::new(env.disk.clone(), env.scratch_path());
             copy((&self.repository.bucket, file), (&env.bucket, &key_in(&folder, file)), scratch).await

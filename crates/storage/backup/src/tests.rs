@@ -48,7 +48,8 @@ fn file(day: i64, text: &str) -> Arc<RunFile> {
 }
 
 fn run(day: i64, text: &str) -> Arc<Run> {
-    let (file, applied) = (file(day, text), BTreeSet::from([9]));
+    let file = file(day, text);
+    let applied = BTreeSet::from([9]);
     Arc::new(Run { id: BlockId(file.hash), content: file.hash, files: vec![file], backfilled: None, applied })
 }
 
@@ -120,7 +121,10 @@ fn the_format_does_not_change_and_damage_is_noticed() {
 
 #[tokio::test]
 async fn a_copy_refuses_a_damaged_source_and_replaces_a_damaged_target() {
-    let (from, to, file, folder) = (bucket(), bucket(), file(0, "good"), tempfile::tempdir().unwrap());
+    let from = bucket();
+    let to = bucket();
+    let file = file(0, "good");
+    let folder = tempfile::tempdir().unwrap();
     let copy = || copy((&from, &file), (&to, "copy"), Scratch::new(Arc::new(RealDisk), folder.path().join("scratch")));
     assert!(matches!(copy().await, Err(BackupError::Missing(_))));
     from.create(&file.key, "evil".into()).await.unwrap();
@@ -135,7 +139,8 @@ async fn a_copy_refuses_a_damaged_source_and_replaces_a_damaged_target() {
 
 #[tokio::test]
 async fn pruning_keeps_shared_files_other_clusters_and_foreign_objects() {
-    let (repository, one) = (repository(), NonZeroUsize::MIN);
+    let repository = repository();
+    let one = NonZeroUsize::MIN;
     let mut ids = Vec::new();
     for (cluster_id, texts) in [(2, ["other", "other"]), (1, ["old", "shared"]), (1, ["shared", "new"])] {
         for text in texts {

@@ -47,7 +47,8 @@ fn input() -> (Vec<Encoded>, Vec<Vec<u8>>) {
     for target in 0..TARGETS {
         let instance = format!("node-{target:03}.example.internal:9100");
         for at in 0..SERIES {
-            let (metric, device) = (format!("node_subsystem_{}_total", at / 5), format!("dev{}", at % 5));
+            let metric = format!("node_subsystem_{}_total", at / 5);
+            let device = format!("dev{}", at % 5);
             let pairs = [("__name__", &*metric), ("device", &device), ("instance", &instance), ("job", "node")];
             let chunks = (0..CHUNKS).map(|chunk| (target * CHUNKS + chunk, values(at, &mut random))).collect();
             series.push((Labels::from_pairs(pairs), chunks));

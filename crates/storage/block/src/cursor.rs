@@ -72,7 +72,8 @@ impl Cursor {
 
         let columns = columns.into_iter();
         let columns = columns.map(|(page, column, range)| (column as u64, self.times_pages[&page].slice(range)));
-        let (columns, decoded) = (columns.collect(), HashMap::default());
+        let columns = columns.collect();
+        let decoded = HashMap::default();
         self.loaded = Some(Loaded { stripe, next_series: 0, data_pages, columns, decoded });
         Ok(true)
     }
@@ -81,7 +82,8 @@ impl Cursor {
     pub fn next_series(&mut self) -> Option<Series> {
         let loaded = self.loaded.as_mut()?;
         while loaded.next_series < loaded.stripe.len() {
-            let (series, labels) = (loaded.next_series, loaded.stripe.labels(loaded.next_series));
+            let series = loaded.next_series;
+            let labels = loaded.stripe.labels(loaded.next_series);
             loaded.next_series += 1;
             if self.metrics.contains(labels.metric()) {
                 return Some(Series { labels, chunks: loaded.chunks(series) });

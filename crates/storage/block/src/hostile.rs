@@ -106,7 +106,8 @@ fn replace(block: &Bytes, page: &mut PageEntry, change: impl Fn(&mut Vec<u8>)) -
         page.raw = raw.len() as u64;
         compress("test", &raw).unwrap()
     };
-    (page.bytes, page.checksum) = (bytes.len() as u64, xxh3_64(&bytes));
+    page.bytes = bytes.len() as u64;
+    page.checksum = xxh3_64(&bytes);
     bytes
 }
 

@@ -123,7 +123,8 @@ impl Index {
     ) -> Result<Vec<(usize, usize, Range<usize>)>, QueryError> {
         let mut located = Vec::new();
         let mut pages = self.footer.times.iter().copied().enumerate();
-        let (mut page, mut entry) = (0, PageEntry::default());
+        let mut page = 0;
+        let mut entry = PageEntry::default();
         // The offset of the page within all pages, and the first column of the next page.
         let [mut page_start, mut next_column] = [0, 0];
         for column in columns {

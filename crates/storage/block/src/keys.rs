@@ -39,7 +39,8 @@ impl BlockReader {
     /// # Errors
     /// If a page can't be read, or the budget is exceeded.
     pub async fn survey(&self, select: &Select, budget: &Budget) -> Result<Survey, QueryError> {
-        let (index, what) = (self.index(), || "the indexes of blocks".to_owned());
+        let index = self.index();
+        let what = || "the indexes of blocks".to_owned();
         let stripes = index.candidates(&select.matchers, select.range);
         let raw_bytes = stripes.iter().map(|at| index.footer.stripes[*at].index.raw).fold(0, u64::saturating_add);
         let mut survey = Survey { index: index.clone(), found: Vec::new(), charge: budget.charge(raw_bytes, what)? };
@@ -74,7 +75,8 @@ impl Survey {
     }
 
     fn add_stripe(&mut self, at: usize, select: &Select) -> Result<(), QueryError> {
-        let (stripe, entry) = (self.index.stripe(at), &self.index.footer.stripes[at]);
+        let stripe = self.index.stripe(at);
+        let entry = &self.index.footer.stripes[at];
         let stride = (stripe.len() / LEAST_EXAMINED).clamp(1, MAX_STRIDE);
         // Labels such as `le` repeat in cycles, which a fixed distance might always hit or miss.
         let shift = |start: usize| xxh3_64_with_seed(&start.to_le_bytes(), entry.index.checksum) as usize % stride;

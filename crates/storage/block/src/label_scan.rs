@@ -87,10 +87,13 @@ impl Scan {
     }
 
     async fn read_pages(&mut self) -> Result<(), QueryError> {
-        let (mut stripes, mut bytes, mut largest) = (Vec::new(), 0, 0);
+        let mut stripes = Vec::new();
+        let mut bytes = 0;
+        let mut largest = 0;
         while let Some(at) = self.unread.pop_front_if(|_| bytes < self.read_bytes) {
             let page = self.index.footer.stripes[at].index;
-            (bytes, largest) = (bytes + page.bytes, page.raw.max(largest));
+            bytes = bytes + page.bytes;
+            largest = page.raw.max(largest);
             stripes.push(at);
         }
         // A decoded stripe keeps its decompressed page, and takes about as much again.
@@ -102,7 +105,8 @@ impl Scan {
     }
 
     fn decode(&self, at: usize, page: &[u8]) -> Result<OpenStripe, QueryError> {
-        let (stripe, mut selected) = (self.index.decode_stripe(at, page)?, Vec::new());
+        let stripe = self.index.decode_stripe(at, page)?;
+        let mut selected = Vec::new();
         for series in keys::series_of(&stripe, &self.select) {
             if chunks_in_range(&self.index, (at, &stripe), series, self.select.range)? > 0 {
                 selected.push(series);

@@ -37,7 +37,8 @@ impl Pages {
             let tail = pages.read_range(tail_start..length).await?;
             match pages.footer(&tail, tail_start).await {
                 Ok(footer) => {
-                    (pages.tail, pages.tail_start) = (tail, tail_start);
+                    pages.tail = tail;
+                    pages.tail_start = tail_start;
                     return Ok((pages, footer));
                 }
                 Err(QueryError::Corrupt(_)) if first_try => {

@@ -192,7 +192,8 @@ impl Plan {
     /// Ranges of series to read together, with about this many bytes of pages.
     fn batches(&self, full_bytes: u64) -> Vec<Range<usize>> {
         let mut batches = Vec::new();
-        let (mut start, mut bytes) = (0, 0);
+        let mut start = 0;
+        let mut bytes = 0;
         let mut last_page = None;
         for (at, pick) in self.picks.iter().enumerate() {
             let first_page = self.chunks[pick.chunks.start as usize].page;
@@ -200,7 +201,9 @@ impl Plan {
             let full = at - start >= BATCH_SERIES || bytes >= full_bytes;
             if full && last_page != Some(first_page) || at - start >= 4 * BATCH_SERIES {
                 batches.push(start..at);
-                (start, bytes, last_page) = (at, 0, None);
+                start = at;
+                bytes = 0;
+                last_page = None;
             }
             for chunk in pick.chunks(self) {
                 if last_page != Some(chunk.page) {
@@ -289,7 +292,8 @@ impl Reading {
         let mut chunks = Vec::with_capacity(planned.len());
         // Adjacent chunks share one copy.
         for adjacent in planned.chunk_by(|one, next| one.page == next.page && one.bytes.end == next.bytes.start) {
-            let (first, last) = (&adjacent[0], &adjacent[adjacent.len() - 1]);
+            let first = &adjacent[0];
+            let last = &adjacent[adjacent.len() - 1];
             let mut rest = self.reads.part(&pages[&first.page], first.bytes.start as usize..last.bytes.end as usize);
             chunks.extend(adjacent.iter().map(|chunk| Chunk::Encoded {
                 times: times.0[&(chunk.column as usize)].clone(),
@@ -315,7 +319,8 @@ impl Batch {
     /// memory.
     fn into_parts(self) -> impl Iterator<Item = Result<Vec<Series>, QueryError>> {
         let Self { reading, picks, pages, times, mut charge } = self;
-        let (page_bytes, end) = (charge.bytes(), picks.end);
+        let page_bytes = charge.bytes();
+        let end = picks.end;
         picks.step_by(PART_SERIES).map(move |start| {
             let picks = &reading.plan.picks[start..end.min(start + PART_SERIES)];
             let series: Vec<_> = picks.iter().map(|pick| reading.series(pick, &pages, &times)).collect();

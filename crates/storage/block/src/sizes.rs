@@ -40,7 +40,9 @@ impl BlockReader {
                 // The name, the bytes and the spanned ms of each metric. Series are sorted by metric.
                 let mut metrics: Vec<(&str, f64, f64)> = Vec::new();
                 for series in 0..stripe.len() {
-                    let (name, mut bytes, mut span_ms) = (stripe.metric(series), rest_per_series, 0.0);
+                    let name = stripe.metric(series);
+                    let mut bytes = rest_per_series;
+                    let mut span_ms = 0.0;
                     for chunk in stripe.chunks(series) {
                         let (_, times) =
                             located(index.directory(), &chunk).map_err(|it| index.corrupt_index(at, &it))?;
@@ -77,7 +79,9 @@ mod tests {
 
     #[test]
     fn metrics_divide_all_bytes_and_samples() {
-        let (mut times, mut constant, mut noisy) = (Vec::new(), Vec::new(), Vec::new());
+        let mut times = Vec::new();
+        let mut constant = Vec::new();
+        let mut noisy = Vec::new();
         chunk::times::encode(&(0..100).map(|row| row * 1000).collect::<Vec<_>>(), &mut times);
         let noise: Vec<f64> = (0..100).map(|row| f64::from(row).sin()).collect();
         chunk::encode_floats(&chunk::Presence::all(100), &[1.0; 100], &mut constant);
@@ -93,7 +97,8 @@ mod tests {
         let (bytes, summary) = writer.finish().unwrap();
         let reader = block_on(BlockReader::open("block", Arc::new(Bytes::from(bytes)))).unwrap();
         let sizes = block_on(reader.metric_sizes()).unwrap();
-        let (of_constant, of_noisy) = (sizes["constant"], sizes["noisy"]);
+        let of_constant = sizes["constant"];
+        let of_noisy = sizes["noisy"];
         assert_eq!([of_constant.samples.round(), of_noisy.samples.round()], [500_000.0, 100_000.0]);
         assert_eq!((of_constant.bytes + of_noisy.bytes).round(), summary.size_bytes as f64);
         assert!(of_noisy.bytes > 1000.0 * noisy.len() as f64 && of_noisy.bytes > 5.0 * of_constant.bytes);

@@ -202,7 +202,8 @@ impl<W: Write> BlockWriter<W> {
         }
         let mut held = presence.runs().filter(|(state, _)| *state != State::Absent).map(|(_, rows)| rows);
         let Some(first) = held.next() else { return Ok(None) };
-        let (mut end, mut samples) = (first.end, first.len() as u64);
+        let mut end = first.end;
+        let mut samples = first.len() as u64;
         for rows in held {
             end = rows.end;
             samples += rows.len() as u64;
@@ -257,7 +258,8 @@ impl<W: Write> BlockWriter<W> {
 
     fn write_times(&mut self) -> Result<Vec<PageEntry>, WriteError> {
         let page = |(columns, bytes): (usize, &[u8])| {
-            let (held, checksum) = (columns as u64, xxh3_64(bytes));
+            let held = columns as u64;
+            let checksum = xxh3_64(bytes);
             Ok(PageEntry { start: self.out.write(bytes)?, bytes: bytes.len() as u64, raw: 0, held, checksum })
         };
         self.times.pages().into_iter().map(page).collect()

@@ -94,7 +94,8 @@ pub async fn check_bucket(bucket: &Bucket, mut begins: impl FnMut(&Uploaded)) ->
     }
     for block in std::mem::take(&mut check.blocks) {
         begins(&block);
-        let (expected, start) = (block.meta.summary, block.offset_bytes);
+        let expected = block.meta.summary;
+        let start = block.offset_bytes;
         let compare = |found: &BlockSummary| (*found != expected).then(|| format!("meta.json has {expected:?}"));
         let found = check_file(bucket, &block.key, start..start.saturating_add(expected.size_bytes), compare).await;
         // A running cluster may have deleted the block meanwhile, and begins with its `meta.json`.

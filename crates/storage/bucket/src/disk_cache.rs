@@ -96,7 +96,8 @@ impl DiskCache {
         tasks.spawn_until_stopped("disk-cache", async move {
             let mut pages = Vec::new();
             while waiting.recv_many(&mut pages, WAITING_PAGES).await > 0 {
-                let (shared, pages) = (writer.clone(), std::mem::take(&mut pages));
+                let shared = writer.clone();
+                let pages = std::mem::take(&mut pages);
                 writer
                     .pool
                     .run(move || pages.into_iter().for_each(|(id, bytes): (u128, Bytes)| shared.write(id, &bytes)))
@@ -118,7 +119,8 @@ impl DiskCache {
             let id = id_of(key, range);
             self.shared.entries.lock().touch(id).then_some((id, range.end - range.start))
         };
-        let (wanted, shared): (Vec<_>, _) = (ranges.iter().map(cached).collect(), self.shared.clone());
+        let wanted: Vec<_> = ranges.iter().map(cached).collect();
+        let shared = self.shared.clone();
         let is_short = wanted.iter().all(Option::is_none);
         let read =
             move || wanted.into_iter().map(|page| page.and_then(|(id, length)| shared.read(id, length))).collect();
@@ -191,7 +193,8 @@ impl Shared {
     }
 
     fn clear_for(&self, epoch: u64) -> io::Result<()> {
-        let (marker, text) = (self.folder.join("epoch"), epoch.to_string());
+        let marker = self.folder.join("epoch");
+        let text = epoch.to_string();
         if fs::read_to_string(&marker).is_ok_and(|known| known == text) {
             return Ok(());
         }
@@ -247,7 +250,8 @@ mod tests {
 
     #[tokio::test]
     async fn pages_outlive_the_process_within_the_limit() {
-        let (folder, tasks) = (tempfile::tempdir().unwrap(), Tasks::new());
+        let folder = tempfile::tempdir().unwrap();
+        let tasks = Tasks::new();
         let bucket =
             Bucket::open(BucketConfig::new("memory://"), Clock::system(), &Rng::from_seed(1), &Registry::new())
                 .unwrap();

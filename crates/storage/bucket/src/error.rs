@@ -83,7 +83,8 @@ pub struct BucketError {
 
 impl BucketError {
     pub(crate) fn new(url: &Arc<str>, operation: Operation, key: &str, failure: Failure) -> Self {
-        let (url, key) = (url.clone(), key.to_owned());
+        let url = url.clone();
+        let key = key.to_owned();
         Self { kind: failure.kind(), operation, url, key, cause: Arc::new(failure) }
     }
 

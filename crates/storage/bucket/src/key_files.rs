@@ -33,7 +33,8 @@ impl<C, F: Fn(&Files) -> object_store::Result<Provider<C>>> KeyFiles<C, F> {
     }
 
     async fn provider(&self) -> object_store::Result<Provider<C>> {
-        let (mut current, now) = (self.current.lock().await, self.clock.now());
+        let mut current = self.current.lock().await;
+        let now = self.clock.now();
         if let Some((_, _, provider)) = current.as_ref().filter(|(read_at, ..)| now - *read_at < INTERVAL) {
             return Ok(provider.clone());
         }
@@ -50,7 +51,8 @@ impl<C, F: Fn(&Files) -> object_store::Result<Provider<C>>> KeyFiles<C, F> {
 }
 
 async fn read(folder: &Path) -> io::Result<Files> {
-    let (mut entries, mut files) = (tokio::fs::read_dir(folder).await?, Files::new());
+    let mut entries = tokio::fs::read_dir(folder).await?;
+    let mut files = Files::new();
     while let Some(entry) = entries.next_entry().await? {
         if tokio::fs::metadata(entry.path()).await?.is_file() {
             let bytes = tokio::fs::read(entry.path()).await?;

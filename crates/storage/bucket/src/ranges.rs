@@ -58,8 +58,8 @@ impl BlockRanges {
         };
         if let Some(disk) = &self.bucket.disk_cache {
             let wanted = missing(&found);
-            let (on_disk, gaps) =
-                (disk.get(&self.key, &wanted).await, (0..found.len()).filter(|at| found[*at].is_none()));
+            let on_disk = disk.get(&self.key, &wanted).await;
+            let gaps = (0..found.len()).filter(|at| found[*at].is_none());
             for (at, bytes) in gaps.collect::<Vec<_>>().into_iter().zip(on_disk) {
                 let Some(bytes) = bytes else { continue };
                 found[at] = Some(self.cache.get_or_read(&self.key, &ranges[at], std::future::ready(Ok(bytes))).await?);
@@ -105,7 +105,9 @@ impl BlockRanges {
             }
         }
         let request = |range: Range<u64>| {
-            let (bucket, key, wanted) = (self.bucket.clone(), self.key.clone(), range.clone());
+            let bucket = self.bucket.clone();
+            let key = self.key.clone();
+            let wanted = range.clone();
             let bytes = async move { bucket.read_range(&key, wanted).await }.boxed().shared();
             Request { range, bytes }
         };

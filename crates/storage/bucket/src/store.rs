@@ -160,7 +160,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn rotated_keys_are_used() {
-        let (folder, mut config) = (tempfile::tempdir().unwrap(), BucketConfig::new("s3://a"));
+        let folder = tempfile::tempdir().unwrap();
+        let mut config = BucketConfig::new("s3://a");
         config.settings.insert(key_files::SETTING.to_owned(), folder.path().display().to_string());
         let builder =
             AmazonS3Builder::new().with_bucket_name("a").with_access_key_id("id").with_secret_access_key("old");

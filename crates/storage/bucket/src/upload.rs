@@ -98,7 +98,8 @@ async fn upload(
         return Ok(first);
     }
     let size_bytes = blocks.iter().map(|block| block.summary.size_bytes).sum();
-    let (mut file, mut name) = (format!("{hash:032x}.rwb"), 1);
+    let mut file = format!("{hash:032x}.rwb");
+    let mut name = 1;
     while let Err(error) = upload_file(bucket, &keys.file(&file), (size_bytes, hash), parts).await {
         if error.kind() != ErrorKind::Corrupt || name == NAMES {
             return Err(error);

@@ -92,7 +92,8 @@ impl Bucket {
         mode: PutMode,
     ) -> Result<(), BucketError> {
         let put = |path: Path, _| {
-            let (payload, mode): (PutPayload, _) = (parts.iter().cloned().collect(), mode.clone());
+            let payload: PutPayload = parts.iter().cloned().collect();
+            let mode = mode.clone();
             async move {
                 self.store.put_opts(&path, payload, mode.into()).await?;
                 Ok(())
@@ -193,7 +194,8 @@ async fn send_parts(upload: &mut dyn MultipartUpload, parts: Vec<PutPayload>) ->
 /// Regroups the bytes into parts of equal size, except for the last one. Nothing is copied.
 fn regroup(parts: &[Bytes], part_bytes: usize) -> Vec<PutPayload> {
     let mut regrouped = Vec::new();
-    let (mut group, mut room) = (Vec::new(), part_bytes);
+    let mut group = Vec::new();
+    let mut room = part_bytes;
     for part in parts {
         let mut part = part.clone();
         while !part.is_empty() {

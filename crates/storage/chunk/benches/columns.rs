@@ -122,7 +122,8 @@ fn chunk_read(bencher: Bencher<'_, '_>, case: &Case) {
         bytes
     });
     let times: Vec<_> = (0..case.rows as i64).map(|row| 15_000 * row).collect();
-    let (mut out_times, mut out_values) = (Vec::new(), Vec::<f64>::new());
+    let mut out_times = Vec::new();
+    let mut out_values = Vec::<f64>::new();
     case.bench(bencher, |at, _| {
         out_times.clear();
         out_values.clear();

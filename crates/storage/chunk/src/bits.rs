@@ -16,7 +16,8 @@ pub(crate) fn pack(values: impl ExactSizeIterator<Item = u64>, width: u32, out: 
     }
     let end = out.len() + packed_len(values.len(), width);
     out.reserve(end - out.len() + size_of::<u64>());
-    let (mut word, mut used) = (0, 0);
+    let mut word = 0;
+    let mut used = 0;
     for value in values {
         debug_assert!(width == u64::BITS || value >> width == 0, "{value} in {width} bits");
         word |= value << used;

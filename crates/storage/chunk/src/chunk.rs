@@ -109,7 +109,8 @@ fn encode_head(kind: Kind, presence: &Presence, starts: &Starts, values: usize, 
     let rows = presence.rows();
     assert!((1..=MAX_ROWS).contains(&rows), "{rows} rows in one chunk");
     assert_eq!(presence.values(), values, "number of values");
-    let (all, known) = (presence.is_all(), !starts.are_unknown());
+    let all = presence.is_all();
+    let known = !starts.are_unknown();
     out.push(kind as u8 | flag(!all, SOME_ABSENT) | flag(known, SOME_STARTS));
     put_varint(rows as u64 - 1, out);
     if !all {

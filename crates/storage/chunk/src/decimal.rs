@@ -143,7 +143,8 @@ mod tests {
 
         #[test]
         fn corrections_restore_the_value(value: u64, integer: i64, exponent in 0..18usize) {
-            let (value, power) = (f64::from_bits(value), POWERS[exponent]);
+            let value = f64::from_bits(value);
+            let power = POWERS[exponent];
             let correction = correction(value, integer, power);
             prop_assert_eq!(corrected(float(integer, power), correction).to_bits(), value.to_bits());
         }

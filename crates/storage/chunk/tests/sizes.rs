@@ -18,7 +18,8 @@ const LENGTHS: [usize; 3] = [32, 120, 480];
 
 /// Bytes per sample of columns of `rows` values cut from series.
 fn size(series: &[Vec<f64>], rows: usize, encode: impl Fn(&[f64]) -> Vec<u8>) -> f64 {
-    let (mut bytes, mut samples) = (0, 0);
+    let mut bytes = 0;
+    let mut samples = 0;
     for column in series.iter().flat_map(|series| series.chunks_exact(rows).take(8)) {
         bytes += encode(column).len();
         samples += rows;
@@ -87,7 +88,8 @@ fn rows() {
     let mut page = page::Page::new(2);
     let scrapes: Vec<_> = (0..200).map(|_| page.scrape()).collect();
     for (age, limit) in [(0, 2.5), (1, 1.0), (12, 1.2), (60, 1.3)] {
-        let (mut bytes, mut values) = (0, 0);
+        let mut bytes = 0;
+        let mut values = 0;
         for at in age..scrapes.len() {
             let reference = (age > 0).then(|| &scrapes[at - age][..]);
             let mut coded = Vec::new();

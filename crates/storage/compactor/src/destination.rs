@@ -121,7 +121,9 @@ impl Destination {
     /// # Errors
     /// If a request fails.
     pub async fn verdict(&self, tenant: &TenantId, day: i64, key: Option<u128>) -> Result<Verdict, DestinationError> {
-        let (state, now_ms, times) = (self.state().await?, self.catalog.1.wall_ms(), day_range(day));
+        let state = self.state().await?;
+        let now_ms = self.catalog.1.wall_ms();
+        let times = day_range(day);
         if self.retention_ms.is_some_and(|limit_ms| now_ms.saturating_sub(times.end().as_ms()) >= limit_ms)
             || Filter::new(&state.lifecycle, tenant, now_ms).of_day(day).removes_all()
         {

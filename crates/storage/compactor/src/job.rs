@@ -138,7 +138,9 @@ impl Job {
         let Some(largest) = self.inputs.iter().max_by_key(|input| input.size_bytes()).filter(|_| count > 1) else {
             return Ok(vec![MetricRange::default()]);
         };
-        let (mut ranges, mut from, mut before_samples) = (Vec::new(), String::new(), 0);
+        let mut ranges = Vec::new();
+        let mut from = String::new();
+        let mut before_samples = 0;
         let share = largest.sample_count().div_ceil(count);
         let uncached = PageCache::without_metrics(0);
         for file in largest.files(&MetricRange::default()) {
@@ -166,7 +168,9 @@ impl Job {
             let mut histogram_metrics: BTreeSet<_> = results.into_iter().flat_map(|it| it.histogram_metrics).collect();
             histogram_metrics.extend(former.iter().flat_map(|former| former.histogram_metrics.iter().cloned()));
             let new = Some(Arc::new(Aggregates { id: new_id(), files, days: days.clone(), histogram_metrics }));
-            let (period, expected, dropped_days) = (*period, former.clone(), BTreeSet::new());
+            let period = *period;
+            let expected = former.clone();
+            let dropped_days = BTreeSet::new();
             return Ok(Edit { aggregates: Some(AggregatesChange { period, expected, new, dropped_days }), ..edit });
         }
         let read: u64 = results.iter().map(|done| done.input_samples).sum();
@@ -189,7 +193,8 @@ impl Job {
         let day = |file: &Arc<RunFile>| day_of(file.range.start());
         files.sort_by_key(day);
         let run = |files: &[Arc<RunFile>]| {
-            let (id, times) = (new_id(), day_range(day(&files[0])));
+            let id = new_id();
+            let times = day_range(day(&files[0]));
             let inputs = self.inputs.iter().filter(|input| input.range().overlaps(times));
             let backfilled = inputs.clone().filter_map(Input::backfilled).map(|range| range.intersection(times));
             Arc::new(Run {

@@ -89,7 +89,8 @@ impl Merger {
         let ranges = files.map(|file| range_from_proto(file.range)).collect::<Result<Vec<_>, _>>()?;
         let first_from =
             |time: Timestamp| ranges.iter().map(|range| range.start()).filter(|start| *start >= time).min();
-        let (mut done, mut next) = (wire::Done::default(), first_from(Timestamp::MIN));
+        let mut done = wire::Done::default();
+        let mut next = first_from(Timestamp::MIN);
         if let (Some(aggregation), Some(time)) = (&task.aggregation, next) {
             let mut inputs = self.inputs(task, TimeRange::ALL);
             inputs.last_has_aggregates(aggregation.kept_days.iter().copied().map(day_range).collect());

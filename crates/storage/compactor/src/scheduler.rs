@@ -82,7 +82,8 @@ impl Scheduler {
             let interval = self.settings.lease / 10;
             self.env.clock.timeout(interval, self.progress.notified()).await;
             let Some((state, _)) = self.env.catalog.leading().await else {
-                (*self.board.lock(), planning) = (None, Planning::default());
+                *self.board.lock() = None;
+                planning = Planning::default();
                 self.report(&ClusterState::default());
                 continue;
             };
@@ -131,7 +132,8 @@ impl Scheduler {
     async fn plan(&self, state: &ClusterState, now_ms: i64, planning: &mut Planning) -> bool {
         let Some((busy, damaged)) = self.with_board(|board| board.excluded_inputs()).flatten() else { return true };
         let Settings { open_day_runs, downsamples, .. } = self.settings;
-        let (limits, settled_version) = ((self.env.limits)(), planning.settled_version);
+        let limits = (self.env.limits)();
+        let settled_version = planning.settled_version;
         let mut planner = Planner {
             state: state.clone(),
             now_ms,

@@ -65,7 +65,8 @@ impl Sorter {
     pub fn add(&mut self, labels: &Labels, samples: &Samples) {
         let starts = |starts: &[i64], rows: Range<usize>| starts.get(rows).unwrap_or_default().to_vec();
         for (day, rows) in rows_by_day(&samples.float_times) {
-            let (float_times, floats) = (samples.float_times[rows.clone()].into(), samples.floats[rows.clone()].into());
+            let float_times = samples.float_times[rows.clone()].into();
+            let floats = samples.floats[rows.clone()].into();
             let float_starts = starts(&samples.float_starts, rows);
             self.buffer(day, labels, Samples { float_times, floats, float_starts, ..Samples::new() });
         }
@@ -103,7 +104,8 @@ impl Sorter {
     /// If that can't be written. The sorter has then lost samples.
     pub async fn spill(&mut self) -> Result<(), MergeError> {
         for (number, mut day) in std::mem::take(&mut self.days) {
-            let (mut level, mut from) = (0, day.spills.len());
+            let mut level = 0;
+            let mut from = day.spills.len();
             while !day.buffered.is_empty() || day.spills.len() - from >= MERGED_SPILLS {
                 self.spill_count += 1;
                 let folder = format!("spill-{}", self.spill_count);
@@ -138,7 +140,8 @@ impl Sorter {
         bucket: &Bucket,
         folder: &str,
     ) -> Result<(Vec<Arc<RunFile>>, Checksum), MergeError> {
-        let (spills, mut buffered) = (day.spills.split_off(from), std::mem::take(&mut day.buffered));
+        let spills = day.spills.split_off(from);
+        let mut buffered = std::mem::take(&mut day.buffered);
         day.buffered_bytes = 0;
         let sort = move || {
             buffered.sort_by(|a, b| (a.labels.metric(), &a.labels).cmp(&(b.labels.metric(), &b.labels)));
@@ -146,8 +149,10 @@ impl Sorter {
         };
         let mut sources: Vec<_> = spills.iter().map(|(_, files)| Source::of_run(self.scratch.clone(), files)).collect();
         sources.push(Source::Memory(self.cpu.run(sort).await.into_iter()));
-        let (file_bytes, scratch) = (Settings::default().file_bytes, (self.disk.clone(), self.scratch_file.clone()));
-        let (target, mut files) = (Target { bucket, folder, file_bytes, cpu: &self.cpu, scratch }, Vec::new());
+        let file_bytes = Settings::default().file_bytes;
+        let scratch = (self.disk.clone(), self.scratch_file.clone());
+        let target = Target { bucket, folder, file_bytes, cpu: &self.cpu, scratch };
+        let mut files = Vec::new();
         let counted = target.write(Inputs::new(sources), Counted::default(), |file| files.push(Arc::new(file))).await?;
         day.duplicates += counted.duplicates;
         for file in spills.into_iter().flat_map(|(_, files)| files) {

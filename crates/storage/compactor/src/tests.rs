@@ -37,7 +37,8 @@ fn random_contents(rng: &Rng, end_ms: i64) -> Contents {
     let mut contents = Contents::new();
     for _ in 0..20 {
         // The name `A` sorts before `__name__`, so that the order of labels differs from that of blocks.
-        let (metric, label) = (format!("m{}", rng.below(3)), ["A", "z"][rng.below(2) as usize]);
+        let metric = format!("m{}", rng.below(3));
+        let label = ["A", "z"][rng.below(2) as usize];
         let labels = Labels::from_pairs([("__name__", &*metric), (label, &*rng.below(2).to_string())]);
         let late_ms = if rng.below(100) == 0 { rng.below(40) as i64 * 2 * HOUR_MS } else { 0 };
         let number = rng.below(1000) as f64;
@@ -83,7 +84,8 @@ fn has_one_run_per_day(state: &ClusterState) -> bool {
 async fn answers_stay_the_same_while_conflicting_and_late_samples_are_merged() {
     for seed in 0..4 {
         let mut cluster = Cluster::start(seed, Settings { open_day_runs: 3, ..Settings::default() });
-        let (rng, first_ms) = (cluster.rng.fork(), cluster.days_ago(12));
+        let rng = cluster.rng.fork();
+        let first_ms = cluster.days_ago(12);
         let slow =
             |cluster: &Cluster| cluster.bucket.with_faults(Arc::new(Slow(rng.duration(Duration::ZERO, MINUTE / 4))));
         let mut workers: Vec<_> = (0..3).map(|_| cluster.start_worker(slow(&cluster), false)).collect();
@@ -106,7 +108,8 @@ async fn answers_stay_the_same_while_conflicting_and_late_samples_are_merged() {
         // The sweep has run twice by then, and the second one finds the files of the stopped workers.
         workers.iter().for_each(stdx::Tasks::stop);
         cluster.clock.sleep(Duration::from_secs(50 * 3600)).await;
-        let (state, manifests) = (cluster.meta.state(), Manifests::new(cluster.bucket.clone()));
+        let state = cluster.meta.state();
+        let manifests = Manifests::new(cluster.bucket.clone());
         let mut needed = BTreeSet::from_iter(cluster.keys(&format!("catalog/{CLUSTER:032x}/versions")).await);
         assert_eq!(needed.len(), 2);
         for reference in state.runs.manifests() {
@@ -252,7 +255,8 @@ async fn blocks_that_late_samples_connect_do_not_become_one_large_run() {
 
 #[tokio::test(start_paused = true)]
 async fn files_that_a_worker_wrote_into_another_bucket_replace_nothing() {
-    let (mut cluster, other) = (Cluster::start(1, Settings::default()), Cluster::start(2, Settings::default()));
+    let mut cluster = Cluster::start(1, Settings::default());
+    let other = Cluster::start(2, Settings::default());
     let end_ms = cluster.days_ago(0);
     ship_window(&mut cluster, 5, end_ms).await;
     for key in cluster.keys("blocks").await {

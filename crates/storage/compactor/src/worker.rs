@@ -39,8 +39,8 @@ impl WorkSource for ThroughMeta {
                 return Ok(wire::WorkReply { wait_ms: PAUSE.as_millis() as u32, ..wire::WorkReply::default() });
             }
             let ask = |leader| {
-                let (mut client, request) =
-                    (CompactionClient::new(leader).max_decoding_message_size(MESSAGE_BYTES), request.clone());
+                let mut client = CompactionClient::new(leader).max_decoding_message_size(MESSAGE_BYTES);
+                let request = request.clone();
                 async move { client.work(request).await }
             };
             self.0.ask_leader(REQUEST_LIMIT, ask).await

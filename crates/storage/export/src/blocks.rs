@@ -126,9 +126,11 @@ impl Block {
     fn add(&mut self, labels: &Labels, samples: &Samples) -> Result<(), ExportError> {
         let mut metas = Vec::new();
         for chunk in promchunk::encode(samples.iter()) {
-            let (first_ms, last_ms) = (chunk.min_time_ms, chunk.max_time_ms);
+            let first_ms = chunk.min_time_ms;
+            let last_ms = chunk.max_time_ms;
             metas.push(ChunkMeta { first_ms, last_ms, reference: self.chunks.add(&chunk)? });
-            (self.first_ms, self.last_ms) = (self.first_ms.min(first_ms), self.last_ms.max(last_ms));
+            self.first_ms = self.first_ms.min(first_ms);
+            self.last_ms = self.last_ms.max(last_ms);
         }
         self.floats += samples.floats.len() as u64;
         self.histograms += samples.histograms.len() as u64;

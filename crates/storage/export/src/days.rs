@@ -23,7 +23,8 @@ impl RawDays {
         let lacks_raw = |range: TimeRange| !range.is_empty() && storage.aggregated(range) == Aggregated::Only;
         // A binary search for the first day from which on nothing is lacking.
         let gone_before = lacks_raw(range).then(|| {
-            let (mut lacking, mut whole) = (i64::MIN / DAY_MS - 1, i64::MAX / DAY_MS + 1);
+            let mut lacking = i64::MIN / DAY_MS - 1;
+            let mut whole = i64::MAX / DAY_MS + 1;
             while whole - lacking > 1 {
                 let middle = lacking.midpoint(whole);
                 *(if lacks_raw(from(middle)) { &mut lacking } else { &mut whole }) = middle;

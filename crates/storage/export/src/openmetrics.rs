@@ -22,7 +22,8 @@ impl Export {
     pub async fn to_openmetrics(&self, output: Box<dyn Write + Send>) -> Result<Summary, ExportError> {
         let mut text = Text { output, buffer: Vec::new(), family: String::new(), summary: Summary::default() };
         if let Some(range) = self.days.iter().copied().reduce(TimeRange::union) {
-            let (selectors, mut names) = (self.matchers(), Vec::new());
+            let selectors = self.matchers();
+            let mut names = Vec::new();
             for matchers in &selectors {
                 let query = LabelQuery { matchers: matchers.clone(), range, limit: 0, limit_bytes: 0 };
                 names.push(self.storage.label_values(METRIC_NAME, query).await?);

@@ -93,7 +93,8 @@ impl Rows {
 
 impl Sink for Table {
     fn add(&mut self, labels: &Labels, samples: &Samples) -> Result<(), ExportError> {
-        let (rows, before) = (&mut self.rows, self.summary.samples);
+        let rows = &mut self.rows;
+        let before = self.summary.samples;
         for sample in samples.iter() {
             if sample.value.is_stale() {
                 self.summary.omitted_markers += 1;

@@ -139,7 +139,8 @@ async fn every_millisecond_survives_the_truncation_of_prometheus() {
     let times: Vec<i64> = starts.into_iter().flat_map(|start| start..start + 10_000).collect();
     let export = export_of(vec![series(&[("__name__", "x")], times.iter().map(|it| (*it, Value::Float(1.0))))], false);
     let (text, _) = text_of(&Export { days: vec![TimeRange::ALL], ..export }).await;
-    let (mut parser, mut read) = (Parser::new(text.as_bytes(), Format::OpenMetrics, Options::default()), Vec::new());
+    let mut parser = Parser::new(text.as_bytes(), Format::OpenMetrics, Options::default());
+    let mut read = Vec::new();
     while let Some(item) = parser.next().unwrap() {
         if let Item::Sample(sample) = item {
             read.push(sample.timestamp.unwrap().as_ms());
@@ -169,7 +170,8 @@ async fn parquet_has_a_row_for_each_sample() {
 
 #[tokio::test]
 async fn each_day_with_samples_is_a_block_unless_its_index_is_too_large() {
-    let (whole, divided) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let whole = tempfile::tempdir().unwrap();
+    let divided = tempfile::tempdir().unwrap();
     let export = export_of(mixed(), false);
     let summary = export.to_blocks(BlockOptions { chunk_file_bytes: 1, ..options(whole.path()) }).await.unwrap();
     assert_eq!(summary, Summary { samples: 6, blocks: 3, ..Summary::default() });
@@ -194,7 +196,8 @@ async fn a_failure_leaves_only_complete_blocks() {
 
 #[test]
 fn an_export_starts_after_the_days_that_have_only_aggregates() {
-    let (storage, days) = (Stored { series: Vec::new(), is_broken: false }, [-12, -5, -4, 1]);
+    let storage = Stored { series: Vec::new(), is_broken: false };
+    let days = [-12, -5, -4, 1];
     let range = |start, end| TimeRange::new(Timestamp(start), Timestamp(end));
     let all = RawDays::new(&storage, &days, TimeRange::ALL);
     assert_eq!(all.gone_before, Some(Timestamp(-4 * DAY_MS)));

@@ -26,7 +26,8 @@ impl Dropping {
     }
 
     fn drops_all_of(&self, segment: &Segment) -> bool {
-        let (ids, end) = (segment.ids(), range_of(segment.last_ms(), segment.last_ms()).end());
+        let ids = segment.ids();
+        let end = range_of(segment.last_ms(), segment.last_ms()).end();
         let next_unshipped = self.unshipped.get(self.unshipped.partition_point(|id| *id < ids.start));
         end.as_ms() <= self.end_ms && next_unshipped.is_none_or(|id| !ids.contains(id))
     }
@@ -92,14 +93,16 @@ impl Head {
             let mut unshipped: Vec<u64> = self.unshipped_granules().map(|granule| granule.id).collect();
             unshipped.sort_unstable();
             self.drop_data(&Dropping { end_ms, keep_uncut, unshipped });
-            (self.held_from_ms, self.held_version) = (end_ms, catalog_version.max(self.held_version));
+            self.held_from_ms = end_ms;
+            self.held_version = catalog_version.max(self.held_version);
             return true;
         }
         let first_needed = self.unshipped_granules().map(|granule| granule.first).min();
         let end_ms = drop_before_ms.min(first_needed.unwrap_or(i64::MAX));
         if end_ms > self.held_from_ms {
             self.drop_data(&Dropping { end_ms, keep_uncut, unshipped: Vec::new() });
-            (self.held_from_ms, self.held_version) = (end_ms, catalog_version);
+            self.held_from_ms = end_ms;
+            self.held_version = catalog_version;
         }
         true
     }
@@ -155,7 +158,8 @@ impl TenantHead {
             if !is_due && !place.late().iter().any(|sample| sample.time < end_ms) {
                 continue;
             }
-            let (mut standalone, mut store) = (self.standalone.get_mut(at), closed.of(Owner::Standalone(at)));
+            let mut standalone = self.standalone.get_mut(at);
+            let mut store = closed.of(Owner::Standalone(at));
             if is_due {
                 standalone.close_granule(&mut store);
             }

@@ -82,7 +82,8 @@ impl Election {
             let term = Term { replica: claim.replica, first_ms, last_ms: claim.newest_ms };
             self.past.push(std::mem::replace(&mut self.current, term));
             keep_last(&mut self.past, TERMS);
-            (self.probe, self.probe_times) = (u64::MAX, Vec::new());
+            self.probe = u64::MAX;
+            self.probe_times = Vec::new();
             self.returned.clear();
         }
         if claim.replica == self.current.replica {
@@ -117,7 +118,8 @@ impl Election {
             return;
         }
         if claim.probe < self.probe {
-            (self.probe, self.probe_times) = (claim.probe, Vec::new());
+            self.probe = claim.probe;
+            self.probe_times = Vec::new();
         }
         for time in &claim.probe_times_ms {
             if self.probe_times.last().is_none_or(|last| last < time) {

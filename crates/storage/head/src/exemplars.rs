@@ -214,7 +214,8 @@ fn entry_bytes(kept: &Kept) -> usize {
 /// Whether an exemplar is out of order after the newest one of its series. Exemplars with the same timestamp are ordered by
 /// value, and those with the same value by the hash of their labels, by which Prometheus detects duplicates without a search.
 fn is_out_of_order(newest_time: i64, newest: &Kept, sent: &SentExemplar, out_of_order_ms: i64) -> bool {
-    let (time, value) = (sent.exemplar.timestamp.as_ms(), sent.exemplar.value);
+    let time = sent.exemplar.timestamp.as_ms();
+    let value = sent.exemplar.value;
     if time != newest_time {
         return time < newest_time && time <= newest_time.saturating_sub(out_of_order_ms.max(0));
     }

@@ -97,7 +97,8 @@ impl Granules {
             return;
         }
         let segment = Segment::new(self.next_segment, self.first_unsealed, &std::mem::take(&mut self.unsealed));
-        (self.first_unsealed, self.unsealed_bytes) = (segment.ids().end, 0);
+        self.first_unsealed = segment.ids().end;
+        self.unsealed_bytes = 0;
         self.segments = self.segments.iter().cloned().chain([Arc::new(segment)]).collect();
         self.next_segment += 1;
     }

@@ -188,7 +188,8 @@ impl Head {
         let mut rules = self.rules(tenant, options.feature_level);
         if options.out_of_order_ms > 0 {
             // Queries read the head at all times, and prefer the sample of a block to one that came later.
-            (rules.out_of_order_ms, rules.oldest_ms) = (options.out_of_order_ms, i64::MIN);
+            rules.out_of_order_ms = options.out_of_order_ms;
+            rules.oldest_ms = i64::MIN;
         }
         let mut answer = self.with_tenant(tenant, |head, closed| {
             let mut answer = RecordResult { outcome: Outcome::Stored, ..RecordResult::default() };

@@ -92,7 +92,10 @@ impl<'a> Section<'a> {
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u32, &'a [u8])> + use<'a> {
         let mut runs = Reader::new(WHAT, self.runs);
         let mut lengths = Reader::new(WHAT, self.lengths);
-        let (mut chunks, mut left, mut next, mut left_runs) = (self.chunks, 0u64, 0u64, self.run_count);
+        let mut chunks = self.chunks;
+        let mut left = 0u64;
+        let mut next = 0u64;
+        let mut left_runs = self.run_count;
         std::iter::from_fn(move || {
             if left == 0 {
                 left_runs = left_runs.checked_sub(1)?;
@@ -148,7 +151,9 @@ impl Lookup {
     fn take(piece: &Bytes, reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let too_large = |what, value| DecodeError::TooLarge { what, value, limit: u64::from(u32::MAX) };
         let run_count = reader.varint()?;
-        let (mut runs, mut next, mut count) = (Vec::new(), 0u64, 0u64);
+        let mut runs = Vec::new();
+        let mut next = 0u64;
+        let mut count = 0u64;
         for _ in 0..run_count {
             let first = next.saturating_add(reader.varint()?);
             let length = reader.varint()?.saturating_add(1);
@@ -163,7 +168,8 @@ impl Lookup {
         if count > reader.rest().len() as u64 {
             return Err(DecodeError::Truncated(WHAT));
         }
-        let (mut ends, mut end) = (Vec::with_capacity(count as usize), 0u64);
+        let mut ends = Vec::with_capacity(count as usize);
+        let mut end = 0u64;
         for _ in 0..count {
             end = end.saturating_add(reader.varint()?);
             ends.push(end as u32);
@@ -288,7 +294,8 @@ mod tests {
         fn lookups_agree_with_iteration(
             series in prop::collection::btree_map(0u32..60, prop::collection::vec(any::<u8>(), 0..200), 0..30),
         ) {
-            let (mut floats, histograms) = (SectionWriter::default(), SectionWriter::default());
+            let mut floats = SectionWriter::default();
+            let histograms = SectionWriter::default();
             series.iter().for_each(|(series, chunk)| floats.add(*series, |out| out.extend_from_slice(chunk)));
             let bytes = write(&[1, 2], &floats, &histograms);
             let opened = OpenPiece::open(&bytes).unwrap();

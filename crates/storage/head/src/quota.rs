@@ -119,7 +119,8 @@ impl Head {
             // The round before may have been completed in the other shards.
             quota.give_up();
         }
-        (quota.round, quota.is_collected) = (collect.round, true);
+        quota.round = collect.round;
+        quota.is_collected = true;
         if has_same_ids && !collect.released.is_empty() {
             *Arc::make_mut(&mut quota.released) |= from_gaps(&collect.released);
         }
@@ -139,7 +140,8 @@ impl Head {
         let quota = &mut Arc::make_mut(head).quota;
         quota.is_collected = false;
         if let Some(rooms) = rooms {
-            (quota.rooms, quota.waiting) = (Some(Arc::new(rooms)), 0);
+            quota.rooms = Some(Arc::new(rooms));
+            quota.waiting = 0;
         }
         Ok(true)
     }

@@ -86,7 +86,8 @@ pub(crate) fn encode_column(
     let column = column as usize;
     values.clear();
     let mut presence = Presence::default();
-    let (mut starts, mut starts_of) = (StartsColumn::default(), StartsOf::new(series));
+    let mut starts = StartsColumn::default();
+    let mut starts_of = StartsOf::new(series);
     // The values are in different cache lines. Without other work between them, the processor loads many at once.
     let plain = rows.iter().take_while(|row| row.is_plain(column)).count();
     values.extend(rows[..plain].iter().map(|row| row.values[column]));
@@ -131,8 +132,10 @@ pub(crate) fn encode_histograms(
 /// Encodes rows as a frame. `float_series` are the series with float columns, ascending, each with its column;
 /// `histogram_series` are those with histograms, each with its member.
 pub(crate) fn encode_frame(rows: &[Arc<Row>], float_series: &[(u32, u32)], histogram_series: &[(u32, u32)]) -> Bytes {
-    let (mut floats, mut histograms) = (SectionWriter::default(), SectionWriter::default());
-    let (mut values, mut chunk) = (Vec::with_capacity(rows.len()), Vec::new());
+    let mut floats = SectionWriter::default();
+    let mut histograms = SectionWriter::default();
+    let mut values = Vec::with_capacity(rows.len());
+    let mut chunk = Vec::new();
     for float in float_series {
         chunk.clear();
         if encode_column(rows, *float, &mut values, &mut chunk) {

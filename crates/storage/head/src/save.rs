@@ -42,7 +42,8 @@ struct Numbers {
 
 impl Numbers {
     fn of(granules: &Granules) -> Self {
-        let (mut firsts, mut number) = (Vec::new(), 0);
+        let mut firsts = Vec::new();
+        let mut number = 0;
         for ids in granules.segments().iter().map(|segment| segment.ids()) {
             firsts.push((ids.start, number));
             number += ids.end - ids.start;

@@ -109,7 +109,9 @@ struct Listed<'a> {
 impl Segment {
     /// Encodes granules, whose ids begin with `first_id`.
     pub(crate) fn new(number: u64, first_id: u64, entries: &imbl::Vector<Entry>) -> Self {
-        let (mut directory, mut marks, mut offset) = (Vec::new(), Vec::new(), MAGIC.len());
+        let mut directory = Vec::new();
+        let mut marks = Vec::new();
+        let mut offset = MAGIC.len();
         for (position, Entry { tenant, owner, piece, series }) in entries.iter().enumerate() {
             if position % MARK_EVERY == 0 {
                 marks.push(u32::try_from(directory.len()).expect("a segment has less than a million granules"));
@@ -168,14 +170,17 @@ impl Segment {
         }
         let footer = bytes.len().checked_sub(FOOTER_BYTES).ok_or_else(|| damaged("it is too short"))?;
         let word = |at: usize| bytes[footer + at..].first_chunk().map_or(0, |word| u64::from_le_bytes(*word));
-        let (start, count, checksum) = (word(0), word(8), word(16));
+        let start = word(0);
+        let count = word(8);
+        let checksum = word(16);
         let is_within = |start: &usize| (MAGIC.len()..=footer).contains(start) && u32::try_from(footer - start).is_ok();
         let start = usize::try_from(start).ok().filter(is_within);
         let start = start.ok_or_else(|| damaged("its directory is out of bounds"))?;
         if xxh3_64(&bytes[start..footer + 16]) != checksum && !cfg!(fuzzing) {
             return Err(damaged("its directory has a wrong checksum"));
         }
-        let (first_id, mut marks) = (all.len(), Vec::new());
+        let first_id = all.len();
+        let mut marks = Vec::new();
         let mut reader = Reader::new(DIRECTORY, &bytes[start..footer]);
         for _ in 0..count {
             if (all.len() - first_id).is_multiple_of(MARK_EVERY) {
@@ -259,9 +264,11 @@ impl Segment {
 
     /// The encoded piece of one of its granules, which is verified.
     pub(crate) fn bytes_of(&self, granule: Granule) -> Result<Bytes, SegmentError> {
-        let (bytes, position) = (self.to_file(), (granule.id - self.ids.start) as usize);
+        let bytes = self.to_file();
+        let position = (granule.id - self.ids.start) as usize;
         let listed = self.listed(granule, &bytes)?;
-        let (verified, bit) = (&self.verified[position / 64], 1 << (position % 64));
+        let verified = &self.verified[position / 64];
+        let bit = 1 << (position % 64);
         if listed.place.len() <= ALWAYS_VERIFIED_BYTES {
             self.check(&listed, &bytes)?;
         } else if verified.load(Ordering::Relaxed) & bit == 0 {
@@ -291,7 +298,8 @@ impl Segment {
         let mut reader = Reader::new(DIRECTORY, &bytes[self.directory + self.marks[position / MARK_EVERY] as usize..]);
         let mut next = || Listed::read(&mut reader, self.directory).map_err(|error| self.damaged(error));
         (0..position % MARK_EVERY).try_for_each(|_| next().map(drop))?;
-        let (listed, Granule { first, last, .. }) = (next()?, granule);
+        let listed = next()?;
+        let Granule { first, last, .. } = granule;
         if (listed.first, listed.last) != (first, last) {
             return Err(self.damaged(format_args!("its directory lacks the granule from {first} to {last}")));
         }
@@ -323,10 +331,13 @@ impl<'a> Listed<'a> {
     /// Reads an entry of a file whose granules end at the offset `end`.
     fn read(reader: &mut Reader<'a>, end: usize) -> Result<Self, DecodeError> {
         let length = reader.count("the length of a tenant's name", TenantId::MAX_LENGTH)?;
-        let (tenant, owner) = (reader.take(length)?, reader.varint()?);
+        let tenant = reader.take(length)?;
+        let owner = reader.varint()?;
         let offset = reader.count("the offset of a granule", end)?;
         let length = reader.count("the length of a granule", end - offset)?;
-        let (checksum, first, last) = (reader.word()?, reader.signed()?, reader.signed()?);
+        let checksum = reader.word()?;
+        let first = reader.signed()?;
+        let last = reader.signed()?;
         reader.count("the rows of a granule", chunk::MAX_ROWS)?;
         let series = reader.count("the series of a granule", u32::MAX as usize)? as u32;
         Ok(Self { tenant, owner, place: offset..offset + length, checksum, first, last, series })

@@ -398,7 +398,8 @@ impl<'a> Presence<'a> {
     /// Whether the target of a series, or the standalone series, has rows in the range. Rows without a value of the series
     /// count, too, so a result may include a few series too many at the edges of the range.
     fn may_have_samples(&mut self, series: u32) -> bool {
-        let (head, range) = (self.head, self.range);
+        let head = self.head;
+        let range = self.range;
         let is_standalone =
             |at: u32| head.standalone.get(at).is_some_and(|standalone| standalone.has_samples_in(range));
         match head.series.get(series) {
@@ -446,7 +447,8 @@ mod tests {
 
     #[test]
     fn work_stops_when_it_is_cancelled() {
-        let (asked, looked_at) = (Cell::new(0), Cell::new(0));
+        let asked = Cell::new(0);
+        let looked_at = Cell::new(0);
         let is_wanted = || {
             asked.set(asked.get() + 1);
             asked.get() <= 3

@@ -274,8 +274,10 @@ impl<'a> StandaloneSeries<'a> {
 
 /// Encodes samples of one series, which must ascend in time; `None` if there are none.
 pub(crate) fn encode(series: u32, samples: &[Timed]) -> Option<Frame> {
-    let (first, last) = (samples.first()?, samples.last()?);
-    let (mut floats, mut histograms) = (SectionWriter::default(), SectionWriter::default());
+    let first = samples.first()?;
+    let last = samples.last()?;
+    let mut floats = SectionWriter::default();
+    let mut histograms = SectionWriter::default();
     let is_float = |sample: &Timed| matches!(sample.value, Value::Float(_));
     if samples.iter().any(is_float) {
         floats.add(series, |out| encode_floats(samples, out));
@@ -289,7 +291,8 @@ pub(crate) fn encode(series: u32, samples: &[Timed]) -> Option<Frame> {
 }
 
 fn encode_floats(samples: &[Timed], out: &mut Vec<u8>) {
-    let (mut presence, mut starts) = (Presence::default(), chunk::Starts::default());
+    let mut presence = Presence::default();
+    let mut starts = chunk::Starts::default();
     let mut values = Vec::with_capacity(samples.len());
     for sample in samples {
         match sample.value {

@@ -400,7 +400,8 @@ impl Layout {
 
 /// Merges frames, which must ascend in time without duplicates; `None` if there are none.
 pub(crate) fn merged(frames: &[Frame]) -> Option<Frame> {
-    let (first, last) = (frames.first()?, frames.last()?);
+    let first = frames.first()?;
+    let last = frames.last()?;
     let bytes = match frames {
         [only] => only.bytes.clone(),
         _ => {

@@ -93,7 +93,8 @@ impl TenantHead {
             self.oldest = self.oldest.into_iter().chain(target.first_time()).min();
         }
         if row.feature_level >= PARTS_ARE_KEPT {
-            (answer.parts, answer.parts_since_ms) = (target.parts, target.parts_since);
+            answer.parts = target.parts;
+            answer.parts_since_ms = target.parts_since;
         }
         // A rejected record must not create a target, unless its series are already in the index.
         let keep = !is_new || target.members.len() > 0 || !target.ticks.runs().is_empty();
@@ -159,8 +160,8 @@ impl TenantHead {
         if let (None, Some(why)) = (found, &options.refuse_new_series) {
             return Err(why.clone());
         }
-        let (limits, id_at) =
-            (&options.limits, |head: &Self, at| head.standalone.get(at).expect("it was found or added").id());
+        let limits = &options.limits;
+        let id_at = |head: &Self, at| head.standalone.get(at).expect("it was found or added").id();
         let has_limits = limits.are_set();
         if has_limits && found.is_none_or(|at| self.quota.released.contains(id_at(self, at))) {
             self.quota.admit(Candidate { labels: pushed.labels, is_scraped: false }, limits, answer)?;
@@ -198,7 +199,8 @@ impl TenantHead {
 
     /// Like [`Self::find_pushed`] for each fingerprint, with fewer waits for memory.
     pub(crate) fn find_all_pushed(&self, fingerprints: &[Fingerprint]) -> Vec<Option<u32>> {
-        let (mut found, mut last) = (Vec::with_capacity(fingerprints.len()), None::<u32>);
+        let mut found = Vec::with_capacity(fingerprints.len());
+        let mut last = None::<u32>;
         for some in fingerprints.chunks(32) {
             let mut is_prefetched = false;
             for (position, fingerprint) in some.iter().enumerate() {
@@ -282,7 +284,8 @@ impl TenantHead {
         let index = &mut self.index;
         let mut intern =
             |labels: &Labels| -> Vec<PairId> { labels.iter().map(|(name, value)| index.intern(name, value)).collect() };
-        let (common, own) = (intern(common), intern(own));
+        let common = intern(common);
+        let own = intern(own);
         let member = target.members.len() as u32;
         let series = self.new_series(Place::Member { target: at, member });
         self.index.add(series, common.iter().chain(&own).copied());

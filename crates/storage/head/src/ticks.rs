@@ -126,7 +126,8 @@ mod tests {
     proptest! {
         #[test]
         fn ticks_behave_like_a_set(inserted in prop::collection::vec(0i64..60, 0..80)) {
-            let (mut ticks, mut set) = (Ticks::default(), BTreeSet::new());
+            let mut ticks = Ticks::default();
+            let mut set = BTreeSet::new();
             for tick in inserted {
                 prop_assert_eq!(ticks.contains(tick), set.contains(&tick), "{}", tick);
                 if set.insert(tick) {

@@ -100,7 +100,8 @@ fn golden() -> Head {
 
 /// The same with an election, pushed metadata and a resize.
 fn golden_of_level_4() -> Head {
-    let (mut head, tenant) = (golden(), TenantId::new("team-a").unwrap());
+    let mut head = golden();
+    let tenant = TenantId::new("team-a").unwrap();
     for (replica, newest_ms) in [(1, 10), (1, 20), (2, 50)] {
         let claim = Claim { replica, newest_ms, probe: 3, probe_times_ms: vec![newest_ms], ..Claim::default() };
         assert!(head.claim(&tenant, ring::TenantSlots::default(), TargetId(4), &claim, record::PUSH_OPTIONS).is_some());
@@ -113,7 +114,8 @@ fn golden_of_level_4() -> Head {
 
 /// The same with a replica that waits for its election, and forgotten resizes.
 fn golden_of_level_5() -> Head {
-    let (mut head, tenant) = (golden_of_level_4(), TenantId::new("team-a").unwrap());
+    let mut head = golden_of_level_4();
+    let tenant = TenantId::new("team-a").unwrap();
     let claim = Claim { replica: 1, newest_ms: 90, probe: 3, probe_times_ms: vec![90], ..Claim::default() };
     let slots = ring::TenantSlots::new(2, 1).unwrap();
     assert_eq!(head.claim(&tenant, slots, TargetId(4), &claim, record::LONG_INTERVALS).unwrap().len(), 1);
@@ -184,7 +186,8 @@ fn check_loaded(open: &str, head: Head) {
 #[test]
 fn written_snapshots_match_the_golden_files() {
     let (segment, open) = save(&golden());
-    let (of_level_4, of_level_5) = (save(&golden_of_level_4()).1, save(&golden_of_level_5()).1);
+    let of_level_4 = save(&golden_of_level_4()).1;
+    let of_level_5 = save(&golden_of_level_5()).1;
     for (name, bytes) in
         [(SEGMENT, segment), (OPEN, open), (OPEN_OF_LEVEL_4, of_level_4), (OPEN_OF_LEVEL_5, of_level_5)]
     {

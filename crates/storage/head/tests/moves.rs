@@ -99,7 +99,8 @@ impl World {
                 let last = self.last.get(&target).copied().unwrap_or(100);
                 // A sample that lags far behind may be too old for one head but not for two, each of which has its own newest
                 // sample.
-                let (time, epoch) = (last.max(self.newest - 40) + 2, self.epoch);
+                let time = last.max(self.newest - 40) + 2;
+                let epoch = self.epoch;
                 self.epoch = epoch.saturating_sub(behind);
                 self.scrape(target, time, ScrapeKind::Final, (BTreeSet::new(), BTreeSet::new()));
                 self.epoch = epoch + 1;
@@ -218,7 +219,8 @@ impl World {
     }
 
     fn check(&self) {
-        let (mut together, mut values) = (Plain::new(), BTreeSet::new());
+        let mut together = Plain::new();
+        let mut values = BTreeSet::new();
         for head in &self.shared {
             for (key, value) in samples(head) {
                 assert!(is_stale(value) || values.insert(key.clone()), "{key:?} is in both heads");
@@ -243,7 +245,8 @@ fn samples_of(Selected { labels, chunks }: &Selected) -> Plain {
     for one in chunks {
         let mut row_times = Vec::new();
         chunk::times::Times::parse(&one.times).unwrap().0.decode(&mut row_times).unwrap();
-        let (mut times, mut values) = (Vec::new(), Vec::<f64>::new());
+        let mut times = Vec::new();
+        let mut values = Vec::<f64>::new();
         let parsed = Chunk::parse(&one.chunk).unwrap();
         parsed.read_into(&row_times, TimeRange::ALL, Markers::Keep, &mut times, &mut values).unwrap();
         for (time, value) in times.into_iter().zip(values) {
@@ -261,7 +264,8 @@ fn reload(head: &mut Head) {
     let view = head.view();
     let mut files = BTreeMap::new();
     for segment in view.segments() {
-        let (name, bytes) = (segment.number().to_string(), segment.to_file());
+        let name = segment.number().to_string();
+        let bytes = segment.to_file();
         let file = SegmentFile { name: name.clone(), size_bytes: bytes.len() as u64, hash: 0 };
         segment.saved(file.clone(), &bytes);
         files.insert(name, (file, bytes));
@@ -323,8 +327,10 @@ fn the_new_owner_writes_the_staleness_markers() {
 
 #[test]
 fn a_resize_moves_elections_and_its_late_steps_change_nothing() {
-    let (team, slots) = (TenantId::new("team").unwrap(), ring::TenantSlots::new(7, 1).unwrap());
-    let (mut old, mut new) = (Head::new(LIMITS), Head::new(LIMITS));
+    let team = TenantId::new("team").unwrap();
+    let slots = ring::TenantSlots::new(7, 1).unwrap();
+    let mut old = Head::new(LIMITS);
+    let mut new = Head::new(LIMITS);
     let terms = |head: &mut Head, slots, replica, newest_ms| {
         let claim = proto::entry::Claim { replica, newest_ms, ..Default::default() };
         head.claim(&team, slots, TargetId(1), &claim, record::LONG_INTERVALS).map(|terms| terms.len())

@@ -61,7 +61,9 @@ fn a_repeated_record_is_known() {
 
 #[test]
 fn a_saved_granule_takes_few_bytes_of_memory() {
-    let (mut head, series, granules) = (Head::new(HeadLimits::default()), 60, 12);
+    let mut head = Head::new(HeadLimits::default());
+    let series = 60;
+    let granules = 12;
     for name in (0..series).map(|number| format!("m{number}")) {
         push_within(&mut head, &name, (0..granules * 128).map(|at| (at * 1000, at as f64)), 120 * MINUTE);
     }
@@ -83,13 +85,15 @@ fn a_byte_that_changes_in_a_mapped_segment_never_changes_a_result() {
     let mut head = Head::new(HeadLimits::default());
     ["a", "b"].into_iter().for_each(|name| drop(push(&mut head, name, [(0, 137.0), (1000, 138.0)])));
     assert!(head.cut(1, 120 * MINUTE));
-    let (view, all) = (head.view(), [model::Matcher::equal("missing", "")]);
+    let view = head.view();
+    let all = [model::Matcher::equal("missing", "")];
     let segment = view.segments().next().unwrap();
     let chunks = || -> Result<Vec<_>, _> {
         let selected = view.select(&TenantId::default(), &all, TimeRange::ALL);
         selected.map(|series| series.map(|it| (it.chunks[0].times.clone(), it.chunks[0].chunk.clone()))).collect()
     };
-    let (sound, expected) = (segment.to_file(), chunks().unwrap());
+    let sound = segment.to_file();
+    let expected = chunks().unwrap();
     assert_eq!(expected.len(), 2);
     // The magic number is read only when the file is opened.
     for (at, byte) in (8..sound.len()).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {

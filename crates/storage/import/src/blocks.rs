@@ -104,7 +104,9 @@ fn plan_blocks(plan: &mut Plan, store: &Store, has_wal: bool) -> Result<Timestam
     for Chosen { block, range, external_labels } in chosen {
         open_files += block.files.len();
         let held = (has_wal && open_files <= MOST_OPEN_FILES).then(|| open_block(store, &block.folder, &block.files));
-        let (store, folder, files) = (store.clone(), block.folder.clone(), block.files.clone());
+        let store = store.clone();
+        let folder = block.folder.clone();
+        let files = block.files.clone();
         let open: Open = Box::new(move |range| {
             let files = held.unwrap_or_else(|| open_block(&store, &folder, &files)).map_err(read_error)?;
             Ok(Box::new(BlockUnit::open(files, range)?))

@@ -103,7 +103,9 @@ impl Endpoint {
             selectors.push(vec![Matcher::new(MatchOp::Regex, METRIC_NAME, ".+").expect("the expression is valid")]);
         }
         for range in ranges {
-            let (endpoint, clock, selectors) = (self.clone(), clock.clone(), selectors.clone());
+            let endpoint = self.clone();
+            let clock = clock.clone();
+            let selectors = selectors.clone();
             plan.units.push(Unit {
                 name: self.name(),
                 tenant: plan.tenant(),
@@ -132,8 +134,8 @@ impl Endpoint {
             return Ok(Protocol::RemoteRead);
         }
         self.url.set_path(&format!("{path}{EXPORT_PATH}"));
-        let (range, selector) =
-            (TimeRange::new(Timestamp(1000), Timestamp(2000)), vec![Matcher::equal(METRIC_NAME, "up")]);
+        let range = TimeRange::new(Timestamp(1000), Timestamp(2000));
+        let selector = vec![Matcher::equal(METRIC_NAME, "up")];
         for (probe, _) in self.requests(Protocol::Export, range, &[selector])? {
             match self.open(probe, clock) {
                 Ok(body) if body.content_type.contains("json") => return Ok(Protocol::Export),
@@ -156,7 +158,8 @@ impl Endpoint {
             let uri = parse_url(url.as_str()).map_err(|error| format!("{}: {error}", self.name()))?;
             Ok::<_, String>(Request { headers: self.headers.clone(), ..Request::get(uri, SILENCE_LIMIT) })
         };
-        let (start_ms, end_ms) = (range.start().as_ms(), range.end().as_ms());
+        let start_ms = range.start().as_ms();
+        let end_ms = range.end().as_ms();
         if protocol == Protocol::Export {
             let mut url = self.url.clone();
             // The server rounds fractions of seconds, so the range is a little larger. It has no samples before 1970.
@@ -220,7 +223,8 @@ impl Requests {
             let response = match &mut self.response {
                 Some(response) => response,
                 None => {
-                    let (body, name) = (self.endpoint.open(request.clone(), &self.clock)?, self.endpoint.name());
+                    let body = self.endpoint.open(request.clone(), &self.clock)?;
+                    let name = self.endpoint.name();
                     self.response.insert(match self.protocol {
                         Protocol::RemoteRead => Box::new(RemoteRead::new(name, body).map_err(Failure::Permanent)?),
                         Protocol::Export => Box::new(JsonLines::new(
@@ -239,7 +243,8 @@ impl Requests {
                 return Ok(Some(labels));
             }
             self.requests.pop_front();
-            (self.response, self.failures) = (None, 0);
+            self.response = None;
+            self.failures = 0;
         }
         Ok(None)
     }
@@ -255,7 +260,8 @@ impl Reader for Requests {
                 {
                     let clock = self.clock.clone();
                     wait_for(async move { clock.sleep(*pause).await }).map_err(|_| ReadError::Failed(reason))?;
-                    (self.response, self.failures) = (None, self.failures + 1);
+                    self.response = None;
+                    self.failures = self.failures + 1;
                 }
                 (Err(Failure::Transient(reason) | Failure::Permanent(reason) | Failure::Unreachable(reason)), _) => {
                     return Err(ReadError::Failed(reason));

@@ -218,7 +218,9 @@ impl<'a> Importer<'a> {
         let folder = destination.new_folder(&work.tenant);
         let sorted =
             sorter.finish_day(day, destination.bucket(), &folder).await.map_err(failed("write a day to the bucket"))?;
-        let (source, stored, duplicates) = (sorted.source, sorted.stored, sorted.duplicates);
+        let source = sorted.source;
+        let stored = sorted.stored;
+        let duplicates = sorted.duplicates;
         let added = destination.add_files(&work.tenant, day, sorted, work.keys.get(&day).copied()).await;
         let outcome = refusal(added.map_err(failed("add a day to the cluster"))?).unwrap_or_else(|| {
             self.summary.source += source;

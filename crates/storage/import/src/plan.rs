@@ -59,7 +59,8 @@ impl Plan {
     /// # Errors
     /// If the source can't be read, or is of no known kind.
     pub async fn of(source: Source, options: Options, context: &Context) -> Result<Self, ImportError> {
-        let (cpu, context) = (&context.cpu, context.clone());
+        let cpu = &context.cpu;
+        let context = context.clone();
         let planned = cpu.run(move || {
             let plausible = TimeRange::new(EARLIEST, Timestamp(context.clock.wall_ms() + FUTURE_MS));
             let (notes, failures, units) = Default::default();
@@ -73,7 +74,9 @@ impl Plan {
 
     /// The size of the import, before selectors; `None` if only reading the source tells that.
     pub fn estimate(&self) -> Option<Estimate> {
-        let (mut estimate, mut largest_unit, mut days) = (Estimate::default(), 0, HashMap::<_, u64>::new());
+        let mut estimate = Estimate::default();
+        let mut largest_unit = 0;
+        let mut days = HashMap::<_, u64>::new();
         for unit in &self.units {
             let size = unit.size?;
             estimate.samples = estimate.samples.saturating_add(size.samples);

@@ -76,7 +76,9 @@ mod tests {
         ) {
             let all: Vec<Labels> =
                 all.iter().map(|pairs| Labels::from_pairs(pairs.iter().map(|(name, value)| (&**name, &**value)))).collect();
-            let (mut index, mut expected, mut additions) = (Index::new(), Index::new(), Additions::default());
+            let mut index = Index::new();
+            let mut expected = Index::new();
+            let mut additions = Additions::default();
             for (at, labels) in (0..).zip(&all) {
                 let series = at * step % 83;
                 let pairs: Box<[PairId]> = labels.iter().map(|(name, value)| expected.intern(name, value)).collect();

@@ -118,7 +118,8 @@ mod tests {
     proptest! {
         #[test]
         fn ids_are_found_until_they_are_removed(toggled in prop::collection::vec(0u32..90, 0..200)) {
-            let (mut table, mut model) = (IdsByHash::default(), BTreeSet::new());
+            let mut table = IdsByHash::default();
+            let mut model = BTreeSet::new();
             let hash = |id: u32| u64::from(id / 3);
             for id in toggled {
                 if model.remove(&id) {

@@ -75,7 +75,8 @@ impl Batcher {
         let (sender, requests) = mpsc::unbounded_channel();
         let queued = Arc::new(AtomicUsize::new(0));
         let (loads, admitted): (Arc<Loads>, Admitted) = Default::default();
-        let (clock, tasks) = (time.clock(), tasks.clone());
+        let clock = time.clock();
+        let tasks = tasks.clone();
         let batching = Batching {
             group,
             budget,
@@ -178,7 +179,9 @@ impl Batching {
         self.metrics.entry_bytes.inc_by(command.len() as u64);
         match self.group.submit(command).await {
             Ok(outcome) => {
-                let (loads, admitted, quotas) = (self.loads.clone(), self.admitted.clone(), self.quotas.clone());
+                let loads = self.loads.clone();
+                let admitted = self.admitted.clone();
+                let quotas = self.quotas.clone();
                 self.tasks.spawn("shard-entry", async move {
                     let answers = outcome.await.map(|done| {
                         let mut answers = decode_answers(done.answer);
@@ -207,7 +210,8 @@ impl Batching {
         let known_ms = self.time.known_ms();
         let map_epoch = batch.iter().map(|request| request.map_epoch).max().unwrap_or(0);
         let mut counted = Vec::with_capacity(batch.len());
-        let (mut records, mut room) = (Vec::new(), self.budget.nothing());
+        let mut records = Vec::new();
+        let mut room = self.budget.nothing();
         let feature_level = self.meta.state().feature_level;
         // The limits of the last record's tenant.
         let mut last: Option<(String, Option<quota::Limits>)> = None;

@@ -67,8 +67,11 @@ impl Reservation {
 
 impl MemoryBudget {
     pub(crate) fn new(limit_bytes: u64) -> Self {
-        let (needed_bytes, reserved_bytes, copies) = (0, 0, 1);
-        let (has_refused, is_logged) = (false, false);
+        let needed_bytes = 0;
+        let reserved_bytes = 0;
+        let copies = 1;
+        let has_refused = false;
+        let is_logged = false;
         Self(Arc::new(Mutex::new(State {
             limit_bytes,
             needed_bytes,
@@ -176,7 +179,8 @@ mod tests {
 
     #[test]
     fn series_count_from_their_admission() {
-        let (budget, admitted) = (MemoryBudget::new(100 * SERIES_BYTES), Admitted::default());
+        let budget = MemoryBudget::new(100 * SERIES_BYTES);
+        let admitted = Admitted::default();
         admitted.committed(0, budget.admit(60).unwrap());
         let refused = budget.admit(60).unwrap_err();
         assert!(refused.contains("60000"), "the limit is named: {refused}");
@@ -196,8 +200,11 @@ mod tests {
 
     #[test]
     fn series_of_pending_entries_count_once() {
-        let (budget, admitted) = (MemoryBudget::new(100 * SERIES_BYTES), Admitted::default());
-        let (first, second, third) = (budget.admit(10).unwrap(), budget.admit(20).unwrap(), budget.admit(30).unwrap());
+        let budget = MemoryBudget::new(100 * SERIES_BYTES);
+        let admitted = Admitted::default();
+        let first = budget.admit(10).unwrap();
+        let second = budget.admit(20).unwrap();
+        let third = budget.admit(30).unwrap();
         admitted.committed(5, first);
         admitted.committed(7, third);
         // The first two entries are measured before the commit of the second is reported.

@@ -47,7 +47,8 @@ impl CompactionService {
     pub(crate) fn start(meta: MetaService, leader: Arc<Leader>, config: &IngesterConfig, env: &IngesterEnv) -> Self {
         let catalog = Arc::new(OfLeader(leader));
         let editor = Editor::new(Manifests::new(env.bucket.clone()), env.rng.fork());
-        let (limits, delay) = (config.retention.clone(), config.compaction.deletion_delay);
+        let limits = config.retention.clone();
+        let delay = config.compaction.deletion_delay;
         let retention =
             Retention::new(catalog.clone(), editor.clone(), limits.clone(), delay, env.clock.clone(), &env.registry);
         env.tasks.spawn_until_stopped("retention", retention.run());
@@ -56,7 +57,9 @@ impl CompactionService {
             let limits = *limits.borrow();
             RunLimits::for_retention(limits.time, limits.size.map(|size| size.bytes()))
         });
-        let (cpu, clock, rng) = (env.saving.sibling("plans"), env.clock.clone(), env.rng.fork());
+        let cpu = env.saving.sibling("plans");
+        let clock = env.clock.clone();
+        let rng = env.rng.fork();
         let scheduler_env = SchedulerEnv { catalog, editor, limits, cpu, clock, rng };
         let scheduler = Arc::new(Scheduler::new(config.compaction.settings, scheduler_env, &env.registry));
         let running = scheduler.clone();
@@ -88,7 +91,8 @@ impl CompactionService {
 
 /// Starts the worker of this node.
 pub(crate) fn start_worker(node: NodeId, client: &Client, config: &IngesterConfig, env: &IngesterEnv) {
-    let (cpu, scratch_file) = (env.saving.sibling("compaction"), config.folder.join("run.tmp"));
+    let cpu = env.saving.sibling("compaction");
+    let scratch_file = config.folder.join("run.tmp");
     let worker = Worker {
         name: format!("node {node}"),
         incarnation: env.rng.u64(),

@@ -69,7 +69,8 @@ mod tests {
 
     #[test]
     fn damage_of_a_removed_replica_does_not_mark_its_successor() {
-        let (damage, shard) = (Damage::default(), ShardId(3));
+        let damage = Damage::default();
+        let shard = ShardId(3);
         let first = damage.reporter(shard);
         first.report("a segment");
         assert_eq!(damage.of(shard).as_deref(), Some("a segment"));

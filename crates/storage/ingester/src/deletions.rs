@@ -18,7 +18,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Commits each new version while this node leads the shard. Never returns.
 pub(crate) async fn announce(replica: Arc<Replica>, client: Client, clock: Clock) {
-    let (mut states, mut known) = (client.watch(), 0);
+    let mut states = client.watch();
+    let mut known = 0;
     while let Ok(version) = states
         .wait_for(|state| state.lifecycle.deletions_version > known)
         .await

@@ -29,7 +29,8 @@ pub(crate) struct Digest {
 /// interval `every`. Never returns.
 pub(crate) async fn keep(replica: Arc<Replica>, every: Duration, hashing: CpuPool) {
     let clock = replica.clock().clone();
-    let (mut due, mut asked_at) = (clock.now() + every, 0);
+    let mut due = clock.now() + every;
+    let mut asked_at = 0;
     loop {
         clock.sleep_about(CHECK_INTERVAL.min(every)).await;
         let (applied, view) = replica.group.view().await;

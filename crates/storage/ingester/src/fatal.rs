@@ -36,7 +36,8 @@ impl FatalErrors {
 
     /// Watches a group for failure while `tasks` run.
     pub(crate) fn watch<S: StateMachine>(&self, group: &Group<S>, tasks: &Tasks) {
-        let (fatal_errors, group) = (self.clone(), group.clone());
+        let fatal_errors = self.clone();
+        let group = group.clone();
         tasks.spawn_until_stopped("group-failure", async move {
             let why = group.failed().await;
             tracing::error!(group = %group.id(), why, "raft group failed; stopping this node");

@@ -99,14 +99,16 @@ impl Heartbeats {
             let (applied_count, view) = replica.group.view().await;
             (replica, applied_count, view)
         }));
-        let (mut admitted, mut views) = (Vec::new(), Vec::new());
+        let mut admitted = Vec::new();
+        let mut views = Vec::new();
         for (replica, applied_count, view) in measured.await {
             admitted.push((replica.batcher.admitted.clone(), applied_count));
             views.push((replica, view));
         }
         let series = views.iter().map(|(_, view)| view.series_count()).sum();
         let measured = replicas.reading().run(move || {
-            let (mut used, mut removed_series) = (head::MemoryUse::default(), 0);
+            let mut used = head::MemoryUse::default();
+            let mut removed_series = 0;
             for (replica, view) in views {
                 view.add_memory(&mut used);
                 let removed = replica.count(&view);

@@ -50,7 +50,8 @@ pub(crate) async fn keep_limits(
     let mut states = client.watch();
     loop {
         let Some(led) = replica.group.wait_for(|status| status.role == RaftRole::Leader).await else { return };
-        let (wanted, shards) = (*max_exemplars.borrow_and_update(), count_of(&client.state()));
+        let wanted = *max_exemplars.borrow_and_update();
+        let shards = count_of(&client.state());
         if let Some(wanted) = wanted.map(|wanted| share(wanted, shards))
             && !write(&replica, wanted).await
         {

@@ -40,7 +40,8 @@ impl LocalShards for LocalReads {
             let caught_up = replica.catch_up(consistency).await;
             caught_up.inspect_err(|error| tracing::debug!(%shard, %error, "can't read the local replica")).ok()?;
             let (_, view) = replica.group.view().await;
-            let (deletions_version, last_move) = (view.deletions_version(), view.last_move_of_all());
+            let deletions_version = view.deletions_version();
+            let last_move = view.last_move_of_all();
             Some(Arc::new(Opened { replica, reading: self.0.reading().clone(), deletions_version, last_move })
                 as Arc<dyn LocalShard>)
         }
@@ -86,12 +87,16 @@ impl LocalShard for Opened {
 
     fn count<'a>(&'a self, tenant: &'a TenantId, request: &'a CountRequest) -> BoxFuture<'a, Option<CountPart>> {
         async move {
-            let ((_, view), Select { matchers, range, .. }) = (self.replica.group.view().await, &request.select);
+            let (_, view) = self.replica.group.view().await;
+            let Select { matchers, range, .. } = &request.select;
             if view.held_from().0 > range.start().as_ms() {
                 return None;
             }
-            let (is_short, guard) = (view.is_small_selection(tenant, matchers, *range), CancelGuard::default());
-            let (tenant, request, is_wanted) = (tenant.clone(), request.clone(), guard.is_wanted());
+            let is_short = view.is_small_selection(tenant, matchers, *range);
+            let guard = CancelGuard::default();
+            let tenant = tenant.clone();
+            let request = request.clone();
+            let is_wanted = guard.is_wanted();
             // The reader then selects the series, meets the same damage, and fails over.
             self.reading.run_unless(is_short, move || view.count(&tenant, &request, &is_wanted)).await.ok()?
         }

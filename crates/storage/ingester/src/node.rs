@@ -294,7 +294,8 @@ impl Ingester {
             bucket,
             configured_shards: configured_shards.subscribe(),
         };
-        let (noted, reported) = (fatal_errors.clone(), replicas.clone());
+        let noted = fatal_errors.clone();
+        let reported = replicas.clone();
         env.tasks.spawn_until_stopped("heartbeats", async move {
             noted.note(FatalError::NotWanted(heartbeats.run(reported).await));
         });
@@ -360,7 +361,8 @@ impl Ingester {
 
     /// Returns a function that reports the status of this node's Raft groups, including meta.
     pub fn observer(&self) -> impl Fn() -> Vec<(ShardId, GroupStatus)> + Send + Sync + use<> {
-        let (meta_group, replicas) = (self.meta_group.clone(), self.replicas.clone());
+        let meta_group = self.meta_group.clone();
+        let replicas = self.replicas.clone();
         move || {
             let shards = replicas.all().into_iter().map(|replica| (replica.group.id(), replica.group.status()));
             [(ShardId::META, meta_group.status())].into_iter().chain(shards).collect()
@@ -432,9 +434,13 @@ fn bootstrap_of(config: &IngesterConfig, env: &IngesterEnv) -> Bootstrap {
 
 /// Starts the timer that all groups of a node share, and the heartbeats that are coalesced for each peer.
 fn start_heartbeats(groups: &Groups, env: &GroupEnv) {
-    let (paced, heartbeat) = (groups.clone(), env.timing.heartbeat);
+    let paced = groups.clone();
+    let heartbeat = env.timing.heartbeat;
     env.tasks.spawn_until_stopped("raft-pace", async move { paced.pace(heartbeat).await });
-    let (speaking, own, network, tasks) = (groups.clone(), env.node, env.network.clone(), env.tasks.clone());
+    let speaking = groups.clone();
+    let own = env.node;
+    let network = env.network.clone();
+    let tasks = env.tasks.clone();
     env.tasks.spawn_until_stopped("coalesced-heartbeats", async move {
         speaking.send_heartbeats(own, network, &tasks).await
     });
@@ -462,7 +468,9 @@ fn start_client(config: &IngesterConfig, env: &IngesterEnv) -> Client {
     if !seeds.contains(&config.address) {
         seeds.push(config.address.clone());
     }
-    let (nodes, clock, rng) = (env.nodes.clone(), env.clock.clone(), env.rng.fork());
+    let nodes = env.nodes.clone();
+    let clock = env.clock.clone();
+    let rng = env.rng.fork();
     Client::start(ClientConfig { seeds, catalog: true, gateway: None, nodes, clock, rng }, &env.tasks)
 }
 
@@ -537,9 +545,11 @@ async fn campaign_after_disconnect(
 ) {
     while let Some(node) = lost.recv().await {
         tracing::debug!(%node, "connection from node broke");
-        let (meta_group, replicas) = (meta_group.clone(), replicas.clone());
+        let meta_group = meta_group.clone();
+        let replicas = replicas.clone();
         replicas.clone().tasks().spawn_until_stopped("succession", async move {
-            let (clock, groups) = (replicas.clock(), replicas.all());
+            let clock = replicas.clock();
+            let groups = replicas.all();
             let all = groups.iter().map(|replica| replica.group.campaign_after_disconnect(node, clock));
             tokio::join!(meta_group.campaign_after_disconnect(node, clock), join_all(all));
         });

@@ -71,7 +71,8 @@ impl Quotas {
         let help = "Rounds in which this node has divided the series limits of a tenant among its shards, by outcome.";
         let rounds = registry.register_family("tenant_limit_rounds", help, ["outcome"], Family::default());
         let (asking, coordinators, rates, scrapes) = Default::default();
-        let (usage, counters) = (Usage::register(registry), Counters::register(registry));
+        let usage = Usage::register(registry);
+        let counters = Counters::register(registry);
         Self(Arc::new(Inner {
             tenants,
             client,

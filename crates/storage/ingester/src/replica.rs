@@ -157,7 +157,8 @@ impl Replica {
         let (_, view) = self.group.view().await;
         let digest = *self.digest.lock();
         let (samples_per_second, hottest_slots) = self.load();
-        let (mut tenants, mut default_extent) = (Vec::new(), None);
+        let mut tenants = Vec::new();
+        let mut default_extent = None;
         let leads = self.leads();
         for (tenant, series_count) in view.series_by_tenant().filter(|_| leads) {
             let extent = view.oldest_ms(tenant).zip(view.newest_ms(tenant)).map(|(oldest_ms, newest_ms)| {
@@ -190,7 +191,8 @@ impl Replica {
 
 /// The status of a replica's Raft group, without the fields that only data shards have.
 pub(crate) fn report(group: &Group<impl StateMachine>) -> meta::ReplicaStatus {
-    let (status, leader) = (group.status(), group.working_leader());
+    let status = group.status();
+    let leader = group.working_leader();
     meta::ReplicaStatus {
         shard: group.id().0,
         is_leader: status.role == RaftRole::Leader && leader.is_some(),

@@ -259,7 +259,8 @@ impl Replicas {
             group.initialize(initial_voters).await?;
         }
         let clock = env.group.clock.clone();
-        let (limits, meta) = ((env.budget.clone(), env.quotas.clone()), env.client.clone());
+        let limits = (env.budget.clone(), env.quotas.clone());
+        let meta = env.client.clone();
         let batcher = Batcher::start(group.clone(), limits, env.metrics.clone(), env.time.clone(), meta, &tasks);
         let replica = Replica::new(group, batcher, env.damage.reporter(id), env.nodes.clone(), clock, tasks.clone());
         tasks.spawn_until_stopped(
@@ -282,7 +283,8 @@ impl Replicas {
         let limiting = keep_limits(replica.clone(), env.max_exemplars.clone(), env.client.clone());
         tasks.spawn_until_stopped("shard-limits", limiting);
         tasks.spawn_until_stopped("shard-fences", forget_fences(replica.clone(), env.shipper.client.clone()));
-        let (client, clock) = (env.shipper.client.clone(), env.shipper.clock.clone());
+        let client = env.shipper.client.clone();
+        let clock = env.shipper.clock.clone();
         tasks.spawn_until_stopped("shard-deletions", crate::deletions::announce(replica.clone(), client, clock));
         tasks.spawn_until_stopped("shard-retirement", note_when_shipped(replica.clone(), env.client.clone()));
         tasks.spawn_until_stopped("shard-ship", env.shipper.clone().run(replica.clone()));
@@ -338,7 +340,8 @@ impl Replicas {
     /// Removes the data of a closed replica from disk, except for the vote that its other replicas depend on.
     async fn remove(&self, id: ShardId) -> io::Result<()> {
         remove_group(&*self.env.group.log, id.0).await?;
-        let (disk, folder) = (self.env.group.disk.clone(), self.env.folder.join(id.to_string()));
+        let disk = self.env.group.disk.clone();
+        let folder = self.env.folder.join(id.to_string());
         self.env.group.saving.run(move || disk.remove_folder(&folder)).await?;
         self.damage().forget(id);
         Ok(())
@@ -346,7 +349,9 @@ impl Replicas {
 
     /// The shards that have data on disk.
     async fn stored(&self, map: &ShardMap) -> io::Result<BTreeSet<ShardId>> {
-        let (disk, log, folder) = (self.env.group.disk.clone(), self.env.group.log.clone(), self.env.folder.clone());
+        let disk = self.env.group.disk.clone();
+        let log = self.env.group.log.clone();
+        let folder = self.env.folder.clone();
         // A shard may have been removed while this node was down.
         let last = map.shards.keys().next_back().map_or(0, |id| id.0).max(map.scaling.last_removed);
         let shards: Vec<ShardId> = (1..=last).map(ShardId).collect();
@@ -386,7 +391,9 @@ impl Replicas {
 
     /// Removes the directories of replicas whose removal was interrupted. Must be called before any replica is opened.
     async fn finish_removals(&self) -> io::Result<()> {
-        let (disk, log, folder) = (self.env.group.disk.clone(), self.env.group.log.clone(), self.env.folder.clone());
+        let disk = self.env.group.disk.clone();
+        let log = self.env.group.log.clone();
+        let folder = self.env.folder.clone();
         let finish = move || {
             for entry in disk.entries(&folder)?.into_iter().filter(|entry| entry.is_folder) {
                 let Ok(shard) = entry.name.parse::<u32>() else { continue };

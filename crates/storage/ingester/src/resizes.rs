@@ -37,7 +37,8 @@ pub(crate) async fn give(replicas: &Replicas, request: ingest::GiveTenantRequest
             Some(owner(new)).filter(|to| owner(old) == own && *to != own)
         })
     });
-    let (leaders, fence) = (&request.leaders, &fence);
+    let leaders = &request.leaders;
+    let fence = &fence;
     let send = |(to, pieces): (ShardId, Vec<Vec<u8>>)| async move {
         let leader = leaders.iter().find(|hint| hint.shard == to.0);
         let leader = leader.ok_or_else(|| unavailable(format!("shard {to} has no leader")))?;

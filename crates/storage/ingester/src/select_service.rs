@@ -74,7 +74,8 @@ impl Select for SelectService {
             scope.keys = keys_of_wire(keys).ok_or_else(refused)?;
         }
         let (sender, frames) = mpsc::channel(FRAMES);
-        let (replicas, scope) = (self.0.clone(), Arc::new(scope));
+        let replicas = self.0.clone();
+        let scope = Arc::new(scope);
         let account = self.0.quotas().account(&scope.tenant).asked_by(request.is_heavy);
         let answering = match request.merges {
             true => merged::select(replicas, request, scope, sender).boxed(),
@@ -154,13 +155,16 @@ impl SelectService {
     ) -> Result<Response<select::LabelsReply>, Status> {
         let consistency = consistency_of(request.consistency());
         let scope = scope(&request.tenant, &request.matchers, request.start_ms, request.end_ms, consistency)?;
-        let (account, scope) = (self.0.quotas().account(&scope.tenant), Arc::new(scope));
+        let account = self.0.quotas().account(&scope.tenant);
+        let scope = Arc::new(scope);
         if request.merges {
             return Ok(Response::new(account.run(merged::labels(&self.0, request, scope, read)).await));
         }
         let form = labels::ReplyFormat::of(&request);
         let shards = request.shards.iter().map(|shard| {
-            let (scope, read, name) = (scope.clone(), read.clone(), request.name.clone());
+            let scope = scope.clone();
+            let read = read.clone();
+            let name = request.name.clone();
             async move {
                 let viewed = self.view(ShardId(*shard), scope.consistency).await;
                 let (count, view) = match viewed {
@@ -299,7 +303,8 @@ async fn send_series(
 ) -> Frame {
     let end = Frame::End(select::End {});
     let started = replicas.clock().now();
-    let (scope, guard) = (scope.clone(), CancelGuard::default());
+    let scope = scope.clone();
+    let guard = CancelGuard::default();
     let is_wanted = guard.is_wanted();
     let is_small = |it: &Viewed| it.view.is_small_selection(&scope.tenant, &scope.matchers, scope.range);
     let is_short = views.len() <= SHORT_SHARDS && views.iter().all(is_small);

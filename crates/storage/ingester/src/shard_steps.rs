@@ -32,21 +32,24 @@ pub(crate) fn client_of(nodes: &Nodes, node: NodeId) -> Result<IngestClient<tran
 
 fn give_slot(nodes: Nodes, clock: Clock) -> GiveSlot {
     Arc::new(move |leader, request| {
-        let (client, clock) = (client_of(&nodes, leader), clock.clone());
+        let client = client_of(&nodes, leader);
+        let clock = clock.clone();
         async move { deadline(&clock, GIVE_LIMIT, client?.give_slot(request)).await.map(drop) }.boxed()
     })
 }
 
 fn give_tenant(nodes: Nodes, clock: Clock) -> GiveTenant {
     Arc::new(move |leader, request| {
-        let (client, clock) = (client_of(&nodes, leader), clock.clone());
+        let client = client_of(&nodes, leader);
+        let clock = clock.clone();
         async move { deadline(&clock, GIVE_LIMIT, client?.give_tenant(request)).await.map(drop) }.boxed()
     })
 }
 
 fn change_replicas(nodes: Nodes, clock: Clock) -> ChangeReplicas {
     Arc::new(move |leader, shard, wanted, map_epoch| {
-        let (client, clock) = (client_of(&nodes, leader), clock.clone());
+        let client = client_of(&nodes, leader);
+        let clock = clock.clone();
         async move {
             let replicas = wanted.iter().map(|node| node.0).collect();
             let request = ingest::ChangeReplicasRequest { shard: shard.0, replicas, map_epoch };

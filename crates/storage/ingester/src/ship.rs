@@ -133,7 +133,8 @@ impl Shipper {
     /// adopted the blocks of another one, older data are only in the catalog: this records it in the shard's state.
     async fn defer_to_catalog(&self, replica: &Replica) -> Result<(), ShipError> {
         let (_, view) = replica.group.view().await;
-        let ((held_from_ms, _), (last_cut, cut)) = (view.held_from(), view.last_cuts());
+        let (held_from_ms, _) = view.held_from();
+        let (last_cut, cut) = view.last_cuts();
         if held_from_ms != i64::MIN {
             return Ok(());
         }
@@ -166,7 +167,8 @@ impl Shipper {
         }
         drop(turn);
         if stdx::bug_injected("drop before the catalog knows") {
-            let (catalog_version, drop_before_ms) = (self.client.state().version, self.drop_before(view).min(end_ms));
+            let catalog_version = self.client.state().version;
+            let drop_before_ms = self.drop_before(view).min(end_ms);
             propose(replica, self.shipped(cut, catalog_version, drop_before_ms)).await?;
         }
         let request = wire::AddBlocksRequest { shard: replica.shard.0, cut, blocks };
@@ -200,7 +202,8 @@ impl Shipper {
 
     fn shipped(&self, cut: u64, catalog_version: u64, drop_before_ms: i64) -> Command {
         let level = self.client.state().feature_level;
-        let (keep_uncut, drop_around_unshipped) = (level >= record::PUSH_OPTIONS, level >= record::BACKLOGS);
+        let keep_uncut = level >= record::PUSH_OPTIONS;
+        let drop_around_unshipped = level >= record::BACKLOGS;
         Command::Shipped(entry::Shipped { cut, catalog_version, drop_before_ms, keep_uncut, drop_around_unshipped })
     }
 

@@ -81,7 +81,8 @@ async fn send(replicas: &Replicas, request: &ingest::GiveSlotRequest, export: Sl
 /// If this node does not lead, or the piece is invalid.
 pub(crate) async fn adopt(replicas: &Replicas, request: ingest::AdoptSlotRequest) -> Result<bool, RpcError> {
     let piece = request.piece.ok_or_else(|| rejected("the request has no piece".to_owned()))?;
-    let (slot, by) = (slot_of(piece.slot)?, piece.r#move);
+    let slot = slot_of(piece.slot)?;
+    let by = piece.r#move;
     let replica = led(replicas, ShardId(request.shard))?;
     let is_done = async || last_move(&replica.group.view().await.1, slot) >= by;
     if is_done().await {

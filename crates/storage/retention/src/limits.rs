@@ -194,7 +194,8 @@ mod tests {
 
     #[test]
     fn limits_are_shown_as_in_prometheus() {
-        let (time, size) = (Some(Duration::from_secs(15 * 86_400)), Some(ByteSize::mib(512)));
+        let time = Some(Duration::from_secs(15 * 86_400));
+        let size = Some(ByteSize::mib(512));
         assert_eq!(Limits { time, size }.to_string(), "15d or 512MB");
         assert_eq!(Limits { time, size: None }.to_string(), "15d");
         assert_eq!(Limits::default().to_string(), "unlimited");

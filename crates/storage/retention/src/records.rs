@@ -132,8 +132,9 @@ fn folder(cluster_id: u128) -> String {
 /// The contents of a record's name.
 fn parse(name: &str) -> Option<(BlockId, Removed)> {
     let mut parts = name.strip_prefix(REMOVED)?.strip_prefix('/')?.split('/');
-    let (at_ms, tenant, id) =
-        (parts.next()?.parse().ok()?, TenantId::new(parts.next()?)?, BlockId::parse(parts.next()?)?);
+    let at_ms = parts.next()?.parse().ok()?;
+    let tenant = TenantId::new(parts.next()?)?;
+    let id = BlockId::parse(parts.next()?)?;
     let pack = match parts.next() {
         Some(pack) => Some(BlockId::parse(pack)?),
         None => None,

@@ -67,7 +67,10 @@ impl Removals {
         let recent: BTreeSet<String> = self.after(due_ms).flat_map(keys_of).collect();
         let due = self.0.iter().filter(|(_, (at_ms, _))| *at_ms <= due_ms);
         let due: Vec<(String, Removal)> = due.map(|(key, (_, removal))| (key.clone(), removal.clone())).collect();
-        let (bucket, mut deleted, mut deleted_packs, mut damage) = (manifests.bucket(), 0, BTreeSet::new(), None);
+        let bucket = manifests.bucket();
+        let mut deleted = 0;
+        let mut deleted_packs = BTreeSet::new();
+        let mut damage = None;
         for (record, removal) in due {
             let listed =
                 match listed_keys(manifests, state.runs.overlapping(&removal.tenant, TimeRange::ALL).collect()).await {
@@ -83,7 +86,8 @@ impl Removals {
             for some in keys.chunks(REQUESTS) {
                 try_join_all(some.iter().map(|key| bucket.delete(key)).collect::<Vec<_>>()).await?;
             }
-            let (mut folders, mut waits) = (Vec::new(), false);
+            let mut folders = Vec::new();
+            let mut waits = false;
             for (_, key) in removal.blocks.iter().filter(|(id, _)| !state.blocks.contains_key(id)) {
                 match BlockKeys::pack_of(key) {
                     // A pack is deleted with its last block. Until then, the removal keeps this one out of a rebuilt catalog.

@@ -87,7 +87,8 @@ impl Retention {
         registry: &Registry,
     ) -> Self {
         let metrics = Metrics::register(registry);
-        let (bucket, removals) = (editor.manifests().bucket().clone(), Removals::default());
+        let bucket = editor.manifests().bucket().clone();
+        let removals = Removals::default();
         Self {
             catalog,
             bucket,
@@ -121,7 +122,10 @@ impl Retention {
                 // The next leader has its own figures.
                 self.metrics.unconfirmed_blocks.set(0);
                 self.metrics.unknown_blocks.set(0);
-                (self.has_removed, self.saved_sequence, self.warned, self.swept) = (true, None, None, None);
+                self.has_removed = true;
+                self.saved_sequence = None;
+                self.warned = None;
+                self.swept = None;
                 self.purging = Purging::default();
                 continue;
             };
@@ -148,7 +152,8 @@ impl Retention {
         let sequence = Some(state.runs.history.sequence);
         if self.saved_sequence != sequence {
             SavedCatalog::save(&self.bucket, state).await?;
-            (self.has_removed, self.saved_sequence) = (true, sequence);
+            self.has_removed = true;
+            self.saved_sequence = sequence;
         }
         Ok(())
     }
@@ -222,7 +227,8 @@ impl Retention {
                 self.remove_runs(Edit { tenant, removed, ..Edit::default() }).await?;
             }
             for (tenant, period, expected) in beyond.aggregates {
-                let (expected, dropped_days) = (Some(expected), BTreeSet::new());
+                let expected = Some(expected);
+                let dropped_days = BTreeSet::new();
                 let aggregates = Some(AggregatesChange { period, expected, new: None, dropped_days });
                 self.remove_runs(Edit { tenant, aggregates, ..Edit::default() }).await?;
             }
@@ -253,7 +259,9 @@ impl Retention {
             self.has_removed = true;
             // The record comes first: without it, the files would stay if this process ended now.
             let record = |(id, block): &(BlockId, Arc<Block>)| {
-                let (bucket, id, block) = (self.bucket.clone(), *id, block.clone());
+                let bucket = self.bucket.clone();
+                let id = *id;
+                let block = block.clone();
                 async move { records::record(&bucket, cluster_id, (now_ms, id, &block)).await }
             };
             for some in part.chunks(REQUESTS) {
@@ -277,10 +285,8 @@ impl Retention {
         let due_ms = due_ms(now_ms, self.delay);
         let is_due = |at_ms: i64| at_ms <= due_ms;
         let delete = |(id, removed): (&BlockId, &records::Removed)| {
-            let (bucket, keys) = (
-                self.bucket.clone(),
-                removed.pack.map_or_else(|| BlockKeys::new(&removed.tenant, *id), BlockKeys::pack),
-            );
+            let bucket = self.bucket.clone();
+            let keys = removed.pack.map_or_else(|| BlockKeys::new(&removed.tenant, *id), BlockKeys::pack);
             let records = removed.keys.clone();
             // The block may have been added again, or its removal may have failed.
             let is_listed = state.blocks.contains_key(id);

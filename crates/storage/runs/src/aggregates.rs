@@ -67,7 +67,8 @@ impl Aggregates {
     /// If an id or a range is invalid.
     pub fn from_proto(message: wire::Aggregates) -> Result<Self, WireError> {
         let day = |wire::AggregatedDay { day, content, raw_is_gone, applied }| {
-            let (content, applied) = (id_from_proto(&content)?, applied.into_iter().collect());
+            let content = id_from_proto(&content)?;
+            let applied = applied.into_iter().collect();
             Ok((day, AggregatedDay { content, raw_is_gone, applied }))
         };
         let files = message.files.into_iter().map(|file| RunFile::from_proto(file).map(Arc::new));

@@ -88,7 +88,8 @@ impl Edit {
         let mut adopted = of_period(&self.adopted);
         adopted.retain(|adopted| runs.iter().all(|run| run.id != adopted.id));
         runs.splice(0..0, adopted);
-        let (days, gone) = (manifest.days(), manifest.raw_gone_days());
+        let days = manifest.days();
+        let gone = manifest.raw_gone_days();
         manifest.imports.retain(|(day, _)| days.contains_key(day) || gone.contains(day));
         Ok(())
     }
@@ -155,7 +156,9 @@ impl Editor {
     /// # Errors
     /// [`RunsError::Gone`] if the state lacks what the edit replaces; [`RunsError::Outdated`]; if a request fails.
     pub async fn prepare(&self, state: &ClusterState, now_ms: i64, edit: &Edit) -> Result<Replacement, RunsError> {
-        let (bucket, keys, tenant) = (self.manifests.bucket(), RunKeys(state.cluster_id), &edit.tenant);
+        let bucket = self.manifests.bucket();
+        let keys = RunKeys(state.cluster_id);
+        let tenant = &edit.tenant;
         let new_id = || BlockId::new(now_ms, self.rng.u128());
         let mut removal = Removal { tenant: tenant.clone(), ..Removal::default() };
         for id in &edit.merged_blocks {

@@ -72,7 +72,8 @@ impl RunFile {
     pub fn from_proto(message: wire::File) -> Result<Self, WireError> {
         let wire::File { key, range, size_bytes, hash, series_count, sample_count, first_metric, last_metric } =
             message;
-        let (range, hash) = (range_from_proto(range)?, id_from_proto(&hash)?);
+        let range = range_from_proto(range)?;
+        let hash = id_from_proto(&hash)?;
         Ok(Self { key, range, size_bytes, hash, series_count, sample_count, first_metric, last_metric })
     }
 }

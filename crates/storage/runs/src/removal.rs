@@ -41,7 +41,8 @@ impl Removal {
 
     pub(crate) fn encode(&self) -> bytes::Bytes {
         let block = |(id, key): &(BlockId, String)| wire::RemovedBlock { id: id_to_proto(id.0), key: key.clone() };
-        let (blocks, tenant) = (self.blocks.iter().map(block).collect(), self.tenant.as_str().to_owned());
+        let blocks = self.blocks.iter().map(block).collect();
+        let tenant = self.tenant.as_str().to_owned();
         document::encode(&wire::Removal { blocks, keys: self.keys.clone(), tenant })
     }
 

@@ -29,14 +29,16 @@ impl SavedCatalog {
     /// # Errors
     /// If a request fails; [`RunsError::Outdated`] if the bucket has a later version.
     pub async fn save(bucket: &Bucket, state: &ClusterState) -> Result<(), RunsError> {
-        let (keys, history) = (RunKeys(state.cluster_id), RunHistory::clone(&state.runs.history));
-        let (saved, sequence) = (Self::check_current(bucket, state).await?, history.sequence);
+        let keys = RunKeys(state.cluster_id);
+        let history = RunHistory::clone(&state.runs.history);
+        let saved = Self::check_current(bucket, state).await?;
+        let sequence = history.sequence;
         if sequence == 0 {
             return Ok(());
         }
         let manifests = state.runs.manifests().map(|manifest| ManifestRef::clone(manifest)).collect();
-        let (catalog, key) =
-            (Self { manifests, history, lifecycle: Lifecycle::clone(&state.lifecycle) }, keys.version(sequence));
+        let catalog = Self { manifests, history, lifecycle: Lifecycle::clone(&state.lifecycle) };
+        let key = keys.version(sequence);
         let mut is_complete = saved.contains(&sequence);
         for copy in copies_of(&key).iter().filter(|_| saved.contains(&sequence)) {
             match document::read(bucket, copy, Self::decode).await {

@@ -48,7 +48,8 @@ fn catalog(sequence: u64) -> SavedCatalog {
 }
 
 fn state(sequence: u64) -> ClusterState {
-    let (mut state, saved) = (ClusterState { cluster_id: 7, ..ClusterState::default() }, catalog(sequence));
+    let mut state = ClusterState { cluster_id: 7, ..ClusterState::default() };
+    let saved = catalog(sequence);
     state.apply(
         1,
         [Change::RunHistory(Arc::new(saved.history)), Change::Manifest(Arc::new(saved.manifests[0].clone()))],
@@ -83,7 +84,8 @@ fn golden_documents_stay_readable_and_damage_is_detected() {
 
 #[tokio::test]
 async fn a_manifest_survives_the_loss_of_one_copy() {
-    let (bucket, reference) = (bucket(), catalog(1).manifests.remove(0));
+    let bucket = bucket();
+    let reference = catalog(1).manifests.remove(0);
     Manifests::new(bucket.clone()).write(&reference.key, manifest()).await.unwrap();
     bucket.delete(&reference.key).await.unwrap();
     assert_eq!(*Manifests::new(bucket.clone()).load(&reference).await.unwrap(), manifest());

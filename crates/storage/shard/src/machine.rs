@@ -100,7 +100,8 @@ impl ShardMachine {
                 self.head.append_scrape(&tenant, &ScrapeRow { limits, ..row })
             }
             Some(Body::Samples(samples)) => {
-                let (slots, out_of_order_ms) = (record::decode_slots(record)?, samples.out_of_order_window_ms);
+                let slots = record::decode_slots(record)?;
+                let out_of_order_ms = samples.out_of_order_window_ms;
                 let options = PushOptions { refuse_new_series, limits, slots, out_of_order_ms, feature_level };
                 self.head.append_pushed(&tenant, record::decode_samples(samples)?.iter(), &options)
             }

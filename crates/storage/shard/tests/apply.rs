@@ -131,7 +131,8 @@ fn a_target_stays_split() {
     let at = |tick, part, parts| {
         let mut record = scrape(1, tick, &[1.0, 2.0], true);
         if let Some(entry::record::Record::Scrape(scrape)) = &mut record.record {
-            (scrape.part, scrape.parts) = (part, parts);
+            scrape.part = part;
+            scrape.parts = parts;
         }
         batch(vec![record])
     };
@@ -245,7 +246,8 @@ fn a_scraper_that_was_cut_off_fills_gaps_but_its_failures_are_ignored() {
     let mut append = |minute: i64, owner_epoch, failed_without_lease, feature_level| {
         let mut record = entry::Record { feature_level, ..scrape(1, minute * 60_000, &[1.0], true) };
         let Some(entry::record::Record::Scrape(row)) = &mut record.record else { unreachable!("it is a scrape") };
-        (row.owner_epoch, row.failed_without_lease) = (owner_epoch, failed_without_lease);
+        row.owner_epoch = owner_epoch;
+        row.failed_without_lease = failed_without_lease;
         let batch = entry::Batch { records: vec![record], feature_level: 4, ..Default::default() };
         let entry = entry::Entry { entry: Some(entry::entry::Entry::Batch(batch)) };
         entry::Answer::decode(shard.apply(1, entry.encode_to_vec().into()).unwrap()).unwrap().records[0].outcome()

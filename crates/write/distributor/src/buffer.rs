@@ -245,7 +245,8 @@ impl Queue {
         if self.bytes < config.batch.bytes() as usize && now < due {
             return NextBatch::At(due);
         }
-        let (mut batch, mut repairable) = (Batch::default(), Repairable::default());
+        let mut batch = Batch::default();
+        let mut repairable = Repairable::default();
         while let Some(next) = self.records.front() {
             if !batch.records.is_empty() && batch.bytes + next.bytes > config.batch.bytes() as usize {
                 break;

@@ -98,7 +98,8 @@ impl Links {
         let replies = Replies { next_sequence: 1, awaited: Some(BTreeMap::new()) };
         let link = Arc::new(Link { requests, window: Window::new(FIRST_WINDOW), replies: Mutex::new(replies) });
         open.insert(node, link.clone());
-        let (links, opened) = (self.clone(), link.clone());
+        let links = self.clone();
+        let opened = link.clone();
         self.tasks.spawn_until_stopped("append-stream", async move {
             if let Err(error) = opened.run(client, outgoing).await {
                 tracing::debug!(node_id = %node, %error, "append stream broke");

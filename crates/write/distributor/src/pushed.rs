@@ -58,7 +58,8 @@ pub(crate) fn routed(
 ) -> Result<Vec<(ShardId, Counted)>, EncodeError> {
     let tenant = envelope.tenant;
     let slots = map.slots_of(tenant.as_str());
-    let (mut by_shard, mut key) = (BTreeMap::<ShardId, Vec<usize>>::new(), Vec::new());
+    let mut by_shard = BTreeMap::<ShardId, Vec<usize>>::new();
+    let mut key = Vec::new();
     for (at, series) in batch.iter().enumerate() {
         let slot = slots.slot(tenant.as_str(), ring::slot_of_labels(tenant, series.labels, &mut key));
         by_shard.entry(map.shard_of(slot)).or_default().push(at);
@@ -238,7 +239,8 @@ impl<'a> Gathering<'a> {
         };
         let count = samples.len() as u32;
         let record = Some(Body::Samples(record));
-        let (tenant, ring) = (envelope.tenant.as_str().to_owned(), envelope.ring.to_owned());
+        let tenant = envelope.tenant.as_str().to_owned();
+        let ring = envelope.ring.to_owned();
         Ok((entry::Record { tenant, record, ring, slots: None, verdict: None, feature_level: 0 }, count))
     }
 }

@@ -121,7 +121,8 @@ impl Gateway for ScraperPages {
         };
         check_writer(&sender, &ring, "")?;
         let (requests, queued) = mpsc::channel(REQUESTS);
-        let (key, connected) = (key_of(&ring, &name), Arc::new(Connected { requests, awaited: Mutex::default() }));
+        let key = key_of(&ring, &name);
+        let connected = Arc::new(Connected { requests, awaited: Mutex::default() });
         self.scrapers.lock().insert(key.clone(), connected.clone());
         let scrapers = self.scrapers.clone();
         self.tasks.spawn_until_stopped("gateway-pages", async move {

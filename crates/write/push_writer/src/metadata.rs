@@ -29,10 +29,12 @@ impl StoredMetadata {
 
     /// Removes the families that were stored recently, and repeated ones.
     pub(crate) fn keep_new(&self, tenant: &TenantId, families: &mut Vec<Family>) {
-        let (now, mut seen) = (self.clock.now(), HashSet::default());
+        let now = self.clock.now();
+        let mut seen = HashSet::default();
         let (since, stored) = &mut *self.stored.lock();
         if now.duration_since(*since) >= REPEAT_INTERVAL || stored.len() > MAX_FAMILIES {
-            (*since, *stored) = (now, HashSet::default());
+            *since = now;
+            *stored = HashSet::default();
         }
         families.retain(|family| {
             let hash = hash(tenant, family);

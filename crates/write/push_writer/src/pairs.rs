@@ -42,7 +42,8 @@ impl<'a> Paired<'a> {
         let replica_of =
             |one: PushedRef<'a>| one.labels.get(names.replica).filter(|_| one.labels.get(names.cluster).is_some());
         series.iter().find_map(replica_of)?;
-        let (mut paired, mut others) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+        let mut paired = BTreeMap::<_, Vec<_>>::new();
+        let mut others = Vec::new();
         for sent in series.iter() {
             let Some(replica) = replica_of(sent) else {
                 others.push(sent);

@@ -139,7 +139,8 @@ impl Writer {
     ) -> Result<Vec<Rejection>, WriteError> {
         let ring = RingName::new(RECEIVERS).expect("the name is valid");
         let pushed = pushed.in_order();
-        let (mut pause, until) = (ROOM_PAUSES.0, self.clock.now() + LIMIT / 2);
+        let mut pause = ROOM_PAUSES.0;
+        let until = self.clock.now() + LIMIT / 2;
         loop {
             let sent = self.distributor.push_batch(tenant, &ring, &pushed, settings);
             let answers = answers(sent.map_err(|error| WriteError::Invalid(error.to_string()))?).await?;
@@ -174,7 +175,8 @@ impl Writer {
     /// Appends records without samples.
     async fn append(&self, tenant: &TenantId, bodies: Vec<Body>) -> Result<Vec<RecordAnswer>, WriteError> {
         let outgoing = |body| {
-            let (tenant, ring) = (tenant.as_str().to_owned(), RECEIVERS.to_owned());
+            let tenant = tenant.as_str().to_owned();
+            let ring = RECEIVERS.to_owned();
             let record = Record { tenant, ring, record: Some(body), ..Record::default() };
             Outgoing {
                 slot: record::key_slot(&record).expect("claims and metadata have a slot"),

@@ -138,7 +138,8 @@ impl Pushgateway {
 
 /// Reads the changes of other receivers shortly before each tick. Ticks do not wait for that: they go on while meta is away.
 async fn follow(store: Arc<Store>, interval_ms: i64, clock: Clock, groups: Gauge) {
-    let (mut listing, mut has_failed) = (Listing::default(), false);
+    let mut listing = Listing::default();
+    let mut has_failed = false;
     loop {
         let refreshed = store.refresh(&mut listing).await;
         if let (Err(error), false) = (&refreshed, has_failed) {

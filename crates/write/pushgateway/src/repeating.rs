@@ -79,7 +79,8 @@ impl Repeating {
         {
             let groups = self.known.groups.lock();
             for (id, work) in items.iter().zip(&assignment.work) {
-                let (series, known) = (before.remove(id), groups.get(id));
+                let series = before.remove(id);
+                let known = groups.get(id);
                 let Some(known) = known else { continue };
                 let series = match (work, series) {
                     (ItemWork::Own | ItemWork::HandOver, Some(series)) => series,

@@ -65,8 +65,10 @@ impl Store {
         labels: &GroupLabels,
         change: GroupChange,
     ) -> Result<(), StateError> {
-        let (id, change) = (id_of(tenant, labels), Arc::new(change));
-        let (turn, key) = (self.turn_of(id), key_of(tenant, id));
+        let id = id_of(tenant, labels);
+        let change = Arc::new(change);
+        let turn = self.turn_of(id);
+        let key = key_of(tenant, id);
         let attempts = async {
             let _turn = turn.lock().await;
             let mut backoff = Backoff::new(Duration::from_millis(2), Duration::from_millis(200), self.rng.fork());
@@ -106,7 +108,9 @@ impl Store {
             }
             Err(error) => return Err(error),
         };
-        let (labels, change, now_ms) = (labels.clone(), change.clone(), self.clock.wall_ms());
+        let labels = labels.clone();
+        let change = change.clone();
+        let now_ms = self.clock.wall_ms();
         let apply = move || {
             let current =
                 current.map_or_else(|| PushedGroup { labels, ..PushedGroup::default() }, Arc::unwrap_or_clone);
@@ -234,7 +238,8 @@ mod tests {
 
     /// The stores of three receivers.
     fn receivers(meta: fn(Clock) -> MemoryMeta) -> [Store; 3] {
-        let (clock, rng) = (Clock::new(Wall(Clock::system(), Clock::system().now())), Rng::from_seed(1));
+        let clock = Clock::new(Wall(Clock::system(), Clock::system().now()));
+        let rng = Rng::from_seed(1);
         let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &Registry::new()).unwrap();
         let state = SharedState::new(Arc::new(meta(clock.clone())), &bucket, CpuPool::inline(), clock.clone());
         [(); 3].map(|()| Store::new(state.clone(), CpuPool::inline(), clock.clone(), rng.fork()))

@@ -102,7 +102,8 @@ pub fn read_influx(
     charge: &mut Charge,
 ) -> Result<(), Refusal> {
     charge_memory(charge, body.len() as u64 * MEMORY_PER_BYTE)?;
-    let (mut rest, mut number) = (body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body), 1);
+    let mut rest = body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body);
+    let mut number = 1;
     while !rest.is_empty() {
         let (whole, later) = rest.split_at(line_length(rest));
         let line = whole.trim_ascii();
@@ -111,7 +112,8 @@ pub fn read_influx(
         {
             received.reject(1, format!("line {number}: {fault}: {}", quote_bytes(&line[..line.len().min(100)])));
         }
-        (rest, number) = (later, number + whole.iter().filter(|byte| **byte == b'\n').count());
+        rest = later;
+        number = number + whole.iter().filter(|byte| **byte == b'\n').count();
     }
     charge_memory(charge, received.text_bytes)
 }
@@ -125,7 +127,8 @@ fn line_length(text: &[u8]) -> usize {
     }
     let Some(key) = find(&text[start..plain], b' ', Part::Key) else { return plain };
     // A quote that is never closed costs only its own line. The limit keeps the time linear if there are many of them.
-    let (fields, end) = (start + key, text.len().min(plain + MAX_QUOTED_BYTES));
+    let fields = start + key;
+    let end = text.len().min(plain + MAX_QUOTED_BYTES);
     let is_closed =
         |length: usize| find(&[&text[fields..fields + length], b"\n"].concat(), b'\n', Part::Fields).is_some();
     match find(&text[fields..end], b'\n', Part::Fields) {
@@ -197,7 +200,9 @@ fn split(text: &str, separator: u8, part: Part) -> Option<(&str, &str)> {
 }
 
 fn find(text: &[u8], separator: u8, part: Part) -> Option<usize> {
-    let (mut is_escaped, mut is_quoted, mut begins_value) = (false, false, false);
+    let mut is_escaped = false;
+    let mut is_quoted = false;
+    let mut begins_value = false;
     for (at, byte) in text.iter().copied().enumerate() {
         let follows_equals = std::mem::take(&mut begins_value);
         match byte {
@@ -319,7 +324,8 @@ mod tests {
         assert!(series[0].contains(r#"a="\"b", size="55\"""#), "{series:?}");
         assert_eq!(faults, "line 5: no fields: \"bad\"");
         assert_eq!(read(b"a b=\"1\nc d=2\n", "").0, ["c_d 2@1700000000000"], "a quote is never closed");
-        let (escaped, plain) = (read(br#"tv 55\"=1"#, ""), read(br#"tv 55"=1"#, ""));
+        let escaped = read(br#"tv 55\"=1"#, "");
+        let plain = read(br#"tv 55"=1"#, "");
         assert_eq!((escaped.0.len(), escaped), (1, plain), "the name of a field may have an escaped quote");
     }
 

@@ -168,7 +168,8 @@ pub fn read_group(path: &str) -> Result<GroupLabels, Refusal> {
     }
     let mut labels = GroupLabels::new();
     for (at, pair) in components.chunks_exact(2).enumerate() {
-        let (name, value) = (pair[0], pair[1]);
+        let name = pair[0];
+        let value = pair[1];
         let plain = name.strip_suffix(BASE64).unwrap_or(name);
         if at == 0 && plain != "job" || !is_legacy_label_name(plain) || plain.starts_with("__") {
             return Err(Refusal::Invalid(format!("improper label name {}", quote(plain))));
@@ -201,7 +202,8 @@ pub fn read_pushed(page: &[u8], content_type: &str, group: &GroupLabels) -> Resu
     let (format, page) =
         if is_protobuf { (Format::Protobuf, Cow::from(page)) } else { (Format::Text, strict(page).into()) };
     let mut parser = Parser::new(&page, format, Options { keep_classic_histograms: true, ..Options::default() });
-    let (mut families, mut seen) = (Families::default(), Seen::default());
+    let mut families = Families::default();
+    let mut seen = Seen::default();
     while let Some(item) = parser.next().map_err(|error| InvalidPush::Syntax(error.to_string()))? {
         match item {
             Item::Type { family, metric_type } => families.named(&family).metric_type = metric_type,
@@ -326,7 +328,8 @@ impl Families {
     /// The family with a name. It is added if there is none.
     fn named(&mut self, name: &str) -> &mut PushedFamily {
         let at = self.positions.get(name).copied().unwrap_or_else(|| {
-            let (metric_type, help) = (MetricType::Unknown, String::new());
+            let metric_type = MetricType::Unknown;
+            let help = String::new();
             self.positions.insert(name.to_owned(), self.all.len());
             self.all.push(PushedFamily { name: name.to_owned(), metric_type, help, series: Vec::new() });
             self.all.len() - 1

@@ -280,7 +280,8 @@ pub(crate) fn series_labels(pairs: &mut Vec<(&str, &str)>) -> Result<Labels, Str
         pairs.sort_by(|a, b| a.0.cmp(b.0));
     }
     if let Some(pair) = pairs.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-        let (name, labels) = (pair[0].0, Labels::from_pairs(pairs.iter().copied()));
+        let name = pair[0].0;
+        let labels = Labels::from_pairs(pairs.iter().copied());
         return Err(format!("invalid labels for series, labels {labels}, duplicated label {name}"));
     }
     // A label without a value is the same as no label.

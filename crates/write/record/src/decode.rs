@@ -157,7 +157,8 @@ pub fn decode_samples(samples: &entry::Samples) -> Result<PushedBatch, Malformed
         false => times(&samples.start_times, float_count + histogram_count)?,
     };
     let (float_starts, histogram_starts) = starts.split_at(float_count.min(starts.len()));
-    let (mut float_starts, mut histogram_starts) = (float_starts.iter().copied(), histogram_starts.iter().copied());
+    let mut float_starts = float_starts.iter().copied();
+    let mut histogram_starts = histogram_starts.iter().copied();
     let counts = counts(&samples.float_counts).zip(counts(&samples.histogram_counts));
     let mut exemplars = exemplars(&samples.exemplars)?;
     exemplars.sort_by_key(|(of, _)| *of);

@@ -118,7 +118,8 @@ impl PushedBatch {
         if self.is_in_order() {
             return self;
         }
-        let (mut entries, mut places) = (Vec::<Vec<PushedRef<'_>>>::new(), HashMap::new());
+        let mut entries = Vec::<Vec<PushedRef<'_>>>::new();
+        let mut places = HashMap::new();
         for series in self.iter() {
             let place = *places.entry(series.labels.canonical_bytes()).or_insert(entries.len());
             entries.resize_with(entries.len().max(place + 1), Vec::new);

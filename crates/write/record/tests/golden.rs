@@ -29,7 +29,8 @@ fn definition() -> LayoutDefinition {
 
 fn golden(feature_level: u32, ring: &str) -> entry::Entry {
     let has_level_4 = feature_level >= 4;
-    let (layout, mut row) = (definition(), Vec::new());
+    let layout = definition();
+    let mut row = Vec::new();
     chunk::row::encode(&VALUES, None, None, &mut row);
     let scrape = entry::Scrape {
         target_id: Bytes::copy_from_slice(&7u128.to_be_bytes()),
@@ -48,7 +49,8 @@ fn golden(feature_level: u32, ring: &str) -> entry::Entry {
         failed_without_lease: has_level_4,
         ..entry::Scrape::default()
     };
-    let (mut times, mut values) = (Vec::new(), Vec::new());
+    let mut times = Vec::new();
+    let mut values = Vec::new();
     chunk::times::encode(&[1_700_000_000_000, 1_700_000_001_000], &mut times);
     chunk::floats::encode(&VALUES, &mut values);
     let samples = entry::Samples {

@@ -156,7 +156,9 @@ impl ComputedSeries {
 
     /// The rows of a result whose histograms are valid.
     fn rows(&mut self, result: Vec<(Labels, Value)>, stamp: Stamp) -> Vec<PartRow> {
-        let (mut series, mut values, mut histograms) = (Vec::new(), vec![0.0; result.len()], Vec::new());
+        let mut series = Vec::new();
+        let mut values = vec![0.0; result.len()];
+        let mut histograms = Vec::new();
         for (number, (labels, value)) in result.into_iter().enumerate() {
             series.push((labels, number as u32));
             match value {

@@ -201,7 +201,8 @@ impl DiskBuffer {
         }
         // The last ones are being sent before any later one, because these need the lock.
         for shipments in mem::take(&mut *unsaved) {
-            let (sent, metrics) = (ship(self.sink.clone(), shipments, PartOrder::AfterParents), self.metrics.clone());
+            let sent = ship(self.sink.clone(), shipments, PartOrder::AfterParents);
+            let metrics = self.metrics.clone();
             tasks.spawn("deliver-scrape", async move { metrics.count_answers(&sent.await) });
         }
         self.in_use.send_replace(false);
@@ -215,7 +216,8 @@ impl DiskBuffer {
         if !kept.is_empty() {
             // Scrapes that waited for their answers were added in any order.
             kept.sort_by_key(|scrape| scrape.first().map(|part| part.scrape_id().1));
-            let (files, to_save) = (self.files.clone(), kept.clone());
+            let files = self.files.clone();
+            let to_save = kept.clone();
             let saved = self.cpu.run(move || {
                 let records: Vec<StoredRecord> = to_save.into_iter().flatten().map(Shipment::into_stored).collect();
                 files.lock().append(&records)

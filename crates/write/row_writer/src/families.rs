@@ -45,7 +45,9 @@ mod tests {
             known.share(hash, &mut families);
             families
         };
-        let (first, second, colliding) = (shared(0, "a"), shared(0, "a"), shared(0, "b"));
+        let first = shared(0, "a");
+        let second = shared(0, "a");
+        let colliding = shared(0, "b");
         assert!(Arc::ptr_eq(&first, &second));
         assert_eq!(&*colliding[0].0, "b");
         (1..100).for_each(|hash| drop(shared(hash, "c")));

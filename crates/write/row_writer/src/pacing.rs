@@ -71,15 +71,17 @@ impl Pacing {
     /// `memory` is the limit for all delayed scrapes. Above it, the oldest ones of the tenant with the most are dropped.
     pub fn new(outbox: Outbox, memory: ByteSize, clock: Clock, registry: &Registry, tasks: &Tasks) -> Self {
         let queues = Arc::<Mutex<BTreeMap<TenantId, Queue>>>::default();
-        let (measured, help) =
-            (queues.clone(), "Scraped samples that wait because their tenant is above its ingestion_rate");
+        let measured = queues.clone();
+        let help = "Scraped samples that wait because their tenant is above its ingestion_rate";
         registry.register_measured(("tenant_delayed_samples", help, ["tenant"]), move || {
             let samples = |queue: &Queue| queue.scrapes.iter().map(Delayed::samples).sum::<u64>() as f64;
             measured.lock().iter().map(|(tenant, queue)| ([tenant.to_string()], samples(queue))).collect()
         });
         let help = "Total number of delayed samples that were dropped because too many were waiting";
         let dropped_samples = registry.register("scraper_delayed_dropped_samples", help, Counter::default());
-        let (limit_bytes, tasks, delaying) = (memory.bytes(), tasks.clone(), tasks.child());
+        let limit_bytes = memory.bytes();
+        let delaying = tasks.child();
+        let tasks = tasks.clone();
         Self(Arc::new(Inner { outbox, clock, limit_bytes, queues, dropped_samples, tasks, delaying }))
     }
 
@@ -91,7 +93,8 @@ impl Pacing {
         let mut queues = self.0.queues.lock();
         let Some(queue) = queues.get_mut(&tenant) else {
             drop(queues);
-            let (sent, pacing) = (self.0.outbox.send(shipments, part_order), self.clone());
+            let sent = self.0.outbox.send(shipments, part_order);
+            let pacing = self.clone();
             return sent.inspect(move |shipped| _ = pacing.note(&tenant, shipped)).boxed();
         };
         let bytes = shipments.iter().map(|shipment| shipment.size_bytes() as u64).sum();

@@ -79,7 +79,8 @@ pub(crate) fn all_present(slots: usize) -> Vec<u64> {
 }
 
 pub(crate) fn set(bits: &mut [u64], slot: u32, value: bool) {
-    let (word, bit) = (slot as usize / 64, 1u64 << (slot % 64));
+    let word = slot as usize / 64;
+    let bit = 1u64 << (slot % 64);
     if value {
         bits[word] |= bit;
     } else {

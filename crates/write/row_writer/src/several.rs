@@ -34,7 +34,8 @@ impl Several {
 impl Numbers<'_> {
     /// The samples of series that have several, as pushed samples, and how many were dropped because they are far in the future.
     pub fn separate(&self, stamp: Stamp) -> (Vec<PushedSeries>, u32) {
-        let (mut pushed, mut out_of_bounds) = (Vec::new(), 0);
+        let mut pushed = Vec::new();
+        let mut out_of_bounds = 0;
         for (first, several) in self.several.into_iter().flat_map(BTreeMap::iter) {
             let all = std::iter::once(*first).chain(several.further.iter().copied());
             // A first sample without a timestamp is in the row.

@@ -197,13 +197,17 @@ impl Shipment {
             outcome: answer.map(RecordAnswer::outcome),
             reported_parts: answer.and_then(ReportedParts::by),
         };
-        let (part, stamp, samples) = (self.part, self.header.stamp, self.outgoing.samples);
+        let part = self.part;
+        let stamp = self.header.stamp;
+        let samples = self.outgoing.samples;
         Shipped { part, stamp, samples, reply, delivery: Some(delivery) }
     }
 
     /// The outcome if it is kept on disk.
     pub(crate) fn kept(self) -> Shipped {
-        let (part, stamp, samples) = (self.part, self.header.stamp, self.outgoing.samples);
+        let part = self.part;
+        let stamp = self.header.stamp;
+        let samples = self.outgoing.samples;
         let reply = Reply { exchange: self.exchange, outcome: None, reported_parts: None };
         Shipped { part, stamp, samples, reply, delivery: None }
     }
@@ -290,7 +294,8 @@ fn records_of(shipments: &mut [Shipment]) -> Vec<Outgoing> {
 }
 
 fn outgoing(header: &Header, scrape: entry::Scrape, samples: u32) -> Outgoing {
-    let (ring, tenant) = (header.ring.as_str().to_owned(), header.tenant.as_str().to_owned());
+    let ring = header.ring.as_str().to_owned();
+    let tenant = header.tenant.as_str().to_owned();
     let slot = ring::slot_of_target(header.target.in_ring(&ring), scrape.part);
     let record = Record {
         tenant,

@@ -105,7 +105,8 @@ impl TargetRows {
 
     /// A row for each part, and how many samples were dropped because they are far in the future.
     pub fn rows(&mut self, numbers: &Numbers<'_>, stamp: Stamp, scratch: &mut Scratch) -> (Vec<PartRow>, u32) {
-        let (mut rows, mut out_of_bounds) = (Vec::with_capacity(self.parts.len()), 0);
+        let mut rows = Vec::with_capacity(self.parts.len());
+        let mut out_of_bounds = 0;
         for part in &mut self.parts {
             let (row, dropped) = part.full_row(numbers, stamp, scratch);
             out_of_bounds += dropped;

@@ -57,7 +57,8 @@ impl<'a> Cluster<'a> {
 
     /// Starts a process, and waits until it is ready.
     pub(crate) async fn start_process(&self, name: &str, flags: &[&str]) -> anyhow::Result<System> {
-        let (port, log) = (free_ports(1)[0], self.folder.join(format!("{name}.log")));
+        let port = free_ports(1)[0];
+        let log = self.folder.join(format!("{name}.log"));
         let mut arguments = vec![
             format!("--web.listen-address=127.0.0.1:{port}"),
             format!("--config.file={}", self.folder.join("prometheus.yml").display()),

@@ -14,7 +14,8 @@ impl Figures<'_> {
     pub(crate) async fn downsampled(&self, span: Span) -> anyhow::Result<()> {
         let run_bytes = |status: &Value| status["compaction"]["runBytes"].as_f64().unwrap_or_default();
         let status = async || self.bench.get_json(&self.cluster.ingesters[0], "/api/v1/status/cluster").await;
-        let (raw_bytes, cpu_ms) = (run_bytes(&status().await?["data"]), self.cluster.cpu_ms()?);
+        let raw_bytes = run_bytes(&status().await?["data"]);
+        let cpu_ms = self.cluster.cpu_ms()?;
         self.cluster.store.set_delay(0);
         self.cluster.ctl(&["retention", "set", "1h: forever"]).await?;
         let is_idle = |status: &Value| ["queuedJobs", "runningJobs"].iter().all(|name| status["compaction"][name] == 0);
@@ -39,7 +40,8 @@ impl Figures<'_> {
         // The first and the last step have a part of a window.
         let inner_ms = (self.loaded.start_ms + DAY_MS)..(self.loaded.end_ms - DAY_MS);
         for (name, path) in span.approximated() {
-            let (mut cpu_ms, mut graphs) = (Vec::new(), Vec::new());
+            let mut cpu_ms = Vec::new();
+            let mut graphs = Vec::new();
             for path in ["raw", "auto"].map(|resolution| format!("{path}&resolution={resolution}")) {
                 cpu_ms.push(self.repeated(&self.with_ingesters([&querier]), &path).await?.iter().sum::<f64>());
                 graphs.push(points(&self.bench.get_json(&querier, &path).await?).context("an answer is no matrix")?);
@@ -49,7 +51,8 @@ impl Figures<'_> {
             let error = |(key, exact): (_, &f64)| (exact - graphs[1].get(key).unwrap_or(&0.0)).abs() / largest * 100.0;
             let mut errors: Vec<f64> = graphs[0].iter().map(error).collect();
             errors.sort_by(f64::total_cmp);
-            let (median, most) = (errors.get(errors.len() / 2).context("a graph is empty")?, errors[errors.len() - 1]);
+            let median = errors.get(errors.len() / 2).context("a graph is empty")?;
+            let most = errors[errors.len() - 1];
             print!("  {name}: {:.1}; raw {:.1}, ratio {:.2}", cpu_ms[1], cpu_ms[0], cpu_ms[1] / cpu_ms[0]);
             for peer in self.peers {
                 match self.repeated(&[&peer.system], &path).await {

@@ -95,8 +95,9 @@ impl Figures<'_> {
             let mut runs = Vec::new();
             for _ in 0..COLD_RUNS {
                 let querier = self.cluster.start_querier(1, &[ALONE]).await?;
-                let (requests, cpu_ms, start) =
-                    (self.cluster.store.requests(), querier.cpu_ms()?, Clock::system().now());
+                let requests = self.cluster.store.requests();
+                let cpu_ms = querier.cpu_ms()?;
+                let start = Clock::system().now();
                 self.bench.get(&querier, &path).await?;
                 runs.push((
                     Clock::system().now() - start,
@@ -138,7 +139,8 @@ impl Figures<'_> {
             }
             anyhow::Ok(querier.cpu_ms()? + self.cluster.cpu_ms()? - before)
         };
-        let (first, again) = (cpu_ms(span.a_step_earlier()).await?, cpu_ms(span).await?);
+        let first = cpu_ms(span.a_step_earlier()).await?;
+        let again = cpu_ms(span).await?;
         println!(
             "CPU ms of a dashboard: {first:.0} at first, {again:.0} when it is refreshed, ratio {:.2}",
             again / first
@@ -147,7 +149,8 @@ impl Figures<'_> {
     }
 
     async fn shared(&self, span: Span) -> anyhow::Result<()> {
-        let (mut queriers, mut alone) = (vec![self.cluster.start_querier(1, &[NO_RESULTS_CACHE]).await?], Vec::new());
+        let mut queriers = vec![self.cluster.start_querier(1, &[NO_RESULTS_CACHE]).await?];
+        let mut alone = Vec::new();
         for (_, path) in span.heavy() {
             alone.push(self.repeated(&[&queriers[0]], &path).await?[0]);
         }
@@ -159,7 +162,8 @@ impl Figures<'_> {
         println!("CPU ms of queriers for one heavy query:");
         for ((name, path), alone) in span.heavy().into_iter().zip(alone) {
             let each = self.repeated(&queriers.iter().collect::<Vec<_>>(), &path).await?;
-            let (all, most) = (each.iter().sum::<f64>(), each.iter().copied().fold(0.0, f64::max));
+            let all = each.iter().sum::<f64>();
+            let most = each.iter().copied().fold(0.0, f64::max);
             println!(
                 "  {name}: one {alone:.0}, {QUERIERS} {each:.0?}; largest share {:.0} %, ratio {:.2}",
                 100.0 * most / all,
@@ -176,7 +180,8 @@ impl Figures<'_> {
             self.bench.get(&querier, &span.total()).await?;
             anyhow::Ok([querier.peak()?, querier.peak()?.saturating_sub(before)].map(|kib| kib as f64 / 1024.0))
         };
-        let (month, year) = (peak_mib(Span::new(30, self.loaded.end_ms)).await?, peak_mib(span).await?);
+        let month = peak_mib(Span::new(30, self.loaded.end_ms)).await?;
+        let year = peak_mib(span).await?;
         println!("MiB of a new querier without caches for a sum of 20 rates, with as many steps:");
         for (at, name) in ["peak", "growth"].into_iter().enumerate() {
             println!(
@@ -199,7 +204,8 @@ impl Figures<'_> {
         self.bench.get(systems[0], path).await?;
         systems[0].wait_until_idle().await?;
         let before = cpu_ms()?;
-        let (mut count, mut spent) = (0, Vec::new());
+        let mut count = 0;
+        let mut spent = Vec::new();
         while count < 3 || spent.iter().sum::<f64>() < ENOUGH_CPU_MS {
             self.bench.get(systems[0], path).await?;
             count += 1;

@@ -60,7 +60,8 @@ pub(crate) async fn load<'a>(
     // Hours are appended within seconds, so the wait of their blocks for shards without samples is shortened, too.
     let cluster = Cluster::start(bench, folder, &["--compaction.wait-for-shards=10s"]).await?;
     progress(set, "appending recent samples");
-    let (client, cpu_ms) = (cluster.connect().await, cluster.cpu_ms()?);
+    let client = cluster.connect().await;
+    let cpu_ms = cluster.cpu_ms()?;
     let mut timeline = Timeline::new(set, loaded.start_ms, loaded.end_ms);
     // Only the bytes at rest are measured for pushed samples.
     while timeline.time_ms < now_ms && set != DataSet::Pushed {

@@ -31,8 +31,10 @@ pub(crate) fn write(
     map: &ShardMap,
     bucket: &Path,
 ) -> anyhow::Result<(u64, u64)> {
-    let (mut timeline, tenant) = (Timeline::new(set, start_ms, start_ms), TenantId::default());
-    let (mut blocks, mut samples) = (0, 0);
+    let mut timeline = Timeline::new(set, start_ms, start_ms);
+    let tenant = TenantId::default();
+    let mut blocks = 0;
+    let mut samples = 0;
     for cut in 1..=(end_ms - start_ms) / WINDOW_MS {
         let scrapes = timeline.until(start_ms + cut * WINDOW_MS);
         let mut shards: BTreeMap<ShardId, Vec<Member<'_>>> = BTreeMap::new();
@@ -62,7 +64,8 @@ fn write_block(mut members: Vec<Member<'_>>, origin: BlockOrigin, end_ms: i64, b
         let mut chunks = Vec::new();
         for rows in scrapes.rows.chunks(CHUNK_ROWS) {
             let (times, values): (Vec<i64>, Vec<f64>) = rows.iter().map(|(time_ms, row)| (*time_ms, row[at])).unzip();
-            let (mut column, mut bytes) = (Vec::new(), Vec::new());
+            let mut column = Vec::new();
+            let mut bytes = Vec::new();
             chunk::times::encode(&times, &mut column);
             chunk::encode_floats(&Presence::all(rows.len()), &values, &mut bytes);
             chunks.push((writer.add_times(&column)?, bytes));

@@ -49,7 +49,8 @@ impl Peer {
         loaded: &Loaded,
     ) -> anyhow::Result<Self> {
         let folder = folder.join(format!("{kind:?}").to_lowercase());
-        let (known, port) = (read_state::<State>(&folder)?, free_ports(1)[0]);
+        let known = read_state::<State>(&folder)?;
+        let port = free_ports(1)[0];
         let arguments = kind.arguments(&folder, port)?;
         let system = System::start(&bench.client, (program, &arguments), port, &folder.with_extension("log")).await?;
         let mut peer = Self { kind, system, bytes_per_sample: 0.0 };
@@ -93,7 +94,8 @@ impl Peer {
             self.settle().await?;
             return Ok(files_below(&folder.join("data")).1 as f64 / samples as f64);
         }
-        let (mut bytes, mut samples) = (0, 0);
+        let mut bytes = 0;
+        let mut samples = 0;
         for entry in std::fs::read_dir(folder)? {
             let block = entry?.path();
             if block.is_dir() && block.join("meta.json").try_exists()? {

@@ -21,7 +21,9 @@ const BLOCKS_PER_REQUEST: usize = 1000;
 
 /// Lists blocks in the catalog of a new cluster, kills all its processes, and starts them. The bucket does not have the blocks.
 pub(crate) async fn print(bench: &Bench, now_ms: i64) -> anyhow::Result<()> {
-    let (folder, count, clock) = (bench.flags.folder.join("restart"), bench.flags.unmerged_blocks, Clock::system());
+    let folder = bench.flags.folder.join("restart");
+    let count = bench.flags.unmerged_blocks;
+    let clock = Clock::system();
     empty(&folder)?;
     let mut cluster = Cluster::start(bench, &folder, &["--compaction.enabled=false"]).await?;
     let client = cluster.connect().await;
@@ -59,12 +61,11 @@ pub(crate) async fn print(bench: &Bench, now_ms: i64) -> anyhow::Result<()> {
 
 /// Each window has a block of each shard and tenant. The last one ends before `now_ms`.
 fn entry(number: u64, now_ms: i64) -> anyhow::Result<(BlockId, Block)> {
-    let (age, tenant) = (
-        number / (SHARDS * TENANTS),
-        TenantId::new(&format!("tenant-{}", number / SHARDS % TENANTS)).context("invalid tenant")?,
-    );
+    let age = number / (SHARDS * TENANTS);
+    let tenant = TenantId::new(&format!("tenant-{}", number / SHARDS % TENANTS)).context("invalid tenant")?;
     let end_ms = (now_ms / WINDOW_MS - age.cast_signed()) * WINDOW_MS;
-    let (shard, cut) = (ShardId((1 + number % SHARDS).try_into()?), (end_ms / WINDOW_MS).cast_unsigned());
+    let shard = ShardId((1 + number % SHARDS).try_into()?);
+    let cut = (end_ms / WINDOW_MS).cast_unsigned();
     let id = BlockOrigin { cluster_id: 1, tenant: tenant.clone(), shard, cut }.block_id(end_ms);
     let block = Block {
         key: BlockKeys::new(&tenant, id).file(&format!("{:032x}.rwb", id.0)),

@@ -35,7 +35,8 @@ struct Traffic {
 impl Store {
     /// Starts versitygw on a folder, without a delay.
     pub(crate) async fn start(client: &HttpClient, program: &Path, root: &Path) -> anyhow::Result<Self> {
-        let (folder, server_port) = (root.join(BUCKET), free_ports(1)[0]);
+        let folder = root.join(BUCKET);
+        let server_port = free_ports(1)[0];
         std::fs::create_dir_all(&folder)?;
         let options = format!(
             "--port=127.0.0.1:{server_port} --access={KEY} --secret={KEY} --health=/-/ready --keep-alive --quiet posix"
@@ -44,8 +45,11 @@ impl Store {
             options.split(' ').map(str::to_owned).chain([root.display().to_string()]).collect();
         let server = System::start(client, (program, &arguments), server_port, &root.with_extension("log")).await?;
         let listener = TcpListener::bind("127.0.0.1:0").await?;
-        let (port, traffic, tasks) = (listener.local_addr()?.port(), Arc::<Traffic>::default(), Tasks::new());
-        let (shared, connections) = (traffic.clone(), tasks.child());
+        let port = listener.local_addr()?.port();
+        let traffic = Arc::<Traffic>::default();
+        let tasks = Tasks::new();
+        let shared = traffic.clone();
+        let connections = tasks.child();
         tasks.spawn_until_stopped("proxy", async move {
             while let Ok((client, _)) = listener.accept().await {
                 let traffic = shared.clone();
@@ -95,7 +99,8 @@ async fn relay(mut client: TcpStream, server_port: u16, traffic: &Traffic) -> io
     let mut server = TcpStream::connect(("127.0.0.1", server_port)).await?;
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
-    let ((mut from_client, mut to_client), (mut from_server, mut to_server)) = (client.split(), server.split());
+    let (mut from_client, mut to_client) = client.split();
+    let (mut from_server, mut to_server) = server.split();
     let is_answered = AtomicBool::new(true);
     let requests = async {
         let mut buffer = vec![0; 64 << 10];

@@ -81,7 +81,8 @@ impl<'a> Contender<'a> {
     /// # Errors
     /// If one does not start.
     pub async fn start(self, flags: &Programs, setup: &Setup<'_>) -> anyhow::Result<Running> {
-        let (folder, client) = (tempfile::tempdir()?, HttpClient::new(HttpClientConfig::default(), Clock::system())?);
+        let folder = tempfile::tempdir()?;
+        let client = HttpClient::new(HttpClientConfig::default(), Clock::system())?;
         std::fs::write(folder.path().join(CONFIG), setup.configuration)?;
         let log = folder.path().join("log");
         let start = async |(port, arguments): (u16, Vec<String>)| {
@@ -113,7 +114,8 @@ impl<'a> Contender<'a> {
 
     /// The HTTP port and the arguments of each process. The first one answers queries.
     fn processes(self, flags: &Programs, setup: &Setup<'_>, folder: &Path) -> Vec<(u16, Vec<String>)> {
-        let (ports, folder) = (processes::free_ports(11), folder.display());
+        let ports = processes::free_ports(11);
+        let folder = folder.display();
         let common = |port: u16, storage: &str| {
             vec![
                 format!("--config.file={folder}/{CONFIG}"),

@@ -53,7 +53,8 @@ pub async fn post(client: &HttpClient, url: &str, body: Bytes) -> anyhow::Result
     let mut request = Request { method: http::Method::POST, body, ..Request::get(url.parse()?, LIMIT) };
     request.headers.insert("content-type", http::HeaderValue::from_static("application/x-protobuf"));
     request.headers.insert("content-encoding", http::HeaderValue::from_static("snappy"));
-    let (clock, started) = (Clock::system(), Clock::system().now());
+    let clock = Clock::system();
+    let started = Clock::system().now();
     let response = loop {
         let response = client.send(request.clone()).await.with_context(|| format!("write to {url}"))?;
         if response.status != http::StatusCode::SERVICE_UNAVAILABLE || clock.now() - started > LIMIT {
@@ -79,7 +80,9 @@ struct WrittenSample {
 /// Appends the series of a target to a `prometheus.WriteRequest`. Generated messages would allocate each name and value, which
 /// takes minutes for a benchmark.
 fn put_series(target: &Scrapes, request: &mut Vec<u8>) {
-    let (mut series, mut field, mut pairs) = (Vec::new(), Vec::new(), Vec::new());
+    let mut series = Vec::new();
+    let mut field = Vec::new();
+    let mut pairs = Vec::new();
     for (at, own) in target.series.iter().enumerate() {
         series.clear();
         pairs.extend(own.iter().chain(target.common.iter()));
@@ -118,7 +121,10 @@ pub struct Ringwood {
 impl Ringwood {
     /// Connects to an ingester.
     pub async fn connect(address: &str) -> Self {
-        let (tasks, registry, clock, rng) = (Tasks::new(), Registry::new(), Clock::system(), Rng::from_entropy());
+        let tasks = Tasks::new();
+        let registry = Registry::new();
+        let clock = Clock::system();
+        let rng = Rng::from_entropy();
         let nodes = Nodes::new(Arc::new(TcpNet), RequestIdentity::new());
         let config = cluster_state::ClientConfig {
             seeds: vec![address.to_owned()],

@@ -93,7 +93,8 @@ fn main() -> anyhow::Result<()> {
 }
 
 async fn compare(flags: &Flags) -> anyhow::Result<()> {
-    let (folder, client) = (tempfile::tempdir()?, HttpClient::new(HttpClientConfig::default(), Clock::system())?);
+    let folder = tempfile::tempdir()?;
+    let client = HttpClient::new(HttpClientConfig::default(), Clock::system())?;
     let load = load_of(flags, Clock::system().wall_ms());
     let Load { recent, old, .. } = &load;
     println!(
@@ -234,7 +235,8 @@ async fn ask_all(
         let growth_kib = system.peak()?.saturating_sub(before);
         let answer = serde_json::from_slice(&body).with_context(|| question.name)?;
         let before = system.cpu_ms()?;
-        let (mut asked, mut spent_ms) = (0, 0.0);
+        let mut asked = 0;
+        let mut spent_ms = 0.0;
         while asked < repeats || spent_ms < ENOUGH_CPU_MS && asked < MOST_REPEATS {
             ask(client, system, question).await?;
             asked += 1;

@@ -18,7 +18,8 @@ impl Nodes {
     /// # Errors
     /// If it can't be started.
     pub fn start(program: &Path, (targets, series): (usize, u32), churn_seconds: Option<u64>) -> anyhow::Result<Self> {
-        let (port, mut command) = (processes::free_ports(1)[0], Command::new("taskset"));
+        let port = processes::free_ports(1)[0];
+        let mut command = Command::new("taskset");
         command.args(["--cpu-list", "1"]).arg(program).arg("--nodes");
         command.args([port.to_string(), targets.to_string(), series.to_string()]);
         let child = command.args(churn_seconds.map(|seconds| seconds.to_string())).spawn();

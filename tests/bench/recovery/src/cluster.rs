@@ -189,7 +189,8 @@ impl Cluster {
 
     /// Waits until every shard is stable, with a leader and three caught-up replicas on live nodes.
     pub(crate) async fn settled(&self) -> anyhow::Result<()> {
-        let (running, wiped) = (self.running().count(), self.wiped);
+        let running = self.running().count();
+        let wiped = self.wiped;
         self.wait_until("the cluster is healthy", |status| is_settled(status, running, wiped).then_some(())).await
     }
 }

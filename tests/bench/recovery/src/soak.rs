@@ -86,7 +86,8 @@ pub(crate) async fn run(binary: &Path, flags: &Flags) -> anyhow::Result<()> {
         "| s | targets | resident MiB | heads MiB | series in heads | refused | buffered KiB | entries behind | cuts to ship | steady series |"
     );
     println!("| ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |");
-    let (began, mut lines) = (cluster.clock.now(), Vec::new());
+    let began = cluster.clock.now();
+    let mut lines = Vec::new();
     let mut targets = flags.targets;
     loop {
         cluster.clock.sleep(Duration::from_secs(flags.every_seconds)).await;
@@ -161,7 +162,8 @@ fn verdict(lines: &[Line], flags: &Flags) -> anyhow::Result<()> {
     let calm: Vec<f64> =
         lines.iter().rev().take_while(|line| line.targets == flags.targets).map(|line| line.resident).collect();
     let (late, early) = calm.split_at(calm.len() / 2);
-    let (late, early) = (mean(late), mean(early));
+    let late = mean(late);
+    let early = mean(early);
     println!("\nresident at the end: {:.0} MiB, before that {:.0} MiB", late / MIB, early / MIB);
     if late > early * GROWTH {
         bail!("an ingester's memory grows: {early} bytes, then {late}");
@@ -178,7 +180,9 @@ const MIB: f64 = (1 << 20) as f64;
 impl std::fmt::Display for Line {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { targets, resident, heads, series, refused, buffered, lag, unshipped, flowing } = self;
-        let (resident, heads, buffered) = (resident / MIB, heads / MIB, buffered / 1024.0);
+        let resident = resident / MIB;
+        let heads = heads / MIB;
+        let buffered = buffered / 1024.0;
         write!(
             f,
             "| {targets} | {resident:.0} | {heads:.0} | {series} | {refused} | {buffered:.0} | {lag} | {unshipped} | {flowing} |"

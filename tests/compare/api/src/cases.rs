@@ -61,7 +61,8 @@ impl Cases {
 
     /// A range query up to the time of the newest samples.
     fn query_range(&mut self, expression: &str, more: &[(&str, &str)]) {
-        let (start, end) = (self.before(20), self.before(0));
+        let start = self.before(20);
+        let end = self.before(0);
         let params = [&[("query", expression), ("start", &*start), ("end", &*end), ("step", "10")], more].concat();
         self.get("query_range", &params);
     }

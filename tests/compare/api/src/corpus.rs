@@ -81,7 +81,8 @@ impl CorpusTally {
             if expected.status == got.status { difference(query, expected, got) } else { Some(String::new()) };
         if let Some(difference) = difference {
             let shown = |answer: &Answer| answer.text().chars().take(SHOWN).collect::<String>();
-            let (there, here) = (shown(expected), shown(got));
+            let there = shown(expected);
+            let here = shown(got);
             self.differences.push(format!("## {path}: {query}\n   {difference}\n   P {there}\n   R {here}"));
         } else if expected.status != 200 {
             self.failed_alike += 1;

@@ -61,7 +61,8 @@ scrape_configs:
 }
 
 fn openmetrics(start: i64, version: usize) -> String {
-    let (time, n) = (start + version as i64 * STEP_SECONDS, version + 1);
+    let time = start + version as i64 * STEP_SECONDS;
+    let n = version + 1;
     let mut page = "# TYPE req counter\n# HELP req Requests \"x\" <b>.\n".to_owned();
     for i in 0..5 {
         let code = if i % 2 == 1 { 200 } else { 500 };

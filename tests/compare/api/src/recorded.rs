@@ -86,7 +86,8 @@ impl Recorded {
         let page = std::fs::read(file)?;
         let format = if file.to_string_lossy().ends_with(".om.txt") { Format::OpenMetrics } else { Format::Text };
         let mut parser = Parser::new(&page, format, Options::default());
-        let (mut lines, mut seen) = (Vec::new(), HashSet::new());
+        let mut lines = Vec::new();
+        let mut seen = HashSet::new();
         let mut grows = false;
         while let Ok(Some(item)) = parser.next() {
             match item {

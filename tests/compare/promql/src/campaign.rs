@@ -105,7 +105,8 @@ impl Campaign {
         }
         for query in queries {
             for _ in 0..2 {
-                let (times, mode) = (random_times(&mut dice), random_mode(&mut dice));
+                let times = random_times(&mut dice);
+                let mode = random_mode(&mut dice);
                 let case = Case { data: data.clone(), query: query.clone(), times, mode };
                 self.question(pair, case, seed)?;
             }

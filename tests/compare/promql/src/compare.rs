@@ -93,13 +93,15 @@ fn uncounted(infos: &[String]) -> String {
 }
 
 fn differ(kind: Kind, expected: impl Into<String>, got: impl Into<String>) -> Option<Difference> {
-    let (expected, got) = (expected.into(), got.into());
+    let expected = expected.into();
+    let got = got.into();
     (!is_same_text(&expected, &got)).then_some(Difference { kind, expected, got })
 }
 
 /// Whether two texts are the same, except for rounding errors in numbers.
 fn is_same_text(a: &str, b: &str) -> bool {
-    let (mut a, mut b) = (a.split(' '), b.split(' '));
+    let mut a = a.split(' ');
+    let mut b = b.split(' ');
     loop {
         match (a.next(), b.next()) {
             (None, None) => return true,
@@ -163,7 +165,8 @@ fn compare_values(expected: &Value, got: &Value, order: Order) -> Option<Differe
         }
         (Value::String(expected), Value::String(got)) => differ(Kind::Type, expected, got),
         (Value::Vector(_), Value::Vector(_)) => {
-            let (mut expected, mut got) = (rows(expected), rows(got));
+            let mut expected = rows(expected);
+            let mut got = rows(got);
             if order == Order::ByValue
                 && let Some(difference) = compare_value_order(&expected, &got)
             {
@@ -187,7 +190,8 @@ fn compare_value_order(expected: &[MatrixSeries], got: &[MatrixSeries]) -> Optio
     let values = |rows: &[MatrixSeries]| {
         rows.iter().map(|row| row.floats.first().map_or(f64::NAN, |(_, value)| *value)).collect()
     };
-    let (expected, got): (Vec<f64>, Vec<f64>) = (values(expected), values(got));
+    let expected: Vec<f64> = values(expected);
+    let got: Vec<f64> = values(got);
     let is_same = expected.len() == got.len() && expected.iter().zip(&got).all(|(a, b)| is_almost(*a, *b));
     (!is_same).then(|| difference(Kind::Order, format!("{expected:?}"), format!("{got:?}")))?
 }
@@ -207,7 +211,8 @@ fn rows(value: &Value) -> Vec<MatrixSeries> {
 
 fn compare_rows(expected: &[MatrixSeries], got: &[MatrixSeries]) -> Option<Difference> {
     let names = |rows: &[MatrixSeries]| rows.iter().map(|row| row.labels.clone()).collect::<Vec<Labels>>();
-    let (expected_names, got_names) = (names(expected), names(got));
+    let expected_names = names(expected);
+    let got_names = names(got);
     if expected_names != got_names {
         let sorted = |mut names: Vec<Labels>| {
             names.sort();
@@ -261,7 +266,8 @@ fn is_almost(a: f64, b: f64) -> bool {
 }
 
 fn is_almost_histogram(expected: &Histogram, got: &Histogram) -> bool {
-    let (mut a, mut b) = (expected.clone(), got.clone());
+    let mut a = expected.clone();
+    let mut b = got.clone();
     a.compact(0);
     b.compact(0);
     let are_almost = |a: &[f64], b: &[f64]| a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_almost(*a, *b));

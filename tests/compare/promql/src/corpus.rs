@@ -37,7 +37,8 @@ fn without_a_character(dice: &mut Dice, text: &str) -> String {
 
 /// Replaces a subexpression with one of another query that has the same type.
 fn graft(dice: &mut Dice, expr: &mut Expr, donor: &Expr) {
-    let (mut parts, mut count) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut count = 0;
     donor.walk(&mut |part, _| {
         parts.push(part);
         Descend::Into

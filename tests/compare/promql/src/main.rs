@@ -95,7 +95,8 @@ fn ask_at_random(mut pair: Pair, args: &Args) -> Result<usize, OracleError> {
 /// Returns 1 if a script fails, else 0. The binary prints the failures.
 fn ask_clusters(mut pair: Pair, ringwood: &Path, args: &Args) -> Result<usize, OracleError> {
     let failed = |source| OracleError::Talk { program: ringwood.to_owned(), source };
-    let (folder, mut dice) = (tempfile::tempdir().map_err(failed)?, Dice::from_seed(args.seed));
+    let folder = tempfile::tempdir().map_err(failed)?;
+    let mut dice = Dice::from_seed(args.seed);
     let mut command = Command::new(ringwood);
     command.args(IN_CLUSTERS);
     for number in 0..args.clusters {
@@ -136,7 +137,8 @@ fn ask_collections(mut pair: Pair, seed: u64) -> Result<usize, OracleError> {
         let script = std::fs::read_to_string(&path).unwrap_or_default();
         for delayed in [false, true] {
             let mode = Mode { delayed_name_removal: delayed, ..Mode::default() };
-            let (tally, name) = (survey_scripts(&mut pair, &script, mode)?, path.display());
+            let tally = survey_scripts(&mut pair, &script, mode)?;
+            let name = path.display();
             show(&format!("{name}, delayed name removal {delayed}"), &tally);
         }
     }

@@ -123,7 +123,8 @@ async fn answer(engine: &Engine, frontend: &Frontend, request: QueryRequest, sto
                 texts.sort_unstable();
                 texts
             };
-            let (warnings, infos) = (texts(Severity::Warning), texts(Severity::Info));
+            let warnings = texts(Severity::Warning);
+            let infos = texts(Severity::Info);
             Outcome::Answered { value: result.value, warnings, infos }
         }
     }

@@ -21,7 +21,8 @@ pub fn random_script(pair: &mut Pair, dice: &mut Dice) -> Result<String, OracleE
     let mut script = data.to_string();
     for _ in 0..QUERIES {
         let query = random_query(dice);
-        let (start, step) = (dice.within(0..10) * 30_000, [15_000, 30_000, 47_123, 60_000, 400_000][dice.index(5)]);
+        let start = dice.within(0..10) * 30_000;
+        let step = [15_000, 30_000, 47_123, 60_000, 400_000][dice.index(5)];
         let times = QueryTimes::Range { start, end: start + dice.within(600_000..1_800_000), step };
         let (expected, _) = pair.ask_loaded(&query, times, Mode::default())?;
         let command = eval_command(&query, times, &expected);

@@ -52,7 +52,8 @@ impl Shrinking<'_> {
         let Some(difference) = difference.filter(|difference| difference.kind == self.difference.kind) else {
             return Ok(false);
         };
-        (self.case, self.difference) = (smaller, difference);
+        self.case = smaller;
+        self.difference = difference;
         Ok(true)
     }
 

@@ -29,7 +29,8 @@ fn write_blocks(
     let mut blocks = Vec::new();
     for entry in fs::read_dir(folder.join("new")).unwrap().map(Result::unwrap) {
         let Ok(text) = fs::read(entry.path().join("meta.json")) else { continue };
-        let (mut meta, block) = (serde_json::from_slice::<Value>(&text).unwrap(), folder.join(entry.file_name()));
+        let mut meta = serde_json::from_slice::<Value>(&text).unwrap();
+        let block = folder.join(entry.file_name());
         fs::rename(entry.path(), &block).unwrap();
         if let Some(thanos) = &thanos {
             meta["thanos"] = thanos.clone();
@@ -58,11 +59,14 @@ fn toggle_damage(block: &Path) {
 #[test]
 fn a_first_start_waits_for_room_resumes_and_names_damaged_blocks() {
     let Some(promtool) = tool("promtool") else { return };
-    let (folder, end_day) = (tempfile::tempdir().unwrap(), now() / DAY - 1);
-    let (data, end) = (folder.path().join("data"), end_day * DAY);
+    let folder = tempfile::tempdir().unwrap();
+    let end_day = now() / DAY - 1;
+    let data = folder.path().join("data");
+    let end = end_day * DAY;
     fs::create_dir(&data).unwrap();
     let blocks = write_blocks(&promtool, &data, (end - 4 * DAY..end).step_by(HOUR as usize), None);
-    let (state, last_day) = (data.join("prometheus-import"), data.join("prometheus-import.day"));
+    let state = data.join("prometheus-import");
+    let last_day = data.join("prometheus-import.day");
     let read = |path: &Path| fs::read_to_string(path).unwrap();
     let log = || read(&folder.path().join("log"));
     // Returns the process, its port and its notices, once these have a text.
@@ -114,9 +118,11 @@ fn a_first_start_waits_for_room_resumes_and_names_damaged_blocks() {
 #[test]
 fn an_import_continues_after_a_kill_and_after_a_repair() {
     let Some(promtool) = tool("promtool") else { return };
-    let (source, end) = (tempfile::tempdir().unwrap(), now() / DAY * DAY - DAY);
+    let source = tempfile::tempdir().unwrap();
+    let end = now() / DAY * DAY - DAY;
     let blocks = write_blocks(&promtool, source.path(), (end - 8 * DAY..end).step_by(HOUR as usize), None);
-    let (source, count) = (source.path().to_str().unwrap(), ("count_over_time(b[30d])", end));
+    let source = source.path().to_str().unwrap();
+    let count = ("count_over_time(b[30d])", end);
     let damaged = &blocks[7];
     toggle_damage(damaged);
 
@@ -171,7 +177,8 @@ fn buckets_of_thanos_and_mimir_are_imported() {
     fs::write(store.folder().join(format!("mimir/one/markers/{}-deletion-mark.json", name(&marked))), "{}").unwrap();
     fs::write(store.folder().join("mimir/gone/markers/tenant-deletion-mark.json"), "{}").unwrap();
 
-    let (ringwood, setting) = (Ringwood::start(&[]), store.setting().replace("--bucket.", "--source."));
+    let ringwood = Ringwood::start(&[]);
+    let setting = store.setting().replace("--bucket.", "--source.");
     let [thanos, mimir, empty] = ["thanos", "mimir", "empty"].map(|prefix| format!("{}/{prefix}", store.url()));
     let count = ("count_over_time(a[1d])", start + 3 * HOUR);
     let output = ringwood.import(&[&thanos, &setting], 0);

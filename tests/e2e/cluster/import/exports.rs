@@ -13,7 +13,8 @@ use crate::running::Running;
 #[test]
 fn a_file_is_imported_whole_or_not_at_all() {
     // Only imports change the files of this bucket.
-    let (ringwood, end) = (Ringwood::start(&["--compaction.enabled=false"]), now() - HOUR);
+    let ringwood = Ringwood::start(&["--compaction.enabled=false"]);
+    let end = now() - HOUR;
     let lines: String = (0..72).map(|hour| format!("a{{b=\"c\"}} {hour} {}\n", end - hour * HOUR)).collect();
     fs::write(ringwood.folder.path().join("bad.txt"), format!("{lines}a 1\n# EOF\n")).unwrap();
     assert!(ringwood.import(&["bad.txt"], 1).contains("bad.txt, line 73: the sample has no timestamp"));
@@ -47,7 +48,9 @@ fn a_file_is_imported_whole_or_not_at_all() {
 #[test]
 fn victoria_metrics_is_imported_from_its_url_and_from_a_file() {
     let Some(program) = optional_tool("victoria-metrics") else { return };
-    let (folder, port, end) = (tempfile::tempdir().unwrap(), processes::free_ports(1)[0], now() - HOUR);
+    let folder = tempfile::tempdir().unwrap();
+    let port = processes::free_ports(1)[0];
+    let end = now() - HOUR;
     let _victoria = Running::start(&program, folder.path(), &[format!("-httpListenAddr=127.0.0.1:{port}")]);
     wait_until("VictoriaMetrics is ready", TIMEOUT, || get(port, "/health"));
     let times = || (end - DAY..end).step_by(60);
@@ -60,7 +63,8 @@ fn victoria_metrics_is_imported_from_its_url_and_from_a_file() {
     });
     let ringwood = Ringwood::start(&[]);
     fs::write(ringwood.folder.path().join("export"), export).unwrap();
-    let (url, start) = (format!("http://127.0.0.1:{port}"), format!("--start={}", end - 2 * DAY));
+    let url = format!("http://127.0.0.1:{port}");
+    let start = format!("--start={}", end - 2 * DAY);
     assert!(ringwood.import(&[&url, "--tenant=url"], 0).contains("is the export of VictoriaMetrics"));
     ringwood.import(&[&format!("{url}/api/v1/export"), "--tenant=days", &start, "--match={job='pushed'}"], 0);
     ringwood.import(&["export", "--tenant=file"], 0);

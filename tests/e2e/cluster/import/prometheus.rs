@@ -61,7 +61,8 @@ impl Prometheus {
         self.stop();
         self = start_again();
         push(self.port, Kinds::Floats, [end - 7 * HOUR + 5, end - 1000 + 5].into_iter());
-        let (from, until) = (end - 6 * HOUR, end - HOUR / 2);
+        let from = end - 6 * HOUR;
+        let until = end - HOUR / 2;
         self.post(&format!("/api/v1/admin/tsdb/delete_series?match[]=deleted&start={from}&end={until}"));
         self
     }
@@ -105,7 +106,9 @@ fn end_of_history() -> i64 {
 
 /// Imports the directory of a running Prometheus by the command, and then starts Ringwood in it.
 fn check(program: &Path, flags: &[&str], kinds: Kinds) {
-    let (folder, end, has_starts) = (tempfile::tempdir().unwrap(), end_of_history(), flags.contains(&FEATURES));
+    let folder = tempfile::tempdir().unwrap();
+    let end = end_of_history();
+    let has_starts = flags.contains(&FEATURES);
     let start = || Prometheus::start(program, folder.path(), flags);
     let prometheus = start().fill(kinds, end, start);
     let expected = answers(prometheus.port, "anonymous", end, has_starts);
@@ -123,7 +126,8 @@ fn check(program: &Path, flags: &[&str], kinds: Kinds) {
     );
     eventually(&expected, || answers(ringwood.port, "anonymous", end, has_starts));
 
-    let (url, start) = (format!("http://127.0.0.1:{}", prometheus.port), format!("--start={}", end - HISTORY));
+    let url = format!("http://127.0.0.1:{}", prometheus.port);
+    let start = format!("--start={}", end - HISTORY);
     assert!(ringwood.import(&[&url], 1).contains("--start is needed"));
     // Prometheus 3.16 panics in remote read of a series with tombstones. Start timestamps are not compared, because it need not
     // send them.

@@ -58,11 +58,10 @@ pub(super) fn push(port: u16, kinds: Kinds, times: impl Iterator<Item = i64>) {
         }
     };
     // Counters are reset every 5000 seconds, and every tenth minute has only staleness markers.
-    let (time_ms, start_ms) = (
-        |time: i64| time * 1000 + time % 7,
-        |time: i64| if kinds == Kinds::All { (time - time % 5000) * 1000 - 1 } else { 0 },
-    );
-    let (count, is_stale) = (|time: i64| (time % 5000) as f64, |time: i64| time / 60 % 10 == 0);
+    let time_ms = |time: i64| time * 1000 + time % 7;
+    let start_ms = |time: i64| if kinds == Kinds::All { (time - time % 5000) * 1000 - 1 } else { 0 };
+    let count = |time: i64| (time % 5000) as f64;
+    let is_stale = |time: i64| time / 60 % 10 == 0;
     let floats = |value: &dyn Fn(i64) -> f64| {
         times
             .iter()
@@ -84,8 +83,10 @@ pub(super) fn push(port: u16, kinds: Kinds, times: impl Iterator<Item = i64>) {
         );
         let histograms = |factor: f64, shape: Histogram| {
             let sample = |time: &i64| {
-                let (n, length) = (count(*time) * factor, 2 + u32::from(count(*time) > 2500.0));
-                let (positive_spans, positive_buckets) = (vec![Span { offset: 0, length }], vec![n; length as usize]);
+                let n = count(*time) * factor;
+                let length = 2 + u32::from(count(*time) > 2500.0);
+                let positive_spans = vec![Span { offset: 0, length }];
+                let positive_buckets = vec![n; length as usize];
                 let full = Histogram {
                     count: n * f64::from(length),
                     sum: n * 1.5,

@@ -26,7 +26,8 @@ fn make_cluster_starts_and_stops_a_cluster() {
 
     let [commands, _, _, _, _] = Page::read(PAGE).blocks();
     let [up, status, down] = lines(&commands);
-    let (mut shell, port) = (Shell::new(), free_range(503));
+    let mut shell = Shell::new();
+    let port = free_range(503);
     // The script's own file names an exporter on a port that does not belong to this test.
     shell.save("prometheus.yml", &configuration(&[port]));
     shell.source(FEW_SHARDS);
@@ -52,7 +53,8 @@ fn three_machines_form_a_cluster_and_an_ingester_joins_and_leaves() {
     let has_alerts = || get_json(port, "/api/v1/rules")?.to_string().contains("RingwoodDown").then_some(());
     wait_until("the alerts about Ringwood are loaded", TIMEOUT, has_alerts);
 
-    let (added, shell) = (&site.machines[3], &site.machines[0].shell);
+    let added = &site.machines[3];
+    let shell = &site.machines[0].shell;
     let command = format!("ringwood --role=ingester --cluster.zone=d --cluster.advertise-address={}", added.address);
     let ingester = added.shell.start("ingester", &command);
     let node = wait_until("the new ingester has replicas", TIMEOUT, || {
@@ -114,7 +116,8 @@ impl Site {
     fn new() -> Self {
         let machines = [(); 4].map(|()| {
             let [grpc_port, port, querier_port] = free_ports(3)[..] else { unreachable!() };
-            let (mut shell, address) = (Shell::new(), format!("127.0.0.1:{grpc_port}"));
+            let mut shell = Shell::new();
+            let address = format!("127.0.0.1:{grpc_port}");
             shell.source(&format!("export RINGWOOD_GRPC_LISTEN_ADDRESS={address} RINGWOOD_CONFIG_FILE=prometheus.yml"));
             shell.source(&format!("export RINGWOOD_WEB_LISTEN_ADDRESS=127.0.0.1:{port}"));
             Machine { shell, address, port, querier_port }

@@ -58,7 +58,8 @@ impl Shell {
     /// Starts a server, whose output goes to the file `NAME.log`.
     pub(super) fn start(&self, name: &str, command: &str) -> Server {
         let log = self.path(&format!("{name}.log"));
-        let (output, command) = (File::create(&log).unwrap(), with_recipe(command));
+        let output = File::create(&log).unwrap();
+        let command = with_recipe(command);
         let mut command = self.command(&format!("exec {}", command.trim_start_matches("exec ")));
         let child = command.stdout(output.try_clone().unwrap()).stderr(output).spawn().unwrap();
         Server { process: Watched::new(child, &log), log }

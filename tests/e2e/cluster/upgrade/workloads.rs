@@ -62,7 +62,8 @@ impl Workloads {
         });
         let answered = Arc::default();
         for job in 0..JOBS {
-            let (workers, answered) = (workers.clone(), Arc::downgrade(&answered));
+            let workers = workers.clone();
+            let answered = Arc::downgrade(&answered);
             std::thread::spawn(move || push(job, &workers, &answered));
         }
         Self { workers, answered, active_at, endpoint, sent_since: sent_since as i64 + 1, _endpoint: (running, folder) }
@@ -73,7 +74,8 @@ impl Workloads {
         let answered = || self.answered.lock().unwrap().clone();
         let before = answered().len();
         wait_until("pushes are answered", TIMEOUT, || (answered().len() >= before + 10 * JOBS).then_some(()));
-        let (pushed, port) = (answered(), cluster.querier_port);
+        let pushed = answered();
+        let port = cluster.querier_port;
         wait_until(&format!("all answered pushes can be read after {after}"), TIMEOUT, || {
             let series = results(port, "{__name__=~'push_[0-9_]+'}");
             let stored = series.iter().filter_map(|series| Some(series["metric"]["__name__"].as_str()?.to_owned()));

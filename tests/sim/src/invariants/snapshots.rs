@@ -69,7 +69,8 @@ async fn unfinished(shared: &Shared, cluster: &Cluster) -> Option<String> {
     let state = shared.outsider.client.state();
     let map = state.shard_map.as_ref().expect("a cluster that was written to has a map");
     for machine in 0..cluster.machines() {
-        let (name, node) = (cluster.name(machine), cluster.id(machine).await?);
+        let name = cluster.name(machine);
+        let node = cluster.id(machine).await?;
         if let Some(why) = cluster.unready(machine).await {
             return Some(format!("{name} is not ready: {why}"));
         }

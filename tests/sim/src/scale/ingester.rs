@@ -41,9 +41,13 @@ pub(super) struct LightIngester {
 impl LightIngester {
     /// Returns when the node belongs to the cluster. The first node of each zone forms it, with eight shards.
     pub(super) async fn start(env: Env, number: u32, tasks: Tasks) -> Self {
-        let (address, zone, Env { clock, rng, .. }) = (name(number), number % ZONES, &env);
-        let (machine, net) = (Machine::new(clock, rng, &Coverage::default(), Bug::NONE), env.wires.at(&address));
-        let (nodes, disk) = (Nodes::new(net.clone(), RequestIdentity::new()), machine.disk.open());
+        let address = name(number);
+        let zone = number % ZONES;
+        let Env { clock, rng, .. } = &env;
+        let machine = Machine::new(clock, rng, &Coverage::default(), Bug::NONE);
+        let net = env.wires.at(&address);
+        let nodes = Nodes::new(net.clone(), RequestIdentity::new());
+        let disk = machine.disk.open();
         let bootstrap = Bootstrap {
             feature_level: FEATURE_LEVEL,
             address: address.clone(),
@@ -57,7 +61,8 @@ impl LightIngester {
             clock: clock.clone(),
             rng: rng.fork(),
         };
-        let (service, groups) = (MetaService::new(&bootstrap, tasks.clone()), Groups::new(clock.clone()));
+        let service = MetaService::new(&bootstrap, tasks.clone());
+        let groups = Groups::new(clock.clone());
         // Without the notices of lost connections, a new leader is elected after the timeout, as when a zone goes silent.
         let routes = Routes::new(RaftService::new(groups.clone(), mpsc::unbounded_channel().0));
         let routes = routes.add_service(service.clone().into_server());
@@ -66,7 +71,8 @@ impl LightIngester {
 
         let (identity, founding) = service.belong(&bootstrap).await.unwrap();
         founding.iter().flat_map(|first| first.addresses()).for_each(|(node, at)| nodes.set_address(node, at));
-        let (node, timing) = (identity.node, Timing::default());
+        let node = identity.node;
+        let timing = Timing::default();
         let network = Arc::new(RaftNetwork::new(nodes.clone(), clock.clone(), tasks.clone()));
         let group_env = GroupEnv {
             node,
@@ -121,14 +127,18 @@ fn delays() -> PlacementDelays {
 
 /// The calls of the leader of meta reach the shards without the network, and are counted as if they had crossed it.
 fn shard_steps(env: &Env, own: &str, nodes: &Nodes) -> ShardSteps {
-    let (meters, own, nodes) = (env.meters.clone(), own.to_owned(), nodes.clone());
+    let meters = env.meters.clone();
+    let own = own.to_owned();
+    let nodes = nodes.clone();
     let count = move |to: NodeId, bytes: usize| {
         if let Some(to) = nodes.address(to) {
             meters.packet(&own, &to, bytes);
             meters.packet(&to, &own, SMALL_MESSAGE_BYTES);
         }
     };
-    let (env, count_change, count_slot) = (env.clone(), count.clone(), count.clone());
+    let env = env.clone();
+    let count_change = count.clone();
+    let count_slot = count.clone();
     ShardSteps {
         change_replicas: Arc::new(move |leader, shard, wanted, _| {
             count_change(leader, SMALL_MESSAGE_BYTES);

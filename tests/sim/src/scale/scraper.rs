@@ -44,7 +44,8 @@ pub(super) struct LightScraper {
 
 impl LightScraper {
     pub(super) fn start(env: &Env, number: u32, ring: u32) -> Self {
-        let (name, tasks) = (name(number), Tasks::new());
+        let name = name(number);
+        let tasks = Tasks::new();
         env.meters.on(&name, || {
             let client = env.client(Nodes::new(env.wires.at(&name), RequestIdentity::new()), false, &tasks);
             let ring = RingName::new(&format!("ring-{ring}")).unwrap();

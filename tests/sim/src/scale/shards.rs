@@ -72,7 +72,8 @@ impl LightShards {
             return Step::Waiting("a new replica is catching up".to_owned());
         }
         group.term += u64::from(group.voters[0] != wanted[0]);
-        (group.voters, group.copying_since) = (wanted, None);
+        group.voters = wanted;
+        group.copying_since = None;
         Step::Done
     }
 

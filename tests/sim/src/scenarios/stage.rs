@@ -92,7 +92,8 @@ impl<'a> Stage<'a> {
     pub(super) async fn roles(&self) -> Option<Roles> {
         self.until(|| {
             let shard = *self.written_shards().first()?;
-            let (leader, mut holders) = (self.leader(shard)?, self.holders(shard)?);
+            let leader = self.leader(shard)?;
+            let mut holders = self.holders(shard)?;
             let spare = (0..self.cluster.machines()).find(|machine| !holders.contains(machine))?;
             holders.retain(|machine| *machine != leader);
             Some(Roles { shard, leader, followers: holders.try_into().ok()?, spare })
@@ -103,7 +104,8 @@ impl<'a> Stage<'a> {
     /// A shard that is written to, a machine of it without a replica of meta, and another machine of it.
     pub(super) async fn shard_beside_meta(&self) -> Option<(ShardId, usize, usize)> {
         let of_shard = |shard| {
-            let (of_meta, holders) = (self.holders(ShardId::META)?, self.holders(shard)?);
+            let of_meta = self.holders(ShardId::META)?;
+            let holders = self.holders(shard)?;
             let find = |has_meta| holders.iter().copied().find(|machine| of_meta.contains(machine) == has_meta);
             Some((shard, find(false)?, find(true)?))
         };
@@ -112,7 +114,8 @@ impl<'a> Stage<'a> {
 
     /// Orders that a replica moves.
     pub(super) async fn order_move(&self, shard: ShardId, from: usize, to: usize) -> Option<()> {
-        let (from, to) = (self.cluster.id(from).await?.0, self.cluster.id(to).await?.0);
+        let from = self.cluster.id(from).await?.0;
+        let to = self.cluster.id(to).await?.0;
         let order = Order::Move(MoveReplica { from, to, force: false });
         self.shared.outsider.client.place(shard, order, ORDER_LIMIT).await.ok().map(drop)
     }
@@ -148,7 +151,8 @@ impl<'a> Stage<'a> {
 
     /// Repairs all links.
     pub(super) fn repair(&mut self) {
-        let (wires, cluster) = (&self.shared.world.wires, self.cluster);
+        let wires = &self.shared.world.wires;
+        let cluster = self.cluster;
         self.cut.drain(..).for_each(|(from, to)| wires.restore(cluster.name(from), cluster.name(to)));
         self.slow.drain(..).for_each(|(from, to)| wires.speed_up(cluster.name(from), cluster.name(to)));
     }

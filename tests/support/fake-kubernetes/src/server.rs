@@ -100,10 +100,13 @@ impl FakeKubernetes {
 
     fn listen(&self, listener: TcpListener) {
         let tasks = self.tasks.lock().clone();
-        let (shared, tls, connections) = (self.shared.clone(), self.tls.clone(), tasks.clone());
+        let shared = self.shared.clone();
+        let tls = self.tls.clone();
+        let connections = tasks.clone();
         tasks.spawn_until_stopped("listener", async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let (shared, tls) = (shared.clone(), tls.clone());
+                let shared = shared.clone();
+                let tls = tls.clone();
                 connections.spawn_until_stopped("connection", async move {
                     match tls {
                         None => serve(stream, shared).await,
@@ -221,7 +224,8 @@ async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, sha
         let authorization = request.headers().get("authorization").and_then(|value| value.to_str().ok());
         let seen = (request.uri().to_string(), authorization.unwrap_or_default().to_owned());
         shared.requests.lock().push(seen);
-        let (shared, wanted) = (shared.clone(), Wanted::parse(request.uri()));
+        let shared = shared.clone();
+        let wanted = Wanted::parse(request.uri());
         let own = shared.answers.lock().get(&wanted.path).filter(|_| shared.refusal(&wanted).is_none()).cloned();
         async move {
             let Some(own) = own else { return Ok(respond(&shared, wanted)) };

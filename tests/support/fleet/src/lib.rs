@@ -35,7 +35,8 @@ impl Series {
     /// The series at a position of a page.
     pub fn new(at: usize, rng: &mut fastrand::Rng) -> Self {
         // Families of two series on average.
-        let (family, member) = (at / 2, at % 2);
+        let family = at / 2;
+        let member = at % 2;
         let kind = match at % 10 {
             0 | 1 => Kind::Counter,
             2 => Kind::Bytes,

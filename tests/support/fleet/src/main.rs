@@ -111,7 +111,8 @@ fn serve(port: usize, targets: usize, series: usize, churn: Churn, are_nodes: bo
         socket.bind(format!("127.0.0.1:{port}").parse().map_err(io::Error::other)?)?;
         let listener = socket.listen(4_096)?;
         loop {
-            let (stream, targets) = (listener.accept().await?.0, targets.clone());
+            let stream = listener.accept().await?.0;
+            let targets = targets.clone();
             #[expect(clippy::disallowed_methods, reason = "the task ends when the client disconnects")]
             tokio::spawn(async move { drop(answer(stream, &targets, are_nodes).await) });
         }

@@ -24,7 +24,8 @@ pub fn check_generated(path: &str, generated: &str) {
 }
 
 fn first_difference(stored: &str, generated: &str) -> Option<String> {
-    let (mut stored, mut generated) = (stored.split('\n'), generated.split('\n'));
+    let mut stored = stored.split('\n');
+    let mut generated = generated.split('\n');
     let pairs = std::iter::repeat_with(|| (stored.next(), generated.next()));
     let mut numbered = (1..).zip(pairs.take_while(|pair| *pair != (None, None)));
     let (number, (stored, generated)) = numbered.find(|(_, (stored, generated))| stored != generated)?;

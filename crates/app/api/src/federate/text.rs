@@ -57,7 +57,9 @@ impl Text {
     }
 
     fn line(&mut self, metric: &str, pairs: &[String], value: f64, time: Timestamp) {
-        let (name, pairs, value) = (shown(metric), pairs.join(","), number(value));
+        let name = shown(metric);
+        let pairs = pairs.join(",");
+        let value = number(value);
         match (is_legacy_metric_name(metric), pairs.is_empty()) {
             (false, true) => push(&mut self.text, format_args!("{{{name}}} {value} {time}\n")),
             (false, false) => push(&mut self.text, format_args!("{{{name},{pairs}}} {value} {time}\n")),

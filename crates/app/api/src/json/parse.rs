@@ -85,7 +85,8 @@ mod tests {
     /// Reads `text`, and expects that the value is written as the same text.
     #[track_caller]
     fn round_trip<T: DeserializeOwned + ToJson>(text: &str) -> T {
-        let (value, mut json): (T, _) = (serde_json::from_str(text).unwrap(), Json::new());
+        let value: T = serde_json::from_str(text).unwrap();
+        let mut json = Json::new();
         value.write(&mut json);
         assert_eq!(String::from_utf8(json.into_bytes()).unwrap(), text);
         value

@@ -54,7 +54,8 @@ mod tests {
     #[test]
     fn characters_are_escaped_as_go_does() {
         let text = "a\"\\\n\r\t\u{8}\u{1f}\u{7f}<&>\u{2028}é";
-        let (mut plain, mut html) = (Vec::new(), Vec::new());
+        let mut plain = Vec::new();
+        let mut html = Vec::new();
         push(&mut plain, text);
         push_for_html(&mut html, text);
         let plain = String::from_utf8(plain).unwrap();

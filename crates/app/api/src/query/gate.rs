@@ -204,10 +204,14 @@ mod tests {
 
     #[tokio::test]
     async fn tenants_take_turns() {
-        let (gate, clock, metrics) = (Gate::new(1), Clock::system(), Metrics::register(&Registry::new()));
+        let gate = Gate::new(1);
+        let clock = Clock::system();
+        let metrics = Metrics::register(&Registry::new());
         let enter = |name: &str| {
             let tenant = tenant(name);
-            let (gate, clock, metrics) = (&gate, &clock, &metrics);
+            let gate = &gate;
+            let clock = &clock;
+            let metrics = &metrics;
             async move { gate.enter((&tenant, usize::MAX), clock, LIMIT, metrics).await.unwrap().0 }.boxed_local()
         };
         let mut running = Some(enter("a").await);
@@ -241,8 +245,11 @@ mod tests {
 
     #[tokio::test]
     async fn canceled_queries_are_skipped() {
-        let (gate, clock, metrics) = (Gate::new(1), Clock::system(), Metrics::register(&Registry::new()));
-        let (a, b) = (tenant("a"), tenant("b"));
+        let gate = Gate::new(1);
+        let clock = Clock::system();
+        let metrics = Metrics::register(&Registry::new());
+        let a = tenant("a");
+        let b = tenant("b");
         let running = gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).await.unwrap();
         let mut gone = gate.enter((&b, usize::MAX), &clock, LIMIT, &metrics).boxed_local();
         let mut called = gate.enter((&b, usize::MAX), &clock, LIMIT, &metrics).boxed_local();
@@ -260,8 +267,11 @@ mod tests {
 
     #[tokio::test]
     async fn queues_of_tenants_are_limited() {
-        let (gate, clock, metrics) = (Gate::new(1), Clock::system(), Metrics::register(&Registry::new()));
-        let (a, b) = (tenant("a"), tenant("b"));
+        let gate = Gate::new(1);
+        let clock = Clock::system();
+        let metrics = Metrics::register(&Registry::new());
+        let a = tenant("a");
+        let b = tenant("b");
         let _running = gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).await.unwrap();
         let mut waiting: Vec<_> =
             (0..MAX_WAITING).map(|_| gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).boxed_local()).collect();

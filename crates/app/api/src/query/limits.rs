@@ -69,7 +69,8 @@ impl Limits {
         let length_ms =
             end.saturating_sub(start).saturating_add(longest_range_ms(query.expr())).saturating_add(lookback_ms);
         if length_ms.unsigned_abs() > limit_ms {
-            let (limit, length) = (format_duration(limit_ms as i64), format_duration(length_ms));
+            let limit = format_duration(limit_ms as i64);
+            let length = format_duration(length_ms);
             let message =
                 format!("the tenant's limit max_total_query_length is {limit}, but the query covers {length}");
             return Err(ApiError::new(ErrorKind::Execution, message));

@@ -74,7 +74,8 @@ impl QueryData {
             Value::Scalar(value) => write_text_at(json, at, &format_float(*value)),
             Value::String(text) => write_text_at(json, at, text),
             Value::Vector(samples) => {
-                let (part, text) = (samples.iter().skip(self.series).take(PIECE_VALUES), text_of(at.as_ms()));
+                let part = samples.iter().skip(self.series).take(PIECE_VALUES);
+                let text = text_of(at.as_ms());
                 self.series += part.map(|sample| write_sample(json, &text, sample)).count();
                 return self.series < samples.len();
             }
@@ -91,7 +92,8 @@ impl QueryData {
                 };
                 if self.values == value_count(&series) {
                     json.close_object();
-                    (self.series, self.values) = (self.series + 1, 0);
+                    self.series = self.series + 1;
+                    self.values = 0;
                 } else {
                     self.current = Some(series);
                 }
@@ -131,7 +133,8 @@ impl QueryData {
 
 impl StepTexts {
     fn new(times: QueryTimes) -> Self {
-        let ((start_ms, end_ms), step_ms) = (times.bounds(), times.step_ms());
+        let (start_ms, end_ms) = times.bounds();
+        let step_ms = times.step_ms();
         let count = end_ms.abs_diff(start_ms).checked_div(step_ms.unsigned_abs()).map(|last| last as usize + 1);
         Self { start_ms, step_ms, count, texts: Vec::new() }
     }

@@ -75,7 +75,8 @@ impl Queries {
 
     /// The queries that the caller may see, as of `now`.
     pub(crate) fn list(&self, caller: &Caller, now: Instant) -> impl ToJson + use<> {
-        let (sees, names) = (caller.sees(), Arc::<str>::from(caller.names()));
+        let sees = caller.sees();
+        let names = Arc::<str>::from(caller.names());
         let name_of = |asker: &Asker| match &asker.owner {
             Owner::One(tenant) => tenant.as_str().into(),
             Owner::Several(..) => names.clone(),
@@ -90,7 +91,8 @@ impl Queries {
         });
         let past = state.past.iter().filter(|((owner, _), _)| sees(owner));
         let past = past.map(|((owner, text), past)| (name_of(owner), text.clone(), *past));
-        let (running, mut slowest) = (running.collect(), past.collect::<Vec<_>>());
+        let running = running.collect();
+        let mut slowest = past.collect::<Vec<_>>();
         slowest.sort_by(|a, b| b.2.longest.cmp(&a.2.longest).then_with(|| a.1.cmp(&b.1)));
         slowest.truncate(MAX_LISTED);
         List { running, slowest }
@@ -182,7 +184,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_slowest_queries_are_kept() {
-        let (queries, clock) = (Queries::default(), Clock::system());
+        let queries = Queries::default();
+        let clock = Clock::system();
         let tenant = Asker { owner: Owner::One(model::TenantId::default()), matchers: Vec::new() };
         for number in 0..=MAX_PAST {
             let listed = queries.add(&number.to_string(), tenant.clone(), &clock);

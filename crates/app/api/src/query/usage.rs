@@ -27,7 +27,8 @@ pub(super) fn count(app: &App, caller: &Caller, expr: &Expr) {
 }
 
 fn count_in(usage: &Usage, owner: &Owner, expr: &Expr) {
-    let (mut selectors, mut has_info) = (Vec::new(), false);
+    let mut selectors = Vec::new();
+    let mut has_info = false;
     expr.walk(&mut |node, _| {
         match node {
             Expr::Vector(selector) => selectors.push(&*selector.matchers),
@@ -60,7 +61,8 @@ pub(super) async fn metric_usage(
     }
     // Rulers do not query through the API, so each rule that is loaded counts as one query of this moment.
     let (loaded, annotations) = rules::all(&app, &caller, &params).await?;
-    let (of_rules, owner) = (Usage::new(None, app.clock.clone(), Rng::from_entropy()), caller.owner());
+    let of_rules = Usage::new(None, app.clock.clone(), Rng::from_entropy());
+    let owner = caller.owner();
     for rule in loaded.groups.iter().flat_map(|group| &group.rules) {
         let unreadable = |error| QueryError::Unavailable(format!("read the rule {}: {error}", rule.name));
         count_in(&of_rules, &owner, &promql::parse(&rule.query, &ParseOptions::ALL).map_err(unreadable)?);

@@ -119,7 +119,8 @@ mod tests {
 
     #[test]
     fn a_tenant_with_competitors_gets_a_part_of_the_memory() {
-        let (receiving, now) = (Receiving::default(), Clock::system().now());
+        let receiving = Receiving::default();
+        let now = Clock::system().now();
         let [busy, other] = ["busy", "other"].map(|name| TenantId::new(name).unwrap());
         let first = receiving.budget(&busy, now).unwrap().charge(TENANT_BYTES, String::new).unwrap();
         assert!(receiving.budget(&busy, now).is_ok());
@@ -137,7 +138,9 @@ mod tests {
 
     #[test]
     fn refusals_of_a_tenant_with_competitors_take_turns() {
-        let (receiving, tenant, now) = (Receiving::default(), TenantId::default(), Clock::system().now());
+        let receiving = Receiving::default();
+        let tenant = TenantId::default();
+        let now = Clock::system().now();
         receiving.budget(&tenant, now).unwrap();
         let delays_ms = |now| [(); 12].map(|()| receiving.delay_refusal(&tenant, now).as_millis());
         assert_eq!(delays_ms(now), [0; 12]);
@@ -151,7 +154,9 @@ mod tests {
 
     #[test]
     fn a_refusal_is_repeated_for_a_moment() {
-        let (receiving, tenant, now) = (Receiving::default(), TenantId::default(), Clock::system().now());
+        let receiving = Receiving::default();
+        let tenant = TenantId::default();
+        let now = Clock::system().now();
         receiving.budget(&tenant, now).unwrap();
         receiving.note(&tenant, &WriteError::Throttled("why".to_owned(), Duration::from_secs(5)), now);
         let refusal = receiving.check_rate(&tenant, now + Duration::from_millis(500));

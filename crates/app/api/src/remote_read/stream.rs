@@ -47,7 +47,8 @@ impl ChunkStream {
         (budget, limit): (Budget, Duration),
         turn: Turn,
     ) -> Self {
-        let (selects, start) = (selects.into_iter().enumerate(), app.clock.now());
+        let selects = selects.into_iter().enumerate();
+        let start = app.clock.now();
         Self { app, storage, selects, current: None, budget, start, limit, _turn: turn }
     }
 
@@ -88,7 +89,8 @@ impl ChunkStream {
                 self.current = None;
                 continue;
             };
-            let (query_index, range) = (current.query_index, current.range);
+            let query_index = current.query_index;
+            let range = current.range;
             let mut frames = Frames::new(&self.app, query_index, self.budget.charge(0, String::new)?);
             let frames = self.app.pool.run(move || {
                 batch.iter().try_for_each(|series| frames.add(series, range))?;
@@ -128,7 +130,8 @@ impl Frames {
         let labels = Label::all_of(&with_external(&series.labels, &self.external));
         let labels_bytes: usize = labels.iter().map(Message::encoded_len).sum();
         let room = self.frame_bytes.saturating_sub(labels_bytes);
-        let (mut chunks, mut chunk_bytes) = (Vec::new(), 0);
+        let mut chunks = Vec::new();
+        let mut chunk_bytes = 0;
         for chunk in promchunk::encode(self.samples.iter()) {
             let chunk = Chunk::from(chunk);
             chunk_bytes += chunk.encoded_len();

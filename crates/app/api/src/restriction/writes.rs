@@ -10,7 +10,8 @@ pub(crate) fn admitted(matchers: &[Matcher], mut received: Received) -> Received
     if matchers.is_empty() || received.series.iter().all(|series| passes(matchers, |name| series.labels.get(name))) {
         return received;
     }
-    let (all, shown) = (std::mem::take(&mut received.series), shown(matchers));
+    let all = std::mem::take(&mut received.series);
+    let shown = shown(matchers);
     for series in all.iter() {
         if passes(matchers, |name| series.labels.get(name)) {
             received.series.add_series(series, |_| true);

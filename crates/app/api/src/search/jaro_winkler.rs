@@ -12,7 +12,8 @@ pub(super) fn jaro_winkler(a: &str, b: &str) -> f64 {
     if a.is_ascii() && b.is_ascii() {
         return similarity(a.as_bytes(), b.as_bytes());
     }
-    let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
+    let a: Vec<char> = a.chars().collect();
+    let b: Vec<char> = b.chars().collect();
     similarity(&a, &b)
 }
 
@@ -25,7 +26,8 @@ fn similarity<C: PartialEq>(a: &[C], b: &[C]) -> f64 {
     let matches = in_short.len() as f64;
     let swapped = in_short.iter().zip(&in_long).filter(|(s, l)| short[**s] != long[**l]).count() as f64;
     // This order of operations gives the same rounding as in Prometheus.
-    let (short_share, long_share) = (1.0 / short.len() as f64, 1.0 / long.len() as f64);
+    let short_share = 1.0 / short.len() as f64;
+    let long_share = 1.0 / long.len() as f64;
     let jaro = (matches * short_share + matches * long_share + (matches - swapped * 0.5) / matches) / 3.0;
     let prefix = short.iter().zip(long).take(MAX_PREFIX).take_while(|(s, l)| s == l).count();
     jaro + prefix as f64 * PREFIX_WEIGHT * (1.0 - jaro)

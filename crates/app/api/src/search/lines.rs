@@ -14,9 +14,12 @@ use crate::json::Json;
 ///
 /// `key` is the JSON name of a hit.
 pub(super) fn respond(key: &'static str, hits: Hits, request: &SearchRequest, metadata: MetadataByMetric) -> Response {
-    let (batch_size, shows_score, has_more) = (request.batch_size, request.shows_score, hits.has_more);
+    let batch_size = request.batch_size;
+    let shows_score = request.shows_score;
+    let has_more = hits.has_more;
     let mut rest = hits.hits.into_iter();
-    let (mut is_first, mut is_over) = (true, false);
+    let mut is_first = true;
+    let mut is_over = false;
     let body = body_in_pieces(move || {
         if is_over {
             return None;

@@ -107,7 +107,8 @@ fn read_filter(params: &Params) -> Result<Option<Filter>, ApiError> {
 
 /// The requested order; `None` if it is unknown, which is reported after all other errors.
 fn read_order(params: &Params) -> Result<Option<Order>, ApiError> {
-    let (sort_by, direction) = (params.first("sort_by"), params.first("sort_dir"));
+    let sort_by = params.first("sort_by");
+    let direction = params.first("sort_dir");
     let fault = match (sort_by, direction) {
         ("", direction) if !direction.is_empty() => "sort_dir is only valid when sort_by is set".to_owned(),
         ("score", direction) if !direction.is_empty() => "sort_dir is not supported for sort_by=score".to_owned(),

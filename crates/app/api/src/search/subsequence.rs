@@ -17,7 +17,8 @@ pub(super) fn subsequence_score(term: &str, text: &str) -> f64 {
     if term.is_ascii() && text.is_ascii() {
         return best_score(term.as_bytes(), text.as_bytes());
     }
-    let (term, text): (Vec<char>, Vec<char>) = (term.chars().collect(), text.chars().collect());
+    let term: Vec<char> = term.chars().collect();
+    let text: Vec<char> = text.chars().collect();
     best_score(&term, &text)
 }
 
@@ -37,7 +38,9 @@ fn score_from<C: PartialEq>(start: usize, term: &[C], text: &[C]) -> Option<f64>
     // This order of operations gives the same rounding as in Prometheus.
     let share = 1.0 / text.len() as f64;
     let mut score = 0.0;
-    let (mut at, mut matched, mut run_end) = (start, 0, 0);
+    let mut at = start;
+    let mut matched = 0;
+    let mut run_end = 0;
     while matched < term.len() {
         let run_start = at + text[at..].iter().position(|c| *c == term[matched])?;
         let run = text[run_start..].iter().zip(&term[matched..]).take_while(|(a, b)| a == b).count();

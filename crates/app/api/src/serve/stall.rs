@@ -87,7 +87,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn reading_clients_get_the_whole_response() {
-        let (clock, tasks) = (Clock::system(), Tasks::new());
+        let clock = Clock::system();
+        let tasks = Tasks::new();
         let response = end_stalled(answer(3, &Arc::default()), Duration::from_secs(1), &clock, &tasks);
         let mut body = response.into_body().into_data_stream();
         let mut read = 0;
@@ -101,7 +102,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn stalled_and_disconnected_clients_release_resources() {
         for leaves in [false, true] {
-            let (clock, tasks, is_gone) = (Clock::system(), Tasks::new(), Arc::default());
+            let clock = Clock::system();
+            let tasks = Tasks::new();
+            let is_gone = Arc::default();
             let response = end_stalled(answer(9, &is_gone), Duration::from_secs(1), &clock, &tasks);
             let mut body = response.into_body().into_data_stream();
             assert!(body.next().await.unwrap().is_ok());

@@ -199,7 +199,8 @@ mod tests {
     /// What the server reads from a connection that receives these pieces, and the separate query strings.
     async fn read(bytes: &[u8], piece_bytes: usize) -> (String, Vec<(u64, String)>) {
         let (mut client, connection) = tokio::io::duplex(piece_bytes);
-        let (long, mut text) = (LongQueries::default(), Vec::new());
+        let long = LongQueries::default();
+        let mut text = Vec::new();
         let mut targets = Targets::new(connection, long.clone(), 1 << 20);
         let write = async move {
             client.write_all(bytes).await.unwrap();

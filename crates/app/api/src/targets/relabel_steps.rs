@@ -22,7 +22,8 @@ pub(super) async fn relabel_steps(
     caller: Caller,
     params: Params,
 ) -> Result<Response, ApiError> {
-    let (pool, labels) = (params.first("scrapePool"), params.first("labels"));
+    let pool = params.first("scrapePool");
+    let labels = params.first("labels");
     if pool.is_empty() {
         return Err(ApiError::bad_data("no scrapePool parameter provided"));
     }

@@ -69,10 +69,8 @@ fn an_answer_compares_its_cost_with_the_estimate() {
 fn queries_beyond_cost_limits_are_rejected() {
     let ceilings = QueryCeilings { series: 5, samples: 20, ..QueryCeilings::default() };
     let server = server(ceilings);
-    let (many_series, many_samples) = (
-        "query would load too many series into memory in query execution",
-        "query would read too many samples in query execution",
-    );
+    let many_series = "query would load too many series into memory in query execution";
+    let many_samples = "query would read too many samples in query execution";
     for (query, message) in [
         ("query=x%2Bx", many_series),
         ("query=sum(x)%2Bsum(x)", many_series),

@@ -66,7 +66,8 @@ fn rules_are_filtered() {
 #[test]
 fn pages_have_each_group_once() {
     let server = server();
-    let (mut found, mut query) = (Vec::new(), "group_limit=1".to_owned());
+    let mut found = Vec::new();
+    let mut query = "group_limit=1".to_owned();
     loop {
         let page = data(&server, &query);
         found.extend(shown(&page));

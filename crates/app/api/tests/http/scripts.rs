@@ -53,7 +53,8 @@ impl HttpServer for InMemory {
 
 #[test]
 fn json_responses_agree_with_the_engine() {
-    let (mut passed, mut failures) = (0, Vec::new());
+    let mut passed = 0;
+    let mut failures = Vec::new();
     for path in testkit::shared_files("conformance/promqltest", ".test") {
         let script = Script::parse(&std::fs::read_to_string(&path).unwrap()).unwrap();
         let report = block_on(script.run(&mut Compared::new(settings(), InMemory::new())));

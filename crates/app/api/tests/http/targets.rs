@@ -70,7 +70,8 @@ fn silent_scrapers_are_warnings() {
 #[test]
 fn metadata_limits_are_applied() {
     let server = server();
-    let (counter, gauge) = (r#"{"type":"counter","unit":"","help":"A."}"#, r#"{"type":"gauge","unit":"","help":"B."}"#);
+    let counter = r#"{"type":"counter","unit":"","help":"A."}"#;
+    let gauge = r#"{"type":"gauge","unit":"","help":"B."}"#;
     let b = r#""b":[{"type":"unknown","unit":"","help":""}]"#;
     for (query, expected) in [
         ("", format!(r#"{{"a":[{counter},{gauge}],{b}}}"#)),

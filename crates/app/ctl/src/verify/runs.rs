@@ -19,7 +19,9 @@ pub(super) async fn check(bucket: &Bucket, cluster: Option<&Cluster>, report: &m
     if cluster.is_none() {
         report.faults.extend(missing_catalogs(bucket).await?);
     }
-    let (mut faults, mut files, mut runs) = (Vec::new(), Vec::new(), 0);
+    let mut faults = Vec::new();
+    let mut files = Vec::new();
+    let mut runs = 0;
     for reference in references(bucket, cluster, &mut report.faults).await? {
         let begins = |file: &RunFile| eprintln!("run {} ({} bytes)", file.key, file.size_bytes);
         let checked = check_manifest(bucket, &reference, begins).await.map_err(|error| error_chain(&error))?;
@@ -91,7 +93,8 @@ async fn references(
 }
 
 async fn listed_keys(bucket: &Bucket, references: Vec<ManifestRef>) -> Result<BTreeSet<String>, String> {
-    let (manifests, mut keys) = (Manifests::new(bucket.clone()), BTreeSet::new());
+    let manifests = Manifests::new(bucket.clone());
+    let mut keys = BTreeSet::new();
     for reference in references {
         keys.extend(copies_of(&reference.key));
         match manifests.load(&reference).await {

@@ -154,7 +154,8 @@ fn active_of<'a>(
     owner: &'a ScraperId,
 ) -> impl Iterator<Item = ActiveTarget> + 'a {
     pool.active.iter().filter(|active| active.is_owned && active.target.tenant == *tenant).map(move |active| {
-        let (target, status) = (&active.target, &active.status);
+        let target = &active.target;
+        let status = &active.status;
         ActiveTarget {
             discovered_labels: target.discovered.clone(),
             labels: target.labels.clone(),

@@ -28,7 +28,8 @@ impl Findings {
         let mut findings = Self::default();
         findings.check_rules(loaded, syntax);
         for scrape in &loaded.scrape_configs {
-            let (place, job) = (format!("job {}", scrape.job_name), job_of(scrape, ScrapeFeatures::default()).ok());
+            let place = format!("job {}", scrape.job_name);
+            let job = job_of(scrape, ScrapeFeatures::default()).ok();
             findings.check_client(&place, &scrape.http.client());
             findings.check_discovery(&place, &scrape.discovery, job.as_ref());
         }

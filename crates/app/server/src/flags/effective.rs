@@ -91,7 +91,8 @@ mod tests {
 
     #[test]
     fn a_retention_always_begins_with_a_duration() {
-        let (time, size) = (Some(Duration::from_secs(15 * 86_400)), Some(ByteSize::mib(1536)));
+        let time = Some(Duration::from_secs(15 * 86_400));
+        let size = Some(ByteSize::mib(1536));
         let shown = |time, size| ShownRetention::of(Limits { time, size }).to_string();
         assert_eq!(
             [shown(time, size), shown(None, size), shown(None, None)],

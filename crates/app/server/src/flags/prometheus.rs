@@ -101,7 +101,9 @@ pub(super) fn translate(arguments: Vec<OsString>, command: &Command) -> Translat
         .filter_map(|it| it.to_str()?.strip_prefix("--")?.split('=').next())
         .map(str::to_owned)
         .collect();
-    let (mut out, mut rest, mut is_agent) = (Translated::default(), arguments.into_iter().peekable(), false);
+    let mut out = Translated::default();
+    let mut rest = arguments.into_iter().peekable();
+    let mut is_agent = false;
     let mut enabled = BTreeSet::new();
     while let Some(argument) = rest.next() {
         let Some(flag) = argument.to_str().and_then(|text| text.strip_prefix("--")) else {

@@ -34,7 +34,8 @@ pub fn read_command_line<T: Parser>(
     let matches = command.clone().try_get_matches_from(arguments)?;
     let mut parsed = T::from_arg_matches(&matches)?;
     let flags = server(&mut parsed);
-    (flags.shown, flags.warnings) = (shown(&command, &matches), warnings);
+    flags.shown = shown(&command, &matches);
+    flags.warnings = warnings;
     flags.shown.insert("agent".to_owned(), is_agent.to_string());
     if flags.role.contains(&RoleFlag::One(Role::Receiver)) {
         enable_receivers(flags);

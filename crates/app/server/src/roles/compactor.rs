@@ -15,7 +15,8 @@ use crate::services::Services;
 pub(super) fn start(process: &Process, services: &Services) -> Result<(), String> {
     let folder = &process.flags.storage.path;
     std::fs::create_dir_all(folder).map_err(|error| format!("create {}: {error}", folder.display()))?;
-    let (bucket, scratch_file) = (process.bucket.clone(), folder.join("run.tmp"));
+    let bucket = process.bucket.clone();
+    let scratch_file = folder.join("run.tmp");
     let worker = Worker {
         name: http_address(&process.flags),
         incarnation: process.rng.u64(),

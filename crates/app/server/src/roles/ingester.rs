@@ -194,6 +194,8 @@ fn end_identity(process: &Process, folder: &Path, lost: &str) -> Result<PathBuf,
 }
 
 async fn open_device(process: &Process, folder: &Path, metrics: &LogMetrics) -> Result<RocksDevice, OpenError> {
-    let (folder, durability, metrics) = (folder.join("raft"), process.flags.storage.durability, metrics.clone());
+    let folder = folder.join("raft");
+    let durability = process.flags.storage.durability;
+    let metrics = metrics.clone();
     process.pools.applying.run(move || RocksDevice::open(&folder, durability, metrics)).await
 }

@@ -36,7 +36,8 @@ impl ReceiverRole {
 }
 
 fn pushgateway(process: &Process, services: &Services, interval: Duration) -> Arc<Pushgateway> {
-    let (client, distributor) = (&services.client, services.distributor());
+    let client = &services.client;
+    let distributor = services.distributor();
     let config = Config {
         name: member_name(&process.flags),
         incarnation: process.rng.u64(),

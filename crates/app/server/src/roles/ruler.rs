@@ -69,8 +69,13 @@ struct Discovery {
 
 impl RulerRole {
     pub(super) fn start(process: &Process, services: &Services) -> Arc<Self> {
-        let (flags, clock, registry, tasks) = (&process.flags, &process.clock, &process.registry, &process.tasks);
-        let (client, rules, own) = (&services.client, &flags.rules, &flags.scrape.tenant);
+        let flags = &process.flags;
+        let clock = &process.clock;
+        let registry = &process.registry;
+        let tasks = &process.tasks;
+        let client = &services.client;
+        let rules = &flags.rules;
+        let own = &flags.scrape.tenant;
         let config = ruler::Config {
             name: member_name(flags),
             incarnation: process.rng.u64(),
@@ -87,7 +92,8 @@ impl RulerRole {
             optional_metrics: rules.optional_metrics.clone(),
         };
         let notifiers = Notifiers::new(Notifier::new(clock.clone(), registry, tasks), own.clone());
-        let (state, querier) = (process.shared_state(client), services.querier().clone());
+        let state = process.shared_state(client);
+        let querier = services.querier().clone();
         let silences = Silences::new(process, notifiers.clone(), state.clone());
         let environment = ruler::Environment {
             cluster: Arc::new(client.clone()),
@@ -153,8 +159,10 @@ impl RulerRole {
     /// # Errors
     /// If the settings of an Alertmanager can't be used.
     pub(crate) fn apply(&self, files: RuleFiles, loaded: &Loaded) -> Result<(), String> {
-        let (global, alerting) = (&loaded.config.global, &loaded.config.alerting);
-        let (names, external_labels) = (global.names(), global.external_labels());
+        let global = &loaded.config.global;
+        let alerting = &loaded.config.alerting;
+        let names = global.names();
+        let external_labels = global.external_labels();
         let fail = |error: relabel::Error| format!("alerting: {error}");
         let settings = notifier::Settings {
             external_labels: external_labels.clone(),
@@ -202,7 +210,9 @@ impl RulerRole {
 /// The rules of other tenants than `--scrape.tenant` have threads of their own, so that they wait neither for those of another tenant
 /// nor for queries. A pool without work has no threads.
 fn engines(process: &Process, services: &Services) -> EngineOf {
-    let (own, engine, clock) = (process.flags.scrape.tenant.clone(), services.engine.clone(), process.clock.clone());
+    let own = process.flags.scrape.tenant.clone();
+    let engine = services.engine.clone();
+    let clock = process.clock.clone();
     let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get).div_ceil(2);
     let threads = threads.min(process.flags.rules.max_concurrency.max(1));
     Box::new(move |tenant| match *tenant == own {

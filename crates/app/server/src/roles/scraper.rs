@@ -34,8 +34,12 @@ pub(crate) struct ScraperRole {
 
 impl ScraperRole {
     pub(super) fn start(process: &Process, services: &Services) -> Result<Arc<Self>, String> {
-        let (client, distributor) = (&services.client, services.distributor());
-        let (flags, clock, registry, tasks) = (&process.flags, &process.clock, &process.registry, &process.tasks);
+        let client = &services.client;
+        let distributor = services.distributor();
+        let flags = &process.flags;
+        let clock = &process.clock;
+        let registry = &process.registry;
+        let tasks = &process.tasks;
         let config = scraper::Config {
             ring: flags.scrape.ring.clone(),
             name: member_name(flags),

@@ -48,7 +48,8 @@ impl PastRule<'_> {
         shard: &Arc<PastShard>,
     ) -> Result<Option<(Labels, i64)>, String> {
         let ms = |duration: std::time::Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-        let (interval_ms, phase_ms) = (ms(self.group.interval).max(1), ms(self.group.phase()));
+        let interval_ms = ms(self.group.interval).max(1);
+        let phase_ms = ms(self.group.phase());
         let mut tick_ms = start_ms + (phase_ms - start_ms).rem_euclid(interval_ms);
         let mut target = ComputedSeries::new(RingName::default(), shard.tenant().clone(), shard.next_target());
         let mut newest = None;
@@ -94,7 +95,9 @@ impl PastRule<'_> {
     }
 
     fn failed(&self, tick_ms: i64, error: &str) -> String {
-        let (file, group, rule) = (&self.group.file, &self.group.name, &self.rule.name);
+        let file = &self.group.file;
+        let group = &self.group.name;
+        let rule = &self.rule.name;
         format!("{file}: group {group:?}, rule {rule:?}, at {}: {error}", rfc3339(Timestamp(tick_ms)))
     }
 }

@@ -96,7 +96,8 @@ async fn copy(from: &Bucket, to: &Bucket, copied: &BTreeSet<String>) -> Result<B
 }
 
 async fn copy_object(from: &Bucket, to: &Bucket, object: &Listed) -> Result<(), BucketError> {
-    let (key, size) = (object.key.as_str(), object.size_bytes);
+    let key = object.key.as_str();
+    let size = object.size_bytes;
     // An interrupted upgrade may have copied it.
     if size > PART_BYTES && to.size(key).await.is_ok_and(|found| found == size) {
         return Ok(());

@@ -49,8 +49,10 @@ impl Claims {
 
     /// Whether the StatefulSet must be replaced. Fails if volumes would have to shrink.
     fn need_change(&self, present: &Value, wanted: &Value, may_shrink: bool) -> Result<bool, String> {
-        let (from, to) = (size_of(present), size_of(wanted));
-        let (before, after) = (from.map(bytes_of).transpose()?, to.map(bytes_of).transpose()?);
+        let from = size_of(present);
+        let to = size_of(wanted);
+        let before = from.map(bytes_of).transpose()?;
+        let after = to.map(bytes_of).transpose()?;
         if let (Some(from), Some(to)) = (from, to)
             && after < before
             && !may_shrink
@@ -181,7 +183,9 @@ mod tests {
         let claim = json!({"spec": spec("20Gi", None)});
         let bound = Claims { pending: Vec::new(), bound: vec![claim.clone()] };
         let pending = Claims { pending: vec![claim], bound: Vec::new() };
-        let (present, smaller, gp3) = (spec("20Gi", None), spec("10Gi", None), spec("20Gi", Some("gp3")));
+        let present = spec("20Gi", None);
+        let smaller = spec("10Gi", None);
+        let gp3 = spec("20Gi", Some("gp3"));
 
         assert_eq!(bound.need_change(&present, &spec("20480Mi", None), false), Ok(false));
         assert_eq!(pending.need_change(&present, &present, false), Ok(false));

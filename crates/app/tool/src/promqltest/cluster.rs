@@ -195,7 +195,8 @@ impl Cluster {
             let flags = flags(&folder, options, window_ms, role, &address, peer.as_deref())?;
             Ok::<_, String>((Running::start(flags, clock.clone(), http).await?, address))
         };
-        let ((running, address), mut other_queriers) = (start("all").await?, Vec::new());
+        let (running, address) = start("all").await?;
+        let mut other_queriers = Vec::new();
         for _ in 1..options.queriers {
             other_queriers.push(start("querier").await?.0);
         }

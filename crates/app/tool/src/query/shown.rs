@@ -91,8 +91,8 @@ fn histogram(histogram: &Json) -> String {
     let mut parts = vec![format!("count:{}", text(&histogram["count"])), format!("sum:{}", text(&histogram["sum"]))];
     for bucket in histogram["buckets"].as_array().into_iter().flatten() {
         let rule = bucket[0].as_u64().unwrap_or_default();
-        let (open, close) =
-            (if matches!(rule, 1 | 3) { '[' } else { '(' }, if matches!(rule, 0 | 3) { ']' } else { ')' });
+        let open = if matches!(rule, 1 | 3) { '[' } else { '(' };
+        let close = if matches!(rule, 0 | 3) { ']' } else { ')' };
         parts.push(format!("{open}{},{}{close}:{}", text(&bucket[1]), text(&bucket[2]), text(&bucket[3])));
     }
     format!("{{{}}}", parts.join(", "))

@@ -26,7 +26,9 @@ pub(super) fn read_test(path: &Path) -> Result<TestFile, String> {
 /// If a folder can't be listed.
 pub(super) fn rule_files(path: &Path, test: &TestFile) -> io::Result<(Vec<PathBuf>, Vec<PathBuf>)> {
     let folder = path.parent().unwrap_or(Path::new(""));
-    let (mut files, mut seen, mut without_match) = (Vec::new(), BTreeSet::new(), Vec::new());
+    let mut files = Vec::new();
+    let mut seen = BTreeSet::new();
+    let mut without_match = Vec::new();
     for pattern in &test.rule_files {
         let path = clean(&folder.join(pattern));
         let matching = if pattern.is_empty() { Vec::new() } else { matching(&path)? };
@@ -43,7 +45,8 @@ pub(super) fn rule_files(path: &Path, test: &TestFile) -> io::Result<(Vec<PathBu
 /// # Errors
 /// All mistakes in them.
 pub(super) fn groups(files: &[PathBuf], options: &FileOptions, defaults: &Defaults) -> Result<Vec<Group>, Vec<String>> {
-    let (mut groups, mut mistakes) = (Vec::new(), Vec::new());
+    let mut groups = Vec::new();
+    let mut mistakes = Vec::new();
     for path in files {
         let name = path.to_string_lossy();
         let with_name = |mistake: Mistake| format!("{name}: {mistake}");

@@ -134,7 +134,8 @@ impl Histogram {
             other
         };
         let hidden = |spans| hidden_buckets(spans, self.schema, self.zero_threshold);
-        let (positive, negative) = (hidden(&other.positive_spans), hidden(&other.negative_spans));
+        let positive = hidden(&other.positive_spans);
+        let negative = hidden(&other.negative_spans);
         let buckets = (&mut self.positive_spans, &mut self.positive_buckets);
         add_buckets(buckets, &other.positive_spans, &other.positive_buckets, positive, sign);
         let buckets = (&mut self.negative_spans, &mut self.negative_buckets);
@@ -162,7 +163,8 @@ impl Histogram {
             for (position, count) in positions.iter().zip(&*buckets) {
                 counts[*position] += count;
             }
-            (*spans, *buckets) = (reduced, counts);
+            *spans = reduced;
+            *buckets = counts;
         }
         self.schema = schema;
     }
@@ -195,7 +197,8 @@ fn add_buckets(
     for (position, other) in union.of_second.iter().zip(other_buckets.iter().skip(hidden)) {
         counts[*position] += sign * other;
     }
-    (*spans, *buckets) = (union.spans, counts);
+    *spans = union.spans;
+    *buckets = counts;
 }
 
 #[cfg(test)]

@@ -52,7 +52,8 @@ fn compact_side(spans: &mut Vec<Span>, buckets: &mut Vec<f64>, max_empty: u32) {
         counts.push(*count);
         next = Some(index.wrapping_add(1));
     }
-    (*spans, *buckets) = (compacted.build(), counts);
+    *spans = compacted.build();
+    *buckets = counts;
 }
 
 /// Whether spans have so many buckets, of ascending indexes.

@@ -59,7 +59,8 @@ impl Mapping {
     /// Spans, counts and their rounding errors, without empty buckets.
     pub(super) fn populated(&self) -> (Vec<Span>, Vec<f64>, Vec<f64>) {
         let mut spans = SpanBuilder::default();
-        let (mut counts, mut lost) = (Vec::new(), Vec::new());
+        let mut counts = Vec::new();
+        let mut lost = Vec::new();
         for (index, count) in self.counts.iter().enumerate() {
             if count.sum != 0.0 || count.compensation != 0.0 {
                 spans.push(index as i32);

@@ -16,7 +16,8 @@ impl Histogram {
         }
         let mut rank = 0.0;
         let mut count = 0.0;
-        let (mut lower_rank, mut upper_rank) = (None, None);
+        let mut lower_rank = None;
+        let mut upper_rank = None;
         let mut buckets = self.buckets();
         for mut bucket in buckets.by_ref() {
             count += bucket.count;

@@ -107,7 +107,8 @@ pub(super) struct Union {
 /// them, unless it is a single bucket with nothing before it.
 pub(super) fn unite(first: &[Span], second: impl Iterator<Item = i32>) -> Union {
     let mut spans = SpanBuilder::default();
-    let (mut of_first, mut of_second) = (Vec::new(), Vec::new());
+    let mut of_first = Vec::new();
+    let mut of_second = Vec::new();
     let mut second = second.peekable();
     let mut len = 0;
     // The index of a bucket that only `second` has and that began a span, if it was the last one.
@@ -202,7 +203,8 @@ mod tests {
 
     #[track_caller]
     fn check_union(first: &[(i32, u32)], second: &[(i32, u32)], expected: &[(i32, u32)]) {
-        let (first, second) = (spans(first), spans(second));
+        let first = spans(first);
+        let second = spans(second);
         let union = unite(&first, Indexes::new(&second));
         assert_eq!(union.spans, spans(expected));
     }
@@ -243,7 +245,8 @@ mod tests {
             prop_assert_eq!(&all, &backwards);
             prop_assert!(all.is_sorted_by(|a, b| a < b));
             let mut indexes = Indexes::new(&spans);
-            let (mut front, mut back) = (Vec::new(), Vec::new());
+            let mut front = Vec::new();
+            let mut back = Vec::new();
             for from_front in turns {
                 if from_front { front.extend(indexes.next()) } else { back.extend(indexes.next_back()) }
             }

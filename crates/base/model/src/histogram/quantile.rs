@@ -104,7 +104,8 @@ impl Bucket {
         if is_linear || (self.lower <= 0.0 && self.upper >= 0.0) {
             return self.lower + (self.upper - self.lower) * fraction;
         }
-        let (lower, upper) = (self.lower.abs().log2(), self.upper.abs().log2());
+        let lower = self.lower.abs().log2();
+        let upper = self.upper.abs().log2();
         if self.lower > 0.0 {
             (lower + (upper - lower) * fraction).exp2()
         } else {
@@ -117,7 +118,8 @@ impl Bucket {
         if is_linear {
             return (value - self.lower) / (self.upper - self.lower);
         }
-        let (lower, upper) = (self.lower.abs().log2(), self.upper.abs().log2());
+        let lower = self.lower.abs().log2();
+        let upper = self.upper.abs().log2();
         let value_log = value.abs().log2();
         if value > 0.0 { (value_log - lower) / (upper - lower) } else { 1.0 - (value_log - upper) / (lower - upper) }
     }

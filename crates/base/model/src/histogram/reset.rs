@@ -68,7 +68,8 @@ impl Histogram {
             mapping.add(histogram, &[], 1.0);
             mapping
         };
-        let (current, previous) = (counts(self), counts(previous));
+        let current = counts(self);
+        let previous = counts(previous);
         current.counts().iter().zip(previous.counts()).any(|(current, previous)| current.sum < previous.sum)
     }
 

@@ -52,10 +52,12 @@ impl HistogramSum {
     pub fn add_to_mean(&mut self, other: &Histogram) -> Result<Merged, IncompatibleSchemas> {
         self.count += 1.0;
         if !self.is_mean {
-            let (mut value, mut lost) = (self.value.clone(), self.lost.clone());
+            let mut value = self.value.clone();
+            let mut lost = self.lost.clone();
             let merged = add_keeping_lost(&mut value, &mut lost, other)?;
             if !value.has_overflow() {
-                (self.value, self.lost) = (value, lost);
+                self.value = value;
+                self.lost = lost;
                 return Ok(merged);
             }
             self.is_mean = true;
@@ -94,7 +96,8 @@ impl HistogramSum {
 impl Lost {
     fn none_of(histogram: &Histogram) -> Self {
         let nothing = |buckets: &Vec<f64>| vec![0.0; buckets.len()];
-        let (positive, negative) = (nothing(&histogram.positive_buckets), nothing(&histogram.negative_buckets));
+        let positive = nothing(&histogram.positive_buckets);
+        let negative = nothing(&histogram.negative_buckets);
         Self { zero_count: 0.0, count: 0.0, sum: 0.0, positive, negative }
     }
 
@@ -216,7 +219,8 @@ fn reduce_keeping_lost(
     to: i8,
 ) -> (Vec<Span>, Vec<f64>, Vec<f64>) {
     let (spans, positions) = reduce(spans, from, to);
-    let (mut counts, mut all_lost): (Vec<f64>, Vec<f64>) = (Vec::new(), Vec::new());
+    let mut counts: Vec<f64> = Vec::new();
+    let mut all_lost: Vec<f64> = Vec::new();
     for (position, (count, lost)) in positions.iter().zip(buckets.iter().zip(lost)) {
         if let (Some(sum), Some(sum_lost)) = (counts.get_mut(*position), all_lost.get_mut(*position)) {
             (*sum, *sum_lost) = add_compensated(*count, *sum, *sum_lost);
@@ -239,12 +243,17 @@ fn add_buckets(
 ) {
     if hidden > 0 || *spans != other_spans {
         let union = unite(spans, Indexes::new(other_spans).skip(hidden));
-        let (mut counts, mut all_lost) = (vec![0.0; union.len], vec![0.0; union.len]);
+        let mut counts = vec![0.0; union.len];
+        let mut all_lost = vec![0.0; union.len];
         for (position, (count, lost)) in union.of_first.iter().zip(buckets.iter().zip(&*lost)) {
-            (counts[*position], all_lost[*position]) = (*count, *lost);
+            counts[*position] = *count;
+            all_lost[*position] = *lost;
         }
-        (*spans, *buckets, *lost) = (union.spans, counts, all_lost);
-        let (others, others_lost) = (other_buckets.get(hidden..), other_lost.get(hidden..));
+        *spans = union.spans;
+        *buckets = counts;
+        *lost = all_lost;
+        let others = other_buckets.get(hidden..);
+        let others_lost = other_lost.get(hidden..);
         add_at(buckets, lost, union.of_second, others.unwrap_or_default(), others_lost.unwrap_or_default());
     } else {
         add_at(buckets, lost, 0..other_buckets.len(), other_buckets, other_lost);

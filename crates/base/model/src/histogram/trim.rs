@@ -31,7 +31,9 @@ impl Histogram {
     }
 
     fn trim(&mut self, value: f64, keep: Keep) {
-        let (mut count, mut sum, mut is_trimmed) = (0.0, 0.0, false);
+        let mut count = 0.0;
+        let mut sum = 0.0;
+        let mut is_trimmed = false;
         let has_custom_buckets = self.has_custom_buckets();
         let mut has_any = [false; 2];
         for (side, has_any) in [Side::Positive, Side::Negative].into_iter().zip(&mut has_any) {
@@ -69,7 +71,8 @@ impl Histogram {
             count += kept.count;
         }
         if is_trimmed {
-            (self.count, self.sum) = (count, sum);
+            self.count = count;
+            self.sum = sum;
             self.compact(0);
         }
     }
@@ -136,7 +139,8 @@ impl Bucket {
     }
 
     fn kept_of_zero(&self, value: f64, keep: Keep) -> Kept {
-        let (lower, upper) = (self.lower, self.upper);
+        let lower = self.lower;
+        let upper = self.upper;
         let all = Kept { count: self.count, midpoint: (lower + upper) / 2.0 };
         let nothing = Kept { count: 0.0, midpoint: 0.0 };
         let part = |from: f64, to: f64| {

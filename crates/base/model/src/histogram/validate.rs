@@ -168,7 +168,8 @@ impl Histogram {
     pub fn validate_integers(&self) -> Result<(), HistogramError> {
         self.validate()?;
         let all = self.positive_buckets.iter().chain(&self.negative_buckets).sum::<f64>();
-        let (buckets, count) = (all + self.zero_count, self.count);
+        let buckets = all + self.zero_count;
+        let count = self.count;
         if self.sum.is_nan() {
             if buckets > count {
                 return Err(HistogramError::CountTooSmall { buckets, count });
@@ -202,7 +203,8 @@ impl Histogram {
         validate_spans("custom buckets: ", &self.positive_spans, 0, self.positive_buckets.len())?;
         let length =
             self.positive_spans.iter().map(|span| u64::from(span.length) + u64::from(span.offset.unsigned_abs()));
-        let (length, bounds) = (length.sum(), self.custom_values.len());
+        let length = length.sum();
+        let bounds = self.custom_values.len();
         if (bounds as u64) + 1 < length {
             return Err(HistogramError::TooFewBounds { bounds, length });
         }

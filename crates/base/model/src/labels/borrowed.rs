@@ -21,7 +21,8 @@ impl<'a> LabelsRef<'a> {
     /// The set whose canonical bytes these are; `None` if they are invalid.
     pub fn from_canonical_bytes(bytes: &'a [u8]) -> Option<Self> {
         let text = simdutf8::basic::from_utf8(bytes).ok()?;
-        let (mut rest, mut last) = (text, None);
+        let mut rest = text;
+        let mut last = None;
         while !rest.is_empty() {
             let (name, value) = take_pair(&mut rest)?;
             if value.is_empty() || last.is_some_and(|last| !is_before(last, name)) {

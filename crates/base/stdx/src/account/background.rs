@@ -52,7 +52,8 @@ impl Progress {
         self.pending -= 1;
         self.used += used;
         if self.waited >= STARVED_AFTER {
-            let (waited, used) = (std::mem::take(&mut self.waited), std::mem::take(&mut self.used));
+            let waited = std::mem::take(&mut self.waited);
+            let used = std::mem::take(&mut self.used);
             if waited > used * STARVED_RATIO {
                 tracing::debug!(?waited, ?used, "the processors are busy; heavy tenants get normal priority");
                 self.starved_at = Some(now);
@@ -121,7 +122,9 @@ mod tests {
 
     #[test]
     fn work_starves_only_if_all_of_it_gets_little_time_for_seconds() {
-        let (mut progress, mut time, ms) = (Progress::new(), now(), Duration::from_millis);
+        let mut progress = Progress::new();
+        let mut time = now();
+        let ms = Duration::from_millis;
         let mut run = |pause, took, used| {
             time += ms(pause);
             let is_low = progress.begin(time);

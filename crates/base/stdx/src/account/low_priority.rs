@@ -42,9 +42,11 @@ impl LowThread {
 
     /// Runs `work` in the context of the caller's runtime, and returns its CPU time or its panic.
     pub(super) async fn run(self, work: Work) -> std::thread::Result<Duration> {
-        let ((sender, outcome), caller) = (oneshot::channel(), Handle::current());
+        let (sender, outcome) = oneshot::channel();
+        let caller = Handle::current();
         let measured = move || {
-            let (_entered, before) = (caller.enter(), thread::cpu_time());
+            let _entered = caller.enter();
+            let before = thread::cpu_time();
             let outcome = catch_unwind(AssertUnwindSafe(work)).map(|()| thread::cpu_time().saturating_sub(before));
             // The caller's runtime may have shut down.
             drop(sender.send(outcome));

@@ -122,7 +122,8 @@ impl Client {
         sender: &watch::Sender<Arc<ClusterState>>,
     ) -> Result<Ended, RpcError> {
         let mut client = MetaClient::new(connection).max_decoding_message_size(MESSAGE_BYTES);
-        let (version, catalog) = (self.state().version, self.config.catalog);
+        let version = self.state().version;
+        let catalog = self.config.catalog;
         let ring = self.config.gateway.as_ref().map_or_else(String::new, |gateway| gateway.ring.as_str().to_owned());
         let request = meta::WatchRequest {
             version,
@@ -136,7 +137,8 @@ impl Client {
             feature_level: FEATURE_LEVEL,
         };
         let mut replies = deadline(&self.config.clock, TRY_LIMIT, client.watch(request)).await?;
-        let (mut received, mut earlier) = (false, Received::default());
+        let mut received = false;
+        let mut earlier = Received::default();
         loop {
             let reply = self.config.clock.timeout(WATCH_SILENCE, replies.message()).await;
             match reply {
@@ -188,7 +190,8 @@ impl Client {
         if !Arc::ptr_eq(&state.nodes, &old.nodes) {
             self.learn_addresses(&state);
         }
-        let (state, changes) = (Arc::new(state), std::mem::take(&mut earlier.partial_changes));
+        let state = Arc::new(state);
+        let changes = std::mem::take(&mut earlier.partial_changes);
         // The lock is held until the state is published, so that a new relay begins either before this version or after it.
         let mut relayed = self.relayed.write();
         if let Some(relayed) = &mut *relayed {

@@ -25,7 +25,8 @@ impl Client {
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        let (hint, map) = (self.leader_hint(shard), self.state().shard_map.clone());
+        let hint = self.leader_hint(shard);
+        let map = self.state().shard_map.clone();
         let replicas: Vec<NodeId> = map.iter().flat_map(|map| map.replicas(shard)).copied().collect();
         let mut failed = RpcError::new(ErrorKind::Unavailable, format!("no replica of shard {shard} is known"));
         let nodes: Vec<NodeId> =

@@ -81,7 +81,8 @@ pub fn replacement_to_proto(replacement: &Replacement) -> meta::ReplaceRequest {
 pub fn replacement_from_proto(message: meta::ReplaceRequest) -> Result<Replacement, WireError> {
     let change = |change: meta::ManifestChange| {
         let period = change.period.unwrap_or_default();
-        let (tenant, new) = (tenant_from_proto(&period.tenant)?, change.new.map(manifest_from_proto).transpose()?);
+        let tenant = tenant_from_proto(&period.tenant)?;
+        let new = change.new.map(manifest_from_proto).transpose()?;
         if new.as_ref().is_some_and(|new| new.tenant != tenant || new.period() != period.number) {
             return Err(malformed("a manifest is of another tenant or period"));
         }

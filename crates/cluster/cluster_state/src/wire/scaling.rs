@@ -42,7 +42,8 @@ pub(super) fn stage_from_proto(stage: meta::ShardStage) -> Stage {
 /// `None` for the default, so that the map of an earlier feature level keeps its encoding.
 pub(super) fn to_proto(scaling: Scaling) -> Option<meta::Scaling> {
     let Scaling { wanted, configured, is_new, is_balancing, last_removed, removed_until_ms } = scaling;
-    let (wanted, configured) = (Some(shard_count_to_proto(wanted)), configured.map(shard_count_to_proto));
+    let wanted = Some(shard_count_to_proto(wanted));
+    let configured = configured.map(shard_count_to_proto);
     let message = meta::Scaling { wanted, configured, is_new, is_balancing, last_removed, removed_until_ms };
     (scaling != Scaling::default()).then_some(message)
 }

@@ -26,7 +26,8 @@ pub fn scrapers_from_proto(message: meta::Scrapers) -> Result<Scrapers, WireErro
 
 /// The changes that lead from `old` to `new`. If one was made from the other, the time depends only on their number.
 pub fn scraper_changes(old: &Scrapers, new: &Scrapers) -> meta::ScraperChanges {
-    let (mut changes, none) = (meta::ScraperChanges { epoch: new.epoch(), ..Default::default() }, OrdMap::new());
+    let mut changes = meta::ScraperChanges { epoch: new.epoch(), ..Default::default() };
+    let none = OrdMap::new();
     for changed in old.by_name().diff(new.by_name()) {
         let (name, before, ring) = match changed {
             DiffItem::Add(name, ring) => (name, &none, ring),
@@ -97,7 +98,9 @@ mod tests {
 
     #[test]
     fn changes_lead_to_the_new_scrapers() {
-        let (rng, mut sent, mut received) = (Rng::from_seed(1), Scrapers::default(), Scrapers::default());
+        let rng = Rng::from_seed(1);
+        let mut sent = Scrapers::default();
+        let mut received = Scrapers::default();
         for _ in 0..500 {
             let old = sent.clone();
             for _ in 0..rng.below(20) {

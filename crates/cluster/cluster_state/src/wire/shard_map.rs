@@ -98,7 +98,8 @@ fn differences<'a, K: Ord, V: PartialEq>(
     old: &'a OrdMap<K, V>,
     new: &'a OrdMap<K, V>,
 ) -> (Vec<(&'a K, &'a V)>, Vec<&'a K>) {
-    let (mut changed, mut removed) = (Vec::new(), Vec::new());
+    let mut changed = Vec::new();
+    let mut removed = Vec::new();
     for difference in old.diff(new) {
         match difference {
             DiffItem::Add(key, value) | DiffItem::Update { new: (key, value), .. } => changed.push((key, value)),
@@ -215,11 +216,13 @@ mod tests {
 
     #[test]
     fn random_changes_arrive_whole() {
-        let (rng, mut old) = (stdx::Rng::from_seed(3), large_map());
+        let rng = stdx::Rng::from_seed(3);
+        let mut old = large_map();
         for _ in 0..100 {
             let mut new = old.clone();
             for _ in 0..rng.below(40) {
-                let (tenant, shard) = (format!("team-{}", rng.below(800)), ShardId(1 + rng.below(64) as u32));
+                let tenant = format!("team-{}", rng.below(800));
+                let shard = ShardId(1 + rng.below(64) as u32);
                 resize(&mut new, &tenant, [1, SLOT_COUNT.into()][rng.below(2) as usize]);
                 new.forget_tenant(&tenant);
                 new.begin_move(Slot(rng.below(SLOT_COUNT.into()) as u16), shard);

@@ -64,7 +64,8 @@ impl Bootstrap {
                     Err(RpcError { kind: ErrorKind::Rejected, message: why }) => {
                         match self.is_known(identity, founding).await {
                             Some(true) => {
-                                let (peer, cluster_id) = (member.address.clone(), identity.cluster_id);
+                                let peer = member.address.clone();
+                                let cluster_id = identity.cluster_id;
                                 return Err(BootstrapError::Elsewhere { peer, cluster_id, why });
                             }
                             Some(false) => {

@@ -39,7 +39,8 @@ impl Heartbeat {
 impl Leader {
     /// Records the heartbeat of an ingester. Refuses a second process with the same node id.
     pub(crate) fn heartbeat(&self, request: meta::HeartbeatRequest) -> Result<(), RpcError> {
-        let (node, new) = (NodeId(request.node_id), Heartbeat { at: self.clock.now(), request: Arc::new(request) });
+        let node = NodeId(request.node_id);
+        let new = Heartbeat { at: self.clock.now(), request: Arc::new(request) };
         let mut observed = self.observed.lock();
         let old = observed.heartbeats.get(&node);
         if old.is_some_and(|old| old.request.incarnation != new.request.incarnation && new.at < old.at + LEASE) {
@@ -76,7 +77,8 @@ impl Leader {
     pub(crate) fn wall_ms(&self) -> i64 {
         let now = self.clock.now();
         let after = |at: Instant, wall_ms: i64| wall_ms + now.duration_since(at).as_millis() as i64;
-        let (observed, mut known) = (self.observed.lock(), self.time.lock());
+        let observed = self.observed.lock();
+        let mut known = self.time.lock();
         if let Some((at, wall_ms)) = known.filter(|(at, _)| is_reusable(*at, now, observed.ingesters)) {
             return after(at, wall_ms);
         }
@@ -114,7 +116,8 @@ impl Leader {
 
     /// The time since the last heartbeat of each ingester, or since this leader first saw it.
     pub(crate) fn silences(&self, state: &ClusterState) -> BTreeMap<NodeId, Duration> {
-        let (now, mut observed) = (self.clock.now(), self.observed.lock());
+        let now = self.clock.now();
+        let mut observed = self.observed.lock();
         let silence = |node: &NodeId| {
             let known = *observed.known_since.entry(*node).or_insert(now);
             let last = observed.heartbeats.get(node).map_or(known, |heartbeat| heartbeat.at.max(known));

@@ -19,7 +19,8 @@ type Older = (String, u32);
 impl Leader {
     /// Raises the level to the highest one that all processes have supported for long enough.
     pub(super) async fn raise_level(&self, state: &ClusterState) {
-        let (now, known) = (self.clock.now(), self.supported_by_all(state).0);
+        let now = self.clock.now();
+        let known = self.supported_by_all(state).0;
         {
             let mut observed = self.observed.lock();
             if observed.supported_by_all.is_none_or(|(level, _)| level != known) {
@@ -73,7 +74,9 @@ impl Leader {
     /// process that supports no higher one. A node without a recent heartbeat may come back with any binary, so it counts as the
     /// lowest level.
     fn supported_by_all(&self, state: &ClusterState) -> (u32, Option<Older>) {
-        let (heartbeats, leases, now) = (self.heartbeats(), self.leases(), self.clock.now());
+        let heartbeats = self.heartbeats();
+        let leases = self.leases();
+        let now = self.clock.now();
         let members = state.nodes.iter().filter(|(_, node)| node.state != NodeState::Gone);
         let nodes = members.map(|(id, _)| {
             let heartbeat = heartbeats.get(id).filter(|heartbeat| now.duration_since(heartbeat.at) < LEASE);

@@ -23,8 +23,10 @@ impl Leader {
                 if now_ms == 0 {
                     return Err(RpcError::new(ErrorKind::Unavailable, "the cluster's time is not known yet"));
                 }
-                (deletion.requested_ms, deletion.due_ms) = (now_ms, now_ms + Deletion::DELAY_MS);
-                (deletion.end_ms, deletion.has_begun) = (deletion.end_ms.min(now_ms + 1), false);
+                deletion.requested_ms = now_ms;
+                deletion.due_ms = now_ms + Deletion::DELAY_MS;
+                deletion.end_ms = deletion.end_ms.min(now_ms + 1);
+                deletion.has_begun = false;
             }
             Some(Change::Begin(_)) => {}
             Some(Change::Complete(_)) => return rejected("only the leader of meta completes a deletion"),
@@ -51,7 +53,8 @@ impl Leader {
 
     /// The time in ms before which no shard has a sample of a tenant; `None` if the leader of a shard has not reported lately.
     pub fn oldest_in_shards_ms(&self, state: &ClusterState, tenant: &TenantId) -> Option<i64> {
-        let (now, observed) = (self.clock.now(), self.observed.lock());
+        let now = self.clock.now();
+        let observed = self.observed.lock();
         let recent = observed.heartbeats.values().filter(|heartbeat| now.duration_since(heartbeat.at) < LEASE);
         oldest_in_shards_ms(state, recent.flat_map(|heartbeat| &heartbeat.request.replicas), tenant)
     }

@@ -141,7 +141,9 @@ impl Leader {
     fn due_count(&self, state: &ClusterState, map: &ShardMap) -> Option<u32> {
         let series = self.series();
         let series: u64 = map.shards_in(Stage::Serving).filter_map(|shard| series.get(&shard)).sum();
-        let (nodes, count, now_ms) = (state.nodes_up().count(), map.shard_count(), self.wall_ms());
+        let nodes = state.nodes_up().count();
+        let count = map.shard_count();
+        let now_ms = self.wall_ms();
         let needed = match ShardCount::needed(nodes, series) {
             // Up to half of the series may be the copies of an earlier change, which must not cause the next one.
             needed if needed > count && map.moved.values().any(|(_, at_ms)| now_ms - at_ms < COPIES_STAY_MS) => {
@@ -154,7 +156,8 @@ impl Leader {
             _ if needed * SHRINK_RATIO <= count => Some(SHRINK_AFTER),
             _ => None,
         };
-        let (now, mut observed) = (self.clock.now(), self.observed.lock());
+        let now = self.clock.now();
+        let mut observed = self.observed.lock();
         let before = observed.other_count_since.take().filter(|(before, _)| Some(*before) == delay);
         let (delay, since) = *observed.other_count_since.insert(before.unwrap_or((delay?, now)));
         (now.duration_since(since) >= delay).then_some(needed)

@@ -57,7 +57,8 @@ impl Leader {
 
     /// Whether a member of some ring has a backlog, or may have one because it has not reported lately.
     pub(crate) fn backlog_is_pending(&self, state: &ClusterState) -> bool {
-        let (now, observed) = (self.clock.now(), self.observed.lock());
+        let now = self.clock.now();
+        let observed = self.observed.lock();
         let has_none = |lease: &Lease| !lease.request.has_backlog && now.duration_since(lease.at) <= LEASE;
         state.scrapers.iter().any(|(id, _)| !observed.leases.get(&id).is_some_and(has_none))
     }
@@ -69,7 +70,8 @@ impl Leader {
     /// reassigned again before its first new owner scraped it, and the next owner may not have begun.
     pub(crate) fn settle(&self, state: &ClusterState, name: &RingName) -> Option<u64> {
         let ring = state.scrapers.ring(name)?;
-        let (now, mut observed) = (self.clock.now(), self.observed.lock());
+        let now = self.clock.now();
+        let mut observed = self.observed.lock();
         let LeaderObservations { leases, rings, .. } = &mut *observed;
         let known = rings.entry(name.clone()).or_default();
         // Every renewal of a lease asks, so the members are visited only during a change.
@@ -123,8 +125,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn observations_level_off_while_scrapers_and_rings_come_and_go() {
-        let (clock, mut observed, mut state) =
-            (Clock::system(), LeaderObservations::default(), ClusterState::default());
+        let clock = Clock::system();
+        let mut observed = LeaderObservations::default();
+        let mut state = ClusterState::default();
         for number in 0..100 {
             let id = ScraperId { ring: RingName::new(&format!("ring-{number}")).unwrap(), name: "a".to_owned() };
             let request = meta::LeaseRequest::default();

@@ -57,7 +57,8 @@ impl Leader {
 
     /// A tenant in the map that no shard has had for as long as it takes to shrink.
     fn idle_tenant(&self, map: &ShardMap, series: &BTreeMap<TenantId, u64>) -> Option<TenantId> {
-        let (now, mut observed) = (self.clock.now(), self.observed.lock());
+        let now = self.clock.now();
+        let mut observed = self.observed.lock();
         let before = std::mem::take(&mut observed.idle_since);
         let idle = map.tenants.keys().filter(|tenant| !series.contains_key(*tenant));
         observed.idle_since = idle.map(|tenant| (tenant.clone(), before.get(tenant).copied().unwrap_or(now))).collect();
@@ -68,10 +69,12 @@ impl Leader {
     /// The next tenant to resize, and its new number of slots. Tenants that grow come first.
     fn due_resize(&self, map: &ShardMap, series: BTreeMap<TenantId, u64>) -> Option<(TenantId, u16)> {
         let TenantSizing { series_per_slot, shrink_after } = self.delays.tenants;
-        let (now, shards) = (self.clock.now(), map.shard_count() as usize);
+        let now = self.clock.now();
+        let shards = map.shard_count() as usize;
         let mut observed = self.observed.lock();
         let before = std::mem::take(&mut observed.small_since);
-        let (mut growing, mut shrinking) = (None, None);
+        let mut growing = None;
+        let mut shrinking = None;
         for (tenant, series) in series {
             let current = map.slots_of(tenant.as_str()).count();
             let wanted = placement::slot_count(series, current, series_per_slot, shards);
@@ -91,7 +94,8 @@ impl Leader {
     /// The number of series that each tenant has in the shards of its slots. `None` if a shard has no leader: the numbers would be
     /// too low, and the tenant's writers would have to wait for that shard.
     fn tenant_series(&self, map: &ShardMap) -> Option<BTreeMap<TenantId, u64>> {
-        let (now, leaders) = (self.clock.now(), self.shard_leaders());
+        let now = self.clock.now();
+        let leaders = self.shard_leaders();
         let observed = self.observed.lock();
         let mut reported: BTreeMap<&str, Vec<(ShardId, u64)>> = BTreeMap::new();
         for shard in map.data_shards() {
@@ -102,7 +106,8 @@ impl Leader {
             }
         }
         let sum = |(name, mut counts): (&str, Vec<(ShardId, u64)>)| {
-            let (tenant, slots) = (TenantId::new(name)?, map.slots_of(name));
+            let tenant = TenantId::new(name)?;
+            let slots = map.slots_of(name);
             if slots.count() < SLOT_COUNT {
                 let shards = map.shards_of(&tenant, slots);
                 counts.retain(|(shard, _)| shards.contains(shard));

@@ -67,7 +67,8 @@ impl MetaMachine {
             return Err(how_to_raise(&self.state, RUNS));
         }
         let replacement = wire::replacement_from_proto(request).map_err(|error| error.to_string())?;
-        let (mut changes, mut history) = (Vec::new(), (*self.state.runs.history).clone());
+        let mut changes = Vec::new();
+        let mut history = (*self.state.runs.history).clone();
         let mut merged_until = Vec::new();
         for id in replacement.merged_blocks {
             let block = self.state.blocks.get(&id).ok_or_else(|| format!("block {id} is not in the catalog"))?;

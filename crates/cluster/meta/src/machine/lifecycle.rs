@@ -37,7 +37,8 @@ fn apply(lifecycle: &mut Lifecycle, change: LifecycleChange, version: u64) -> Re
     match change {
         LifecycleChange::Delete(deletion) if deletion.range.is_empty() || place(deletion.id).is_some() => {}
         LifecycleChange::Delete(deletion) => {
-            let (tenant, most) = (&deletion.tenant, Deletion::MOST_OF_TENANT);
+            let tenant = &deletion.tenant;
+            let most = Deletion::MOST_OF_TENANT;
             if lifecycle.deletions_of(tenant).count() >= most {
                 return Err(format!(
                     "tenant {tenant} has {most} deletions that are not completed, which is the limit: wait for them, \

@@ -123,7 +123,8 @@ fn only_the_same_incarnation_of_a_scraper_can_leave() {
 #[test]
 fn a_ring_is_removed_once_it_has_no_scrapers() {
     let mut machine = formed(1);
-    let (ring, name) = ("east".to_owned(), "s".to_owned());
+    let ring = "east".to_owned();
+    let name = "s".to_owned();
     let join = meta::LeaseRequest { name: name.clone(), incarnation: 1, ring: ring.clone(), ..Default::default() };
     ask(&mut machine, Command::ScraperJoin(join.clone()));
     let invalid = meta::LeaseRequest { ring: "a/b".to_owned(), ..join };
@@ -164,7 +165,8 @@ fn a_slot_move_begins_once_and_ends_when_reported() {
     for (slot, to, why) in [(4096, 1, "no slot 4096"), (5, 0, "no shard 0"), (5, 9, "no shard 9")] {
         assert!(ask(&mut machine, send(slot, to)).refused.contains(why));
     }
-    let (slot, from) = (Slot(4), map(&machine).shard_of(Slot(4)));
+    let slot = Slot(4);
+    let from = map(&machine).shard_of(Slot(4));
     assert_eq!(ask(&mut machine, send(4, from.0)).version, 1, "the slot is there already");
     assert_eq!(ask(&mut machine, send(4, 3)).version, 2);
     assert_eq!(ask(&mut machine, send(4, 3)).version, 2, "the move is under way already");

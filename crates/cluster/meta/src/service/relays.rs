@@ -54,7 +54,8 @@ mod tests {
 
     #[test]
     fn ingesters_form_a_tree() {
-        let (state, mut children) = (cluster(), BTreeMap::<Option<u64>, usize>::new());
+        let state = cluster();
+        let mut children = BTreeMap::<Option<u64>, usize>::new();
         for (id, _) in state.nodes_up() {
             let relays: Vec<u64> = relays_for(&state, Some(id), || 0).iter().map(|it| it.parse().unwrap()).collect();
             assert!(relays.iter().all(|relay| *relay < id.0 && *relay != 2), "{id}: {relays:?}");

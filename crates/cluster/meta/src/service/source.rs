@@ -47,7 +47,8 @@ impl Source {
                     return Err(lost("this metadata replica has no contact to its group"));
                 }
                 let view = replica.group.view().await.1;
-                let (changes, leaders) = (view.changes_since(version), replica.leader.shard_leaders());
+                let changes = view.changes_since(version);
+                let leaders = replica.leader.shard_leaders();
                 Ok(Current { changes, leaders, state: Arc::new(view.into_state()) })
             }
             Self::Relay(relay, states) => {

@@ -115,7 +115,8 @@ pub(super) async fn send_changes(
     (watchers, clock): (&Watchers, Clock),
     sender: mpsc::Sender<Result<meta::WatchReply, Status>>,
 ) {
-    let (mut sent, mut version) = (Sent { map_changes, ..Sent::default() }, request.version);
+    let mut sent = Sent { map_changes, ..Sent::default() };
+    let mut version = request.version;
     loop {
         let mut current = match source.current(version).await {
             Ok(current) => current,
@@ -181,7 +182,8 @@ mod tests {
     fn only_the_first_message_has_all_scrapers_if_the_watcher_takes_changes() {
         for takes_scraper_changes in [true, false] {
             let request = meta::WatchRequest { takes_scraper_changes, ..meta::WatchRequest::default() };
-            let (mut sent, mut scrapers) = (Sent::default(), Scrapers::default());
+            let mut sent = Sent::default();
+            let mut scrapers = Scrapers::default();
             for number in 0..3 {
                 let member = ScraperMember { incarnation: 1, address: String::new(), is_leaving: false };
                 scrapers.set(ScraperId { name: number.to_string(), ..ScraperId::default() }, Some(member));
@@ -197,7 +199,8 @@ mod tests {
         for takes_map_changes in [true, false] {
             let request = meta::WatchRequest { takes_map_changes, ..meta::WatchRequest::default() };
             let shards = (0..3).map(|id| (ShardId(id), ring::Shard::initial(vec![NodeId(1)])));
-            let (mut sent, mut map) = (Sent::default(), ShardMap::initial(shards.collect()));
+            let mut sent = Sent::default();
+            let mut map = ShardMap::initial(shards.collect());
             for number in 0..3 {
                 map.shards.insert(ShardId(3 + number), ring::Shard::initial(vec![NodeId(2)]));
                 let reply = sent.reply([Change::ShardMap(Arc::new(map.clone()))].into_iter(), &request);
@@ -210,7 +213,8 @@ mod tests {
     #[test]
     fn a_new_leader_is_sent_at_once_and_all_others_in_turn() {
         let mut all: BTreeMap<ShardId, NodeId> = (0..1_024).map(|shard| (ShardId(shard), NodeId(1))).collect();
-        let (mut sent, mut repeated) = (Sent::default(), BTreeSet::new());
+        let mut sent = Sent::default();
+        let mut repeated = BTreeSet::new();
         let mut now = Clock::system().now();
         assert_eq!(sent.leaders(Arc::new(all.clone()), now).len(), all.len());
         assert_eq!(sent.leaders(Arc::new(all.clone()), now), []);

@@ -50,7 +50,9 @@ mod tests {
     #[test]
     fn the_lowest_level_counts_until_its_last_watcher_is_dropped() {
         let watchers = Watchers::default();
-        let (new, old, again) = (watchers.count(2), watchers.count(1), watchers.count(1));
+        let new = watchers.count(2);
+        let old = watchers.count(1);
+        let again = watchers.count(1);
         drop(old);
         assert_eq!(watchers.lowest(), Some(1));
         drop(again);

@@ -160,7 +160,8 @@ async fn a_wiped_node_joins_with_a_new_id_and_replaces_the_old_one() {
     let mut nodes = world.start_all(3).await;
     nodes[0].client.reached(1).await;
     let lost = nodes.remove(1);
-    let (name, old) = (lost.name.clone(), lost.identity.node);
+    let name = lost.name.clone();
+    let old = lost.identity.node;
     lost.stop().await;
     world.wipe(&name);
     let back = world.start(&name, 3).await;

@@ -71,7 +71,10 @@ impl World {
 
     pub(crate) async fn start(&self, name: &str, expect: u32) -> Host {
         let (folder, log) = &self.disks[name];
-        let (clock, tasks, rng, identity) = (Clock::system(), Tasks::new(), self.rng.fork(), RequestIdentity::new());
+        let clock = Clock::system();
+        let tasks = Tasks::new();
+        let rng = self.rng.fork();
+        let identity = RequestIdentity::new();
         let net: Arc<dyn Net> = Arc::new(self.net.clone());
         let nodes = Nodes::new(net.clone(), identity.clone());
         let file = IdentityFile::new(Arc::new(RealDisk), folder.path().join("identity.json"));

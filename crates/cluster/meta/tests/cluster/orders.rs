@@ -48,7 +48,8 @@ async fn a_shard_is_not_recovered_from_a_replica_that_lacks_committed_entries_of
     let nodes = world.start_all(4).await;
     let replicas = wait_for(&nodes[0].client, SHARD, |_| true).await.replicas;
     let former = nodes.iter().find(|node| !replicas.contains(&node.identity.node)).unwrap();
-    let (client, survivor) = (&former.client, replicas[0]);
+    let client = &former.client;
+    let survivor = replicas[0];
     for lost in &replicas[1..] {
         client.remove(*lost, true, SOON).await.unwrap();
         wait_for(client, ShardId::META, |meta| meta.is_stable() && !meta.replicas.contains(lost)).await;

@@ -160,7 +160,8 @@ pub(super) fn kuma(entry: &mut Entry, at: &mut At<'_>) {
 
 pub(super) fn marathon(entry: &mut Entry, at: &mut At<'_>) {
     require(entry, at, "servers", "marathon_sd: must contain at least one Marathon server");
-    let (has_token, has_file) = (entry.has("auth_token"), entry.has("auth_token_file"));
+    let has_token = entry.has("auth_token");
+    let has_file = entry.has("auth_token_file");
     if has_token && has_file {
         let message = "marathon_sd: at most one of auth_token & auth_token_file must be configured";
         return at.invalid_key("auth_token", message);

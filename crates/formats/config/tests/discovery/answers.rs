@@ -45,7 +45,8 @@ impl Answers {
         let shared = Arc::new(Shared { answers: Mutex::default(), version: watch::Sender::new(0) });
         let server = Self { address: listener.local_addr().unwrap().to_string(), shared, tasks: Tasks::new() };
         server.set(answers);
-        let (shared, tasks) = (server.shared.clone(), server.tasks.clone());
+        let shared = server.shared.clone();
+        let tasks = server.tasks.clone();
         server.tasks.spawn_until_stopped("listener", async move {
             while let Ok((stream, _)) = listener.accept().await {
                 tasks.spawn_until_stopped("connection", serve(shared.clone(), stream));
@@ -57,7 +58,8 @@ impl Answers {
     /// Also listens on a Unix socket.
     pub(crate) fn listen_on(&self, socket: &Path) {
         let listener = UnixListener::bind(socket).unwrap();
-        let (shared, tasks) = (self.shared.clone(), self.tasks.clone());
+        let shared = self.shared.clone();
+        let tasks = self.tasks.clone();
         self.tasks.spawn_until_stopped("socket listener", async move {
             while let Ok((stream, _)) = listener.accept().await {
                 tasks.spawn_until_stopped("connection", serve(shared.clone(), stream));

@@ -58,7 +58,8 @@ fn resource(call: &Call) -> Reply {
     let path = call.path.to_lowercase();
     let Some((scope, path)) = path.split_once("/providers/microsoft.") else { return reply(400, "no provider") };
     let scope = scope.trim_start_matches("/subscriptions/sub").trim_start_matches("/resourcegroups/");
-    let (is_first, version) = (call.field("skip").is_empty(), call.field("api-version"));
+    let is_first = call.field("skip").is_empty();
+    let version = call.field("api-version");
     let next = format!("https://{}{}?api-version={version}&skip=1", call.host, call.path);
     let is_expanded = call.field("$expand") == "IPConfigurations/PublicIPAddress";
     match (scope, version, path.split('/').collect::<Vec<_>>().as_slice()) {
@@ -128,7 +129,8 @@ fn api(call: &Call) -> Reply {
         // Only Microsoft's library asks for these two.
         ("/tenant/v2.0/.well-known/openid-configuration", _) => {
             let url = |path| format!("https://{}/tenant/{path}", call.host);
-            let (authorize, token) = (url("oauth2/v2.0/authorize"), url("oauth2/v2.0/token"));
+            let authorize = url("oauth2/v2.0/authorize");
+            let token = url("oauth2/v2.0/token");
             ok(json!({"issuer": url("v2.0"), "authorization_endpoint": authorize, "token_endpoint": token}))
         }
         ("/common/discovery/instance", _) => ok(json!({"metadata": []})),
@@ -154,7 +156,8 @@ fn one_pool(settings: &str) -> String {
 async fn targets_are_those_of_prometheus_with_each_method_of_authentication() {
     let cloud = cloud().await;
     let common = format!("subscription_id: sub, {}", cloud.proxy_settings());
-    let (identity, file) = (format!("http://{}/identity", cloud.address), cloud.file("token", "jwt"));
+    let identity = format!("http://{}/identity", cloud.address);
+    let file = cloud.file("token", "jwt");
     let managed = [("IDENTITY_ENDPOINT", identity.as_str()), ("IDENTITY_HEADER", "h")];
     let application = [("AZURE_TENANT_ID", "tenant"), ("AZURE_CLIENT_ID", "app")];
     let small = |settings: &str| format!("resource_group: small, {settings}");
@@ -167,7 +170,8 @@ async fn targets_are_those_of_prometheus_with_each_method_of_authentication() {
         ("sdk", &sdk),
         ("workload", &small("authentication_method: WorkloadIdentity")),
     ];
-    let (all, only_sdk) = (configuration("azure", &common, &pools), configuration("azure", &common, &[("sdk", &sdk)]));
+    let all = configuration("azure", &common, &pools);
+    let only_sdk = configuration("azure", &common, &[("sdk", &sdk)]);
     let with_file = [&managed[..], &application, &[("AZURE_FEDERATED_TOKEN_FILE", &file)]].concat();
     let with_secret = [&managed[..], &application, &[("AZURE_CLIENT_SECRET", "s&")]].concat();
     let only_sdk = join(cloud.compare(&only_sdk, &with_secret, &[1]), cloud.compare(&only_sdk, &managed, &[1]));

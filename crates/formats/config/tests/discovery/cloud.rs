@@ -130,7 +130,8 @@ impl Cloud {
 
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let (shared, tasks) = (Arc::new(Shared { api, state: Mutex::default() }), Tasks::new());
+        let shared = Arc::new(Shared { api, state: Mutex::default() });
+        let tasks = Tasks::new();
         let folder = tempfile::tempdir().unwrap();
         let mut cloud = Self { address, ca_file: String::new(), folder, shared: shared.clone(), tasks: tasks.clone() };
         cloud.ca_file = cloud.file("ca.pem", &certified.cert.pem());
@@ -207,7 +208,8 @@ impl Cloud {
 
 impl Shared {
     fn answer(&self, call: &Call) -> Reply {
-        let (mut state, text) = (self.state.lock(), call.text());
+        let mut state = self.state.lock();
+        let text = call.text();
         state.calls.push(text.clone());
         if let Some((_, reply, count)) =
             state.failure.as_mut().filter(|(part, _, count)| *count > 0 && text.contains(part))

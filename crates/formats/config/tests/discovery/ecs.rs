@@ -66,7 +66,9 @@ fn ecs(action: &str, input: &Value) -> Reply {
         "Tasks" => ("task", 100, tasks(cluster)),
         _ => ("containerInstance", 100, ["i-1", "i-2", "i-terminated"].map(host).into()),
     };
-    let (arn, name, key) = (format!("{kind}Arn"), format!("{kind}Name"), format!("{kind}s"));
+    let arn = format!("{kind}Arn");
+    let name = format!("{kind}Name");
+    let key = format!("{kind}s");
     if action.starts_with("List") {
         let first = input["nextToken"].as_str().map_or(0, |token| token.parse().unwrap());
         let end = all.len().min(first + if kind == "cluster" { 2 } else { 100 });

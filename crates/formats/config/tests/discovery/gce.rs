@@ -56,7 +56,9 @@ fn asserted_scope(assertion: &str, key: &str) -> Option<String> {
         [("key", key.as_bytes()), ("signed", assertion.rsplit_once('.')?.0.as_bytes()), ("signature", &parts[2])];
     openssl("dgst -sha256 -prverify key -signature signature signed", &files)?;
     let [header, claims] = [0, 1].map(|at| serde_json::from_slice::<Value>(&parts[at]).unwrap());
-    let (issued, expiry, now) = (claims["iat"].as_i64()?, claims["exp"].as_i64()?, Clock::system().wall_ms() / 1000);
+    let issued = claims["iat"].as_i64()?;
+    let expiry = claims["exp"].as_i64()?;
+    let now = Clock::system().wall_ms() / 1000;
     let is_valid = header == json!({"alg": "RS256", "typ": "JWT", "kid": "k"})
         && (claims["iss"] == "a@example.org" && claims["aud"] == "https://oauth2.googleapis.com/token")
         && ((issued..expiry).contains(&now) && expiry - issued <= 3600);
@@ -136,7 +138,8 @@ async fn targets_are_those_of_prometheus_with_each_kind_of_credentials() {
     let user = json!({"type": "authorized_user", "refresh_token": "r", "client_id": "c", "client_secret": "s"});
     let in_home = "/.config/gcloud/application_default_credentials.json";
     variables.push(("HOME", cloud.file(&format!("home{in_home}"), &user.to_string()).replace(in_home, "")));
-    let (cloud, text) = (&cloud, &text());
+    let cloud = &cloud;
+    let text = &text();
     let compare = async |(name, value): &(&str, String)| {
         cloud.compare(text, &[("GCE_METADATA_HOST", &cloud.address), (name, value)], &[2, 1]).await
     };

@@ -87,7 +87,8 @@ async fn an_error_names_the_request() {
 
 #[tokio::test(start_paused = true)]
 async fn throttled_requests_are_retried_after_the_delay_of_the_server() {
-    let (cloud, clock) = (cloud().await, Clock::system());
+    let cloud = cloud().await;
+    let clock = Clock::system();
     let mut throttled = reply(429, "");
     throttled.headers_mut().insert("retry-after", 10.into());
     cloud.fail("/networks", throttled, 3);

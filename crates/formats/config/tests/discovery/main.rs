@@ -65,7 +65,9 @@ fn start(text: &str) -> Vec<Pool> {
 fn start_with(text: &str, variables: &[(&str, &str)], transport: Option<Arc<dyn Transport>>) -> (Vec<Pool>, Registry) {
     let loaded = config::parse(text, Path::new("/etc/prometheus.yml"), Mode::Server, &RealFiles).unwrap();
     assert_eq!(loaded.notices, []);
-    let (clock, tasks, registry) = (Clock::system(), Tasks::new(), Registry::new());
+    let clock = Clock::system();
+    let tasks = Tasks::new();
+    let registry = Registry::new();
     let environment =
         Environment { clock: clock.clone(), rng: Rng::from_seed(1), tasks: tasks.clone(), service_account: None };
     let kubernetes = Kubernetes::new(environment, &registry);
@@ -141,7 +143,8 @@ fn difference(pool: &str, name: &str, expected: &Targets, found: &Targets) -> St
     }
     let short = |target: &BTreeMap<String, String>| format!("{target:?}").replace("__meta_kubernetes_", "");
     let first = |these: &Targets, others: &Targets| these.iter().find(|target| !others.contains(target)).map(short);
-    let (missing, wrong) = (first(expected, found), first(found, expected));
+    let missing = first(expected, found);
+    let wrong = first(found, expected);
     format!(
         "{pool}: {} targets, {name} has {}\n  missing: {missing:?}\n  wrong: {wrong:?}\n",
         expected.len(),

@@ -124,7 +124,8 @@ fn api(call: &Call) -> Reply {
         ["north", "public", path] => {
             let Some((key, all)) = resources(call, path) else { return reply(404, "") };
             // Each page has one resource, and the last one is empty.
-            let (at, tenants) = (call.field("marker").parse().unwrap_or(0), call.field("all_tenants"));
+            let at = call.field("marker").parse().unwrap_or(0);
+            let tenants = call.field("all_tenants");
             let next = format!("https://{}{}?marker={}&all_tenants={tenants}", call.host, call.path, at + 1);
             ok(json!({key: Vec::from_iter(all.get(at)), format!("{key}_links"): [{"rel": "next", "href": next}]}))
         }

@@ -112,7 +112,8 @@ impl<'a> OpenMetrics2Parser<'a> {
         let part = &self.parts[at];
         self.bound = part.bound.map_or_else(String::new, |(_, bound)| format_float_label(bound));
         let bucket = |part: &Part| part.bound.filter(|(label, _)| *label == BUCKET_LABEL).map(|(_, bound)| bound);
-        let (upper, lower) = (bucket(part), at.checked_sub(1).and_then(|before| bucket(&self.parts[before])));
+        let upper = bucket(part);
+        let lower = at.checked_sub(1).and_then(|before| bucket(&self.parts[before]));
         self.exemplars.clear();
         let is_own = |exemplar: &&RawExemplar| match upper {
             Some(upper) => {
@@ -483,7 +484,9 @@ impl<'a> OpenMetrics2Parser<'a> {
 
 impl Line {
     fn clear(&mut self) {
-        (self.name, self.timestamp, self.start_timestamp) = (None, None, None);
+        self.name = None;
+        self.timestamp = None;
+        self.start_timestamp = None;
         self.labels.clear();
         self.exemplars.clear();
         self.exemplar_labels.clear();

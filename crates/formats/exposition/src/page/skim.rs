@@ -44,10 +44,12 @@ pub(super) fn skim<'s, 'p>(
 
 /// The positions of the set bits, ascending.
 fn ones(words: &[u64]) -> impl Iterator<Item = usize> {
-    let (mut word, mut next) = (0u64, 0);
+    let mut word = 0u64;
+    let mut next = 0;
     std::iter::from_fn(move || {
         while word == 0 {
-            (word, next) = (*words.get(next)?, next + 1);
+            word = *words.get(next)?;
+            next = next + 1;
         }
         let at = 64 * (next - 1) + word.trailing_zeros() as usize;
         word &= word - 1;

@@ -211,10 +211,16 @@ impl Metric {
         self.negative.clear();
         self.exemplars.clear();
         self.exemplar_labels.clear();
-        (self.timestamp, self.start_timestamp) = (None, None);
-        (self.count, self.zero_count, self.schema) = (0, 0, 0);
-        (self.value, self.sum, self.count_float) = (0.0, 0.0, 0.0);
-        (self.zero_threshold, self.zero_count_float) = (0.0, 0.0);
+        self.timestamp = None;
+        self.start_timestamp = None;
+        self.count = 0;
+        self.zero_count = 0;
+        self.schema = 0;
+        self.value = 0.0;
+        self.sum = 0.0;
+        self.count_float = 0.0;
+        self.zero_threshold = 0.0;
+        self.zero_count_float = 0.0;
     }
 
     /// Decodes the metric in this range of the page.

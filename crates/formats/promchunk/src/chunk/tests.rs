@@ -87,8 +87,12 @@ fn float_chunks_equal_those_of_prometheus() {
 fn with_starts(encoding: Encoding, hex: &str) -> (Vec<i64>, Vec<f64>, Vec<Arc<Histogram>>, Vec<i64>) {
     let bytes: Vec<u8> =
         (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect();
-    let (mut times, mut floats, mut histograms, mut starts) = (vec![0], Vec::new(), Vec::new(), Vec::new());
-    let (mut other_times, mut other_starts) = (Vec::new(), Vec::new());
+    let mut times = vec![0];
+    let mut floats = Vec::new();
+    let mut histograms = Vec::new();
+    let mut starts = Vec::new();
+    let mut other_times = Vec::new();
+    let mut other_starts = Vec::new();
     let mut columns = [(&mut times, &mut starts), (&mut other_times, &mut other_starts)];
     if encoding != Encoding::Xor2 {
         columns.reverse();
@@ -230,7 +234,8 @@ fn histogram_chunks_end_where_readers_would_misinterpret_them() {
 proptest! {
     #[test]
     fn floats_round_trip(steps in prop::collection::vec((0i64..1 << 40, any::<u64>(), any::<bool>()), 0..300)) {
-        let (mut time, mut samples) = (-(1i64 << 41), Vec::new());
+        let mut time = -(1i64 << 41);
+        let mut samples = Vec::new();
         for (step, bits, is_small) in steps {
             time += if is_small { step % 40_000 } else { step };
             samples.push(float(time, if is_small { (bits % 100) as f64 } else { f64::from_bits(bits) }));

@@ -107,7 +107,8 @@ impl Whole {
         if positive + negative > bits.left() {
             return Err(DecodeError::Corrupt("spans have more buckets than there are"));
         }
-        let (count, zero_count) = (Integer::new(read_uint(bits)? as i64), Integer::new(read_uint(bits)? as i64));
+        let count = Integer::new(read_uint(bits)? as i64);
+        let zero_count = Integer::new(read_uint(bits)? as i64);
         let sum = f64::from_bits(bits.read(64)?);
         let buckets: Result<_, _> = (0..positive + negative).map(|_| read_int(bits).map(Integer::new)).collect();
         Ok(Self { count, zero_count, sum, coded_sum: XorValue::new(sum), buckets: buckets?, positive })

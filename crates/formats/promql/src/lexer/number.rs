@@ -34,7 +34,8 @@ impl Lexer<'_> {
         if self.peek().is_some_and(is_digit) {
             self.at += 1;
         }
-        let (mut seen_dot, mut seen_exponent) = (false, false);
+        let mut seen_dot = false;
+        let mut seen_exponent = false;
         while let Some(byte) = self.peek() {
             match byte {
                 // An E starts an exponent in hexadecimal numbers too, unless it is the first digit.

@@ -27,7 +27,8 @@ impl Scanner<'_> {
     /// The rest of a histogram after its opening braces, and whether it has a reset hint.
     pub(super) fn histogram(&mut self) -> Result<(Histogram, bool), ParseError> {
         let mut histogram = empty();
-        let (mut offset, mut negative_offset) = (0, 0);
+        let mut offset = 0;
+        let mut negative_offset = 0;
         let mut is_hint_given = false;
         let mut given = [false; KEYS.len()];
         loop {

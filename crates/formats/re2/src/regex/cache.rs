@@ -53,7 +53,8 @@ impl Generations {
             return;
         }
         if self.current_bytes + bytes > GENERATION_BYTES {
-            (self.previous, self.current_bytes) = (std::mem::take(&mut self.current), 0);
+            self.previous = std::mem::take(&mut self.current);
+            self.current_bytes = 0;
         }
         self.current_bytes += bytes;
         self.current.insert(regex.as_str().into(), regex.clone());

@@ -54,7 +54,8 @@ impl<'t> Execution<'t> {
     ) -> Result<Vec<Value>, Stop> {
         let count = operands.len() + usize::from(last.is_some());
         if is_variadic && count < parameters.len() {
-            let (wanted, found) = (parameters.len(), operands.len());
+            let wanted = parameters.len();
+            let found = operands.len();
             return Err(self.fail(&format!("wrong number of args for {name}: want at least {wanted} got {found}")));
         }
         if !is_variadic && count != parameters.len() {

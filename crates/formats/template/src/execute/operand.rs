@@ -36,7 +36,8 @@ impl<'t> Execution<'t> {
 
     /// The value of a command. `last` is the value of the command before it in the pipeline, which becomes the last argument.
     fn command(&mut self, dot: &Value, command: &'t Command, last: Option<Value>) -> Result<Value, Stop> {
-        let (first, arguments) = (&command.first, command.arguments.as_slice());
+        let first = &command.first;
+        let arguments = command.arguments.as_slice();
         if let OperandKind::Pipeline(pipeline) = &first.kind {
             self.refuse_arguments(command, last.as_ref())?;
             return self.parenthesis(dot, pipeline);

@@ -106,8 +106,10 @@ impl Directives<'_> {
             return printer.push(&format!("%!{verb}(MISSING)"));
         };
         if verb == 'v' {
-            (flags.go_syntax, flags.sharp) = (flags.sharp, false);
-            (flags.names, flags.plus) = (flags.plus, false);
+            flags.go_syntax = flags.sharp;
+            flags.sharp = false;
+            flags.names = flags.plus;
+            flags.plus = false;
         }
         printer.flags = flags;
         printer.argument(value, verb);

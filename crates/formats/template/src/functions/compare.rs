@@ -42,7 +42,8 @@ fn equal_others(a: &Value, b: &Value) -> Result<bool, String> {
         (Value::Sample(a), Value::Sample(b)) => Ok(Arc::ptr_eq(a, b)),
         (Value::Histogram(a), Value::Histogram(b)) => Ok(Arc::ptr_eq(a, b)),
         _ if form(a) != form(b) => {
-            let (a_type, b_type) = (a.type_name(), b.type_name());
+            let a_type = a.type_name();
+            let b_type = b.type_name();
             Err(format!("non-comparable types {}: {a_type}, {b_type}: {}", shown(a), display(b)))
         }
         _ if form(a) == Form::Pointer => Ok(false),
@@ -75,7 +76,8 @@ fn form(value: &Value) -> Form {
 
 /// Whether the first value is less than the second one.
 pub(super) fn less(arguments: Arguments<'_>) -> Result<bool, String> {
-    let (a, b) = (arguments.any(0), arguments.any(1));
+    let a = arguments.any(0);
+    let b = arguments.any(1);
     let kinds = (Kind::from(a), Kind::from(b));
     match kinds {
         (Kind::Other, _)

@@ -74,7 +74,10 @@ pub(super) fn duration(arguments: Arguments<'_>) -> Result<Value, String> {
     }
     let sign = if value < 0.0 { "-" } else { "" };
     let whole = to_int(value.abs());
-    let (days, hours, minutes, seconds) = (whole / 86_400, whole / 3600 % 24, whole / 60 % 60, whole % 60);
+    let days = whole / 86_400;
+    let hours = whole / 3600 % 24;
+    let minutes = whole / 60 % 60;
+    let seconds = whole % 60;
     let text = match (days, hours, minutes) {
         (0, 0, 0) => format!("{sign}{}s", short(value.abs())),
         (0, 0, _) => format!("{sign}{minutes}m {seconds}s"),

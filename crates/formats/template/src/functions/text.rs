@@ -15,7 +15,9 @@ pub(super) fn matches(arguments: Arguments<'_>) -> Result<Value, String> {
 
 /// `reReplaceAll "regex" "replacement" "text"`: the text with all matches replaced.
 pub(super) fn replace_all(arguments: Arguments<'_>) -> Result<Value, String> {
-    let (pattern, replacement, text) = (arguments.text(0), arguments.text(1), arguments.text(2));
+    let pattern = arguments.text(0);
+    let replacement = arguments.text(1);
+    let text = arguments.text(2);
     let regex = Regex::new(pattern).map_err(|error| {
         let shown = if pattern.contains(['`', '\n']) { quote(pattern) } else { format!("`{pattern}`") };
         format!("regexp: Compile({shown}): {error}")

@@ -19,7 +19,9 @@ impl Number {
     /// Reads `'a'`.
     pub(super) fn from_character(text: &str) -> Result<Self, String> {
         let code = unquote_character(text)?;
-        let (int, uint, float) = (Some(code.into()), Some(code.into()), Some(code.into()));
+        let int = Some(code.into());
+        let uint = Some(code.into());
+        let float = Some(code.into());
         Ok(Self { text: text.to_owned(), int, uint, float, complex: None })
     }
 

@@ -60,7 +60,8 @@ mod tests {
 
     #[test]
     fn durations_are_rounded_like_in_go() {
-        let (second, minute) = (Duration(1_000_000_000), Duration(60_000_000_000));
+        let second = Duration(1_000_000_000);
+        let minute = Duration(60_000_000_000);
         assert_eq!(Duration(-90_000_000_000).round(minute), Duration(-120_000_000_000));
         assert_eq!(Duration(1_499_999_999).round(second), second);
         assert_eq!(Duration(-1_999_999_999).truncate(second), Duration(-1_000_000_000));

@@ -75,8 +75,11 @@ impl HeadChunks {
 
 fn parse(bytes: &[u8]) -> Result<HeadChunk<'_>, Invalid> {
     let mut cursor = Cursor(bytes);
-    let (reference, first_ms, last_ms) = (cursor.u64()?, cursor.u64()? as i64, cursor.u64()? as i64);
-    let (encoding, bytes) = (cursor.byte()?, cursor.bytes()?);
+    let reference = cursor.u64()?;
+    let first_ms = cursor.u64()? as i64;
+    let last_ms = cursor.u64()? as i64;
+    let encoding = cursor.byte()?;
+    let bytes = cursor.bytes()?;
     let is_out_of_order = encoding & OUT_OF_ORDER != 0;
     Ok(HeadChunk { reference, first_ms, last_ms, is_out_of_order, encoding: encoding & !OUT_OF_ORDER, bytes })
 }

@@ -19,14 +19,17 @@ fn write(version: u8) -> [Vec<u8>; 3] {
         let number = SYMBOLS.iter().position(|own| *own == symbol).unwrap();
         uvarint(if version == 1 { 13 + strings[..number].concat().len() } else { number } as u64)
     };
-    let (start, alignment) = (index.len(), if version == 1 { 1 } else { 16 });
+    let start = index.len();
+    let alignment = if version == 1 { 1 } else { 16 };
     let mut segment = vec![0x85, 0xbd, 0x40, 0xdd, 1, 0, 0, 0];
     for (job, chunks) in SERIES {
         let mut entry =
             [vec![2], symbol("__name__"), symbol("up"), symbol("job"), symbol(job), vec![chunks.len() as u8]].concat();
         let mut previous = None;
         for times in chunks {
-            let (first, last, reference) = (times[0], times[times.len() - 1], segment.len() as i64);
+            let first = times[0];
+            let last = times[times.len() - 1];
+            let reference = segment.len() as i64;
             entry.extend(match previous.replace((last, reference)) {
                 None => [varint(first), uvarint((last - first) as u64), uvarint(reference as u64)].concat(),
                 Some((time, place)) => {
@@ -52,7 +55,9 @@ fn read([index, segment, tombstones]: &[Vec<u8>; 3]) -> (Vec<String>, Vec<String
         segments: [(1, file("segment", segment))].into(),
         tombstones: Some(file("tombstones", tombstones)),
     };
-    let (mut series, mut errors, mut samples) = (Vec::new(), Vec::new(), Samples::new());
+    let mut series = Vec::new();
+    let mut errors = Vec::new();
+    let mut samples = Samples::new();
     let mut reader = match BlockReader::open(files, TimeRange::new(Timestamp(0), Timestamp(100))) {
         Ok(reader) => reader,
         Err(error) => return (series, vec![error.to_string()]),

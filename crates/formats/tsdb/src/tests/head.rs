@@ -32,7 +32,8 @@ fn segment(flags: u8, records: &[Vec<u8>]) -> Vec<u8> {
             16 => zstd::encode_all(&record[..], 1).unwrap(),
             _ => record.clone(),
         };
-        let (mut rest, mut is_first) = (&stored[..], true);
+        let mut rest = &stored[..];
+        let mut is_first = true;
         while is_first || !rest.is_empty() {
             if PAGE - bytes.len() % PAGE < 7 {
                 bytes.resize(bytes.len().next_multiple_of(PAGE), 0);
@@ -53,8 +54,8 @@ fn segment(flags: u8, records: &[Vec<u8>]) -> Vec<u8> {
 fn chunks(all: &[(u64, u8, &[i64])]) -> Vec<u8> {
     let mut bytes = vec![0x01, 0x30, 0xbc, 0x91, 1, 0, 0, 0];
     for (reference, encoding, times) in all {
-        let (header, data) =
-            ([*reference as i64, times[0], times[times.len() - 1]].map(i64::to_be_bytes), chunk(times));
+        let header = [*reference as i64, times[0], times[times.len() - 1]].map(i64::to_be_bytes);
+        let data = chunk(times);
         bytes.extend(with_checksum(&[header.concat(), vec![*encoding], uvarint(data.len() as u64), data].concat()));
     }
     [bytes, vec![0; 100]].concat()
@@ -65,7 +66,9 @@ fn replay(wal: &[Vec<u8>], wbl: &[u8], chunks: &[u8], blocks_end: i64) -> (BTree
     let wal = wal.iter().enumerate().map(|(number, bytes)| file(&format!("wal/{number}"), bytes)).collect();
     let files = HeadFiles { wal, wbl: vec![file("wbl", wbl)], chunks: vec![file("chunks", chunks)] };
     let mut reader = HeadReader::new(Head::scan(files, Timestamp(blocks_end)).unwrap());
-    let (mut found, mut errors, mut samples) = (BTreeMap::<String, Vec<i64>>::new(), Vec::new(), Samples::new());
+    let mut found = BTreeMap::<String, Vec<i64>>::new();
+    let mut errors = Vec::new();
+    let mut samples = Samples::new();
     loop {
         match reader.next_piece(&mut samples) {
             Ok(Some(labels)) => found.entry(labels.metric().to_owned()).or_default().extend(&samples.float_times),
@@ -126,7 +129,8 @@ fn chunks_come_before_the_wal_which_replaces_damaged_ones() {
 #[test]
 fn only_the_last_record_may_be_torn() {
     let whole = segment(0, &[series(1, "a"), samples(1, [1]), samples(1, [2])]);
-    let (later, last_record) = (segment(0, &[samples(1, [3])]), whole.len() - 34);
+    let later = segment(0, &[samples(1, [3])]);
+    let last_record = whole.len() - 34;
     for length in last_record + 1..whole.len() {
         let torn = whole[..length].to_vec();
         check(replay(&[torn.clone(), Vec::new()], &[], &[], 0), r#"{"a": [1]} []"#);

@@ -68,7 +68,8 @@ pub(crate) fn decode(record: &[u8], mut visit: impl FnMut(Item)) -> Result<(), I
 
 /// A reference and a time, and then samples with their differences from these.
 fn samples(cursor: &mut Cursor<'_>, values: Values, visit: &mut impl FnMut(Item)) -> Result<(), Invalid> {
-    let (base_reference, base_ms) = (cursor.u64()?, cursor.u64()? as i64);
+    let base_reference = cursor.u64()?;
+    let base_ms = cursor.u64()? as i64;
     while !cursor.is_empty() {
         let reference = base_reference.wrapping_add_signed(cursor.varint()?);
         let timestamp = Timestamp(base_ms.wrapping_add(cursor.varint()?));
@@ -79,8 +80,11 @@ fn samples(cursor: &mut Cursor<'_>, values: Values, visit: &mut impl FnMut(Item)
 
 /// Samples whose reference is relative to the previous one, and whose time and start are relative to the first ones.
 fn samples_with_starts(cursor: &mut Cursor<'_>, values: Values, visit: &mut impl FnMut(Item)) -> Result<(), Invalid> {
-    let (mut reference, first_ms, first_start_ms) = (cursor.varint()? as u64, cursor.varint()?, cursor.varint()?);
-    let (mut time_ms, mut start_ms) = (first_ms, first_start_ms);
+    let mut reference = cursor.varint()? as u64;
+    let first_ms = cursor.varint()?;
+    let first_start_ms = cursor.varint()?;
+    let mut time_ms = first_ms;
+    let mut start_ms = first_start_ms;
     loop {
         let sample = Sample { timestamp: Timestamp(time_ms), value: value(cursor, values)? };
         visit(Item::Sample { reference, sample, start_ms });

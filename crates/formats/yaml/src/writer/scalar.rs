@@ -58,8 +58,10 @@ impl Traits {
         let is_break = |c: char| matches!(c, '\n' | '\r' | '\u{85}' | '\u{2028}' | '\u{2029}');
         let mut has_indicator = text.starts_with("---") || text.starts_with("...");
         let mut has_flow_indicator = has_indicator;
-        let (mut has_special, mut has_break) = (false, false);
-        let (mut break_then_space, mut space_then_break) = (false, false);
+        let mut has_special = false;
+        let mut has_break = false;
+        let mut break_then_space = false;
+        let mut space_then_break = false;
         let mut previous: Option<char> = None;
         for (at, c) in text.char_indices() {
             let next = text[at + c.len_utf8()..].chars().next();

@@ -42,7 +42,8 @@ impl Net for TlsNet {
     fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         async move {
             let inner = self.inner.listen(address).await?;
-            let (tls, clock) = (self.tls.clone(), self.clock.clone());
+            let tls = self.tls.clone();
+            let clock = self.clock.clone();
             Ok(Box::new(TlsListener { inner, tls, clock, handshakes: FuturesUnordered::new() }) as Box<dyn Listener>)
         }
         .boxed()
@@ -93,7 +94,9 @@ impl Listener for TlsListener {
             loop {
                 tokio::select! {
                     accepted = self.inner.accept() => {
-                        let (tls, clock, connection) = (self.tls.clone(), self.clock.clone(), accepted?);
+                        let tls = self.tls.clone();
+                        let clock = self.clock.clone();
+                        let connection = accepted?;
                         self.handshakes.push(async move {
                             clock.timeout(HANDSHAKE_LIMIT, open(&tls, connection)).await.flatten()
                         }.boxed());

@@ -63,7 +63,8 @@ impl<const IS_LARGEST: bool> Sink for Extreme<IS_LARGEST> {
     fn add_group(&mut self, mut group: PartialGroup) -> bool {
         let number = self.groups.number_of_partial(&group);
         let [values] = group.columns.as_mut_slice() else { return false };
-        let (first, values) = (group.first_step as usize, std::mem::take(values));
+        let first = group.first_step as usize;
+        let values = std::mem::take(values);
         if self.values.get(number).is_none() {
             self.values.set(number, first, values);
         } else {

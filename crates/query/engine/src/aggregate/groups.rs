@@ -79,7 +79,8 @@ impl SortedGrouping {
         if self.without {
             return id.iter().filter(|(name, _)| self.keeps(name)).for_each(|(name, value)| add(name, value));
         }
-        let (mut labels, mut missing) = (id.iter(), self.names.len());
+        let mut labels = id.iter();
+        let mut missing = self.names.len();
         while missing > 0
             && let Some((name, value)) = labels.next()
         {
@@ -126,7 +127,8 @@ impl Groups {
             Some(last) if self.last_key == self.key => last,
             _ => self.find(row.id),
         };
-        let (last_step, is_to_drop) = (row.last_step(), row.id.is_to_drop());
+        let last_step = row.last_step();
+        let is_to_drop = row.id.is_to_drop();
         let last = &mut self.groups[number].last;
         if last_step > last.0 {
             *last = (last_step, is_to_drop);
@@ -238,7 +240,8 @@ impl<T: Copy> Columns<T> {
 
     /// The column of a group, allocated if necessary.
     pub(super) fn of(&mut self, group: usize) -> &mut [T] {
-        let (steps, empty) = (self.steps, self.empty);
+        let steps = self.steps;
+        let empty = self.empty;
         if self.get(group).is_none() {
             self.present += 1;
         }

@@ -43,7 +43,8 @@ impl Sink for Quantile {
 
     fn finish(self: Box<Self>, _record: &mut Record) -> Result<Output, QueryError> {
         let Self { groups, parameter, series, members, .. } = *self;
-        let (steps, mut values) = (groups.steps(), Vec::new());
+        let steps = groups.steps();
+        let mut values = Vec::new();
         Ok(Output::Table(groups.into_table(|group| {
             let members: Vec<_> = members[group].iter().map(|at| series.row(*at as usize)).collect();
             let at = |step| {

@@ -22,7 +22,9 @@ pub(super) struct Spread {
 impl Spread {
     pub(super) fn new(groups: Groups, op: &'static str, span: Span) -> Self {
         let columns = || Columns::zero(groups.steps());
-        let (counts, means, squares) = (columns(), columns(), columns());
+        let counts = columns();
+        let means = columns();
+        let squares = columns();
         Self { groups, counts, means, squares, op, span }
     }
 }
@@ -34,9 +36,13 @@ impl Sink for Spread {
                 record.annotations.add(self.span, AnnotationKind::IgnoredInAggregation(self.op), "");
             }
             let group = self.groups.number_of(row);
-            let (counts, means, squares) = (self.counts.of(group), self.means.of(group), self.squares.of(group));
+            let counts = self.counts.of(group);
+            let means = self.means.of(group);
+            let squares = self.squares.of(group);
             for (step, value) in row.present_floats() {
-                let (count, mean, square) = (&mut counts[step], &mut means[step], &mut squares[step]);
+                let count = &mut counts[step];
+                let mean = &mut means[step];
+                let square = &mut squares[step];
                 *count += 1.0;
                 if *count == 1.0 {
                     *mean = value;

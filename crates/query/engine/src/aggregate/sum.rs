@@ -83,7 +83,8 @@ impl Sink for Sum {
     fn add_group(&mut self, mut group: PartialGroup) -> bool {
         let number = self.groups.number_of_partial(&group);
         let [others, lost] = group.columns.as_mut_slice() else { return false };
-        let (others, lost) = (std::mem::take(others), std::mem::take(lost));
+        let others = std::mem::take(others);
+        let lost = std::mem::take(lost);
         let steps = group.first_step as usize..group.first_step as usize + others.len();
         if self.sums.get(number).is_none() {
             self.sums.set(number, steps.start, others);

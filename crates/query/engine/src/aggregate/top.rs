@@ -38,7 +38,8 @@ struct Entry {
 impl Top {
     pub(super) fn new(groups: Groups, op: AggregateOp, counts: Option<Vec<usize>>, span: Span) -> Self {
         let is_largest = op == AggregateOp::Topk;
-        let (heaps, series) = (Vec::new(), Vec::new());
+        let heaps = Vec::new();
+        let series = Vec::new();
         Self { groups, is_largest, counts, heaps, ties: Vec::new(), series, entries: 0, label_bytes: 0, span }
     }
 
@@ -166,7 +167,8 @@ fn sift_up(heap: &mut [Entry], is_worse: impl Fn(Entry, Entry) -> bool) {
 fn sift_down(heap: &mut [Entry], is_worse: impl Fn(Entry, Entry) -> bool) {
     let mut at = 0;
     loop {
-        let (left, right) = (2 * at + 1, 2 * at + 2);
+        let left = 2 * at + 1;
+        let right = 2 * at + 2;
         if left >= heap.len() {
             return;
         }

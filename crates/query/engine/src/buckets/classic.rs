@@ -53,7 +53,8 @@ fn quantile(q: f64, buckets: &[Bucket]) -> f64 {
     }
     let mut rank = q * last.count;
     // Matches the binary search of Go's `sort.Search`, also if counts are NaN.
-    let (mut at, mut end) = (0, below.len());
+    let mut at = 0;
+    let mut end = below.len();
     while at < end {
         let middle = usize::midpoint(at, end);
         if below[middle].count >= rank { end = middle } else { at = middle + 1 }
@@ -153,7 +154,8 @@ fn is_almost(a: f64, b: f64) -> bool {
     if a.is_nan() && b.is_nan() || a == b {
         return true;
     }
-    let (difference, sum) = ((a - b).abs(), a.abs() + b.abs());
+    let difference = (a - b).abs();
+    let sum = a.abs() + b.abs();
     if a == 0.0 || b == 0.0 || sum < f64::MIN_POSITIVE {
         return difference < ROUNDING * f64::MIN_POSITIVE;
     }

@@ -240,7 +240,8 @@ impl Matcher<'_> {
                 return;
             }
             let own = |row: Row<'_>| steps.start - row.first..steps.end - row.first;
-            let (many_floats, one_floats) = (&many.floats[own(many)], &one.floats[own(one)]);
+            let many_floats = &many.floats[own(many)];
+            let one_floats = &one.floats[own(one)];
             let (left, right) = if self.is_swapped { (one_floats, many_floats) } else { (many_floats, one_floats) };
             for ((result, left), right) in row.floats()[steps].iter_mut().zip(left).zip(right) {
                 *result = if is_present(*left) && is_present(*right) { compute(*left, *right) } else { ABSENT };
@@ -261,7 +262,8 @@ impl Matcher<'_> {
     /// Matches a series of the "many" side with the series of the "one" side, of which there is at most one per step.
     fn match_with_any(&mut self, many: Row<'_>, group: usize) {
         let id = self.result_identity(many.id, None);
-        let (one, ones) = (self.one, self.ones_by_step(group));
+        let one = self.one;
+        let ones = self.ones_by_step(group);
         self.match_pair(group, id, |step| {
             let partner = one.row(ones[step]?);
             Some((Element::at(many, step)?, Element::at(partner, step)?))
@@ -309,7 +311,8 @@ impl Matcher<'_> {
                 Some(own_steps) => std::mem::replace(&mut own_steps[step], true),
             };
             if is_taken {
-                (self.has_conflict, self.end) = (true, step);
+                self.has_conflict = true;
+                self.end = step;
                 break;
             }
             write(self.join, combined, step, &mut row);

@@ -54,6 +54,8 @@ impl Builder {
 }
 
 fn with_scalar(binary: &Binary, scalar: crate::scalar::ScalarExpr, is_scalar_left: bool) -> RowOp {
-    let (op, returns_bool, span) = (binary.op, binary.returns_bool, binary.span);
+    let op = binary.op;
+    let returns_bool = binary.returns_bool;
+    let span = binary.span;
     RowOp::WithScalar(WithScalar { op, scalar, is_scalar_left, returns_bool, span })
 }

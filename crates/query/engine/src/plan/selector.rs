@@ -15,7 +15,8 @@ use crate::scalar::{ScalarExpr, StageId};
 
 impl Builder {
     pub(super) fn instant_selector(&mut self, selector: &VectorSelector, scope: ScopeId) -> Result<Pipe, QueryError> {
-        let (reference, lookback) = (self.reference(&selector.shift), self.settings.lookback);
+        let reference = self.reference(&selector.shift);
+        let lookback = self.settings.lookback;
         if selector.extension == Some(Extension::Smoothed) {
             let node = self.node(NodeKind::Smoothed, Vec::new(), scope);
             let reader = Reader::Smoothed { reference, lookback, span: selector.span };
@@ -75,7 +76,8 @@ impl Builder {
         let reference = if is_rounded { reference.floored() } else { reference };
         let (first, last) = reader.time_range(reference, (grid.start(), grid.end()));
         let (earliest, latest) = reader.time_range(reference, self.context.times);
-        let (first, last) = (first.max(earliest), last.min(latest));
+        let first = first.max(earliest);
+        let last = last.min(latest);
         let last = last.saturating_add(self.reach_behind(selector, reader));
         let range = TimeRange::inclusive(Timestamp(first), Timestamp(last));
         let known =
@@ -92,7 +94,8 @@ impl Builder {
         let range_ms = if let Reader::Range(call) = reader { call.range } else { 0 };
         let hints =
             Hints { step_ms, range_ms, function: self.context.function, newest_only, hourly, ..Hints::default() };
-        let (matchers, text) = (selector.matchers.clone().into(), selector.to_string());
+        let matchers = selector.matchers.clone().into();
+        let text = selector.to_string();
         self.plan.selections.push(Selection { matchers, range, hints, text });
         self.plan.selections.len() - 1
     }

@@ -15,7 +15,8 @@ pub(super) fn changes(call: &RangeCall, window: &Window<'_>) -> Outcome {
         call,
         window,
         |values, at| {
-            let (before, now) = (values.values[at - 1], values.values[at]);
+            let before = values.values[at - 1];
+            let now = values.values[at];
             now != before && !(now.is_nan() && before.is_nan())
         },
         |histograms, at| !histograms.values[at].equals(&histograms.values[at - 1]),
@@ -51,7 +52,8 @@ fn count(
     histogram_counts: impl Fn(&Points<'_, Arc<Histogram>>, usize) -> bool,
 ) -> Outcome {
     let Some((floats, histograms)) = from_anchor(call, window) else { return Outcome::Nothing };
-    let (mut float, mut histogram) = (0, 0);
+    let mut float = 0;
+    let mut histogram = 0;
     let mut last_is_float = None;
     let mut count = 0u64;
     while float < floats.len() || histogram < histograms.len() {
@@ -79,17 +81,20 @@ fn count(
 /// The samples of a range and, if it is `anchored`, the last sample before it. `None` if the range itself has no
 /// samples.
 fn from_anchor<'a>(call: &RangeCall, window: &Window<'a>) -> Option<(Points<'a, f64>, Points<'a, Arc<Histogram>>)> {
-    let (floats, histograms) = (window.floats, window.histograms);
+    let floats = window.floats;
+    let histograms = window.histograms;
     if call.extension != Some(Extension::Anchored) {
         return Some((floats, histograms));
     }
     let before = |times: &[i64]| times.partition_point(|time| *time <= window.start);
-    let (float, histogram) = (before(floats.times), before(histograms.times));
+    let float = before(floats.times);
+    let histogram = before(histograms.times);
     if float == floats.len() && histogram == histograms.len() {
         return None;
     }
     let time = |times: &[i64], at: usize| at.checked_sub(1).map(|at| times[at]);
-    let (float_time, histogram_time) = (time(floats.times, float), time(histograms.times, histogram));
+    let float_time = time(floats.times, float);
+    let histogram_time = time(histograms.times, histogram);
     Some(match (float_time, histogram_time) {
         (None, None) => (floats, histograms),
         (Some(_), _) if float_time >= histogram_time => (floats.skip(float - 1), histograms.skip(histogram)),

@@ -39,7 +39,8 @@ pub(super) fn edges(call: &RangeCall, (start, end): (i64, i64), times: &[i64]) -
 }
 
 fn of_floats(call: &RangeCall, kind: RateKind, window: &Window<'_>) -> Option<f64> {
-    let (times, values) = (window.floats.times, window.floats.values);
+    let times = window.floats.times;
+    let values = window.floats.values;
     let (mut first, mut last) = edges(call, (window.start, window.end), times)?;
     let lookback_start = window.start.saturating_sub(call.lookback);
     let is_smoothed = call.extension == Some(Extension::Smoothed);
@@ -48,7 +49,8 @@ fn of_floats(call: &RangeCall, kind: RateKind, window: &Window<'_>) -> Option<f6
     if is_smoothed && times[first] > window.end && !floats.began_within((lookback_start, window.end), first) {
         return None;
     }
-    let (left, right) = (floats.left(first, window.start), floats.right(last, window.end));
+    let left = floats.left(first, window.start);
+    let right = floats.right(last, window.end);
     let mut change = right.value - left.value;
     if kind.is_counter() {
         // Samples exactly at an edge are used as they are.
@@ -129,8 +131,10 @@ impl Floats<'_> {
     /// The value at a time between two samples, of which the edge is assigned to `own`. A counter that started between
     /// them was 0 then.
     fn between(&self, at: usize, own: SampleStart, time: i64) -> Edge {
-        let (mut before, mut after) = (self.point(at), self.point(at + 1));
-        let (began_before, began_after) = (self.began(at), self.began(at + 1));
+        let mut before = self.point(at);
+        let mut after = self.point(at + 1);
+        let began_before = self.began(at);
+        let began_after = self.began(at + 1);
         let mut start = own.start;
         if self.is_counter && is_reset_after(time, began_after) {
             after = (began_after.start, 0.0);
@@ -170,7 +174,8 @@ pub(crate) fn with_edges(call: &RangeCall, times: &[i64], values: &[f64], end: i
     let is_smoothed = call.extension == Some(Extension::Smoothed);
     // The type of the metric is unknown here.
     let floats = Floats { points, is_smoothed, is_counter: false, lookback_start: start };
-    let (left, right) = (floats.left(first, start).value, floats.right(last, end).value);
+    let left = floats.left(first, start).value;
+    let right = floats.right(last, end).value;
     let within = (first..=last).map(|at| floats.point(at)).filter(|(time, _)| *time > start && *time < end);
     std::iter::once((start, left)).chain(within).chain([(end, right)]).collect()
 }

@@ -139,7 +139,8 @@ impl SeriesAnnotations<'_> {
         is_counter: bool,
     ) -> Option<Histogram> {
         let point = |at: usize| (histograms.times[at], &*histograms.values[at]);
-        let (span, annotations) = (self.span, &mut *self.inner);
+        let span = self.span;
+        let annotations = &mut *self.inner;
         let result = interpolate_histograms(point(at), point(at + 1), time, is_counter, span, annotations);
         if result.is_err() {
             self.add(AnnotationKind::MixedExponentialCustom);

@@ -73,7 +73,8 @@ impl Frame {
         own.clear();
         own.extend_from_slice(times);
         let is_fixed = matches!(call.reference, Reference::At(_));
-        let (mut first, mut end) = (0, 0);
+        let mut first = 0;
+        let mut end = 0;
         let before = times.first().map_or(grid.len(), |first| steps_before(call, grid, *first));
         [&mut *from, to, fresh].into_iter().for_each(|column| column.resize(before, 0));
         for step in before..grid.len() {
@@ -107,7 +108,8 @@ impl Frame {
         self.extrapolations.clear();
         self.extrapolations.resize(grid.len(), Extrapolation::default());
         for step in self.steps.clone() {
-            let (from, to) = (self.from[step], self.to[step]);
+            let from = self.from[step];
+            let to = self.to[step];
             let [first, .., last] = self.times[from..to] else { continue };
             let (start, end) = call.window(grid.time(step));
             let sampled = Sampled { start, end, first, last, gaps: to - from - 1 };
@@ -123,7 +125,8 @@ impl Frame {
 
 /// The number of steps whose windows end before a time.
 fn steps_before(call: &RangeCall, grid: Grid, time: i64) -> usize {
-    let (mut low, mut high) = (0, grid.len());
+    let mut low = 0;
+    let mut high = grid.len();
     while low < high {
         let middle = low.midpoint(high);
         if call.window(grid.time(middle)).1 < time { low = middle + 1 } else { high = middle }

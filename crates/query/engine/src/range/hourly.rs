@@ -59,7 +59,8 @@ impl RangeCall {
     ) -> Outcome {
         use RangeFunction as F;
         let hours = &all[window.floats.first..][..window.floats.len()];
-        let (first, count) = (hours[0].first, hours.iter().map(|hour| hour.count as usize).sum::<usize>());
+        let first = hours[0].first;
+        let count = hours.iter().map(|hour| hour.count as usize).sum::<usize>();
         let first_histogram_ms = window.histograms.times.first().copied().filter(|time| *time < first.time_ms);
         let is_mixed = !window.histograms.is_empty();
         Outcome::Float(match self.function {
@@ -91,8 +92,10 @@ impl RangeCall {
     }
 
     fn rate_of_hours(&self, kind: RateKind, hours: &[Hour], window: &Window<'_>, count: usize) -> Option<f64> {
-        let (first, last) = (hours[0].first, hours[hours.len() - 1].last);
-        let (mut change, uses_starts) = (last.value - first.value, kind.is_counter() && self.use_start_times);
+        let first = hours[0].first;
+        let last = hours[hours.len() - 1].last;
+        let mut change = last.value - first.value;
+        let uses_starts = kind.is_counter() && self.use_start_times;
         for (at, hour) in hours.iter().enumerate().filter(|_| kind.is_counter()) {
             change += hour.resets + if uses_starts { hour.restarts } else { 0.0 };
             let is_reset = |next: &Hour| {

@@ -62,7 +62,8 @@ pub(super) fn change(
 }
 
 fn last_two<'a>(window: &Window<'a>) -> Option<(Sample<'a>, Sample<'a>)> {
-    let (floats, histograms) = (&window.floats, &window.histograms);
+    let floats = &window.floats;
+    let histograms = &window.histograms;
     let float = |at: usize| Sample {
         began: SampleStart { time: floats.times[at], start: floats.start(at) },
         float: floats.values[at],

@@ -17,7 +17,8 @@ use crate::table::NewRow;
 
 /// The oldest sample.
 pub(super) fn first(window: &Window<'_>) -> Outcome {
-    let (floats, histograms) = (&window.floats, &window.histograms);
+    let floats = &window.floats;
+    let histograms = &window.histograms;
     match (floats.times.first(), histograms.times.first()) {
         (float, Some(histogram)) if float.is_none_or(|float| float >= histogram) => {
             Outcome::Histogram(histograms.values[0].clone())
@@ -28,7 +29,8 @@ pub(super) fn first(window: &Window<'_>) -> Outcome {
 
 /// The newest sample.
 pub(super) fn last(window: &Window<'_>) -> Outcome {
-    let (floats, histograms) = (&window.floats, &window.histograms);
+    let floats = &window.floats;
+    let histograms = &window.histograms;
     match (floats.times.last(), histograms.times.last()) {
         (float, Some(histogram)) if float.is_none_or(|float| float <= histogram) => {
             Outcome::Histogram(histograms.values[histograms.len() - 1].clone())
@@ -124,7 +126,8 @@ impl<const IS_LARGEST: bool> Extreme<IS_LARGEST> {
         if !has_floats(window, annotations) {
             return Outcome::Nothing;
         }
-        let (start, end) = (window.floats.first, window.floats.first + window.floats.len());
+        let start = window.floats.first;
+        let end = window.floats.first + window.floats.len();
         for at in self.seen.max(start)..end {
             let value = samples.floats[at];
             if value.is_nan() {
@@ -153,10 +156,12 @@ pub(super) fn extreme_time(
         return Outcome::Nothing;
     }
     let floats = &window.floats;
-    let (mut time, mut extreme) = (floats.times[0], floats.values[0]);
+    let mut time = floats.times[0];
+    let mut extreme = floats.values[0];
     for (at, value) in floats.times.iter().zip(floats.values) {
         if beats(*value, extreme) || extreme.is_nan() {
-            (time, extreme) = (*at, *value);
+            time = *at;
+            extreme = *value;
         }
     }
     Outcome::Float(seconds(time))
@@ -171,7 +176,8 @@ pub(super) fn variance(
     if !has_floats(window, annotations) {
         return Outcome::Nothing;
     }
-    let (mut mean, mut squares) = (CompensatedSum::default(), CompensatedSum::default());
+    let mut mean = CompensatedSum::default();
+    let mut squares = CompensatedSum::default();
     let mut count = 0.0;
     for value in window.floats.values {
         count += 1.0;

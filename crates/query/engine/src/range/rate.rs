@@ -43,7 +43,8 @@ impl<'a> Rate<'a> {
             start: samples.float_starts.get(at).copied().unwrap_or_default(),
         };
         for at in 1..samples.floats.len() {
-            let (before, now) = (began(at - 1), began(at));
+            let before = began(at - 1);
+            let now = began(at);
             if is_reset(before, now) {
                 self.resets.push(at);
             }
@@ -177,7 +178,8 @@ fn resets(values: &[f64]) -> Vec<usize> {
         return Vec::new();
     }
     // Each position is written, and kept only if it is a reset: that costs less than mispredicted branches.
-    let (mut resets, mut found) = (vec![0; count + 1], 0);
+    let mut resets = vec![0; count + 1];
+    let mut found = 0;
     for (before, (one, other)) in pairs().enumerate() {
         resets[found] = before + 1;
         found += usize::from(other < one);
@@ -187,7 +189,8 @@ fn resets(values: &[f64]) -> Vec<usize> {
 }
 
 fn sampled(window: &Window<'_>, times: &[i64]) -> Sampled {
-    let (first, last) = (times[0], times[times.len() - 1]);
+    let first = times[0];
+    let last = times[times.len() - 1];
     Sampled { start: window.start, end: window.end, first, last, gaps: times.len() - 1 }
 }
 

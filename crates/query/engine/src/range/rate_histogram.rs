@@ -20,7 +20,8 @@ pub(super) fn histogram_rate(
     annotations: &mut SeriesAnnotations<'_>,
 ) -> Option<Histogram> {
     let points = histograms.values;
-    let (first, last) = (&points[0], &points[points.len() - 1]);
+    let first = &points[0];
+    let last = &points[points.len() - 1];
     let is_gauge = |histogram: &Histogram| histogram.counter_reset == CounterReset::Gauge;
     if is_counter && (is_gauge(first) || is_gauge(last)) {
         annotations.add(AnnotationKind::NotACounter);

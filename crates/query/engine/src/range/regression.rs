@@ -48,12 +48,15 @@ pub(super) fn smooth(
         return Ok(Outcome::Nothing);
     }
     let values = window.floats.values;
-    let (mut before, mut level, mut slope) = (0.0, values[0], values[1] - values[0]);
+    let mut before = 0.0;
+    let mut level = values[0];
+    let mut slope = values[1] - values[0];
     for (at, value) in values[1..].iter().enumerate() {
         if at > 0 {
             slope = trend * (level - before) + (1.0 - trend) * slope;
         }
-        (before, level) = (level, smoothing * value + (1.0 - smoothing) * (level + slope));
+        before = level;
+        level = smoothing * value + (1.0 - smoothing) * (level + slope);
     }
     Ok(Outcome::Float(level))
 }

@@ -19,7 +19,8 @@ pub(super) fn read(
 ) -> Result<(), QueryError> {
     let grid = context.grid;
     let mut row = table.start_row(grid.len());
-    let (mut float, mut histogram) = (0, 0);
+    let mut float = 0;
+    let mut histogram = 0;
     for (step, time) in grid.times().enumerate() {
         let newest = reference.time(time);
         let oldest = newest.saturating_sub(lookback);

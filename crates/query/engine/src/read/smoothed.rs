@@ -30,15 +30,18 @@ pub(super) fn read(
     let metric = id.metric().to_owned();
     let mut row = table.start_row(grid.len());
     let mut memory_use = MemoryUse::default();
-    let (mut float, mut histogram) = ((0, 0), (0, 0));
+    let mut float = (0, 0);
+    let mut histogram = (0, 0);
     for (step, time) in grid.times().enumerate() {
         let at = reference.time(time);
-        let (oldest, newest) = (at.saturating_sub(lookback), at.saturating_add(lookback));
+        let oldest = at.saturating_sub(lookback);
+        let newest = at.saturating_add(lookback);
         let last = (float.1, histogram.1);
         for (times, bounds) in [(&samples.float_times, &mut float), (&samples.histogram_times, &mut histogram)] {
             *bounds = (advance(times, bounds.0, oldest), advance(times, bounds.1, newest));
         }
-        let (floats, histograms) = (float.0..float.1, histogram.0..histogram.1);
+        let floats = float.0..float.1;
+        let histograms = histogram.0..histogram.1;
         let weigh = |range: Range<usize>| samples.histograms[range].iter().map(|value| weight(value)).sum::<u64>();
         memory_use.rest = floats.len() as u64 + weigh(histograms.clone());
         record.smoothed += (float.1 - last.0.max(float.0)) as u64 + weigh(last.1.max(histogram.0)..histogram.1);
@@ -47,13 +50,15 @@ pub(super) fn read(
             (true, true) => {}
             (false, false) => record.annotations.add(span, AnnotationKind::MixedFloatsHistograms, &metric),
             (false, true) => {
-                let (times, values) = (&samples.float_times[floats.clone()], &samples.floats[floats]);
+                let times = &samples.float_times[floats.clone()];
+                let values = &samples.floats[floats];
                 if let Some(value) = float_at(times, values, at) {
                     row.set(step, value);
                 }
             }
             (true, false) => {
-                let (times, values) = (&samples.histogram_times[histograms.clone()], &samples.histograms[histograms]);
+                let times = &samples.histogram_times[histograms.clone()];
+                let values = &samples.histograms[histograms];
                 if let Some(value) = histogram_at(times, values, at, (span, &metric), record) {
                     row.push_histogram(step, value);
                 }
@@ -103,7 +108,8 @@ fn histogram_at(
     }
     // Unless both are marked as gauges, they are treated as counters.
     let is_gauge = [previous, following].iter().all(|value| value.counter_reset == CounterReset::Gauge);
-    let (from, to) = ((times[before], &**previous), (*after, &**following));
+    let from = (times[before], &**previous);
+    let to = (*after, &**following);
     let interpolated = interpolate_histograms(from, to, at, !is_gauge, span, &mut record.annotations);
     match interpolated {
         Ok(histogram) => Some(Arc::new(histogram)),

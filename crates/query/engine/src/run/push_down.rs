@@ -47,7 +47,8 @@ impl Run {
         };
         // The hashes of series are only sorted.
         self.workload.add_inputs(partials.parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
-        let (plan, allowed) = (self.plan.clone(), *allowed);
+        let plan = self.plan.clone();
+        let allowed = *allowed;
         let (fits, partials) = self.workload.run(move || (fits(&plan, stage, &partials, allowed), partials)).await;
         if fits {
             self.pushed.store(true, Ordering::Relaxed);
@@ -62,7 +63,8 @@ impl Run {
         partials: PartialAggregates,
     ) -> Result<Vec<Done>, QueryError> {
         let mut accumulator = stage.start_accumulator(Purpose::Result, &self.budget, &self.watch, self.max_samples)?;
-        let (kind, meter) = (stage.source_kind(), self.meter.clone());
+        let kind = stage.source_kind();
+        let meter = self.meter.clone();
         let done = self.workload.run(move || {
             let PartialAggregates { parts, are_in_order, charge } = partials;
             accumulator.merge_parts(parts, are_in_order)?;
@@ -109,8 +111,10 @@ fn partial_of_counts(counts: Vec<(Labels, u64)>) -> PartialAggregate {
 
 /// Whether the parts can be merged, with the same result as over all series together.
 fn fits(plan: &Arc<Plan>, id: StageId, partials: &PartialAggregates, allowed: PushDown) -> bool {
-    let (stage, parts) = (&plan.stages[id], &partials.parts);
-    let (steps, operations) = (stage.grid.len().max(stage.sink_grid.len()), stage.operations.len());
+    let stage = &plan.stages[id];
+    let parts = &partials.parts;
+    let steps = stage.grid.len().max(stage.sink_grid.len());
+    let operations = stage.operations.len();
     parts.iter().all(|part| is_sound(part, stage.sink_grid.len(), steps) && part.counts.len() == operations + 1)
         && are_alike(parts.iter().filter_map(|part| part.metadata.as_ref()))
         && are_alike(parts.iter().filter_map(|part| part.remark.as_ref()))

@@ -27,7 +27,8 @@ impl Run {
         let read = RawRead { call: raw.call.clone(), range: selection.range, grid, watch: self.watch.clone() };
         let read = Arc::new(read);
         let mut result = Vec::new();
-        let (mut samples, mut read_series) = (0, 0);
+        let mut samples = 0;
+        let mut read_series = 0;
         let mut charge = self.budget.charge(0, String::new)?;
         while let Some(batch) = stream.try_next().await? {
             let read = read.clone();
@@ -47,7 +48,8 @@ impl Run {
             }
         }
         let mut reads = Reads::none(grid);
-        (reads.queryable[0], reads.new[0]) = (samples, samples);
+        reads.queryable[0] = samples;
+        reads.new[0] = samples;
         Ok((result, reads, read_series))
     }
 }
@@ -75,7 +77,8 @@ impl RawRead {
     /// The samples of some series.
     fn batch(&self, batch: Vec<Series>) -> Result<ReadBatch, QueryError> {
         let weigh = |histogram: &Arc<Histogram>| histogram_weight(histogram.size_bytes());
-        let (mut samples, mut read) = (Samples::new(), ReadBatch::default());
+        let mut samples = Samples::new();
+        let mut read = ReadBatch::default();
         for series in batch {
             self.watch.check()?;
             series.read(self.range, &mut samples)?;

@@ -105,7 +105,8 @@ impl Run {
         let trial_series = if selection.hints.step_ms == 0 { TRIAL_SERIES_AT_ONE_STEP } else { PIECE_SERIES };
         let scan = Scan { stages, selection, watch: self.watch.clone(), budget: self.budget.clone(), purpose };
         let scan = Arc::new(scan);
-        let (mut hashes, mut charge) = (Vec::new(), self.budget.charge(0, String::new)?);
+        let mut hashes = Vec::new();
+        let mut charge = self.budget.charge(0, String::new)?;
         let pieces = series.map_ok(|batch| stream::iter(split(batch, piece_series).into_iter().map(Ok))).try_flatten();
         let mut evaluated = pieces
             .map(|piece: Result<Vec<Series>, QueryError>| {
@@ -146,7 +147,8 @@ impl Run {
         node: NodeId,
     ) -> Result<Vec<Done>, QueryError> {
         let grid = self.plan.stages[stage.id].grid;
-        let (mut table, mut count) = (Table::new(), 0);
+        let mut table = Table::new();
+        let mut count = 0;
         let mut charge = self.budget.charge(0, String::new)?;
         for selection in info.selections(&base.table, grid) {
             let mut series = self.select(&selection).await?;
@@ -184,7 +186,8 @@ struct InfoRead {
 impl InfoRead {
     /// Adds info series to a table, and returns the number of series with samples.
     fn add(&self, mut table: Table, batch: &[Series]) -> Result<(Table, u64), QueryError> {
-        let (mut samples, mut count) = (Samples::new(), 0);
+        let mut samples = Samples::new();
+        let mut count = 0;
         let mut record = Record::default();
         // Names are kept, since they distinguish info metrics.
         let context =
@@ -205,9 +208,11 @@ impl Scan {
     /// The results of each stage for these series.
     fn evaluate(&self, piece: &[Series]) -> Result<Evaluated, QueryError> {
         let mut pieces: Vec<Piece> = self.stages.iter().map(ReadyStage::start_piece).collect();
-        let (mut samples, mut hours) = (Samples::new(), self.selection.hints.hourly.then(Vec::new));
+        let mut samples = Samples::new();
+        let mut hours = self.selection.hints.hourly.then(Vec::new);
         let mut charge = self.budget.charge(0, String::new)?;
-        let (mut hashes, mut is_mergeable) = (Vec::new(), true);
+        let mut hashes = Vec::new();
+        let mut is_mergeable = true;
         let hour_range = Hour::around(self.selection.range);
         let hour_fields = self.stages.iter().fold(HourFields::LAST, |fields, stage| fields | stage.hour_fields());
         for (at, series) in piece.iter().enumerate() {

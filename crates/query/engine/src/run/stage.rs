@@ -153,7 +153,8 @@ impl ReadyStage {
 
     pub(super) fn start_piece(&self) -> Piece {
         let count = self.stage().operations.len() + 1;
-        let (mut records, mut uniques) = (Vec::new(), Vec::new());
+        let mut records = Vec::new();
+        let mut uniques = Vec::new();
         records.resize_with(count, Record::default);
         uniques.resize_with(count, Unique::default);
         Piece { table: Table::new(), records, uniques, frames: Frames::default() }
@@ -206,7 +207,8 @@ impl ReadyStage {
         match &stage.source {
             Source::Subquery { steps, call, .. } => self.read_subquery(first, *steps, call, &mut piece, watch)?,
             Source::Join { join, .. } => {
-                let (record, unique) = (&mut piece.records[0], &mut piece.uniques[0]);
+                let record = &mut piece.records[0];
+                let unique = &mut piece.uniques[0];
                 let context = JoinContext { grid: stage.grid, naming: self.plan.naming, watch };
                 piece.table = join.apply(first, second, context, record)?;
                 if join.drops_name() && checks_changed_labels(&self.plan, stage.grid) {
@@ -262,7 +264,8 @@ impl ReadyStage {
         for (at, operation) in stage.operations.iter().enumerate() {
             let scalars = &self.operation_scalars[at];
             let context = VectorContext { grid: operation.grid, naming: self.plan.naming, scalars };
-            let (record, unique) = (&mut piece.records[at + 1], &mut piece.uniques[at + 1]);
+            let record = &mut piece.records[at + 1];
+            let unique = &mut piece.uniques[at + 1];
             operation.op.apply(&mut piece.table, context, record, unique);
             if operation.node.is_some() {
                 record.tally = Tally::of(&piece.table, operation.grid);
@@ -305,7 +308,8 @@ impl ReadyStage {
             }
         }
         let charge = budget.charge(0, String::new)?;
-        let (plan, stage) = (self.plan.clone(), self.id);
+        let plan = self.plan.clone();
+        let stage = self.id;
         Ok(Accumulator { plan, stage, sink, sink_record, records, uniques, charge, max_samples })
     }
 }

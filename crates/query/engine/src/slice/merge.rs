@@ -162,7 +162,8 @@ impl Column {
         if self.floats.is_empty() {
             self.first = step;
         }
-        let (first, end) = (self.first.min(step), (self.first + self.floats.len()).max(step + floats.len()));
+        let first = self.first.min(step);
+        let end = (self.first + self.floats.len()).max(step + floats.len());
         let capacity = self.floats.capacity();
         if end - first > capacity {
             self.floats.reserve_exact((capacity + capacity / 4).min(steps).max(end - first) - self.floats.len());

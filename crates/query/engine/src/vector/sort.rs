@@ -30,7 +30,8 @@ impl SortBy {
     fn sort_by_value(&self, table: &mut Table) {
         let mut order: Vec<usize> = (0..table.len()).collect();
         sort_as_go(&mut order, |a, b| {
-            let (a, b) = (table.row(*a).float(0), table.row(*b).float(0));
+            let a = table.row(*a).float(0);
+            let b = table.row(*b).float(0);
             b.is_nan() || if self.is_descending { b < a } else { b > a }
         });
         table.reorder(order);
@@ -39,7 +40,8 @@ impl SortBy {
 
 fn compare_labels(labels: &[String], a: Row<'_>, b: Row<'_>) -> Ordering {
     for label in labels {
-        let (a, b) = (a.id.value(label), b.id.value(label));
+        let a = a.id.value(label);
+        let b = b.id.value(label);
         if a != b {
             return natural_order(a, b);
         }
@@ -49,7 +51,8 @@ fn compare_labels(labels: &[String], a: Row<'_>, b: Row<'_>) -> Ordering {
 
 /// Natural order, which compares digits within strings as numbers: `a9` before `a10`.
 fn natural_order(a: &str, b: &str) -> Ordering {
-    let (mut rest_a, mut rest_b) = (a, b);
+    let mut rest_a = a;
+    let mut rest_b = b;
     while let (Some(x), Some(y)) = (take_chunk(&mut rest_a), take_chunk(&mut rest_b)) {
         let order = match (x.parse::<i64>(), y.parse::<i64>()) {
             (Ok(x), Ok(y)) => x.cmp(&y),

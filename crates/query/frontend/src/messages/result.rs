@@ -142,7 +142,8 @@ impl SeriesMessage {
     fn into_series(self, steps: usize) -> Option<SliceSeries> {
         let Self { labels, first_step, floats, histograms } = self;
         let histograms = histograms.into_iter().map(|it| Some((it.step as usize, Arc::new(it.into_histogram()?))));
-        let (first_step, histograms) = (first_step as usize, histograms.collect::<Option<Vec<_>>>()?);
+        let first_step = first_step as usize;
+        let histograms = histograms.collect::<Option<Vec<_>>>()?;
         let fits = first_step + floats.len() <= steps && histograms.iter().all(|(step, _)| *step < steps);
         fits.then_some(SliceSeries { labels: Labels::from_canonical_bytes(&labels)?, first_step, floats, histograms })
     }

@@ -27,7 +27,8 @@ async fn ask(setup: &Setup, request: QueryRequest, storage: &Storage) -> (u64, u
 
 #[tokio::test]
 async fn a_refresh_evaluates_only_the_recent_steps() {
-    let (setup, storage) = (Setup::new(), storage("0+1x240").await);
+    let setup = Setup::new();
+    let storage = storage("0+1x240").await;
     assert_eq!(ask(&setup, request("x", 20), &storage).await, (0, 11));
     assert_eq!(ask(&setup, request("x", 20), &storage).await, (10, 1));
     assert_eq!(ask(&setup, request("x", 22), &storage).await, (10, 1));
@@ -49,7 +50,8 @@ async fn annotations_of_steps_that_are_not_requested_are_not_served() {
 
 #[tokio::test]
 async fn changes_are_seen_at_once() {
-    let (setup, before) = (Setup::new(), storage("0x240").await);
+    let setup = Setup::new();
+    let before = storage("0x240").await;
     for text in ["x", "x offset 3d"] {
         ask(&setup, request(text, 20), &before).await;
     }
@@ -64,7 +66,8 @@ async fn changes_are_seen_at_once() {
 
 #[tokio::test]
 async fn a_result_is_not_stored_if_the_data_change_meanwhile() {
-    let (setup, storage) = (Setup::new(), storage("0x240").await);
+    let setup = Setup::new();
+    let storage = storage("0x240").await;
     let request = QueryRequest::range("x", HOUR, DAY + HOUR, HOUR);
     *storage.next_change.lock().unwrap() = Some(0);
     ask(&setup, request.clone(), &storage).await;
@@ -75,7 +78,8 @@ async fn a_result_is_not_stored_if_the_data_change_meanwhile() {
 
 #[tokio::test]
 async fn tenants_settings_and_bounds_have_their_own_entries() {
-    let (setup, storage) = (Setup::new(), storage("0+1x240").await);
+    let setup = Setup::new();
+    let storage = storage("0+1x240").await;
     for (text, cached) in [("x + start()", 0), ("x + end()", 0), ("x - x @ start()", 0), ("x + range()", 10), ("x", 10)]
     {
         ask(&setup, request(text, 20), &storage).await;

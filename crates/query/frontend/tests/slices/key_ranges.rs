@@ -33,9 +33,12 @@ const QUERIES: &[&str] = &[
 
 /// Four days of series that begin and end at random times, with gaps, resets and special values.
 fn random_series(rng: &Rng) -> String {
-    let (mut script, has_histograms, has_early_label) = ("load 1h\n".to_owned(), rng.below(6) == 0, rng.below(3) == 0);
+    let mut script = "load 1h\n".to_owned();
+    let has_histograms = rng.below(6) == 0;
+    let has_early_label = rng.below(3) == 0;
     for number in 0..4 + rng.below(30) {
-        let (name, job) = (["x", "y"][rng.below(2) as usize], rng.below(3));
+        let name = ["x", "y"][rng.below(2) as usize];
+        let job = rng.below(3);
         let early = if has_early_label { rng.below(3).to_string() } else { String::new() };
         write!(script, "  {name}{{A=\"{early}\", i=\"{number}\", job=\"{job}\"}}").unwrap();
         for _ in 0..1 + rng.below(8) {
@@ -74,7 +77,8 @@ fn evaluated(setup: &Setup) -> u64 {
 
 #[tokio::test(start_paused = true)]
 async fn random_series_have_the_same_answers_in_key_ranges() {
-    let (mut divided, mut declined) = (0, 0);
+    let mut divided = 0;
+    let mut declined = 0;
     for seed in 0..60 {
         let rng = Rng::from_seed(seed);
         let (own, others) = cluster(&random_series(&rng), 1, options()).await;

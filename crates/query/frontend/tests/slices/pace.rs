@@ -19,7 +19,8 @@ async fn storage(day_bytes: u64, before_ms: i64) -> Storage {
 
 /// The time and the peak memory of a query over some days.
 async fn cost(days: i64, storage: &Storage) -> Result<(Duration, u64), QueryError> {
-    let (budget, clock) = (Budget::new(512 * MIB), Clock::system());
+    let budget = Budget::new(512 * MIB);
+    let clock = Clock::system();
     let request = QueryRequest { budget: budget.clone(), ..QueryRequest::range("x", 0, days * DAY - 1, 6 * HOUR) };
     let started = clock.now();
     Setup::new().run(request, storage).await?;
@@ -29,14 +30,16 @@ async fn cost(days: i64, storage: &Storage) -> Result<(Duration, u64), QueryErro
 #[tokio::test(start_paused = true)]
 async fn small_slices_overlap_their_waits() {
     let storage = storage(100 << 10, i64::MAX).await;
-    let (month, year) = (cost(30, &storage).await.unwrap().0, cost(396, &storage).await.unwrap().0);
+    let month = cost(30, &storage).await.unwrap().0;
+    let year = cost(396, &storage).await.unwrap().0;
     assert!(month < Duration::from_millis(350) && year < Duration::from_millis(1300), "{month:?} and {year:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn memory_does_not_grow_with_the_range() {
     let storage = storage(20 * MIB, i64::MAX).await;
-    let (month, year) = (cost(30, &storage).await.unwrap().1, cost(396, &storage).await.unwrap().1);
+    let month = cost(30, &storage).await.unwrap().1;
+    let year = cost(396, &storage).await.unwrap().1;
     assert!(year <= month + MIB && year <= 81 * MIB, "{month} and {year}");
 }
 

@@ -59,7 +59,8 @@ impl Queryable for Storage {
             if self.is_unavailable {
                 return Err(QueryError::Unavailable("the bucket does not answer".to_owned()));
             }
-            let (start_ms, end_ms) = (select.range.start().as_ms(), select.range.end().as_ms());
+            let start_ms = select.range.start().as_ms();
+            let end_ms = select.range.end().as_ms();
             let days = if start_ms < self.day_bytes.1 { end_ms.abs_diff(start_ms).div_ceil(DAY as u64) } else { 0 };
             let charge = budget.charge(days * self.day_bytes.0, || "blocks".to_owned())?;
             Clock::system().sleep(self.latency).await;
@@ -72,14 +73,17 @@ impl Queryable for Storage {
     /// Divides by the exact numbers of samples. Selections ignore the key range, as shards of 0.2.0 do.
     fn divide(&self, request: DivideRequest, _: &Budget) -> BoxFuture<'_, Result<Option<Division>, QueryError>> {
         Box::pin(async move {
-            let (range, mut keys, mut samples) = (request.select.range, Vec::new(), Samples::new());
+            let range = request.select.range;
+            let mut keys = Vec::new();
+            let mut samples = Samples::new();
             for series in self.series.select(request.select, &Budget::unlimited()).await?.try_concat().await? {
                 series.read(range, &mut samples)?;
                 keys.push(KeySample { labels: series.labels, sample_count: samples.iter().count() as u64 });
             }
             let count = keys.iter().map(|key| key.sample_count).sum::<u64>() / request.least_samples;
             let ranges = KeyRange::divide(keys, request.most_ranges.min(count as usize));
-            let (tenant, consistency) = (self.tenant.clone(), Consistency::Strong);
+            let tenant = self.tenant.clone();
+            let consistency = Consistency::Strong;
             Ok((ranges.len() > 1).then_some(Division {
                 ranges,
                 cluster_id: 1,
@@ -145,7 +149,8 @@ impl Setup {
     }
 
     pub(crate) fn with(config: FrontendConfig, options: EngineOptions) -> Self {
-        let (engine, registry) = (Engine::new(options, Clock::system(), CpuPool::inline()), Registry::new());
+        let engine = Engine::new(options, Clock::system(), CpuPool::inline());
+        let registry = Registry::new();
         let frontend = Frontend::new(config, engine.clone(), Clock::system(), CpuPool::inline(), &registry);
         Self { engine, frontend, registry }
     }

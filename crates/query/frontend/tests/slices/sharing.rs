@@ -75,7 +75,8 @@ impl Queriers for Others {
                 Some(Fault::CutsShort | Fault::Forbids) | None => {}
             }
             let request = SliceRequest::from_bytes(&request).unwrap();
-            let (own, is_allowed) = (QueryRequest::instant("", 0), fault != Some(Fault::Forbids));
+            let own = QueryRequest::instant("", 0);
+            let is_allowed = fault != Some(Fault::Forbids);
             let reply = self.all[address].frontend.serve(&request, own, Arc::new(storage), &|_| is_allowed).await;
             Ok(reply.slice(..reply.len() - usize::from(fault == Some(Fault::CutsShort))))
         })

@@ -33,7 +33,8 @@ pub(super) fn shown(answer: &QueryOutput) -> Shown {
         Value::Vector(samples) => ("vector", samples.iter().map(shown_sample).collect()),
         Value::Matrix(series) => ("matrix", series.iter().map(|series| shown_series(&series)).collect()),
     };
-    let (warnings, infos) = (remarks(Severity::Warning), remarks(Severity::Info));
+    let warnings = remarks(Severity::Warning);
+    let infos = remarks(Severity::Info);
     Shown::Value { kind: kind.to_owned(), series, warnings, infos }
 }
 
@@ -61,7 +62,8 @@ fn shown_histogram(histogram: &Histogram) -> String {
         .buckets()
         .filter(|bucket| bucket.count != 0.0)
         .map(|bucket| {
-            let (open, close) = (bucket.includes_lower, bucket.includes_upper);
+            let open = bucket.includes_lower;
+            let close = bucket.includes_upper;
             format!("{open} {} {} {close} {}", number(bucket.lower), number(bucket.upper), number(bucket.count))
         })
         .collect();
@@ -88,7 +90,8 @@ pub(super) fn read(json: &Json) -> Option<Shown> {
         "vector" => result.iter().map(read_sample).collect(),
         _ => result.iter().map(read_series).collect(),
     };
-    let (warnings, infos) = (texts(&json["warnings"])?, texts(&json["infos"])?);
+    let warnings = texts(&json["warnings"])?;
+    let infos = texts(&json["infos"])?;
     Some(Shown::Value { kind, series: series?, warnings, infos })
 }
 
@@ -115,8 +118,11 @@ fn read_histogram(histogram: &Json) -> Option<String> {
     let mut buckets = Vec::new();
     for bucket in histogram.get("buckets").and_then(Json::as_array).into_iter().flatten() {
         let rule = bucket.get(0)?.as_u64()?;
-        let (open, close) = (matches!(rule, 1 | 3), matches!(rule, 0 | 3));
-        let (low, high, count) = (text(bucket.get(1)?)?, text(bucket.get(2)?)?, text(bucket.get(3)?)?);
+        let open = matches!(rule, 1 | 3);
+        let close = matches!(rule, 0 | 3);
+        let low = text(bucket.get(1)?)?;
+        let high = text(bucket.get(2)?)?;
+        let count = text(bucket.get(3)?)?;
         buckets.push(format!("{open} {low} {high} {close} {count}"));
     }
     Some(format!("{} {} {buckets:?}", text(&histogram["count"])?, text(&histogram["sum"])?))

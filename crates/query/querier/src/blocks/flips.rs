@@ -16,11 +16,13 @@ const ROWS: usize = 100;
 
 /// Writes a file of a run that is larger than the end that is read with its footer.
 async fn upload(bucket: &Bucket, rng: &Rng) -> Listed {
-    let (mut writer, mut times) = (BlockWriter::new(Vec::new()).unwrap(), Vec::new());
+    let mut writer = BlockWriter::new(Vec::new()).unwrap();
+    let mut times = Vec::new();
     chunk::times::encode(&Vec::from_iter(0..ROWS as i64), &mut times);
     let times = writer.add_times(&times).unwrap();
     for at in 0..300 {
-        let (mut samples, mut bytes) = (chunk::Samples::<f64>::default(), Vec::new());
+        let mut samples = chunk::Samples::<f64>::default();
+        let mut bytes = Vec::new();
         (0..ROWS).for_each(|_| samples.push(Some(f64::from_bits(rng.u64() >> 2))));
         samples.encode(&mut bytes);
         let labels = Labels::from_pairs([("__name__", "m"), ("id", &format!("{at:03}"))]);
@@ -46,13 +48,15 @@ async fn everything(bucket: Bucket, listed: &Listed) -> Vec<(Labels, Vec<i64>, V
 
 #[tokio::test]
 async fn a_flipped_bit_in_the_cache_on_disk_changes_no_answer() {
-    let (folder, rng) = (tempfile::tempdir().unwrap(), Rng::from_seed(1));
+    let folder = tempfile::tempdir().unwrap();
+    let rng = Rng::from_seed(1);
     let bucket = Bucket::open(BucketConfig::new("memory://"), Clock::system(), &rng, &Registry::new()).unwrap();
     let listed = upload(&bucket, &rng).await;
     let expected = everything(bucket.clone(), &listed).await;
     // Returns the number of pages that were not taken from the disk.
     let read = async || {
-        let (tasks, registry) = (Tasks::new(), Registry::new());
+        let tasks = Tasks::new();
+        let registry = Registry::new();
         let cache = DiskCache::open(folder.path(), u64::MAX, CpuPool::inline(), &registry, &tasks).unwrap();
         assert!(everything(bucket.with_disk_cache(cache), &listed).await == expected);
         // Pages are written in the background.
@@ -68,7 +72,8 @@ async fn a_flipped_bit_in_the_cache_on_disk_changes_no_answer() {
     files.sort();
     assert!(files.len() > 2, "{files:?}");
     for file in files {
-        let (whole, mut misses) = (fs::read(&file).unwrap(), 0);
+        let whole = fs::read(&file).unwrap();
+        let mut misses = 0;
         // Not all of the end of the file is used, but its last byte is.
         for at in (1..FLIPS_PER_FILE).map(|_| rng.below(whole.len() as u64) as usize).chain([whole.len() - 1]) {
             let mut flipped = whole.clone();

@@ -51,7 +51,8 @@ impl Querier {
         let mut add = |range: TimeRange, series, samples, listed| {
             let day = days.entry(day_of(Timestamp(range.end().as_ms().saturating_sub(1)))).or_default();
             day.listed.push(listed);
-            (day.series, day.samples) = (day.series + series, day.samples + samples);
+            day.series = day.series + series;
+            day.samples = day.samples + samples;
         };
         for file in self.manifests.runs(&state, tenant, TimeRange::ALL).await?.iter().flat_map(|run| &run.files) {
             add(file.range, file.series_count, file.sample_count, Listed::Run(file.clone()));
@@ -66,7 +67,8 @@ impl Querier {
         // The middle of each of `count` equal parts.
         let sampled = (0..count).flat_map(|part| &days[(2 * part + 1) * days.len() / (2 * count)].listed);
         let reading: Vec<_> = sampled.map(|listed| self.metric_sizes(listed)).collect();
-        let (mut read, mut metrics) = (stream::iter(reading).buffered(CONCURRENCY), BTreeMap::<_, MetricSize>::new());
+        let mut read = stream::iter(reading).buffered(CONCURRENCY);
+        let mut metrics = BTreeMap::<_, MetricSize>::new();
         while let Some(sizes) = read.try_next().await? {
             for (name, size) in sizes {
                 let sum = metrics.entry(name).or_default();

@@ -21,23 +21,26 @@ impl Faults for Slow {
 
 /// Blocks that all have the same 2,000 series, and so take several requests each.
 async fn blocks() -> (Blocks, Vec<Listed>) {
-    let (clock, rng, registry) = (Clock::system(), Rng::from_seed(1), Registry::new());
+    let clock = Clock::system();
+    let rng = Rng::from_seed(1);
+    let registry = Registry::new();
     let mut writer = BlockWriter::new(Vec::new()).unwrap();
     for number in 0..2000 {
-        let (mut samples, mut times, mut bytes) = (chunk::Samples::<f64>::default(), Vec::new(), Vec::new());
+        let mut samples = chunk::Samples::<f64>::default();
+        let mut times = Vec::new();
+        let mut bytes = Vec::new();
         (0..8).for_each(|_| samples.push(Some(f64::from_bits(rng.u64() >> 2))));
         samples.encode(&mut bytes);
         chunk::times::encode(&[0, 1, 2, 3, 4, 5, 6, 7], &mut times);
-        let (times, id) = (writer.add_times(&times).unwrap(), format!("{number:04}"));
+        let times = writer.add_times(&times).unwrap();
+        let id = format!("{number:04}");
         writer
             .add_series(&Labels::from_pairs([("__name__", "m"), ("id", &id)]), &[ChunkRef { times, bytes: &bytes }])
             .unwrap();
     }
     let (file, summary) = writer.finish().unwrap();
-    let (bucket, file) = (
-        Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &registry).unwrap(),
-        bytes::Bytes::from(file),
-    );
+    let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &registry).unwrap();
+    let file = bytes::Bytes::from(file);
     let mut listed = Vec::new();
     for number in 0..BLOCKS {
         let block = Block {
@@ -66,7 +69,8 @@ fn select(matcher: Matcher) -> Select {
 
 #[tokio::test(start_paused = true)]
 async fn one_series_takes_few_dependent_round_trips_and_keeps_no_block_open() {
-    let ((blocks, listed), budget) = (blocks().await, Budget::new(32 << 20));
+    let (blocks, listed) = blocks().await;
+    let budget = Budget::new(32 << 20);
     let started = blocks.clock.now();
     let streams = blocks.select(&listed, &select(Matcher::equal("id", "0007")), &budget).await.unwrap();
     assert!(budget.used() < 2 << 20, "{budget:?}");
@@ -78,7 +82,8 @@ async fn one_series_takes_few_dependent_round_trips_and_keeps_no_block_open() {
 
 #[tokio::test(start_paused = true)]
 async fn open_blocks_count_for_the_budget() {
-    let ((blocks, listed), budget) = (blocks().await, Budget::new(8 << 20));
+    let (blocks, listed) = blocks().await;
+    let budget = Budget::new(8 << 20);
     let selected = blocks.select(&listed, &select(Matcher::equal("__name__", "m")), &budget).await;
     assert!(matches!(selected, Err(QueryError::OverBudget { .. })));
 }
@@ -94,12 +99,14 @@ async fn label_values_count_once_however_many_blocks_have_them() {
 #[tokio::test(start_paused = true)]
 async fn a_selection_that_is_not_divided_takes_no_more_requests_and_no_more_time() {
     let (cold, listed) = blocks().await;
-    let (listed, one) = (&listed[..4], select(Matcher::equal("id", "0007")));
+    let listed = &listed[..4];
+    let one = select(Matcher::equal("id", "0007"));
     let request = series::DivideRequest { select: one.clone(), most_ranges: 4, least_samples: 10_000 };
     let mut costs = Vec::new();
     for is_surveyed in [false, true] {
         let blocks = Blocks { open: Arc::new(Mutex::new(Cache::new(64 << 20))), ..cold.clone() };
-        let (budget, started) = (Budget::unlimited(), blocks.clock.now());
+        let budget = Budget::unlimited();
+        let started = blocks.clock.now();
         let work = async {
             assert!(!is_surveyed || blocks.divide(listed, &request, &budget).await.unwrap().is_none());
             merge(blocks.select(listed, &one, &budget).await.unwrap()).try_concat().await.unwrap();
@@ -113,7 +120,8 @@ async fn a_selection_that_is_not_divided_takes_no_more_requests_and_no_more_time
 
 #[tokio::test(start_paused = true)]
 async fn the_samples_of_all_blocks_decide_the_number_of_key_ranges() {
-    let ((blocks, listed), budget) = (blocks().await, Budget::unlimited());
+    let (blocks, listed) = blocks().await;
+    let budget = Budget::unlimited();
     // There are 16 million samples.
     for (least_samples, expected) in [(1, Some(4)), (5_000_000, Some(3)), (9_000_000, None)] {
         let select = select(Matcher::equal("__name__", "m"));

@@ -24,7 +24,8 @@ impl Signer {
     }
 
     pub(super) async fn sign(&self, request: &mut Request, context: &Context) -> Result<(), String> {
-        let (settings, variable) = (&self.settings, context.variable);
+        let settings = &self.settings;
+        let variable = context.variable;
         let region =
             given(&settings.region).or_else(|| variable("AWS_REGION")).or_else(|| variable("AWS_DEFAULT_REGION"));
         let region = region.ok_or("neither region nor AWS_REGION is set")?;
@@ -36,7 +37,8 @@ impl Signer {
     }
 
     async fn own_credential(&self, region: &str, context: &Context) -> Result<Arc<AwsCredential>, String> {
-        let (settings, variable) = (&self.settings, context.variable);
+        let settings = &self.settings;
+        let variable = context.variable;
         if let Some(key_id) = given(&settings.access_key) {
             return Ok(Arc::new(AwsCredential {
                 key_id,
@@ -77,7 +79,8 @@ impl Signer {
                 .map(|(text, _)| text.trim().to_owned())
                 .ok_or_else(|| format!("the response of {url} has no {name}"))
         };
-        let (key_id, secret_key) = (element("AccessKeyId")?, element("SecretAccessKey")?);
+        let key_id = element("AccessKeyId")?;
+        let secret_key = element("SecretAccessKey")?;
         Ok((Arc::new(AwsCredential { key_id, secret_key, token: Some(element("SessionToken")?) }), SESSION))
     }
 }

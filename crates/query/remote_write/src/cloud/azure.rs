@@ -46,7 +46,8 @@ impl Tokens {
     }
 
     fn identity(&self, context: &Context) -> Result<Identity, String> {
-        let (settings, variable) = (&self.settings, context.variable);
+        let settings = &self.settings;
+        let variable = context.variable;
         let application = |tenant: &str, client: &str, proof| Identity::Application {
             tenant: tenant.into(),
             client: client.into(),

@@ -29,7 +29,8 @@ pub(super) async fn sign(settings: &Certificate, url: &str, now: i64) -> Result<
     }
     let mut id = [0; 16];
     default_provider().secure_random.fill(&mut id).map_err(|_| "the system has no random numbers")?;
-    let (id, end) = (format!("{:032x}", u128::from_be_bytes(id)), now + LIFETIME_SECONDS);
+    let id = format!("{:032x}", u128::from_be_bytes(id));
+    let end = now + LIFETIME_SECONDS;
     let claims = json!({"aud": url, "iss": client_id, "sub": client_id, "jti": id, "nbf": now, "exp": end});
     let signed = [header, claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
     let signature = signer.sign(signed.as_bytes()).map_err(|error| format!("sign with {key_path}: {error}"))?;

@@ -94,7 +94,8 @@ async fn checkpoints_do_not_grow_with_the_series_and_the_bucket_is_not_used() {
         let process = world.start("");
         world.wait(30).await;
         process.stop().await;
-        let (state, mut listing) = (&world.shared.env.state, Listing::default());
+        let state = &world.shared.env.state;
+        let mut listing = Listing::default();
         state.list(Space::RemoteWrite, None, &mut listing).await.unwrap();
         let mut bytes = 0;
         for key in listing.versions.keys() {
@@ -108,8 +109,10 @@ async fn checkpoints_do_not_grow_with_the_series_and_the_bucket_is_not_used() {
 
 #[tokio::test(start_paused = true)]
 async fn the_progress_in_the_bucket_is_taken_over_without_a_repeat() {
-    let (world, tasks) = (World::with_meta(MemoryMeta::of_previous_release), Tasks::new());
-    let (bucket, clock) = (world.bucket.clone(), world.shared.env.clock.clone());
+    let world = World::with_meta(MemoryMeta::of_previous_release);
+    let tasks = Tasks::new();
+    let bucket = world.bucket.clone();
+    let clock = world.shared.env.clock.clone();
     tasks.spawn_until_stopped(
         "keeper",
         Keeper { leader: world.meta.clone(), bucket, cpu: CpuPool::inline(), clock }.run(),

@@ -61,7 +61,8 @@ impl Storage for Stored {
 
 impl Queryable for Stored {
     fn select(&self, select: Select, _: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-        let (state, mut batches) = (self.0.lock(), Vec::new());
+        let state = self.0.lock();
+        let mut batches = Vec::new();
         let matches = |labels| select.matchers.iter().all(|matcher| matcher.matches_labels(labels));
         for (labels, all) in state.series.iter().filter(|(labels, _)| matches(labels)) {
             let mut samples = Samples::new();

@@ -219,7 +219,8 @@ pub(super) fn decode(
     hours: &mut Vec<Hour>,
 ) -> Result<(), QueryError> {
     let corrupt = |error: chunk::DecodeError| QueryError::Corrupt(error.to_string());
-    let (mut fields, mut midnights) = ([None; FIELDS.len()], Samples::new());
+    let mut fields = [None; FIELDS.len()];
+    let mut midnights = Samples::new();
     for chunk in chunks {
         let Chunk::Encoded { times, bytes } = chunk else { continue };
         let times = times.get()?;
@@ -229,7 +230,9 @@ pub(super) fn decode(
             number => fields.get_mut(number - 1).into_iter().for_each(|field| *field = Some((times, bytes))),
         }
     }
-    let (before, mut times, mut values) = (hours.len(), Vec::new(), Vec::<f64>::new());
+    let before = hours.len();
+    let mut times = Vec::new();
+    let mut values = Vec::<f64>::new();
     for (at, stored) in fields.into_iter().enumerate() {
         if !wanted.has(at) || stored.is_none() && !COMPUTED_DEFAULTS.has(at) {
             continue;

@@ -54,8 +54,10 @@ fn an_hour_includes_its_end_and_midnight_is_by_itself() {
 fn stored_aggregates_equal_those_of_the_raw_samples() {
     for seed in 0..60 {
         let mut rng = fastrand::Rng::with_seed(seed);
-        let (step_ms, oddity) = ([600_000, 900_001, 5 * HOUR_MS][seed as usize % 3], [3, 50, 10_000][rng.usize(..3)]);
-        let (mut value, mut start_ms) = (0.0, 0);
+        let step_ms = [600_000, 900_001, 5 * HOUR_MS][seed as usize % 3];
+        let oddity = [3, 50, 10_000][rng.usize(..3)];
+        let mut value = 0.0;
+        let mut start_ms = 0;
         let samples = (0..3 * DAY_MS).step_by(step_ms as usize).map(|time_ms| {
             value += f64::from(rng.u8(..seed as u8 % 4 + 1));
             match rng.u32(..oddity) {

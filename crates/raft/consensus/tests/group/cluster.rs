@@ -107,7 +107,8 @@ pub(crate) fn network(node: NodeId, wires: &Arc<Wires>) -> Arc<dyn Network> {
 impl Network for Ends {
     fn call(&self, to: NodeId, call: raft::Call, _: Duration) -> BoxFuture<'_, Result<raft::Reply, Unreachable>> {
         async move {
-            let (wires, id) = (&self.1, call.id);
+            let wires = &self.1;
+            let id = call.id;
             match call.call {
                 Some(Ask::Heartbeat(_)) => *wires.heartbeats.lock() += 1,
                 Some(Ask::CoalescedHeartbeat(_)) if wires.without_coalesced.lock().contains(&to) => {
@@ -129,7 +130,8 @@ impl Network for Ends {
         async move {
             let groups = self.1.find(self.0, to)?;
             let (requests, frames) = mpsc::channel(16);
-            let (wires, from) = (self.1.clone(), self.0);
+            let wires = self.1.clone();
+            let from = self.0;
             let frames = ReceiverStream::new(frames).take_while(move |_| {
                 let connected = wires.find(from, to).is_ok();
                 async move { connected }
@@ -196,7 +198,8 @@ pub(crate) async fn open_replica(
     groups.insert(&group);
     let paced = groups.clone();
     tasks.spawn_until_stopped("raft-pace", async move { paced.pace(Timing::default().heartbeat).await });
-    let (speaking, spawner) = (groups.clone(), tasks.clone());
+    let speaking = groups.clone();
+    let spawner = tasks.clone();
     tasks.spawn_until_stopped("coalesced-heartbeats", async move {
         speaking.send_heartbeats(node, network, &spawner).await
     });
@@ -252,7 +255,8 @@ impl Cluster {
     pub(crate) async fn restart(&mut self, id: NodeId) {
         let at = self.nodes.iter().position(|node| node.id == id).unwrap();
         self.nodes[at].group.shutdown().await;
-        let (log, folder) = (self.nodes[at].log.clone(), self.nodes[at].folder.clone());
+        let log = self.nodes[at].log.clone();
+        let folder = self.nodes[at].folder.clone();
         self.nodes[at].group = self.open(id, log, folder).await;
     }
 
@@ -260,7 +264,8 @@ impl Cluster {
     pub(crate) async fn empty(&mut self, id: NodeId) {
         let at = self.nodes.iter().position(|node| node.id == id).unwrap();
         self.nodes[at].group.shutdown().await;
-        let (log, folder) = (self.nodes[at].log.clone(), self.nodes[at].folder.clone());
+        let log = self.nodes[at].log.clone();
+        let folder = self.nodes[at].folder.clone();
         remove_group(&*log as &dyn LogDevice, SHARD.0).await.unwrap();
         match std::fs::remove_dir_all(&folder) {
             // It had no snapshot yet.

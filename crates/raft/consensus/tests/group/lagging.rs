@@ -52,13 +52,16 @@ async fn leader(groups: &[Group<Words>]) -> usize {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_leader_survives_the_loss_of_a_follower_that_is_catching_up() {
     let folder = tempfile::tempdir().unwrap();
-    let (wires, gate) = (Arc::new(Wires::default()), Arc::new(Gate::default()));
+    let wires = Arc::new(Wires::default());
+    let gate = Arc::new(Gate::default());
     let nodes = [1, 2, 3].map(NodeId);
     let mut groups = Vec::new();
     for id in nodes {
         let log = Arc::new(SlowLog(MemoryDevice::new(), gate.clone()));
         let replica = open_replica(&wires, id, folder.path().join(id.to_string()), log, |env| {
-            (env.log_tail, env.applying, env.saving) = (4, CpuPool::new(2), CpuPool::new(2));
+            env.log_tail = 4;
+            env.applying = CpuPool::new(2);
+            env.saving = CpuPool::new(2);
         });
         groups.push(replica.await);
     }
@@ -66,7 +69,8 @@ async fn a_leader_survives_the_loss_of_a_follower_that_is_catching_up() {
         group.initialize(nodes).await.unwrap();
     }
     let at = leader(&groups).await;
-    let (leader, lost) = (&groups[at], nodes[(at + 1) % 3]);
+    let leader = &groups[at];
+    let lost = nodes[(at + 1) % 3];
     leader.propose(Bytes::from("first")).await.unwrap();
 
     wires.set_down(lost, true);
@@ -102,14 +106,16 @@ async fn a_follower_catches_up_although_the_leader_takes_snapshots_faster_than_i
     let nodes = [1, 2, 3].map(NodeId);
     let mut groups = Vec::new();
     for id in nodes {
-        let (folder, log) = (folder.path().join(id.to_string()), Arc::new(MemoryDevice::new()));
+        let folder = folder.path().join(id.to_string());
+        let log = Arc::new(MemoryDevice::new());
         groups.push(open_replica(&wires, id, folder, log, |env| env.log_tail = 0).await);
     }
     for group in &groups {
         group.initialize(nodes).await.unwrap();
     }
     let at = leader(&groups).await;
-    let (leader, slow) = (&groups[at], nodes[(at + 1) % 3]);
+    let leader = &groups[at];
+    let slow = nodes[(at + 1) % 3];
     // Each second adds what takes two seconds to send in a snapshot.
     let write_for = async |seconds: u8| {
         for second in 0..seconds {

@@ -102,7 +102,8 @@ async fn isolated_and_removed_replicas_report_lost_contact() {
     let cluster = Cluster::new(3).await;
     let leader = cluster.leader(None).await;
     let others: Vec<_> = cluster.nodes.iter().filter(|node| node.id != leader.id).collect();
-    let (stays, goes) = (others[0], others[1]);
+    let stays = others[0];
+    let goes = others[1];
     leader.group.set_voters([leader.id, stays.id].into()).await.unwrap();
     tokio::time::sleep(limit * 2).await;
     assert!(leader.group.is_in_touch(limit).await && stays.group.is_in_touch(limit).await);
@@ -155,7 +156,8 @@ async fn a_readded_node_does_not_elect_a_leader_that_missed_its_removal() {
     cluster.propose(&["one"], None).await;
     let leader = cluster.leader(None).await.id;
     let others: Vec<_> = cluster.nodes.iter().map(|node| node.id).filter(|id| *id != leader).collect();
-    let (sleeper, emptied) = (others[0], others[1]);
+    let sleeper = others[0];
+    let emptied = others[1];
     cluster.wires.set_down(sleeper, true);
     cluster.propose(&["two"], None).await;
     let newcomer = cluster.add_node().await;
@@ -266,7 +268,8 @@ async fn a_transfer_to_an_unreachable_target_moves_on_to_another_voter() {
 async fn a_restarted_sole_voter_leads_at_once_in_a_new_term() {
     let mut cluster = Cluster::new(1).await;
     cluster.propose(&["a"], None).await;
-    let (id, term) = (cluster.nodes[0].id, cluster.nodes[0].group.status().term);
+    let id = cluster.nodes[0].id;
+    let term = cluster.nodes[0].group.status().term;
     cluster.restart(id).await;
     let before = stdx::Clock::system().now();
     assert!(cluster.leader(None).await.group.status().term > term);
@@ -339,7 +342,8 @@ async fn received_snapshots_are_rate_limited() {
     take_snapshot(&cluster).await;
     *cluster.wires.bytes_per_second.lock() = std::num::NonZeroU64::new(100);
     let second = cluster.add_node().await;
-    let (clock, leader) = (Clock::system(), &cluster.nodes[0]);
+    let clock = Clock::system();
+    let leader = &cluster.nodes[0];
     let began = clock.now();
     leader.group.add_learner(second).await.unwrap();
     assert_eq!(words(cluster.node(second), leader).await, proposed);

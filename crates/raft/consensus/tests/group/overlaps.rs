@@ -81,8 +81,9 @@ async fn open(log: &Arc<MemoryDevice>, disk: &Arc<SlowDisk>, folder: &Path) -> G
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_that_is_removed_during_a_snapshot_leaves_no_files() {
     let temporary = tempfile::tempdir().unwrap();
-    let (log, disk, folder) =
-        (Arc::new(MemoryDevice::new()), Arc::new(SlowDisk::default()), temporary.path().join("1"));
+    let log = Arc::new(MemoryDevice::new());
+    let disk = Arc::new(SlowDisk::default());
+    let folder = temporary.path().join("1");
     let group = open(&log, &disk, &folder).await;
     group.propose(Bytes::from("old")).await.unwrap();
     disk.0.close(0);
@@ -106,8 +107,9 @@ async fn a_replica_that_is_removed_during_a_snapshot_leaves_no_files() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_whose_removal_was_interrupted_starts_empty() {
     let temporary = tempfile::tempdir().unwrap();
-    let (log, disk, folder) =
-        (Arc::new(MemoryDevice::new()), Arc::new(SlowDisk::default()), temporary.path().join("1"));
+    let log = Arc::new(MemoryDevice::new());
+    let disk = Arc::new(SlowDisk::default());
+    let folder = temporary.path().join("1");
     let group = open(&log, &disk, &folder).await;
     group.propose(Bytes::from("old")).await.unwrap();
     group.snapshot().await.unwrap();
@@ -123,8 +125,9 @@ async fn a_replica_whose_removal_was_interrupted_starts_empty() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn files_of_the_former_snapshot_are_removed_only_when_the_manifest_is_durable() {
     let temporary = tempfile::tempdir().unwrap();
-    let (log, disk, folder) =
-        (Arc::new(MemoryDevice::new()), Arc::new(SlowDisk::default()), temporary.path().join("1"));
+    let log = Arc::new(MemoryDevice::new());
+    let disk = Arc::new(SlowDisk::default());
+    let folder = temporary.path().join("1");
     let group = open(&log, &disk, &folder).await;
     group.snapshot().await.unwrap();
     group.wait_for(|status| status.snapshot_count > 0).await.unwrap();

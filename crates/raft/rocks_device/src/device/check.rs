@@ -175,7 +175,8 @@ impl LogCheck {
                 self.fault(DB_FOLDER, None, None, format!("{key:?} is not the key of an entry"));
                 continue;
             };
-            let (group, log_index) = (u32::from_be_bytes(*group), u64::from_be_bytes(*log_index));
+            let group = u32::from_be_bytes(*group);
+            let log_index = u64::from_be_bytes(*log_index);
             if let Err(what) = self.entry(group, log_index, value.into(), &decodes) {
                 self.fault(DB_FOLDER, Some(group), Some(log_index), what);
             }

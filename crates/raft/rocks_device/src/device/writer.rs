@@ -79,7 +79,8 @@ impl Writer {
     }
 
     fn add(&self, batch: &mut WriteBatch, write: &Write) -> io::Result<()> {
-        let (log, state) = (handle(&self.db, LOG)?, handle(&self.db, STATE)?);
+        let log = handle(&self.db, LOG)?;
+        let state = handle(&self.db, STATE)?;
         match write {
             Write::Append { group, first, entries } => {
                 for (log_index, entry) in (*first..).zip(entries) {

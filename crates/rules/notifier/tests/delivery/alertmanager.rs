@@ -79,7 +79,8 @@ impl Alertmanager {
 async fn alertmanager_shows_what_was_sent() {
     let folder = tempfile::tempdir().unwrap();
     let Some(alertmanager) = Alertmanager::start(folder.path()).await else { return };
-    let (clock, registry) = (Clock::system(), Registry::new());
+    let clock = Clock::system();
+    let registry = Registry::new();
     let notifier = Notifier::new(clock.clone(), &registry, &Tasks::new());
     notifier
         .apply(

@@ -41,7 +41,8 @@ async fn a_firing_alert_that_has_expired_is_not_sent() {
     connect(notifier, &["a"]);
     let mut sent = alerts(0..3);
     for (alert, (is_firing, left_ms)) in sent.iter_mut().zip([(true, -1), (true, 240_000), (false, -1)]) {
-        (alert.is_firing, alert.ends_at_ms) = (is_firing, clock.wall_ms() + left_ms);
+        alert.is_firing = is_firing;
+        alert.ends_at_ms = clock.wall_ms() + left_ms;
     }
     notifier.send(sent);
     until("delivery", async || alertmanagers.sizes("a") == [2]).await;

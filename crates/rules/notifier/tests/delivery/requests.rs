@@ -40,10 +40,12 @@ async fn serve(stream: TcpStream, requests: Requests) {
 
 #[tokio::test]
 async fn requests_are_those_of_prometheus() {
-    let (tasks, requests) = (Tasks::new(), Requests::default());
+    let tasks = Tasks::new();
+    let requests = Requests::default();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let (connections, received) = (tasks.clone(), requests.clone());
+    let connections = tasks.clone();
+    let received = requests.clone();
     tasks.spawn_until_stopped("server", async move {
         while let Ok((stream, _)) = listener.accept().await {
             connections.spawn_until_stopped("connection", serve(stream, received.clone()));

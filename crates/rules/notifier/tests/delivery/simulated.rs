@@ -93,7 +93,9 @@ pub(crate) struct Simulation {
 
 impl Simulation {
     pub(crate) fn new() -> Self {
-        let (clock, registry, alertmanagers) = (Clock::system(), Registry::new(), Arc::new(Alertmanagers::default()));
+        let clock = Clock::system();
+        let registry = Registry::new();
+        let alertmanagers = Arc::new(Alertmanagers::default());
         let notifier = Notifier::with_transport(clock.clone(), &registry, &Tasks::new(), alertmanagers.clone());
         Self { notifier, alertmanagers, clock, registry }
     }

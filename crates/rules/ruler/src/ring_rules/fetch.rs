@@ -155,7 +155,8 @@ impl RingRulesFetcher {
     }
 
     async fn save(&self, name: &RingName, known: &Known) -> Result<(), StateError> {
-        let ([own, other], has_rules) = (self.keys(name), !known.rules.files.is_empty());
+        let [own, other] = self.keys(name);
+        let has_rules = !known.rules.files.is_empty();
         if self.has_all_tenants && self.state.is_replicated().await? {
             let json = known.tenant.as_ref().filter(|_| has_rules).map(|tenant| {
                 let saved = OfOtherTenant { tenant: tenant.to_string(), rules: RingRules::clone(&known.rules) };
@@ -195,7 +196,9 @@ impl RingRulesFetcher {
             rules = RingRules::default();
         }
         known.needs_saving |= !known.is_loaded || *known.rules != rules || known.tenant != tenant;
-        (known.rules, known.tenant, known.is_loaded) = (Arc::new(rules), tenant, true);
+        known.rules = Arc::new(rules);
+        known.tenant = tenant;
+        known.is_loaded = true;
         Ok(())
     }
 

@@ -70,8 +70,10 @@ pub(super) fn decode(bytes: &[u8]) -> Option<(Times, u128, Vec<Alert>)> {
     let alerts = alerts.into_iter().map(|saved| {
         let labels = Labels::from_canonical_bytes(&saved.labels)?;
         let mut alert = Alert::pending(labels, saved.annotations, saved.value, saved.active_at_ms);
-        (alert.fired_at_ms, alert.resolved_at_ms) = (saved.fired_at_ms, saved.resolved_at_ms);
-        (alert.keep_firing_since_ms, alert.no_data_since_ms) = (saved.keep_firing_since_ms, saved.no_data_since_ms);
+        alert.fired_at_ms = saved.fired_at_ms;
+        alert.resolved_at_ms = saved.resolved_at_ms;
+        alert.keep_firing_since_ms = saved.keep_firing_since_ms;
+        alert.no_data_since_ms = saved.no_data_since_ms;
         Some(alert)
     });
     Some((Times { tick_ms, due_ms }, u128::from_be_bytes(rule.try_into().ok()?), alerts.collect::<Option<_>>()?))
@@ -101,8 +103,10 @@ mod tests {
     fn the_format_is_stable() {
         let labels = Labels::from_pairs([("alertname", "A")]);
         let mut alert = Alert::pending(labels, [("k".to_owned(), "v".to_owned())].into(), 1.5, 1);
-        (alert.fired_at_ms, alert.resolved_at_ms) = (Some(2), Some(3));
-        (alert.keep_firing_since_ms, alert.no_data_since_ms) = (Some(4), Some(0));
+        alert.fired_at_ms = Some(2);
+        alert.resolved_at_ms = Some(3);
+        alert.keep_firing_since_ms = Some(4);
+        alert.no_data_since_ms = Some(0);
         let times = Times { tick_ms: 6, due_ms: 7 };
         let (bytes, _) = encode(&[alert.clone()].into_iter().collect(), 9, |_| times);
         assert_eq!(bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>(), GOLDEN);

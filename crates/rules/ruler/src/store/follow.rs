@@ -82,7 +82,8 @@ impl StoredGroups {
 
 /// Reads values. One that is damaged keeps no other from being read.
 async fn read(state: &SharedState, tenant: &TenantId, names: Vec<String>) -> Result<Values, StateError> {
-    let (mut values, mut batches) = (Values::new(), vec![names]);
+    let mut values = Values::new();
+    let mut batches = vec![names];
     while let Some(names) = batches.pop() {
         match (state.get_many(Space::RuleGroups, tenant, names.clone()).await, names.as_slice()) {
             (Ok(found), _) => values.extend(found.entries.into_iter().map(|(name, entry)| {

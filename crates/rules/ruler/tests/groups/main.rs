@@ -91,7 +91,9 @@ impl World {
 
     /// Starts a ruler that evaluates these rules.
     fn start(&self, rules: &str, max_catch_up: Duration) -> Running {
-        let (registry, tasks, clock) = (Registry::new(), Tasks::new(), self.clock.clone());
+        let registry = Registry::new();
+        let tasks = Tasks::new();
+        let clock = self.clock.clone();
         let notifier = Notifier::with_transport(clock.clone(), &registry, &tasks, self.alertmanager.clone());
         let alertmanagers = notifier::AlertmanagerSet {
             name: "config-0".to_owned(),
@@ -123,7 +125,8 @@ impl World {
             grace_period: Duration::from_secs(600),
             optional_metrics: Some(model::Matcher::equal("__name__", "optional_errors")),
         };
-        let (storage, engine) = (self.storage.clone(), self.engine());
+        let storage = self.storage.clone();
+        let engine = self.engine();
         let settings = tenant_settings::Tenants::default();
         let environment = Environment {
             cluster: self.cluster.clone(),
@@ -153,14 +156,16 @@ impl World {
 
     /// The time of a group's newest tick, in ms.
     fn newest_tick(&self, running: &Running) -> i64 {
-        let (interval, now) = (INTERVAL.as_millis() as i64, self.clock.wall_ms());
+        let interval = INTERVAL.as_millis() as i64;
+        let now = self.clock.wall_ms();
         let phase = running.groups()[0].group.phase().as_millis() as i64;
         now - (now - phase).rem_euclid(interval)
     }
 
     /// The values of an expression at the last `count` ticks, each with the number of seconds before the newest one; `None`: no result.
     async fn at_ticks(&self, running: &Running, expression: &str, count: i64) -> Vec<Option<f64>> {
-        let (newest, step) = (self.newest_tick(running), INTERVAL.as_millis() as i64);
+        let newest = self.newest_tick(running);
+        let step = INTERVAL.as_millis() as i64;
         let mut values = Vec::new();
         for number in (0..count).rev() {
             let engine = self.engine();

@@ -32,7 +32,8 @@ async fn an_outage_of_storage_is_an_alert_and_resolves_no_other() {
     world.cluster.set_away(true);
     for minute in (0..20).step_by(2) {
         world.sleep(2).await;
-        let (alerts, now) = (world.alertmanager.take(), world.clock.wall_ms());
+        let alerts = world.alertmanager.take();
+        let now = world.clock.wall_ms();
         for name in ["Fires", "Ends"] {
             let valid = validity(&alerts, name, now);
             assert!((1..=2).contains(&valid.len()), "minute {minute}, {name}: {valid:?}");
@@ -51,7 +52,8 @@ async fn an_outage_of_storage_is_an_alert_and_resolves_no_other() {
     world.cluster.set_away(false);
     world.storage.set_away(false);
     world.sleep(1).await;
-    let (alerts, now) = (world.alertmanager.take(), world.clock.wall_ms());
+    let alerts = world.alertmanager.take();
+    let now = world.clock.wall_ms();
     let resolved = validity(&alerts, "RingwoodRulesNotEvaluated", now);
     assert!(resolved.len() == 1 && resolved[0] <= 0, "{resolved:?}");
     assert!(validity(&alerts, "Ends", now).iter().any(|seconds| *seconds <= 0), "it ended meanwhile");

@@ -95,7 +95,8 @@ async fn alerts_without_data_keep_their_annotations_and_their_end() {
              annotations: {{summary: 'at {{{{ $value }}}}', ringwood_keep_firing_without_data: 5m}}}}"
         )
     };
-    let (world, rules) = (World::new(), [rule(0, "page"), rule(2, "page"), rule(3, "ticket")].join(", "));
+    let world = World::new();
+    let rules = [rule(0, "page"), rule(2, "page"), rule(3, "ticket")].join(", ");
     let running = world.start(&rules, Duration::ZERO);
     world.sleep(4).await;
     let before = alerts(&running);
@@ -112,7 +113,8 @@ async fn alerts_without_data_keep_their_annotations_and_their_end() {
 async fn series_of_other_servers_are_no_alerts() {
     let pushed = "{record: ALERTS_FOR_STATE, expr: 'vector(1699990000)', labels: {alertname: Down, cluster: edge}}";
     for meta in [MemoryMeta::new, MemoryMeta::of_previous_release] {
-        let (world, rules) = (World::with_meta(meta), format!("{pushed}, {{alert: Down, expr: 'up == 0'}}"));
+        let world = World::with_meta(meta);
+        let rules = format!("{pushed}, {{alert: Down, expr: 'up == 0'}}");
         let running = world.start(&rules, Duration::ZERO);
         world.sleep(2).await;
         running.kill().await;

@@ -33,7 +33,8 @@ fn load(running: &Running, name: &str, groups: Vec<Group>) {
 
 /// The present result of an expression for a tenant.
 async fn ask(world: &World, name: &str, expression: &str) -> Vec<String> {
-    let (engine, storage) = (world.engine(), world.storage.read(&tenant(name), Consistency::Strong));
+    let engine = world.engine();
+    let storage = world.storage.read(&tenant(name), Consistency::Strong);
     let query = engine.prepare(QueryRequest::instant(expression, world.clock.wall_ms())).unwrap();
     let Value::Vector(found) = engine.run(query, storage).await.unwrap().value else { panic!("no vector") };
     let shown = found.iter().map(|sample| match sample.value {
@@ -98,7 +99,8 @@ async fn equal_groups_of_tenants_have_their_own_series_alerts_and_alertmanagers(
 
 #[tokio::test(start_paused = true)]
 async fn slow_rules_and_unreadable_storage_of_a_tenant_delay_no_other() {
-    let (world, quick) = (World::new(), "{record: r, expr: 'absent(x)'}");
+    let world = World::new();
+    let quick = "{record: r, expr: 'absent(x)'}";
     let running = world.start(quick, Duration::from_secs(3600));
     let many: Vec<String> = (0..20).map(|number| format!("{{name: g{number}, rules: [{quick}]}}")).collect();
     load(&running, SLOW, parse(&many.join(",")));
@@ -118,7 +120,8 @@ async fn slow_rules_and_unreadable_storage_of_a_tenant_delay_no_other() {
 async fn the_query_limits_of_a_tenant_apply_to_its_rules() {
     let rules = "{record: m, expr: 'vector(1)', labels: {a: x}}, {record: m, expr: 'vector(1)', labels: {a: y}}, \
                  {record: all, expr: sum(m)}";
-    let (world, file) = (World::new(), Document::parse(b"overrides: {a: {max_fetched_series_per_query: 1}}").unwrap());
+    let world = World::new();
+    let file = Document::parse(b"overrides: {a: {max_fetched_series_per_query: 1}}").unwrap();
     let running = world.start(rules, Duration::ZERO);
     running.settings.set(&Stored { file, ..Stored::default() });
     load(&running, "a", group(rules));
@@ -166,7 +169,8 @@ async fn matchers_bind_what_rules_read_write_and_restore() {
 
 #[tokio::test(start_paused = true)]
 async fn users_see_and_change_only_groups_with_their_matchers() {
-    let (world, none) = (World::new(), Limits::default());
+    let world = World::new();
+    let none = Limits::default();
     let [x, y, admin] = [team("x"), team("y"), Restriction::default()].map(|user| store(&world, user));
     for (store, name) in [(&x, "of-x"), (&y, "of-y"), (&admin, "of-all")] {
         assert_eq!(put(store, &format!("name: {name}"), none).await.unwrap(), name);
@@ -195,8 +199,10 @@ async fn users_see_and_change_only_groups_with_their_matchers() {
 #[tokio::test(start_paused = true)]
 async fn limits_refuse_stored_groups_and_apply_to_all_others() {
     let limits = Limits { max_groups: 2, max_rules_per_group: 1, min_interval: Duration::from_secs(30) };
-    let (world, rule) = (World::new(), "{record: r, expr: m}");
-    let (admin, large) = (store(&world, Restriction::default()), format!("{{name: large, rules: [{rule}, {rule}]}}"));
+    let world = World::new();
+    let rule = "{record: r, expr: m}";
+    let admin = store(&world, Restriction::default());
+    let large = format!("{{name: large, rules: [{rule}, {rule}]}}");
     for name in ["a", "b", "b"] {
         put(&admin, &format!("name: {name}"), limits).await.unwrap();
     }

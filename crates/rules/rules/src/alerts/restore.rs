@@ -44,7 +44,9 @@ impl Restoring {
     /// Since when a pending alert counts as active if the evaluations between `last_ms` and `now_ms` are missing: the time of an
     /// outage does not count for `for`.
     fn pending_since(&self, since_ms: i64, hold: Duration, last_ms: i64, now_ms: i64) -> i64 {
-        let (hold_ms, grace_ms, outage_ms) = (milliseconds(hold), milliseconds(self.grace_period), now_ms - last_ms);
+        let hold_ms = milliseconds(hold);
+        let grace_ms = milliseconds(self.grace_period);
+        let outage_ms = now_ms - last_ms;
         let left_ms = hold_ms - (last_ms - since_ms);
         match outage_ms > OUTAGE_INTERVALS * milliseconds(self.interval).max(1) {
             false => since_ms,
@@ -91,7 +93,8 @@ impl Alerts {
     pub fn restore(&mut self, rule: &Rule, stored: &StoredAlert, now_ms: i64, restoring: &Restoring) -> bool {
         let Some(settings) = rule.alerting() else { return false };
         let StoredAlert { last_tick_ms: sample_ms, since_seconds, keep_firing_since_ms, has_ended, .. } = *stored;
-        let (outage_ms, interval_ms) = (now_ms - sample_ms, milliseconds(restoring.interval).max(1));
+        let outage_ms = now_ms - sample_ms;
+        let interval_ms = milliseconds(restoring.interval).max(1);
         if !(0.0..=now_ms as f64).contains(&(since_seconds * 1000.0))
             || outage_ms > milliseconds(restoring.outage_tolerance)
         {
@@ -99,7 +102,8 @@ impl Alerts {
         }
         // States change only at ticks, which gives back the milliseconds.
         let tick_from = |time_ms: i64| time_ms + (sample_ms - time_ms).rem_euclid(interval_ms);
-        let (second_ms, hold_ms) = ((since_seconds * 1000.0) as i64, milliseconds(settings.hold));
+        let second_ms = (since_seconds * 1000.0) as i64;
+        let hold_ms = milliseconds(settings.hold);
         let since_ms = Some(tick_from(second_ms)).filter(|tick| tick - second_ms < 1000).unwrap_or(second_ms);
         let was_firing = sample_ms - since_ms >= hold_ms;
         if has_ended && !was_firing {
@@ -137,7 +141,9 @@ impl Alerts {
     pub(crate) fn describe(&mut self, found: Vec<Found>) {
         for Found { labels, annotations, value } in found {
             if let Some(alert) = self.alerts.get_mut(&labels).filter(|alert| alert.annotations.is_empty()) {
-                (alert.annotations, alert.value, alert.is_assumed) = (annotations, value, false);
+                alert.annotations = annotations;
+                alert.value = value;
+                alert.is_assumed = false;
             }
         }
     }

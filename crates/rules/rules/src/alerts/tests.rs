@@ -180,7 +180,8 @@ fn alerts_are_restored() {
 
 #[test]
 fn pending_alerts_are_corrected_by_earlier_evaluations() {
-    let (mut late, mut present) = (Fixture::new("for: 15m"), Fixture::new("for: 15m"));
+    let mut late = Fixture::new("for: 15m");
+    let mut present = Fixture::new("for: 15m");
     // Nothing was evaluated in the minutes 3 to 9.
     late.evaluate(5, &[("a", 3.0), ("b", 3.0)]).unwrap();
     late.evaluate(9, &[("a", 3.0)]).unwrap();

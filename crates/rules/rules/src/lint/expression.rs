@@ -126,7 +126,8 @@ fn of_binary(binary: &Binary) -> Result<Bounds, String> {
         BinaryOp::Unless => bounds(left),
         BinaryOp::And => bounds(right).and(bounds(left)),
         _ => {
-            let (of_left, of_right) = (bounds(left)?, bounds(right)?);
+            let of_left = bounds(left)?;
+            let of_right = bounds(right)?;
             if *returns_bool {
                 return Ok((0.0, 1.0));
             }

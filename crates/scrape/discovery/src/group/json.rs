@@ -48,7 +48,8 @@ impl<'de> Visitor<'de> for GroupVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Group, A::Error> {
-        let (mut targets, mut labels) = (Vec::new(), BTreeMap::new());
+        let mut targets = Vec::new();
+        let mut labels = BTreeMap::new();
         while let Some(Text(key)) = entries.next_key()? {
             if key.eq_ignore_ascii_case("targets") {
                 let written: Option<Vec<Option<Text>>> = entries.next_value()?;

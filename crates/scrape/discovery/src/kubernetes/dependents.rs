@@ -59,7 +59,8 @@ mod tests {
 
     #[test]
     fn groups_are_found_by_what_they_use() {
-        let (a, b) = (ObjectKey::new("n", "a"), ObjectKey::new("n", "b"));
+        let a = ObjectKey::new("n", "a");
+        let b = ObjectKey::new("n", "b");
         let node = |name: &str| (RelatedKind::Node, ObjectKey::new("", name));
         let mut dependents = Dependents::default();
         dependents.set(&a, vec![node("x"), node("y"), node("x")]);

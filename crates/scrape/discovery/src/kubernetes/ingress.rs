@@ -21,7 +21,8 @@ impl Role for Ingresses {
 
     /// One target per host and path.
     fn targets(ingress: &Ingress, related: &mut Related<'_>) -> Option<Targets> {
-        let (metadata, spec) = (&ingress.metadata, &ingress.spec);
+        let metadata = &ingress.metadata;
+        let spec = &ingress.spec;
         let mut labels = LabelList::default();
         labels.set("namespace", &metadata.namespace);
         labels.set_some("ingress_class_name", spec.ingress_class_name.as_ref());

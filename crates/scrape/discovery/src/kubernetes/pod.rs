@@ -56,7 +56,8 @@ impl Role for Pods {
 
 /// The labels that everything about a pod has, except for the namespace.
 pub(super) fn pod_labels(pod: &Pod, related: &mut Related<'_>) -> LabelList {
-    let (metadata, status) = (&pod.metadata, &pod.status);
+    let metadata = &pod.metadata;
+    let status = &pod.status;
     let ready = status.conditions.iter().find(|condition| condition.r#type == "Ready");
     let mut labels = LabelList::default();
     labels.set("pod_ip", &status.pod_ip);

@@ -22,7 +22,8 @@ impl Role for Services {
 
     /// One target per port.
     fn targets(service: &Service, related: &mut Related<'_>) -> Option<Targets> {
-        let (metadata, spec) = (&service.metadata, &service.spec);
+        let metadata = &service.metadata;
+        let spec = &service.spec;
         let mut labels = service_labels(service);
         related.add_namespace(&metadata.namespace, &mut labels);
         let host = format!("{}.{}.svc", metadata.name, metadata.namespace);

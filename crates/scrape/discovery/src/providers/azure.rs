@@ -110,7 +110,9 @@ impl Machines {
     }
 
     async fn machines(&self, headers: &HeaderMap) -> Result<Vec<Machine>, String> {
-        let (config, mut machines, mut scale_sets) = (&self.config, Vec::new(), Vec::new());
+        let config = &self.config;
+        let mut machines = Vec::new();
+        let mut scale_sets = Vec::new();
         let group = &config.resource_group;
         let mut add = |machine: &_| Machine::read(machine, "", config).map(|machine| machines.push(machine));
         self.api.list(group, "virtualMachines", headers, &mut add).await?;
@@ -125,8 +127,8 @@ impl Machines {
     }
 
     async fn members(&self, group: &str, scale_set: &str, headers: &HeaderMap) -> Result<Vec<Machine>, String> {
-        let (path, mut machines) =
-            (format!("virtualMachineScaleSets/{}/virtualMachines", encoded(scale_set)), Vec::new());
+        let path = format!("virtualMachineScaleSets/{}/virtualMachines", encoded(scale_set));
+        let mut machines = Vec::new();
         let mut add =
             |machine: &_| Machine::read(machine, scale_set, &self.config).map(|machine| machines.push(machine));
         self.api.list(group, &path, headers, &mut add).await?;

@@ -197,7 +197,8 @@ impl Services {
             })
             .collect();
         let found: Vec<_> = stream::iter(requests).buffer_unordered(CONCURRENCY).collect().await;
-        let (mut groups, mut followers) = (Vec::new(), BTreeMap::new());
+        let mut groups = Vec::new();
+        let mut followers = BTreeMap::new();
         for (name, found) in found {
             let index = match found {
                 Ok((instances, index)) => {
@@ -217,8 +218,12 @@ impl Services {
 
     /// Reports the targets of a service after each change.
     fn follow(&self, name: String, mut index: u64, updates: &Updates) -> Follower {
-        let (config, api, updates) = (self.config.clone(), self.api.clone(), updates.clone());
-        let (clock, metrics, tasks) = (self.clock.clone(), self.metrics.clone(), self.tasks.child());
+        let config = self.config.clone();
+        let api = self.api.clone();
+        let updates = updates.clone();
+        let clock = self.clock.clone();
+        let metrics = self.metrics.clone();
+        let tasks = self.tasks.child();
         tasks.spawn_until_stopped("consul service", async move {
             loop {
                 let started = clock.now();

@@ -86,7 +86,9 @@ impl Resources {
     }
 
     async fn droplets(&self) -> Result<Vec<Labels>, String> {
-        let (mut pages, mut count, mut targets) = (Pages::new("1"), 0, Vec::new());
+        let mut pages = Pages::new("1");
+        let mut count = 0;
+        let mut targets = Vec::new();
         while let Some(number) = pages.next() {
             let page = self.page(&number).await?;
             count += 1;
@@ -100,7 +102,10 @@ impl Resources {
 
     /// This list has no links. It ends with a page that has nothing new, so also if the server ignores the page's number.
     async fn databases(&self) -> Result<Vec<Labels>, String> {
-        let (mut pages, mut count, mut targets, mut ids) = (Pages::new("1"), 0, Vec::new(), BTreeSet::new());
+        let mut pages = Pages::new("1");
+        let mut count = 0;
+        let mut targets = Vec::new();
+        let mut ids = BTreeSet::new();
         while let Some(number) = pages.next() {
             let page = self.page(&number).await?;
             count += 1;

@@ -92,7 +92,8 @@ impl Source for Swarm {
                 for_each(&listed.body, &mut |service| targets.extend(service_targets(&service, &networks, *port)))?;
             }
             _ => {
-                let (services, nodes) = (self.by_id("services", "ID").await?, self.by_id("nodes", "ID").await?);
+                let services = self.by_id("services", "ID").await?;
+                let nodes = self.by_id("nodes", "ID").await?;
                 let networks = self.by_id("networks", "Id").await?;
                 for_each(&listed.body, &mut |task| {
                     targets.extend(task_targets(&task, &services, &nodes, &networks, *port));

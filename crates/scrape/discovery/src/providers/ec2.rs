@@ -114,7 +114,8 @@ impl Source for Instances {
                 Err(error) => tracing::debug!(error, "cannot read the IDs of the availability zones"),
             }
         }
-        let (mut pages, mut targets) = (Pages::new(""), Vec::new());
+        let mut pages = Pages::new("");
+        let mut targets = Vec::new();
         while let Some(token) = pages.next() {
             let form = if token.is_empty() { self.filters() } else { self.filters() + &field("NextToken", &token) };
             let page: InstancePage = self.api.call(("DescribeInstances", EC2_VERSION), &form, &credential).await?;

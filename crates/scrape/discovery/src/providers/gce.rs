@@ -87,7 +87,8 @@ impl Instances {
     async fn targets(&self, headers: &HeaderMap) -> Result<Vec<Labels>, String> {
         let GceConfig { project, zone, filter, .. } = &self.config;
         let url = format!("{URL}/projects/{}/zones/{}/instances", encoded(project), encoded(zone));
-        let (mut pages, mut targets) = (Pages::new(""), Vec::new());
+        let mut pages = Pages::new("");
+        let mut targets = Vec::new();
         while let Some(token) = pages.next() {
             let query = form(&[("prettyPrint", "false"), ("filter", filter), ("pageToken", &token)]);
             let page = self.services.public.get(&format!("{url}?{query}"), headers).await?;

@@ -107,7 +107,8 @@ impl Servers {
     /// The cloud's resources of a kind.
     async fn list(&self, kind: &str, selector: &str) -> Result<Vec<Value>, String> {
         let filter = if selector.is_empty() { String::new() } else { format!("&label_selector={}", encoded(selector)) };
-        let (mut pages, mut all) = (Pages::new("1"), Vec::new());
+        let mut pages = Pages::new("1");
+        let mut all = Vec::new();
         while let Some(number) = pages.next() {
             let url = format!("{CLOUD_URL}/{kind}?page={number}&per_page=50{filter}");
             let page = self.client.get(&url, &HeaderMap::new()).await?;

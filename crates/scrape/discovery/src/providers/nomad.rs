@@ -93,7 +93,8 @@ impl Registrations {
     }
 
     async fn list<T: DeserializeOwned>(&self, path: &str, namespace: &str) -> Result<Vec<T>, String> {
-        let (server, region) = (self.config.server.trim_end_matches('/'), encoded(&self.config.region));
+        let server = self.config.server.trim_end_matches('/');
+        let region = encoded(&self.config.region);
         let stale = if self.config.allow_stale { "&stale=" } else { "" };
         let url = format!("{server}/v1/{path}?namespace={}&region={region}{stale}", encoded(namespace));
         Ok(fetch_json::<Option<_>>(&self.client, get(&url)?).await?.unwrap_or_default())

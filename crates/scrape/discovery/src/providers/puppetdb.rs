@@ -66,7 +66,8 @@ impl Resources {
     fn target(&self, resource: &Value) -> Labels {
         let text = |name: &str| resource[name].as_str().unwrap_or_default();
         let tags: Vec<_> = resource["tags"].as_array().into_iter().flatten().map(scalar).collect();
-        let (tags, exported) = (surrounded(&tags, ","), (resource["exported"] == true).to_string());
+        let tags = surrounded(&tags, ",");
+        let exported = (resource["exported"] == true).to_string();
         let mut labels = vec![("query", self.config.query.as_str()), ("tags", &tags), ("exported", &exported)];
         labels.extend(["certname", "resource", "type", "title", "file", "environment"].map(|name| (name, text(name))));
         let mut target = target(&host_and_port(text("certname"), self.config.port), "puppetdb", &labels);

@@ -40,7 +40,8 @@ mod tests {
 
     #[test]
     fn certificates_need_their_own_keys() {
-        let (key, other) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
+        let key = KeyPair::generate().unwrap();
+        let other = KeyPair::generate().unwrap();
         let cert = CertificateParams::default().self_signed(&key).unwrap().pem();
         assert_eq!(check_authority(&cert), Ok(()));
         assert_eq!(check_pair(&cert, &key.serialize_pem()), Ok(()));

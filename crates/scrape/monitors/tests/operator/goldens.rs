@@ -107,10 +107,12 @@ fn check(case: &Case, golden: &str) -> Result<(), String> {
     };
     let cluster = Cluster::from_objects(case.objects.clone()).map_err(|error| format!(": {error}"))?;
     let ours = cluster.translate(&options).map_err(|error| format!(": {error}"))?;
-    let (mut ours, mut theirs) = (scraping(&ours.to_yaml()), scraping(golden));
+    let mut ours = scraping(&ours.to_yaml());
+    let mut theirs = scraping(golden);
     // Some goldens have nothing but the service discovery of a job.
     if theirs[1][0]["job_name"] == "k8s-sd-test" {
-        (ours, theirs) = (ours[1][0]["kubernetes_sd_configs"].take(), theirs[1][0]["kubernetes_sd_configs"].take());
+        ours = ours[1][0]["kubernetes_sd_configs"].take();
+        theirs = theirs[1][0]["kubernetes_sd_configs"].take();
     }
     difference(&ours, &theirs).map_or(Ok(()), Err)
 }

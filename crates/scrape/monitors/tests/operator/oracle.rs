@@ -46,7 +46,8 @@ impl Operator {
             .stderr(Stdio::inherit())
             .spawn()
             .unwrap();
-        let (input, output) = (process.stdin.take(), BufReader::new(process.stdout.take().unwrap()));
+        let input = process.stdin.take();
+        let output = BufReader::new(process.stdout.take().unwrap());
         Self { process, input, output }
     }
 
@@ -87,7 +88,8 @@ fn random_objects_are_translated_as_by_the_operator() {
     let schemas = testkit::shared_files("corpus/crds/definitions", ".yaml");
     let Some(mut operator) = Operator::start().filter(|_| !schemas.is_empty()) else { return };
     let number = |name: &str, default| env::var(name).map_or(default, |text| text.parse().unwrap());
-    let (first, count) = (number("SEED", 1), number("CLUSTERS", 100));
+    let first = number("SEED", 1);
+    let count = number("CLUSTERS", 100);
     let mut random = Random::new(&schemas);
     let mut tally = Tally::default();
     let mut failures = Vec::new();
@@ -127,7 +129,8 @@ fn compare(options: &Options, objects: &[Value], theirs: &Answer, tally: &mut Ta
     let all: BTreeSet<_> = rejected.keys().chain(theirs.rejected.keys()).collect();
     for object in all {
         if rejected.contains_key(object) != theirs.rejected.contains_key(object) {
-            let (ours, theirs) = (rejected.get(object), theirs.rejected.get(object));
+            let ours = rejected.get(object);
+            let theirs = theirs.rejected.get(object);
             return Err(format!("{object} is rejected for {ours:?} instead of {theirs:?}"));
         }
     }

@@ -358,7 +358,8 @@ impl Random {
     }
 
     fn proxy(&mut self) -> Map<String, Value> {
-        let (url, key) = (json!("http://proxy:3128"), json!({"name": "known", "key": "text"}));
+        let url = json!("http://proxy:3128");
+        let key = json!({"name": "known", "key": "text"});
         let settings = match self.dice.usize(0..20) {
             0..5 => json!({"proxyUrl": url}),
             5..10 => json!({"proxyUrl": url, "noProxy": "a,b"}),

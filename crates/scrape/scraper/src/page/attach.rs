@@ -82,7 +82,8 @@ fn check_limits(labels: &Labels, limits: &Limits) -> Result<(), PageError> {
     let exceeds = |value: usize, limit: u64| limit > 0 && value as u64 > limit;
     let metric = short(labels.metric());
     if limits.labels > 0 && exceeds(labels.len(), limits.labels) {
-        let (count, limit) = (labels.len(), limits.labels);
+        let count = labels.len();
+        let limit = limits.labels;
         let message = format!("label_limit exceeded (metric: {metric}, number of labels: {count}, limit: {limit})");
         return Err(PageError::LabelLimit(message));
     }
@@ -90,7 +91,8 @@ fn check_limits(labels: &Labels, limits: &Limits) -> Result<(), PageError> {
         return Ok(());
     }
     for (name, value) in labels.iter() {
-        let (shown, length) = (short(name), name.len());
+        let shown = short(name);
+        let length = name.len();
         if exceeds(length, limits.label_name_length) {
             let limit = limits.label_name_length;
             return Err(PageError::LabelLimit(format!(
@@ -99,7 +101,8 @@ fn check_limits(labels: &Labels, limits: &Limits) -> Result<(), PageError> {
         }
         let length = value.len();
         if exceeds(length, limits.label_value_length) {
-            let (value, limit) = (quote(short(value)), limits.label_value_length);
+            let value = quote(short(value));
+            let limit = limits.label_value_length;
             return Err(PageError::LabelLimit(format!(
                 "label_value_length_limit exceeded (metric: {metric}, label name: {shown}, value: {value}, \
                  length: {length}, limit: {limit})"

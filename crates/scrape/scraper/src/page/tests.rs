@@ -71,14 +71,16 @@ impl Bench {
     async fn scrape_bytes(&mut self, body: &[u8]) -> Scraped {
         self.tick += INTERVAL_MS;
         let stamp = Stamp { tick_ms: self.tick, timestamp_ms: self.tick, wall_ms: self.tick };
-        let (job, target) = (self.job.clone(), self.target.clone());
+        let job = self.job.clone();
+        let target = self.target.clone();
         let page = Page { body, format: self.format, job: &job, target: &target };
         let report = self.report(Counts::default(), Health::Up);
         let PageRows { parts, separate, counts, result } =
             self.pages.rows(page, stamp, &mut self.tools, |counts, health| Report { counts, health, ..report });
         self.shard.push(&TenantId::default(), &RingName::default(), &separate).await;
         self.send(stamp, parts).await;
-        let (error, records) = (result.err().map(|error| error.to_string()), self.shard.take_log());
+        let error = result.err().map(|error| error.to_string());
+        let records = self.shard.take_log();
         Scraped { counts, error, records, way: self.pages.last_read_method() }
     }
 
@@ -450,13 +452,15 @@ async fn real_pages_are_stored_alike_by_parsing_and_skimming() {
     let mut skimmed = 0;
     for file in &files {
         let page = std::fs::read_to_string(file).unwrap();
-        let (mut fast, mut slow) = (Bench::new(Job::new("j")), Bench::new(Job::new("j")));
+        let mut fast = Bench::new(Job::new("j"));
+        let mut slow = Bench::new(Job::new("j"));
         for _ in 0..3 {
             for bench in [&mut fast, &mut slow] {
                 bench.format = if page.ends_with("# EOF\n") { Format::OpenMetrics } else { Format::Text };
             }
             slow.pages.forget_shape();
-            let (a, b) = (fast.scrape(&page).await, slow.scrape(&page).await);
+            let a = fast.scrape(&page).await;
+            let b = slow.scrape(&page).await;
             assert_eq!((a.counts.scraped, &a.error), (b.counts.scraped, &b.error), "{}", file.display());
             assert_eq!(a.error, None, "{}", file.display());
             assert!(a.records.iter().all(|(_, outcome)| *outcome == Outcome::Stored));

@@ -27,7 +27,8 @@ struct Continued {
 impl ScrapeLoop {
     /// Writes the staleness markers for `tick_ms`, the first tick without a scrape. Returns false if a new order arrives first.
     pub(super) async fn end(&mut self, order: &Order, schedule: Schedule, tick_ms: i64, is_leaving: bool) -> bool {
-        let (shared, target) = (self.shared.clone(), &order.settings.target);
+        let shared = self.shared.clone();
+        let target = &order.settings.target;
         let own = self.pages.layouts.series();
         let varying = varying_labels(&target.labels, &own);
         if !is_leaving && !self.wait_until(tick_ms).await {
@@ -82,7 +83,9 @@ impl ScrapeLoop {
 impl Shared {
     /// Scrapes a target without storing anything.
     async fn continued_by(self: &Arc<Self>, successor: Arc<Settings>) -> Continued {
-        let (start, wall_ms, shared) = (self.clock.now(), self.clock.wall_ms(), self.clone());
+        let start = self.clock.now();
+        let wall_ms = self.clock.wall_ms();
+        let shared = self.clone();
         let stamp = Stamp { tick_ms: wall_ms, timestamp_ms: wall_ms, wall_ms };
         let fetched = fetch(successor.clone(), self.user_agent.clone()).await;
         let reading = self.cpu.run(move || {

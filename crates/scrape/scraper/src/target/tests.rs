@@ -75,7 +75,8 @@ fn parameters_come_from_the_job_and_from_labels() {
 #[test]
 fn a_label_selects_the_tenant_of_a_target() {
     let job = Job::new("node");
-    let (own, other) = (target(&job, &[(ADDRESS, "a")]), target(&job, &[(ADDRESS, "a"), (TENANT, "team-b")]));
+    let own = target(&job, &[(ADDRESS, "a")]);
+    let other = target(&job, &[(ADDRESS, "a"), (TENANT, "team-b")]);
     assert_eq!((own.tenant.as_str(), other.tenant.as_str()), (TenantId::DEFAULT, "team-b"));
     assert_eq!(own.labels, other.labels, "the label is not attached to samples");
     assert_ne!(own.id, other.id);

@@ -70,7 +70,8 @@ impl FakeCluster {
 
     /// The newest membership version, if all remaining scrapers have applied it.
     fn settled(&self) -> u64 {
-        let (state, acting) = (self.state.borrow(), self.acting.lock());
+        let state = self.state.borrow();
+        let acting = self.acting.lock();
         let epoch = state.scrapers.epoch();
         let mut staying = state.scrapers.iter().filter(|(_, member)| !member.is_leaving);
         let is_settled = staying.all(|(id, _)| acting.get(&id.name) == Some(&epoch));

@@ -67,7 +67,8 @@ struct Node {
 
 impl World {
     async fn new(page: &str) -> Self {
-        let (clock, tasks) = (clock(), Tasks::new());
+        let clock = clock();
+        let tasks = Tasks::new();
         tasks.spawn_until_stopped("pace", pace(clock.clone()));
         Self {
             cluster: Arc::new(FakeCluster::new(clock.clone())),

@@ -44,7 +44,8 @@ impl Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let server = Self { address, answer: Arc::new(Mutex::new(answer)), asked: Arc::default() };
-        let (serving, connections) = (server.clone(), tasks.clone());
+        let serving = server.clone();
+        let connections = tasks.clone();
         tasks.spawn_until_stopped("http-server", async move {
             loop {
                 let Ok((stream, _)) = listener.accept().await else { continue };

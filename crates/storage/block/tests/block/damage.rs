@@ -15,7 +15,8 @@ use crate::world::{Cell, Rows, World, read, select, write};
 fn small_world() -> World {
     let mut world = World::new();
     for at in 0..20i64 {
-        let (instance, metric) = (format!("host{}:9100", at % 4), format!("metric_{}", at / 4));
+        let instance = format!("host{}:9100", at % 4);
+        let metric = format!("metric_{}", at / 4);
         let labels = Labels::from_pairs([("__name__", &*metric), ("instance", &instance), ("job", "node")]);
         let rows = |start: i64| Rows {
             times: (0..6).map(|row| start + row * 15_000 + at % 4).collect(),

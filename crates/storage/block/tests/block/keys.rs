@@ -19,7 +19,8 @@ fn world() -> World {
     let mut random = fastrand::Rng::with_seed(7);
     let series = (0..SERIES).map(|at| {
         let metric = if at < 500 { ["a", "c"][at % 2] } else { "b" };
-        let (id, le) = (format!("{:05}{:032x}", at / 16, at / 16 * 7919), format!("{:02}", at % 16));
+        let id = format!("{:05}{:032x}", at / 16, at / 16 * 7919);
+        let le = format!("{:02}", at % 16);
         let times = (0..ROWS).map(|row| row + if at % 10 == 0 { 1000 } else { 0 }).collect();
         let rows = Rows { times, cells: (0..ROWS).map(|_| Cell::Float(random.f64())).collect() };
         (Labels::from_pairs([("__name__", metric), ("id", &id), ("le", &le)]), vec![rows])
@@ -46,7 +47,8 @@ fn key_ranges_divide_the_series_and_the_data_pages() {
         let survey = block_on(block.survey(&asked, &Budget::unlimited())).unwrap();
         source.calls();
         let whole = labels(select(&block, &matchers, TimeRange::ALL, Hints::default()).unwrap());
-        let (whole_bytes, mut all) = (size(source.calls()), Vec::new());
+        let whole_bytes = size(source.calls());
+        let mut all = Vec::new();
         let estimate = survey.sample_count() as f64 / (whole.len() as f64 * ROWS as f64);
         assert!((0.8..1.25).contains(&estimate), "{estimate}");
         for keys in KeyRange::divide(survey.keys().collect(), 4) {
@@ -61,7 +63,8 @@ fn key_ranges_divide_the_series_and_the_data_pages() {
 
 #[test]
 fn all_series_are_listed_without_data_pages_and_without_keeping_the_index() {
-    let (world, early) = (world(), TimeRange::new(Timestamp(0), Timestamp(1000)));
+    let world = world();
+    let early = TimeRange::new(Timestamp(0), Timestamp(1000));
     let (bytes, summary) = write(&world).unwrap();
     let source = Counting::new(bytes);
     let block = block_on(BlockReader::open("test", source.clone())).unwrap().beside(1000);
@@ -70,7 +73,8 @@ fn all_series_are_listed_without_data_pages_and_without_keeping_the_index() {
         let asked = Select { matchers: [].into(), range: early, hints };
         block_on(async { block.select(asked, budget).await?.try_concat().await }).map(labels)
     };
-    let (budget, before) = (Budget::unlimited(), block.memory_bytes());
+    let budget = Budget::unlimited();
+    let before = block.memory_bytes();
     let expected: Vec<_> = world.into_iter().filter(|(_, rows)| rows[0].times[0] == 0).map(|(it, _)| it).collect();
     assert_eq!(list(0, &budget).unwrap(), expected);
     assert_eq!(list(300, &budget).unwrap(), expected[..300]);

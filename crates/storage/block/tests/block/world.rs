@@ -41,7 +41,8 @@ impl Rows {
 
     fn encode(&self) -> (Vec<u8>, Vec<u8>) {
         let mut presence = Presence::default();
-        let (mut floats, mut histograms) = (Vec::new(), Vec::<Histogram>::new());
+        let mut floats = Vec::new();
+        let mut histograms = Vec::<Histogram>::new();
         for cell in &self.cells {
             let state = match cell {
                 Cell::Absent => State::Absent,

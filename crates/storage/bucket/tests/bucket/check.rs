@@ -18,7 +18,8 @@ async fn upload(bucket: &bucket::Bucket, cut: u64) -> Uploaded {
     let mut writer = BlockWriter::new(Vec::new()).unwrap();
     for at in 0..40i64 {
         let times: Vec<i64> = (0..30).map(|row| row * 15_000 + at % 3).collect();
-        let (mut encoded, mut values) = (Vec::new(), Vec::new());
+        let mut encoded = Vec::new();
+        let mut values = Vec::new();
         chunk::times::encode(&times, &mut encoded);
         chunk::encode_floats(&chunk::Presence::all(30), &[at as f64 / 7.0; 30], &mut values);
         let times = writer.add_times(&encoded).unwrap();

@@ -73,7 +73,8 @@ async fn a_probe_reports_the_errors_of_the_store() {
 
     let mut nowhere = config("s3://bucket");
     nowhere.settings = s3_config(([127, 0, 0, 1], 1).into()).settings;
-    (nowhere.attempt_timeout, nowhere.deadline) = (Duration::from_secs(1), Duration::from_millis(500));
+    nowhere.attempt_timeout = Duration::from_secs(1);
+    nowhere.deadline = Duration::from_millis(500);
     let probe = open(nowhere).unwrap().probe("1-a").await;
     assert_eq!(probe.usability, Usability::Unavailable, "{}", probe.message);
 }

@@ -45,7 +45,8 @@ async fn ranges(cache_bytes: u64) -> (BlockRanges, Bytes, Arc<Reads>, Registry) 
     let bytes: Bytes = (0..(1u32 << 18)).flat_map(u32::to_le_bytes).collect::<Vec<u8>>().into();
     let bucket = memory();
     bucket.create("object", bytes.clone()).await.unwrap();
-    let (reads, registry) = (Arc::new(Reads::default()), Registry::new());
+    let reads = Arc::new(Reads::default());
+    let registry = Registry::new();
     let cache = PageCache::new(cache_bytes, &registry);
     let ranges = BlockRanges::new(bucket.with_faults(reads.clone()), cache, "object", bytes.len() as u64);
     (ranges, bytes, reads, registry)
@@ -70,7 +71,8 @@ async fn an_unpolled_read_does_not_block_others() {
     for key in ["one", "other"] {
         bucket.create(key, Bytes::from_static(&[7; 100])).await.unwrap();
     }
-    let (bucket, cache) = (bucket.with_faults(Arc::new(Slow)), PageCache::new(1 << 20, &Registry::new()));
+    let bucket = bucket.with_faults(Arc::new(Slow));
+    let cache = PageCache::new(1 << 20, &Registry::new());
     let [one, other] = ["one", "other"].map(|key| BlockRanges::new(bucket.clone(), cache.clone(), key, 100));
     let wanted = || std::iter::once(0..10).collect::<Vec<_>>();
     let mut unpolled = one.read(wanted());
@@ -168,7 +170,8 @@ impl Faults for Refusing {
 
 #[tokio::test(start_paused = true)]
 async fn a_shorter_deadline_reports_an_unavailable_store_sooner() {
-    let (bucket, clock) = (memory().with_faults(Arc::new(Refusing)), Clock::system());
+    let bucket = memory().with_faults(Arc::new(Refusing));
+    let clock = Clock::system();
     let wait = async |bucket: Bucket| {
         let began = clock.now();
         let error = bucket.read_range("object", 0..10).await.unwrap_err();

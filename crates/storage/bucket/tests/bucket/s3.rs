@@ -54,7 +54,8 @@ impl Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let mut tasks = JoinSet::new();
-        let (folder, completions) = (folder.to_owned(), Arc::new(AtomicUsize::new(0)));
+        let folder = folder.to_owned();
+        let completions = Arc::new(AtomicUsize::new(0));
         let service =
             service_fn(move |request| answer(service.clone(), quirk, folder.clone(), completions.clone(), request));
         tasks.spawn(async move {

@@ -76,7 +76,8 @@ async fn wrong_credentials_are_rejected_at_once() {
 #[tokio::test]
 async fn an_unreachable_store_is_unavailable() {
     let mut config = s3_config(SocketAddr::from(([127, 0, 0, 1], 1)));
-    (config.attempt_timeout, config.deadline) = (Duration::from_secs(1), Duration::from_millis(500));
+    config.attempt_timeout = Duration::from_secs(1);
+    config.deadline = Duration::from_millis(500);
     let error = open(config).unwrap().create("x", "y".into()).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
 }

@@ -44,7 +44,8 @@ impl Reader<'_> {
 pub(crate) fn encode(values: &[f64]) -> Vec<u8> {
     let mut writer = Writer { free: 64, ..Writer::default() };
     writer.put(values[0].to_bits(), 64);
-    let (mut leading, mut trailing) = (64, 64);
+    let mut leading = 64;
+    let mut trailing = 64;
     for pair in values.windows(2) {
         let xor = pair[0].to_bits() ^ pair[1].to_bits();
         if xor == 0 {
@@ -69,7 +70,8 @@ pub(crate) fn encode(values: &[f64]) -> Vec<u8> {
 pub(crate) fn decode(bytes: &[u8], values: &mut [f64]) {
     let mut reader = Reader { bytes, position: 0 };
     let mut bits = reader.take(64);
-    let (mut width, mut trailing) = (0, 0);
+    let mut width = 0;
+    let mut trailing = 0;
     values[0] = f64::from_bits(bits);
     for value in &mut values[1..] {
         if reader.take(1) == 1 {

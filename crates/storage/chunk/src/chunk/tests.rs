@@ -18,7 +18,8 @@ fn encoded(rows: &[Row]) -> Vec<u8> {
 fn read(bytes: &[u8], start: i64, end: i64, markers: Markers) -> Vec<(i64, u64)> {
     let chunk = Chunk::parse(bytes).unwrap();
     let times: Vec<_> = (1..=chunk.presence().rows() as i64).map(|row| 10 * row).collect();
-    let (mut out_times, mut out_values) = (vec![7], vec![7.0]);
+    let mut out_times = vec![7];
+    let mut out_values = vec![7.0];
     let range = TimeRange::new(Timestamp(start), Timestamp(end));
     chunk.read_into(&times, range, markers, &mut out_times, &mut out_values).unwrap();
     assert_eq!((out_times[0], out_values[0], out_values.len()), (7, 7.0, out_times.len()));
@@ -68,7 +69,8 @@ fn histograms_and_their_markers_are_kept_apart() {
     samples.encode(&mut bytes).unwrap();
     let chunk = Chunk::parse(&bytes).unwrap();
     assert_eq!(chunk.kind(), Kind::Histograms);
-    let (mut times, mut values) = (Vec::new(), Vec::new());
+    let mut times = Vec::new();
+    let mut values = Vec::new();
     chunk.read_into(&[1, 2, 3, 4], TimeRange::ALL, Markers::Skip, &mut times, &mut values).unwrap();
     assert_eq!((times, values), (vec![1, 4], vec![histogram.clone(), histogram]));
     let mut kept = Vec::<Histogram>::new();
@@ -133,12 +135,15 @@ proptest! {
         };
         let mut merged = Samples::<f64>::default();
         for part in rows.chunks(parts) {
-            let (mut samples, mut bytes) = (Samples::default(), Vec::new());
+            let mut samples = Samples::default();
+            let mut bytes = Vec::new();
             push(&mut samples, part);
             samples.encode(&mut bytes);
             merged.extend(&Chunk::parse(&bytes).unwrap()).unwrap();
         }
-        let (mut all, mut bytes, mut merged_bytes) = (Samples::default(), Vec::new(), Vec::new());
+        let mut all = Samples::default();
+        let mut bytes = Vec::new();
+        let mut merged_bytes = Vec::new();
         push(&mut all, &rows);
         all.encode(&mut bytes);
         merged.encode(&mut merged_bytes);
@@ -147,7 +152,8 @@ proptest! {
         let times: Vec<i64> = (1..=rows.len() as i64).map(|row| 10 * row).collect();
         let range = TimeRange::new(Timestamp(start), Timestamp(start + length));
         for markers in [Markers::Keep, Markers::Skip] {
-            let (mut read_times, mut starts) = (Vec::new(), vec![7]);
+            let mut read_times = Vec::new();
+            let mut starts = vec![7];
             chunk.read_into(&times, range, markers, &mut read_times, &mut Vec::<f64>::new()).unwrap();
             chunk.read_starts_into(&times, range, markers, &mut starts).unwrap();
             let of = |time: &i64| match rows[(*time / 10 - 1) as usize] {
@@ -179,7 +185,8 @@ proptest! {
         let Ok(chunk) = Chunk::parse(&bytes) else { return Ok(()) };
         let last = chunk.last_float();
         prop_assert!(chunk.starts().are_unknown() || chunk.starts().values() == chunk.presence().values());
-        let (mut values, mut histograms) = (Vec::<f64>::new(), Vec::<Histogram>::new());
+        let mut values = Vec::<f64>::new();
+        let mut histograms = Vec::<Histogram>::new();
         if chunk.values(&mut values).is_ok() {
             prop_assert_eq!(values.len(), chunk.presence().values());
             prop_assert!(last.is_ok());

@@ -21,11 +21,15 @@ pub(super) fn is_set(bitmap: &[u64], at: usize) -> bool {
 /// Appends the first `count` bits as runs or as a bitmap, whichever is shorter.
 pub(super) fn encode(bitmap: &[u64], count: usize, out: &mut Vec<u8>) {
     let mut lengths = Vec::new();
-    let (mut run, mut runs, mut state) = (0, 0, true);
+    let mut run = 0;
+    let mut runs = 0;
+    let mut state = true;
     for at in 0..count {
         if is_set(bitmap, at) != state {
             put_varint(run, &mut lengths);
-            (run, runs, state) = (0, runs + 1, !state);
+            run = 0;
+            runs = runs + 1;
+            state = !state;
         }
         run += 1;
     }

@@ -59,7 +59,8 @@ impl Encoder {
     fn floats(&mut self, samples: &Samples, rows: Range<usize>) {
         let values = &samples.floats[rows.clone()];
         if samples.float_starts.is_empty() && !values.iter().copied().any(is_stale) {
-            let (mut presence, mut starts) = (Presence::default(), Starts::default());
+            let mut presence = Presence::default();
+            let mut starts = Starts::default();
             presence.push(State::Present, values.len());
             starts.push(0, values.len());
             return chunk::encode_started_floats(&presence, &starts, values, &mut self.bytes);
@@ -98,7 +99,8 @@ fn start_of(starts: &[i64], row: usize) -> i64 {
 
 /// The rows of each chunk. Chunks end at the same times in all series, so that series of one target share their timestamps.
 fn chunk_rows(times: &[i64], most: usize) -> Vec<Range<usize>> {
-    let (mut chunks, mut start) = (Vec::new(), 0);
+    let mut chunks = Vec::new();
+    let mut start = 0;
     while let Some(first) = times.get(start) {
         let length = times[start..].partition_point(|time| time.div_euclid(CHUNK_MS) == first.div_euclid(CHUNK_MS));
         chunks.push(start..start + length.min(most));

@@ -114,7 +114,9 @@ async fn read_digest(mut source: Source, period: Option<TimeRange>, cpu: &CpuPoo
     let mut digest = Box::<Digest>::default();
     while let Some(first) = source.read_series().await? {
         let add_stripe = move || {
-            let (mut next, mut samples, mut hours) = (Some(first), Samples::new(), Vec::new());
+            let mut next = Some(first);
+            let mut samples = Samples::new();
+            let mut hours = Vec::new();
             while let Some(series) = next {
                 if let Some(period) = period {
                     let series = Series::of_aggregates(series.labels, series.chunks, Arc::new([period]));

@@ -20,7 +20,8 @@ fn cut_end_ms(id: BlockId) -> i64 {
 impl Planner {
     /// The jobs for blocks. Reads the catalog from its newest day back, and only as far as there are too few jobs.
     pub(crate) fn block_jobs(&mut self) -> Vec<Job> {
-        let (catalog, mut jobs) = (self.state.blocks.clone(), Vec::new());
+        let catalog = self.state.blocks.clone();
+        let mut jobs = Vec::new();
         let day = |id: BlockId| day_of(Timestamp(cut_end_ms(id) - 1));
         let mut blocks = catalog.iter().rev().peekable();
         while let Some(newest) = blocks.peek().map(|(id, _)| day(**id)) {
@@ -49,7 +50,8 @@ impl Planner {
 
     /// Divides the blocks of a tenant and day, newest first, into batches of whole windows that are due.
     fn batches(&self, blocks: &[Entry]) -> Vec<Vec<Entry>> {
-        let (mut batches, mut totals): (Vec<Vec<Entry>>, _) = (Vec::new(), Totals::default());
+        let mut batches: Vec<Vec<Entry>> = Vec::new();
+        let mut totals = Totals::default();
         let windows = blocks.chunk_by(|(a, _), (b, _)| cut_end_ms(*a) == cut_end_ms(*b));
         for window in windows.filter(|window| self.is_due(window)) {
             let free = window.iter().filter(|(id, _)| !self.busy.contains(id) && !self.damaged.contains(id));
@@ -82,7 +84,8 @@ impl Planner {
     /// Samples of runs are preferred to those of blocks. So a block is merged only together with, or after, all blocks of a lower rank
     /// that overlap it. If these need too much memory or are too large for a run, the job takes the lowest, and the rest follows later.
     fn with_lower_ranks(&self, mut stack: Vec<Entry>) -> Vec<Input> {
-        let (mut taken, mut totals) = (BTreeMap::new(), Totals::default());
+        let mut taken = BTreeMap::new();
+        let mut totals = Totals::default();
         let lowest_last = |(id, block): &Entry| std::cmp::Reverse(block.rank(*id));
         stack.sort_by_key(lowest_last);
         while let Some((id, block)) = stack.pop() {

@@ -24,7 +24,8 @@ impl Planner {
             if runs.len() < 2 || runs.iter().any(|run| self.busy.contains(&run.id)) {
                 continue;
             }
-            let (times, has_too_many) = (day_range(day), runs.len() > self.open_day_runs);
+            let times = day_range(day);
+            let has_too_many = runs.len() > self.open_day_runs;
             let is_over = self.is_over(tenant, times);
             // Only adjacent runs are merged: their order decides between samples with the same timestamp.
             for adjacent in runs.split(|run| self.damaged.contains(&run.id)).flat_map(|runs| self.within_limits(runs)) {

@@ -22,7 +22,8 @@ pub(crate) struct Period<'a> {
 impl Planner {
     /// Whether deletions, a policy or downsampling may have work in a period.
     pub(crate) fn has_lifecycle(&self, reference: &ManifestRef) -> bool {
-        let (lifecycle, tenant) = (&self.state.lifecycle, &reference.tenant);
+        let lifecycle = &self.state.lifecycle;
+        let tenant = &reference.tenant;
         self.downsamples
             || reference.aggregated.is_some()
             || lifecycle.policy_of(tenant).is_some()
@@ -70,7 +71,8 @@ impl Planner {
         }
         let mut new = Aggregates { id: new_id(), ..Aggregates::clone(former) };
         for (day, it) in new.days.iter_mut().filter(|(day, _)| dropped.contains(day)) {
-            (it.raw_is_gone, it.applied) = (true, period.applied_to(*day));
+            it.raw_is_gone = true;
+            it.applied = period.applied_to(*day);
         }
         change(Some(Arc::new(new)), dropped)
     }
@@ -98,7 +100,8 @@ impl Planner {
         }
         let mut days = period.kept_days();
         let kept_days: Vec<i64> = days.keys().copied().collect();
-        let (mut inputs, mut held_bytes) = (Vec::new(), 0);
+        let mut inputs = Vec::new();
+        let mut held_bytes = 0;
         for (day, runs) in manifest.days().into_iter().filter(|_| self.wants_aggregates(filter)) {
             if !days.contains_key(&day) && self.may_aggregate(&reference.tenant, day, &runs) {
                 held_bytes += runs.iter().map(|run| memory_bytes(run.size_bytes())).sum::<u64>();

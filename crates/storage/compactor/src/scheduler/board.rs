@@ -145,7 +145,8 @@ impl Board {
     fn assign(&mut self, worker: u64, now: Instant, new_id: impl FnOnce() -> BlockId) -> Option<wire::Task> {
         let queued = |planned: &Planned| planned.tasks.iter().position(|(_, state)| matches!(state, TaskState::Queued));
         let (at, planned) = self.jobs.iter_mut().find_map(|planned| Some((queued(planned)?, planned)))?;
-        let ((metrics, state), id) = (&mut planned.tasks[at], new_id());
+        let (metrics, state) = &mut planned.tasks[at];
+        let id = new_id();
         *state = TaskState::Running { id, worker };
         planned.begun.get_or_insert(now);
         Some(wire::Task {

@@ -23,7 +23,9 @@ pub(super) struct IdlePeriods {
 impl Scheduler {
     /// Adds the jobs for runs, newest first, and makes the edits that need none. Returns whether it has made one.
     pub(super) async fn plan_periods(&self, mut planner: Planner, idle: &mut IdlePeriods, jobs: &mut Vec<Job>) -> bool {
-        let (state, limit, mut has_edited) = (planner.state.clone(), jobs.len() + PLANNED_JOBS, false);
+        let state = planner.state.clone();
+        let limit = jobs.len() + PLANNED_JOBS;
+        let mut has_edited = false;
         let as_of = (Lifecycle::clone(&state.lifecycle), planner.now_ms / IDLE_MS);
         if idle.as_of != as_of {
             *idle = IdlePeriods { keys: BTreeSet::new(), as_of };
@@ -60,7 +62,8 @@ impl Scheduler {
         reference: &ManifestRef,
         idle: &mut IdlePeriods,
     ) -> Result<Option<Vec<Job>>, RunsError> {
-        let (manifest, tenant) = (self.env.editor.manifests().load(reference).await?, &reference.tenant);
+        let manifest = self.env.editor.manifests().load(reference).await?;
+        let tenant = &reference.tenant;
         let filter = Filter { raw_gone_days: manifest.raw_gone_days(), ..planner.filter(tenant) };
         let shipped_before_ms = self.env.catalog.oldest_in_shards_ms(&planner.state, tenant);
         let period = Period { reference, manifest: &manifest, filter, shipped_before_ms };

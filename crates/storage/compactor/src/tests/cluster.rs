@@ -98,7 +98,10 @@ pub(super) struct Cluster {
 
 impl Cluster {
     pub(super) fn start(seed: u64, settings: Settings) -> Self {
-        let (clock, rng, registry, tasks) = (Clock::system(), Rng::from_seed(seed), Registry::new(), Tasks::new());
+        let clock = Clock::system();
+        let rng = Rng::from_seed(seed);
+        let registry = Registry::new();
+        let tasks = Tasks::new();
         let bucket = Bucket::open(BucketConfig::new("memory://"), clock.clone(), &rng, &registry).unwrap();
         let began = (clock.now(), clock.wall_ms());
         let meta = Arc::new(Meta { machine: Mutex::default(), clock: clock.clone(), began });
@@ -109,8 +112,8 @@ impl Cluster {
         let bootstrap = messages::ClusterBootstrap { cluster: Some(cluster), members, feature_level: FEATURE_LEVEL };
         meta.apply(Command::Bootstrap(bootstrap)).unwrap();
 
-        let (editor, limits) =
-            (Editor::new(Manifests::new(bucket.clone()), rng.fork()), watch::Sender::<Limits>::default());
+        let editor = Editor::new(Manifests::new(bucket.clone()), rng.fork());
+        let limits = watch::Sender::<Limits>::default();
         let retention =
             Retention::new(meta.clone(), editor.clone(), limits.subscribe(), DELAY, clock.clone(), &registry);
         tasks.spawn_until_stopped("retention", retention.run());
@@ -129,16 +132,21 @@ impl Cluster {
         let scheduler = Arc::new(Scheduler::new(settings, env, &registry));
         let running = scheduler.clone();
         tasks.spawn_until_stopped("scheduler", async move { running.run().await });
-        let (model, cuts, scratch) = (BTreeMap::new(), BTreeMap::new(), tempfile::tempdir().unwrap());
+        let model = BTreeMap::new();
+        let cuts = BTreeMap::new();
+        let scratch = tempfile::tempdir().unwrap();
         Self { bucket, meta, scheduler, limits, clock, rng, tasks, model, cuts, scratch }
     }
 
     /// Starts a worker, which ends when the returned tasks are stopped.
     pub(super) fn start_worker(&self, bucket: Bucket, is_stand_in: bool) -> Tasks {
-        let (incarnation, tasks) = (self.rng.u64(), self.tasks.child());
+        let incarnation = self.rng.u64();
+        let tasks = self.tasks.child();
         let scratch_file = self.scratch.path().join(incarnation.to_string());
         let merger = Merger::new(bucket, CpuPool::inline(), Arc::new(RealDisk), scratch_file, &Registry::new());
-        let (name, source, clock) = (incarnation.to_string(), self.scheduler.clone(), self.clock.clone());
+        let name = incarnation.to_string();
+        let source = self.scheduler.clone();
+        let clock = self.clock.clone();
         tasks.spawn_until_stopped("worker", Worker { name, incarnation, is_stand_in, source, merger, clock }.run());
         tasks
     }
@@ -167,7 +175,9 @@ impl Cluster {
             _ => upload_pack(&self.bucket, &built).await.unwrap(),
         };
         let entry = |uploaded: bucket::Uploaded| {
-            let (summary, key, offset_bytes) = (uploaded.meta.summary, uploaded.key, uploaded.offset_bytes);
+            let summary = uploaded.meta.summary;
+            let key = uploaded.key;
+            let offset_bytes = uploaded.offset_bytes;
             let block::BlockSummary { range, series_count, sample_count, size_bytes, hash, .. } = summary;
             let tenant = uploaded.meta.origin.tenant;
             let block = Block {
@@ -215,7 +225,8 @@ impl Cluster {
                 BlockReader::open(&key, bytes).await.unwrap().select(select, &Budget::unlimited()).await.unwrap(),
             );
         }
-        let (mut contents, mut samples) = (Contents::new(), Samples::new());
+        let mut contents = Contents::new();
+        let mut samples = Samples::new();
         for series in series::merge(streams).try_concat().await.unwrap() {
             series.read_stored(TimeRange::ALL, &mut samples).unwrap();
             let floats = samples.floats.iter().map(|float| Value::Float(*float));
@@ -279,7 +290,8 @@ fn write(contents: &Contents) -> (Vec<u8>, block::BlockSummary) {
     let mut series: Vec<_> = contents.iter().collect();
     series.sort_by_key(|(labels, _)| (labels.metric(), *labels));
     for (labels, samples) in series {
-        let (mut floats, mut histograms) = (chunk::Samples::<f64>::default(), chunk::Samples::<Histogram>::default());
+        let mut floats = chunk::Samples::<f64>::default();
+        let mut histograms = chunk::Samples::<Histogram>::default();
         for (value, start_ms) in samples.values() {
             let (float, histogram) = match value {
                 Value::Float(float) => (Some(*float), None),

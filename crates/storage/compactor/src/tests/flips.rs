@@ -27,14 +27,19 @@ async fn a_flipped_bit_of_a_run_is_found_and_one_of_a_document_changes_no_answer
     cluster.clock.sleep(2 * DELAY).await;
     worker.stop();
     cluster.tasks.stop();
-    let (bucket, state, rng) = (&cluster.bucket, cluster.meta.state(), Rng::from_seed(1));
-    let (reference, saved) = (state.runs.manifests().next().unwrap(), SavedCatalog::newest(bucket, CLUSTER).await);
-    let (keys, saved) = (cluster.keys("").await, saved.unwrap().unwrap());
+    let bucket = &cluster.bucket;
+    let state = cluster.meta.state();
+    let rng = Rng::from_seed(1);
+    let reference = state.runs.manifests().next().unwrap();
+    let saved = SavedCatalog::newest(bucket, CLUSTER).await;
+    let keys = cluster.keys("").await;
+    let saved = saved.unwrap().unwrap();
     assert_eq!(keys.len(), 5, "a file, and two copies of the manifest and of the catalog: {keys:?}");
     for key in keys {
         let whole = bucket.read(&key, u64::MAX).await.unwrap();
         for _ in 0..FLIPS_PER_OBJECT {
-            let (mut flipped, bit) = (whole.to_vec(), rng.below(whole.len() as u64 * 8) as usize);
+            let mut flipped = whole.to_vec();
+            let bit = rng.below(whole.len() as u64 * 8) as usize;
             flipped[bit / 8] ^= 1 << (bit % 8);
             replace(bucket, &key, flipped.into()).await;
             if key.starts_with("runs/") {

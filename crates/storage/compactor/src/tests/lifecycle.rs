@@ -29,7 +29,8 @@ async fn set_policy(cluster: &Cluster, new: Policy) {
 #[tokio::test(start_paused = true)]
 async fn a_deletion_waits_a_day_rewrites_only_its_files_and_leaves_no_object_with_its_samples() {
     let mut cluster = Cluster::start(1, Settings { file_bytes: 1, ..Settings::default() });
-    let (_worker, end_ms) = (cluster.start_worker(cluster.bucket.clone(), false), cluster.days_ago(5));
+    let _worker = cluster.start_worker(cluster.bucket.clone(), false);
+    let end_ms = cluster.days_ago(5);
     cluster
         .ship(
             ShardId(1),
@@ -50,7 +51,8 @@ async fn a_deletion_waits_a_day_rewrites_only_its_files_and_leaves_no_object_wit
 
     cluster.model.get_mut(&tenant()).unwrap().retain(|labels, _| labels.metric() != "m007");
     cluster.assert_answers(&cluster.meta.state()).await;
-    let (after, keys) = (manifests(&cluster).await[0].runs[0].clone(), cluster.keys("runs").await);
+    let after = manifests(&cluster).await[0].runs[0].clone();
+    let keys = cluster.keys("runs").await;
     assert!(before.content != after.content && before.files.len() > 1);
     for file in &before.files {
         let is_kept = !file.may_match(&selector("__name__", "m007").0, range);
@@ -114,7 +116,8 @@ async fn a_policy_removes_days_and_series_and_drops_raw_samples_that_have_aggreg
 
 #[tokio::test(start_paused = true)]
 async fn a_sorter_keeps_the_first_of_equal_timestamps_through_many_spills() {
-    let (cluster, mut expected) = (Cluster::start(3, Settings::default()), Contents::new());
+    let cluster = Cluster::start(3, Settings::default());
+    let mut expected = Contents::new();
     let mut sorter = Sorter::new(cluster.bucket.clone(), CpuPool::inline(), Arc::new(RealDisk), "unused".into());
     sorter.buffer_bytes = 2000;
     for round in 0..600 {

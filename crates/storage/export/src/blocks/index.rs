@@ -106,7 +106,9 @@ impl Index {
         postings.sort_unstable();
 
         file.align(4)?;
-        let (postings_at, mut lists, mut ids) = (file.position(), 0, Vec::new());
+        let postings_at = file.position();
+        let mut lists = 0;
+        let mut ids = Vec::new();
         table.clear();
         for list in postings.chunk_by(|a, b| a[..2] == b[..2]) {
             ids.clear();
@@ -127,7 +129,9 @@ impl Index {
     /// `positions` has the position of each symbol by its number.
     fn write_series(&self, file: &mut File, positions: &[u32]) -> Result<Vec<Posting>, ExportError> {
         let mut postings = Vec::with_capacity(self.labels.len() + self.ends.len());
-        let (mut entry, mut length, mut starts) = (Vec::new(), Vec::new(), (0, 0));
+        let mut entry = Vec::new();
+        let mut length = Vec::new();
+        let mut starts = (0, 0);
         for &ends in &self.ends {
             file.align(SERIES_ALIGNMENT)?;
             let id = (file.position() / SERIES_ALIGNMENT) as u32;
@@ -153,7 +157,8 @@ impl Index {
 
 /// Writes a length, a count, the entries and a checksum. Returns their offset.
 fn write_table(file: &mut File, count: usize, entries: &[u8]) -> Result<u64, ExportError> {
-    let (offset, count) = (file.position(), (count as u32).to_be_bytes());
+    let offset = file.position();
+    let count = (count as u32).to_be_bytes();
     file.write(&((count.len() + entries.len()) as u32).to_be_bytes())?;
     file.write(&count)?;
     file.write(entries)?;

@@ -46,7 +46,8 @@ fn the_first_appended_exemplars_are_dropped_first() {
 
 #[track_caller]
 fn check(before: &[SentExemplar], next: &SentExemplar, out_of_order_ms: i64, expected: Result<usize, &'static str>) {
-    let (limits, mut exemplars) = (limits(10, out_of_order_ms), Exemplars::default());
+    let limits = limits(10, out_of_order_ms);
+    let mut exemplars = Exemplars::default();
     for sent in before {
         assert_eq!(exemplars.append(&tenant(0), &series(0), sent, &limits), Ok(()));
     }
@@ -129,7 +130,8 @@ proptest! {
         limit in 1usize..12,
         window in prop_oneof![Just(0i64), 1i64..20],
     ) {
-        let (mut exemplars, mut plain) = (Exemplars::default(), Vec::new());
+        let mut exemplars = Exemplars::default();
+        let mut plain = Vec::new();
         for new in all {
             let (of, time, value, trace, is_timed) = new;
             let sent = sent(time, f64::from(value), &trace.to_string(), is_timed);

@@ -85,7 +85,8 @@ impl Rooms {
         let mut is_low = false;
         for place in places {
             let room = self.room(place);
-            (room.left, room.reserved) = (room.left - 1, room.reserved.saturating_sub(is_scraped.into()));
+            room.left = room.left - 1;
+            room.reserved = room.reserved.saturating_sub(is_scraped.into());
             is_low |= room.left < room.low;
         }
         Taken::Room { is_low }

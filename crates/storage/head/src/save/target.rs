@@ -255,7 +255,8 @@ pub(crate) fn timed_to_proto(samples: &[Timed]) -> head::Timed {
 
 pub(crate) fn timed_from_proto(saved: Option<head::Timed>) -> Result<Vec<Timed>, SegmentError> {
     let saved = saved.unwrap_or_default();
-    let (mut floats, mut histograms) = (saved.floats.into_iter(), saved.histograms.into_iter());
+    let mut floats = saved.floats.into_iter();
+    let mut histograms = saved.histograms.into_iter();
     let mut starts = saved.start_ms.into_iter();
     let samples = saved.times_ms.into_iter().zip(saved.is_histogram).map(|(time, is_histogram)| {
         let value = match is_histogram {

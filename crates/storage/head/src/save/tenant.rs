@@ -85,7 +85,8 @@ pub(super) fn to_proto(name: &TenantId, tenant: &TenantHead, numbers: &Numbers) 
 /// could not be returned.
 fn encode_standalone(tenant: &TenantHead, names: &Names, numbers: &Numbers) -> Vec<Bytes> {
     let places = tenant.standalone.len() as usize;
-    let (mut encoded, mut buffer) = (Vec::with_capacity(places), BytesMut::new());
+    let mut encoded = Vec::with_capacity(places);
+    let mut buffer = BytesMut::new();
     for (at, standalone) in tenant.standalone.places() {
         let saved = target::standalone_to_proto(at, standalone, names, numbers);
         let size = saved.encoded_len();

@@ -66,7 +66,8 @@ impl HeadView {
         let is_recent = |series: &StandaloneSeries<'_>| series.last().is_some_and(|last| last.time >= since_ms);
         let range = TimeRange::new(Timestamp(since_ms), Timestamp::MAX);
         let mut reading = Reading::new(head.clone(), self.0.granules.clone(), range).newest_only();
-        let (mut read, mut samples) = (Series { labels: Labels::empty(), chunks: Vec::new() }, Samples::new());
+        let mut read = Series { labels: Labels::empty(), chunks: Vec::new() };
+        let mut samples = Samples::new();
         for target in head.targets.iter().flatten() {
             let is_here = is_own.is_none_or(|is_own| is_own(ring::slot_of_target(target.id, target.part)));
             let is_scraped = target.last_time.is_some_and(|last| last >= since_ms);

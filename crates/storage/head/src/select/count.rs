@@ -35,8 +35,10 @@ impl HeadView {
             numbers: HashMap::default(),
             labels: Vec::new(),
         };
-        let (mut found, mut pairs) = (Vec::with_capacity(matching.len() as usize), Vec::new());
-        let (mut read, mut samples) = (Series { labels: Labels::empty(), chunks: Vec::new() }, Samples::new());
+        let mut found = Vec::with_capacity(matching.len() as usize);
+        let mut pairs = Vec::new();
+        let mut read = Series { labels: Labels::empty(), chunks: Vec::new() };
+        let mut samples = Samples::new();
         for (position, series) in matching.iter().enumerate() {
             if position % ITEMS_PER_CHECK == 0 && !is_wanted() {
                 return Ok(None);
@@ -81,7 +83,8 @@ struct Groups<'a> {
 impl Groups<'_> {
     /// The identity of the series with these pairs, and its group, which is added if it is new.
     fn identify(&mut self, pairs: &[PairId]) -> (u128, u32) {
-        let (mut identity, mut key) = (0u128, 0u128);
+        let mut identity = 0u128;
+        let mut key = 0u128;
         for id in pairs {
             let (hash, is_grouping) = *self.pairs.entry(*id).or_insert_with(|| {
                 let pair = self.index.pair(*id);

@@ -58,7 +58,8 @@ impl CutContents {
     /// # Errors
     /// If a granule is damaged.
     pub fn series(&self) -> Result<impl Iterator<Item = Selected>, SegmentError> {
-        let (mut granules, mut chunks) = (Vec::with_capacity(self.granules.len()), Vec::new());
+        let mut granules = Vec::with_capacity(self.granules.len());
+        let mut chunks = Vec::new();
         for (number, granule) in (0..).zip(&self.granules) {
             let bytes = self.all.bytes(*granule)?;
             let piece = Piece::parse(&bytes).map_err(|error| SegmentError::Damaged(error.to_string()))?;

@@ -30,7 +30,8 @@ impl HeadView {
     ) -> Option<PairsPart> {
         let Some(head) = self.0.tenants.get(tenant) else { return Some(PairsPart::default()) };
         let present = head.present(matchers, range, is_wanted)?;
-        let (mut tallies, mut pairs) = (Vec::<Tally>::new(), Vec::new());
+        let mut tallies = Vec::<Tally>::new();
+        let mut pairs = Vec::new();
         let mut counted = HashSet::<u64, RandomState>::default();
         for (position, series) in present.iter().enumerate() {
             if position % ITEMS_PER_CHECK == 0 && !is_wanted() {

@@ -47,7 +47,9 @@ impl Ranked {
         is_wanted: IsWanted<'_>,
     ) -> Option<Self> {
         let mut numbering = Numbering::default();
-        let (mut places, mut ranks, mut pairs) = (Vec::with_capacity(series.size_hint().0), Vec::new(), Vec::new());
+        let mut places = Vec::with_capacity(series.size_hint().0);
+        let mut ranks = Vec::new();
+        let mut pairs = Vec::new();
         for series in series {
             if places.len() % ITEMS_PER_CHECK == 0 && !is_wanted() {
                 return None;
@@ -104,7 +106,8 @@ impl Ranked {
 
 /// As many ranks as fit into a number that is ordered like them. Each is less than `2^bits - 1`, so that zero can mark the end.
 fn prefix_of(ranks: &[u32], bits: u32) -> u128 {
-    let (mut prefix, mut free) = (0, u128::BITS);
+    let mut prefix = 0;
+    let mut free = u128::BITS;
     for rank in ranks {
         let Some(rest) = free.checked_sub(bits) else { break };
         prefix |= u128::from(rank + 1) << rest;

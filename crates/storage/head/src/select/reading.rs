@@ -60,7 +60,8 @@ pub(super) struct LazyColumn {
 impl LazyColumn {
     fn of(&self, rows: &[Arc<Row>]) -> &Column {
         self.column.get_or_init(|| {
-            let (times, mut encoded): (Vec<i64>, _) = (rows.iter().map(|row| row.time).collect(), Vec::new());
+            let times: Vec<i64> = rows.iter().map(|row| row.time).collect();
+            let mut encoded = Vec::new();
             chunk::times::encode(&times, &mut encoded);
             Column { id: self.id, times: Arc::new(Times::new(encoded.into())) }
         })
@@ -118,7 +119,8 @@ impl ChunkForm for SelectedChunk {
     }
 
     fn of_rows(times: &LazyColumn, rows: &[Arc<Row>], column: (u32, u32)) -> Option<Self> {
-        let (mut values, mut chunk) = (Vec::with_capacity(rows.len()), Vec::with_capacity(16 + 2 * rows.len()));
+        let mut values = Vec::with_capacity(rows.len());
+        let mut chunk = Vec::with_capacity(16 + 2 * rows.len());
         encode_column(rows, column, &mut values, &mut chunk).then(|| Self::encoded(times.of(rows), chunk.into()))
     }
 }
@@ -299,7 +301,8 @@ impl Reading {
     }
 
     fn read_standalone<C: ChunkForm>(&mut self, at: u32, series: u32, chunks: &mut Vec<C>) -> Result<(), SegmentError> {
-        let (range, head) = (self.range, self.head.clone());
+        let range = self.range;
+        let head = self.head.clone();
         let Some(standalone) = head.standalone.get(at) else { return Ok(()) };
         let column = (series, NONE, NONE);
         for granule in standalone.granules().filter(|granule| granule.range().overlaps(range)) {

@@ -43,12 +43,14 @@ impl TenantHead {
         target.make_dormant();
         // Senders define their layouts again, with the start timestamps: those stored here may be outdated.
         target.layouts.clear();
-        (target.starts, target.starts_tick) = (Starts::default(), None);
+        target.starts = Starts::default();
+        target.starts_tick = None;
         if incoming.parts < target.parts {
             // The last owner had dropped the target's state: from here on, ticks are stored in as many parts as this head has.
             target.parts_since = incoming.ticks.newest().map(|newest| newest + 1);
         } else {
-            (target.parts, target.parts_since) = (incoming.parts, incoming.parts_since);
+            target.parts = incoming.parts;
+            target.parts_since = incoming.parts_since;
         }
         target.owner_epoch = target.owner_epoch.max(incoming.owner_epoch);
         target.interval_ms = incoming.interval_ms;

@@ -23,21 +23,25 @@ impl Blocks {
             end -= count;
             self.copy(end, end + bytes.len(), count);
         }
-        let (mut at, mut rest) = (at, bytes);
+        let mut at = at;
+        let mut rest = bytes;
         while !rest.is_empty() {
             let (part, others) = rest.split_at(rest.len().min(BLOCK - at % BLOCK));
             self.0[at / BLOCK][at % BLOCK..][..part.len()].copy_from_slice(part);
-            (at, rest) = (at + part.len(), others);
+            at = at + part.len();
+            rest = others;
         }
     }
 
     /// Removes a range of the bytes up to `len`.
     pub(super) fn remove(&mut self, range: Range<usize>, len: usize) {
-        let (mut to, mut from) = (range.start, range.end);
+        let mut to = range.start;
+        let mut from = range.end;
         while from < len {
             let count = (len - from).min(BLOCK - from % BLOCK).min(BLOCK - to % BLOCK);
             self.copy(from, to, count);
-            (to, from) = (to + count, from + count);
+            to = to + count;
+            from = from + count;
         }
         self.resize(to);
     }
@@ -91,7 +95,8 @@ impl Reader<'_> {
     }
 
     pub(super) fn to_vec(&self) -> Vec<u8> {
-        let (mut bytes, Range { mut start, end }) = (Vec::with_capacity(self.range.len()), self.range.clone());
+        let mut bytes = Vec::with_capacity(self.range.len());
+        let Range { mut start, end } = self.range.clone();
         while start < end {
             let count = (end - start).min(BLOCK - start % BLOCK);
             bytes.extend_from_slice(&self.blocks[start / BLOCK][start % BLOCK..][..count]);
@@ -119,7 +124,8 @@ impl ExactSizeIterator for Reader<'_> {}
 /// Reads a varint that this process has written; `None` at the end of the bytes.
 #[inline]
 pub(super) fn take_varint(bytes: &mut impl Iterator<Item = u8>) -> Option<u64> {
-    let (mut number, mut shift) = (0, 0);
+    let mut number = 0;
+    let mut shift = 0;
     loop {
         let byte = bytes.next()?;
         number |= u64::from(byte & 0x7f) << shift;
@@ -142,9 +148,11 @@ mod tests {
         fn blocks_behave_like_a_vector(
             changes in prop::collection::vec((any::<Index>(), 0..3 * BLOCK, any::<Option<u8>>()), 0..30),
         ) {
-            let (mut blocks, mut model) = (Blocks::default(), Vec::<u8>::new());
+            let mut blocks = Blocks::default();
+            let mut model = Vec::<u8>::new();
             for (at, count, first) in changes {
-                let (at, len) = (at.index(model.len() + 1), model.len());
+                let at = at.index(model.len() + 1);
+                let len = model.len();
                 if let Some(first) = first {
                     let bytes: Vec<u8> = (0..count).map(|offset| first.wrapping_add((offset % 251) as u8)).collect();
                     blocks.insert(at, &bytes, len);

@@ -68,7 +68,8 @@ impl<'a> StandaloneSeries<'a> {
     pub(crate) fn frames(self) -> impl Iterator<Item = StoredFrame<'a>> {
         let mut bytes = self.page.closed(self.slot, Part::Frames);
         std::iter::from_fn(move || {
-            let (rows, first) = (take_varint(&mut bytes)? as u32, unzigzag(take_varint(&mut bytes)?));
+            let rows = take_varint(&mut bytes)? as u32;
+            let first = unzigzag(take_varint(&mut bytes)?);
             let last = first.wrapping_add(unzigzag(take_varint(&mut bytes)?));
             let length = take_varint(&mut bytes)? as usize;
             Some(StoredFrame { rows, first, last, piece: bytes.split_to(length) })
@@ -77,7 +78,8 @@ impl<'a> StandaloneSeries<'a> {
 
     /// Its granules, in the order in which they were closed.
     pub(crate) fn granules(self) -> impl Iterator<Item = Granule> + use<'a> {
-        let (mut bytes, mut previous) = (self.page.closed(self.slot, Part::Granules), Previous::default());
+        let mut bytes = self.page.closed(self.slot, Part::Granules);
+        let mut previous = Previous::default();
         let count = take_varint(&mut bytes).unwrap_or(0);
         (0..count).map_while(move |_| previous.take(&mut bytes))
     }
@@ -107,7 +109,8 @@ impl StandaloneMut<'_> {
     pub(crate) fn set_granules(&mut self, granules: &[Granule]) {
         self.page.clear_closed(self.slot, Part::Granules);
         if !granules.is_empty() {
-            let (mut bytes, mut previous) = (Vec::with_capacity(16 + 8 * granules.len()), Previous::default());
+            let mut bytes = Vec::with_capacity(16 + 8 * granules.len());
+            let mut previous = Previous::default();
             put_varint(granules.len() as u64, &mut bytes);
             granules.iter().for_each(|granule| previous.put(*granule, &mut bytes));
             self.page.append_closed(self.slot, Part::Granules, &bytes);

@@ -60,7 +60,8 @@ impl Packed {
     #[inline]
     pub(super) fn push(&mut self, time_ms: i64, value: f64) -> Option<Record> {
         let interval = i32::try_from(time_ms.checked_sub(self.last_ms)?).ok()?;
-        let (span, count) = ({ self.span }.checked_add(interval)?, self.count.checked_add(1)?);
+        let span = { self.span }.checked_add(interval)?;
+        let count = self.count.checked_add(1)?;
         // No interval ends at the first sample.
         let change = (self.count > 1 && self.interval != interval)
             .then(|| zigzag(i64::from(self.interval) - i64::from(interval)));
@@ -75,7 +76,8 @@ impl Packed {
     /// The times and values, from the newest to the oldest.
     pub(super) fn newest_first(self, mut records: impl Iterator<Item = u8>) -> impl Iterator<Item = (i64, f64)> {
         const OWN: &str = "this process has packed the samples";
-        let ((mut time, mut value), mut interval) = (self.last(), i64::from(self.interval));
+        let (mut time, mut value) = self.last();
+        let mut interval = i64::from(self.interval);
         (0..self.count).map(move |position| {
             if position > 0 {
                 time -= interval;
@@ -124,7 +126,8 @@ impl Record {
     fn put_varint(&mut self, mut number: u64) {
         while number >= 0x80 {
             self.bytes[self.len] = number as u8 | 0x80;
-            (self.len, number) = (self.len + 1, number >> 7);
+            self.len = self.len + 1;
+            number = number >> 7;
         }
         self.bytes[self.len] = number as u8;
         self.len += 1;

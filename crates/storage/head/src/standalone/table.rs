@@ -101,7 +101,8 @@ impl StandaloneTable {
     /// The series at a place; `None` if the place is free or does not exist.
     #[inline]
     pub(crate) fn get(&self, at: u32) -> Option<StandaloneSeries<'_>> {
-        let (page, slot) = (&**self.pages.get(at as usize / PAGE_SERIES)?, at as usize % PAGE_SERIES);
+        let page = &**self.pages.get(at as usize / PAGE_SERIES)?;
+        let slot = at as usize % PAGE_SERIES;
         (!matches!(page.entries[slot].open, Open::Free)).then_some(StandaloneSeries { page, slot })
     }
 

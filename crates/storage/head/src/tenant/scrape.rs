@@ -127,14 +127,16 @@ impl Scrape<'_, '_, '_> {
 
     fn claim_tick(&mut self) {
         let window_ms = self.tick_window_ms();
-        let (row, target) = (self.row, &mut *self.target);
+        let row = self.row;
+        let target = &mut *self.target;
         target.ticks.insert(row.tick_ms);
         let newest = target.ticks.newest().unwrap_or(row.tick_ms);
         target.ticks.forget_before(newest - window_ms);
         target.owner_epoch = target.owner_epoch.max(row.owner_epoch);
         target.interval_ms = row.interval_ms;
         if newest == row.tick_ms {
-            (target.ended, target.writer) = (false, row.writer);
+            target.ended = false;
+            target.writer = row.writer;
         }
     }
 
@@ -247,7 +249,8 @@ impl Scrape<'_, '_, '_> {
 
     /// The member for each series of a definition, if the target has one.
     fn find_members(&self, definition: &LayoutDefinition) -> Vec<Option<u32>> {
-        let (by_labels, index) = (self.target.members.by_labels(), &self.tenant.index);
+        let by_labels = self.target.members.by_labels();
+        let index = &self.tenant.index;
         let find = |labels: &Labels| -> Option<Vec<PairId>> {
             labels.iter().map(|(name, value)| index.find(name, value)).collect()
         };
@@ -446,7 +449,8 @@ impl Scrape<'_, '_, '_> {
 
     /// Stores samples with timestamps of their own, and returns their members.
     fn store_timed(&mut self, samples: Vec<(u32, Timed)>, answer: &mut RecordResult) -> BTreeSet<u32> {
-        let (mut members, rules) = (BTreeSet::new(), self.timed_rules());
+        let mut members = BTreeSet::new();
+        let rules = self.timed_rules();
         for (member, sample) in samples {
             members.insert(member);
             let at = self.tenant.timed_place(self.target, member);

@@ -78,7 +78,8 @@ fn cuts_have_each_sample_once() {
     }
     world.cut(1, 100);
     world.cut(2, 200);
-    let (first, second) = (world.cut_samples(1), world.cut_samples(2));
+    let first = world.cut_samples(1);
+    let second = world.cut_samples(2);
     assert_eq!(first.len(), 30);
     assert!(first.keys().all(|(_, time)| *time < 100) && second.keys().all(|(_, time)| (100..200).contains(time)));
     world.shipped(1, 77, 100);

@@ -93,7 +93,8 @@ pub(crate) struct World {
 }
 
 fn labels(target: u8, series: u8) -> Labels {
-    let (target, series) = (format!("t{target}"), format!("s{series}"));
+    let target = format!("t{target}");
+    let series = format!("s{series}");
     Labels::from_pairs([("__name__", "m"), ("instance", &target), ("job", "j"), ("s", &series)])
 }
 
@@ -327,7 +328,9 @@ impl World {
         let plain = self.targets.get_mut(&target).unwrap();
         let starts = sent_starts.clone().unwrap_or_else(|| plain.starts.clone());
         if let Some(sent_starts) = sent_starts.filter(|_| plain.starts_tick.is_none_or(|newest| time >= newest)) {
-            (plain.starts, plain.starts_tick, plain.sent_starts) = (sent_starts, Some(time), Some(page.began));
+            plain.starts = sent_starts;
+            plain.starts_tick = Some(time);
+            plain.sent_starts = Some(page.began);
         }
         let start_of = |number: u8, time: i64| starts.get(&number).copied().filter(|start| *start <= time).unwrap_or(0);
         plain.ticks.insert(time);
@@ -456,7 +459,8 @@ impl World {
         let digest = view.digest();
         let mut files = BTreeMap::new();
         for segment in view.segments() {
-            let (name, bytes) = (segment.number().to_string(), segment.to_file());
+            let name = segment.number().to_string();
+            let bytes = segment.to_file();
             let file = SegmentFile { name: name.clone(), size_bytes: bytes.len() as u64, hash: 0 };
             segment.saved(file.clone(), &bytes);
             files.insert(name, (file, bytes));
@@ -472,7 +476,8 @@ impl World {
         let before = self.all();
         assert!(self.head.cut(cut, end));
         assert_eq!(self.all(), before, "a cut does not change results");
-        (self.cut, self.cut_end) = (cut, end);
+        self.cut = cut;
+        self.cut_end = end;
         self.cut_ends.insert(cut, end);
         // A target without samples for a whole window is dormant: its next scrape writes no staleness markers.
         for target in self.targets.values_mut() {

@@ -112,7 +112,9 @@ fn replaces(new: &Found, old: &Found) -> bool {
     fn shard(block: &Found) -> Option<&str> {
         block.meta.external_labels.as_ref()?.get(SHARD_LABEL)
     }
-    let (is_comparable, new, old) = (new.tenant == old.tenant && shard(new) == shard(old), &new.meta, &old.meta);
+    let is_comparable = new.tenant == old.tenant && shard(new) == shard(old);
+    let new = &new.meta;
+    let old = &old.meta;
     if !is_comparable || new.id == old.id || new.range.union(old.range) != new.range {
         return false;
     }

@@ -37,7 +37,8 @@ pub(super) fn generation(folder: &Path) -> io::Result<Vec<String>> {
 /// Opens the files. Missing segments are added to `failures`.
 pub(super) fn open(store: &Store, folder: &Path, failures: &mut Vec<String>) -> io::Result<HeadFiles> {
     let mut open_all = |part: &str, after: Option<u64>| {
-        let (mut files, mut previous) = (Vec::new(), after);
+        let mut files = Vec::new();
+        let mut previous = after;
         for (number, name) in numbered(&folder.join(part), "")?.into_iter().filter(|(number, _)| Some(*number) > after)
         {
             let key = format!("{part}/{name}");

@@ -173,7 +173,8 @@ impl ReadAt for Object {
     }
 
     fn read(&self, range: Range<u64>) -> io::Result<Bytes> {
-        let (bucket, key) = (self.bucket.clone(), self.key.clone());
+        let bucket = self.bucket.clone();
+        let key = self.key.clone();
         wait_for(async move { bucket.read_range(&key, range).await })?.map_err(io_error)
     }
 

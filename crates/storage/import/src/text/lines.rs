@@ -40,7 +40,8 @@ impl<R: Read> Read for Counted<R> {
 impl Lines {
     pub(crate) fn new(name: &str, input: impl Read + Send + 'static, size: u64) -> Result<Self, String> {
         let read_bytes = Arc::<AtomicU64>::default();
-        let (mut input, mut magic) = (Counted(input, read_bytes.clone()), Vec::new());
+        let mut input = Counted(input, read_bytes.clone());
+        let mut magic = Vec::new();
         input
             .by_ref()
             .take(GZIP_MAGIC.len() as u64)

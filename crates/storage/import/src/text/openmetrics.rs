@@ -42,7 +42,8 @@ impl OpenMetrics {
 
     /// The next lines as a page, and the number of each in the file.
     fn read_page(&mut self) -> Result<(Vec<u8>, Vec<u64>), String> {
-        let (mut page, mut numbers) = (Vec::new(), Vec::new());
+        let mut page = Vec::new();
+        let mut numbers = Vec::new();
         if let Some((line, number)) = &self.type_line {
             page.extend(line.iter().chain(b"\n"));
             numbers.push(*number);

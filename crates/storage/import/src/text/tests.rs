@@ -11,7 +11,8 @@ use crate::unit::ReadError;
 fn read(bytes: &[u8]) -> Result<String, String> {
     let lines = Lines::new("in", Cursor::new(bytes.to_vec()), 0)?;
     let (_, mut reader) = recognize(lines, TimeRange::new(Timestamp(0), Timestamp(1_000_000)))?;
-    let (mut all, mut samples) = (BTreeMap::<String, BTreeMap<i64, String>>::new(), Samples::new());
+    let mut all = BTreeMap::<String, BTreeMap<i64, String>>::new();
+    let mut samples = Samples::new();
     let reason = |(ReadError::Failed(reason) | ReadError::Damaged(reason))| reason;
     while let Some(labels) = reader.next(&Some, &mut samples).map_err(reason)? {
         let values =
@@ -49,7 +50,8 @@ fn json_lines_keep_every_bit() {
 
 #[test]
 fn errors_name_their_line() {
-    let (many, json) = ("a 1 1\n".repeat(30), "{\"metric\":{\"a\":\"b\"},\"values\":[1],\"timestamps\":[1]}\n");
+    let many = "a 1 1\n".repeat(30);
+    let json = "{\"metric\":{\"a\":\"b\"},\"values\":[1],\"timestamps\":[1]}\n";
     for (text, expected) in [
         (String::new(), "in is empty"),
         ("\0\u{1}".to_owned(), "in is neither OpenMetrics nor JSON lines"),

@@ -78,7 +78,8 @@ fn divide(limit: u64, counts: &[Option<&Count>], name: &str) -> Vec<Room> {
     }
     for (at, room) in rooms.iter_mut().enumerate() {
         let share = free / (counts.len() - at) as u64;
-        (room.left, room.low) = (room.left + share, share / 2);
+        room.left = room.left + share;
+        room.low = share / 2;
         free -= share;
     }
     rooms

@@ -34,7 +34,8 @@ impl Rates {
     /// Counts samples, and returns how long the tenant has used its burst up. A push that is larger than the rest of the burst
     /// passes, and delays the next ones. So none waits forever.
     pub(super) fn take(&self, tenant: &TenantId, settings: &Settings, samples: Samples, now: Instant) -> Duration {
-        let (rate, mut all) = (settings.ingestion_rate, self.0.lock());
+        let rate = settings.ingestion_rate;
+        let mut all = self.0.lock();
         if rate <= 0.0 {
             all.remove(tenant);
             return Duration::ZERO;
@@ -75,8 +76,11 @@ mod tests {
     #[test]
     fn a_backlog_of_large_requests_passes_at_the_rate() {
         let settings = Settings { ingestion_rate: 100.0, ingestion_burst_size: 500, ..Settings::default() };
-        let (rates, tenant, start) = (Rates::default(), TenantId::default(), stdx::Clock::system().now());
-        let (mut now, mut passed) = (start, 0);
+        let rates = Rates::default();
+        let tenant = TenantId::default();
+        let start = stdx::Clock::system().now();
+        let mut now = start;
+        let mut passed = 0;
         while passed < 10 {
             let wait = rates.take(&tenant, &settings, Samples::Pushed(1000), now);
             passed += u32::from(wait.is_zero());
@@ -89,7 +93,9 @@ mod tests {
     #[test]
     fn scraped_samples_delay_pushes_and_a_backlog_does_for_a_minute() {
         let settings = Settings { ingestion_rate: 10_000.0, ..Settings::default() };
-        let (rates, tenant, now) = (Rates::default(), TenantId::default(), stdx::Clock::system().now());
+        let rates = Rates::default();
+        let tenant = TenantId::default();
+        let now = stdx::Clock::system().now();
         let samples =
             [Samples::Scraped(90_000), Samples::Scraped(30_000), Samples::Pushed(1), Samples::Scraped(1 << 40)];
         assert_eq!(samples.map(|samples| rates.take(&tenant, &settings, samples, now).as_secs()), [0, 2, 2, 60]);

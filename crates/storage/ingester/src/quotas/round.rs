@@ -47,7 +47,8 @@ struct Last {
 /// # Errors
 /// If that round has failed.
 pub(super) async fn run(quotas: &Quotas, tenant: &TenantId) -> Result<(), RpcError> {
-    let (inner, asked) = (&*quotas.0, quotas.0.clock.now());
+    let inner = &*quotas.0;
+    let asked = quotas.0.clock.now();
     let last = inner.coordinators.0.lock().entry(tenant.clone()).or_default().clone();
     let mut last = last.lock().await;
     if last.began.is_none_or(|began| began < asked) {
@@ -55,9 +56,12 @@ pub(super) async fn run(quotas: &Quotas, tenant: &TenantId) -> Result<(), RpcErr
         let began = inner.clock.now();
         let failure = coordinate(inner, tenant, &mut last).await.err();
         inner.rounds.get_or_create(&[("outcome", if failure.is_some() { "failed" } else { "granted" })]).inc();
-        let (ended, is_granted) = (inner.clock.now(), failure.is_none());
+        let ended = inner.clock.now();
+        let is_granted = failure.is_none();
         let pause = if is_granted { PAUSE.max(2 * (ended - began)) } else { PAUSE };
-        (last.began, last.next, last.failure) = (Some(began), Some(ended + pause), failure);
+        last.began = Some(began);
+        last.next = Some(ended + pause);
+        last.failure = failure;
     }
     last.failure.clone().map_or(Ok(()), Err)
 }
@@ -81,7 +85,8 @@ async fn coordinate(inner: &Inner, tenant: &TenantId, last: &mut Last) -> Result
         try_join_all(shards.keys().copied().map(probe)).await?;
     }
     last.number = (last.number + 1).max(clock.wall_ms().unsigned_abs());
-    let (round, request) = (last.number, collect_request(&map, tenant, &settings, last.number));
+    let round = last.number;
+    let request = collect_request(&map, tenant, &settings, last.number);
     let collect = async |(shard, slots): (&ShardId, &BTreeSet<u32>)| {
         let request =
             &quota::CollectRequest { shard: shard.0, own_slots: slots.iter().copied().collect(), ..request.clone() };
@@ -122,7 +127,8 @@ async fn coordinate(inner: &Inner, tenant: &TenantId, last: &mut Last) -> Result
 
 /// The shards that may have or admit series of a tenant, each with the tenant's slots that it owns or is being given.
 pub(super) fn slots_by_shard(map: &ShardMap, tenant: &TenantId) -> BTreeMap<ShardId, BTreeSet<u32>> {
-    let (slots, mut shards) = (map.slots_of(tenant.as_str()), BTreeMap::<ShardId, BTreeSet<u32>>::new());
+    let slots = map.slots_of(tenant.as_str());
+    let mut shards = BTreeMap::<ShardId, BTreeSet<u32>>::new();
     if slots.count() == SLOT_COUNT {
         // A shard keeps the room of such a tenant when it is given a slot, so it must take part in every round.
         shards.extend(map.shards_in(Stage::Serving).map(|shard| (shard, BTreeSet::new())));

@@ -38,12 +38,15 @@ pub(super) async fn collect(
     request: quota::CollectRequest,
 ) -> Result<quota::CollectReply, RpcError> {
     let collect = request.collect.clone().ok_or_else(|| rejected("the request has no round".to_owned()))?;
-    let (tenant, round, replica) = (tenant_of(&collect.tenant)?, collect.round, led(replicas, ShardId(request.shard))?);
+    let tenant = tenant_of(&collect.tenant)?;
+    let round = collect.round;
+    let replica = led(replicas, ShardId(request.shard))?;
     let slots =
         TenantSlots::new(0, request.slots).ok_or_else(|| rejected(format!("{} slots are invalid", request.slots)))?;
     let selectors = request.selectors.iter().map(|selector| head::matchers_from_proto(&selector.matchers));
     let selectors: Vec<Vec<Matcher>> = selectors.collect::<Result<_, _>>().map_err(rejected)?;
-    let (usage, now_ms) = (&replicas.quotas().0.usage, replicas.clock().wall_ms());
+    let usage = &replicas.quotas().0.usage;
+    let now_ms = replicas.clock().wall_ms();
     let (_, view) = replica.group.view().await;
     let idle = Duration::from_millis(request.idle_ms.unsigned_abs());
     let (has_moved, earlier) = usage.history(replica.shard, &tenant, &view, idle, replicas.clock().now());
@@ -137,7 +140,8 @@ pub(super) async fn grant(replicas: &Replicas, request: quota::GrantRequest) -> 
 /// # Errors
 /// If this node does not lead.
 pub(super) async fn reached(replicas: &Replicas, request: quota::ReachedRequest) -> Result<Vec<String>, RpcError> {
-    let (tenant, (_, view)) = (tenant_of(&request.tenant)?, led(replicas, ShardId(request.shard))?.group.view().await);
+    let tenant = tenant_of(&request.tenant)?;
+    let (_, view) = led(replicas, ShardId(request.shard))?.group.view().await;
     let limits = series_limits(&replicas.quotas().0.tenants.of(&tenant));
     let is_current = |rooms: &&quota::Rooms| {
         limits == SeriesLimits::Hashed(rooms.limits) && rooms.final_until_ms > replicas.clock().wall_ms() - RESERVED_MS
@@ -155,7 +159,8 @@ pub(super) async fn continued(replicas: &Replicas, request: quota::ContinuedRequ
     let quota::ContinuedRequest { shard, tenant, target_id, parent, part, parts } = request;
     let id = <[u8; 16]>::try_from(&target_id[..]).ok().filter(|_| parts.is_power_of_two());
     let id = TargetId(u128::from_be_bytes(id.ok_or_else(|| rejected("the target is invalid".to_owned()))?));
-    let (tenant, (_, view)) = (tenant_of(&tenant)?, led(replicas, ShardId(shard))?.group.view().await);
+    let tenant = tenant_of(&tenant)?;
+    let (_, view) = led(replicas, ShardId(shard))?.group.view().await;
     let series = replicas.reading().run(move || view.continued_series(&tenant, (id, parent), (part, parts))).await;
     Ok(series.into_iter().map(|hash| hash.0).collect())
 }
@@ -170,7 +175,8 @@ pub(super) async fn ask_parents(client: &Client, record: &entry::Record, scrape:
     let without_highest_bit = |part: &u32| part.checked_ilog2().map(|bit| part ^ (1 << bit));
     let ask = async |parent: u32| {
         let shard = map.shard_of(map.slots_of(&record.tenant).slot(&record.tenant, ring::slot_of_target(id, parent)));
-        let (tenant, target_id) = (record.tenant.clone(), id.0.to_be_bytes().to_vec().into());
+        let tenant = record.tenant.clone();
+        let target_id = id.0.to_be_bytes().to_vec().into();
         let request = &quota::ContinuedRequest {
             shard: shard.0,
             tenant,

@@ -143,7 +143,8 @@ pub(crate) async fn follow(replicas: Arc<Replicas>, meta: MetaService) {
     let usage = &replicas.quotas().0.usage;
     loop {
         replicas.clock().sleep_about(INTERVAL).await;
-        let (mut measured, mut seen) = (Measured::default(), BTreeSet::new());
+        let mut measured = Measured::default();
+        let mut seen = BTreeSet::new();
         for replica in replicas.all().into_iter().filter(|replica| replica.leads()) {
             let (_, view) = replica.group.view().await;
             for tenant in view.tenants() {
@@ -168,8 +169,10 @@ async fn measure(
     (view, tenant): (HeadView, &TenantId),
     mut measured: Measured,
 ) -> Measured {
-    let (quotas, now) = (replicas.quotas().clone(), replicas.clock().now());
-    let (settings, shard) = (quotas.0.tenants.of(tenant), replica.shard);
+    let quotas = replicas.quotas().clone();
+    let now = replicas.clock().now();
+    let settings = quotas.0.tenants.of(tenant);
+    let shard = replica.shard;
     let idle = settings.active_series_idle_timeout;
     let (has_moved, earlier) = quotas.0.usage.history(shard, tenant, &view, idle, now);
     let map = quotas.0.client.state().shard_map.clone();

@@ -23,15 +23,19 @@ pub(super) async fn count(
     frames: &Frames,
 ) -> Frame {
     let select = Select { matchers: scope.matchers.as_slice().into(), range: scope.range, hints: Hints::default() };
-    let (asked, guard) = (Arc::new(CountRequest { select, by: query.by.as_slice().into() }), CancelGuard::default());
+    let asked = Arc::new(CountRequest { select, by: query.by.as_slice().into() });
+    let guard = CancelGuard::default();
     let shards = views.into_iter().map(|Viewed { replica, view, .. }| {
         let is_short = view.is_small_selection(&scope.tenant, &scope.matchers, scope.range);
-        let (tenant, asked, is_wanted) = (scope.tenant.clone(), asked.clone(), guard.is_wanted());
+        let tenant = scope.tenant.clone();
+        let asked = asked.clone();
+        let is_wanted = guard.is_wanted();
         let counting = move || view.count(&tenant, &asked, &is_wanted);
         async move { (replicas.reading().run_unless(is_short, counting).await, replica) }
     });
     let mut counted = stream::iter(shards.collect::<Vec<_>>()).buffer_unordered(CONCURRENCY);
-    let (declined, mut room) = (Frame::Declined(wire::Declined {}), ReplyFormat::of(request).limit_bytes);
+    let declined = Frame::Declined(wire::Declined {});
+    let mut room = ReplyFormat::of(request).limit_bytes;
     while let Some((found, replica)) = counted.next().await {
         let part = match found {
             Ok(Some(part)) if part.size_bytes() <= room => part,
@@ -60,10 +64,13 @@ pub(super) async fn count_pairs(
     query: &wire::PairsQuery,
     frames: &Frames,
 ) -> Frame {
-    let (declined, guard) = (Frame::Declined(wire::Declined {}), CancelGuard::default());
+    let declined = Frame::Declined(wire::Declined {});
+    let guard = CancelGuard::default();
     let Some(only) = identities_of_wire(&query.only).map(Arc::<[u64]>::from) else { return declined };
     let shards = views.into_iter().map(|Viewed { replica, view, .. }| {
-        let (scope, only, is_wanted) = (scope.clone(), only.clone(), guard.is_wanted());
+        let scope = scope.clone();
+        let only = only.clone();
+        let is_wanted = guard.is_wanted();
         let counting = move || {
             let only = Some(&*only).filter(|only| !only.is_empty());
             view.count_pairs(&scope.tenant, (&scope.matchers, scope.range), only, &is_wanted).map(pairs_to_wire)

@@ -71,12 +71,16 @@ pub(super) async fn labels(
     scope: Arc<ReadScope>,
     read: impl Fn(&ShardView, &ReadScope, &str, IsWanted<'_>) -> Option<Texts> + Clone + Send + 'static,
 ) -> select::LabelsReply {
-    let (form, guard) = (labels::ReplyFormat::of(&request), CancelGuard::default());
+    let form = labels::ReplyFormat::of(&request);
+    let guard = CancelGuard::default();
     let views = views(replicas, &request.shards, &scope).await;
     let headers: Vec<_> = views.iter().map(|it| (it.replica.shard.0, it.header)).collect();
     let views: Vec<ShardView> = with_series(views, &scope).into_iter().map(|it| it.view).collect();
     let threads = views.chunks(SHARDS_PER_THREAD).map(|views| {
-        let (views, scope, name, read) = (views.to_vec(), scope.clone(), request.name.clone(), read.clone());
+        let views = views.to_vec();
+        let scope = scope.clone();
+        let name = request.name.clone();
+        let read = read.clone();
         let is_wanted = guard.is_wanted();
         replicas.reading().run(move || {
             let texts = views.iter().map(|view| read(view, &scope, &name, &is_wanted).unwrap_or_default());

@@ -55,7 +55,8 @@ pub(super) async fn aggregate_shard(
     if !labels.is_empty() {
         local = Arc::new(Scoped { all: local, scope: labels });
     }
-    let (clock, reading) = (replicas.clock(), replicas.reading().clone());
+    let clock = replicas.clock();
+    let reading = replicas.reading().clone();
     let aggregating = engine::evaluate_push_down(&request, local, budget, clock.clone(), reading);
     match with_keep_alives(clock, replica.shard, frames, aggregating).await {
         Ok(Some(partial)) => send_partial(replica.shard, partial, frames).await,
@@ -88,7 +89,8 @@ async fn with_keep_alives<T>(clock: &Clock, shard: ShardId, frames: &Frames, wor
 }
 
 async fn send_partial(shard: ShardId, mut partial: PartialAggregate, frames: &Frames) -> Frame {
-    let (mut batch, mut bytes) = (Vec::new(), 0);
+    let mut batch = Vec::new();
+    let mut bytes = 0;
     for group in std::mem::take(&mut partial.groups) {
         let group = group_to_wire(&group);
         bytes += group.labels.len() + group.columns.iter().map(Bytes::len).sum::<usize>();
@@ -133,7 +135,8 @@ struct ShardStorage {
 
 impl Queryable for ShardStorage {
     fn select(&self, asked: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-        let (budget, text) = (budget.clone(), format!("{} matchers", asked.matchers.len()));
+        let budget = budget.clone();
+        let text = format!("{} matchers", asked.matchers.len());
         let series = series_of(self.view.clone(), self.tenant.clone(), asked, self.reading.clone());
         let batches =
             stream::try_unfold((series, None, budget, text), |(mut series, charge, budget, text)| async move {

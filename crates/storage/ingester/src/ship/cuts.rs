@@ -32,7 +32,8 @@ impl CutSchedule {
         let limits = view.limits();
         let window_ms = limits.window_ms;
         let closed_ms = wall_ms - limits.tick_window_ms.max(limits.out_of_order_ms);
-        let (latest, last_end) = (closed_ms.div_euclid(window_ms) * window_ms, view.cut_end_ms().unwrap_or(i64::MIN));
+        let latest = closed_ms.div_euclid(window_ms) * window_ms;
+        let last_end = view.cut_end_ms().unwrap_or(i64::MIN);
         let pause = Duration::from_millis(window_ms.unsigned_abs()) / CUTS_PER_WINDOW;
         let is_recent = self.last_cut.is_some_and(|last| now.duration_since(last) < pause);
         if latest < last_end || latest == last_end && is_recent && view.uncut_bytes_before(latest) < LARGE_BACKLOG_BYTES
@@ -75,11 +76,15 @@ mod tests {
 
     /// Pushes samples at these times in each second of half an hour. Returns the ends of the cuts, in hours before the present.
     fn cuts(mut times_of_second: impl FnMut(i64) -> Vec<i64>) -> Vec<i64> {
-        let (mut head, mut schedule, mut ends) = (Head::new(HeadLimits::default()), CutSchedule::default(), Vec::new());
-        let (began, options) = (Clock::system().now(), PushOptions { feature_level: BACKLOGS, ..Default::default() });
+        let mut head = Head::new(HeadLimits::default());
+        let mut schedule = CutSchedule::default();
+        let mut ends = Vec::new();
+        let began = Clock::system().now();
+        let options = PushOptions { feature_level: BACKLOGS, ..Default::default() };
         for second in 0..1_900 {
             let samples: Vec<_> = times_of_second(second).into_iter().map(|time| (time, Value::Float(1.0))).collect();
-            let (labels, count) = (Labels::from_pairs([("__name__", "a")]), samples.len() as u32);
+            let labels = Labels::from_pairs([("__name__", "a")]);
+            let count = samples.len() as u32;
             let series = PushedSeries { labels, samples, starts: Vec::new(), exemplars: Vec::new() };
             assert_eq!(head.append_pushed(&TenantId::default(), &[series], &options).stored, count);
             let now = began + Duration::from_secs(second.unsigned_abs());

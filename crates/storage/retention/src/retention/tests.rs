@@ -59,7 +59,8 @@ struct Fixture {
 impl Fixture {
     /// A cluster with one block for each of the first hours.
     async fn new(hours: i64) -> Self {
-        let (clock, registry) = (Clock::system(), Registry::new());
+        let clock = Clock::system();
+        let registry = Registry::new();
         let bucket =
             Bucket::open(BucketConfig::new("memory://"), clock.clone(), &Rng::from_seed(1), &registry).unwrap();
         let catalog = Arc::new(State::default());
@@ -99,7 +100,8 @@ async fn upload(bucket: &Bucket, hour: i64) -> (BlockId, Block) {
 }
 
 fn block(tenant: &str, hour: i64) -> (BlockMeta, Vec<Bytes>) {
-    let (tenant, text) = (TenantId::new(tenant).unwrap(), format!("hour {hour}"));
+    let tenant = TenantId::new(tenant).unwrap();
+    let text = format!("hour {hour}");
     let origin = BlockOrigin { cluster_id: CLUSTER, tenant, shard: ShardId(1), cut: hour as u64 };
     let summary = BlockSummary {
         range: TimeRange::new(Timestamp(hour * HOUR_MS), Timestamp((hour + 1) * HOUR_MS)),
@@ -183,9 +185,11 @@ async fn a_block_that_is_back_in_the_catalog_keeps_its_files() {
 #[tokio::test]
 async fn files_of_interrupted_uploads_are_deleted() {
     let mut fixture = Fixture::new(1).await;
-    let (id, tenant) = (*fixture.catalog.0.lock().blocks.keys().next().unwrap(), TenantId::default());
+    let id = *fixture.catalog.0.lock().blocks.keys().next().unwrap();
+    let tenant = TenantId::default();
     let second_file = BlockKeys::new(&tenant, id).file("other.rwb");
-    let (without_meta, foreign) = (BlockKeys::new(&tenant, BlockId(5)).file("x.rwb"), upload(&fixture.bucket, 9).await);
+    let without_meta = BlockKeys::new(&tenant, BlockId(5)).file("x.rwb");
+    let foreign = upload(&fixture.bucket, 9).await;
     for key in [&second_file, &without_meta] {
         fixture.bucket.create(key, Bytes::from_static(b"part")).await.unwrap();
     }

@@ -61,7 +61,8 @@ impl Test {
         let map = Some(Arc::new(shard_map(shards, &[1, 2, 3])));
         let routes = Arc::new(FakeRoutes { map: Mutex::new(map), hints: Mutex::default() });
         let registry = Registry::new();
-        let (clock, rng) = (Clock::new(VirtualTime(Clock::system().now())), Rng::from_seed(seed));
+        let clock = Clock::new(VirtualTime(Clock::system().now()));
+        let rng = Rng::from_seed(seed);
         let distributor = Distributor::new(config, nodes, routes.clone(), clock, rng, &registry, &tasks);
         Self { world, routes, distributor, registry, tasks }
     }
@@ -96,8 +97,10 @@ async fn records_reach_the_leader_in_order_and_in_few_batches() {
 
 #[tokio::test(start_paused = true)]
 async fn records_that_may_wait_share_a_batch_and_delay_no_other_record() {
-    let (test, clock) = (Test::new(1, Config::default(), Faults::default(), 1).await, Clock::system());
-    let (limit, began) = (Duration::from_secs(4), clock.now());
+    let test = Test::new(1, Config::default(), Faults::default(), 1).await;
+    let clock = Clock::system();
+    let limit = Duration::from_secs(4);
+    let began = clock.now();
     let first = test.distributor.append_within(vec![outgoing(0, 1)], limit);
     clock.sleep(Duration::from_millis(700)).await;
     let second = test.distributor.append_within(vec![outgoing(0, 2)], limit);
@@ -117,7 +120,8 @@ async fn records_for_a_removed_shard_reach_the_new_owner_of_their_slot() {
     let test = Test::new(2, Config::default(), Faults::default(), 1).await;
     let waiting = test.distributor.append(vec![outgoing(1, 1)]);
     let mut map = shard_map(1, &[1, 2, 3]);
-    (map.epoch, map.scaling.last_removed) = (9, 2);
+    map.epoch = 9;
+    map.scaling.last_removed = 2;
     *test.routes.map.lock() = Some(Arc::new(map));
     assert_eq!(outcome(&waiting.await[0]), Outcome::Stored);
     assert_eq!(test.routes.hints.lock().keys().collect::<Vec<_>>(), [&ShardId(1)]);
@@ -129,7 +133,8 @@ async fn new_records_do_not_overtake_the_backlog_of_a_moved_slot() {
     // They wait for the old shard until the period ends, as in an outage.
     let backlog = test.distributor.append_within((0..5).map(|tick| outgoing(1, tick)).collect(), Config::PERIOD);
     let mut map = shard_map(1, &[1, 2, 3]);
-    (map.epoch, map.scaling.last_removed) = (9, 2);
+    map.epoch = 9;
+    map.scaling.last_removed = 2;
     *test.routes.map.lock() = Some(Arc::new(map));
     tokio::join!(backlog, test.distributor.append((5..50).map(|tick| outgoing(1, tick)).collect()));
     assert_eq!(test.world.lock().order, (0..50).collect::<Vec<_>>());
@@ -232,7 +237,8 @@ async fn the_window_is_not_exceeded() {
 #[tokio::test(start_paused = true)]
 async fn records_of_a_moved_slot_are_sent_to_its_new_owner() {
     let test = Test::new(2, Config::default(), Faults::default(), 1).await;
-    let (stays, moves) = (0, 2);
+    let stays = 0;
+    let moves = 2;
     test.world.lock().fenced = Some(1);
     let records = (0..20).map(|tick| outgoing(if tick % 2 == 0 { stays } else { moves }, tick)).collect();
     let mut appended = test.distributor.append(records);

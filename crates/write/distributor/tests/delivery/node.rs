@@ -125,7 +125,8 @@ impl FakeNode {
             let bytes: u64 = request.records.iter().map(prost_len).sum();
             self.world.lock().take(self.id, bytes);
             let plan = self.decide(&request);
-            let (node, replies) = (self.clone(), replies.clone());
+            let node = self.clone();
+            let replies = replies.clone();
             let pause = self.rng.duration(Duration::ZERO, self.world.lock().faults.slowest);
             match plan {
                 Plan::Break => {

@@ -96,14 +96,17 @@ impl TenantTotals {
     pub(super) fn accumulate(&self, request: &mut ExportRequest, received: &mut Received) {
         let mut totals = self.all.0.lock();
         totals.sweep(received.now_ms());
-        let (mut numbers, mut explicit, mut exponential) = (Vec::new(), Vec::new(), Vec::new());
+        let mut numbers = Vec::new();
+        let mut explicit = Vec::new();
+        let mut exponential = Vec::new();
         for metrics in &mut request.resource_metrics {
             let resource = with_attributes(self.owner, metrics.resource.as_ref().map_or(&[], |it| &it.attributes));
             for of_scope in &mut metrics.scope_metrics {
                 let scope = of_scope.scope.clone().unwrap_or_default();
                 let scope = with_attributes(with_texts(resource, &[&scope.name, &scope.version]), &scope.attributes);
                 for Metric { name, unit, sum, histogram, exponential_histogram, .. } in &mut of_scope.metrics {
-                    let (name, unit) = (name.as_str(), unit.as_str());
+                    let name = name.as_str();
+                    let unit = unit.as_str();
                     let of_kind = |kind: &str| (with_texts(scope, &[name, unit, kind]), name);
                     if let Some(it) = sum {
                         let metric = of_kind(if it.is_monotonic { "counter" } else { "sum" });
@@ -118,7 +121,8 @@ impl TenantTotals {
                         ));
                     }
                     if let Some(it) = exponential_histogram {
-                        let (metric, points) = (of_kind("exponential"), &mut it.data_points);
+                        let metric = of_kind("exponential");
+                        let points = &mut it.data_points;
                         exponential.extend(DeltaPoints::take(metric, &mut it.aggregation_temporality, points));
                     }
                 }
@@ -164,7 +168,8 @@ impl Totals {
         if received.is_too_large() {
             return Err(Skipped::Outdated);
         }
-        let (mut total, mut size_bytes) = (point.without_details(), self.size_bytes + ENTRY_BYTES);
+        let mut total = point.without_details();
+        let mut size_bytes = self.size_bytes + ENTRY_BYTES;
         if let Some(known) = self.streams.get(&stream) {
             size_bytes -= ENTRY_BYTES + known.point.len();
             let before = P::decode(&*known.point).expect("this process has encoded the total");

@@ -40,7 +40,9 @@ pub(super) struct Family {
 
 impl<'a> LabelSource<'a> {
     pub(super) fn new(settings: &'a OtlpSettings) -> Self {
-        let (promoted, identity, scope) = (Vec::new(), Vec::new(), Vec::new());
+        let promoted = Vec::new();
+        let identity = Vec::new();
+        let scope = Vec::new();
         Self { settings, naming: settings.naming(), names: HashMap::new(), promoted, identity, scope }
     }
 

@@ -108,7 +108,8 @@ impl Naming {
             built.insert_str(0, "key");
         }
         if has_underscores_only(&built) {
-            let (name, built) = (quote(name), quote(&built));
+            let name = quote(name);
+            let built = quote(&built);
             return Err(format!("normalization for label name {name} resulted in invalid name {built}"));
         }
         Ok(built)
@@ -137,7 +138,8 @@ fn tokens(name: &str, is_separator: impl Fn(char) -> bool) -> Vec<&str> {
 fn normalized(name: &str, unit: &str, suffix: Suffix) -> String {
     let mut tokens = tokens(name, |character| !is_metric_character(character));
     let (main, per) = unit_suffixes(unit);
-    let (main, per) = (cleaned(&main), cleaned(&per));
+    let main = cleaned(&main);
+    let per = cleaned(&per);
     let mut main = if tokens.contains(&main.as_str()) { "" } else { main.as_str() };
     let mut per = if per == "per_" { "" } else { per.strip_suffix('_').unwrap_or(&per) };
     if tokens.contains(&per) {

@@ -62,7 +62,8 @@ fn only_the_first_point_of_a_millisecond_is_kept() {
 
 #[test]
 fn deltas_are_added_once_for_each_tenant_until_their_stream_is_forgotten() {
-    let (settings, totals) = (OtlpSettings { deltas: Deltas::Summed, ..settings() }, DeltaTotals::default());
+    let settings = OtlpSettings { deltas: Deltas::Summed, ..settings() };
+    let totals = DeltaTotals::default();
     let send = |tenant: &str, (start_ms, time_ms): (i64, i64), now_ms| {
         let point = format!(r#"{{"startTimeUnixNano":"{start_ms}000000","timeUnixNano":"{time_ms}000000","asInt":3}}"#);
         let sum = format!(r#"{{"aggregationTemporality":1,"isMonotonic":true,"dataPoints":[{point}]}}"#);

@@ -30,7 +30,8 @@ type Pairs<'a> = Vec<(&'a str, &'a str)>;
 /// # Errors
 /// If it is no such message.
 pub(super) fn v1(message: Bytes, received: &mut Received) -> Result<(), String> {
-    let (mut series, mut pairs) = (PlainSeries::default(), Vec::new());
+    let mut series = PlainSeries::default();
+    let mut pairs = Vec::new();
     let mut scratch = Vec::new();
     received.series.reserve(message.len() / USUAL_SERIES_BYTES, message.len());
     read_fields(&message, |number, content| match number {
@@ -98,7 +99,8 @@ pub(super) fn v2(message: Bytes, adds_types: bool, received: &mut Received) -> R
     if label_bytes > MAX_MEMORY_BYTES {
         received.text_bytes += label_bytes;
     }
-    let (mut pairs, mut described) = (Vec::new(), HashSet::default());
+    let mut pairs = Vec::new();
+    let mut described = HashSet::default();
     for series in &request.series {
         if received.is_too_large() {
             break;
@@ -132,8 +134,8 @@ fn symbol_labels<'a>(
     let in_series = |fault: String| format!("parsing labels for series {:?}: {fault}", series.labels);
     add_pairs(symbols, &series.labels, pairs).map_err(in_series)?;
     if let Some(metadata) = series.metadata.as_ref().filter(|_| adds_types) {
-        let (metric_type, unit) =
-            (metric_type(metadata.metric_type), symbol(symbols, metadata.unit).map_err(in_series)?);
+        let metric_type = metric_type(metadata.metric_type);
+        let unit = symbol(symbols, metadata.unit).map_err(in_series)?;
         if metric_type != MetricType::Unknown || !unit.is_empty() {
             pairs.retain(|(name, _)| *name != TYPE_LABEL && *name != UNIT_LABEL);
             let has_type = metric_type != MetricType::Unknown;

@@ -76,7 +76,8 @@ impl Files {
     pub(super) fn open(disk: Arc<dyn Disk>, folder: PathBuf) -> io::Result<Self> {
         disk.create_folders(&folder)?;
         disk.remove_temporary(&folder)?;
-        let (mut records, mut layouts) = (BTreeMap::new(), Vec::new());
+        let mut records = BTreeMap::new();
+        let mut layouts = Vec::new();
         for name in disk.list(&folder)? {
             let Some((number, kind)) = name.split_once('.') else { continue };
             let Ok(number) = number.parse::<u64>() else { continue };

@@ -107,7 +107,8 @@ impl Shipment {
                 extras: Extras::default(),
             })
         });
-        let (part, parts) = (scrape.part, scrape.parts);
+        let part = scrape.part;
+        let parts = scrape.parts;
         Ok(Self { part, parts, outgoing: outgoing(&header, scrape, samples), header, exchange, queued: None })
     }
 

@@ -118,7 +118,8 @@ impl Scraper {
 
 /// One series in three is of a histogram, so that some series must stay in one part.
 fn labels(at: u32) -> Labels {
-    let (number, histogram) = (at.to_string(), (at / 6).to_string());
+    let number = at.to_string();
+    let histogram = (at / 6).to_string();
     match at % 3 {
         0 => Labels::from_pairs([("__name__", "h_bucket"), ("le", &number), ("n", &histogram)]),
         _ => Labels::from_pairs([("__name__", "m"), ("n", &number)]),

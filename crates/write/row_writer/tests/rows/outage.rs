@@ -105,8 +105,11 @@ fn config(folder: &Path, limit: ByteSize) -> DiskBufferConfig {
 
 impl Scraper {
     fn start(link: &Arc<Link>, config: DiskBufferConfig) -> Self {
-        let (clock, tasks, registry) = (Clock::system(), Tasks::new(), Registry::new());
-        let (outbox, metrics) = (Outbox::new(link.clone(), clock), DeliveryMetrics::register(&registry));
+        let clock = Clock::system();
+        let tasks = Tasks::new();
+        let registry = Registry::new();
+        let outbox = Outbox::new(link.clone(), clock);
+        let metrics = DeliveryMetrics::register(&registry);
         let outbox = outbox.with_disk_buffer(config, CpuPool::inline(), metrics, &tasks).unwrap();
         Self { outbox, registry, tasks, targets: BTreeMap::new() }
     }
@@ -205,7 +208,8 @@ async fn an_outage_changes_nothing_that_is_stored() {
 
 #[tokio::test(start_paused = true)]
 async fn computed_series_go_on_during_an_outage() {
-    let (link, tasks) = (Link::new(), Tasks::new());
+    let link = Link::new();
+    let tasks = Tasks::new();
     let sink: Arc<dyn Sink> = link.clone();
     let mut series = BufferedSeries::new(RingName::default(), TenantId::default(), TargetId(1));
     let mut outcomes = Vec::new();

@@ -52,8 +52,10 @@ struct Scraper {
 
 impl Scraper {
     fn start(memory: ByteSize, delay_ms: u64) -> Self {
-        let (shard, clock) = (Arc::new(Shard { delay_ms: delay_ms.into(), stored: Mutex::default() }), Clock::system());
-        let (registry, tasks) = (Registry::new(), Tasks::new());
+        let shard = Arc::new(Shard { delay_ms: delay_ms.into(), stored: Mutex::default() });
+        let clock = Clock::system();
+        let registry = Registry::new();
+        let tasks = Tasks::new();
         let pacing = Pacing::new(Outbox::new(shard.clone(), clock.clone()), memory, clock, &registry, &tasks);
         Self { shard, pacing, registry, tasks }
     }

@@ -35,8 +35,8 @@ impl Target {
     pub(crate) fn shipments(&mut self, tick_ms: i64, result: Option<Vec<(Labels, f64)>>) -> (Vec<Shipment>, u32) {
         let stamp = Stamp { tick_ms, timestamp_ms: tick_ms, wall_ms: tick_ms };
         let report = REPORT.map(|name| Labels::from_pairs([("__name__", name), ("instance", &self.instance)]));
-        let (only_report, scratch) =
-            (ResultSeries { report: &report, ..ResultSeries::default() }, &mut Scratch::default());
+        let only_report = ResultSeries { report: &report, ..ResultSeries::default() };
+        let scratch = &mut Scratch::default();
         let (rows, added) = match result {
             Some(result) => {
                 let (series, values): (Vec<_>, Vec<_>) =
@@ -72,7 +72,8 @@ impl Target {
 
 #[tokio::test]
 async fn report_series_change_although_the_others_do_not() {
-    let (shard, mut target) = (std::sync::Arc::new(FakeShard::default()), Target::new(1, 1_000, TargetRows::default()));
+    let shard = std::sync::Arc::new(FakeShard::default());
+    let mut target = Target::new(1, 1_000, TargetRows::default());
     for (tick_ms, instance) in [(1_000, "a"), (2_000, "b")] {
         target.instance = instance.to_owned();
         let (shipments, _) = target.shipments(tick_ms, Some(vec![(Labels::from_pairs([("__name__", "m")]), 1.0)]));

@@ -86,7 +86,8 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
         format!("--storage.local-retention={}s", flags.hours(RETENTION_HOURS).as_secs()),
         "--web.enable-remote-write-receiver".to_owned(),
     ];
-    let (mut fleets, mut systems) = (Vec::new(), Vec::new());
+    let mut fleets = Vec::new();
+    let mut systems = Vec::new();
     for contender in &contenders {
         let mut configuration = "scrape_configs: []\n".to_owned();
         if !flags.push {
@@ -125,7 +126,9 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
 }
 
 async fn measure(flags: &Flags, system: &Running) -> anyhow::Result<Measured> {
-    let (clock, mut measured, count) = (Clock::system(), Measured::default(), f64::from(MEASUREMENTS));
+    let clock = Clock::system();
+    let mut measured = Measured::default();
+    let count = f64::from(MEASUREMENTS);
     let start = clock.now() + flags.hours(WARM_UP_HOURS);
     for measurement in 1..=MEASUREMENTS {
         clock.sleep_until(start + flags.hours(BLOCK_HOURS) * measurement / MEASUREMENTS).await;
@@ -148,8 +151,8 @@ async fn measure(flags: &Flags, system: &Running) -> anyhow::Result<Measured> {
 
 /// The share of the samples of the local retention that a system has. The last hour may not be readable yet.
 async fn stored_share(flags: &Flags, system: &Running) -> anyhow::Result<f64> {
-    let (range_ms, end_ms) =
-        (flags.hours(RETENTION_HOURS).as_millis(), Clock::system().wall_ms() - flags.hour as i64 * 1000);
+    let range_ms = flags.hours(RETENTION_HOURS).as_millis();
+    let end_ms = Clock::system().wall_ms() - flags.hour as i64 * 1000;
     let stored =
         system.number(&format!("sum(count_over_time(node_memory_MemTotal_bytes[{range_ms}ms]))"), end_ms).await?;
     Ok(stored * flags.interval_ms() as f64 / range_ms as f64 / flags.targets as f64)

@@ -54,7 +54,8 @@ fn main() -> anyhow::Result<()> {
 }
 
 async fn compare(flags: &Flags) -> anyhow::Result<()> {
-    let (folder, end_ms) = (tempfile::tempdir()?, Clock::system().wall_ms());
+    let folder = tempfile::tempdir()?;
+    let end_ms = Clock::system().wall_ms();
     std::fs::write(folder.path().join("empty.yml"), "scrape_configs: []\n")?;
     let times = Times { start_ms: end_ms - (flags.samples - 1) * INTERVAL_MS, end_ms, interval_ms: INTERVAL_MS };
     let fleet = Fleet { targets: (0..flags.series.div_ceil(SERIES_PER_TARGET)).map(Target::node).collect(), times };
@@ -74,7 +75,8 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
 }
 
 fn contenders<'a>(flags: &'a Flags, folder: &Path) -> Vec<Contender<'a>> {
-    let (ports, folder) = (processes::free_ports(9), folder.display());
+    let ports = processes::free_ports(9);
+    let folder = folder.display();
     let receiver = |port: u16, storage: &str, more: &[String]| {
         let own = [
             format!("--config.file={folder}/empty.yml"),
@@ -131,8 +133,10 @@ async fn measure(contender: &Contender<'_>, folder: &Path, ticks: &[Vec<Bytes>],
     };
     let resident =
         || anyhow::Ok(systems.iter().map(System::reset_peak).sum::<anyhow::Result<u64>>()? as f64 * 1024.0 / series);
-    let (new, new_bytes) = (cost(&ticks[..1]).await?, resident()?);
-    let (known, known_bytes) = (cost(&ticks[1..]).await?, resident()?);
+    let new = cost(&ticks[..1]).await?;
+    let new_bytes = resident()?;
+    let known = cost(&ticks[1..]).await?;
+    let known_bytes = resident()?;
     println!("{name:<24} {new:>20.2} {new_bytes:>14.0} {known:>20.2} {known_bytes:>14.0}");
 
     // VictoriaMetrics shows samples only some seconds after it has accepted them.

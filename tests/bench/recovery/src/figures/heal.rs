@@ -106,7 +106,8 @@ pub(super) async fn drain(cluster: &mut Cluster, probes: &Probes) -> anyhow::Res
     };
     let writing = try_join_all(probes.shards().map(|shard| write_on(cluster, probes, shard, &is_over)));
     let (took, written, asked) = tokio::join!(draining, writing, ask_on(cluster, &querier, &is_over));
-    let (took, mut written) = (took?, written?.concat());
+    let took = took?;
+    let mut written = written?.concat();
     let (answered, failed) = asked;
     Ok(Measurement {
         what: "one of six ingesters drained, under load".to_owned(),
@@ -140,7 +141,8 @@ async fn write_on(
 /// Sends queries continuously. Returns the numbers of successful and of failed ones.
 async fn ask_on(cluster: &Cluster, querier: &str, is_over: &AtomicBool) -> (u64, u64) {
     const PAUSE: Duration = Duration::from_millis(50);
-    let (mut answered, mut failed) = (0, 0);
+    let mut answered = 0;
+    let mut failed = 0;
     while !is_over.load(Ordering::Relaxed) {
         match get(&cluster.client, &format!("{querier}/api/v1/query?query=count(probe)")).await {
             Ok(_) => answered += 1,

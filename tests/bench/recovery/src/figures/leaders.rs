@@ -43,7 +43,9 @@ fn led(status: &Value, address: &str) -> Vec<u64> {
 
 /// Transfers the leaderships of shards one after the other, while each shard is written to continuously.
 pub(super) async fn moves(cluster: &Cluster, probes: &Probes, count: usize) -> anyhow::Result<Measurement> {
-    let (mut longest, mut usual, mut took) = (Vec::new(), Vec::new(), Vec::new());
+    let mut longest = Vec::new();
+    let mut usual = Vec::new();
+    let mut took = Vec::new();
     for shard in probes.shards().cycle().take(count) {
         let status = cluster.status().await?;
         let target = target(&status, shard).with_context(|| format!("shard {shard} has a follower"))?.to_string();
@@ -51,7 +53,8 @@ pub(super) async fn moves(cluster: &Cluster, probes: &Probes, count: usize) -> a
             usual.push(probes.write(shard).await?);
         }
         let began = cluster.clock.now();
-        let (shard_argument, mut most) = (shard.to_string(), Duration::ZERO);
+        let shard_argument = shard.to_string();
+        let mut most = Duration::ZERO;
         let arguments = ["transfer-leader", &*shard_argument, &*target];
         let mut order = std::pin::pin!(cluster.order(&arguments));
         loop {

@@ -31,7 +31,8 @@ struct Probe {
 
 impl Probes {
     pub(crate) async fn connect(cluster: &Cluster) -> anyhow::Result<Self> {
-        let (way, clock) = (Ringwood::connect(&cluster.address(1)).await, cluster.clock.clone());
+        let way = Ringwood::connect(&cluster.address(1)).await;
+        let clock = cluster.clock.clone();
         let status = cluster.status().await?;
         let shards = list(&status["shards"]).iter().filter(|shard| shard["shard"] != 0).count();
         let mut targets = BTreeMap::new();

@@ -38,7 +38,8 @@ const LIMITS: [(&str, &str); 16] = [
 ];
 
 pub(super) fn add(cases: &mut Cases) {
-    let (start, end) = (cases.before(20), cases.before(0));
+    let start = cases.before(20);
+    let end = cases.before(0);
     for expression in EXPRESSIONS {
         let instant = [("query", expression), ("time", &*end)];
         let range = [("query", expression), ("start", &*start), ("end", &*end), ("step", "10")];

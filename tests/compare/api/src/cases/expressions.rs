@@ -174,7 +174,8 @@ pub(super) fn add(cases: &mut Cases) {
     let at = format!("temp @ {}", cases.before(20));
     cases.query(&at, &[]);
     cases.query_range(&at, &[]);
-    let (start, end) = (cases.before(100), cases.before(0));
+    let start = cases.before(100);
+    let end = cases.before(0);
     let long = [format!("temp[{}s]", "9".repeat(30)), "9".repeat(400), format!("sum(temp{}", ")".repeat(3))];
     for expression in ODD.into_iter().chain(long.iter().map(String::as_str)) {
         cases.query(expression, &[]);

@@ -124,7 +124,8 @@ fn post(cases: &mut Cases, path: &str, body: &str) {
 }
 
 fn forms(cases: &mut Cases) {
-    let (time, start) = (cases.before(0), cases.before(100));
+    let time = cases.before(0);
+    let start = cases.before(100);
     post(cases, "query", &format!("query=temp&time={time}"));
     post(cases, &format!("query?query=1&time={time}"), "query=2");
     post(cases, &format!("query?time={time}"), "query=temp%7Bi%3D%221%22%7D&limit=1");
@@ -150,7 +151,8 @@ fn forms(cases: &mut Cases) {
 
 /// Malformed pairs.
 fn pairs(cases: &mut Cases) {
-    let (time, start) = (cases.before(0), cases.before(100));
+    let time = cases.before(0);
+    let start = cases.before(100);
     post(cases, "series", "match[]=%zz");
     post(cases, "series", "match[]=temp&a;b");
     for path in [
@@ -168,8 +170,10 @@ fn pairs(cases: &mut Cases) {
 }
 
 fn encodings(cases: &mut Cases) {
-    let (time, start) = (cases.before(0), cases.before(100));
-    let (query, labels) = (format!("{API}query?query=temp&time={time}"), format!("{API}labels?start={start}"));
+    let time = cases.before(0);
+    let start = cases.before(100);
+    let query = format!("{API}query?query=temp&time={time}");
+    let labels = format!("{API}labels?start={start}");
     for encoding in ENCODINGS {
         for path in [&query, &labels, "/federate", "/-/healthy"] {
             cases.requests.push(Request::new("GET", path).with("Accept-Encoding", encoding));

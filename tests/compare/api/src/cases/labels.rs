@@ -110,7 +110,9 @@ const LOOKUPS: [&str; 63] = [
 ];
 
 pub(super) fn add(cases: &mut Cases) {
-    let (now, start, end) = (cases.before(0), cases.before(100), cases.after());
+    let now = cases.before(0);
+    let start = cases.before(100);
+    let end = cases.after();
     let range = [("start", &*start), ("end", &*end)];
     for selector in SELECTORS {
         for path in ["series", "labels", "label/job/values", "search/metric_names"] {

@@ -41,7 +41,8 @@ const SEARCHES: [&[(&str, &str)]; 28] = [
 ];
 
 pub(super) fn add(cases: &mut Cases) {
-    let (start, end) = (cases.before(100), cases.after());
+    let start = cases.before(100);
+    let end = cases.after();
     let range = [("start", &*start), ("end", &*end)];
     for path in ["search/metric_names", "search/label_names", "search/label_values"] {
         let label = if path == "search/label_values" { &[("label", "path")][..] } else { &[] };

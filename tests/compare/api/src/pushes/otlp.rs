@@ -51,7 +51,8 @@ pub(super) fn generate(dice: &mut Dice) -> Push {
     kinds.retain(|kind| *kind != "sum");
     // Most oddities need a sum.
     let mut metrics: Vec<Value> = ["sum"].into_iter().chain(kinds).map(|kind| metric(dice, kind)).collect();
-    let (name, time) = (format!("{}.odd", dice.name), time_ns(dice, 0));
+    let name = format!("{}.odd", dice.name);
+    let time = time_ns(dice, 0);
     let invalid = [
         r#"{"sum":{"aggregationTemporality":1,"dataPoints":[@]}}"#,
         r#"{"sum":{"dataPoints":[@]}}"#,

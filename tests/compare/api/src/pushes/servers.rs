@@ -87,8 +87,10 @@ fn write(file: &Path, text: &str) -> Result<(), PairError> {
 }
 
 fn start_influxdb(program: &Path, folder: &Path) -> Result<Process, PairError> {
-    let (port, backups, file, path) =
-        (free_port(program)?, free_port(program)?, folder.join("influxdb.conf"), folder.display());
+    let port = free_port(program)?;
+    let backups = free_port(program)?;
+    let file = folder.join("influxdb.conf");
+    let path = folder.display();
     // Debian's build has its own setting for usage reports.
     let config = format!(
         "reporting-disabled = true\nreporting-enabled = false\nbind-address = '127.0.0.1:{backups}'\n[meta]\ndir = '{path}/meta'\n\

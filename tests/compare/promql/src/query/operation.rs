@@ -52,7 +52,8 @@ impl Grammar<'_> {
         } else {
             (self.dice.pick(&COMPARISONS), self.dice.pick(&["", " bool"]))
         };
-        let (vector, scalar) = (self.vector(depth, taste), self.scalar(depth));
+        let vector = self.vector(depth, taste);
+        let scalar = self.scalar(depth);
         if self.dice.one_in(2) {
             format!("({vector}) {op}{bool} {scalar}")
         } else {

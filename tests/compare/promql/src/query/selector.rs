@@ -69,7 +69,8 @@ impl Grammar<'_> {
         if !self.dice.one_in(8) {
             return simple(self);
         }
-        let (left, right) = (simple(self), simple(self));
+        let left = simple(self);
+        let right = simple(self);
         match self.dice.index(6) {
             0 => format!("{left} + {right}"),
             1 => "step() + 1m".to_owned(),
@@ -90,7 +91,8 @@ impl Grammar<'_> {
             let by = self.dice.pick(&["1m", "-1m", "5m", "-90s", "13s", "0s", "step()", "(1m - step())", "-1500ms"]);
             format!(" offset {by}")
         });
-        let (at, offset) = (at.unwrap_or_default(), offset.unwrap_or_default());
+        let at = at.unwrap_or_default();
+        let offset = offset.unwrap_or_default();
         if self.dice.one_in(2) { format!("{at}{offset}") } else { format!("{offset}{at}") }
     }
 }

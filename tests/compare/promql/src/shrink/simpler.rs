@@ -29,7 +29,8 @@ pub(super) fn queries(query: &str) -> Vec<String> {
 
 /// Replaces the `at`th subexpression in pre-order.
 fn put(whole: &mut Expr, at: usize, smaller: Expr) {
-    let (mut left, mut smaller) = (at, Some(smaller));
+    let mut left = at;
+    let mut smaller = Some(smaller);
     whole.walk_mut(&mut |part| {
         if left == 0 {
             if let Some(smaller) = smaller.take() {

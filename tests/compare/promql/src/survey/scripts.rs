@@ -111,8 +111,8 @@ fn data_of(series: &BTreeMap<Labels, Vec<Samples>>) -> Data {
     let text = |(labels, all): (&Labels, &Vec<Samples>)| {
         let mut points = BTreeMap::new();
         for samples in all {
-            let (mut float_starts, mut histogram_starts) =
-                (samples.float_starts.iter(), samples.histogram_starts.iter());
+            let mut float_starts = samples.float_starts.iter();
+            let mut histogram_starts = samples.histogram_starts.iter();
             for sample in samples.iter() {
                 let (value, start) = match &sample.value {
                     Value::Float(value) if is_stale(*value) => ("stale".to_owned(), float_starts.next()),

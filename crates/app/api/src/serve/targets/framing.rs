@@ -123,10 +123,12 @@ impl Framing {
 
 /// The body after these headers.
 fn body_of(head: &[u8]) -> Next {
-    let (mut length, mut is_chunked) = (0, false);
+    let mut length = 0;
+    let mut is_chunked = false;
     for line in head.split(|byte| *byte == b'\n').skip(1) {
         let Some(colon) = memchr::memchr(b':', line) else { continue };
-        let (name, value) = (&line[..colon], line[colon + 1..].trim_ascii());
+        let name = &line[..colon];
+        let value = line[colon + 1..].trim_ascii();
         if name.eq_ignore_ascii_case(b"content-length") {
             let parsed = str::from_utf8(value).ok().and_then(|digits| digits.parse().ok());
             let Some(parsed) = parsed else { return Next::Anything };

@@ -66,7 +66,8 @@ async fn post(fixture: &Fixture, silence: Value) -> (u16, Option<Value>) {
 async fn a_silence_mutes_only_alerts_that_pass_the_matchers() {
     let fixture = Fixture::new().await;
     let matcher = |name, value, is_regex| json!({"name": name, "value": value, "isRegex": is_regex, "isEqual": true});
-    let (down, own) = (matcher("alertname", "Down", false), matcher("namespace", OWN, false));
+    let down = matcher("alertname", "Down", false);
+    let own = matcher("namespace", OWN, false);
     let bound = json!({"matchers": [down, matcher("namespace", "zq7own|unused", true)]});
     assert_eq!(post(&fixture, json!({"matchers": [down]})).await, (200, Some(bound.clone())));
     assert_eq!(post(&fixture, json!({"matchers": [down], "ID": "2", "Matchers": [down]})).await, (200, Some(bound)));

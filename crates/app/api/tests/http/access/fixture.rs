@@ -63,7 +63,8 @@ pub(super) fn bearer(name: &str) -> String {
 
 impl Fixture {
     pub(super) async fn new() -> Self {
-        let (folder, key) = (tempfile::tempdir().unwrap(), Key::new("first"));
+        let folder = tempfile::tempdir().unwrap();
+        let key = Key::new("first");
         let provider = Provider::start(&key).await;
         write_files(&folder, &provider.url);
         let now_ms = Arc::new(AtomicI64::new(NOW_MS));
@@ -81,7 +82,8 @@ impl Fixture {
             rule_config_is_enabled: true,
             ..ApiConfig::default()
         };
-        let (writes, asked) = (Arc::<Writes>::default(), Arc::<Mutex<Vec<String>>>::default());
+        let writes = Arc::<Writes>::default();
+        let asked = Arc::<Mutex<Vec<String>>>::default();
         let server = Server::new(Process { writes: Some(writes.clone()), asked: asked.clone(), ..filled() }, config);
         Self { server, access, provider, key, folder, writes, asked, now_ms }
     }
@@ -167,8 +169,11 @@ users:
 }
 
 fn filled() -> Process {
-    let (mut storage, mut process) = (MemoryStorage::default(), Process::default());
-    let (mut targets, mut alerts, mut rules) = (Targets::default(), Vec::new(), Vec::new());
+    let mut storage = MemoryStorage::default();
+    let mut process = Process::default();
+    let mut targets = Targets::default();
+    let mut alerts = Vec::new();
+    let mut rules = Vec::new();
     for name in [OWN, HIDDEN] {
         let labels = Labels::from_pairs([("namespace", name), (name, "1")]);
         let samples = Samples { float_times: vec![NOW_MS], floats: vec![1.0], ..Samples::default() };

@@ -104,7 +104,8 @@ async fn token(State(known): Shared, headers: HeaderMap, form: String) -> (Statu
 }
 
 async fn review(State(known): Shared, body: String) -> Result<String, StatusCode> {
-    let (mut known, asked) = (known.lock().unwrap(), serde_json::from_str::<Value>(&body).unwrap());
+    let mut known = known.lock().unwrap();
+    let asked = serde_json::from_str::<Value>(&body).unwrap();
     known.request_count += 1;
     assert_eq!(asked["spec"]["audiences"], json!(["ringwood"]));
     let status = known.reviews.get(asked["spec"]["token"].as_str().unwrap());

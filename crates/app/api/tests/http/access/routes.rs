@@ -151,7 +151,8 @@ async fn missing_wrong_and_expired_credentials_get_nothing() {
 
 #[tokio::test]
 async fn a_user_of_another_tenant_gets_nothing() {
-    let (fixture, stranger) = (filled().await, bearer("stranger"));
+    let fixture = filled().await;
+    let stranger = bearer("stranger");
     let with = |tenants: &[&'static str]| {
         tenants.iter().map(|name| ("x-scope-orgid", *name)).chain([("authorization", &*stranger)]).collect::<Vec<_>>()
     };

@@ -17,7 +17,8 @@ async fn user_of(fixture: &Fixture, token: &str) -> String {
 #[tokio::test]
 async fn a_reload_replaces_the_users_unless_the_file_is_invalid() {
     let fixture = Fixture::new().await;
-    let (path, token) = (fixture.folder.path().join("access.yml"), fixture.key.sign(&fixture.claims()));
+    let path = fixture.folder.path().join("access.yml");
+    let token = fixture.key.sign(&fixture.claims());
     let file = std::fs::read_to_string(&path).unwrap();
     assert_eq!(user_of(&fixture, &token).await, ANN);
     std::fs::write(&path, file.replace("rights", "right")).unwrap();
@@ -98,7 +99,8 @@ async fn each_claim_is_checked() {
 
 #[tokio::test]
 async fn keys_rotate_and_outlast_an_outage() {
-    let (fixture, next) = (Fixture::new().await, Key::new("next"));
+    let fixture = Fixture::new().await;
+    let next = Key::new("next");
     let [old, new] = [&fixture.key, &next].map(|key| key.sign(&fixture.claims()));
     let unlisted = "401 the token is signed with a key that the provider does not list";
     fixture.provider.state.lock().unwrap().is_down = true;

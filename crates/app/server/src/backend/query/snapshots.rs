@@ -47,7 +47,9 @@ impl Snapshots {
         let turn = self.turn.clone().try_acquire_owned().map_err(|_| SnapshotError::Busy)?;
         let time = format_rfc3339(self.clock.wall_ms() / 1000 * 1000, Decimals::Shortest).replace(['-', ':'], "");
         let name = format!("{time}-{:016x}", self.rng.u64() >> 1);
-        let (snapshots, tenant, (answer, answered)) = (self.clone(), tenant.clone(), oneshot::channel());
+        let snapshots = self.clone();
+        let tenant = tenant.clone();
+        let (answer, answered) = oneshot::channel();
         self.tasks.spawn_until_stopped("snapshot", async move {
             let written = snapshots.write(&name, &tenant, skips_head).await.map_err(|error| error_chain(&error));
             match &written {
@@ -71,13 +73,15 @@ impl Snapshots {
             let unknown = || QueryError::Unavailable("skip_head needs ingesters of this version".to_owned());
             storage = storage.history(None).await?.ok_or_else(unknown)?.storage();
         }
-        let (parent, name) = (self.folder.clone(), name.to_owned());
+        let parent = self.folder.clone();
+        let name = name.to_owned();
         let creating = self.cpu.run(move || {
             Temporary::remove_all(&RealDisk, &parent)?;
             Temporary::create(Arc::new(RealDisk), &parent, name)
         });
         let folder = creating.await?;
-        let (budget, cpu) = (Budget::new(self.memory_bytes), self.cpu.clone());
+        let budget = Budget::new(self.memory_bytes);
+        let cpu = self.cpu.clone();
         let export = Export { storage, selectors: Vec::new(), days, budget, cpu, on_progress: Arc::new(drop) };
         let options = BlockOptions::new(Arc::new(RealDisk), folder.path().into(), self.clock.clone(), self.rng.fork());
         let index_bytes = options.index_bytes.min(usize::try_from(self.memory_bytes).unwrap_or(usize::MAX));

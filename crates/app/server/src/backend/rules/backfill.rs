@@ -25,7 +25,8 @@ impl ProcessBackend {
         }
         let ruler = &self.ruler_of(tenant).map_err(WriteError::Invalid)?.ruler;
         let mut backfill = ruler.backfill(tenant, &rules::Restriction::new(matchers), metric, range)?;
-        let (mut samples, started) = (0, self.clock.now());
+        let mut samples = 0;
+        let started = self.clock.now();
         while backfill.next_start().is_some() && self.clock.now() - started < REQUEST_TIME {
             samples += backfill.advance(|series| self.store_past(tenant, series)).await? as u64;
         }

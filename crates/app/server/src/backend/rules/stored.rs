@@ -56,7 +56,8 @@ impl ProcessBackend {
         matchers: &[Matcher],
         request: Request<'_>,
     ) -> Result<Option<String>, RuleConfigError> {
-        let (stored, store) = (&self.stored_rules, self.stored_rules.store(tenant, matchers));
+        let stored = &self.stored_rules;
+        let store = self.stored_rules.store(tenant, matchers);
         let outcome = match request {
             Request::List(namespace) => store.list(namespace).await.map(Some),
             Request::Get(namespace, group) => store.get(namespace, group).await.map(Some),

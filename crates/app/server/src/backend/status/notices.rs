@@ -18,7 +18,8 @@ impl ProcessBackend {
     /// The problems of this process and its cluster.
     pub(super) async fn all_notices(&self) -> Vec<Notice> {
         // Tenants see only the public ones.
-        let (mut public, mut problems) = (Vec::new(), Vec::new());
+        let mut public = Vec::new();
+        let mut problems = Vec::new();
         let (config_is_loaded, _) = self.settings.last_load();
         if !config_is_loaded {
             // The text of Prometheus, which clients may look for.

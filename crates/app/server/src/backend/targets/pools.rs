@@ -16,7 +16,8 @@ const TENANT: &str = "__tenant_id__";
 impl ProcessBackend {
     /// The pools that have targets of a tenant, or are configured for it alone. Without a tenant: all pools of this process.
     pub(super) async fn pool_names(&self, tenant: Option<&TenantId>) -> Result<Vec<String>, QueryError> {
-        let (loaded, pools) = (self.settings.current(), self.pools_for(tenant));
+        let loaded = self.settings.current();
+        let pools = self.pools_for(tenant);
         let configs = loaded.scrape_configs.iter().filter(|config| self.may_see(tenant, config, &pools));
         let mut names: BTreeSet<String> = configs.map(|config| config.job_name.clone()).collect();
         if let Some(tenant) = tenant {

@@ -18,8 +18,10 @@ pub(super) fn watch(process: &Process, ingester: &Arc<Ingester>) {
     let limit = process.flags.storage.disk_limit;
     gauge("ingester_disk_limit_bytes", "Size of log and snapshots above which new series are refused; 0 for no limit.")
         .set(limit.map_or(0, |limit| limit.bytes() as i64));
-    let (folder, ingester) = (process.flags.storage.path.join("node"), ingester.clone());
-    let (clock, pool) = (process.clock.clone(), process.pools.reading.clone());
+    let folder = process.flags.storage.path.join("node");
+    let ingester = ingester.clone();
+    let clock = process.clock.clone();
+    let pool = process.pools.reading.clone();
     process.tasks.spawn_until_stopped("disk-usage", async move {
         loop {
             let folder = folder.clone();

@@ -121,7 +121,8 @@ impl Scaling {
         if !mark.try_exists().unwrap_or(false) {
             return;
         }
-        let (client, node) = (ingester.client(), ingester.identity().node);
+        let client = ingester.client();
+        let node = ingester.identity().node;
         while let Err(error) = client.drain(node, true, ORDER_LIMIT).await {
             tracing::warn!(%error, "cannot cancel the drain of this node yet");
             self.clock.sleep(RETRY_PAUSE).await;
@@ -137,7 +138,8 @@ impl Scaling {
     /// Reports the number of shards in the StatefulSet's annotation. The `flag` counts only for a new cluster: otherwise a left-over
     /// one would apply when the annotation is removed.
     pub(super) async fn follow_shard_count(&self, ingester: &Ingester, flag: ShardCount) {
-        let (mut states, mut last_failure) = (ingester.client().watch(), None);
+        let mut states = ingester.client().watch();
+        let mut last_failure = None;
         while let Ok(Some(map)) = states.wait_for(|it| it.shard_map.is_some()).await.map(|it| it.shard_map.clone()) {
             let flag = if map.scaling.configured.is_none() { flag } else { ShardCount::Unset };
             let annotated = self.read(&self.path).await.and_then(|set| {
@@ -252,7 +254,8 @@ mod tests {
     fn only_the_files_of_a_drained_node_are_deleted() {
         assert_eq!([DRAINING, DRAINED, ZONE], ["removed-by-scaling", "drained-by-scaling", "kubernetes-zone"]);
         let volume = tempfile::tempdir().unwrap();
-        let (storage, node) = (volume.path().to_owned(), volume.path().join("node"));
+        let storage = volume.path().to_owned();
+        let node = volume.path().join("node");
         let scaling = Scaling { path: String::new(), ordinal: 3, storage, zone_label: None, clock: Clock::system() };
         for (file, is_kept) in [(DRAINING, true), (DRAINED, false), (ZONE, true)] {
             std::fs::create_dir_all(node.join("raft")).unwrap();

@@ -43,9 +43,11 @@ impl TenantsFile {
     pub(super) fn follow(mut self, process: &Process, ingester: Arc<Ingester>) {
         let help = "Whether --tenants.file was valid when it was last read.";
         let is_valid: Gauge = process.registry.register("tenants_file_valid", help, Gauge::default());
-        let (state, clock) = (process.shared_state(ingester.client()), process.clock.clone());
+        let state = process.shared_state(ingester.client());
+        let clock = process.clock.clone();
         process.tasks.spawn_until_stopped("tenants-file", async move {
-            let (mut is_stored, mut logged) = (false, None);
+            let mut is_stored = false;
+            let mut logged = None;
             loop {
                 let read = self.read_again();
                 is_valid.set(read.is_ok().into());

@@ -25,7 +25,8 @@ const MIN_RATE_WINDOW: Duration = Duration::from_secs(60);
 /// # Errors
 /// If the flags or their files can't work, or the address is in use.
 pub(crate) async fn serve(process: &Process, services: &Services, settings: &Arc<Settings>) -> Result<(), String> {
-    let (flags, own) = (&process.flags, &process.flags.metrics_api);
+    let flags = &process.flags;
+    let own = &process.flags.metrics_api;
     let (Some(address), Some(certificate), Some(key)) = (own.address, &own.certificate, &own.key) else {
         return Ok(());
     };

@@ -44,8 +44,8 @@ struct Local {
 impl Remote {
     pub(crate) fn start(process: &Process, client: &Client, querier: &Querier, config: remote_write::Config) -> Self {
         let local = Arc::new(Local { querier: querier.clone(), client: client.clone() });
-        let (clock, cores) =
-            (process.clock.clone(), std::thread::available_parallelism().map_or(1, std::num::NonZero::get));
+        let clock = process.clock.clone();
+        let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let environment = remote_write::Environment {
             storage: local.clone(),
             state: process.shared_state(client),

@@ -33,7 +33,9 @@ impl QuerierRing {
     /// # Errors
     /// If `--http.config.file` is invalid.
     pub(super) fn start(process: &Process, client: &Client) -> Result<Arc<Self>, String> {
-        let (flags, clock, tasks) = (&process.flags, process.clock.clone(), process.tasks.clone());
+        let flags = &process.flags;
+        let clock = process.clock.clone();
+        let tasks = process.tasks.clone();
         let own = Member { name: member_name(flags), address: http_address(flags) };
         let Member { name, address } = own.clone();
         let identity = Identity { ring: WorkerRing::Queriers.name(), name, incarnation: process.rng.u64(), address };

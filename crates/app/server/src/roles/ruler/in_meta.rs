@@ -17,7 +17,9 @@ use crate::services::Services;
 const INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) fn follow_settings(process: &Process, services: &Services, rules: Arc<TenantRules>) {
-    let (client, tenants, cpu) = (services.client.clone(), services.tenants.clone(), process.pools.scraping.clone());
+    let client = services.client.clone();
+    let tenants = services.tenants.clone();
+    let cpu = process.pools.scraping.clone();
     process.tasks.spawn_until_stopped("rule-settings", async move {
         let mut changes = tenants.changes();
         client.reached(1).await;
@@ -36,7 +38,9 @@ pub(super) fn follow_settings(process: &Process, services: &Services, rules: Arc
 
 pub(super) fn follow_groups(process: &Process, services: &Services, rules: Arc<TenantRules>) {
     let mut stored = StoredGroups::new(process.shared_state(&services.client));
-    let (client, clock, cpu) = (services.client.clone(), process.clock.clone(), process.pools.scraping.clone());
+    let client = services.client.clone();
+    let clock = process.clock.clone();
+    let cpu = process.pools.scraping.clone();
     process.tasks.spawn_until_stopped("stored-rules", async move {
         let mut has_failed = false;
         client.reached(1).await;
@@ -45,7 +49,8 @@ pub(super) fn follow_groups(process: &Process, services: &Services, rules: Arc<T
             match &outcome {
                 Ok(true) => {
                     let offers = stored.by_tenant().into_iter().map(|(tenant, found)| (tenant, offer_of(found)));
-                    let (rules, offers) = (rules.clone(), offers.collect());
+                    let rules = rules.clone();
+                    let offers = offers.collect();
                     cpu.run(move || rules.offer(Origin::Api, offers)).await;
                 }
                 Err(error) if !has_failed => {

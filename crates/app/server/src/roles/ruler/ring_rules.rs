@@ -28,9 +28,11 @@ pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings
         tenant: process.flags.scrape.tenant.clone(),
         has_all_tenants: process.flags.rules.has_rings_of_all_tenants,
     };
-    let (rules, cpu) = (ruler.rules.clone(), process.pools.evaluating.clone());
+    let rules = ruler.rules.clone();
+    let cpu = process.pools.evaluating.clone();
     let apply = move |fetched: BTreeMap<TenantId, FetchedRules>| {
-        let (rules, cpu) = (rules.clone(), cpu.clone());
+        let rules = rules.clone();
+        let cpu = cpu.clone();
         let offers = fetched.into_iter().map(|(tenant, fetched)| (tenant, offer_of(fetched)));
         async move { cpu.run(move || rules.offer(Origin::Rings, offers.collect())).await }
     };

@@ -57,7 +57,8 @@ impl Sources {
 
     /// Replaces what a place has. Returns the tenants for which that is a change, each with whether its rules have changed.
     pub(super) fn set(&mut self, origin: Origin, offers: Offers) -> BTreeMap<TenantId, bool> {
-        let (known, nothing) = (self.0.entry(origin).or_default(), Offer::default());
+        let known = self.0.entry(origin).or_default();
+        let nothing = Offer::default();
         let mut changed = BTreeMap::new();
         for tenant in known.keys().chain(offers.keys()) {
             let [old, new] = [&*known, &offers].map(|offers| offers.get(tenant).unwrap_or(&nothing));

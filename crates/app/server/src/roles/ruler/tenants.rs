@@ -72,8 +72,8 @@ impl TenantRules {
         registry: &Registry,
     ) -> Self {
         let applied = Arc::<Mutex<BTreeMap<TenantId, Applied>>>::default();
-        let (measured, help) =
-            (applied.clone(), "Number of rule groups that are left out or slowed down by a limit of their tenant");
+        let measured = applied.clone();
+        let help = "Number of rule groups that are left out or slowed down by a limit of their tenant";
         registry.register_measured(("rule_groups_limited", help, ["tenant"]), move || {
             measured.lock().iter().map(|(tenant, applied)| ([tenant.to_string()], applied.limited as f64)).collect()
         });
@@ -139,14 +139,16 @@ impl TenantRules {
             return;
         };
         let settings = self.settings.of(tenant);
-        let (limits, alertmanagers) = (limits_of(&settings), settings.ruler_alertmanager_urls());
+        let limits = limits_of(&settings);
+        let alertmanagers = settings.ruler_alertmanager_urls();
         let mut groups = if is_own { configuration.groups.clone() } else { Vec::new() };
         let mut of_api = Vec::new();
         let mut mistakes = inputs.sources.add_groups(tenant, &configuration.defaults, [&mut groups, &mut of_api]);
         // The API counts only its own groups, and one that it has accepted must displace no other.
         let exceeded = [limits.enforce(&mut groups), limits.enforce(&mut of_api)].concat();
         groups.append(&mut of_api);
-        let (limited, has_rules) = (exceeded.len(), is_own || !groups.is_empty());
+        let limited = exceeded.len();
+        let has_rules = is_own || !groups.is_empty();
         mistakes.extend(exceeded);
         self.ruler.apply(tenant, groups, configuration.context.clone(), &alertmanagers);
         if has_rules {

@@ -201,7 +201,8 @@ proptest! {
 
     #[test]
     fn trimmed_parts_add_up(histogram in any_histogram(), value in -9.0f64..9.0) {
-        let (mut below, mut above) = (histogram.clone(), histogram.clone());
+        let mut below = histogram.clone();
+        let mut above = histogram.clone();
         below.keep_below(value);
         above.keep_above(value);
         prop_assert!((in_buckets(&below) + in_buckets(&above) - in_buckets(&histogram)).abs() < 1e-9);

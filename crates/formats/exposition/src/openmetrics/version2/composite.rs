@@ -247,7 +247,8 @@ fn totals(metric_type: MetricType) -> (Field, Field) {
 fn classic(fields: &Fields<'_>, metric_type: MetricType) -> Result<Vec<Part>, String> {
     let is_gauge = metric_type == MetricType::GaugeHistogram;
     let (count, sum) = totals(metric_type);
-    let (count, sum) = (fields.number(count)?, fields.number(sum)?);
+    let count = fields.number(count)?;
+    let sum = fields.number(sum)?;
     let (count_suffix, sum_suffix) = if is_gauge { ("_gcount", "_gsum") } else { ("_count", "_sum") };
     let mut parts = vec![Part::of(count_suffix, None, count), Part::of(sum_suffix, None, sum)];
     for (bound, cumulative) in buckets(fields)?.unwrap_or_else(|| vec![(f64::INFINITY, count)]) {
@@ -331,7 +332,8 @@ fn native(fields: &Fields<'_>, metric_type: MetricType) -> Result<(Histogram, bo
         .filter(|schema| (-4..=8).contains(schema))
         .ok_or_else(|| format!("schema must be between -4 and 8, got {schema}"))?;
     let (count, sum) = totals(metric_type);
-    let (count, sum) = (fields.count(count)?, fields.number(sum)?);
+    let count = fields.count(count)?;
+    let sum = fields.number(sum)?;
     let zero_threshold = fields.number(ZeroThreshold)?;
     if !zero_threshold.is_finite() || zero_threshold < 0.0 {
         let threshold = format_float_g(zero_threshold);

@@ -73,7 +73,8 @@ impl Credentials {
     async fn own(&self) -> Result<Arc<AwsCredential>, String> {
         let AwsConfig { access_key, secret_key, profile, .. } = &self.config;
         if !access_key.is_empty() && !secret_key.0.is_empty() {
-            let (key_id, secret_key) = (access_key.clone(), secret_key.0.clone());
+            let key_id = access_key.clone();
+            let secret_key = secret_key.0.clone();
             return Ok(Arc::new(AwsCredential { key_id, secret_key, token: None }));
         }
         self.finder
@@ -94,7 +95,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_role_is_assumed_once_for_a_session() {
-        let (listener, clock) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Clock::system());
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let clock = Clock::system();
         let client = HttpClient::new(HttpClientConfig::default(), clock.clone()).unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let sts = Api::new(CloudClient::new(client, clock.clone()), "sts", "north", url).unwrap();
@@ -107,7 +109,8 @@ mod tests {
         };
         let mut credentials = Credentials::new(config, sts, clock);
         let serve_once = async move {
-            let (mut stream, mut request) = (listener.accept().await.unwrap().0, Vec::new());
+            let mut stream = listener.accept().await.unwrap().0;
+            let mut request = Vec::new();
             while !request.ends_with(b"ExternalId=x") {
                 request.push(stream.read_u8().await.unwrap());
             }

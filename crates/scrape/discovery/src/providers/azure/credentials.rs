@@ -31,7 +31,8 @@ pub(super) struct IdentityService {
 impl Identity {
     /// The identity that `authentication_method` selects.
     pub(super) fn find(config: &AzureConfig, variables: &Variables) -> Result<Self, String> {
-        let (tenant, client) = (config.tenant_id.clone(), config.client_id.clone());
+        let tenant = config.tenant_id.clone();
+        let client = config.client_id.clone();
         let found = match config.authentication_method.as_str() {
             "ManagedIdentity" => Self::managed(&client, variables),
             "WorkloadIdentity" => Self::workload("", variables),
@@ -99,7 +100,8 @@ impl Identity {
     pub(super) async fn token(&self, cloud: &Cloud, services: &TokenServices) -> Result<Token, String> {
         let scope = format!("{}/.default", cloud.audience);
         let url = |tenant: &str| format!("{}/{}/oauth2/v2.0/token", cloud.authority, encoded(tenant));
-        let (grant, scope) = (("grant_type", "client_credentials"), ("scope", scope.as_str()));
+        let grant = ("grant_type", "client_credentials");
+        let scope = ("scope", scope.as_str());
         match self {
             Self::Secret { tenant, client, secret } => {
                 services.grant(&url(tenant), &[grant, scope, ("client_id", client), ("client_secret", secret)]).await

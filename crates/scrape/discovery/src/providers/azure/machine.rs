@@ -39,14 +39,16 @@ impl Machine {
         let (parent, version) = if scale_set.is_empty() {
             ("Microsoft.Network".to_owned(), NETWORK_VERSION)
         } else {
-            let (set, instance) = (encoded(scale_set), encoded(machine.text("instanceId")));
+            let set = encoded(scale_set);
+            let instance = encoded(machine.text("instanceId"));
             let parent = format!("Microsoft.Compute/virtualMachineScaleSets/{set}/virtualMachines/{instance}");
             (parent, SCALE_SET_NETWORK_VERSION)
         };
         let mut interfaces = Vec::new();
         for interface in machine.items("properties.networkProfile.networkInterfaces") {
             let id = interface.text("id");
-            let (group, name) = (encoded(resource_group(id)?), encoded(id.rsplit('/').next().unwrap_or(id)));
+            let group = encoded(resource_group(id)?);
+            let name = encoded(id.rsplit('/').next().unwrap_or(id));
             interfaces.push(format!(
                 "/resourceGroups/{group}/providers/{parent}/networkInterfaces/{name}\
                  ?api-version={version}&$expand=IPConfigurations/PublicIPAddress"

@@ -61,7 +61,9 @@ impl Instance {
         let (primary, all) = self.ipv6_addresses();
         let default_ipv6 = primary.iter().chain(&all).copied().find(|address| !address.is_empty());
         let host = self.private_ip_address.as_deref().or(default_ipv6)?;
-        let (primary, all, subnets) = (surrounded(&primary, ","), surrounded(&all, ","), self.subnets());
+        let primary = surrounded(&primary, ",");
+        let all = surrounded(&all, ",");
+        let subnets = self.subnets();
         let mut labels = vec![
             ("owner_id", owner),
             ("instance_id", &self.instance_id),
@@ -105,7 +107,8 @@ impl Instance {
 
     /// The primary addresses, each at the index of its device, and all addresses.
     fn ipv6_addresses(&self) -> (Vec<&str>, Vec<&str>) {
-        let (mut primary, mut all) = (Vec::new(), Vec::new());
+        let mut primary = Vec::new();
+        let mut all = Vec::new();
         for interface in self.interfaces() {
             for Ipv6 { ipv6_address, is_primary_ipv6 } in &interface.ipv6_addresses_set.item {
                 all.push(ipv6_address.as_str());

@@ -70,7 +70,8 @@ impl<'a> Session<'a> {
 
     /// The ARNs that an action lists under `key`. `cluster` is empty for the list of clusters.
     pub(super) async fn list(&self, action: &str, cluster: &str, key: &str) -> Result<Vec<String>, String> {
-        let (mut pages, mut arns) = (Pages::new(""), Vec::new());
+        let mut pages = Pages::new("");
+        let mut arns = Vec::new();
         while let Some(token) = pages.next() {
             let mut input = json!({"maxResults": 100});
             if !token.is_empty() {
@@ -110,7 +111,8 @@ impl<'a> Session<'a> {
         for batch in ids.chunks(FILTER_SIZE) {
             let mut pages = Pages::new("");
             while let Some(token) = pages.next() {
-                let (form, _permit) = (filter("instance-id", batch, &token), self.permit().await);
+                let form = filter("instance-id", batch, &token);
+                let _permit = self.permit().await;
                 let page: InstancePage =
                     self.ec2.call(("DescribeInstances", EC2_VERSION), &form, self.credential).await?;
                 let listed =
@@ -128,7 +130,8 @@ impl<'a> Session<'a> {
         for batch in ids.chunks(FILTER_SIZE) {
             let mut pages = Pages::new("");
             while let Some(token) = pages.next() {
-                let (form, _permit) = (filter("network-interface-id", batch, &token), self.permit().await);
+                let form = filter("network-interface-id", batch, &token);
+                let _permit = self.permit().await;
                 let action = ("DescribeNetworkInterfaces", EC2_VERSION);
                 let page: InterfacePage = self.ec2.call(action, &form, self.credential).await?;
                 for Interface { network_interface_id, association } in page.network_interface_set.item {

@@ -69,9 +69,11 @@ pub(super) fn cases() -> Vec<Case> {
     let node = copied("__meta_kubernetes_pod_node_name", "node");
     let attached = json!({"attachMetadata": {"node": true}});
     let credentials = |file: &str| json!({"authorization": {"credentialsFile": file}});
-    let (of_default, of_named) =
-        (credentials("/etc/secret/credentials/default"), credentials("/etc/secret/credentials"));
-    let (services, pods, probes) = ("ServiceMonitor", "PodMonitor", "Probe");
+    let of_default = credentials("/etc/secret/credentials/default");
+    let of_named = credentials("/etc/secret/credentials");
+    let services = "ServiceMonitor";
+    let pods = "PodMonitor";
+    let probes = "Probe";
     for (golden, kind, resource) in [
         ("ProbeWithDefaultScrapeClassAuthz", probes, default_class(&of_default)),
         ("podMonitorObjectWithDefaultScrapeClassAuthz", pods, default_class(&of_default)),

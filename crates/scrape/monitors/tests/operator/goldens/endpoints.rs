@@ -21,14 +21,18 @@ pub(super) fn cases() -> Vec<Case> {
 fn add_connections(cases: &mut Vec<Case>) {
     let on = |value: bool| if value { "True" } else { "False" };
     for (value, version) in [(false, "v2.34.0"), (true, "v2.34.0"), (true, "v2.35.0")] {
-        let (spec, endpoint, on) = (json!({"version": version}), json!({"enableHttp2": value}), on(value));
+        let spec = json!({"version": version});
+        let endpoint = json!({"enableHttp2": value});
+        let on = on(value);
         let pods = [pod("pod-monitor-ns/testpodmonitor1", json!({}), endpoint.clone())];
         let services = [service(SERVICE, json!({}), endpoint)];
         cases.push(case(format!("PodMonitorEndpointEnableHttp2_EnableHTTP2{on}_{version}"), spec.clone(), pods));
         cases.push(case(format!("ServiceMonitorEndpointEnableHttp2_EnableHTTP2{on}_{version}"), spec, services));
     }
     for (value, version) in [(false, "v2.25.0"), (false, "v2.28.0"), (true, "v2.25.0"), (true, "v2.28.0")] {
-        let (spec, endpoint, on) = (json!({"version": version}), json!({"followRedirects": value}), on(value));
+        let spec = json!({"version": version});
+        let endpoint = json!({"followRedirects": value});
+        let on = on(value);
         let pods = [pod("pod-monitor-ns/testpodmonitor1", json!({}), endpoint.clone())];
         let services = [service(SERVICE, json!({}), endpoint)];
         let golden = format!("PodMonitorEndpointFollowRedirects_FollowRedirects{on}_{version}");
@@ -53,7 +57,8 @@ fn add_labels(cases: &mut Vec<Case>) {
     let local = pod(POD, pod_labels(json!(["local"])), json!({}));
     cases.push(case("PodTargetLabelsFromPodMonitorAndGlobal", pod_labels(json!(["global"])), [local]));
 
-    let (honor, track) = (json!({"honorTimestamps": false}), json!({"trackTimestampsStaleness": false}));
+    let honor = json!({"honorTimestamps": false});
+    let track = json!({"trackTimestampsStaleness": false});
     let honoring = [service(SERVICE, labels(), honor.clone())];
     cases.push(case("SettingHonorTimestampsInServiceMonitor", json!({}), honoring));
     let tracking = [service(SERVICE, labels(), track.clone())];
@@ -238,8 +243,10 @@ fn add_sharding(cases: &mut Vec<Case>) {
         cases.push(case(golden, json!({"shards": shards}), services()).with(retention));
     }
     let zones = |shards: i32, zones: &[&str]| json!({"shards": shards, "shardingStrategy": {"mode": "Topology", "topology": {"values": zones}}});
-    let (two, three) = (zones(4, &["zone-a", "zone-b"]), zones(6, &["zone-a", "zone-b", "zone-c"]));
-    let (sharding, of_pods) = (["topology sharding"], ["topology sharding", "zones of pods"]);
+    let two = zones(4, &["zone-a", "zone-b"]);
+    let three = zones(6, &["zone-a", "zone-b", "zone-c"]);
+    let sharding = ["topology sharding"];
+    let of_pods = ["topology sharding", "zones of pods"];
     let mut add = |golden: &str, case: Case| cases.push(Case { golden: format!("TopologySharding_{golden}"), ..case });
     add("PodMonitor_4shards_2zones", case("", two.clone(), pods()).with(sharding));
     add("PodTopologyLabels_PodMonitor_4shards_2zones", case("", two.clone(), pods()).with(of_pods));

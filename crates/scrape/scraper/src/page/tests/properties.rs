@@ -21,7 +21,8 @@ proptest! {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
             let job = Job { metric_relabel_rules: vec![rule(Action::Drop, "s", "1|2")], ..Job::new("j") };
-            let (mut fast, mut slow) = (Bench::new(job.clone()), Bench::new(job));
+            let mut fast = Bench::new(job.clone());
+            let mut slow = Bench::new(job);
             for ((series, failure), forget) in rounds.iter().zip(failures).zip(forgets) {
                 if forget == 0 {
                     fast.shard.forget();
@@ -36,7 +37,8 @@ proptest! {
                         continue;
                     }
                     slow.pages.forget_shape();
-                    let (a, b) = (fast.scrape(&page).await, slow.scrape(&page).await);
+                    let a = fast.scrape(&page).await;
+                    let b = slow.scrape(&page).await;
                     assert_eq!((a.counts, a.error), (b.counts, b.error));
                 }
             }

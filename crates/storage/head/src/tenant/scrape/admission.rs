@@ -57,21 +57,24 @@ impl Scrape<'_, '_, '_> {
     fn add_member(&mut self, common: &Labels, own: &Labels, is_admitted: bool, answer: &mut RecordResult) -> u32 {
         answer.new_series += 1;
         let member = self.tenant.new_member(self.target, self.at, common, own);
-        let (series, quota) = (self.target.members.series[member as usize], &mut self.tenant.quota);
+        let series = self.target.members.series[member as usize];
+        let quota = &mut self.tenant.quota;
         quota.set_released(series, !is_admitted && quota.is_enforced(&self.row.limits));
         member
     }
 
     /// Admits the released series that have a value in the row. Those that are refused lose their values.
     pub(super) fn admit_released(&mut self, layout: &Layout, present: &mut Bits, answer: &mut RecordResult) {
-        let (released, members) = (&self.tenant.quota.released, &self.target.members);
+        let released = &self.tenant.quota.released;
+        let members = &self.target.members;
         if released.is_empty() {
             return;
         }
         let with_values = present.iter().filter_map(|slot| Some((slot, *layout.slots.get(slot)?)));
         let is_released = |member: u32| member != NONE && released.contains(members.series[member as usize]);
         let returning: Vec<(usize, u32)> = with_values.filter(|(_, member)| is_released(*member)).collect();
-        let (mut refused, mut reports) = (Bits::default(), 0);
+        let mut refused = Bits::default();
+        let mut reports = 0;
         for (slot, member) in returning.into_iter().rev() {
             let mut pairs = self.target.members.pairs(member).map(|id| self.tenant.index.pair(id));
             let is_report =
@@ -96,7 +99,8 @@ impl Scrape<'_, '_, '_> {
 
     /// Notes the series whose samples in the row are old.
     pub(super) fn note_late(&mut self, layout: &Layout, present: &Bits) {
-        let (row, limits) = (self.row, &self.row.limits);
+        let row = self.row;
+        let limits = &self.row.limits;
         let timed = row.timed.iter().filter(|(_, offset)| limits.is_late(row.timestamp_ms.saturating_add(*offset)));
         let of_late_row = limits.is_late(row.timestamp_ms).then(|| present.iter()).into_iter().flatten();
         for slot in timed.map(|(slot, _)| *slot as usize).filter(|slot| present.contains(*slot)).chain(of_late_row) {

@@ -10,7 +10,8 @@ use crate::target::Sorted;
 impl Scrape<'_, '_, '_> {
     /// Writes staleness markers for all series of the target that no other target continues.
     pub(in crate::tenant) fn end(&mut self) -> RecordResult {
-        let (row, target) = (self.row, &mut *self.target);
+        let row = self.row;
+        let target = &mut *self.target;
         if row.owner_epoch < target.owner_epoch {
             return RecordResult::of(Outcome::Superseded);
         }

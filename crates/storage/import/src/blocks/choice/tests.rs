@@ -47,7 +47,8 @@ fn replaced_and_deleted_blocks_are_skipped() {
         block(5, (5, 15), 1, &[5], json!({})),
     ];
     assert_eq!(chosen(&found).0, ["4 0-20 {}", "5 5-15 {}"]);
-    (found[2].is_marked_for_deletion, found[3].meta.is_deletable) = (true, true);
+    found[2].is_marked_for_deletion = true;
+    found[3].meta.is_deletable = true;
     assert_eq!(chosen(&found).0, ["1 0-10 {}", "2 10-20 {}", "5 5-15 {}"]);
 }
 
@@ -93,7 +94,8 @@ fn times_that_only_downsampled_blocks_cover_are_named() {
         block(2, (0, 10), 1, &[8], json!({"a": "b"})),
         block(3, (10, 30), 1, &[1, 9], json!({"a": "b"})),
     ];
-    (found[1].meta.resolution_ms, found[2].meta.resolution_ms) = (3_600_000, 300_000);
+    found[1].meta.resolution_ms = 3_600_000;
+    found[2].meta.resolution_ms = 300_000;
     let (parts, notes) = chosen(&found);
     assert_eq!(parts, [r#"1 20-30 {a="b"}"#]);
     assert!(notes.contains(r#"{a="b"} is not imported from 1970-01-01T00:00:00Z to 1970-01-01T00:00:20Z"#), "{notes}");

@@ -78,7 +78,8 @@ fn main() -> anyhow::Result<()> {
 
 async fn compare(flags: &Flags) -> anyhow::Result<()> {
     let queries = if flags.no_queries { Vec::new() } else { queries::load()? };
-    let (mut all, mut outcome) = (Vec::new(), Ok(()));
+    let mut all = Vec::new();
+    let mut outcome = Ok(());
     for contender in Contender::all(&flags.programs) {
         // The figures of the other systems are printed before the first error.
         let measured = measure(flags, contender, &queries).await.context(contender.name());
@@ -89,16 +90,20 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
 }
 
 async fn measure(flags: &Flags, contender: Contender<'_>, queries: &[Query]) -> anyhow::Result<Measured> {
-    let (clock, nodes) = (Clock::system(), Nodes::start(&flags.fleet, (flags.targets, flags.series), None)?);
+    let clock = Clock::system();
+    let nodes = Nodes::start(&flags.fleet, (flags.targets, flags.series), None)?;
     let setup =
         Setup { configuration: &nodes.configuration(flags.interval * 1000, ""), ringwood_flags: &[], cores: "0" };
     let system = contender.start(&flags.programs, &setup).await?;
     eprintln!("{}: scraping", contender.name());
-    let (start_ms, interval) = (clock.wall_ms(), Duration::from_secs(flags.interval));
+    let start_ms = clock.wall_ms();
+    let interval = Duration::from_secs(flags.interval);
     clock.sleep(interval + SETTLING).await;
-    let (before, period) = (system.cpu_ms()?, interval * flags.intervals);
+    let before = system.cpu_ms()?;
+    let period = interval * flags.intervals;
     clock.sleep(period).await;
-    let (cpu_ms, end_ms) = (system.cpu_ms()? - before, clock.wall_ms());
+    let cpu_ms = system.cpu_ms()? - before;
+    let end_ms = clock.wall_ms();
     let (anonymous, mapped) = system.resident()?;
     let series = flags.targets as f64 * f64::from(flags.series);
 
@@ -140,7 +145,8 @@ async fn measure(flags: &Flags, contender: Contender<'_>, queries: &[Query]) -> 
 
 /// The number of scrapes in a period, once `enough` of them can be read or the time for that is over.
 async fn stored_scrapes(system: &Running, period: Duration, end_ms: i64, enough: f64) -> anyhow::Result<f64> {
-    let (count, clock) = (format!("sum(count_over_time(node_load1[{}s]))", period.as_secs()), Clock::system());
+    let count = format!("sum(count_over_time(node_load1[{}s]))", period.as_secs());
+    let clock = Clock::system();
     let deadline = clock.now() + READABLE_WITHIN;
     loop {
         clock.sleep(Duration::from_secs(3)).await;

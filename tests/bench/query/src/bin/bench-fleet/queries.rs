@@ -49,12 +49,15 @@ pub(crate) fn load() -> anyhow::Result<Vec<Query>> {
 impl Query {
     /// Measures the query for the hour until `end`, in seconds. `scraping` is the share of a core that the system uses without queries.
     pub(crate) async fn measure(&self, system: &Running, end: i64, scraping: f64) -> anyhow::Result<Cost> {
-        let (path, clock) = (self.path(end), Clock::system());
+        let path = self.path(end);
+        let clock = Clock::system();
         let answer = system.get_json(&path).await?;
         ensure!(answer["status"] == "success", "the answer is {answer}");
         let results = answer["data"].get("result").unwrap_or(&answer["data"]).as_array().context("no list")?.len();
 
-        let (started, before, mut times) = (clock.now(), system.cpu_ms()?, Vec::new());
+        let started = clock.now();
+        let before = system.cpu_ms()?;
+        let mut times = Vec::new();
         while clock.now() - started < REPEATED_FOR {
             let asked = clock.now();
             system.get(&path).await?;

@@ -27,7 +27,8 @@ pub(crate) async fn start(
     folder: &Path,
     scrapes: &str,
 ) -> anyhow::Result<Contender> {
-    let (folder, alerts) = (folder.join(format!("{layout:?}")), Web::serve(Arc::default())?);
+    let folder = folder.join(format!("{layout:?}"));
+    let alerts = Web::serve(Arc::default())?;
     std::fs::create_dir(&folder)?;
     let config = folder.join("prometheus.yml");
     write_config(&config, scrapes, alerts.port, None)?;

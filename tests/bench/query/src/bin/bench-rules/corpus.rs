@@ -40,7 +40,8 @@ impl Corpus {
         let folder = folder.join("rules");
         std::fs::create_dir(&folder)?;
         std::fs::write(folder.join("clock.yml"), CLOCK)?;
-        let (mut groups, mut rules) = (1, 1);
+        let mut groups = 1;
+        let mut rules = 1;
         let folders = testkit::shared_files("corpus/rules", "");
         let names = folders.iter().filter_map(|folder| Some(folder.file_name()?.to_string_lossy().into_owned()));
         let files = names.flat_map(|name| testkit::shared_files(&format!("corpus/rules/{name}"), "yaml"));
@@ -75,7 +76,8 @@ impl Corpus {
                 std::fs::copy(file.path(), file.path().with_extension(format!("{copy}.yml")))?;
             }
         }
-        (self.rules, self.groups) = (self.rules * copies, self.groups * copies);
+        self.rules = self.rules * copies;
+        self.groups = self.groups * copies;
         Ok(())
     }
 

@@ -111,7 +111,8 @@ fn main() -> anyhow::Result<()> {
 }
 
 async fn compare(flags: &Flags) -> anyhow::Result<()> {
-    let (folder, clock) = (tempfile::tempdir()?, Clock::system());
+    let folder = tempfile::tempdir()?;
+    let clock = Clock::system();
     let client = HttpClient::new(HttpClientConfig::default(), clock.clone())?;
     let mut corpus = Corpus::load(folder.path(), INTERVAL)?;
     corpus.multiply(flags.rules.unwrap_or(0))?;
@@ -156,7 +157,8 @@ async fn compare(flags: &Flags) -> anyhow::Result<()> {
         if delays.is_empty() {
             bail!("{} sent no alerts: see its log in {}", contender.name, folder.keep().display());
         }
-        let (median, longest) = (delays[delays.len() / 2], delays[delays.len() - 1]);
+        let median = delays[delays.len() / 2];
+        let longest = delays[delays.len() - 1];
         println!(
             "| {} | {:.2} | {:.2} | {:.2} | {} | {} | {} | {median} ms | {longest} ms |",
             contender.name,

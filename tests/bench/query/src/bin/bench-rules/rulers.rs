@@ -21,9 +21,11 @@ pub(crate) async fn run(
     scrapes: &str,
 ) -> anyhow::Result<()> {
     let ports = processes::free_ports(PROCESSES.len() + 1);
-    let (ingester, mut processes) = (format!("127.0.0.1:{}", ports[0]), Vec::new());
+    let ingester = format!("127.0.0.1:{}", ports[0]);
+    let mut processes = Vec::new();
     for (name, port) in PROCESSES.into_iter().zip(&ports[1..]) {
-        let (config, alerts) = (folder.join(format!("{port}.yml")), Web::serve(Arc::default())?);
+        let config = folder.join(format!("{port}.yml"));
+        let alerts = Web::serve(Arc::default())?;
         write_config(&config, scrapes, alerts.port, Some(&corpus.folder))?;
         let arguments = [
             format!("--role={name}"),

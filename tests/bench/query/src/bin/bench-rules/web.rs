@@ -30,11 +30,13 @@ impl Web {
     /// Serves these pages by path, and accepts alerts.
     pub(crate) fn serve(pages: Arc<BTreeMap<String, Vec<u8>>>) -> std::io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
-        let (port, delays) = (listener.local_addr()?.port(), Delays::default());
+        let port = listener.local_addr()?.port();
+        let delays = Delays::default();
         let received = delays.clone();
         std::thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
-                let (pages, received) = (pages.clone(), received.clone());
+                let pages = pages.clone();
+                let received = received.clone();
                 // A client that closes its connection is no error.
                 std::thread::spawn(move || drop(answer(stream, &pages, &received)));
             }
@@ -60,7 +62,8 @@ fn answer(stream: TcpStream, pages: &BTreeMap<String, Vec<u8>>, delays: &Delays)
     let mut writer = stream.try_clone()?;
     let mut reader = BufReader::new(stream);
     loop {
-        let (mut first, mut length) = (String::new(), 0);
+        let mut first = String::new();
+        let mut length = 0;
         if reader.read_line(&mut first)? == 0 {
             return Ok(());
         }
@@ -91,7 +94,8 @@ fn note_alerts(alerts: &Value, delays: &Delays) {
     for alert in alerts.as_array().into_iter().flatten() {
         let Some(text) = alert["labels"]["evaluated"].as_str() else { continue };
         let Ok(evaluated) = text.parse::<f64>() else { continue };
-        let (evaluated_ms, mut arrivals) = ((evaluated * 1000.0).round() as i64, delays.lock());
+        let evaluated_ms = (evaluated * 1000.0).round() as i64;
+        let mut arrivals = delays.lock();
         if evaluated_ms >= arrivals.since_ms {
             arrivals.delays_ms.entry(evaluated_ms).or_insert(now_ms - evaluated_ms);
         }

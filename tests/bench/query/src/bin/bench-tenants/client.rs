@@ -39,7 +39,8 @@ impl Client {
 
     /// Evaluates an expression over the last hour, and checks that it has a result.
     pub(crate) async fn query(&self, expression: &str) -> anyhow::Result<()> {
-        let (end, query) = (Clock::system().wall_ms() / 1000, escaped(expression));
+        let end = Clock::system().wall_ms() / 1000;
+        let query = escaped(expression);
         let path = format!("/api/v1/query_range?query={query}&start={}&end={end}&step=15", end - HOUR_SECONDS);
         let Response { status, body, .. } = self.send(Method::GET, &path, Bytes::new()).await?;
         let start = String::from_utf8_lossy(&body[..body.len().min(500)]);
@@ -75,7 +76,8 @@ impl Client {
 
 /// A request with the current samples of some targets.
 pub(crate) fn current_samples(targets: &[Target]) -> anyhow::Result<Bytes> {
-    let (now_ms, interval_ms) = (Clock::system().wall_ms(), 1);
+    let now_ms = Clock::system().wall_ms();
+    let interval_ms = 1;
     // The values are those of a tick after the loaded ones, and grow with the time.
     let tick = now_ms % 100_000_000;
     let times = Times { start_ms: now_ms - tick, end_ms: now_ms, interval_ms };

@@ -75,7 +75,8 @@ struct Outcome {
 }
 
 fn main() -> anyhow::Result<()> {
-    let (flags, folder) = (Flags::parse(), tempfile::tempdir()?);
+    let flags = Flags::parse();
+    let folder = tempfile::tempdir()?;
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         if flags.rounds > 0 {
             measure_fairness(&flags, folder.path()).await?;
@@ -96,8 +97,10 @@ async fn start(flags: &Flags, folder: &Path, rules: &str) -> anyhow::Result<Runn
 }
 
 async fn measure_fairness(flags: &Flags, folder: &Path) -> anyhow::Result<()> {
-    let (cluster, clock) = (start(flags, folder, &quiet::rules()).await?, Clock::system());
-    let (url, time) = (cluster.processes[0].url.clone(), Duration::from_secs(flags.seconds));
+    let cluster = start(flags, folder, &quiet::rules()).await?;
+    let clock = Clock::system();
+    let url = cluster.processes[0].url.clone();
+    let time = Duration::from_secs(flags.seconds);
     let client = Client::new(&url, TenantId::DEFAULT)?;
     client.load(quiet::NODES).await?;
     Client::new(&url, noisy::TENANT)?.load(noisy::NODES).await?;
@@ -106,7 +109,8 @@ async fn measure_fairness(flags: &Flags, folder: &Path) -> anyhow::Result<()> {
         for ((load, _), outcome) in LOADS.into_iter().zip(&mut outcomes) {
             set_rate(flags, &url, if load == Load::LimitedPushes { flags.ingestion_rate } else { 0 })?;
             clock.sleep(WARM_UP).await;
-            let (url, missed) = (url.clone(), missed_evaluations(&cluster).await?);
+            let url = url.clone();
+            let missed = missed_evaluations(&cluster).await?;
             let flood = tokio::task::spawn_blocking(move || match load {
                 Load::Nothing => Ok(Done::default()),
                 _ => noisy::flood(&url, load != Load::Queries, WARM_UP + time),
@@ -158,7 +162,8 @@ async fn missed_evaluations(cluster: &Running) -> anyhow::Result<f64> {
 
 /// Each tenant pushes a hundred series once.
 async fn measure_idle_tenants(flags: &Flags, folder: &Path) -> anyhow::Result<()> {
-    let (cluster, clock) = (start(flags, folder, "groups: []").await?, Clock::system());
+    let cluster = start(flags, folder, "groups: []").await?;
+    let clock = Clock::system();
     let push = async |number: usize| {
         let client = Client::new(&cluster.processes[0].url, &format!("tenant-{number}"))?;
         client.push(current_samples(&[Target::application(number)])?).await
@@ -169,7 +174,8 @@ async fn measure_idle_tenants(flags: &Flags, folder: &Path) -> anyhow::Result<()
         clock.sleep(IDLE_TIME).await;
         let before = cluster.cpu_ms()?;
         clock.sleep(IDLE_TIME).await;
-        let (cpu, (anonymous, _)) = ((cluster.cpu_ms()? - before) / IDLE_TIME.as_secs_f64(), cluster.resident()?);
+        let cpu = (cluster.cpu_ms()? - before) / IDLE_TIME.as_secs_f64();
+        let (anonymous, _) = cluster.resident()?;
         println!("| {} | {cpu:.0} | {:.0} |", tenants.end, anonymous / f64::from(1 << 20));
     }
     cluster.end(&flags.programs)

@@ -35,7 +35,9 @@ pub(crate) struct Done {
 pub(crate) fn flood(url: &str, pushes: bool, time: Duration) -> anyhow::Result<Done> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let _entered = runtime.enter();
-    let (client, queries, samples) = (Client::new(url, TENANT)?, Cell::new(0), Cell::new(0));
+    let client = Client::new(url, TENANT)?;
+    let queries = Cell::new(0);
+    let samples = Cell::new(0);
     let ask = async |first: usize| {
         for query in QUERIES.iter().cycle().skip(first) {
             client.query(query).await?;

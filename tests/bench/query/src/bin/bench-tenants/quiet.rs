@@ -47,7 +47,8 @@ async fn repeat<F: Future<Output = anyhow::Result<()>>>(
     time: Duration,
     prepare: impl Fn(usize) -> anyhow::Result<F>,
 ) -> anyhow::Result<()> {
-    let (clock, rng) = (Clock::system(), Rng::from_entropy());
+    let clock = Clock::system();
+    let rng = Rng::from_entropy();
     let end = clock.now() + time;
     while clock.now() < end {
         let request = prepare(latencies.len())?;

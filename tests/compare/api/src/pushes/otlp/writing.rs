@@ -90,7 +90,8 @@ impl Writer<'_> {
             let words =
                 field.chars().flat_map(|it| (it.is_uppercase().then_some('_')).into_iter().chain(it.to_lowercase()));
             let name = if is_snake_case { words.collect() } else { field.clone() };
-            let (text, is_left_out) = (self.value(field, value), self.dice.one_in(2));
+            let text = self.value(field, value);
+            let is_left_out = self.dice.one_in(2);
             let is_scalar = value.as_f64() == Some(0.0) || *value == false;
             let is_default = (is_scalar || *value == "" || value.as_array().is_some_and(Vec::is_empty))
                 && !ALWAYS_WRITTEN.contains(&field.as_str());
