@@ -3,12 +3,17 @@
 use std::error::Error;
 
 /// An error with its sources: `open the log: permission denied`.
+///
+/// A source that the message already quotes is not repeated.
 pub fn error_chain(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(cause) = source {
-        text.push_str(": ");
-        text.push_str(&cause.to_string());
+        let message = cause.to_string();
+        if !text.contains(&message) {
+            text.push_str(": ");
+            text.push_str(&message);
+        }
         source = cause.source();
     }
     text
@@ -38,5 +43,10 @@ mod tests {
     #[test]
     fn sources_follow_the_error() {
         assert_eq!(error_chain(&Outer(io::Error::other("no space"))), "open the log: no space");
+    }
+
+    #[test]
+    fn a_quoted_source_is_not_repeated() {
+        assert_eq!(error_chain(&Outer(io::Error::other("the log"))), "open the log");
     }
 }
