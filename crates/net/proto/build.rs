@@ -14,6 +14,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     files.sort();
     let descriptors = protox::compile(files, [root])?;
     // Every `bytes` field is a slice of the frame it came in: payloads are never copied on their way in.
-    tonic_prost_build::configure().bytes(".").compile_fds(descriptors)?;
+    // Maps are sorted, so that equal messages have equal bytes.
+    tonic_prost_build::configure().bytes(".").btree_map(".").compile_fds(descriptors)?;
     Ok(())
 }

@@ -141,7 +141,7 @@ fn every_method_needs_a_certificate_for_its_role_ring_and_tenant() {
         assert_eq!(answer.outcome(), entry::Outcome::Malformed);
         assert!(answer.reason.contains("does not allow tenant \"team-b\""), "{answer:?}");
     }
-    let hello = gateway::ScraperHello { ring: "east".to_owned(), name: "scraper".to_owned() };
+    let hello = gateway::ScraperHello { ring: "east".to_owned(), name: "scraper".to_owned(), peer_version: 1 };
     let hello = gateway::ScraperMessage { message: Some(gateway::scraper_message::Message::Hello(hello)) };
     let watch = meta::WatchRequest { ring: "east".to_owned(), ..Default::default() };
     for (method, message) in

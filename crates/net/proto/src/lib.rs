@@ -34,6 +34,8 @@ messages! {
     lifecycle = "ringwood.lifecycle.v1";
     /// What everyone asks of meta.
     meta = "ringwood.meta.v1";
+    /// What processes ask of scrapers, rulers and queriers.
+    peer = "ringwood.peer.v1";
     /// The limits of tenants in shards.
     quota = "ringwood.quota.v1";
     /// What replicas of a group say to each other, and how entries lie in the log.
@@ -42,6 +44,8 @@ messages! {
     runs = "ringwood.runs.v1";
     /// How queriers read from ingesters.
     select = "ringwood.select.v1";
+    /// The slices and key ranges that queriers share.
+    slice = "ringwood.slice.v1";
     /// State that several processes change.
     state = "ringwood.state.v1";
 }

@@ -1,6 +1,7 @@
 //! The addresses of the nodes, and the connections to them.
 
 use std::collections::{BTreeMap, HashMap};
+use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -15,7 +16,8 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint};
 use tower::{BoxError, Layer, Service};
 
-use crate::net::Net;
+use crate::net::{Io, Net};
+use crate::peer::Peer;
 use crate::request_identity::{Address, RequestIdentity};
 use crate::server::{CheckIdentity, IdentityService};
 
@@ -158,6 +160,18 @@ impl Service<http::Request<Body>> for Route {
 }
 
 fn connect(net: Arc<dyn Net>, address: String) -> Channel {
+    lazy_channel(Box::new(move || {
+        let net = net.clone();
+        let address = address.clone();
+        async move { net.connect(&address).await }.boxed()
+    }))
+}
+
+/// Opens a connection to one destination.
+pub(crate) type Dial = Box<dyn Fn() -> BoxFuture<'static, io::Result<Io>> + Send>;
+
+/// A channel that dials on first use, and again after a failure.
+pub(crate) fn lazy_channel(dial: Dial) -> Channel {
     // The URI only gives the requests an authority: the connector below decides where they go.
     let endpoint = Endpoint::from_static("http://ringwood")
         .connect_timeout(CONNECT_LIMIT)
@@ -166,9 +180,14 @@ fn connect(net: Arc<dyn Net>, address: String) -> Channel {
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE)
         .keep_alive_while_idle(true);
-    endpoint.connect_with_connector_lazy(tower::service_fn(move |_| {
-        let net = net.clone();
-        let address = address.clone();
-        async move { net.connect(&address).await.map(TokioIo::new) }
-    }))
+    endpoint.connect_with_connector_lazy(tower::service_fn(move |_| dial().and_then(accepted).map_ok(TokioIo::new)))
+}
+
+/// Waits until a server with TLS has accepted this process, and begins HTTP/2. In TLS 1.3 it refuses a certificate after the
+/// client's handshake has ended, which HTTP/2 would report as a broken connection.
+async fn accepted(connection: Io) -> io::Result<Io> {
+    if matches!(connection.peer(), Peer::Unknown) {
+        return Ok(connection);
+    }
+    connection.peek().await.map(|(_, connection)| connection)
 }

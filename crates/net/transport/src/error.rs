@@ -1,10 +1,13 @@
 //! Converts errors to gRPC statuses and back, in one place.
 
+use std::error::Error;
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
 use model::NodeId;
-use stdx::Clock;
+use stdx::{Classified, Clock, ErrorClass};
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Response, Status};
 
@@ -25,14 +28,15 @@ pub enum ErrorKind {
     Bug,
 }
 
-/// An error that is sent or was received over gRPC.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{message}")]
+/// An error that is sent or was received over gRPC. Errors are equal if their kinds and messages are.
+#[derive(Clone, Debug)]
 pub struct RpcError {
     /// How to react to it.
     pub kind: ErrorKind,
     /// The description.
     pub message: String,
+    /// The status that it was made from, which has the cause of a failed connection.
+    status: Option<Arc<Status>>,
 }
 
 /// Metadata that names the leader, on a status of [`ErrorKind::NotLeader`].
@@ -43,7 +47,50 @@ const KIND: &str = "ringwood-kind";
 impl RpcError {
     /// An error of this kind.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into() }
+        Self { kind, message: message.into(), status: None }
+    }
+
+    /// Whether TLS has failed: one side has refused the certificate of the other, or has none.
+    fn is_of_tls(&self) -> bool {
+        let causes = std::iter::successors(self.source(), |&cause| cause.source());
+        // An `io::Error` does not return the error that it wraps as its source.
+        causes.filter_map(|cause| cause.downcast_ref::<io::Error>()?.get_ref()).any(|inner| inner.is::<rustls::Error>())
+    }
+}
+
+impl fmt::Display for RpcError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+impl Error for RpcError {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        self.status.as_deref()?.source()
+    }
+}
+
+impl PartialEq for RpcError {
+    fn eq(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.message == other.message
+    }
+}
+
+impl Eq for RpcError {}
+
+impl Classified for RpcError {
+    /// A call of [`ErrorKind::Unknown`] that is retryable must also be idempotent to be repeated.
+    fn class(&self) -> ErrorClass {
+        let code = self.status.as_deref().map(Status::code);
+        if matches!(code, Some(Code::PermissionDenied | Code::Unauthenticated)) || self.is_of_tls() {
+            return ErrorClass::Setup;
+        }
+        match self.kind {
+            ErrorKind::Rejected => ErrorClass::Input,
+            ErrorKind::Unavailable | ErrorKind::NotLeader(_) | ErrorKind::Unknown => ErrorClass::Unavailable,
+            ErrorKind::Corrupt => ErrorClass::Corrupt,
+            ErrorKind::Bug => ErrorClass::Bug,
+        }
     }
 }
 
@@ -84,7 +131,7 @@ impl From<Status> for RpcError {
             (None, Code::ResourceExhausted | Code::Unimplemented | Code::FailedPrecondition) => ErrorKind::Unavailable,
             (None, _) => ErrorKind::Unknown,
         };
-        Self { kind, message: status.message().to_owned() }
+        Self { kind, message: status.message().to_owned(), status: Some(Arc::new(status)) }
     }
 }
 
@@ -127,5 +174,11 @@ mod tests {
     fn a_broken_connection_means_an_unknown_outcome() {
         let broken = RpcError::from(Status::new(Code::Unavailable, "connection reset"));
         assert_eq!(broken.kind, ErrorKind::Unknown);
+        assert!(broken.is_retryable());
+    }
+
+    #[test]
+    fn a_refused_permission_is_no_outage() {
+        assert_eq!(RpcError::from(Status::permission_denied("not this role")).class(), ErrorClass::Setup);
     }
 }

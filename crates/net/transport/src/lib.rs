@@ -14,6 +14,7 @@ mod role;
 mod server;
 mod socket;
 mod tls;
+mod web_port;
 mod worker_rings;
 
 pub use book::{Client, Nodes};
@@ -21,13 +22,14 @@ pub use error::{ErrorKind, RpcError, deadline};
 pub use forbidden::Forbidden;
 pub use net::{Io, Listener, MemoryNet, Net, TcpNet};
 pub use peer::{
-    CertificateError, Certified, Peer, certificate_of, check_writer, is_ingester_or_operator, is_operator,
-    may_share_state,
+    CertificateError, Certified, Peer, certificate_of, check_reader, check_writer, is_ingester_or_operator,
+    is_operator, may_share_state,
 };
 pub use permissions::METHODS;
 pub use request_identity::{RequestIdentity, sender_of};
 pub use role::{Role, UnknownRole};
 pub use server::serve;
 pub use socket::Socket;
-pub use tls::{ClusterTls, TlsFiles, TlsNet};
+pub use tls::{ClusterTls, TlsFileError, TlsFiles, TlsNet};
+pub use web_port::{SharedPort, WebPort};
 pub use worker_rings::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};

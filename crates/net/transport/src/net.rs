@@ -9,11 +9,12 @@ use std::task::{Context, Poll};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 
 use crate::peer::Peer;
+use crate::tls::ClusterTls;
 
 /// Opens and accepts connections.
 pub trait Net: Send + Sync + 'static {
@@ -22,6 +23,11 @@ pub trait Net: Send + Sync + 'static {
 
     /// Opens a connection to an address.
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Io>>;
+
+    /// The TLS settings of its connections, if it has any.
+    fn tls(&self) -> Option<Arc<ClusterTls>> {
+        None
+    }
 }
 
 /// Accepts connections.
@@ -55,6 +61,13 @@ impl Io {
     pub fn peer(&self) -> &Peer {
         &self.1
     }
+
+    /// Waits for the next byte. Returns it, and the connection, from which it is read again.
+    pub(crate) async fn peek(mut self) -> io::Result<(u8, Self)> {
+        let first = self.read_u8().await?;
+        let peer = self.1.clone();
+        Ok((first, Self::new(Begun { first: Some(first), rest: self }).with_peer(peer)))
+    }
 }
 
 impl AsyncRead for Io {
@@ -86,6 +99,50 @@ impl AsyncWrite for Io {
 
     fn is_write_vectored(&self) -> bool {
         self.0.is_write_vectored()
+    }
+}
+
+/// A connection whose first byte was read already.
+struct Begun {
+    first: Option<u8>,
+    rest: Io,
+}
+
+impl AsyncRead for Begun {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if buffer.remaining() > 0
+            && let Some(first) = self.first.take()
+        {
+            buffer.put_slice(&[first]);
+            return Poll::Ready(Ok(()));
+        }
+        Pin::new(&mut self.rest).poll_read(cx, buffer)
+    }
+}
+
+impl AsyncWrite for Begun {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.rest).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.rest).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.rest).poll_shutdown(cx)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.rest).poll_write_vectored(cx, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.rest.is_write_vectored()
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use http::Extensions;
 use tonic::Status;
+use x509_parser::error::X509Error;
 
 use crate::role::{Role, UnknownRole};
 use crate::worker_rings::{QUERIERS, RECEIVERS, RULERS, SENDERS, without_tenant};
@@ -17,11 +18,11 @@ const SCHEME: &str = "ringwood:";
 const OPTIONAL: &str = "urn:";
 
 /// Why a certificate allows nothing.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
     /// It can't be parsed.
     #[error("{0}")]
-    Unreadable(String),
+    Unreadable(#[source] X509Error),
     /// A URI has an unknown role.
     #[error(transparent)]
     Role(#[from] UnknownRole),
@@ -126,7 +127,7 @@ impl Certified {
 
     /// Whether the process may write records of a ring and a tenant. Gateways pass on those of others, and ingesters may write
     /// anything.
-    fn may_write(&self, ring: &str, tenant: &str) -> bool {
+    pub(crate) fn may_write(&self, ring: &str, tenant: &str) -> bool {
         // The members of this ring get queries of all tenants, and their results are trusted.
         if ring == QUERIERS {
             return self.is_any(&[Role::Querier, Role::Ingester]);
@@ -189,6 +190,23 @@ pub fn check_writer(extensions: &Extensions, ring: &str, tenant: &str) -> Result
         }
         _ => Ok(()),
     }
+}
+
+/// Refuses a request for the targets or rules of a tenant, unless its sender may read all samples or needs no certificate.
+/// `ring` is given for the targets of that ring, which its scrapers discover anyway, and so may read for their tenants.
+///
+/// # Errors
+/// `PERMISSION_DENIED`, with what the certificate allows.
+pub fn check_reader(extensions: &Extensions, ring: Option<&str>, tenant: &str) -> Result<(), Status> {
+    let Some(Peer::Certified(certified)) = extensions.get::<Peer>() else { return Ok(()) };
+    if certified.is_any(&[Role::Ingester, Role::Querier, Role::Compactor])
+        || ring.is_some_and(|ring| certified.is_member(ring, tenant))
+    {
+        return Ok(());
+    }
+    Err(Status::permission_denied(format!(
+        "the certificate is for a {certified}, which may read only the targets of its own ring and tenants"
+    )))
 }
 
 /// The certificate of the sender of a request, for the log; `None` if it has none.
@@ -266,6 +284,22 @@ mod tests {
 
     fn certified(uris: &[&str]) -> Certified {
         Certified::from_uris(uris.iter().copied()).unwrap()
+    }
+
+    #[test]
+    fn a_scraper_reads_only_the_targets_of_its_ring_and_tenants() {
+        let may_read = |uri, ring, tenant| {
+            let mut sender = Extensions::new();
+            sender.insert(Peer::Certified(Arc::new(certified(&[uri]))));
+            check_reader(&sender, ring, tenant).is_ok()
+        };
+        let scraper = "ringwood:scraper?ring=east&tenant=a";
+        assert!(may_read(scraper, Some("east"), "a"));
+        assert!(!may_read(scraper, Some("east"), "b"));
+        assert!(!may_read(scraper, Some("west"), "a"));
+        assert!(!may_read(scraper, None, "a"));
+        assert!(!may_read("ringwood:receiver", Some(""), "a"));
+        assert!(may_read("ringwood:ruler", None, "b"));
     }
 
     #[test]

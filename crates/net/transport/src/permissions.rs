@@ -7,7 +7,7 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 47] = [
+pub const METHODS: [(&str, &[Role]); 49] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -52,6 +52,8 @@ pub const METHODS: [(&str, &[Role]); 47] = [
     ("ringwood.select.v1.Select/LabelValues", &[Ingester, Querier, Operator]),
     ("ringwood.select.v1.Select/Metadata", &[Ingester, Querier]),
     ("ringwood.select.v1.Select/Exemplars", &[Ingester, Querier]),
+    ("ringwood.peer.v1.Peer/Read", &[Ingester, Querier, Scraper, Compactor]),
+    ("ringwood.peer.v1.Peer/Evaluate", &[Ingester, Querier]),
     ("ringwood.raft.v1.Raft/Exchange", &[Ingester]),
     ("ringwood.raft.v1.Raft/Append", &[Ingester]),
     ("ringwood.raft.v1.Raft/InstallSnapshot", &[Ingester]),
@@ -102,14 +104,14 @@ mod tests {
     }
 
     #[test]
-    fn a_scraper_can_neither_act_as_an_ingester_nor_read() {
+    fn a_scraper_can_neither_act_as_an_ingester_nor_read_samples() {
         let scraper = Certified::from_uris(["ringwood:scraper?ring=a"].into_iter()).unwrap();
         let peer = Peer::Certified(Arc::new(scraper));
         let allowed = METHODS.iter().filter(|(method, _)| check(&format!("/{method}"), Some(&peer)).is_ok());
         let allowed: Vec<_> = allowed.map(|(method, _)| method.rsplit('/').next().unwrap_or_default()).collect();
         assert_eq!(
             allowed,
-            ["Lease", "Leave", "Watch", "Status", "Get", "List", "Swap", "Status", "Append", "TakeRate"]
+            ["Lease", "Leave", "Watch", "Status", "Get", "List", "Swap", "Status", "Append", "TakeRate", "Read"]
         );
         assert!(check("/ringwood.raft.v1.Raft/Append", Some(&Peer::Unknown)).is_ok(), "without a certificate");
         assert!(check("/ringwood.new.v1.New/Method", Some(&peer)).is_err());

@@ -6,10 +6,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rcgen::{CertificateParams, IsCa, Issuer, KeyPair, SanType};
-use stdx::Clock;
+use stdx::{Classified, Clock, ErrorClass, Tasks};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use transport::{Certified, ClusterTls, Io, MemoryNet, Net, Peer, Role, TlsFiles, TlsNet};
+use tonic::Status;
+use tonic::body::Body;
+use tonic::service::Routes;
+use tower::ServiceExt;
+use transport::{
+    Certified, Client, ClusterTls, Io, MemoryNet, Net, Nodes, Peer, RequestIdentity, Role, RpcError, SharedPort,
+    TlsFiles, TlsNet, WebPort,
+};
 
 /// An authority, and the folder with the files of the certificates that it has signed.
 struct Authority {
@@ -29,7 +36,12 @@ impl Authority {
 
     /// Makes a certificate with URIs that are separated by spaces.
     fn sign(&self, uris: &str) -> TlsFiles {
+        self.sign_until(4000, uris)
+    }
+
+    fn sign_until(&self, year: i32, uris: &str) -> TlsFiles {
         let mut params = CertificateParams::default();
+        params.not_after = rcgen::date_time_ymd(year, 1, 1);
         params.subject_alt_names.extend(uris.split(' ').map(|uri| SanType::URI(uri.try_into().unwrap())));
         let key = KeyPair::generate().unwrap();
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
@@ -104,7 +116,7 @@ async fn only_certificates_of_the_authority_with_the_right_role_are_accepted() {
     let stranger = with_tls(&net, Authority::new().sign("ringwood:ingester"), true);
     assert!(meet(&node, &stranger).await.is_none());
     let unnamed = ClusterTls::load(authority.sign("https://example.org"), true);
-    assert!(unnamed.err().unwrap().contains("has no URI such as ringwood:ingester"));
+    assert!(unnamed.err().unwrap().to_string().contains("has no URI such as ringwood:ingester"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -127,6 +139,59 @@ fn new_files_are_named_in_errors() {
         key: Path::new("/nowhere/b.pem").into(),
         authority: Path::new("/nowhere/c.pem").into(),
     };
-    assert!(ClusterTls::load(files, false).err().unwrap().starts_with("read /nowhere/a.pem: "));
+    assert!(ClusterTls::load(files, false).err().unwrap().to_string().starts_with("read /nowhere/a.pem: "));
     assert_eq!("operator".parse(), Ok(Role::Operator));
+}
+
+/// Sends a request. Any response counts as a success.
+async fn call(client: Client) -> Result<(), ErrorClass> {
+    let request = http::Request::post("/ringwood.peer.v1.Peer/Read").body(Body::empty()).unwrap();
+    client.oneshot(request).await.map(drop).map_err(|error| RpcError::from(Status::from_error(error)).class())
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_certificate_on_either_side_is_no_outage() {
+    let net = MemoryNet::default();
+    let authority = Authority::new();
+    let tasks = Tasks::new();
+    let valid = with_tls(&net, authority.sign("ringwood:ingester"), true);
+    let expired = with_tls(&net, authority.sign_until(2001, "ringwood:gateway"), true);
+    for (address, server) in [("valid", &valid), ("expired", &expired)] {
+        let listener = server.listen(address).await.unwrap();
+        transport::serve(listener, Routes::default(), RequestIdentity::new(), &Clock::system(), &tasks);
+    }
+    let client = |net: &Arc<dyn Net>, address| Nodes::new(net.clone(), RequestIdentity::new()).client_at(address);
+    assert_eq!(call(client(&valid, "valid")).await, Ok(()));
+    assert_eq!(call(client(&valid, "expired")).await, Err(ErrorClass::Setup));
+    assert_eq!(call(client(&expired, "valid")).await, Err(ErrorClass::Setup));
+    assert_eq!(call(client(&valid, "absent")).await, Err(ErrorClass::Unavailable));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_web_port_takes_calls_with_certificates_beside_other_connections() {
+    let net = MemoryNet::default();
+    let authority = Authority::new();
+    let tasks = Tasks::new();
+    let plain: Arc<dyn Net> = Arc::new(net.clone());
+    let port = |own| WebPort::new(plain.clone(), &Nodes::new(own, RequestIdentity::new()), Clock::system());
+    let scraper = port(with_tls(&net, authority.sign("ringwood:scraper?ring=east"), false));
+    let SharedPort { mut http, grpc } = scraper.share(net.listen("web").await.unwrap()).unwrap();
+    transport::serve(grpc, Routes::default(), RequestIdentity::new(), &Clock::system(), &tasks);
+    tasks.spawn_until_stopped("echo", async move {
+        loop {
+            let (mut reader, mut writer) = tokio::io::split(http.accept().await.unwrap());
+            tokio::io::copy(&mut reader, &mut writer).await.unwrap();
+        }
+    });
+
+    let querier = port(with_tls(&net, authority.sign("ringwood:querier"), false));
+    assert_eq!(call(querier.client("web", "east")).await, Ok(()));
+    assert_eq!(call(querier.client("web", "west")).await, Err(ErrorClass::Setup), "the server is of another ring");
+    assert!(call(port(plain.clone()).client("web", "east")).await.is_err(), "plain text is never optional here");
+
+    let mut other = net.connect("web").await.unwrap();
+    other.write_all(b"GET\0").await.unwrap();
+    let mut echo = [1; 4];
+    other.read_exact(&mut echo).await.unwrap();
+    assert_eq!(&echo, b"GET\0");
 }

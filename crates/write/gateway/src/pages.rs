@@ -96,7 +96,7 @@ impl ScraperPages {
             id
         };
         let asked = async {
-            scraper.requests.send(Ok(PageRequest { id, path: path.to_owned() })).await.ok()?;
+            scraper.requests.send(Ok(PageRequest { id, path: path.to_owned(), read: None })).await.ok()?;
             reply.await.ok()
         };
         let reply = self.clock.timeout(LIMIT, asked).await;
@@ -116,7 +116,7 @@ impl Gateway for ScraperPages {
     async fn serve(&self, request: Request<Streaming<ScraperMessage>>) -> Result<Response<Requests>, Status> {
         let (_, sender, mut messages) = request.into_parts();
         let first = messages.message().await?.and_then(|message| message.message);
-        let Some(Message::Hello(ScraperHello { ring, name })) = first else {
+        let Some(Message::Hello(ScraperHello { ring, name, .. })) = first else {
             return Err(Status::invalid_argument("the first message must be a hello"));
         };
         check_writer(&sender, &ring, "")?;
@@ -151,7 +151,7 @@ pub async fn serve_pages(nodes: Nodes, clock: Clock, (ring, name): (String, Stri
     loop {
         if let Some(client) = nodes.client(GATEWAY) {
             let client = GatewayClient::new(client).max_encoding_message_size(MESSAGE_BYTES);
-            let hello = ScraperHello { ring: ring.clone(), name: name.clone() };
+            let hello = ScraperHello { ring: ring.clone(), name: name.clone(), peer_version: 0 };
             if let Err(error) = answer_requests(client, hello, &answer).await {
                 tracing::debug!(%error, "the stream for pages of this scraper broke");
             }
@@ -170,9 +170,9 @@ async fn answer_requests(
     // The channel is new and has room.
     drop(replies.try_send(message(Message::Hello(hello))));
     let mut requests = client.serve(ReceiverStream::new(sent)).await?.into_inner();
-    while let Some(PageRequest { id, path }) = requests.message().await? {
+    while let Some(PageRequest { id, path, .. }) = requests.message().await? {
         let (status, body) = answer(path).boxed().await;
-        let reply = PageReply { id, status: status.into(), body };
+        let reply = PageReply { id, status: status.into(), body, ..PageReply::default() };
         if replies.send(message(Message::Page(reply))).await.is_err() {
             break;
         }

@@ -61,7 +61,7 @@ impl Bootstrap {
                 let (sent, other) = self.send_identity(identity, founding, member, formations).await;
                 match sent {
                     Ok(()) => break,
-                    Err(RpcError { kind: ErrorKind::Rejected, message: why }) => {
+                    Err(RpcError { kind: ErrorKind::Rejected, message: why, .. }) => {
                         match self.is_known(identity, founding).await {
                             Some(true) => {
                                 let peer = member.address.clone();

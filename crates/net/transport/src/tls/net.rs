@@ -1,25 +1,18 @@
 //! Connections with TLS.
 
 use std::io;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
-use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use rustls::pki_types::ServerName;
 use stdx::Clock;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
-use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::{ClusterTls, verify};
+use super::{ClusterTls, HANDSHAKE_LIMIT};
 use crate::net::{Io, Listener, Net};
-use crate::peer::Peer;
+use crate::peer::Certified;
+use crate::role::Role;
 
-/// How long a handshake may take.
-const HANDSHAKE_LIMIT: Duration = Duration::from_secs(5);
 /// The first byte of a connection with TLS. Others begin with HTTP/2.
 const TLS_HANDSHAKE: u8 = 22;
 
@@ -51,12 +44,10 @@ impl Net for TlsNet {
 
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Io>> {
         async move {
-            let connector = TlsConnector::from(self.tls.current().client);
-            // The name is not compared: see the module.
-            let name = ServerName::try_from("ringwood").map_err(io::Error::other)?;
-            let handshake = connector.connect(name, self.inner.connect(address).await?);
+            let is_node = |server: &Certified| server.is_any(&[Role::Ingester, Role::Gateway]);
+            let handshake = self.tls.connect(self.inner.connect(address).await?, &is_node);
             match self.clock.timeout(HANDSHAKE_LIMIT, handshake).await {
-                Some(Ok(stream)) => Ok(Io::new(stream)),
+                Some(Ok(connection)) => Ok(connection),
                 Some(Err(error)) if !self.tls.is_required && speaks_no_tls(&error) => {
                     tracing::debug!(address, "connecting in plain text, because the process has no certificate");
                     self.inner.connect(address).await
@@ -66,6 +57,10 @@ impl Net for TlsNet {
             }
         }
         .boxed()
+    }
+
+    fn tls(&self) -> Option<Arc<ClusterTls>> {
+        Some(self.tls.clone())
     }
 }
 
@@ -112,69 +107,14 @@ impl Listener for TlsListener {
 }
 
 /// Finishes the handshake of an accepted connection; `None` if it is refused.
-async fn open(tls: &ClusterTls, mut connection: Io) -> Option<Io> {
-    let first = connection.read_u8().await.ok()?;
-    let connection = Begun { first: Some(first), rest: connection };
-    if first != TLS_HANDSHAKE {
-        if tls.is_required {
-            tracing::warn!("refused a connection in plain text, because of --cluster.tls=required");
-            return None;
-        }
-        return Some(Io::new(connection));
+async fn open(tls: &ClusterTls, connection: Io) -> Option<Io> {
+    let (first, connection) = connection.peek().await.ok()?;
+    if first == TLS_HANDSHAKE {
+        return tls.accept(connection).await;
     }
-    match TlsAcceptor::from(tls.current().server).accept(connection).await {
-        Ok(stream) => {
-            let certificate = stream.get_ref().1.peer_certificates()?.first()?;
-            let certified = verify::certified(certificate).ok()?;
-            Some(Io::new(stream).with_peer(Peer::Certified(Arc::new(certified))))
-        }
-        Err(error) => {
-            tracing::warn!(%error, "a TLS handshake with another process failed");
-            None
-        }
+    if tls.is_required {
+        tracing::warn!("refused a connection in plain text, because of --cluster.tls=required");
+        return None;
     }
-}
-
-/// A connection whose first byte was read already.
-struct Begun {
-    first: Option<u8>,
-    rest: Io,
-}
-
-impl AsyncRead for Begun {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        if buffer.remaining() > 0
-            && let Some(first) = self.first.take()
-        {
-            buffer.put_slice(&[first]);
-            return Poll::Ready(Ok(()));
-        }
-        Pin::new(&mut self.rest).poll_read(cx, buffer)
-    }
-}
-
-impl AsyncWrite for Begun {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.rest).poll_write(cx, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.rest).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.rest).poll_shutdown(cx)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.rest).poll_write_vectored(cx, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.rest.is_write_vectored()
-    }
+    Some(connection)
 }

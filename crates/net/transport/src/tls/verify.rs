@@ -13,7 +13,6 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, 
 use x509_parser::extensions::{GeneralName, ParsedExtension};
 
 use crate::peer::{self, Certified};
-use crate::role::Role;
 
 /// What a certificate allows.
 ///
@@ -21,7 +20,7 @@ use crate::role::Role;
 /// If it can't be parsed, or does not say it.
 pub(super) fn certified(certificate: &CertificateDer<'_>) -> Result<Certified, peer::CertificateError> {
     let (_, parsed) = x509_parser::parse_x509_certificate(certificate)
-        .map_err(|error| peer::CertificateError::Unreadable(error.to_string()))?;
+        .map_err(|error| peer::CertificateError::Unreadable(error.into()))?;
     let names = parsed.extensions().iter().filter_map(|extension| match extension.parsed_extension() {
         ParsedExtension::SubjectAlternativeName(names) => Some(&names.general_names),
         _ => None,
@@ -33,7 +32,7 @@ pub(super) fn certified(certificate: &CertificateDer<'_>) -> Result<Certified, p
     Ok(Certified::from_uris(uris)?.named(format!("{}, serial {}", parsed.subject(), parsed.raw_serial_as_string())))
 }
 
-fn refused() -> Error {
+pub(super) fn refused() -> Error {
     CertificateError::ApplicationVerificationFailure.into()
 }
 
@@ -90,7 +89,7 @@ impl ClientCertVerifier for ClientsOfCluster {
     }
 }
 
-/// Accepts servers with a certificate of the cluster's authority for an ingester or a gateway, whatever their name.
+/// Accepts servers with a certificate of the cluster's authority, whatever their name. `ClusterTls::connect` checks their role.
 pub(super) struct NodesOfCluster(Arc<WebPkiServerVerifier>);
 
 impl NodesOfCluster {
@@ -122,10 +121,7 @@ impl ServerCertVerifier for NodesOfCluster {
             )) => {}
             Err(error) => return Err(error),
         }
-        match certified(certificate) {
-            Ok(certified) if certified.is_any(&[Role::Ingester, Role::Gateway]) => Ok(ServerCertVerified::assertion()),
-            _ => Err(refused()),
-        }
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
