@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use ctl::Ctl;
 use server::ServerFlags;
+use stdx::error_chain;
 use tool::Tool;
 
 /// A horizontally sharded metrics cluster that is compatible with Prometheus. Without a command, it runs the server.
@@ -59,8 +60,8 @@ fn main() -> ExitCode {
     };
     match outcome {
         Ok(code) => code,
-        Err(message) => {
-            eprintln!("ringwood: {message}");
+        Err(error) => {
+            eprintln!("ringwood: {}", error_chain(error.as_ref()));
             ExitCode::FAILURE
         }
     }

@@ -6,6 +6,7 @@ use std::num::NonZeroUsize;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
+use anyhow::{Context, Result, anyhow, bail};
 use api::rfc3339;
 use backup::{Backup, Created, Env, Repository};
 use bucket::Bucket;
@@ -55,30 +56,30 @@ pub(crate) struct ListOptions {
 
 impl BackupPlace {
     /// The URL of the location.
-    fn url(&self) -> Result<String, String> {
+    fn url(&self) -> Result<String> {
         canonical_url(&self.location)
     }
 
     /// Opens the location, which must exist.
-    pub(crate) fn open(&self) -> Result<Repository, String> {
+    pub(crate) fn open(&self) -> Result<Repository> {
         let bucket = open(&self.url()?, &BucketSettings { settings: self.settings.clone() })?;
         Ok(Repository::new(bucket, Clock::system(), Rng::from_entropy()))
     }
 
     /// The ids of its backups, oldest first.
-    pub(crate) async fn ids(&self, repository: &Repository) -> Result<Vec<String>, String> {
-        let ids = repository.ids().await.map_err(|error| error_chain(&error))?;
-        if ids.is_empty() { Err(format!("{} has no backup", self.location)) } else { Ok(ids) }
+    pub(crate) async fn ids(&self, repository: &Repository) -> Result<Vec<String>> {
+        let ids = repository.ids().await?;
+        if ids.is_empty() { Err(anyhow!("{} has no backup", self.location)) } else { Ok(ids) }
     }
 }
 
 /// The URL of a bucket or a folder, in a form in which two of them can be compared.
-fn canonical_url(location: &str) -> Result<String, String> {
+fn canonical_url(location: &str) -> Result<String> {
     let Some(folder) = bucket::folder_of(location).or_else(|| (!location.contains("://")).then(|| Path::new(location)))
     else {
         return Ok(location.trim_end_matches('/').to_owned());
     };
-    let folder = resolved(folder).map_err(|error| format!("{location:?}: {error}"))?;
+    let folder = resolved(folder).with_context(|| format!("{location:?}"))?;
     Ok(format!("file://{}", folder.display()).trim_end_matches('/').to_owned())
 }
 
@@ -101,9 +102,9 @@ fn resolved(path: &Path) -> io::Result<PathBuf> {
 }
 
 /// What a backup or a restore works with, and its scratch folder, which is removed when it is dropped.
-pub(crate) fn env_of(cluster: &Cluster, bucket: Bucket, output: Output) -> Result<(Env, TempDir), String> {
+pub(crate) fn env_of(cluster: &Cluster, bucket: Bucket, output: Output) -> Result<(Env, TempDir)> {
     let folder = tempfile::Builder::new().prefix("ringwood-backup-").tempdir();
-    let folder = folder.map_err(|error| format!("create a scratch folder in TMPDIR: {error}"))?;
+    let folder = folder.context("create a scratch folder in TMPDIR")?;
     let env = Env {
         client: cluster.client().clone(),
         bucket,
@@ -119,23 +120,23 @@ pub(crate) fn env_of(cluster: &Cluster, bucket: Bucket, output: Output) -> Resul
 }
 
 /// Makes a backup, and prunes older ones.
-pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Output) -> Result<CommandOutput, String> {
+pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Output) -> Result<CommandOutput> {
     let cluster = Cluster::with_catalog(place).await?;
     let url = options.place.url()?;
     let bucket = cluster.bucket(&options.bucket).await?;
     if format!("{url}/").starts_with(&format!("{}/", canonical_url(bucket.url())?)) {
-        return Err(format!("{url} is in the bucket of the cluster: a backup needs another bucket, prefix or folder"));
+        bail!("{url} is in the bucket of the cluster: a backup needs another bucket, prefix or folder");
     }
     if url.starts_with("memory://") {
-        return Err("a backup in memory would be gone when this command ends".to_owned());
+        bail!("a backup in memory would be gone when this command ends");
     }
     if let Some(folder) = bucket::folder_of(&url) {
-        std::fs::create_dir_all(folder).map_err(|error| format!("create {}: {error}", folder.display()))?;
+        std::fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
     }
     let repository = options.place.open()?;
     let querier = cluster.querier(bucket.clone()).await?;
     let (env, _scratch) = env_of(&cluster, bucket, output)?;
-    let creating = async { backup::create(&env, &querier, &repository).await.map_err(|error| error_chain(&error)) };
+    let creating = async { Ok(backup::create(&env, &querier, &repository).await?) };
     let Created { id, backup, new_files, new_bytes } = until_interrupted(creating).await?;
     let text = format!(
         "Backup {id} is complete: {} tenants, {} files with {}, of which {new_files} with {} are new.\n",
@@ -169,7 +170,7 @@ pub(crate) async fn create(place: &Place, options: &BackupOptions, output: Outpu
 }
 
 /// Lists the backups, and what is wrong with them.
-pub(crate) async fn list(options: &ListOptions) -> Result<CommandOutput, String> {
+pub(crate) async fn list(options: &ListOptions) -> Result<CommandOutput> {
     let repository = options.place.open()?;
     let mut table = Table::new(&["BACKUP", "CLUSTER", "TENANTS", "FILES", "SIZE", "STATE"]);
     // Backups share most files, and each is read once.
@@ -190,7 +191,7 @@ pub(crate) async fn list(options: &ListOptions) -> Result<CommandOutput, String>
         let mut state = "not verified";
         if options.verify {
             let new: Vec<_> = files.values().filter(|file| !checked.contains_key(&file.key)).map(|it| &***it).collect();
-            let found = repository.verify(new.iter().copied()).await.map_err(|error| error_chain(&error))?;
+            let found = repository.verify(new.iter().copied()).await?;
             checked.extend(new.iter().map(|file| (file.key.clone(), !found.contains_key(&file.key))));
             faults.extend(found.values().map(ToString::to_string));
             state = if files.keys().all(|key| checked[*key]) { "intact" } else { "damaged" };

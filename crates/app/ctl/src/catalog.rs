@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::{Context, Result, bail};
 use bucket::{BlockKeys, Bucket, BucketConfig, RUNS_FOLDER, Uploaded, list_blocks};
 use cluster_state::{Block, CatalogMend, ClusterState, ManifestRef};
 use cluster_status::ClusterStatus;
@@ -13,7 +14,7 @@ use telemetry::Registry;
 
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::flags::{BucketPlace, BucketSettings};
-use crate::output::CommandOutput;
+use crate::output::{CommandOutput, REPEAT, with_advice};
 use crate::saved_runs::{FoundRuns, Objects, restore};
 
 /// How many blocks are sent to meta in one request, so that an entry of its log stays below a megabyte.
@@ -23,16 +24,13 @@ const BLOCKS_PER_PART: usize = 1000;
 ///
 /// # Errors
 /// If there is none, or the store can't be reached with these settings.
-pub fn open(url: &str, settings: &BucketSettings) -> Result<Bucket, String> {
+pub fn open(url: &str, settings: &BucketSettings) -> Result<Bucket> {
     // `Bucket::open` creates a missing directory, which would hide a mistyped path.
-    if let Some(folder) = bucket::folder_of(url)
-        && let Err(error) = std::fs::metadata(folder)
-    {
-        return Err(format!("look for the bucket {url}: {error}"));
+    if let Some(folder) = bucket::folder_of(url) {
+        std::fs::metadata(folder).with_context(|| format!("look for the bucket {url}"))?;
     }
     let config = BucketConfig { settings: settings.settings.iter().cloned().collect(), ..BucketConfig::new(url) };
-    Bucket::open(config, Clock::system(), &Rng::from_entropy(), &Registry::new())
-        .map_err(|error| stdx::error_chain(&error))
+    Ok(Bucket::open(config, Clock::system(), &Rng::from_entropy(), &Registry::new())?)
 }
 
 /// The catalog entry for a block.
@@ -94,25 +92,24 @@ impl Difference {
 }
 
 /// Allows the cluster to delete blocks beyond the retention.
-pub(crate) async fn confirm_retention(status: &ClusterStatus, place: &BucketPlace) -> Result<CommandOutput, String> {
+pub(crate) async fn confirm_retention(status: &ClusterStatus, place: &BucketPlace) -> Result<CommandOutput> {
     let bucket = open(&place.url, &place.settings)?;
     let cluster_id = u128::from_str_radix(&status.cluster_id, 16);
-    let cluster_id = cluster_id.map_err(|error| format!("the cluster's id {:?}: {error}", status.cluster_id))?;
-    let list = async |folder| bucket.list(folder).await.map_err(|error| stdx::error_chain(&error));
-    if list(RUNS_FOLDER).await?.is_empty() && list(BlockKeys::FOLDER).await?.is_empty() {
-        return Err(format!("{} has no blocks: is it the right bucket?", place.url));
+    let cluster_id = cluster_id.with_context(|| format!("the cluster's id {:?}", status.cluster_id))?;
+    if bucket.list(RUNS_FOLDER).await?.is_empty() && bucket.list(BlockKeys::FOLDER).await?.is_empty() {
+        bail!("{} has no blocks: is it the right bucket?", place.url);
     }
-    retention::confirm(&bucket, cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
+    retention::confirm(&bucket, cluster_id).await?;
     let text = "blocks beyond the retention will be deleted\n".to_owned();
     Ok(CommandOutput::good(json!({"confirmed": true}), text))
 }
 
 /// The blocks in a bucket, without those that retention has removed, and messages about those that can't be read.
-pub(crate) async fn blocks_of(bucket: &Bucket) -> Result<(Vec<Uploaded>, Vec<String>), String> {
+pub(crate) async fn blocks_of(bucket: &Bucket) -> Result<(Vec<Uploaded>, Vec<String>)> {
     let mut blocks = Vec::new();
     let mut unread = Vec::new();
-    let removed = retention::removed_blocks(bucket).await.map_err(|error| stdx::error_chain(&error))?;
-    for block in list_blocks(bucket).await.map_err(|error| stdx::error_chain(&error))? {
+    let removed = retention::removed_blocks(bucket).await?;
+    for block in list_blocks(bucket).await? {
         match block {
             Ok(block) if removed.contains(&block.meta.id) => {}
             Ok(block) if block.meta.id_fits_origin() => blocks.push(block),
@@ -126,11 +123,11 @@ pub(crate) async fn blocks_of(bucket: &Bucket) -> Result<(Vec<Uploaded>, Vec<Str
 }
 
 /// Makes the catalog match the blocks in the bucket, or shows what that would change.
-pub(crate) async fn rebuild(cluster: &Cluster, place: &BucketPlace, dry_run: bool) -> Result<CommandOutput, String> {
+pub(crate) async fn rebuild(cluster: &Cluster, place: &BucketPlace, dry_run: bool) -> Result<CommandOutput> {
     let bucket = open(&place.url, &place.settings)?;
     // A block is in the bucket before it is in the catalog, so the catalog has to be read first.
     let state = cluster.state().await?;
-    let saved = SavedCatalog::newest(&bucket, state.cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
+    let saved = SavedCatalog::newest(&bucket, state.cluster_id).await?;
     // The cluster may have saved a later version since the state was read.
     let known = cluster.state().await?.runs.history.sequence;
     let later = saved.filter(|saved| saved.history.sequence > known);
@@ -144,15 +141,14 @@ pub(crate) async fn rebuild(cluster: &Cluster, place: &BucketPlace, dry_run: boo
     let mut replaced = BTreeSet::new();
     if later.is_none() && !runs.has_losses() {
         drop_replaced(&bucket, &state, &mut blocks).await?;
-        replaced =
-            retention::replaced_keys(&bucket, state.cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
+        replaced = retention::replaced_keys(&bucket, state.cluster_id).await?;
     }
     let history = later.as_ref().map_or(&*state.runs.history, |saved| &saved.history);
     let is_own = |cluster_id: u128| cluster_id == state.cluster_id || history.adopted_clusters.contains(&cluster_id);
     runs.add_unlisted(&bucket, &objects, |cluster_id, key| is_own(cluster_id) && !replaced.contains(key)).await?;
     let listed = state.blocks.len() as u64 + state.runs.file_count();
     if blocks.is_empty() && runs.is_empty() && listed > 0 {
-        return Err(format!("{} has no blocks, and the catalog has {listed}: is it the right bucket?", place.url));
+        bail!("{} has no blocks, and the catalog has {listed}: is it the right bucket?", place.url);
     }
     let difference = Difference::of(&state, &blocks, |block| objects.contains_key(&block.key));
     if !dry_run {
@@ -189,29 +185,24 @@ fn add_runs(output: &mut CommandOutput, runs: &FoundRuns, is_restored: bool) {
 }
 
 /// All objects.
-pub(crate) async fn objects_of(bucket: &Bucket) -> Result<Objects, String> {
-    let listed = bucket.list("").await.map_err(|error| stdx::error_chain(&error))?;
+pub(crate) async fn objects_of(bucket: &Bucket) -> Result<Objects> {
+    let listed = bucket.list("").await?;
     Ok(listed.into_iter().map(|object| (object.key, object.size_bytes)).collect())
 }
 
 /// Leaves out the blocks that the cluster has merged into runs, and is going to delete.
-pub(crate) async fn drop_replaced(
-    bucket: &Bucket,
-    state: &ClusterState,
-    blocks: &mut Vec<Uploaded>,
-) -> Result<(), String> {
-    let replaced =
-        retention::replaced_blocks(bucket, state.cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
+pub(crate) async fn drop_replaced(bucket: &Bucket, state: &ClusterState, blocks: &mut Vec<Uploaded>) -> Result<()> {
+    let replaced = retention::replaced_blocks(bucket, state.cluster_id).await?;
     blocks.retain(|block| state.blocks.contains_key(&block.meta.id) || !replaced.contains(&block.meta.id));
     Ok(())
 }
 
 /// Sends a repair to meta in parts, with the removals in the last one. Each part can be repeated.
-pub async fn repair_catalog(cluster: &Cluster, repair: CatalogMend) -> Result<(), String> {
+pub async fn repair_catalog(cluster: &Cluster, repair: CatalogMend) -> Result<()> {
     let CatalogMend { blocks, removed, adopted_before_ms } = repair;
     let send = |part: CatalogMend| async move {
         let sent = cluster.client.mend_catalog(&part, ORDER_LIMIT).await;
-        sent.map(drop).map_err(|error| failed("repair the catalog", &error) + ". Repeat the command to continue")
+        sent.map(drop).map_err(|error| with_advice(failed("repair the catalog", &error), REPEAT))
     };
     for part in blocks.chunks(BLOCKS_PER_PART) {
         send(CatalogMend { blocks: part.to_vec(), ..CatalogMend::default() }).await?;

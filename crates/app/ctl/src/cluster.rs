@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Context, Result, anyhow, bail};
 use bucket::Bucket;
 use cluster_state::{Client, ClientConfig, ClusterState, LifecycleChange};
 use cluster_status::ClusterStatus;
@@ -13,6 +14,7 @@ use telemetry::Registry;
 use transport::{Net, Nodes, RequestIdentity, RpcError, Socket};
 
 use crate::flags::{BucketChoice, Place};
+use crate::output::with_advice;
 
 /// The timeout of a request to meta.
 pub(crate) const ORDER_LIMIT: Duration = Duration::from_secs(10);
@@ -38,16 +40,16 @@ pub struct Cluster {
 impl Cluster {
     /// # Errors
     /// If no address of an ingester can be found.
-    pub(crate) async fn connect(place: &Place) -> Result<Self, String> {
+    pub(crate) async fn connect(place: &Place) -> Result<Self> {
         Self::follow(place, false).await
     }
 
     /// Connects, and reads the state with its catalog.
-    pub async fn with_catalog(place: &Place) -> Result<Self, String> {
+    pub async fn with_catalog(place: &Place) -> Result<Self> {
         Self::follow(place, true).await
     }
 
-    async fn follow(place: &Place, catalog: bool) -> Result<Self, String> {
+    async fn follow(place: &Place, catalog: bool) -> Result<Self> {
         let seeds = if place.peers.is_empty() { addresses(place).await? } else { place.peers.clone() };
         let clock = Clock::system();
         let tasks = Tasks::new();
@@ -56,10 +58,7 @@ impl Cluster {
             true if catalog => Arc::new(socket_of(place).await?),
             // The other commands move data between nodes.
             true => {
-                return Err(format!(
-                    "the cluster at {} is a single process, which does not support this command",
-                    url_of(place)
-                ));
+                bail!("the cluster at {} is a single process, which does not support this command", url_of(place));
             }
         };
         let nodes = Nodes::new(net, RequestIdentity::new());
@@ -78,13 +77,14 @@ impl Cluster {
     ///
     /// # Errors
     /// If no ingester sends it in time.
-    pub async fn state(&self) -> Result<Arc<ClusterState>, String> {
+    pub async fn state(&self) -> Result<Arc<ClusterState>> {
         // The client's state may be stale, so wait for the current version of meta.
         let status = self.client.status(ORDER_LIMIT).await;
         let version = status.map_err(|error| failed("load the catalog from meta", &error))?.version;
         let reached = self.clock.timeout(ORDER_LIMIT, self.client.reached(version)).await;
-        reached
-            .ok_or_else(|| format!("no ingester sent version {version} of the cluster's state within {ORDER_LIMIT:?}"))
+        reached.with_context(|| {
+            format!("no ingester sent version {version} of the cluster's state within {ORDER_LIMIT:?}")
+        })
     }
 
     /// The client that follows the cluster.
@@ -96,14 +96,14 @@ impl Cluster {
     ///
     /// # Errors
     /// If meta does not tell its URL, or it can't be opened.
-    pub async fn bucket(&self, choice: &BucketChoice) -> Result<Bucket, String> {
+    pub async fn bucket(&self, choice: &BucketChoice) -> Result<Bucket> {
         if let Some(url) = &choice.url {
             return crate::open(url, &choice.settings);
         }
         let storage =
             compactor::storage(&self.client, "").await.map_err(|error| failed("ask for the bucket", &error))?;
-        crate::open(&storage.bucket_url, &choice.settings).map_err(|why| {
-            format!("{why}. This is the bucket of the ingesters: set --bucket.url if it has another URL here")
+        crate::open(&storage.bucket_url, &choice.settings).map_err(|error| {
+            with_advice(error, "This is the bucket of the ingesters: set --bucket.url if it has another URL here")
         })
     }
 
@@ -111,7 +111,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Self::state`].
-    pub async fn querier(&self, bucket: Bucket) -> Result<Querier, String> {
+    pub async fn querier(&self, bucket: Bucket) -> Result<Querier> {
         self.state().await?;
         Ok(Querier::new(QuerierEnv {
             client: self.client.clone(),
@@ -126,7 +126,7 @@ impl Cluster {
     }
 
     /// Changes a deletion or a policy. `what` names the change in an error.
-    pub(crate) async fn change_lifecycle(&self, what: &str, change: LifecycleChange) -> Result<(), String> {
+    pub(crate) async fn change_lifecycle(&self, what: &str, change: LifecycleChange) -> Result<()> {
         self.client.change_lifecycle(&change, ORDER_LIMIT).await.map(drop).map_err(|error| failed(what, &error))
     }
 
@@ -134,7 +134,7 @@ impl Cluster {
     ///
     /// # Errors
     /// If meta does not answer.
-    pub(crate) async fn status(&self) -> Result<ClusterStatus, String> {
+    pub(crate) async fn status(&self) -> Result<ClusterStatus> {
         let status = self.client.status(ORDER_LIMIT).await;
         status
             .map(|status| ClusterStatus::from(&status))
@@ -146,7 +146,7 @@ impl Cluster {
 ///
 /// # Errors
 /// If no process answers.
-pub(crate) async fn status(place: &Place) -> Result<ClusterStatus, String> {
+pub(crate) async fn status(place: &Place) -> Result<ClusterStatus> {
     if !place.peers.is_empty() {
         let cluster = Cluster::connect(place).await?;
         let status = ClusterStatus::load(&cluster.client, ORDER_LIMIT).await;
@@ -159,7 +159,7 @@ pub(crate) async fn status(place: &Place) -> Result<ClusterStatus, String> {
 ///
 /// # Errors
 /// If no process answers within the timeout.
-pub(crate) async fn status_with_leaders(place: &Place) -> Result<ClusterStatus, String> {
+pub(crate) async fn status_with_leaders(place: &Place) -> Result<ClusterStatus> {
     let clock = Clock::system();
     let end = clock.now() + LEADERS_LIMIT;
     loop {
@@ -172,12 +172,12 @@ pub(crate) async fn status_with_leaders(place: &Place) -> Result<ClusterStatus, 
     }
 }
 
-async fn status_at_url(place: &Place) -> Result<ClusterStatus, String> {
+async fn status_at_url(place: &Place) -> Result<ClusterStatus> {
     let url = url_of(place).trim_end_matches('/');
-    let peers = Peers::new(place.http_config.as_deref(), Clock::system())?;
+    let peers = Peers::new(place.http_config.as_deref(), Clock::system()).map_err(anyhow::Error::msg)?;
     peers.cluster_status(url).await.map_err(|error| match error {
-        PeerError::Status(..) => format!("{url}: {error}"),
-        _ => format!("{url}: {error}. Is a process of the cluster running there? Set --url or --cluster.peers"),
+        PeerError::Status(..) => anyhow!("{url}: {error}"),
+        _ => anyhow!("{url}: {error}. Is a process of the cluster running there? Set --url or --cluster.peers"),
     })
 }
 
@@ -186,33 +186,29 @@ fn url_of(place: &Place) -> &str {
 }
 
 /// The addresses of the ingesters, from the process at the URL.
-async fn addresses(place: &Place) -> Result<Vec<String>, String> {
+async fn addresses(place: &Place) -> Result<Vec<String>> {
     let status = status_at_url(place).await?;
     let nodes = status.nodes.into_iter().filter(|node| node.state != "gone");
     Ok(nodes.map(|node| node.address).collect())
 }
 
 /// The socket in the data directory of a cluster that is one process.
-async fn socket_of(place: &Place) -> Result<Socket, String> {
+async fn socket_of(place: &Place) -> Result<Socket> {
     let url = url_of(place).trim_end_matches('/');
-    let peers = Peers::new(place.http_config.as_deref(), Clock::system())?;
-    let socket = Socket(peers.data_directory(url).await.map_err(|error| format!("{url}: {error}"))?);
-    socket.connect(IN_MEMORY_ADDRESS).await.map_err(|error| {
-        format!(
-            "the cluster at {url} is a single process: run this command on its machine or in its container, as its user \
+    let peers = Peers::new(place.http_config.as_deref(), Clock::system()).map_err(anyhow::Error::msg)?;
+    let socket = Socket(peers.data_directory(url).await.with_context(|| url.to_owned())?);
+    socket.connect(IN_MEMORY_ADDRESS).await.map_err(|error| anyhow!("the cluster at {url} is a single process: run this command on its machine or in its container, as its user \
              (connect to the socket in {}: {error})",
-            socket.0.display()
-        )
-    })?;
+            socket.0.display()))?;
     Ok(socket)
 }
 
-/// The message for a failed request to meta, with what to do about it.
-pub(crate) fn failed(what: &str, error: &RpcError) -> String {
+/// The error of a failed request to meta, with what to do about it.
+pub(crate) fn failed(what: &str, error: &RpcError) -> anyhow::Error {
     match error.kind {
-        transport::ErrorKind::Rejected => format!("{what}: {error}"),
-        _ if error.message.is_empty() => format!("{what}: not supported by meta, whose nodes run an older version"),
-        _ => format!(
+        transport::ErrorKind::Rejected => anyhow!("{what}: {error}"),
+        _ if error.message.is_empty() => anyhow!("{what}: not supported by meta, whose nodes run an older version"),
+        _ => anyhow!(
             "{what}: {error}. Meta answers as long as most of its nodes run and reach each other: see shard 0 in \
              docs/runbooks/RingwoodShardWithoutLeader.md; --cluster.peers sets the ingesters to connect to"
         ),

@@ -2,9 +2,11 @@
 
 use std::process::ExitCode;
 
+use anyhow::{Context, Result};
 use model::{NodeId, ShardId, Slot};
 use proto::meta::MoveReplica;
 use serde_json::json;
+use stdx::error_chain;
 
 use crate::cluster::{self, Cluster};
 use crate::flags::{CatalogCommand, Ctl, CtlCommand, Place, RecoverCommand, RetentionCommand};
@@ -13,9 +15,9 @@ use crate::policy::Update;
 use crate::{backups, catalog, deletions, orders, policy, recover, restore, slots, status, tenant, verify};
 
 /// Runs a command.
-pub fn run(ctl: Ctl) -> Result<ExitCode, String> {
+pub fn run(ctl: Ctl) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    let runtime = runtime.map_err(|error| format!("start the runtime: {error}"))?;
+    let runtime = runtime.context("start the runtime")?;
     let output = ctl.output;
     match (runtime.block_on(execute(ctl)), output) {
         (Ok(result), _) => {
@@ -25,15 +27,15 @@ pub fn run(ctl: Ctl) -> Result<ExitCode, String> {
             }
             Ok(if result.is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
         }
-        (Err(message), Output::Table) => Err(message),
-        (Err(message), Output::Json) => {
-            print(&format!("{}\n", json!({"error": message})))?;
+        (Err(error), Output::Table) => Err(error),
+        (Err(error), Output::Json) => {
+            print(&format!("{}\n", json!({"error": error_chain(error.as_ref())})))?;
             Ok(ExitCode::FAILURE)
         }
     }
 }
 
-async fn execute(ctl: Ctl) -> Result<CommandOutput, String> {
+async fn execute(ctl: Ctl) -> Result<CommandOutput> {
     let Ctl { place, output, command } = ctl;
     match command {
         CtlCommand::Tenant { command } => tenant::run(&Cluster::with_catalog(&place).await?, command).await,
@@ -101,7 +103,7 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput, String> {
     }
 }
 
-async fn retention(place: &Place, command: RetentionCommand, output: Output) -> Result<CommandOutput, String> {
+async fn retention(place: &Place, command: RetentionCommand, output: Output) -> Result<CommandOutput> {
     let (change, update) = match command {
         RetentionCommand::Confirm { bucket } => {
             return catalog::confirm_retention(&cluster::status(place).await?, &bucket).await;

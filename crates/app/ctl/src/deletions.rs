@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use cluster_state::{Deletion, LifecycleChange, Selector};
 use futures::TryStreamExt;
@@ -29,10 +30,10 @@ pub(crate) struct DeleteSeries {
     #[arg(long, default_value = TenantId::DEFAULT, value_parser = tenant)]
     tenant: TenantId,
     /// Time of the first sample to delete, as RFC 3339 or Unix seconds. Default: no limit.
-    #[arg(long, value_parser = time)]
+    #[arg(long, value_parser = api::parse_time)]
     start: Option<Timestamp>,
     /// Time of the last sample to delete. Default, and at the latest: now.
-    #[arg(long, value_parser = time)]
+    #[arg(long, value_parser = api::parse_time)]
     end: Option<Timestamp>,
     #[command(flatten)]
     consent: Consent,
@@ -69,20 +70,16 @@ pub(crate) enum DeletionsCommand {
     },
 }
 
-pub(crate) fn selector(text: &str) -> Result<Selector, String> {
-    let matchers = promql::parse_selector(text, &promql::ParseOptions::default()).map_err(|error| error.to_string())?;
+pub(crate) fn selector(text: &str) -> Result<Selector> {
+    let matchers = promql::parse_selector(text, &promql::ParseOptions::default())?;
     if matchers.iter().all(Matcher::matches_empty) {
-        return Err("a selector must have a matcher that does not match the empty string".to_owned());
+        bail!("a selector must have a matcher that does not match the empty string");
     }
     Ok(Selector(matchers.into()))
 }
 
-pub(crate) fn tenant(text: &str) -> Result<TenantId, String> {
-    TenantId::new(text).ok_or_else(|| "this is no valid name of a tenant".to_owned())
-}
-
-fn time(text: &str) -> Result<Timestamp, String> {
-    api::parse_time(text)
+pub(crate) fn tenant(text: &str) -> Result<TenantId> {
+    TenantId::new(text).context("this is no valid name of a tenant")
 }
 
 fn shown(time_ms: i64) -> String {
@@ -93,15 +90,16 @@ fn shown(time_ms: i64) -> String {
 pub(crate) async fn matching(
     querier: &Querier,
     tenant: &TenantId,
-    (selector, earlier): (&Selector, &[Selector]),
+    selector: &Selector,
+    earlier: &[Selector],
     range: TimeRange,
-) -> Result<BTreeMap<String, (u64, Labels)>, String> {
+) -> Result<BTreeMap<String, (u64, Labels)>> {
     let storage = querier.storage(tenant, Consistency::Strong);
     let mut metrics = BTreeMap::new();
     let select = Select { matchers: selector.0.clone(), range, hints: Hints { labels_only: true, ..Hints::default() } };
-    let unread = |error| format!("look for the series of {selector}: {error}");
-    let mut series = storage.select(select, &Budget::unlimited()).await.map_err(unread)?;
-    while let Some(batch) = series.try_next().await.map_err(unread)? {
+    let unread = || format!("look for the series of {selector}");
+    let mut series = storage.select(select, &Budget::unlimited()).await.with_context(unread)?;
+    while let Some(batch) = series.try_next().await.with_context(unread)? {
         for series in batch.into_iter().filter(|it| !earlier.iter().any(|earlier| earlier.matches(&it.labels))) {
             metrics.entry(series.labels.metric().to_owned()).or_insert((0, series.labels)).0 += 1;
         }
@@ -110,21 +108,17 @@ pub(crate) async fn matching(
 }
 
 /// Shows what matches, and deletes it after a confirmation.
-pub(crate) async fn delete_series(
-    cluster: &Cluster,
-    options: DeleteSeries,
-    output: Output,
-) -> Result<CommandOutput, String> {
+pub(crate) async fn delete_series(cluster: &Cluster, options: DeleteSeries, output: Output) -> Result<CommandOutput> {
     let DeleteSeries { selectors, tenant, start, end, consent: Consent { dry_run, yes }, bucket } = options;
     let end = end.unwrap_or(Timestamp::MAX).min(Timestamp(cluster.clock.wall_ms()));
     let range = TimeRange::inclusive(start.unwrap_or(Timestamp::MIN), end);
     if range.is_empty() {
-        return Err(format!("--start is after the end of the deletion, which is {}", shown(end.as_ms())));
+        bail!("--start is after the end of the deletion, which is {}", shown(end.as_ms()));
     }
     let querier = cluster.querier(cluster.bucket(&bucket).await?).await?;
     let mut metrics: BTreeMap<String, (u64, Labels)> = BTreeMap::new();
     for (at, selector) in selectors.iter().enumerate() {
-        for (metric, (count, example)) in matching(&querier, &tenant, (selector, &selectors[..at]), range).await? {
+        for (metric, (count, example)) in matching(&querier, &tenant, selector, &selectors[..at], range).await? {
             metrics.entry(metric).or_insert((0, example)).0 += count;
         }
     }
@@ -163,7 +157,7 @@ pub(crate) async fn delete_series(
     Ok(CommandOutput::good(json!({"series": count, "id": format!("{id:016x}")}), text))
 }
 
-pub(crate) async fn run(cluster: &Cluster, command: DeletionsCommand) -> Result<CommandOutput, String> {
+pub(crate) async fn run(cluster: &Cluster, command: DeletionsCommand) -> Result<CommandOutput> {
     let (DeletionsCommand::List { bucket }
     | DeletionsCommand::Cancel { bucket, .. }
     | DeletionsCommand::Clean { bucket, .. }) = &command;
@@ -173,7 +167,7 @@ pub(crate) async fn run(cluster: &Cluster, command: DeletionsCommand) -> Result<
         DeletionsCommand::List { .. } => list(&querier).await,
         DeletionsCommand::Cancel { id, .. } => {
             let deletion = lifecycle.deletions.iter().find(|deletion| deletion.id == id);
-            let deletion = deletion.ok_or_else(|| format!("there is no deletion {id:016x}: it may be completed"))?;
+            let deletion = deletion.with_context(|| format!("there is no deletion {id:016x}: it may be completed"))?;
             let canceled = querier.change_deletions(&deletion.tenant, LifecycleChange::Cancel(id)).await;
             canceled.map_err(|error| failed("cancel the deletion", &error))?;
             Ok(CommandOutput::good(json!({"canceled": true}), "the deletion is canceled\n"))
@@ -194,10 +188,10 @@ pub(crate) async fn run(cluster: &Cluster, command: DeletionsCommand) -> Result<
     }
 }
 
-async fn list(querier: &Querier) -> Result<CommandOutput, String> {
+async fn list(querier: &Querier) -> Result<CommandOutput> {
     let mut table = Table::new(&["ID", "TENANT", "STATE", "FILES LEFT", "FROM", "UP TO", "SERIES"]);
     let mut data = Vec::new();
-    for (deletion, progress) in querier.deletions(None).await.map_err(|error| error.to_string())? {
+    for (deletion, progress) in querier.deletions(None).await? {
         let id = format!("{:016x}", deletion.id);
         let end_ms = deletion.range.end().as_ms() - 1;
         let selectors: Vec<String> = deletion.selectors.iter().map(Selector::to_string).collect();

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use anyhow::{Result, anyhow, bail};
 use cluster_status::{ClusterStatus, ShardStatus};
 use model::{NodeId, RingName, ShardId};
 use proto::ingest::TransferLeaderRequest;
@@ -12,7 +13,7 @@ use serde_json::json;
 use transport::deadline;
 
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
-use crate::output::{CommandOutput, Output, progress};
+use crate::output::{CommandOutput, Output, progress, with_advice};
 
 /// The pause between two checks of a command's progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -22,12 +23,7 @@ const HAND_OVER_LIMIT: Duration = Duration::from_secs(15);
 const CHECKS_PER_REQUEST: u32 = 8;
 
 /// Drains a node, and prints the progress.
-pub(crate) async fn drain(
-    cluster: &Cluster,
-    node: NodeId,
-    cancel: bool,
-    output: Output,
-) -> Result<CommandOutput, String> {
+pub(crate) async fn drain(cluster: &Cluster, node: NodeId, cancel: bool, output: Output) -> Result<CommandOutput> {
     let drained = cluster.client.drain(node, cancel, ORDER_LIMIT).await;
     drained.map_err(|error| failed(&format!("drain node {node}"), &error))?;
     if cancel {
@@ -52,23 +48,23 @@ pub(crate) async fn drain(
                 progress(output, &format!("node {node} holds {held} replicas"));
                 reported = Some(held);
             }
-            Some(_) if !is_draining => return Err(format!("the drain of node {node} was cancelled")),
+            Some(_) if !is_draining => bail!("the drain of node {node} was cancelled"),
             // Nothing has changed, or the first state is from before the command.
             _ => {}
         }
-        states.changed().await.map_err(|_| "the client of meta ended".to_owned())?;
+        states.changed().await.map_err(|_| anyhow!("the client of meta ended"))?;
     }
 }
 
 /// Removes a node from the cluster permanently.
-pub(crate) async fn remove(cluster: &Cluster, node: NodeId, force: bool) -> Result<CommandOutput, String> {
+pub(crate) async fn remove(cluster: &Cluster, node: NodeId, force: bool) -> Result<CommandOutput> {
     let removed = cluster.client.remove(node, force, ORDER_LIMIT).await;
     removed.map_err(|error| failed(&format!("remove node {node}"), &error))?;
     Ok(CommandOutput::good(json!({"node": node.0, "state": "gone"}), format!("node {node} is removed\n")))
 }
 
 /// Raises the feature level of the cluster.
-pub(crate) async fn finalize(cluster: &Cluster) -> Result<CommandOutput, String> {
+pub(crate) async fn finalize(cluster: &Cluster) -> Result<CommandOutput> {
     let raised = cluster.client.finalize(ORDER_LIMIT).await;
     let level = raised.map_err(|error| failed("raise the feature level", &error))?;
     let text = format!("the cluster is at feature level {level}: older binaries are refused\n");
@@ -76,7 +72,7 @@ pub(crate) async fn finalize(cluster: &Cluster) -> Result<CommandOutput, String>
 }
 
 /// Removes a ring without scrapers.
-pub(crate) async fn remove_ring(cluster: &Cluster, ring: &RingName) -> Result<CommandOutput, String> {
+pub(crate) async fn remove_ring(cluster: &Cluster, ring: &RingName) -> Result<CommandOutput> {
     let removed = cluster.client.remove_ring(ring, ORDER_LIMIT).await;
     removed.map_err(|error| failed(&format!("remove ring {ring}"), &error))?;
     Ok(CommandOutput::good(json!({"ring": ring.as_str()}), format!("ring {ring} is removed\n")))
@@ -84,7 +80,7 @@ pub(crate) async fn remove_ring(cluster: &Cluster, ring: &RingName) -> Result<Co
 
 /// Makes a node the leader of a shard. Meta stores the preference, so that any other leader transfers the leadership when it
 /// can. The current leader is also asked to do so at once.
-pub(crate) async fn transfer_leader(cluster: &Cluster, shard: ShardId, node: NodeId) -> Result<CommandOutput, String> {
+pub(crate) async fn transfer_leader(cluster: &Cluster, shard: ShardId, node: NodeId) -> Result<CommandOutput> {
     let what = format!("transfer the leadership of shard {shard} to node {node}");
     let version = cluster.client.place(shard, Order::Lead(node.0), ORDER_LIMIT).await;
     cluster.client.reached(version.map_err(|error| failed(&what, &error))?).await;
@@ -109,7 +105,7 @@ pub(crate) async fn transfer_leader(cluster: &Cluster, shard: ShardId, node: Nod
         }
         cluster.clock.sleep(POLL_INTERVAL).await;
     }
-    Err(format!(
+    Err(anyhow!(
         "node {node} does not lead shard {shard} yet; the leadership is transferred as soon as that is possible"
     ))
 }
@@ -120,39 +116,34 @@ pub(crate) async fn move_replica(
     shard: ShardId,
     order: MoveReplica,
     output: Output,
-) -> Result<CommandOutput, String> {
+) -> Result<CommandOutput> {
     let MoveReplica { from, to, .. } = order;
     let placed = cluster.client.place(shard, Order::Move(order), ORDER_LIMIT).await;
     placed.map_err(|error| failed(&format!("move shard {shard} from node {from} to node {to}"), &error))?;
     let replicas = settle(cluster, shard, output).await?;
     if !replicas.contains(&to) || replicas.contains(&from) {
-        return Err(format!(
+        bail!(
             "shard {shard} is on nodes {replicas:?}: placement changed the move, probably because a node is unreachable"
-        ));
+        );
     }
     let data = json!({"shard": shard.0, "replicas": replicas});
     Ok(CommandOutput::good(data, format!("shard {shard} is on nodes {replicas:?}\n")))
 }
 
 /// Rebuilds a replica, and prints the progress.
-pub(crate) async fn rebuild(
-    cluster: &Cluster,
-    shard: ShardId,
-    node: NodeId,
-    output: Output,
-) -> Result<CommandOutput, String> {
+pub(crate) async fn rebuild(cluster: &Cluster, shard: ShardId, node: NodeId, output: Output) -> Result<CommandOutput> {
     let placed = cluster.client.place(shard, Order::Rebuild(node.0), ORDER_LIMIT).await;
     placed.map_err(|error| failed(&format!("rebuild the replica of shard {shard} on node {node}"), &error))?;
     let replicas = settle(cluster, shard, output).await?;
     if !replicas.contains(&node.0) {
-        return Err(format!("shard {shard} is on nodes {replicas:?}: node {node} became unreachable and was replaced"));
+        bail!("shard {shard} is on nodes {replicas:?}: node {node} became unreachable and was replaced");
     }
     let data = json!({"shard": shard.0, "replicas": replicas});
     Ok(CommandOutput::good(data, format!("the replica of shard {shard} on node {node} is rebuilt\n")))
 }
 
 /// Lets placement balance a shard again.
-pub(crate) async fn unpin(cluster: &Cluster, shard: ShardId) -> Result<CommandOutput, String> {
+pub(crate) async fn unpin(cluster: &Cluster, shard: ShardId) -> Result<CommandOutput> {
     let placed = cluster.client.place(shard, Order::Release(Release {}), ORDER_LIMIT).await;
     placed.map_err(|error| failed(&format!("unpin shard {shard}"), &error))?;
     Ok(CommandOutput::good(
@@ -162,12 +153,12 @@ pub(crate) async fn unpin(cluster: &Cluster, shard: ShardId) -> Result<CommandOu
 }
 
 /// Waits until the replica changes of a shard are done, and prints the progress. Returns the nodes of its replicas.
-async fn settle(cluster: &Cluster, shard: ShardId, output: Output) -> Result<Vec<u64>, String> {
+async fn settle(cluster: &Cluster, shard: ShardId, output: Output) -> Result<Vec<u64>> {
     let mut reported = String::new();
     loop {
         let status =
-            cluster.status().await.map_err(|error| format!("{error}. The change continues in the background"))?;
-        let Some(now) = status.shard(shard) else { return Err(format!("there is no shard {shard}")) };
+            cluster.status().await.map_err(|error| with_advice(error, "The change continues in the background"))?;
+        let Some(now) = status.shard(shard) else { bail!("there is no shard {shard}") };
         let changes = pending_changes(&status, now);
         if changes.is_empty() {
             return Ok(now.replicas.clone());

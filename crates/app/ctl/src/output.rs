@@ -2,9 +2,14 @@
 
 use std::io::{ErrorKind, IsTerminal, Write};
 
+use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
 use cluster_status::ClusterStatus;
 use serde_json::Value;
+use stdx::error_chain;
+
+/// The advice after a failure of a command whose steps are idempotent.
+pub(crate) const REPEAT: &str = "Repeat the command to continue";
 
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -56,25 +61,31 @@ impl CommandOutput {
 ///
 /// # Errors
 /// If the answer is not yes, or stdin is not a terminal.
-pub(crate) fn confirm(yes: bool, question: &str) -> Result<(), String> {
+pub(crate) fn confirm(yes: bool, question: &str) -> Result<()> {
     if yes {
         return Ok(());
     }
     if !std::io::stdin().is_terminal() {
-        return Err(format!("{question} There is no terminal to ask for confirmation: pass --yes to confirm"));
+        bail!("{question} There is no terminal to ask for confirmation: pass --yes to confirm");
     }
     eprint!("{question} Type yes to go on: ");
     let mut answer = String::new();
-    std::io::stdin().read_line(&mut answer).map_err(|error| format!("read the answer: {error}"))?;
-    if answer.trim() == "yes" { Ok(()) } else { Err("nothing was done".to_owned()) }
+    std::io::stdin().read_line(&mut answer).context("read the answer")?;
+    if answer.trim() == "yes" { Ok(()) } else { Err(anyhow!("nothing was done")) }
 }
 
 /// Prints a result. A reader that has had enough, such as `head`, is no error.
-pub(crate) fn print(text: &str) -> Result<(), String> {
+pub(crate) fn print(text: &str) -> Result<()> {
     match std::io::stdout().write_all(text.as_bytes()) {
-        Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(format!("print the result: {error}")),
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error).context("print the result"),
         _ => Ok(()),
     }
+}
+
+/// Appends a sentence to the message of an error that says what to do about it.
+pub(crate) fn with_advice(error: anyhow::Error, advice: &str) -> anyhow::Error {
+    let message = format!("{}. {advice}", error_chain(error.as_ref()));
+    error.context(message)
 }
 
 /// Prints progress: to stderr with `--output=json`, because scripts expect only one object on stdout.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use anyhow::{Context, Result, anyhow, bail};
 use backup::date_of;
 use clap::Args;
 use cluster_state::{
@@ -55,20 +56,20 @@ pub(crate) enum Update {
     Unset,
 }
 
-pub(crate) fn entry(text: &str) -> Result<Entry, String> {
+pub(crate) fn entry(text: &str) -> Result<Entry> {
     let expected = "expected an entry such as 'raw: 30d', '1h: 3y', '{namespace=\"dev\"}: 7d' or 'resolution: auto'";
-    let (key, value) = text.rsplit_once(':').map(|(key, value)| (key.trim(), value.trim())).ok_or(expected)?;
+    let (key, value) = text.rsplit_once(':').map(|(key, value)| (key.trim(), value.trim())).context(expected)?;
     let period = || match value {
         "forever" => Ok(FOREVER_MS),
-        _ => model::parse_duration(value).map_err(|error| format!("{error}; a period is a duration, or forever")),
+        _ => model::parse_duration(value).map_err(|error| anyhow!("{error}; a period is a duration, or forever")),
     };
     Ok(match (key, value) {
         ("raw", _) => Entry::Raw(period()?),
         ("1h", _) => Entry::Hourly(period()?),
         ("resolution", "auto" | "exact") => Entry::Approximate(value == "auto"),
-        ("resolution", _) => return Err("the resolution is exact or auto".to_owned()),
+        ("resolution", _) => bail!("the resolution is exact or auto"),
         // A mistyped key must not become a rule for a metric of that name.
-        _ if !key.contains('{') => return Err(format!("{expected}; the series of a metric are '{key}{{}}'")),
+        _ if !key.contains('{') => bail!("{expected}; the series of a metric are '{key}{{}}'"),
         _ => Entry::Rule(PolicyRule { selector: selector(key)?, keep_ms: period()? }),
     })
 }
@@ -99,7 +100,7 @@ fn entries_of(policy: &Policy) -> Vec<String> {
     entries
 }
 
-pub(crate) async fn show(cluster: &Cluster) -> Result<CommandOutput, String> {
+pub(crate) async fn show(cluster: &Cluster) -> Result<CommandOutput> {
     let state = cluster.state().await?;
     let mut table = Table::new(&["TENANT", "ENTRY"]);
     let mut data = Vec::new();
@@ -119,12 +120,12 @@ pub(crate) async fn change(
     options: PolicyChange,
     update: Update,
     output: Output,
-) -> Result<CommandOutput, String> {
+) -> Result<CommandOutput> {
     let PolicyChange { tenant, consent: Consent { dry_run, yes }, bucket } = options;
     if let Update::Set(entries) | Update::Add(entries) = &update
         && let Some(at) = (0..entries.len()).find(|at| entries[..*at].iter().any(|it| it.has_key_of(&entries[*at])))
     {
-        return Err(format!("entry {} has the same key as an earlier one", at + 1));
+        bail!("entry {} has the same key as an earlier one", at + 1);
     }
     let state = cluster.state().await?;
     let policy_of =
@@ -139,7 +140,7 @@ pub(crate) async fn change(
     };
     let after = new.clone().unwrap_or(fallback);
     if let Some(fault) = after.fault() {
-        return Err(fault);
+        bail!(fault);
     }
     let whose = tenant.as_ref().map_or_else(|| "all tenants without their own".to_owned(), |it| format!("tenant {it}"));
     let entries = entries_of(&after);
@@ -149,7 +150,7 @@ pub(crate) async fn change(
     if !keeps_all {
         let querier = cluster.querier(cluster.bucket(&bucket).await?).await?;
         for tenant in tenants_of(&state, tenant.as_ref()) {
-            losses.extend(preview(&querier, &state, (&tenant, &after), cluster.clock.wall_ms()).await?);
+            losses.extend(preview(&querier, &state, &tenant, &after, cluster.clock.wall_ms()).await?);
         }
         let now = if losses.is_empty() { "nothing".to_owned() } else { losses.join("\n  ") };
         progress(output, &format!("It deletes now:\n  {now}"));
@@ -173,14 +174,15 @@ fn tenants_of(state: &ClusterState, tenant: Option<&TenantId>) -> BTreeSet<Tenan
 async fn preview(
     querier: &Querier,
     state: &ClusterState,
-    (tenant, policy): (&TenantId, &Policy),
+    tenant: &TenantId,
+    policy: &Policy,
     now_ms: i64,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>> {
     let filter = Filter { policy: Some(Arc::new(policy.clone())), now_ms, ..Filter::default() };
     let manifests = querier.manifests().overlapping(state, tenant, TimeRange::ALL).await;
     let mut stored = Vec::<(i64, u64)>::new();
     let mut gone = BTreeSet::new();
-    for manifest in manifests.map_err(|error| stdx::error_chain(&error))? {
+    for manifest in manifests? {
         stored.extend(manifest.runs.iter().map(|run| (run.day(), run.size_bytes())));
         gone.extend(manifest.raw_gone_days());
     }
@@ -207,7 +209,7 @@ async fn preview(
     for (at, rule) in policy.rules.iter().enumerate().filter(|(_, rule)| rule.keep_ms != FOREVER_MS) {
         let last_day = now_ms.saturating_sub(rule.keep_ms).div_euclid(DAY_MS) - 1;
         let range = TimeRange::new(Timestamp::MIN, day_range(last_day).end());
-        let metrics = matching(querier, tenant, (&rule.selector, &selectors[..at]), range).await?;
+        let metrics = matching(querier, tenant, &rule.selector, &selectors[..at], range).await?;
         let count: u64 = metrics.values().map(|(count, _)| count).sum();
         lines.extend((count > 0).then(|| {
             format!("{tenant}: the samples of {count} series of {} up to {}", rule.selector, date_of(last_day))

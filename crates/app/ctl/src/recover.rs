@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Context, Result, bail};
 use api::rfc3339;
 use bucket::Uploaded;
 use cluster_state::CatalogMend;
@@ -34,30 +35,25 @@ struct Kept {
 }
 
 /// Adopts the blocks and runs of a cluster whose ingesters are all lost.
-pub(crate) async fn bucket(
-    cluster: &Cluster,
-    place: &BucketPlace,
-    yes: bool,
-    output: Output,
-) -> Result<CommandOutput, String> {
+pub(crate) async fn bucket(cluster: &Cluster, place: &BucketPlace, yes: bool, output: Output) -> Result<CommandOutput> {
     let store = open(&place.url, &place.settings)?;
     let state = cluster.state().await?;
     let (mut blocks, mut unread) = blocks_of(&store).await?;
     // An earlier attempt may have adopted blocks that are merged by now.
     drop_replaced(&store, &state, &mut blocks).await?;
     let clusters = clusters_of(&blocks);
-    let is_adopting =
-        retention::is_adopting(&store, state.cluster_id).await.map_err(|error| stdx::error_chain(&error))?;
+    let is_adopting = retention::is_adopting(&store, state.cluster_id).await?;
     let is_repeated = is_adopting || state.adopted_before_ms.is_some();
     // The sequence number does not tell that: policies and deletions raise it too.
     let had_runs = state.runs.file_count() > 0 || !state.runs.history.merged_until_ms.is_empty();
     if clusters.contains(&state.cluster_id) || !is_repeated && had_runs {
-        return Err("this cluster has blocks of its own in the bucket, so it is not a new one: `ringwood ctl catalog \
+        bail!(
+            "this cluster has blocks of its own in the bucket, so it is not a new one: `ringwood ctl catalog \
                     rebuild` repairs its catalog"
-            .to_owned());
+        );
     }
     // Blocks are listed first: those that are deleted meanwhile are in the runs that are read afterwards.
-    let mut lost = saved_catalogs(&store, Some(&state)).await.map_err(|error| stdx::error_chain(&error))?;
+    let mut lost = saved_catalogs(&store, Some(&state)).await?;
     lost.remove(&state.cluster_id);
     let objects = objects_of(&store).await?;
     let histories = lost.values().map(|catalog| &catalog.history).chain([&*state.runs.history]);
@@ -71,7 +67,7 @@ pub(crate) async fn bucket(
     let ends = blocks.iter().map(|block| end_of(block).max(block.meta.cut_end_ms()));
     let ends = ends.chain(runs.range().map(|range| range.end().as_ms())).chain(state.adopted_before_ms);
     let Some(before_ms) = ends.max() else {
-        return Err(format!("{} has no blocks: is it the right bucket?", place.url));
+        bail!("{} has no blocks: is it the right bucket?", place.url);
     };
     let kept = kept(&blocks, &lost);
     let count = blocks.len() + runs.keys().union(&own).count();
@@ -80,7 +76,7 @@ pub(crate) async fn bucket(
     }
     confirm(yes, &format!("The cluster will adopt {count} blocks and files of runs."))?;
     let withdrawn = retention::withdraw_confirmation(&store, state.cluster_id).await;
-    withdrawn.map_err(|error| format!("protect the blocks from the retention: {}", stdx::error_chain(&error)))?;
+    withdrawn.context("protect the blocks from the retention")?;
     progress(
         output,
         "if blocks are beyond this cluster's retention, none is deleted until `ringwood ctl retention confirm`",
@@ -119,7 +115,7 @@ pub(crate) async fn shard(
     survivor: Option<u64>,
     yes: bool,
     output: Output,
-) -> Result<CommandOutput, String> {
+) -> Result<CommandOutput> {
     let state = cluster.state().await?;
     let shipped = state.shipped_until_ms(shard);
     let newest = match survivor {
@@ -140,9 +136,7 @@ pub(crate) async fn shard(
             break leader;
         }
         if cluster.clock.now() >= until {
-            return Err(format!(
-                "shard {shard} has no leader yet; recovery continues in the background: see `ringwood ctl shards`"
-            ));
+            bail!("shard {shard} has no leader yet; recovery continues in the background: see `ringwood ctl shards`");
         }
         cluster.clock.sleep(POLL_INTERVAL).await;
     };
@@ -153,7 +147,7 @@ pub(crate) async fn shard(
 
 /// The time of the newest sample in a node's replica, in ms; `None` if the replica is empty. Waits for the node's report,
 /// because a new leader of meta does not have all reports yet.
-async fn newest_of(cluster: &Cluster, shard: ShardId, node: u64) -> Result<Option<i64>, String> {
+async fn newest_of(cluster: &Cluster, shard: ShardId, node: u64) -> Result<Option<i64>> {
     let until = cluster.clock.now() + ORDER_LIMIT;
     loop {
         let status = cluster.status().await?;
@@ -162,7 +156,7 @@ async fn newest_of(cluster: &Cluster, shard: ShardId, node: u64) -> Result<Optio
             return Ok(replica.newest_ms);
         }
         if cluster.clock.now() >= until {
-            return Err(format!("node {node} reports no intact replica of shard {shard}: see `ringwood ctl shards`"));
+            bail!("node {node} reports no intact replica of shard {shard}: see `ringwood ctl shards`");
         }
         cluster.clock.sleep(POLL_INTERVAL).await;
     }

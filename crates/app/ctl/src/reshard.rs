@@ -1,5 +1,6 @@
 //! Changes the number of shards.
 
+use anyhow::{Context, Result, anyhow, bail};
 use ring::{ShardCount, Stage};
 use serde_json::json;
 
@@ -7,16 +8,16 @@ use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::output::{CommandOutput, Output, progress};
 
 /// Sets the wanted number. For a fixed one, it waits until that many shards have all slots.
-pub(crate) async fn reshard(cluster: &Cluster, count: ShardCount, output: Output) -> Result<CommandOutput, String> {
+pub(crate) async fn reshard(cluster: &Cluster, count: ShardCount, output: Output) -> Result<CommandOutput> {
     let ordered = cluster.client.set_shard_count(count, ORDER_LIMIT).await;
     let version = ordered.map_err(|error| failed(&format!("set the number of shards to {count}"), &error))?;
     cluster.client.reached(version).await;
     let mut states = cluster.client.watch();
     let mut reported = None;
     loop {
-        let map = states.borrow_and_update().shard_map.clone().ok_or("the cluster has no shard map")?;
+        let map = states.borrow_and_update().shard_map.clone().context("the cluster has no shard map")?;
         if map.scaling.wanted != count {
-            return Err(format!("the number of shards was set to {} meanwhile", map.scaling.wanted));
+            bail!("the number of shards was set to {} meanwhile", map.scaling.wanted);
         }
         let shards = map.shard_count();
         let retired = map.shards_in(Stage::Retired).count();
@@ -39,6 +40,6 @@ pub(crate) async fn reshard(cluster: &Cluster, count: ShardCount, output: Output
         if reported.replace(step) != Some(step) {
             progress(output, step);
         }
-        states.changed().await.map_err(|_| "the client of meta ended".to_owned())?;
+        states.changed().await.map_err(|_| anyhow!("the client of meta ended"))?;
     }
 }

@@ -1,14 +1,15 @@
 //! `ringwood ctl restore`.
 
+use anyhow::{Context, Result};
 use backup::{Plan, PlanOptions, PolicyOutcome, TenantPlan, date_of};
 use clap::Args;
 use compactor::Destination;
 use model::TenantId;
 use serde_json::{Value, json};
-use stdx::{ByteSize, error_chain};
+use stdx::ByteSize;
 
 use crate::backups::{BackupPlace, env_of};
-use crate::output::{CommandOutput, Consent, Output, confirm, progress};
+use crate::output::{CommandOutput, Consent, Output, confirm, progress, with_advice};
 use crate::{BucketChoice, Cluster, Place, Table, until_interrupted};
 
 /// The arguments of `ringwood ctl restore`.
@@ -32,33 +33,30 @@ pub(crate) struct RestoreOptions {
 }
 
 /// Adds what the cluster lacks of a backup.
-pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output) -> Result<CommandOutput, String> {
+pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output) -> Result<CommandOutput> {
     let repository = options.place.open()?;
     let mut ids = options.place.ids(&repository).await?;
     ids.retain(|id| options.backup.as_ref().is_none_or(|wanted| wanted == id));
     let unknown = || format!("{} has no such backup: `ringwood ctl backups` lists them", options.place.location);
-    let id = ids.pop().ok_or_else(unknown)?;
-    let backup = repository.load(&id).await.map_err(|error| error_chain(&error))?;
+    let id = ids.pop().with_context(unknown)?;
+    let backup = repository.load(&id).await?;
 
     let cluster = Cluster::with_catalog(place).await?;
     let state = cluster.state().await?;
     let (env, _scratch) = env_of(&cluster, cluster.bucket(&options.bucket).await?, output)?;
     let destination =
-        Destination::open(env.client.clone(), env.bucket.clone(), env.clock.clone(), env.rng.fork()).await;
-    let destination = destination.map_err(|error| error_chain(&error))?;
+        Destination::open(env.client.clone(), env.bucket.clone(), env.clock.clone(), env.rng.fork()).await?;
     let choices = PlanOptions { is_repeated: options.again, skips_policies: options.skip_policies };
-    let plan = Plan::new(&env, &backup, choices).await.map_err(|error| error_chain(&error))?;
+    let plan = Plan::new(&env, &backup, choices).await?;
     progress(output, &format!("Backup {id}, of cluster {:032x}:\n{}", backup.cluster_id, text_of(&plan)));
 
-    let mut faults: Vec<String> = plan.tenants.iter().filter_map(conflict_of).collect();
+    let mut faults: Vec<String> = plan.tenants.iter().filter_map(|(tenant, plan)| conflict_of(tenant, plan)).collect();
     let is_restored = plan.has_work() && !options.consent.dry_run;
     if is_restored {
         confirm(options.consent.yes, &format!("This is added to cluster {:032x}.", state.cluster_id))?;
-        let restoring = async {
-            backup::restore(&env, &destination, &repository, &plan).await.map_err(|error| error_chain(&error))
-        };
+        let restoring = async { Ok(backup::restore(&env, &destination, &repository, &plan).await?) };
         let damaged = until_interrupted(restoring).await;
-        let damaged = damaged.map_err(|error| format!("{error}. The same command continues the restore"))?;
+        let damaged = damaged.map_err(|error| with_advice(error, "The same command continues the restore"))?;
         faults.extend(damaged.iter().map(|fault| format!("{fault}, so its day or its aggregates are left out")));
     }
     let result = match (plan.has_work(), is_restored, faults.is_empty()) {
@@ -73,7 +71,7 @@ pub(crate) async fn run(place: &Place, options: &RestoreOptions, output: Output)
     Ok(CommandOutput { data, text, is_good })
 }
 
-fn conflict_of((tenant, plan): (&TenantId, &TenantPlan)) -> Option<String> {
+fn conflict_of(tenant: &TenantId, plan: &TenantPlan) -> Option<String> {
     let first = date_of(*plan.conflicts.first()?);
     let last = date_of(*plan.conflicts.last()?);
     Some(format!(

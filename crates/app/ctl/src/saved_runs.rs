@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use anyhow::{Result, bail};
 use bucket::Bucket;
 use cluster_state::{
     ClusterState, Deletion, LifecycleChange, ManifestChange, ManifestRef, Policy, Replacement, RunHistory,
@@ -10,9 +11,10 @@ use cluster_state::{
 use model::{TenantId, TimeRange};
 use runs::{Aggregates, AggregatesChange, Edit, Editor, Manifests, Run, RunKeys, RunsError, SavedCatalog};
 use series::QueryError;
-use stdx::{Rng, error_chain};
+use stdx::Rng;
 
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
+use crate::output::{REPEAT, with_advice};
 
 /// The newest saved catalog of each cluster, except for clusters that another one, or that of `state`, has adopted.
 pub(crate) async fn saved_catalogs(
@@ -55,7 +57,7 @@ impl FoundRuns {
         bucket: &Bucket,
         references: impl Iterator<Item = &'a ManifestRef>,
         objects: &Objects,
-    ) -> Result<Self, String> {
+    ) -> Result<Self> {
         let manifests = Manifests::new(bucket.clone());
         let mut found = Self::default();
         for reference in references {
@@ -64,7 +66,7 @@ impl FoundRuns {
                     found.lost_manifests.push(reference.clone());
                     continue;
                 }
-                manifest => manifest.map_err(|error| error_chain(&error))?,
+                manifest => manifest?,
             };
             for run in &manifest.runs {
                 let (files, missing): (Vec<_>, Vec<_>) =
@@ -98,7 +100,7 @@ impl FoundRuns {
         bucket: &Bucket,
         objects: &Objects,
         is_wanted: impl Fn(u128, &str) -> bool,
-    ) -> Result<(), String> {
+    ) -> Result<()> {
         let listed = self.keys();
         for (key, size_bytes) in objects.iter().filter(|(key, _)| !listed.contains(*key)) {
             let Some((_, tenant, hash)) =
@@ -109,7 +111,7 @@ impl FoundRuns {
             match Run::of_file(bucket, key, *size_bytes, hash).await {
                 Ok(run) => self.unlisted.entry(tenant).or_default().push(Arc::new(run)),
                 Err(QueryError::Corrupt(what)) => self.unread.push(what),
-                Err(error) => return Err(format!("{error}. {REPEAT}")),
+                Err(error) => return Err(with_advice(error.into(), REPEAT)),
             }
         }
         Ok(())
@@ -153,7 +155,7 @@ impl FoundRuns {
     }
 
     /// Takes what is lost out of the cluster's own runs, and adds the unlisted files.
-    pub(crate) async fn repair(&self, cluster: &Cluster, bucket: &Bucket) -> Result<(), String> {
+    pub(crate) async fn repair(&self, cluster: &Cluster, bucket: &Bucket) -> Result<()> {
         for lost in &self.lost_manifests {
             let expected_key = Some(lost.key.clone());
             let change = ManifestChange { tenant: lost.tenant.clone(), period: lost.period(), expected_key, new: None };
@@ -183,14 +185,14 @@ impl FoundRuns {
     }
 
     /// Adds the runs, which are those of other clusters, to the catalog.
-    pub(crate) async fn adopt(&self, cluster: &Cluster, bucket: &Bucket) -> Result<(), String> {
+    pub(crate) async fn adopt(&self, cluster: &Cluster, bucket: &Bucket) -> Result<()> {
         for (tenant, runs) in &self.listed {
             let adopted = runs.iter().filter_map(|(_, left)| left.clone()).collect();
             edit(cluster, bucket, &Edit { tenant: tenant.clone(), adopted, ..Edit::default() }).await?;
         }
         for (tenant, period, _, left) in self.aggregates.iter().filter(|(.., left)| left.is_some()) {
             let own = match cluster.state().await?.runs.manifest(tenant, *period) {
-                Some(own) => Manifests::new(bucket.clone()).load(own).await.map_err(|error| error_chain(&error))?,
+                Some(own) => Manifests::new(bucket.clone()).load(own).await?,
                 None => Arc::default(),
             };
             let has_gone_days = left.iter().flat_map(|left| left.days.values()).any(|day| day.raw_is_gone);
@@ -202,7 +204,7 @@ impl FoundRuns {
                 }
                 false if has_gone_days => {
                     let why = "two clusters have only aggregates of some of its days, and these can't be merged";
-                    return Err(format!("adopt period {period} of tenant {tenant}: {why}"));
+                    bail!("adopt period {period} of tenant {tenant}: {why}");
                 }
                 false => {}
             }
@@ -210,7 +212,7 @@ impl FoundRuns {
         self.list_unlisted(cluster, bucket).await
     }
 
-    async fn list_unlisted(&self, cluster: &Cluster, bucket: &Bucket) -> Result<(), String> {
+    async fn list_unlisted(&self, cluster: &Cluster, bucket: &Bucket) -> Result<()> {
         for (tenant, added) in &self.unlisted {
             edit(cluster, bucket, &Edit { tenant: tenant.clone(), added: added.clone(), ..Edit::default() }).await?;
         }
@@ -223,7 +225,7 @@ fn change(period: i64, expected: Option<Arc<Aggregates>>, new: Option<Arc<Aggreg
 }
 
 /// Takes over the deletions of a saved catalog, so that their samples never appear, and the policies of tenants that have none.
-pub(crate) async fn adopt_lifecycle(cluster: &Cluster, saved: &SavedCatalog) -> Result<(), String> {
+pub(crate) async fn adopt_lifecycle(cluster: &Cluster, saved: &SavedCatalog) -> Result<()> {
     for deletion in &saved.lifecycle.deletions {
         cluster.change_lifecycle("adopt a deletion", LifecycleChange::Delete(Deletion::clone(deletion))).await?;
     }
@@ -254,7 +256,7 @@ pub(crate) async fn end_adoption(
     cluster: &Cluster,
     adopted_clusters: BTreeSet<u128>,
     catalogs: &BTreeMap<u128, SavedCatalog>,
-) -> Result<(), String> {
+) -> Result<()> {
     let own = (!adopted_clusters.is_empty()).then(|| RunHistory { adopted_clusters, ..RunHistory::default() });
     let theirs = catalogs.values().map(|catalog| RunHistory { sequence: 0, ..catalog.history.clone() });
     for history in theirs.chain(own) {
@@ -264,7 +266,7 @@ pub(crate) async fn end_adoption(
 }
 
 /// Replaces the references in meta by those of a later version that the cluster has saved.
-pub(crate) async fn restore(cluster: &Cluster, state: &ClusterState, saved: &SavedCatalog) -> Result<(), String> {
+pub(crate) async fn restore(cluster: &Cluster, state: &ClusterState, saved: &SavedCatalog) -> Result<()> {
     adopt_lifecycle(cluster, saved).await?;
     let mut changes = BTreeMap::new();
     for reference in state.runs.manifests().map(Arc::as_ref).chain(&saved.manifests) {
@@ -281,16 +283,14 @@ pub(crate) async fn restore(cluster: &Cluster, state: &ClusterState, saved: &Sav
     replace(cluster, &Replacement { merged_blocks: Vec::new(), manifests, adopted }).await
 }
 
-async fn edit(cluster: &Cluster, bucket: &Bucket, edit: &Edit) -> Result<(), String> {
+async fn edit(cluster: &Cluster, bucket: &Bucket, edit: &Edit) -> Result<()> {
     let editor = Editor::new(Manifests::new(bucket.clone()), Rng::from_entropy());
     let state = cluster.state().await?;
     let replacement = editor.prepare(&state, cluster.clock.wall_ms(), edit).await;
-    replace(cluster, &replacement.map_err(|error| format!("{}. {REPEAT}", error_chain(&error)))?).await
+    replace(cluster, &replacement.map_err(|error| with_advice(error.into(), REPEAT))?).await
 }
 
-const REPEAT: &str = "Repeat the command to continue";
-
-async fn replace(cluster: &Cluster, replacement: &Replacement) -> Result<(), String> {
+async fn replace(cluster: &Cluster, replacement: &Replacement) -> Result<()> {
     let replaced = cluster.client.replace(replacement, ORDER_LIMIT).await;
-    replaced.map(drop).map_err(|error| format!("{}. {REPEAT}", failed("change the runs in the catalog", &error)))
+    replaced.map(drop).map_err(|error| with_advice(failed("change the runs in the catalog", &error), REPEAT))
 }

@@ -1,5 +1,6 @@
 //! Moves slots.
 
+use anyhow::{Result, anyhow, bail};
 use cluster_state::ClusterState;
 use model::{ShardId, Slot};
 use serde_json::json;
@@ -8,12 +9,7 @@ use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::output::{CommandOutput, Output, progress};
 
 /// Moves a slot, and waits until the move is done.
-pub(crate) async fn move_slot(
-    cluster: &Cluster,
-    slot: Slot,
-    to: ShardId,
-    output: Output,
-) -> Result<CommandOutput, String> {
+pub(crate) async fn move_slot(cluster: &Cluster, slot: Slot, to: ShardId, output: Output) -> Result<CommandOutput> {
     let ordered = cluster.client.move_slot(slot, to, ORDER_LIMIT).await;
     let version = ordered.map_err(|error| failed(&format!("move slot {slot} to shard {to}"), &error))?;
     cluster.client.reached(version).await;
@@ -28,7 +24,7 @@ pub(crate) async fn move_slot(
             }
             (owner, None) => {
                 let owner = owner.map_or(0, |owner| owner.0);
-                return Err(format!("slot {slot} is in shard {owner}: another command has moved it again"));
+                bail!("slot {slot} is in shard {owner}: another command has moved it again");
             }
             (_, Some(from)) if !is_reported => {
                 progress(output, &format!("slot {slot} is moving from shard {from} to shard {to}"));
@@ -36,7 +32,7 @@ pub(crate) async fn move_slot(
             }
             (_, Some(_)) => {}
         }
-        states.changed().await.map_err(|_| "the client of meta ended".to_owned())?;
+        states.changed().await.map_err(|_| anyhow!("the client of meta ended"))?;
     }
 }
 

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use anyhow::{Context, Result, anyhow, bail};
 use clap::Subcommand;
 use model::TenantId;
 use serde_json::json;
-use shared_state::{SharedState, StateError};
+use shared_state::SharedState;
 use stdx::CpuPool;
 use tenant_settings::{Layer, Source, Stored};
 
@@ -44,39 +45,37 @@ pub(crate) enum TenantCommand {
     },
 }
 
-fn setting(text: &str) -> Result<Layer, String> {
-    Layer::parse(text).map_err(|mistakes| format!("{mistakes}; a setting is written as 'key: value'"))
+fn setting(text: &str) -> Result<Layer> {
+    Layer::parse(text).map_err(|mistakes| anyhow!("{mistakes}; a setting is written as 'key: value'"))
 }
 
-pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<CommandOutput, String> {
+pub(crate) async fn run(cluster: &Cluster, command: TenantCommand) -> Result<CommandOutput> {
     // Clusters that keep their shared state in the bucket have no settings of tenants.
     let unused = crate::open("memory://", &BucketSettings { settings: Vec::new() })?;
     let state = SharedState::new(Arc::new(cluster.client.clone()), &unused, CpuPool::inline(), cluster.clock.clone());
     let state = state.with_limit(ORDER_LIMIT);
-    let failed = |error: StateError| format!("the settings of tenants: {error}");
+    let what = "the settings of tenants";
     let shown = match command {
         TenantCommand::Show { tenant } => tenant,
         TenantCommand::Set { settings, tenant } => {
             let set = |layer: &mut Layer| settings.iter().for_each(|setting| layer.extend(setting));
-            tenant_settings::change(&state, Source::Command, |it| it.edit(tenant.as_ref(), set))
-                .await
-                .map_err(failed)?;
+            tenant_settings::change(&state, Source::Command, |it| it.edit(tenant.as_ref(), set)).await.context(what)?;
             tenant
         }
         TenantCommand::Unset { keys, tenant } => {
             let mut set =
-                Stored::read(&state).await.map_err(failed)?.command.layer(tenant.as_ref()).cloned().unwrap_or_default();
+                Stored::read(&state).await.context(what)?.command.layer(tenant.as_ref()).cloned().unwrap_or_default();
             if let Some(key) = keys.iter().collect::<BTreeSet<_>>().into_iter().find(|key| !set.remove(key)) {
-                return Err(format!("{key} was not set by this command for {}", whose(tenant.as_ref())));
+                bail!("{key} was not set by this command for {}", whose(tenant.as_ref()));
             }
             let unset = |layer: &mut Layer| keys.iter().for_each(|key| _ = layer.remove(key));
             tenant_settings::change(&state, Source::Command, |it| it.edit(tenant.as_ref(), unset))
                 .await
-                .map_err(failed)?;
+                .context(what)?;
             tenant
         }
     };
-    Ok(show(&Stored::read(&state).await.map_err(failed)?, shown.as_ref()))
+    Ok(show(&Stored::read(&state).await.context(what)?, shown.as_ref()))
 }
 
 fn whose(tenant: Option<&TenantId>) -> String {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::bucket::Uploaded;
+use anyhow::Result;
 use cluster_state::ClusterState;
 use model::BlockId;
 use serde_json::{Value, json};
@@ -35,9 +36,9 @@ struct Report {
 }
 
 /// Checks a bucket, if `what` is a URL, else a data directory.
-pub(crate) async fn verify(what: &str, settings: &BucketSettings, place: &Place) -> Result<CommandOutput, String> {
+pub(crate) async fn verify(what: &str, settings: &BucketSettings, place: &Place) -> Result<CommandOutput> {
     if !what.contains("://") {
-        let NodeCheck { faults, notes, counts, .. } = check_node(Path::new(what))?;
+        let NodeCheck { faults, notes, counts, .. } = check_node(Path::new(what)).map_err(anyhow::Error::msg)?;
         return Ok(output_of(Report { faults, notes, counts }));
     }
     let store = crate::catalog::open(what, settings)?;
@@ -50,8 +51,8 @@ pub(crate) async fn verify(what: &str, settings: &BucketSettings, place: &Place)
     let begins = |block: &Uploaded| {
         eprintln!("block {} ({} bytes)", block.key, block.meta.summary.size_bytes);
     };
-    let mut checked = ::bucket::check_bucket(&store, begins).await.map_err(|error| stdx::error_chain(&error))?;
-    let removed = retention::removed_blocks(&store).await.map_err(|error| stdx::error_chain(&error))?;
+    let mut checked = ::bucket::check_bucket(&store, begins).await?;
+    let removed = retention::removed_blocks(&store).await?;
     checked.blocks.retain(|block| !removed.contains(&block.meta.id));
     let mut state = None;
     if let Some((before, cluster)) = &catalog {

@@ -1,6 +1,7 @@
 //! The access control of the HTTP server: `--access.file`.
 
 use access::Access;
+use anyhow::{Context, Result};
 use stdx::Clock;
 
 use crate::flags::ServerFlags;
@@ -12,9 +13,9 @@ const PLAIN_TEXT: &str = "Access control can be bypassed: without --cluster.tls=
 ///
 /// # Errors
 /// The mistakes in it.
-pub(crate) fn load(flags: &ServerFlags, clock: &Clock) -> Result<Option<Access>, String> {
+pub(crate) fn load(flags: &ServerFlags, clock: &Clock) -> Result<Option<Access>> {
     let Some(file) = &flags.web.access_file else { return Ok(None) };
-    let access = Access::load(file, clock.clone()).map_err(named)?;
+    let access = Access::load(file, clock.clone()).map_err(anyhow::Error::msg).context("--access.file")?;
     if let Some(warning) = warning(flags) {
         tracing::warn!("{warning}");
     }
@@ -30,15 +31,11 @@ pub(crate) fn load(flags: &ServerFlags, clock: &Clock) -> Result<Option<Access>,
 ///
 /// # Errors
 /// The mistakes in it.
-pub(crate) fn reload(access: Option<&Access>) -> Result<(), String> {
-    access.map_or(Ok(()), Access::reload).map_err(named)
+pub(crate) fn reload(access: Option<&Access>) -> Result<()> {
+    access.map_or(Ok(()), Access::reload).map_err(anyhow::Error::msg).context("--access.file")
 }
 
 /// Why the access control of this process protects nothing.
 pub(crate) fn warning(flags: &ServerFlags) -> Option<&'static str> {
     (flags.web.access_file.is_some() && !flags.tls.is_required()).then_some(PLAIN_TEXT)
-}
-
-fn named(fault: String) -> String {
-    format!("--access.file: {fault}")
 }

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use anyhow::{Context, Result};
 use http_security::WebSecurity;
 use stdx::Clock;
 
@@ -25,9 +26,8 @@ fn host_and_port(flags: &ServerFlags) -> String {
 }
 
 /// The external URL of this process.
-pub(crate) fn external_url(flags: &ServerFlags) -> Result<ExternalUrl, String> {
-    ExternalUrl::new(&external_address(flags), flags.web.listen_address().port())
-        .map_err(|error| format!("--web.external-url: {error}"))
+pub(crate) fn external_url(flags: &ServerFlags) -> Result<ExternalUrl> {
+    ExternalUrl::new(&external_address(flags), flags.web.listen_address().port()).context("--web.external-url")
 }
 
 /// The same as text.
@@ -58,9 +58,7 @@ fn hostname() -> String {
 }
 
 /// The settings of `--web.config.file`.
-pub(crate) fn web_security(flags: &ServerFlags) -> Result<Option<WebSecurity>, String> {
-    let load = |file: &PathBuf| {
-        WebSecurity::load(file, Clock::system()).map_err(|error| format!("--web.config.file: {error}"))
-    };
+pub(crate) fn web_security(flags: &ServerFlags) -> Result<Option<WebSecurity>> {
+    let load = |file: &PathBuf| WebSecurity::load(file, Clock::system()).context("--web.config.file");
     flags.web.config_file.as_ref().map(load).transpose()
 }

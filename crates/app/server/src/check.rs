@@ -7,13 +7,15 @@ mod references;
 use std::path::Path;
 use std::process::ExitCode;
 
+use anyhow::{Context, Result};
+
 use crate::jobs::{ScrapeFeatures, job_of};
 use crate::services::features_of;
 use crate::settings;
 use references::Findings;
 
 /// Checks a configuration file as a server does at startup, and the files that it refers to. Prints all errors.
-pub fn check_config(file: &Path, is_syntax_only: bool, features: &[String]) -> Result<ExitCode, String> {
+pub fn check_config(file: &Path, is_syntax_only: bool, features: &[String]) -> Result<ExitCode> {
     println!("Checking {}", file.display());
     let loaded = match settings::load(file) {
         Ok(loaded) => loaded,
@@ -32,8 +34,7 @@ pub fn check_config(file: &Path, is_syntax_only: bool, features: &[String]) -> R
         }
     };
     for scrape_config in &loaded.scrape_configs {
-        job_of(scrape_config, ScrapeFeatures::default())
-            .map_err(|error| format!("job {}: {error}", scrape_config.job_name))?;
+        job_of(scrape_config, ScrapeFeatures::default()).with_context(|| format!("job {}", scrape_config.job_name))?;
     }
     let findings =
         if is_syntax_only { Findings::default() } else { Findings::of(&loaded, features_of(features).parse) };

@@ -1,5 +1,6 @@
 //! The external URL of this process.
 
+use anyhow::{Context, Result, anyhow};
 use http::Uri;
 use http::uri::{Authority, Scheme};
 
@@ -14,12 +15,12 @@ pub(crate) struct ExternalUrl {
 
 impl ExternalUrl {
     /// Reads an absolute URL.
-    pub(crate) fn new(url: &str, own_port: u16) -> Result<Self, String> {
-        let parts = url.parse::<Uri>().map_err(|error| format!("{url:?} is not a valid URL: {error}"))?.into_parts();
+    pub(crate) fn new(url: &str, own_port: u16) -> Result<Self> {
+        let parts = url.parse::<Uri>().with_context(|| format!("{url:?} is not a valid URL"))?.into_parts();
         let path = parts.path_and_query.map(|both| both.path().to_owned()).unwrap_or_default();
         match (parts.scheme, parts.authority) {
             (Some(scheme), Some(authority)) => Ok(Self { scheme, authority, own_port, path }),
-            _ => Err(format!("{url:?} has no scheme or no host, as in http://metrics.example.com/")),
+            _ => Err(anyhow!("{url:?} has no scheme or no host, as in http://metrics.example.com/")),
         }
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use anyhow::{Context, Result};
 use api::{ApiConfig, BuildInfo, ServeConfig};
 use cluster_state::ScraperId;
 use frontend::FrontendConfig;
@@ -28,7 +29,7 @@ pub(crate) async fn start(
     roles: &Roles,
     http: Box<dyn Listener>,
     is_stopping: Arc<AtomicBool>,
-) -> Result<(), String> {
+) -> Result<()> {
     let flags = &process.flags;
     let backend = backend(process, roles, is_stopping)?;
     let config = api_config(flags, roles, backend.external_url.path.clone());
@@ -36,7 +37,7 @@ pub(crate) async fn start(
     let working = process.pools.evaluating.clone();
     let routers =
         api::routers(config, Arc::new(backend), roles.services.engine.clone(), clock, working, &process.registry);
-    let api::Routers { http: router, otlp_grpc } = routers.map_err(|error| error.to_string())?;
+    let api::Routers { http: router, otlp_grpc } = routers?;
     if flags.cluster.gateway.is_some() {
         let pages = router.clone();
         let answer: AnswerPage = Arc::new(move |path| {
@@ -56,7 +57,7 @@ pub(crate) async fn start(
     let mut listeners = vec![http];
     for address in &flags.web.listen_addresses[1..] {
         let listener = TcpNet.listen(&address.to_string()).await;
-        listeners.push(listener.map_err(|error| format!("listen on {address}: {error}"))?);
+        listeners.push(listener.with_context(|| format!("listen on {address}"))?);
     }
     for (listener, router) in otlp.into_iter().chain(listeners.into_iter().map(|http| (http, router.clone()))) {
         match roles.security.clone() {
@@ -75,7 +76,7 @@ pub(crate) async fn start(
     Ok(())
 }
 
-fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Result<ProcessBackend, String> {
+fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Result<ProcessBackend> {
     let flags = &process.flags;
     let services = &roles.services;
     Ok(ProcessBackend {
@@ -90,7 +91,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         writer: services.writer.clone(),
         pushgateway: roles.receiver.as_ref().and_then(|role| role.pushgateway.clone()),
         bucket: process.bucket.clone(),
-        peers: Peers::new(flags.web.http_config_file.as_deref(), process.clock.clone())?,
+        peers: Peers::new(flags.web.http_config_file.as_deref(), process.clock.clone()).map_err(anyhow::Error::msg)?,
         external_url: external_url(flags)?,
         active_queries: roles.querier.as_ref().and_then(|role| role.active_queries.clone()),
         usage: roles.querier.as_ref().map(|role| role.usage.clone()),
@@ -146,10 +147,10 @@ fn api_config(flags: &ServerFlags, roles: &Roles, external_path: String) -> ApiC
 }
 
 /// The listener for OTLP over gRPC, if that is enabled.
-async fn otlp_listener(flags: &ServerFlags) -> Result<Option<Box<dyn Listener>>, String> {
+async fn otlp_listener(flags: &ServerFlags) -> Result<Option<Box<dyn Listener>>> {
     let Some(address) = flags.receiver.otlp_grpc_listen_address else { return Ok(None) };
     let listener = TcpNet.listen(&address.to_string()).await;
-    listener.map(Some).map_err(|error| format!("--otlp.grpc.listen-address: listen on {address}: {error}"))
+    listener.map(Some).with_context(|| format!("--otlp.grpc.listen-address: listen on {address}"))
 }
 
 /// The connections that a listener accepts.

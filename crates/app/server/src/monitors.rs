@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use anyhow::{Context, Result};
 use config::Loaded;
 use model::{Labels, RingName};
 use monitor_watch::Monitored;
+use stdx::error_chain;
 
 use crate::process::Process;
 use crate::reload::Settings;
@@ -16,7 +18,7 @@ const CLUSTER: &str = "cluster";
 ///
 /// # Errors
 /// If the flags can't work.
-pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), String> {
+pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<()> {
     let config = process.flags.kubernetes.monitors()?;
     let (Some(config), Some(kubernetes), Some(scraper)) =
         (config, settings.kubernetes().cloned(), settings.scraper().cloned())
@@ -27,7 +29,7 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), 
     let cpu = process.pools.scraping.clone();
     let started =
         monitor_watch::start(config, kubernetes, scraper, clock, cpu.clone(), &process.registry, &process.tasks);
-    let mut monitored = started.map_err(|error| format!("--kubernetes.prometheus: {error}"))?;
+    let mut monitored = started.context("--kubernetes.prometheus")?;
     let settings = settings.clone();
     process.tasks.spawn_until_stopped("apply-monitors", async move {
         while monitored.changed().await.is_ok() {
@@ -36,7 +38,10 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), 
             let settings = settings.clone();
             match cpu.run(move || settings.set_monitored(current)).await {
                 Ok(()) => tracing::info!(jobs, "applied the monitors of the Kubernetes cluster"),
-                Err(why) => tracing::error!(why, "can't apply the monitors of the Kubernetes cluster"),
+                Err(why) => tracing::error!(
+                    why = error_chain(why.as_ref()),
+                    "can't apply the monitors of the Kubernetes cluster"
+                ),
             }
         }
     });

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use stdx::error_chain;
+
 use crate::process::Process;
 use crate::reload::Settings;
 use crate::settings::NODE_EXPORTER;
@@ -24,7 +26,7 @@ pub(crate) fn watch(process: &Process, settings: &Arc<Settings>) {
         loop {
             let connected = clock.timeout(CONNECT_LIMIT, transport::Net::connect(&net, NODE_EXPORTER)).await;
             if let Err(why) = settings.note_node_exporter(matches!(connected, Some(Ok(_)))) {
-                tracing::error!(why, "can't load the built-in configuration");
+                tracing::error!(why = error_chain(why.as_ref()), "can't load the built-in configuration");
             }
             clock.sleep(NODE_EXPORTER_INTERVAL).await;
         }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use anyhow::{Context, Result};
 use bucket::{Bucket, BucketConfig};
 use cluster_state::Client;
 use model::Timestamp;
@@ -38,7 +39,7 @@ pub(crate) struct Process {
 impl Process {
     /// # Errors
     /// If the certificate of the process or its bucket can't be used.
-    pub(crate) async fn new(flags: ServerFlags, clock: Clock) -> Result<Self, String> {
+    pub(crate) async fn new(flags: ServerFlags, clock: Clock) -> Result<Self> {
         let rng = Rng::from_entropy();
         let registry = prometheus_metrics::registry();
         let tasks = Tasks::new();
@@ -116,17 +117,17 @@ impl Pools {
     }
 }
 
-fn open_bucket(flags: &ServerFlags, clock: &Clock, rng: &Rng, registry: &Registry) -> Result<Bucket, String> {
+fn open_bucket(flags: &ServerFlags, clock: &Clock, rng: &Rng, registry: &Registry) -> Result<Bucket> {
     let url = match &flags.storage.bucket_url {
         Some(url) => url.clone(),
         None => {
             let folder = flags.storage.path.join("bucket");
-            std::fs::create_dir_all(&folder).map_err(|error| format!("make {}: {error}", folder.display()))?;
-            let folder = folder.canonicalize().map_err(|error| format!("find {}: {error}", folder.display()))?;
+            std::fs::create_dir_all(&folder).with_context(|| format!("make {}", folder.display()))?;
+            let folder = folder.canonicalize().with_context(|| format!("find {}", folder.display()))?;
             format!("file://{}", folder.display())
         }
     };
     let settings = flags.storage.bucket_setting.iter().cloned().collect();
     let config = BucketConfig { settings, ..BucketConfig::new(&url) };
-    Bucket::open(config, clock.clone(), rng, registry).map_err(|error| format!("--bucket.url: {error}"))
+    Bucket::open(config, clock.clone(), rng, registry).context("--bucket.url")
 }

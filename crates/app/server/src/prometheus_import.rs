@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
+use anyhow::{Context as _, Result, bail};
 use api::Notice;
 use bucket::Bucket;
 use cluster_state::{Client, day_range};
@@ -14,7 +15,7 @@ use compactor::Destination;
 use import::{Context, DayOutcome, Estimate, Event, Importer, Options, Plan, Source, Summary};
 use model::{TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
-use stdx::{Backoff, CpuPool, Disk, RealDisk};
+use stdx::{Backoff, CpuPool, Disk, RealDisk, error_chain};
 
 use self::state::State;
 use crate::process::Process;
@@ -65,10 +66,10 @@ pub(crate) fn may_have_prometheus(folder: &Path) -> bool {
 ///
 /// # Errors
 /// If the data directory can't be read or written.
-pub(crate) fn decide(process: &Process, node_folder: &Path) -> Result<Decision, String> {
+pub(crate) fn decide(process: &Process, node_folder: &Path) -> Result<Decision> {
     let folder = &process.flags.storage.path;
     let is_enabled = process.flags.storage.import_prometheus;
-    let decide = || {
+    let decide = || -> io::Result<Decision> {
         if !import::is_prometheus_directory(folder)? {
             return Ok(Decision::Nothing);
         }
@@ -89,7 +90,7 @@ pub(crate) fn decide(process: &Process, node_folder: &Path) -> Result<Decision, 
             _ => Decision::Nothing,
         })
     };
-    decide().map_err(|error: io::Error| format!("look for data of Prometheus in {}: {error}", folder.display()))
+    decide().with_context(|| format!("look for data of Prometheus in {}", folder.display()))
 }
 
 /// Carries out a decision. An import runs in the background.
@@ -142,11 +143,12 @@ impl Import {
         let summary = loop {
             let outcome = self.attempt().await;
             if let Err(error) = self.on_disk(remove_scratch).await {
-                tracing::warn!(error, "can't remove the scratch folder of the import");
+                tracing::warn!(error = error_chain(error.as_ref()), "can't remove the scratch folder of the import");
             }
             match outcome {
                 Ok(summary) => break summary,
                 Err(error) => {
+                    let error = error_chain(error.as_ref());
                     tracing::warn!(
                         error,
                         "the import of the history of Prometheus has stopped, and will be tried again"
@@ -173,10 +175,10 @@ impl Import {
         *self.notice.0.lock() = None;
     }
 
-    async fn attempt(&self) -> Result<Summary, String> {
+    async fn attempt(&self) -> Result<Summary> {
         let Context { clock, rng, .. } = &self.context;
-        let destination = Destination::open(self.client.clone(), self.bucket.clone(), clock.clone(), rng.fork()).await;
-        let destination = destination.map_err(|error| stdx::error_chain(&error))?;
+        let destination =
+            Destination::open(self.client.clone(), self.bucket.clone(), clock.clone(), rng.fork()).await?;
         self.on_disk(|folder| remove_scratch(folder).and_then(|()| fs::create_dir(folder.join(SCRATCH_FOLDER))))
             .await?;
         let mut options = Options { tenant: Some(self.tenant.clone()), ..Options::default() };
@@ -184,9 +186,7 @@ impl Import {
         if !is_pending && let Some(day) = self.on_disk(state::last_day).await? {
             options.range = TimeRange::new(day_range(day).end(), Timestamp::MAX);
         }
-        let plan = Plan::of(Source::Path(self.folder.clone()), options, &self.context)
-            .await
-            .map_err(|error| error.to_string())?;
+        let plan = Plan::of(Source::Path(self.folder.clone()), options, &self.context).await?;
         // The estimate counts the days that are imported already, so it holds only before the first of them.
         if is_pending {
             self.check_room(plan.estimate().unwrap_or_default())?;
@@ -220,22 +220,19 @@ impl Import {
                 tracing::error!("import of Prometheus: {failure}");
             }
         };
-        let summary = Importer::new(&self.context, &mut observe)
-            .run(plan, &destination)
-            .await
-            .map_err(|error| error.to_string())?;
+        let summary = Importer::new(&self.context, &mut observe).run(plan, &destination).await?;
         let state =
             if summary.failures.is_empty() { State::Complete } else { State::Incomplete(summary.failures.clone()) };
         self.on_disk(move |folder| state.write(folder)).await?;
         Ok(summary)
     }
 
-    fn check_room(&self, estimate: Estimate) -> Result<(), String> {
+    fn check_room(&self, estimate: Estimate) -> Result<()> {
         let scratch = Plan::stored_bytes(estimate.scratch_samples);
         let stored = Plan::stored_bytes(estimate.samples).min(estimate.source_bytes);
         let bucket = bucket::folder_of(self.bucket.url()).map(|folder| (folder, stored));
         let measure = |folder: &Path| {
-            rustix::fs::statvfs(folder).map_err(|error| format!("measure the disk of {}: {error}", folder.display()))
+            rustix::fs::statvfs(folder).with_context(|| format!("measure the disk of {}", folder.display()))
         };
         let own_disk = measure(&self.folder)?.f_fsid;
         for (folder, bytes) in [(&*self.folder, 0)].into_iter().chain(bucket) {
@@ -245,7 +242,7 @@ impl Import {
             let free = disk.f_bavail.saturating_mul(disk.f_frsize);
             if free < needed {
                 let [needed, free] = [needed, free].map(|bytes| stdx::ByteSize(bytes).rounded());
-                return Err(format!("it needs {needed} on the disk of {}, which has {free} free", folder.display()));
+                bail!("it needs {needed} on the disk of {}, which has {free} free", folder.display());
             }
         }
         Ok(())
@@ -255,9 +252,9 @@ impl Import {
     async fn on_disk<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
-    ) -> Result<T, String> {
+    ) -> Result<T> {
         let folder = self.folder.clone();
-        self.context.cpu.run(move || work(&folder).map_err(|error| format!("{}: {error}", folder.display()))).await
+        self.context.cpu.run(move || work(&folder).with_context(|| folder.display().to_string())).await
     }
 
     fn show(&self, text: String) {

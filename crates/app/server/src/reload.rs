@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use access::Access;
+use anyhow::{Context, Result, anyhow};
 use config::Loaded;
 use http_security::WebSecurity;
 use kubernetes::Kubernetes;
@@ -14,7 +15,7 @@ use parking_lot::Mutex;
 use retention::Limits;
 use ruler::Offering;
 use scraper::Scraper;
-use stdx::{ByteSize, Clock};
+use stdx::{ByteSize, Clock, error_chain};
 use telemetry::FloatGauge;
 use tokio::sync::watch;
 
@@ -104,11 +105,7 @@ impl Settings {
     ///
     /// # Errors
     /// The errors in the configuration.
-    pub(crate) fn load(
-        process: &Process,
-        security: Option<&WebSecurity>,
-        roles: ReloadedRoles,
-    ) -> Result<Self, String> {
+    pub(crate) fn load(process: &Process, security: Option<&WebSecurity>, roles: ReloadedRoles) -> Result<Self> {
         let flags = &process.flags;
         let clock = process.clock.clone();
         let registry = &process.registry;
@@ -207,7 +204,7 @@ impl Settings {
     ///
     /// # Errors
     /// If they can't be applied.
-    pub(crate) fn set_monitored(&self, monitored: Arc<Monitored>) -> Result<(), String> {
+    pub(crate) fn set_monitored(&self, monitored: Arc<Monitored>) -> Result<()> {
         let from_file = {
             let mut state = self.state.lock();
             state.monitored = monitored;
@@ -227,7 +224,7 @@ impl Settings {
     }
 
     /// Sets whether a node_exporter is running. Without a configuration file, a change starts or stops its scrapes.
-    pub(crate) fn note_node_exporter(&self, is_there: bool) -> Result<(), String> {
+    pub(crate) fn note_node_exporter(&self, is_there: bool) -> Result<()> {
         let before = std::mem::replace(&mut *self.has_node_exporter.lock(), is_there);
         if before == is_there || self.has_file() { Ok(()) } else { self.reload() }
     }
@@ -236,7 +233,7 @@ impl Settings {
     ///
     /// # Errors
     /// The errors in the configuration.
-    pub(crate) fn reload(&self) -> Result<(), String> {
+    pub(crate) fn reload(&self) -> Result<()> {
         let outcome = self.try_reload();
         self.state.lock().is_good = outcome.is_ok();
         self.last_success.set(if outcome.is_ok() { 1.0 } else { 0.0 });
@@ -248,27 +245,29 @@ impl Settings {
                 self.last_success_time.set(now.as_ms() as f64 / 1000.0);
                 tracing::info!(file, "configuration loaded");
             }
-            Err(why) => {
+            Err(error) => {
+                let why = error_chain(error.as_ref());
                 tracing::error!(file, why, "can't load a file of the configuration; its previous content stays active")
             }
         }
         outcome
     }
 
-    fn try_reload(&self) -> Result<(), String> {
+    fn try_reload(&self) -> Result<()> {
         // A mistake in another file must not keep a removed user in, and a missing token must not hold up the other files.
         match (access_control::reload(self.access.as_ref()), self.reload_configuration()) {
-            (Err(access), Err(configuration)) => Err(format!("{access}\n{configuration}")),
+            (Err(access), Err(configuration)) => {
+                Err(anyhow!("{}\n{}", error_chain(access.as_ref()), error_chain(configuration.as_ref())))
+            }
             (access, configuration) => access.and(configuration),
         }
     }
 
-    fn reload_configuration(&self) -> Result<(), String> {
-        let loaded = match &self.file {
-            Some(file) => settings::load(file),
-            None => settings::without_file(&self.own_address, *self.has_node_exporter.lock()),
+    fn reload_configuration(&self) -> Result<()> {
+        let mut loaded = match &self.file {
+            Some(file) => settings::load(file)?,
+            None => settings::without_file(&self.own_address, *self.has_node_exporter.lock())?,
         };
-        let mut loaded = loaded.map_err(|errors| errors.to_string())?;
         if self.exemplars.is_on {
             loaded.config.storage.complete_exemplars();
         }
@@ -292,7 +291,7 @@ impl Settings {
     }
 
     /// Applies a configuration together with the scrape configurations for monitors.
-    fn activate(&self, from_file: Arc<Loaded>) -> Result<(), String> {
+    fn activate(&self, from_file: Arc<Loaded>) -> Result<()> {
         let _one_at_a_time = self.activating.lock();
         let monitored = self.state.lock().monitored.clone();
         let mut loaded = Loaded::clone(&from_file);
@@ -312,12 +311,12 @@ impl Settings {
     }
 
     /// Opens the query log, also if its path is unchanged: log rotation renames the file before a reload.
-    fn open_query_log(&self, path: &str) -> Result<Option<Arc<QueryLogFile>>, String> {
+    fn open_query_log(&self, path: &str) -> Result<Option<Arc<QueryLogFile>>> {
         if path.is_empty() {
             return Ok(None);
         }
         let log = QueryLogFile::open(path.as_ref());
-        log.map(|log| Some(Arc::new(log))).map_err(|error| format!("global.query_log_file: open {path}: {error}"))
+        log.map(|log| Some(Arc::new(log))).with_context(|| format!("global.query_log_file: open {path}"))
     }
 }
 

@@ -11,6 +11,7 @@ pub(crate) mod scraper;
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::Result;
 use clap::ValueEnum;
 use clap::builder::PossibleValue;
 use futures::future::OptionFuture;
@@ -104,7 +105,7 @@ impl Roles {
     ///
     /// # Errors
     /// If one of them can't start.
-    pub(crate) async fn start(process: &Process) -> Result<Self, String> {
+    pub(crate) async fn start(process: &Process) -> Result<Self> {
         let has = |role| process.flags.has(role);
         let needed = Role::ALL.into_iter().filter(|role| has(*role)).flat_map(needs);
         let needed: Vec<Service> = needed.copied().collect();

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use anyhow::{Context, Result, anyhow};
 use config::{Files, Loaded, RealFiles};
 use promql::ParseOptions;
 use rules::{Defaults, FileOptions, Group, Mistake, read_file};
@@ -22,7 +23,7 @@ pub(crate) fn defaults(loaded: &Loaded, syntax: ParseOptions) -> Defaults {
 ///
 /// # Errors
 /// All mistakes in them, a line each.
-pub fn load<'a>(patterns: impl Iterator<Item = &'a str>, defaults: &Defaults) -> Result<Vec<Group>, String> {
+pub fn load<'a>(patterns: impl Iterator<Item = &'a str>, defaults: &Defaults) -> Result<Vec<Group>> {
     let mut groups = Vec::new();
     let mut mistakes = Vec::new();
     for path in matching(patterns)? {
@@ -32,7 +33,7 @@ pub fn load<'a>(patterns: impl Iterator<Item = &'a str>, defaults: &Defaults) ->
             Err(found) => mistakes.extend(found),
         }
     }
-    if mistakes.is_empty() { Ok(groups) } else { Err(mistakes.join("\n")) }
+    if mistakes.is_empty() { Ok(groups) } else { Err(anyhow!(mistakes.join("\n"))) }
 }
 
 /// The groups in the text of a rule file.
@@ -59,12 +60,12 @@ pub(crate) fn text_of(path: &Path) -> Result<String, Vec<String>> {
 ///
 /// # Errors
 /// If a folder can't be listed.
-fn matching<'a>(patterns: impl Iterator<Item = &'a str>) -> Result<Vec<PathBuf>, String> {
+fn matching<'a>(patterns: impl Iterator<Item = &'a str>) -> Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     let mut seen = BTreeSet::new();
     for pattern in patterns {
         let found = RealFiles.matching(Path::new(pattern));
-        let found = found.map_err(|error| format!("error retrieving rule files for {pattern}: {error}"))?;
+        let found = found.with_context(|| format!("error retrieving rule files for {pattern}"))?;
         paths.extend(found.into_iter().filter(|path| seen.insert(path.clone())));
     }
     Ok(paths)

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Context, Result};
 use kubernetes::{ApiServer, Kind, Metadata, Selectors};
 use model::Labels;
 use ruler::{Offer, RingRules};
@@ -41,7 +42,7 @@ impl Kind for PrometheusRule {
 ///
 /// # Errors
 /// If the settings for the API server can't work.
-pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), String> {
+pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<()> {
     let Some(label) = process.flags.kubernetes.rules() else { return Ok(()) };
     let kubernetes = match (settings.ruler(), settings.kubernetes()) {
         (Some(ruler), _) => &ruler.context.kubernetes,
@@ -57,7 +58,7 @@ pub(crate) fn follow(process: &Process, settings: &Arc<Settings>) -> Result<(), 
     };
     let selectors = Selectors { label, ..Selectors::default() };
     let objects = kubernetes.watch::<PrometheusRule>(&ApiServer::InCluster, None, &selectors);
-    let objects = objects.map_err(|error| format!("--kubernetes.rules: {error}"))?;
+    let objects = objects.context("--kubernetes.rules")?;
     let settings = settings.clone();
     let clock = process.clock.clone();
     let cpu = process.pools.evaluating.clone();

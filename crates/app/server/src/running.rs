@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use anyhow::{Context, Result, bail};
 use distributor::Distributor;
 use ingester::Ingester;
 use stdx::Clock;
@@ -21,17 +22,17 @@ use crate::{http_server, node_exporter, settings};
 ///
 /// # Errors
 /// If the server can't start, or has failed.
-pub fn run(flags: ServerFlags) -> Result<ExitCode, String> {
-    let format = flags.log_format.parse().map_err(|error| format!("--log.format: {error}"))?;
-    init_logging(&flags.log_level, format).map_err(|error| format!("--log.level: {error}"))?;
+pub fn run(flags: ServerFlags) -> Result<ExitCode> {
+    let format = flags.log_format.parse().map_err(anyhow::Error::msg).context("--log.format")?;
+    init_logging(&flags.log_level, format).context("--log.level")?;
     flags.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     check_flags(&flags)?;
     if let Some(file) = &flags.config_file {
         // Checked first, so that a process with an invalid configuration creates no files.
-        settings::load(file).map_err(|errors| errors.to_string())?;
+        settings::load(file)?;
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().thread_stack_size(stdx::STACK_BYTES).enable_all().build();
-    let runtime = runtime.map_err(|error| format!("start the runtime: {error}"))?;
+    let runtime = runtime.context("start the runtime")?;
     let outcome = runtime.block_on(serve(flags));
     // The results of the remaining tasks are not needed.
     runtime.shutdown_background();
@@ -39,29 +40,25 @@ pub fn run(flags: ServerFlags) -> Result<ExitCode, String> {
 }
 
 /// Refuses combinations of flags that can't work.
-fn check_flags(flags: &ServerFlags) -> Result<(), String> {
+fn check_flags(flags: &ServerFlags) -> Result<()> {
     if flags.has(Role::Gateway) && flags.has(Role::Ingester) {
-        return Err(
-            "--role: a gateway and an ingester need a process each, because both serve --grpc.listen-address".into()
-        );
+        bail!("--role: a gateway and an ingester need a process each, because both serve --grpc.listen-address");
     }
     if flags.cluster.gateway.is_some() && flags.role != [RoleFlag::One(Role::Scraper)] {
-        return Err("--cluster.gateway: only a process with --role=scraper can connect through a gateway".into());
+        bail!("--cluster.gateway: only a process with --role=scraper can connect through a gateway");
     }
     if flags.tenants_file.is_some() && !flags.has(Role::Ingester) {
-        return Err("--tenants.file: set it on the ingesters, from which all other processes get the settings".into());
+        bail!("--tenants.file: set it on the ingesters, from which all other processes get the settings");
     }
     if flags.enables("otlp-deltatocumulative") && flags.enables("otlp-native-delta-ingestion") {
-        return Err(
-            "--enable-feature: otlp-deltatocumulative and otlp-native-delta-ingestion exclude each other".into()
-        );
+        bail!("--enable-feature: otlp-deltatocumulative and otlp-native-delta-ingestion exclude each other");
     }
     Ok(())
 }
 
-async fn serve(flags: ServerFlags) -> Result<ExitCode, String> {
+async fn serve(flags: ServerFlags) -> Result<ExitCode> {
     let http = TcpNet.listen(&flags.web.listen_address().to_string()).await;
-    let http = http.map_err(|error| format!("listen on {}: {error}", flags.web.listen_address()))?;
+    let http = http.with_context(|| format!("listen on {}", flags.web.listen_address()))?;
     // An ingester can wait long for its cluster, and process 1 of a container gets no signal without a handler.
     let mut stop = shutdown::StopSignals::listen()?;
     let running = tokio::select! {
@@ -86,7 +83,7 @@ impl Running {
     ///
     /// # Errors
     /// If the server can't start.
-    pub async fn start(flags: ServerFlags, clock: Clock, http: Box<dyn Listener>) -> Result<Self, String> {
+    pub async fn start(flags: ServerFlags, clock: Clock, http: Box<dyn Listener>) -> Result<Self> {
         let process = Process::new(flags, clock).await?;
         let roles = Roles::start(&process).await?;
         let is_stopping = Arc::new(AtomicBool::new(false));

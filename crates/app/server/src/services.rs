@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use anyhow::{Context as _, Result, bail};
 use bucket::DiskCache;
 use cluster_state::{Client, ClientConfig, ClusterState, ThroughGateway};
 use discovery::Context;
@@ -54,7 +55,7 @@ impl Services {
     ///
     /// # Errors
     /// If the flags name no cluster, the configuration file is invalid, or the cache on disk can't be opened.
-    pub(crate) fn start(process: &Process, needed: &[Service], ingester: Option<&Ingester>) -> Result<Self, String> {
+    pub(crate) fn start(process: &Process, needed: &[Service], ingester: Option<&Ingester>) -> Result<Self> {
         let client = match ingester {
             Some(ingester) => ingester.client().clone(),
             None => connect(process, needed.contains(&Service::Catalog))?,
@@ -89,11 +90,10 @@ impl Services {
 }
 
 /// A client of meta that connects to the peers, or to a gateway.
-fn connect(process: &Process, catalog: bool) -> Result<Client, String> {
+fn connect(process: &Process, catalog: bool) -> Result<Client> {
     let gateway = process.flags.cluster.gateway.clone();
     if process.flags.cluster.peers.is_empty() && gateway.is_none() {
-        let what = "--cluster.peers (or --cluster.gateway) is required for a process without the role ingester";
-        return Err(what.to_owned());
+        bail!("--cluster.peers (or --cluster.gateway) is required for a process without the role ingester");
     }
     let config = ClientConfig {
         seeds: gateway.clone().map_or_else(|| process.flags.cluster.peers.clone(), |address| vec![address]),
@@ -106,14 +106,14 @@ fn connect(process: &Process, catalog: bool) -> Result<Client, String> {
     Ok(Client::start(config, &process.tasks))
 }
 
-fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> Result<Querier, String> {
+fn querier(process: &Process, client: &Client, ingester: Option<&Ingester>) -> Result<Querier> {
     let page_bytes = process.flags.query.cache_bytes.bytes();
     let mut bucket = process.bucket.clone();
     if let Some(limit) = process.flags.query.disk_cache_bytes.filter(|limit| limit.bytes() > 0 && !bucket.is_folder()) {
         let folder = process.flags.storage.path.join("cache");
         let pool = CpuPool::new(DISK_CACHE_THREADS);
         let cache = DiskCache::open(&folder, limit.bytes(), pool, &process.registry, &process.tasks);
-        let cache = cache.map_err(|error| format!("--query.disk-cache-bytes: open {}: {error}", folder.display()))?;
+        let cache = cache.with_context(|| format!("--query.disk-cache-bytes: open {}", folder.display()))?;
         bucket = bucket.with_disk_cache(cache.clone());
         let mut states = client.watch();
         let mut known = 0;
@@ -167,9 +167,9 @@ fn discovery(process: &Process) -> Context {
     Context { clock: clock.clone(), tasks: tasks.clone(), metrics, transport: None, kubernetes, variables }
 }
 
-fn engine(process: &Process) -> Result<Engine, String> {
+fn engine(process: &Process) -> Result<Engine> {
     let flags = &process.flags;
-    let loaded = flags.config_file.as_deref().map(settings::load).transpose().map_err(|errors| errors.to_string())?;
+    let loaded = flags.config_file.as_deref().map(settings::load).transpose()?;
     let defaults = EngineOptions::default();
     let options = EngineOptions {
         lookback: flags.query.lookback_delta,

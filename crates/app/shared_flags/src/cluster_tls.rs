@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use stdx::Clock;
 use transport::{ClusterTls, Net, TcpNet, TlsFiles, TlsNet};
@@ -50,7 +51,7 @@ impl ClusterTlsFlags {
     ///
     /// # Errors
     /// If the certificate can't be used.
-    pub fn net(&self, clock: &Clock) -> Result<Arc<dyn Net>, String> {
+    pub fn net(&self, clock: &Clock) -> Result<Arc<dyn Net>> {
         let is_required = self.is_required();
         match (&self.cluster_tls_cert, &self.cluster_tls_key, &self.cluster_tls_ca) {
             (Some(certificate), Some(key), Some(authority)) => {
@@ -58,10 +59,10 @@ impl ClusterTlsFlags {
                 let key = key.clone();
                 let authority = authority.clone();
                 let tls = ClusterTls::load(TlsFiles { certificate, key, authority }, is_required);
-                let tls = tls.map_err(|error| format!("--cluster.tls-cert: {error}"))?;
+                let tls = tls.map_err(anyhow::Error::msg).context("--cluster.tls-cert")?;
                 Ok(Arc::new(TlsNet::new(Arc::new(TcpNet), tls, clock.clone())))
             }
-            _ if is_required => Err("--cluster.tls=required needs --cluster.tls-cert, -key and -ca".to_owned()),
+            _ if is_required => Err(anyhow!("--cluster.tls=required needs --cluster.tls-cert, -key and -ca")),
             _ => Ok(Arc::new(TcpNet)),
         }
     }

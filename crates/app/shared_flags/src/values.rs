@@ -1,52 +1,54 @@
-//! Parsers for the values of flags. Clap shows their errors to the user.
+//! Parsers for the values of flags. Clap shows their errors to the user, without the sources.
 
 use std::time::Duration;
 
+use anyhow::{Context, Result, anyhow, bail};
 use membership::WorkerRing;
 use model::{RingName, TenantId};
 
 /// Reads a duration as Prometheus writes it, such as `1h30m`.
-pub fn duration(text: &str) -> Result<Duration, String> {
-    let ms = model::parse_duration(text).map_err(|error| error.to_string())?;
-    u64::try_from(ms).map(Duration::from_millis).map_err(|_| format!("{text} is negative"))
+pub fn duration(text: &str) -> Result<Duration> {
+    let ms = model::parse_duration(text)?;
+    u64::try_from(ms).map(Duration::from_millis).map_err(|_| anyhow!("{text} is negative"))
 }
 
 /// Reads the name of a ring other than that of the rulers.
-pub fn ring(text: &str) -> Result<RingName, String> {
+pub fn ring(text: &str) -> Result<RingName> {
     let most = RingName::MAX_LENGTH;
     if text == WorkerRing::Rulers.name().as_str() {
-        return Err("this is the ring of rulers".to_owned());
+        bail!("this is the ring of rulers");
     }
-    RingName::new(text).ok_or_else(|| format!("a ring name has up to {most} letters, digits and the characters - _ ."))
+    RingName::new(text)
+        .with_context(|| format!("a ring name has up to {most} letters, digits and the characters - _ ."))
 }
 
 /// Reads the name of a ring of scrapers.
-pub fn scrape_ring(text: &str) -> Result<RingName, String> {
+pub fn scrape_ring(text: &str) -> Result<RingName> {
     if WorkerRing::of(text).is_some() {
-        return Err("this is a ring of rulers, of receivers, or of the senders of remote write".to_owned());
+        bail!("this is a ring of rulers, of receivers, or of the senders of remote write");
     }
     ring(text)
 }
 
 /// Reads the id of a tenant.
-pub fn tenant(text: &str) -> Result<TenantId, String> {
+pub fn tenant(text: &str) -> Result<TenantId> {
     let most = TenantId::MAX_LENGTH;
     TenantId::new(text)
-        .ok_or_else(|| format!("a tenant has 1 to {most} letters, digits and the characters ! - _ . * ' ( )"))
+        .with_context(|| format!("a tenant has 1 to {most} letters, digits and the characters ! - _ . * ' ( )"))
 }
 
 /// Reads `name=value`.
-pub fn setting(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or_else(|| format!("{text:?} is not of the form name=value"))?;
+pub fn setting(text: &str) -> Result<(String, String)> {
+    let (name, value) = text.split_once('=').with_context(|| format!("{text:?} is not of the form name=value"))?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
 /// Reads `NAMESPACE/NAME`.
-pub fn name_in_namespace(text: &str) -> Result<(String, String), String> {
+pub fn name_in_namespace(text: &str) -> Result<(String, String)> {
     match text.split_once('/') {
         Some((namespace, name)) if !namespace.is_empty() && !name.is_empty() && !name.contains('/') => {
             Ok((namespace.to_owned(), name.to_owned()))
         }
-        _ => Err("is not of the form NAMESPACE/NAME".to_owned()),
+        _ => Err(anyhow!("is not of the form NAMESPACE/NAME")),
     }
 }

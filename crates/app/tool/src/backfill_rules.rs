@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::{Context, Result, bail};
 use api::{parse_time, rfc3339};
 use block::BlockOrigin;
 use clap::Args;
@@ -72,11 +73,12 @@ struct Written {
 ///
 /// # Errors
 /// If an argument or a rule file is invalid, a rule can't be evaluated, or the cluster or its bucket can't be reached.
-pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
+pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     if options.output_dir.is_some() {
-        return Err("--output-dir is not supported: the blocks are written to the bucket of the cluster, which \
+        bail!(
+            "--output-dir is not supported: the blocks are written to the bucket of the cluster, which \
                     --bucket.url names"
-            .to_owned());
+        );
     }
     let clock = Clock::system();
     let (start_ms, end_ms) = range(options, clock.wall_ms())?;
@@ -84,7 +86,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
     let rules = recording_rules(&groups);
     let skipped = groups.iter().map(|group| group.rules.len()).sum::<usize>() - rules.len();
     if rules.is_empty() {
-        return Err("the files have no recording rules".to_owned());
+        bail!("the files have no recording rules");
     }
     let url = options.place.url.as_deref().unwrap_or(DEFAULT_URL);
     let mut headers = options.headers.clone();
@@ -99,30 +101,31 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
     };
     let mut written = Written::default();
     for stage in stages(rules) {
-        destination.backfill(stage, (start_ms, end_ms), &mut written).await?;
+        destination.backfill(stage, start_ms, end_ms, &mut written).await?;
     }
     let Written { blocks, samples } = written;
     println!("{samples} samples in {blocks} blocks; {skipped} alerting rules were skipped");
     Ok(ExitCode::SUCCESS)
 }
 
-fn range(options: &Options, now_ms: i64) -> Result<(i64, i64), String> {
-    let parse = |name: &str, text: &str| parse_time(text).map_err(|error| format!("--{name}: {error}"));
+fn range(options: &Options, now_ms: i64) -> Result<(i64, i64)> {
+    let parse =
+        |name: &str, text: &str| parse_time(text).map_err(anyhow::Error::msg).with_context(|| format!("--{name}"));
     let start = parse("start", &options.start)?;
     let end = options.end.as_deref().map_or(Ok(Timestamp(now_ms)), |text| parse("end", text))?;
     if end < start {
-        return Err(format!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start)));
+        bail!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start));
     }
     if end.as_ms() > now_ms {
-        return Err(format!("--end: {} is in the future", rfc3339(end)));
+        bail!("--end: {} is in the future", rfc3339(end));
     }
     Ok((start.as_ms(), end.as_ms()))
 }
 
 impl Options {
-    fn groups(&self) -> Result<Vec<Group>, String> {
+    fn groups(&self) -> Result<Vec<Group>> {
         if self.eval_interval.is_zero() {
-            return Err("--eval-interval must be longer than zero".to_owned());
+            bail!("--eval-interval must be longer than zero");
         }
         // The server decides which syntax it evaluates.
         let defaults = Defaults {
@@ -132,7 +135,7 @@ impl Options {
             names: NameScheme::Utf8,
         };
         for file in &self.files {
-            std::fs::metadata(file).map_err(|error| format!("{}: {error}", file.display()))?;
+            std::fs::metadata(file).with_context(|| file.display().to_string())?;
         }
         let files: Vec<String> = self.files.iter().map(|file| file.to_string_lossy().into_owned()).collect();
         server::load_rule_files(files.iter().map(String::as_str), &defaults)
@@ -154,16 +157,17 @@ impl Destination {
     async fn backfill(
         &self,
         mut rules: Vec<PastRule<'_>>,
-        (start_ms, end_ms): (i64, i64),
+        start_ms: i64,
+        end_ms: i64,
         written: &mut Written,
-    ) -> Result<(), String> {
+    ) -> Result<()> {
         let mut newest = None;
         let mut from_ms = start_ms;
         while from_ms <= end_ms {
             let until_ms = ((from_ms.div_euclid(BLOCK_MS) + 1) * BLOCK_MS).min(end_ms + 1);
             let shard = PastShard::new(self.tenant.clone());
             for rule in &mut rules {
-                newest = rule.evaluate(&self.client, (from_ms, until_ms), &shard).await?.or(newest);
+                newest = rule.evaluate(&self.client, from_ms, until_ms, &shard).await?.or(newest);
             }
             if let Some(contents) = shard.finish(until_ms)? {
                 self.add_block(&contents, written).await?;
@@ -176,16 +180,16 @@ impl Destination {
         }
     }
 
-    async fn add_block(&self, contents: &head::CutContents, written: &mut Written) -> Result<(), String> {
-        let built = ingester::build_block(contents.series().map_err(|error| error.to_string())?);
-        let (parts, summary) = built.map_err(|error| format!("build a block: {error}"))?;
+    async fn add_block(&self, contents: &head::CutContents, written: &mut Written) -> Result<()> {
+        let built = ingester::build_block(contents.series()?);
+        let (parts, summary) = built.context("build a block")?;
         let cluster_id = self.cluster.state().await?.cluster_id;
         // A number of its own for each block. The id of a block derives from it.
         let cut = self.clock.wall_ms().unsigned_abs() * 1000 + written.blocks as u64 % 1000;
         let origin = BlockOrigin { cluster_id, tenant: self.tenant.clone(), shard: NO_SHARD, cut };
         let id = origin.block_id(contents.end_ms);
         let uploaded = bucket::upload_block(&self.bucket, id, &origin, summary, &parts).await;
-        let uploaded = uploaded.map_err(|error| format!("write a block: {}", stdx::error_chain(&error)))?;
+        let uploaded = uploaded.context("write a block")?;
         let entry = entry_of(&uploaded);
         repair_catalog(&self.cluster, CatalogMend { blocks: vec![entry], ..CatalogMend::default() }).await?;
         let from = rfc3339(summary.range.start());
@@ -196,19 +200,19 @@ impl Destination {
         Ok(())
     }
 
-    async fn wait_until_readable(&self, series: &Labels, time_ms: i64) -> Result<(), String> {
+    async fn wait_until_readable(&self, series: &Labels, time_ms: i64) -> Result<()> {
         let until = self.clock.now() + READABLE_LIMIT;
         loop {
             if !results::instant(&self.client, &series.to_string(), time_ms).await?.is_empty() {
                 return Ok(());
             }
             if self.clock.now() >= until {
-                return Err(format!(
+                bail!(
                     "the server does not return {series} at {}, which was written: does it belong to the cluster and \
                      read {}?",
                     rfc3339(Timestamp(time_ms)),
                     self.bucket_url
-                ));
+                );
             }
             self.clock.sleep(POLL_INTERVAL).await;
         }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
+use anyhow::{Context, Result};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     SanType,
@@ -20,25 +21,25 @@ use crate::flags::Certificate;
 const AUTHORITY_DAYS: u32 = 3650;
 
 /// Makes a certificate, and the authority if there is none.
-pub(crate) fn run(options: &Certificate) -> Result<ExitCode, String> {
+pub(crate) fn run(options: &Certificate) -> Result<ExitCode> {
     let authority = options.authority.join("ca.pem");
     let authority_key = options.authority.join("ca-key.pem");
-    let exists = authority.try_exists().map_err(|error| format!("look for {}: {error}", authority.display()))?;
+    let exists = authority.try_exists().with_context(|| format!("look for {}", authority.display()))?;
     if !exists {
         std::fs::create_dir_all(&options.authority)
-            .map_err(|error| format!("create {}: {error}", options.authority.display()))?;
+            .with_context(|| format!("create {}", options.authority.display()))?;
         let made = self::authority()?;
         write(&authority_key, &made.key, true)?;
         write(&authority, &made.certificate, false)?;
         println!("made the authority {}; keep {} secret", authority.display(), authority_key.display());
     }
-    let read = |file: &Path| std::fs::read_to_string(file).map_err(|error| format!("read {}: {error}", file.display()));
+    let read = |file: &Path| std::fs::read_to_string(file).with_context(|| format!("read {}", file.display()));
     let issuer = Pair { certificate: read(&authority)?, key: read(&authority_key)? };
     let tenants: Vec<String> = options.tenants.iter().map(|tenant| tenant.as_str().to_owned()).collect();
     let uris = uris_of(options, &tenants);
     let names: Vec<String> = options.roles.iter().map(ToString::to_string).collect();
-    let made = issue(&issuer, &names.join(" and "), &uris, options.days)
-        .map_err(|error| format!("{}: {error}", authority.display()))?;
+    let made =
+        issue(&issuer, &names.join(" and "), &uris, options.days).with_context(|| authority.display().to_string())?;
     let path = options.out.clone().unwrap_or_else(|| options.authority.join(&names[0]));
     let certificate_file = with_ending(&path, ".pem");
     let key_file = with_ending(&path, "-key.pem");
@@ -68,7 +69,7 @@ pub(crate) struct Pair {
 }
 
 /// Makes the certificate of an authority.
-pub(crate) fn authority() -> Result<Pair, String> {
+pub(crate) fn authority() -> Result<Pair> {
     let mut params = params_of("Ringwood cluster authority", AUTHORITY_DAYS);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -78,7 +79,7 @@ pub(crate) fn authority() -> Result<Pair, String> {
 }
 
 /// Makes a certificate for a process, which may do what the URIs say.
-pub(crate) fn issue(authority: &Pair, name: &str, uris: &[String], days: u32) -> Result<Pair, String> {
+pub(crate) fn issue(authority: &Pair, name: &str, uris: &[String], days: u32) -> Result<Pair> {
     let mut params = params_of(name, days);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     for uri in uris {
@@ -88,14 +89,14 @@ pub(crate) fn issue(authority: &Pair, name: &str, uris: &[String], days: u32) ->
 }
 
 /// Makes a certificate for a server with this DNS name.
-pub(crate) fn issue_for_host(authority: &Pair, host: &str, days: u32) -> Result<Pair, String> {
+pub(crate) fn issue_for_host(authority: &Pair, host: &str, days: u32) -> Result<Pair> {
     let mut params = params_of("Ringwood server", days);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     params.subject_alt_names.push(SanType::DnsName(host.try_into().map_err(failed)?));
     sign(authority, &params)
 }
 
-fn sign(authority: &Pair, params: &CertificateParams) -> Result<Pair, String> {
+fn sign(authority: &Pair, params: &CertificateParams) -> Result<Pair> {
     let key = KeyPair::from_pem(&authority.key).map_err(failed)?;
     let issuer = Issuer::from_ca_cert_pem(&authority.certificate, key).map_err(failed)?;
     let key = KeyPair::generate().map_err(failed)?;
@@ -120,15 +121,15 @@ fn with_ending(path: &Path, ending: &str) -> PathBuf {
 }
 
 /// Writes a new file, which only its owner can read if it is secret.
-fn write(path: &Path, text: &str, is_secret: bool) -> Result<(), String> {
+fn write(path: &Path, text: &str, is_secret: bool) -> Result<()> {
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(if is_secret { 0o600 } else { 0o644 });
     let written = options.open(path).and_then(|mut file| file.write_all(text.as_bytes()));
-    written.map_err(|error| format!("write {}: {error}", path.display()))
+    written.with_context(|| format!("write {}", path.display()))
 }
 
-fn failed(error: impl std::fmt::Display) -> String {
-    format!("make the certificate: {error}")
+fn failed(error: rcgen::Error) -> anyhow::Error {
+    anyhow::Error::new(error).context("make the certificate")
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::{Result, anyhow, bail};
 use api::{ActiveTarget, Health, Targets};
 use bucket::Usability;
 use clap::Args;
@@ -11,7 +12,7 @@ use cluster_status::{ClusterStatus, ScraperStatus};
 use ctl::BucketSettings;
 use serde::Deserialize;
 use shared_flags::duration;
-use stdx::{Clock, Rng};
+use stdx::{Clock, Rng, error_chain};
 
 use crate::client::Client;
 
@@ -41,10 +42,10 @@ pub(crate) struct Options {
 }
 
 /// What a check has found, whether it has passed or failed.
-type Finding = Result<String, String>;
+type Finding = Result<String>;
 
 /// Prints a line for each check.
-pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
+pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let client = Client::new(&options.server, &[], options.http_config.as_deref())?;
     let clock = Clock::system();
     let deadline = clock.now() + options.wait;
@@ -60,27 +61,27 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
     if let Some(url) = &options.bucket_url {
         let probe = ctl::open(url, &options.settings)?.probe(&Rng::from_entropy().u64().to_string()).await;
         let text = format!("bucket {url}: {}", probe.message);
-        findings.push(if probe.usability == Usability::Good { Ok(text) } else { Err(text) });
+        findings.push(if probe.usability == Usability::Good { Ok(text) } else { Err(anyhow!(text)) });
     }
     for finding in &findings {
         match finding {
             Ok(text) => println!("ok      {text}"),
-            Err(text) => println!("FAILED  {text}"),
+            Err(error) => println!("FAILED  {}", error_chain(error.as_ref())),
         }
     }
     Ok(if findings.iter().all(Result::is_ok) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-async fn check_targets(client: &Client, jobs: &[String]) -> Result<Vec<Finding>, String> {
+async fn check_targets(client: &Client, jobs: &[String]) -> Result<Vec<Finding>> {
     let answer = client.get("/api/v1/targets?state=active").await?;
-    let targets = Targets::deserialize(&answer["data"]).map_err(|error| format!("targets: {error} in {answer}"))?;
+    let targets = Targets::deserialize(&answer["data"]).map_err(|error| anyhow!("targets: {error} in {answer}"))?;
     Ok(jobs.iter().map(|job| check_job(job, &targets.active)).collect())
 }
 
 fn check_job(job: &str, targets: &[ActiveTarget]) -> Finding {
     let own: Vec<_> = targets.iter().filter(|target| target.scrape_pool == job).collect();
     if own.is_empty() {
-        return Err(format!("job {job}: no targets"));
+        bail!("job {job}: no targets");
     }
     let up = own.iter().filter(|target| target.health == Health::Up).count();
     let mut text = format!("job {job}: {up} of {} targets are up", own.len());
@@ -90,23 +91,23 @@ fn check_job(job: &str, targets: &[ActiveTarget]) -> Finding {
     if let Some(down) = denied.or_else(|| own.iter().find(|target| target.health == Health::Down)) {
         text += &format!("; {:?} fails with {:?}", down.scrape_url, down.last_error);
     }
-    if up > 0 && denied.is_none() { Ok(text) } else { Err(text) }
+    if up > 0 && denied.is_none() { Ok(text) } else { Err(anyhow!(text)) }
 }
 
-async fn cluster_status(client: &Client) -> Result<ClusterStatus, String> {
+async fn cluster_status(client: &Client) -> Result<ClusterStatus> {
     let answer = client.get("/api/v1/status/cluster").await?;
-    ClusterStatus::from_json(answer["data"].clone()).map_err(|error| format!("cluster status: {error} in {answer}"))
+    ClusterStatus::from_json(answer["data"].clone()).map_err(|error| anyhow!("cluster status: {error} in {answer}"))
 }
 
 /// The scrapers of each ring must own as many targets together as each of them has discovered.
 fn check_owners(status: &ClusterStatus) -> Finding {
     if status.is_stale {
-        return Err("meta has no leader: see `ringwood ctl status`".to_owned());
+        bail!("meta has no leader: see `ringwood ctl status`");
     }
     for ScraperStatus { ring, name, discovered, .. } in &status.scrapers {
         let owned: u32 = status.scrapers.iter().filter(|other| other.ring == *ring).map(|other| other.targets).sum();
         if *discovered != owned {
-            return Err(format!("scraper {name:?} has discovered {discovered} targets, but its ring scrapes {owned}"));
+            bail!("scraper {name:?} has discovered {discovered} targets, but its ring scrapes {owned}");
         }
     }
     Ok("each target has one scraper".to_owned())
@@ -116,7 +117,7 @@ async fn check_query(client: &Client) -> Finding {
     let answer = client.get_with("/api/v1/query", &[("query", "count(up)")]).await?;
     match answer["data"]["result"][0]["value"][1].as_str() {
         Some(count) => Ok(format!("a query finds samples of {count} targets")),
-        None => Err(format!("the query count(up) finds no samples: {answer}")),
+        None => Err(anyhow!("the query count(up) finds no samples: {answer}")),
     }
 }
 
@@ -144,7 +145,7 @@ mod tests {
     fn a_job_needs_a_target_that_is_up() {
         let targets = [target("a", Health::Up, ""), target("b", Health::Down, "401")];
         assert_eq!(check_job("a", &targets).unwrap(), "job a: 1 of 1 targets are up");
-        assert!(check_job("b", &targets).unwrap_err().ends_with(r#""http://b" fails with "401""#));
-        assert_eq!(check_job("c", &targets).unwrap_err(), "job c: no targets");
+        assert!(check_job("b", &targets).unwrap_err().to_string().ends_with(r#""http://b" fails with "401""#));
+        assert_eq!(check_job("c", &targets).unwrap_err().to_string(), "job c: no targets");
     }
 }

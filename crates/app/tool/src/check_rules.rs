@@ -1,16 +1,17 @@
 //! `ringwood tool check-rules`.
 
-use std::borrow::Cow;
 use std::fs;
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use anyhow::{Context, Result};
 use clap::Args;
 use engine::Features;
 use model::NameScheme;
 use rules::FileOptions;
 use ruletest::{duplicate_rules, has_second_document, rule_warnings};
+use stdx::error_chain;
 
 /// The exit code if a linting check finds something.
 const LINT_CODE: u8 = 3;
@@ -56,9 +57,9 @@ enum Outcome {
 ///
 /// # Errors
 /// If the output can't be written.
-pub(crate) fn run(options: &Options) -> Result<ExitCode, String> {
+pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     let code = check(options, &mut io::stdin(), &mut io::stdout(), &mut io::stderr());
-    code.map(ExitCode::from).map_err(|error| format!("write the results: {error}"))
+    code.map(ExitCode::from).context("write the results")
 }
 
 /// Returns the exit code.
@@ -76,7 +77,7 @@ fn check(options: &Options, input: &mut dyn Read, out: &mut dyn Write, errors: &
     let mut outcome = Outcome::Valid;
     let mut has_warnings = false;
     let mut check = |prefix: &str, bytes, out: &mut dyn Write| -> io::Result<()> {
-        let (of_file, warnings) = check_file(prefix, bytes, lints, &reading, (out, errors))?;
+        let (of_file, warnings) = check_file(prefix, bytes, lints, &reading, out, errors)?;
         outcome = outcome.max(of_file);
         has_warnings = has_warnings || warnings > 0;
         Ok(())
@@ -105,13 +106,14 @@ fn check_file(
     bytes: io::Result<Vec<u8>>,
     lints: bool,
     reading: &FileOptions,
-    (out, errors): (&mut dyn Write, &mut dyn Write),
+    out: &mut dyn Write,
+    errors: &mut dyn Write,
 ) -> io::Result<(Outcome, usize)> {
     let text = decode(bytes);
     if text.as_ref().is_ok_and(|text| has_second_document(text)) {
         writeln!(errors, "  WARNING: only the first YAML document of the file is used")?;
     }
-    let file = text.map_err(|error| vec![error]).and_then(|text| {
+    let file = text.map_err(|error| vec![error_chain(error.as_ref())]).and_then(|text| {
         rules::read_file(&text, reading).map_err(|mistakes| mistakes.iter().map(ToString::to_string).collect())
     });
     let warnings = file.as_ref().ok().filter(|_| lints).map(|file| rule_warnings(file, reading)).unwrap_or_default();
@@ -146,9 +148,8 @@ fn check_file(
 ///
 /// # Errors
 /// Why it can't be read.
-pub(crate) fn decode(bytes: io::Result<Vec<u8>>) -> Result<String, String> {
-    let bytes = bytes.map_err(|error| error.to_string())?;
-    yaml::decode(&bytes).map(Cow::into_owned).map_err(|error| error.to_string())
+pub(crate) fn decode(bytes: io::Result<Vec<u8>>) -> Result<String> {
+    Ok(yaml::decode(&bytes?)?.into_owned())
 }
 
 impl RuleReading {

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use anyhow::{Context, Result, anyhow};
 use http::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use http::{Method, StatusCode};
 use http_client::{HttpClient, Request};
@@ -26,15 +27,14 @@ pub(crate) struct Client {
 impl Client {
     /// # Errors
     /// If a header or the configuration file is invalid.
-    pub(crate) fn new(url: &str, headers: &[(String, String)], http_config: Option<&Path>) -> Result<Self, String> {
+    pub(crate) fn new(url: &str, headers: &[(String, String)], http_config: Option<&Path>) -> Result<Self> {
         let mut map = HeaderMap::new();
         for (name, value) in headers {
-            let wrong = || format!("{name}={value} is not a valid header");
+            let wrong = || anyhow!("{name}={value} is not a valid header");
             let header = HeaderName::from_bytes(name.as_bytes()).map_err(|_| wrong())?;
             map.append(header, HeaderValue::from_str(value).map_err(|_| wrong())?);
         }
-        let client =
-            HttpClient::new(http_settings(http_config)?, Clock::system()).map_err(|error| error.to_string())?;
+        let client = HttpClient::new(http_settings(http_config).map_err(anyhow::Error::msg)?, Clock::system())?;
         Ok(Self { client, url: url.trim_end_matches('/').to_owned(), headers: map })
     }
 
@@ -42,7 +42,7 @@ impl Client {
     ///
     /// # Errors
     /// If the request fails, or the response is not JSON.
-    pub(crate) async fn get(&self, path: &str) -> Result<Json, String> {
+    pub(crate) async fn get(&self, path: &str) -> Result<Json> {
         self.send(Method::GET, path, Vec::new()).await
     }
 
@@ -50,7 +50,7 @@ impl Client {
     ///
     /// # Errors
     /// As for [`Self::get`].
-    pub(crate) async fn get_with(&self, path: &str, form: &[(&str, &str)]) -> Result<Json, String> {
+    pub(crate) async fn get_with(&self, path: &str, form: &[(&str, &str)]) -> Result<Json> {
         self.get(&format!("{path}?{}", encoded_form(form))).await
     }
 
@@ -58,13 +58,13 @@ impl Client {
     ///
     /// # Errors
     /// As for [`Self::get`].
-    pub(crate) async fn post(&self, path: &str, form: &[(&str, &str)]) -> Result<Json, String> {
+    pub(crate) async fn post(&self, path: &str, form: &[(&str, &str)]) -> Result<Json> {
         self.send(Method::POST, path, encoded_form(form).into_bytes()).await
     }
 
-    async fn send(&self, method: Method, path: &str, body: Vec<u8>) -> Result<Json, String> {
+    async fn send(&self, method: Method, path: &str, body: Vec<u8>) -> Result<Json> {
         let url = format!("{}{path}", self.url);
-        let uri = url.parse().map_err(|error| format!("{url}: {error}"))?;
+        let uri = url.parse().with_context(|| url.clone())?;
         let mut headers = self.headers.clone();
         if method == Method::POST {
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
@@ -72,17 +72,17 @@ impl Client {
         let request =
             Request { method, headers, body: body.into(), max_bytes: ANSWER_BYTES, ..Request::get(uri, LIMIT) };
         let response = self.client.send(request).await.map_err(|error| {
-            format!("{}: {error}. Is the server running? Set its URL by --server or RINGWOOD_SERVER", self.url)
+            anyhow!("{}: {error}. Is the server running? Set its URL by --server or RINGWOOD_SERVER", self.url)
         })?;
-        let body = response.decoded(ANSWER_BYTES).map_err(|error| format!("{url}: {error}"))?;
+        let body = response.decoded(ANSWER_BYTES).with_context(|| url.clone())?;
         serde_json::from_slice(&body).map_err(|_| not_json(&url, response.status, &body))
     }
 }
 
-fn not_json(url: &str, status: StatusCode, body: &[u8]) -> String {
+fn not_json(url: &str, status: StatusCode, body: &[u8]) -> anyhow::Error {
     let text = String::from_utf8_lossy(body);
     let line = text.trim().lines().next().unwrap_or_default();
-    format!("{url} returned {status}: {line:?}, which is not JSON. --server must be the URL of a Prometheus HTTP API")
+    anyhow!("{url} returned {status}: {line:?}, which is not JSON. --server must be the URL of a Prometheus HTTP API")
 }
 
 /// Encodes a form.

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use anyhow::{Context, Result, anyhow};
 use clap::Subcommand;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -43,9 +44,9 @@ pub(crate) enum Command {
 }
 
 /// Runs a tool.
-pub fn run(tool: Tool) -> Result<ExitCode, String> {
+pub fn run(tool: Tool) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| format!("start the runtime: {error}"))?;
+    let runtime = runtime.context("start the runtime")?;
     let command = match tool.command {
         Command::CheckRules(options) => return check_rules::run(&options),
         Command::BackfillRules(options) => return runtime.block_on(backfill_rules::run(&options)),
@@ -74,7 +75,7 @@ pub fn run(tool: Tool) -> Result<ExitCode, String> {
         }
         ToolCommand::WebConfig { file } => web_config::run(file.as_deref()),
         ToolCommand::FormatQuery { expression } => {
-            let parsed = promql::parse(&expression, &promql::ParseOptions::ALL).map_err(|error| error.to_string())?;
+            let parsed = promql::parse(&expression, &promql::ParseOptions::ALL)?;
             println!("{}", promql::prettify(&parsed));
             Ok(ExitCode::SUCCESS)
         }
@@ -83,10 +84,10 @@ pub fn run(tool: Tool) -> Result<ExitCode, String> {
 }
 
 /// Runs a tool that is process 1 of a container. Linux discards the signals for which that process has no handler.
-async fn until_terminated(tool: impl Future<Output = Result<ExitCode, String>>) -> Result<ExitCode, String> {
-    let mut terminate = signal(SignalKind::terminate()).map_err(|error| format!("wait for signals: {error}"))?;
+async fn until_terminated(tool: impl Future<Output = Result<ExitCode>>) -> Result<ExitCode> {
+    let mut terminate = signal(SignalKind::terminate()).context("wait for signals")?;
     tokio::select! {
         outcome = tool => outcome,
-        _ = terminate.recv() => Err("stopped by SIGTERM".to_owned()),
+        _ = terminate.recv() => Err(anyhow!("stopped by SIGTERM")),
     }
 }

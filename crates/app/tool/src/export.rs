@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Context, Result, anyhow, bail};
 use api::{parse_time, rfc3339};
 use clap::{Args, ValueEnum};
 use ctl::{BucketChoice, Cluster, Place, until_interrupted};
@@ -15,7 +16,7 @@ use model::{Matcher, TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use promql::ParseOptions;
 use series::{Budget, Consistency};
-use stdx::{Clock, CpuPool, RealDisk, Rng, error_chain};
+use stdx::{Clock, CpuPool, RealDisk, Rng};
 
 /// The least time between two lines of progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -65,7 +66,7 @@ enum Format {
 ///
 /// # Errors
 /// If an argument is invalid, no sample matches, the cluster or its bucket can't be read, or the destination can't be written.
-pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
+pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let format = options.format();
     let range = options.range()?;
     let selectors = options.selectors()?;
@@ -73,21 +74,21 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
     let cluster = Cluster::with_catalog(&options.place).await?;
     let querier = cluster.querier(cluster.bucket(&options.bucket).await?).await?;
     let storage = querier.storage(&options.tenant, Consistency::Strong);
-    let days = querier.days(&options.tenant).await.map_err(|error| error.to_string())?;
+    let days = querier.days(&options.tenant).await?;
     let RawDays { days, gone_before } = RawDays::new(&*storage, &days, range);
     if let Some(time) = gone_before {
         eprintln!("The export starts at {}: retention has left only hourly aggregates of earlier days.", rfc3339(time));
     }
     let nothing = format!("tenant {} has no such samples: check --tenant, --match, --start and --end", options.tenant);
     if days.is_empty() {
-        return Err(nothing);
+        bail!(nothing);
     }
     let budget = Budget::unlimited();
     let cpu = CpuPool::new(1);
     let export = Export { storage, selectors, days, budget, cpu, on_progress: Arc::new(progress()) };
     let summary = until_interrupted(write(&export, format, &options.destination)).await?;
     if summary == Summary::default() {
-        return Err(nothing);
+        bail!(nothing);
     }
     eprintln!("{}", text_of(summary, format));
     Ok(ExitCode::SUCCESS)
@@ -103,44 +104,47 @@ impl Options {
         })
     }
 
-    fn range(&self) -> Result<TimeRange, String> {
+    fn range(&self) -> Result<TimeRange> {
         let parse = |name: &str, text: &Option<String>, default| {
-            text.as_deref().map_or(Ok(default), parse_time).map_err(|error| format!("--{name}: {error}"))
+            text.as_deref()
+                .map_or(Ok(default), parse_time)
+                .map_err(anyhow::Error::msg)
+                .with_context(|| format!("--{name}"))
         };
         let start = parse("start", &self.start, Timestamp::MIN)?;
         let end = parse("end", &self.end, Timestamp::MAX)?;
         if end < start {
-            return Err(format!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start)));
+            bail!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start));
         }
         Ok(TimeRange::inclusive(start, end))
     }
 
-    fn selectors(&self) -> Result<Vec<Vec<Matcher>>, String> {
+    fn selectors(&self) -> Result<Vec<Vec<Matcher>>> {
         let parse = |text: &String| {
-            promql::parse_selector(text, &ParseOptions::default()).map_err(|error| format!("--match {text}: {error}"))
+            promql::parse_selector(text, &ParseOptions::default()).with_context(|| format!("--match {text}"))
         };
         self.selectors.iter().map(parse).collect()
     }
 }
 
 /// An export replaces nothing, does not mix its blocks with others, and has no name that promises compression.
-fn check_destination(path: &Path, format: Format) -> Result<(), String> {
+fn check_destination(path: &Path, format: Format) -> Result<()> {
     if let Some((_, program)) = COMPRESSORS.iter().find(|(ending, _)| path.extension().is_some_and(|it| it == *ending))
     {
         let path = path.display();
-        return Err(format!("{path}: the export does not compress; use `ringwood tool export - | {program} > {path}`"));
+        bail!("{path}: the export does not compress; use `ringwood tool export - | {program} > {path}`");
     }
-    let failed = |error| format!("{}: {error}", path.display());
+    let name = || path.display().to_string();
     match format {
-        Format::Blocks if path == Path::new(STDOUT) => Err("blocks need a folder, not stdout".to_owned()),
-        _ if path == Path::new(STDOUT) || !path.try_exists().map_err(failed)? => Ok(()),
-        Format::Blocks if std::fs::read_dir(path).map_err(failed)?.next().is_none() => Ok(()),
-        Format::Blocks => Err(format!("{} is not empty: name a new folder, and move its blocks later", path.display())),
-        _ => Err(format!("{} exists already", path.display())),
+        Format::Blocks if path == Path::new(STDOUT) => Err(anyhow!("blocks need a folder, not stdout")),
+        _ if path == Path::new(STDOUT) || !path.try_exists().with_context(name)? => Ok(()),
+        Format::Blocks if std::fs::read_dir(path).with_context(name)?.next().is_none() => Ok(()),
+        Format::Blocks => Err(anyhow!("{} is not empty: name a new folder, and move its blocks later", path.display())),
+        _ => Err(anyhow!("{} exists already", path.display())),
     }
 }
 
-async fn write(export: &Export, format: Format, path: &Path) -> Result<Summary, String> {
+async fn write(export: &Export, format: Format, path: &Path) -> Result<Summary> {
     let stream = async |output: Box<dyn Write + Send>| match format {
         Format::Parquet => export.to_parquet(output).await,
         _ => export.to_openmetrics(output).await,
@@ -153,7 +157,7 @@ async fn write(export: &Export, format: Format, path: &Path) -> Result<Summary, 
     } else {
         to_file(path, stream).await
     };
-    written.map_err(|error| error_chain(&error))
+    Ok(written?)
 }
 
 /// The file gets its name only if the export succeeds, and has found something.

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use anyhow::{Context as _, Result, anyhow, bail};
 use api::{parse_time, rfc3339};
 use clap::Args;
 use compactor::Destination;
@@ -15,7 +16,7 @@ use http_client::{HttpClient, parse_headers};
 use import::{Context, Endpoint, Importer, Plan, Source};
 use model::{Matcher, TenantId, TimeRange, Timestamp};
 use promql::ParseOptions;
-use stdx::{Clock, CpuPool, RealDisk, Rng};
+use stdx::{Clock, CpuPool, RealDisk, Rng, error_chain};
 use telemetry::Registry;
 
 use self::printer::Printer;
@@ -29,10 +30,10 @@ pub(crate) struct Options {
     #[arg(required = true, value_name = "SOURCE")]
     sources: Vec<String>,
     /// Time of the first sample (RFC3339 or Unix timestamp). Remote read needs it. Default: the beginning of the source.
-    #[arg(long, value_parser = time)]
+    #[arg(long, value_parser = parse_time)]
     start: Option<Timestamp>,
     /// Time of the last sample (RFC3339 or Unix timestamp). Default: the end of the source.
-    #[arg(long, value_parser = time)]
+    #[arg(long, value_parser = parse_time)]
     end: Option<Timestamp>,
     /// Selector of the series to import, such as '{job="node"}'. Can be specified multiple times. Default: all series.
     #[arg(long = "match", value_name = "SELECTOR", value_parser = selector)]
@@ -76,17 +77,13 @@ pub(crate) struct Options {
 #[derive(Clone, Debug)]
 struct Selector(Vec<Matcher>);
 
-fn selector(text: &str) -> Result<Selector, String> {
-    promql::parse_selector(text, &ParseOptions::ALL).map(Selector).map_err(|error| error.to_string())
+fn selector(text: &str) -> Result<Selector> {
+    promql::parse_selector(text, &ParseOptions::ALL).map(Selector).map_err(anyhow::Error::from)
 }
 
-fn time(text: &str) -> Result<Timestamp, String> {
-    parse_time(text).map_err(|error| error.to_string())
-}
-
-fn label(text: &str) -> Result<(String, String), String> {
+fn label(text: &str) -> Result<(String, String)> {
     match shared_flags::setting(text)? {
-        (name, value) if name.is_empty() || value.is_empty() => Err("a label needs a name and a value".to_owned()),
+        (name, value) if name.is_empty() || value.is_empty() => Err(anyhow!("a label needs a name and a value")),
         label => Ok(label),
     }
 }
@@ -95,14 +92,14 @@ fn label(text: &str) -> Result<(String, String), String> {
 ///
 /// # Errors
 /// If an argument or a source is invalid, or the cluster or its bucket fails.
-pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
+pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     tokio::select! {
         outcome = import_all(options) => outcome,
-        Ok(()) = tokio::signal::ctrl_c() => Err("interrupted. The same command continues the import".to_owned()),
+        Ok(()) = tokio::signal::ctrl_c() => Err(anyhow!("interrupted. The same command continues the import")),
     }
 }
 
-async fn import_all(options: &Options) -> Result<ExitCode, String> {
+async fn import_all(options: &Options) -> Result<ExitCode> {
     let clock = Clock::system();
     let rng = Rng::from_entropy();
     let wanted = options.wanted()?;
@@ -113,7 +110,7 @@ async fn import_all(options: &Options) -> Result<ExitCode, String> {
     let mut is_complete = true;
     for (number, (name, source)) in sources.into_iter().enumerate() {
         let scratch = ScratchFolder::create(&scratch_dir)
-            .map_err(|error| format!("--scratch-dir: create a folder in {}: {error}", scratch_dir.display()))?;
+            .with_context(|| format!("--scratch-dir: create a folder in {}", scratch_dir.display()))?;
         let context = Context {
             clock: clock.clone(),
             rng: rng.fork(),
@@ -121,13 +118,16 @@ async fn import_all(options: &Options) -> Result<ExitCode, String> {
             disk: Arc::new(RealDisk),
             scratch_folder: scratch.path().to_owned(),
         };
-        let plan = Plan::of(source, wanted.clone(), &context).await.map_err(|error| error.to_string())?;
+        let plan = Plan::of(source, wanted.clone(), &context).await?;
         println!("{name} is {}.", plan.description);
         if number == 0 {
             match options.connect(&clock, &rng).await {
                 Ok(connected) => connection = Some(connected),
                 Err(error) if options.dry_run => {
-                    println!("Note: the cluster is not asked which days it has or keeps: {error}")
+                    println!(
+                        "Note: the cluster is not asked which days it has or keeps: {}",
+                        error_chain(error.as_ref())
+                    )
                 }
                 Err(error) => return Err(error),
             }
@@ -142,7 +142,7 @@ async fn import_all(options: &Options) -> Result<ExitCode, String> {
             _ => importer.dry_run(plan, destination).await,
         };
         drop(printer);
-        let summary = outcome.map_err(|error| error.to_string())?;
+        let summary = outcome?;
         if options.dry_run {
             printer::print_cost(&summary, estimate, !options.selectors.is_empty());
         } else {
@@ -154,11 +154,11 @@ async fn import_all(options: &Options) -> Result<ExitCode, String> {
 }
 
 impl Options {
-    fn wanted(&self) -> Result<import::Options, String> {
+    fn wanted(&self) -> Result<import::Options> {
         let start = self.start.unwrap_or(Timestamp::MIN);
         let end = self.end.unwrap_or(Timestamp::MAX);
         if end < start {
-            return Err(format!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start)));
+            bail!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start));
         }
         Ok(import::Options {
             range: TimeRange::inclusive(start, end),
@@ -172,38 +172,36 @@ impl Options {
     }
 
     /// A source, and its name without credentials.
-    fn source(&self, text: &str, clock: &Clock, rng: &Rng) -> Result<(String, Source), String> {
+    fn source(&self, text: &str, clock: &Clock, rng: &Rng) -> Result<(String, Source)> {
         let source = match text.split_once("://") {
             None => Source::Path(text.into()),
             Some(("file", path)) => Source::Path(path.into()),
             Some(("http" | "https", _)) => {
-                let settings = peers::http_settings(self.source_http_config.as_deref())?;
-                let client = HttpClient::new(settings, clock.clone()).map_err(|error| error.message())?;
+                let settings = peers::http_settings(self.source_http_config.as_deref()).map_err(anyhow::Error::msg)?;
+                let client = HttpClient::new(settings, clock.clone()).map_err(|error| anyhow!(error.message()))?;
                 let headers = parse_headers(self.source_headers.iter().map(|(name, value)| (name, value)));
                 let endpoint = Endpoint::new(
                     text,
                     client,
-                    headers.map_err(|error| format!("--source.header: {}", error.message()))?,
-                )?;
+                    headers.map_err(|error| anyhow!("--source.header: {}", error.message()))?,
+                )
+                .map_err(anyhow::Error::msg)?;
                 return Ok((endpoint.name(), Source::Endpoint(endpoint)));
             }
             Some(_) => {
                 let settings = self.source_settings.iter().cloned().collect();
                 let config = bucket::BucketConfig { settings, ..bucket::BucketConfig::new(text) };
-                Source::Bucket(
-                    bucket::Bucket::open(config, clock.clone(), rng, &Registry::new())
-                        .map_err(|error| error.to_string())?,
-                )
+                Source::Bucket(bucket::Bucket::open(config, clock.clone(), rng, &Registry::new())?)
             }
         };
         Ok((text.to_owned(), source))
     }
 
     /// The destination works as long as the cluster is not dropped.
-    async fn connect(&self, clock: &Clock, rng: &Rng) -> Result<(Cluster, Destination), String> {
+    async fn connect(&self, clock: &Clock, rng: &Rng) -> Result<(Cluster, Destination)> {
         let cluster = Cluster::with_catalog(&self.place).await?;
         let bucket = cluster.bucket(&self.bucket).await?;
-        let destination = Destination::open(cluster.client().clone(), bucket, clock.clone(), rng.fork()).await;
-        Ok((cluster, destination.map_err(|error| stdx::error_chain(&error))?))
+        let destination = Destination::open(cluster.client().clone(), bucket, clock.clone(), rng.fork()).await?;
+        Ok((cluster, destination))
     }
 }

@@ -3,11 +3,12 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::{Context, Result};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use kubernetes::Requests;
 use serde_json::{Value, json};
-use stdx::Clock;
+use stdx::{Clock, error_chain};
 use transport::{Certified, Role};
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
@@ -21,16 +22,17 @@ const INTERVAL: Duration = Duration::from_secs(3600);
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
 /// Makes the missing certificates, and renews each when less than a third of its time is left.
-pub(crate) async fn run(options: &KubernetesCertificates) -> Result<ExitCode, String> {
+pub(crate) async fn run(options: &KubernetesCertificates) -> Result<ExitCode> {
     let clock = Clock::system();
-    let secrets = Secrets::new(Requests::in_cluster(&clock).map_err(|error| error.to_string())?, &options.secrets);
+    let (namespace, prefix) = &options.secrets;
+    let secrets = Secrets::new(Requests::in_cluster(&clock)?, namespace, prefix);
     loop {
         let pause = match keep(options, &secrets, &clock).await {
             Ok(()) if options.once => return Ok(ExitCode::SUCCESS),
             Ok(()) => INTERVAL,
             Err(why) if options.once => return Err(why),
             Err(why) => {
-                eprintln!("ringwood: {why}; trying again");
+                eprintln!("ringwood: {}; trying again", error_chain(why.as_ref()));
                 RETRY_PAUSE
             }
         };
@@ -38,7 +40,7 @@ pub(crate) async fn run(options: &KubernetesCertificates) -> Result<ExitCode, St
     }
 }
 
-async fn keep(options: &KubernetesCertificates, secrets: &Secrets, clock: &Clock) -> Result<(), String> {
+async fn keep(options: &KubernetesCertificates, secrets: &Secrets, clock: &Clock) -> Result<()> {
     let issuer = secrets.authority().await?;
     let ring_of = |role| if role == Role::Scraper { options.ring.as_str() } else { "" };
     let own = options.roles.iter().map(|role| (role.to_string(), *role, ring_of(*role)));
@@ -98,12 +100,12 @@ pub(crate) struct Secrets {
 }
 
 impl Secrets {
-    pub(crate) fn new(requests: Requests, (namespace, prefix): &(String, String)) -> Self {
-        Self { requests, path: format!("/api/v1/namespaces/{namespace}/secrets"), prefix: prefix.clone() }
+    pub(crate) fn new(requests: Requests, namespace: &str, prefix: &str) -> Self {
+        Self { requests, path: format!("/api/v1/namespaces/{namespace}/secrets"), prefix: prefix.to_owned() }
     }
 
     /// The authority, which is made if it is missing.
-    pub(crate) async fn authority(&self) -> Result<Pair, String> {
+    pub(crate) async fn authority(&self) -> Result<Pair> {
         let name = format!("{}-authority", self.prefix);
         let mut known = self.read(&name).await?;
         if known.is_none() {
@@ -112,23 +114,17 @@ impl Secrets {
             // If another process was first, its authority is used.
             known = self.read(&name).await?;
         }
-        let known = known.ok_or_else(|| format!("Secret {name} was removed"))?;
-        pair_of(&known).ok_or_else(|| format!("Secret {name} has no tls.crt and tls.key"))
+        let known = known.with_context(|| format!("Secret {name} was removed"))?;
+        pair_of(&known).with_context(|| format!("Secret {name} has no tls.crt and tls.key"))
     }
 
-    pub(crate) async fn read(&self, name: &str) -> Result<Option<Value>, String> {
+    pub(crate) async fn read(&self, name: &str) -> Result<Option<Value>> {
         let secret = self.requests.get(&format!("{}/{name}", self.path)).await;
-        secret.map_err(|failure| format!("read Secret {name}: {failure}"))
+        secret.with_context(|| format!("read Secret {name}"))
     }
 
     /// Creates a Secret, or replaces the `known` one. Does nothing if another process was faster.
-    pub(crate) async fn write(
-        &self,
-        name: &str,
-        known: Option<&Value>,
-        pair: &Pair,
-        issuer: &str,
-    ) -> Result<(), String> {
+    pub(crate) async fn write(&self, name: &str, known: Option<&Value>, pair: &Pair, issuer: &str) -> Result<()> {
         let version = known.map_or(Value::Null, |known| known["metadata"]["resourceVersion"].clone());
         let secret = json!({
             "apiVersion": "v1",
@@ -141,7 +137,7 @@ impl Secrets {
             Some(_) => self.requests.replace(&format!("{}/{name}", self.path), &secret).await,
             None => self.requests.create(&self.path, &secret).await,
         };
-        if written.map_err(|failure| format!("write Secret {name}: {failure}"))? {
+        if written.with_context(|| format!("write Secret {name}"))? {
             println!("made the certificate in Secret {name}");
         }
         Ok(())

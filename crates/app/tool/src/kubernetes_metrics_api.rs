@@ -6,12 +6,13 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::{Context, Result, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use kubernetes::{Failure, Requests};
+use kubernetes::Requests;
 use metrics_api::Api;
 use serde_json::{Value, json};
-use stdx::Clock;
+use stdx::{Clock, error_chain};
 
 use crate::certificate::issue_for_host;
 use crate::flags::KubernetesMetricsApi;
@@ -26,10 +27,11 @@ const RETRY_PAUSE: Duration = Duration::from_secs(5);
 const DAYS: u32 = 365;
 
 /// Keeps the certificate of the Service, and the APIServices that point to it.
-pub(crate) async fn run(options: &KubernetesMetricsApi) -> Result<ExitCode, String> {
+pub(crate) async fn run(options: &KubernetesMetricsApi) -> Result<ExitCode> {
     let clock = Clock::system();
-    let requests = Requests::in_cluster(&clock).map_err(|error| error.to_string())?;
-    let secrets = Secrets::new(requests.clone(), &options.service);
+    let requests = Requests::in_cluster(&clock)?;
+    let (namespace, service) = &options.service;
+    let secrets = Secrets::new(requests.clone(), namespace, service);
     let mut reported = Vec::new();
     loop {
         let mut outcomes = Vec::new();
@@ -38,10 +40,11 @@ pub(crate) async fn run(options: &KubernetesMetricsApi) -> Result<ExitCode, Stri
             Ok(authority) => {
                 for api in &options.apis {
                     let outcome = register(options, *api, &authority, &requests).await;
-                    outcomes.push(outcome.map_err(|why| format!("register {}: {why}", api.group())));
+                    outcomes.push(outcome.with_context(|| format!("register {}", api.group())));
                 }
             }
         }
+        let outcomes: Vec<_> = outcomes.into_iter().map(|it| it.map_err(|error| error_chain(error.as_ref()))).collect();
         for outcome in outcomes.iter().filter(|outcome| !reported.contains(*outcome)) {
             match outcome {
                 Ok(state) => println!("{state}"),
@@ -54,7 +57,7 @@ pub(crate) async fn run(options: &KubernetesMetricsApi) -> Result<ExitCode, Stri
 }
 
 /// Returns the certificate of the authority.
-async fn keep_certificate(options: &KubernetesMetricsApi, secrets: &Secrets, clock: &Clock) -> Result<String, String> {
+async fn keep_certificate(options: &KubernetesMetricsApi, secrets: &Secrets, clock: &Clock) -> Result<String> {
     let (namespace, service) = &options.service;
     let issuer = secrets.authority().await?;
     let name = format!("{service}-tls");
@@ -68,26 +71,19 @@ async fn keep_certificate(options: &KubernetesMetricsApi, secrets: &Secrets, clo
 
 /// Registers all versions of an API, or none if something else serves one: clients would get the metrics of either. Returns the
 /// state in words.
-async fn register(
-    options: &KubernetesMetricsApi,
-    api: Api,
-    authority: &str,
-    requests: &Requests,
-) -> Result<String, String> {
-    let failed = |failure: Failure| failure.to_string();
+async fn register(options: &KubernetesMetricsApi, api: Api, authority: &str, requests: &Requests) -> Result<String> {
     let (namespace, service) = &options.service;
     let group = api.group();
     let role = format!("{}-{}", options.owner, api.name());
-    let owner =
-        requests.get(&format!("/apis/rbac.authorization.k8s.io/v1/clusterroles/{role}")).await.map_err(failed)?;
-    let owner = owner.ok_or_else(|| format!("there is no ClusterRole {role}"))?;
+    let owner = requests.get(&format!("/apis/rbac.authorization.k8s.io/v1/clusterroles/{role}")).await?;
+    let owner = owner.with_context(|| format!("there is no ClusterRole {role}"))?;
     let owners = json!([
         {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "name": role, "uid": owner["metadata"]["uid"]},
     ]);
     let mut versions = Vec::new();
     for version in api.versions() {
         let path = format!("{API_SERVICES}/{version}.{group}");
-        versions.push((version, requests.get(&path).await.map_err(failed)?, path));
+        versions.push((version, requests.get(&path).await?, path));
     }
 
     let mut other = None;
@@ -104,7 +100,7 @@ async fn register(
         // Something else has taken this APIService over. It must not be deleted with Ringwood.
         if known["metadata"]["ownerReferences"] == owners {
             known["metadata"]["ownerReferences"] = json!([]);
-            requests.replace(path, known).await.map_err(failed)?;
+            requests.replace(path, known).await?;
         }
     }
     if let Some(other) = other {
@@ -127,11 +123,11 @@ async fn register(
         wanted["spec"]["caBundle"] = Value::from(bundle.as_str());
         // Both requests fail if the APIService has appeared or changed since it was read.
         let is_written = match known {
-            None => requests.create(API_SERVICES, &wanted).await.map_err(failed)?,
-            Some(known) => known == wanted || requests.replace(&path, &wanted).await.map_err(failed)?,
+            None => requests.create(API_SERVICES, &wanted).await?,
+            Some(known) => known == wanted || requests.replace(&path, &wanted).await?,
         };
         if !is_written {
-            return Err(format!("the APIService {version}.{group} was changed at the same time"));
+            bail!("the APIService {version}.{group} was changed at the same time");
         }
     }
     Ok(format!("{group} is registered for the Service {namespace}/{service}"))

@@ -5,6 +5,7 @@ mod volumes;
 
 use std::process::ExitCode;
 
+use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
 use ctl::BucketSettings;
 use kubernetes::Requests;
@@ -46,9 +47,9 @@ pub(crate) struct Options {
     settings: BucketSettings,
 }
 
-fn claim(text: &str) -> Result<(String, Value), String> {
+fn claim(text: &str) -> Result<(String, Value)> {
     let (component, spec) = setting(text)?;
-    let spec = serde_json::from_str(&spec).map_err(|error| format!("the spec is not a JSON object: {error}"))?;
+    let spec = serde_json::from_str(&spec).map_err(|error| anyhow!("the spec is not a JSON object: {error}"))?;
     Ok((component, Value::Object(spec)))
 }
 
@@ -63,11 +64,11 @@ struct StatefulSet {
 
 impl StatefulSet {
     /// `None` if it does not exist: Argo CD runs this command before the first installation, too.
-    async fn read(requests: &Requests, options: &Options, component: &str) -> Result<Option<Self>, String> {
+    async fn read(requests: &Requests, options: &Options, component: &str) -> Result<Option<Self>> {
         let namespace = options.namespace.clone();
         let name = format!("{}-{component}", options.prefix);
         let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}");
-        let object = requests.get(&path).await.map_err(|failure| format!("read StatefulSet {name}: {failure}"))?;
+        let object = requests.get(&path).await.with_context(|| format!("read StatefulSet {name}"))?;
         Ok(object.map(|object| Self {
             requests: requests.clone(),
             namespace,
@@ -79,9 +80,9 @@ impl StatefulSet {
 }
 
 /// Checks the new values, and then changes what they need. Each step can be repeated.
-pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
+pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let clock = Clock::system();
-    let requests = Requests::in_cluster(&clock).map_err(|error| error.to_string())?;
+    let requests = Requests::in_cluster(&clock)?;
     if let Some(wanted) = options.ingesters
         && let Some(set) = StatefulSet::read(&requests, options, "ingester").await?
     {
@@ -118,12 +119,12 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
 }
 
 /// Refuses to remove ingesters whose replicas have no other place. 0 only stops the cluster.
-fn check_ingesters(spec: &Value, wanted: u64) -> Result<(), String> {
+fn check_ingesters(spec: &Value, wanted: u64) -> Result<()> {
     let arguments = spec["template"]["spec"]["containers"][0]["args"].as_array().into_iter().flatten();
     let mut factors = arguments.filter_map(|flag| flag.as_str()?.strip_prefix("--replication-factor=")?.parse().ok());
     let needed = factors.next().unwrap_or(REPLICATION_FACTOR).min(spec["replicas"].as_u64().unwrap_or(1));
     if (1..needed).contains(&wanted) {
-        return Err(format!("ingester.replicas: {wanted} is too few for the {needed} replicas of each shard"));
+        bail!("ingester.replicas: {wanted} is too few for the {needed} replicas of each shard");
     }
     Ok(())
 }

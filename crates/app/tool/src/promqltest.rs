@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::Ordering::Relaxed;
 
+use anyhow::{Context, Result, bail};
 use futures::{StreamExt, stream};
 use promqltest::{Backend, Compared, MemoryBackend, Report, Script, settings};
 
@@ -19,14 +20,14 @@ const SCRIPTS_AT_ONCE: usize = 8;
 ///
 /// # Errors
 /// If a script can't be read, or clusters were to merge blocks or share slices, and none did.
-pub(crate) async fn run(options: &Promqltest) -> Result<ExitCode, String> {
+pub(crate) async fn run(options: &Promqltest) -> Result<ExitCode> {
     let mut total = Report::default();
     let counts = &Counts::default();
     let mut reports = stream::iter(&options.files)
         .map(|file| async move { (file.display(), run_file(file, options, counts).await) })
         .buffered(if options.cluster { SCRIPTS_AT_ONCE } else { 1 });
     while let Some((name, report)) = reports.next().await {
-        let report = report.map_err(|error| format!("{name}: {error}"))?;
+        let report = report.with_context(|| name.to_string())?;
         for failure in &report.failures {
             println!("{name}:{failure}");
         }
@@ -39,17 +40,17 @@ pub(crate) async fn run(options: &Promqltest) -> Result<ExitCode, String> {
     }
     println!("{total}");
     if options.compact && runs == 0 {
-        return Err("--compact: no block was merged".to_owned());
+        bail!("--compact: no block was merged");
     }
     if options.queriers > 1 && shared == 0 {
-        return Err("--queriers: no slice was shared; range queries must be longer than --slice".to_owned());
+        bail!("--queriers: no slice was shared; range queries must be longer than --slice");
     }
     Ok(if total.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-async fn run_file(file: &Path, options: &Promqltest, counts: &Counts) -> Result<Report, String> {
-    let text = std::fs::read_to_string(file).map_err(|error| error.to_string())?;
-    let script = Script::parse(&text).map_err(|error| error.to_string())?;
+async fn run_file(file: &Path, options: &Promqltest, counts: &Counts) -> Result<Report> {
+    let text = std::fs::read_to_string(file)?;
+    let script = Script::parse(&text)?;
     if !options.cluster {
         return Ok(script.run(&mut MemoryBackend::new(settings())).await);
     }
@@ -58,7 +59,7 @@ async fn run_file(file: &Path, options: &Promqltest, counts: &Counts) -> Result<
     let mut backend = Compared::new(settings(), ScriptCluster::new(options, counts));
     let report = script.run(&mut backend).await;
     // Stops the cluster, and removes its directory.
-    backend.clear().await?;
+    backend.clear().await.map_err(anyhow::Error::msg)?;
     Ok(report)
 }
 
@@ -73,7 +74,7 @@ mod tests {
     const IN_SLICES: Options =
         Options { shards: 4, ship: true, compact: false, slice: Duration::from_secs(60), queriers: 1 };
 
-    fn check(scripts: &[&str], options: Options) -> Result<(), String> {
+    fn check(scripts: &[&str], options: Options) -> Result<()> {
         let files = testkit::shared_files("conformance/promqltest", ".test");
         let is_wanted = |file: &std::path::PathBuf| scripts.iter().any(|name| file.ends_with(name));
         let files = files.into_iter().filter(is_wanted).collect();
@@ -97,7 +98,7 @@ mod tests {
 
     #[test]
     fn a_run_fails_if_it_merges_or_shares_nothing() {
-        assert!(check(&[], Options { compact: true, ..IN_SLICES }).unwrap_err().starts_with("--compact"));
-        assert!(check(&[], Options { queriers: 3, ..IN_SLICES }).unwrap_err().starts_with("--queriers"));
+        assert!(check(&[], Options { compact: true, ..IN_SLICES }).unwrap_err().to_string().starts_with("--compact"));
+        assert!(check(&[], Options { queriers: 3, ..IN_SLICES }).unwrap_err().to_string().starts_with("--queriers"));
     }
 }

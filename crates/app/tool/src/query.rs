@@ -4,6 +4,7 @@ mod shown;
 
 use std::process::ExitCode;
 
+use anyhow::{Context, Result, anyhow, bail};
 use ctl::Output;
 use model::Timestamp;
 use serde_json::Value as Json;
@@ -20,7 +21,7 @@ const DEFAULT_STEPS: i64 = 250;
 ///
 /// # Errors
 /// If the request fails, or the server returns an error.
-pub(crate) async fn run(question: ToolCommand) -> Result<ExitCode, String> {
+pub(crate) async fn run(question: ToolCommand) -> Result<ExitCode> {
     let (server, data) = match question {
         ToolCommand::Query { expression, time, server } => {
             let mut form = vec![("query", expression.as_str())];
@@ -38,7 +39,7 @@ pub(crate) async fn run(question: ToolCommand) -> Result<ExitCode, String> {
         ToolCommand::Series { selectors, matches, span, server } => {
             let matches: Vec<String> = selectors.into_iter().chain(matches).collect();
             if matches.is_empty() {
-                return Err("a series selector is required, such as up or '{job=\"api\"}'".to_owned());
+                bail!("a series selector is required, such as up or '{{job=\"api\"}}'");
             }
             let data = ask(&server, "/api/v1/series", &selection(&matches, &span)).await?;
             (server, data)
@@ -64,7 +65,7 @@ pub(crate) async fn run(question: ToolCommand) -> Result<ExitCode, String> {
         | ToolCommand::KubernetesCertificates(_)
         | ToolCommand::KubernetesMetricsApi(_)
         | ToolCommand::WebConfig { .. } => {
-            return Err("this command does not query a server".to_owned());
+            bail!("this command does not query a server");
         }
     };
     match server.output {
@@ -74,12 +75,12 @@ pub(crate) async fn run(question: ToolCommand) -> Result<ExitCode, String> {
     Ok(ExitCode::SUCCESS)
 }
 
-async fn ask(server: &Server, path: &str, form: &[(&str, &str)]) -> Result<Json, String> {
+async fn ask(server: &Server, path: &str, form: &[(&str, &str)]) -> Result<Json> {
     answer_of(Client::new(&server.url, &server.headers, server.http_config.as_deref())?.post(path, form).await?)
 }
 
 /// The data of a response. Its warnings and infos are printed to stderr.
-fn answer_of(mut answer: Json) -> Result<Json, String> {
+fn answer_of(mut answer: Json) -> Result<Json> {
     for (kind, name) in [("warnings", "warning"), ("infos", "info")] {
         for remark in answer[kind].as_array().into_iter().flatten().filter_map(Json::as_str) {
             eprintln!("{name}: {remark}");
@@ -96,21 +97,23 @@ fn answer_of(mut answer: Json) -> Result<Json, String> {
         "unavailable" => "try again when the server is ready",
         _ => "see the server's log",
     };
-    Err(format!("the server returned an error: {message} ({what_to_do})"))
+    Err(anyhow!("the server returned an error: {message} ({what_to_do})"))
 }
 
 /// The start, end and step parameters of a range query.
-fn range(span: &Span, step: Option<&str>, now_ms: i64) -> Result<[String; 3], String> {
-    let parse = |name: &str, text: &String| api::parse_time(text).map_err(|error| format!("--{name}: {error}"));
+fn range(span: &Span, step: Option<&str>, now_ms: i64) -> Result<[String; 3]> {
+    let parse = |name: &str, text: &String| {
+        api::parse_time(text).map_err(anyhow::Error::msg).with_context(|| format!("--{name}"))
+    };
     let end = span.end.as_ref().map_or(Ok(Timestamp(now_ms)), |text| parse("end", text))?.as_ms();
     let earlier = Ok(Timestamp(end.saturating_sub(DEFAULT_SPAN_MS)));
     let start = span.start.as_ref().map_or(earlier, |text| parse("start", text))?.as_ms();
     if end < start {
-        return Err(format!(
+        bail!(
             "the range ends ({}) before it starts ({})",
             api::rfc3339(Timestamp(end)),
             api::rfc3339(Timestamp(start))
-        ));
+        );
     }
     let seconds = |ms: i64| (ms as f64 / 1000.0).to_string();
     let step = step.map_or_else(|| ((end - start) / 1000 / DEFAULT_STEPS).max(1).to_string(), str::to_owned);
@@ -146,7 +149,7 @@ mod tests {
     #[track_caller]
     fn check_range(start: Option<&str>, end: Option<&str>, step: Option<&str>, expected: Result<[&str; 3], &str>) {
         let span = Span { start: start.map(str::to_owned), end: end.map(str::to_owned) };
-        let found = range(&span, step, 1_000_000_500);
+        let found = range(&span, step, 1_000_000_500).map_err(|error| stdx::error_chain(error.as_ref()));
         assert_eq!(found, expected.map(|times| times.map(str::to_owned)).map_err(str::to_owned));
     }
 
@@ -169,6 +172,6 @@ mod tests {
     #[test]
     fn errors_of_the_server_come_with_advice() {
         let refused = serde_json::json!({"status": "error", "errorType": "bad_data", "error": "no"});
-        assert_eq!(answer_of(refused), Err("the server returned an error: no (correct the query)".to_owned()));
+        assert_eq!(answer_of(refused).unwrap_err().to_string(), "the server returned an error: no (correct the query)");
     }
 }

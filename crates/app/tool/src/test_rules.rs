@@ -10,13 +10,14 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use engine::Features;
 use model::Timestamp;
 use re2::Regex;
 use rules::Defaults;
 use ruletest::{Coverage, JunitSuite, Report, Suite, Test, junit_xml};
-use stdx::Clock;
+use stdx::{Clock, error_chain};
 
 use crate::check_rules::RuleReading;
 
@@ -49,27 +50,27 @@ pub(crate) struct Options {
 ///
 /// # Errors
 /// If an option is invalid, or the results can't be written.
-pub(crate) async fn run(options: &Options) -> Result<ExitCode, String> {
+pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let passed = test(options, &mut io::stdout(), &mut io::stderr()).await?;
     Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Whether all tests have passed.
-async fn test(options: &Options, out: &mut dyn Write, errors: &mut dyn Write) -> Result<bool, String> {
-    let failed = |error: io::Error| format!("write the results: {error}");
+async fn test(options: &Options, out: &mut dyn Write, errors: &mut dyn Write) -> Result<bool> {
+    let writing = "write the results";
     let filter = if options.run.is_empty() { None } else { Some(Regex::new(&options.run.join("|"))) };
-    let filter = filter.transpose().map_err(|error| format!("--run: {error}"))?;
-    let features = options.reading.features(out).map_err(failed)?;
+    let filter = filter.transpose().context("--run")?;
+    let features = options.reading.features(out).context(writing)?;
     let mut run = Run { options, features, filter, clock: Clock::system(), coverage: Coverage::default(), out, errors };
     let mut results = Vec::new();
     for path in &options.files {
-        results.push(run.file(path).await.map_err(failed)?);
+        results.push(run.file(path).await.context(writing)?);
     }
     if options.coverage {
-        writeln!(run.out, "{}", run.coverage).map_err(failed)?;
+        writeln!(run.out, "{}", run.coverage).context(writing)?;
     }
     if let Some(path) = &options.junit {
-        fs::write(path, junit_xml(&results)).map_err(|error| format!("write {}: {error}", path.display()))?;
+        fs::write(path, junit_xml(&results)).with_context(|| format!("write {}", path.display()))?;
     }
     Ok(results.iter().all(JunitSuite::has_passed))
 }
@@ -108,8 +109,8 @@ impl Run<'_> {
                 }
             }
             Err(error) => {
-                messages.push(error.clone());
-                results.error = error;
+                results.error = error_chain(error.as_ref());
+                messages.push(results.error.clone());
             }
         }
         if messages.is_empty() {
@@ -125,9 +126,9 @@ impl Run<'_> {
     }
 
     /// Reads a test file with its rule files. Also returns the indexes of the tests to run.
-    fn suite(&mut self, path: &Path) -> io::Result<Result<(Suite, Vec<usize>), String>> {
+    fn suite(&mut self, path: &Path) -> io::Result<Result<(Suite, Vec<usize>)>> {
         let read = files::read_test(path).and_then(|test| {
-            let rule_files = files::rule_files(path, &test).map_err(|error| format!("find the rule files: {error}"))?;
+            let rule_files = files::rule_files(path, &test).context("find the rule files")?;
             Ok((test, rule_files))
         });
         let (test, (rule_files, without_match)) = match read {
@@ -148,7 +149,7 @@ impl Run<'_> {
             syntax: options.syntax,
             names: options.names,
         };
-        let groups = files::groups(&rule_files, &options, &defaults).map_err(|mistakes| mistakes.join("\n"));
+        let groups = files::groups(&rule_files, &options, &defaults).map_err(|mistakes| anyhow!(mistakes.join("\n")));
         Ok(groups.map(|groups| (Suite::new(test, groups, self.features), tests)))
     }
 

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::Result;
 use bucket::{Bucket, BucketFault, FaultKind};
 use cluster_state::ManifestRef;
 use runs::{Manifests, RunFile, RunKeys, RunsError, check_manifest, copies_of};
-use stdx::error_chain;
 use verify::Fault;
 
 use super::Report;
@@ -15,7 +15,7 @@ use crate::cluster::Cluster;
 use crate::saved_runs::{clusters_with_runs, saved_catalogs};
 
 /// Checks the runs that a cluster has, or else those of the catalogs that are saved in the bucket.
-pub(super) async fn check(bucket: &Bucket, cluster: Option<&Cluster>, report: &mut Report) -> Result<(), String> {
+pub(super) async fn check(bucket: &Bucket, cluster: Option<&Cluster>, report: &mut Report) -> Result<()> {
     if cluster.is_none() {
         report.faults.extend(missing_catalogs(bucket).await?);
     }
@@ -24,7 +24,7 @@ pub(super) async fn check(bucket: &Bucket, cluster: Option<&Cluster>, report: &m
     let mut runs = 0;
     for reference in references(bucket, cluster, &mut report.faults).await? {
         let begins = |file: &RunFile| eprintln!("run {} ({} bytes)", file.key, file.size_bytes);
-        let checked = check_manifest(bucket, &reference, begins).await.map_err(|error| error_chain(&error))?;
+        let checked = check_manifest(bucket, &reference, begins).await?;
         let ranges: BTreeMap<&str, _> = checked.manifest.files().map(|file| (&*file.key, file.range)).collect();
         for fault in &checked.faults {
             let range = ranges.get(&*fault.key).copied().unwrap_or(reference.range);
@@ -51,12 +51,12 @@ pub(super) async fn check(bucket: &Bucket, cluster: Option<&Cluster>, report: &m
 }
 
 /// A fault for each cluster whose runs no saved catalog lists.
-async fn missing_catalogs(bucket: &Bucket) -> Result<Vec<Fault>, String> {
+async fn missing_catalogs(bucket: &Bucket) -> Result<Vec<Fault>> {
     let objects = objects_of(bucket).await?;
     let saved = match saved_catalogs(bucket, None).await {
         // This is reported as a fault of its own.
         Err(RunsError::Damaged { .. }) => return Ok(Vec::new()),
-        saved => saved.map_err(|error| error_chain(&error))?,
+        saved => saved?,
     };
     let clusters = clusters_with_runs(&objects, saved.values().map(|catalog| &catalog.history));
     let fault = |cluster_id: u128| Fault {
@@ -71,11 +71,7 @@ async fn missing_catalogs(bucket: &Bucket) -> Result<Vec<Fault>, String> {
 }
 
 /// The current manifests. A saved catalog that is damaged is added to `faults`.
-async fn references(
-    bucket: &Bucket,
-    cluster: Option<&Cluster>,
-    faults: &mut Vec<Fault>,
-) -> Result<Vec<ManifestRef>, String> {
+async fn references(bucket: &Bucket, cluster: Option<&Cluster>, faults: &mut Vec<Fault>) -> Result<Vec<ManifestRef>> {
     let saved = match saved_catalogs(bucket, None).await {
         Ok(saved) => saved.into_values().flat_map(|catalog| catalog.manifests).collect(),
         Err(RunsError::Damaged { key, what }) => {
@@ -84,7 +80,7 @@ async fn references(
             faults.push(Fault { file: key, offset: None, what, means, mend });
             Vec::new()
         }
-        Err(error) => return Err(error_chain(&error)),
+        Err(error) => return Err(error.into()),
     };
     match cluster {
         Some(cluster) => Ok(cluster.state().await?.runs.manifests().map(|it| ManifestRef::clone(it)).collect()),
@@ -92,7 +88,7 @@ async fn references(
     }
 }
 
-async fn listed_keys(bucket: &Bucket, references: Vec<ManifestRef>) -> Result<BTreeSet<String>, String> {
+async fn listed_keys(bucket: &Bucket, references: Vec<ManifestRef>) -> Result<BTreeSet<String>> {
     let manifests = Manifests::new(bucket.clone());
     let mut keys = BTreeSet::new();
     for reference in references {
@@ -101,7 +97,7 @@ async fn listed_keys(bucket: &Bucket, references: Vec<ManifestRef>) -> Result<BT
             Ok(manifest) => keys.extend(manifest.files().map(|file| file.key.clone())),
             // Its own keys are enough to keep its faults.
             Err(RunsError::Damaged { .. }) => {}
-            Err(error) => return Err(error_chain(&error)),
+            Err(error) => return Err(error.into()),
         }
     }
     Ok(keys)

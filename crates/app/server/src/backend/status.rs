@@ -16,6 +16,7 @@ use model::{TenantId, TimeRange, Timestamp};
 use querier::Querier;
 use runs::Manifests;
 use series::QueryError;
+use stdx::error_chain;
 
 use super::ProcessBackend;
 use crate::features::features;
@@ -125,7 +126,7 @@ impl StatusBackend for ProcessBackend {
     }
 
     fn reload(&self) -> BoxFuture<'_, Result<(), String>> {
-        async { self.settings.reload() }.boxed()
+        async { self.settings.reload().map_err(|error| error_chain(error.as_ref())) }.boxed()
     }
 
     fn metrics_text(&self) -> String {

@@ -56,7 +56,8 @@ impl Findings {
                 self.mistakes.push(format!("rule_files: {name} does not point to an existing file"));
             }
         }
-        if let Err(mistakes) = rule_files::load(patterns(), &rule_files::defaults(loaded, syntax)) {
+        if let Err(error) = rule_files::load(patterns(), &rule_files::defaults(loaded, syntax)) {
+            let mistakes = stdx::error_chain(error.as_ref());
             self.mistakes.extend(mistakes.lines().map(str::to_owned));
         }
     }

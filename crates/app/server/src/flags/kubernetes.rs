@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use anyhow::{Result, bail};
 use clap::Args;
 use kubernetes::ApiServer;
 use monitor_watch::{Config, PrometheusSource};
@@ -64,16 +65,16 @@ impl KubernetesFlags {
     }
 
     /// What to follow; `None` if nothing.
-    pub(crate) fn monitors(&self) -> Result<Option<Config>, String> {
+    pub(crate) fn monitors(&self) -> Result<Option<Config>> {
         let needed = "--kubernetes.prometheus or --kubernetes.prometheus-file";
         let prometheus = match (&self.prometheus, &self.prometheus_file) {
             (Some((namespace, name)), _) => PrometheusSource::Api { namespace: namespace.clone(), name: name.clone() },
             (None, Some(file)) => PrometheusSource::File(file.clone()),
             (None, None) if self.monitors_path.is_some() => {
-                return Err(format!("--kubernetes.monitors-path needs {needed}, for the settings of all monitors"));
+                bail!("--kubernetes.monitors-path needs {needed}, for the settings of all monitors");
             }
             (None, None) if self.create_definitions => {
-                return Err(format!("--kubernetes.create-definitions needs {needed}"));
+                bail!("--kubernetes.create-definitions needs {needed}");
             }
             (None, None) => return Ok(None),
         };

@@ -2,17 +2,20 @@
 
 use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
 
+use anyhow::{Context, Result, anyhow};
+
 /// Reads `host:port`. The host is an IP address or a name; without one, the address is that of all interfaces.
-pub(crate) fn listen_address(text: &str) -> Result<SocketAddr, String> {
-    let invalid = || "an address has the form host:port, such as :9090, localhost:9090 or [::1]:9090".to_owned();
+pub(crate) fn listen_address(text: &str) -> Result<SocketAddr> {
+    let invalid = || anyhow!("an address has the form host:port, such as :9090, localhost:9090 or [::1]:9090");
     let (host, port) = text.rsplit_once(':').ok_or_else(invalid)?;
     let port: u16 = port.parse().map_err(|_| invalid())?;
     if host.is_empty() {
         return Ok((Ipv4Addr::UNSPECIFIED, port).into());
     }
-    let found = text.to_socket_addrs().map_err(|error| format!("look up {host}: {error}"))?;
+    // Clap does not print the sources of an error.
+    let found = text.to_socket_addrs().map_err(|error| anyhow!("look up {host}: {error}"))?;
     // Like Go, this prefers IPv4 for a name that has both kinds of addresses.
-    found.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| format!("{host} has no address"))
+    found.min_by_key(SocketAddr::is_ipv6).with_context(|| format!("{host} has no address"))
 }
 
 #[cfg(test)]
@@ -25,7 +28,7 @@ mod tests {
             assert_eq!(listen_address(text).unwrap().to_string(), address);
         }
         for text in ["9090", "localhost", "localhost:", ":70000"] {
-            assert!(listen_address(text).unwrap_err().contains("host:port"), "{text}");
+            assert!(listen_address(text).unwrap_err().to_string().contains("host:port"), "{text}");
         }
     }
 }

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::Result;
 use clap::Args;
 use metrics_api::Api;
 use model::{Matcher, RingName};
@@ -91,6 +92,6 @@ pub(crate) struct MetricsApiFlags {
 #[derive(Clone, Debug)]
 pub(crate) struct Selector(pub(crate) Vec<Matcher>);
 
-fn selector(text: &str) -> Result<Selector, String> {
-    promql::parse_selector(text, &promql::ParseOptions::default()).map(Selector).map_err(|error| error.to_string())
+fn selector(text: &str) -> Result<Selector> {
+    promql::parse_selector(text, &promql::ParseOptions::default()).map(Selector).map_err(anyhow::Error::from)
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 
+use anyhow::{Context, Result};
 use clap::{Arg, ArgAction, Command};
 
 const NO_TSDB: &str = "samples are stored in shards and a bucket, not in Prometheus' TSDB";
@@ -153,9 +154,9 @@ pub(super) fn translate(arguments: Vec<OsString>, command: &Command) -> Translat
 }
 
 /// Reads a large number, which Prometheus also takes in the form `5e7`.
-pub(super) fn count(text: &str) -> Result<u64, String> {
+pub(super) fn count(text: &str) -> Result<u64> {
     let of_float = || text.parse::<f64>().ok().filter(|it| *it >= 0.0 && it.fract() == 0.0).map(|it| it as u64);
-    text.parse().ok().or_else(of_float).ok_or_else(|| "expected a whole number, such as 50000000 or 5e7".to_owned())
+    text.parse().ok().or_else(of_float).context("expected a whole number, such as 50000000 or 5e7")
 }
 
 /// Whether a flag without effect takes a value, and why it has no effect.

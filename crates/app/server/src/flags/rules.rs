@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::{Context, Result};
 use clap::Args;
 use model::{METRIC_NAME, MatchOp, Matcher, TenantId};
 use shared_flags::duration;
@@ -118,21 +119,21 @@ pub(crate) struct NamespaceTenant {
 impl NamespaceTenant {
     const PLACEHOLDER: &str = "{namespace}";
 
-    fn parse(text: &str) -> Result<Self, String> {
-        let (pattern, tenant) = text.rsplit_once('=').ok_or("expected REGEX=TENANT, such as team-.*={namespace}")?;
+    fn parse(text: &str) -> Result<Self> {
+        let (pattern, tenant) = text.rsplit_once('=').context("expected REGEX=TENANT, such as team-.*={namespace}")?;
         shared_flags::tenant(&tenant.replace(Self::PLACEHOLDER, "a"))?;
-        let namespaces = Matcher::new(MatchOp::Regex, "namespace", pattern).map_err(|error| error.to_string())?;
+        let namespaces = Matcher::new(MatchOp::Regex, "namespace", pattern)?;
         Ok(Self { namespaces, tenant: tenant.to_owned() })
     }
 
     /// The tenant of a namespace, if that matches. It may be invalid.
-    pub(crate) fn of(&self, namespace: &str) -> Option<Result<TenantId, String>> {
+    pub(crate) fn of(&self, namespace: &str) -> Option<Result<TenantId>> {
         self.namespaces
             .matches(namespace)
             .then(|| shared_flags::tenant(&self.tenant.replace(Self::PLACEHOLDER, namespace)))
     }
 }
 
-fn metric_names(pattern: &str) -> Result<Matcher, String> {
-    Matcher::new(MatchOp::Regex, METRIC_NAME, pattern).map_err(|error| error.to_string())
+fn metric_names(pattern: &str) -> Result<Matcher> {
+    Ok(Matcher::new(MatchOp::Regex, METRIC_NAME, pattern)?)
 }

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use anyhow::{Context, Result};
 use compactor::{Merger, ThroughMeta, Worker};
 use stdx::{CpuPool, RealDisk};
 
@@ -12,9 +13,9 @@ use crate::process::Process;
 use crate::services::Services;
 
 /// Starts the worker of a process that is no ingester: an ingester has one anyway. It needs no orderly shutdown.
-pub(super) fn start(process: &Process, services: &Services) -> Result<(), String> {
+pub(super) fn start(process: &Process, services: &Services) -> Result<()> {
     let folder = &process.flags.storage.path;
-    std::fs::create_dir_all(folder).map_err(|error| format!("create {}: {error}", folder.display()))?;
+    std::fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
     let bucket = process.bucket.clone();
     let scratch_file = folder.join("run.tmp");
     let worker = Worker {

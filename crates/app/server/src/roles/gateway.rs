@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use anyhow::{Context, Result};
 use gateway::{Environment, Gateway};
 
 use crate::addresses::http_address;
@@ -16,10 +17,9 @@ pub(crate) struct GatewayRole {
 }
 
 impl GatewayRole {
-    pub(super) async fn start(process: &Process, services: &Services) -> Result<Self, String> {
+    pub(super) async fn start(process: &Process, services: &Services) -> Result<Self> {
         let listen = process.flags.cluster.grpc_listen_address.to_string();
-        let listener =
-            process.nodes.net().listen(&listen).await.map_err(|error| format!("listen on {listen}: {error}"))?;
+        let listener = process.nodes.net().listen(&listen).await.with_context(|| format!("listen on {listen}"))?;
         let environment = Environment {
             client: services.client.clone(),
             nodes: process.nodes.clone(),

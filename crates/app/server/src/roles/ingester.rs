@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Context, Result, anyhow, bail};
 use cluster_state::ClusterParams;
 use consensus::{GroupError, LOG_TAIL, Timing};
 use ingester::{CompactionConfig, Ingester, IngesterConfig, IngesterEnv, IngesterError};
@@ -46,7 +47,7 @@ pub(crate) struct IngesterRole {
 
 impl IngesterRole {
     /// Returns when the node belongs to a cluster.
-    pub(super) async fn start(process: &Process) -> Result<Self, String> {
+    pub(super) async fn start(process: &Process) -> Result<Self> {
         let scaling = Scaling::of(process)?.map(Arc::new);
         let tenants_file = process.flags.tenants_file.as_deref().map(TenantsFile::read).transpose()?;
         let decision = prometheus_import::decide(process, &process.flags.storage.path.join("node"))?;
@@ -83,7 +84,7 @@ impl IngesterRole {
     }
 }
 
-async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<Ingester, String> {
+async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<Ingester> {
     let flags = &process.flags;
     let folder = flags.storage.path.join("node");
     let mut zone = flags.cluster.zone.clone();
@@ -151,7 +152,7 @@ async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<In
         tasks: process.tasks.child(),
     };
     let listen = if flags.is_single_process() { address } else { flags.cluster.grpc_listen_address.to_string() };
-    let listener = process.nodes.net().listen(&listen).await.map_err(|error| format!("listen on {listen}: {error}"))?;
+    let listener = process.nodes.net().listen(&listen).await.with_context(|| format!("listen on {listen}"))?;
     let lost = match Ingester::start(config, env, listener).await {
         Ok(ingester) => return Ok(ingester),
         Err(IngesterError::Group(GroupError::Damaged(group, what))) => {
@@ -159,10 +160,10 @@ async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<In
         }
         // The data of a pod that fails at each start can't be moved.
         Err(IngesterError::Ended(_)) if scaling.is_some() => "the cluster has removed this node".to_owned(),
-        Err(error) => return Err(stdx::error_chain(&error)),
+        Err(error) => return Err(error.into()),
     };
     let aside = end_identity(process, &folder, &lost)?;
-    Err(format!(
+    Err(anyhow!(
         "{lost}. The data were moved to {}: after a restart, this process joins as a new node",
         aside.display()
     ))
@@ -170,26 +171,26 @@ async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<In
 
 /// Opens the Raft log. If synced entries are damaged, the node's identity can't be used any more: its data are moved aside, and
 /// the process joins as a new node, if the cluster has other nodes.
-async fn open_log(process: &Process, folder: &Path) -> Result<Arc<RocksDevice>, String> {
+async fn open_log(process: &Process, folder: &Path) -> Result<Arc<RocksDevice>> {
     let metrics = LogMetrics::new(&process.registry);
     match open_device(process, folder, &metrics).await {
         Err(OpenError::Lost(lost)) => {
             let aside = end_identity(process, folder, &lost.to_string())?;
             tracing::error!(%lost, aside = %aside.display(), "the Raft log is damaged; joining as a new node");
-            open_device(process, folder, &metrics).await.map(Arc::new).map_err(|error| stdx::error_chain(&error))
+            Ok(Arc::new(open_device(process, folder, &metrics).await?))
         }
-        opened => opened.map(Arc::new).map_err(|error| stdx::error_chain(&error)),
+        opened => Ok(Arc::new(opened?)),
     }
 }
 
 /// Moves the data of a node aside whose identity can't be used any more. Returns their new path.
-fn end_identity(process: &Process, folder: &Path, lost: &str) -> Result<PathBuf, String> {
+fn end_identity(process: &Process, folder: &Path, lost: &str) -> Result<PathBuf> {
     let others = process.flags.cluster.peers.iter().filter(|peer| **peer != grpc_address(&process.flags)).count();
     if others == 0 {
-        return Err(format!("{lost}. No other node has these data: restore {} from a backup", folder.display()));
+        bail!("{lost}. No other node has these data: restore {} from a backup", folder.display());
     }
     let aside = folder.with_file_name(format!("node-lost-{}", process.clock.wall_ms()));
-    std::fs::rename(folder, &aside).map_err(|error| format!("move {} aside: {error}", folder.display()))?;
+    std::fs::rename(folder, &aside).with_context(|| format!("move {} aside", folder.display()))?;
     Ok(aside)
 }
 

@@ -10,6 +10,7 @@ mod sharing;
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::Result;
 use futures::future::OptionFuture;
 use stdx::Clock;
 use usage::Usage;
@@ -37,7 +38,7 @@ pub(crate) struct QuerierRole {
 }
 
 impl QuerierRole {
-    pub(super) fn start(process: &Process, services: &Services) -> Result<Self, String> {
+    pub(super) fn start(process: &Process, services: &Services) -> Result<Self> {
         let flags = &process.flags;
         let config = remote_write::Config {
             name: member_name(flags),

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use anyhow::{Context as _, Result};
 use config::Loaded;
 use config::alerting::Alertmanager;
 use config::relabel::compile;
@@ -143,7 +144,7 @@ impl RulerRole {
     ///
     /// # Errors
     /// All mistakes in the former. Those in the files of a tenant are warnings for that tenant.
-    pub(crate) fn load(&self, loaded: &Loaded) -> Result<RuleFiles, String> {
+    pub(crate) fn load(&self, loaded: &Loaded) -> Result<RuleFiles> {
         let patterns = loaded.config.rule_files.iter().map(|pattern| pattern.as_str());
         let defaults = rule_files::defaults(loaded, self.syntax);
         let of_tenants =
@@ -158,23 +159,22 @@ impl RulerRole {
     ///
     /// # Errors
     /// If the settings of an Alertmanager can't be used.
-    pub(crate) fn apply(&self, files: RuleFiles, loaded: &Loaded) -> Result<(), String> {
+    pub(crate) fn apply(&self, files: RuleFiles, loaded: &Loaded) -> Result<()> {
         let global = &loaded.config.global;
         let alerting = &loaded.config.alerting;
         let names = global.names();
         let external_labels = global.external_labels();
-        let fail = |error: relabel::Error| format!("alerting: {error}");
         let settings = notifier::Settings {
             external_labels: external_labels.clone(),
-            alert_relabel: compile(&alerting.alert_relabel_configs, names).map_err(fail)?,
+            alert_relabel: compile(&alerting.alert_relabel_configs, names).context("alerting")?,
             queue_capacity: self.queue_capacity,
             batch_size: self.batch_size,
         };
         let named: Vec<(String, &Alertmanager)> =
             (0..).zip(&alerting.alertmanagers).map(|(index, config)| (format!("config-{index}"), config)).collect();
         let groups_of_alertmanagers = named.iter().map(|(name, config)| group_of(name, config, names));
-        let alertmanagers = groups_of_alertmanagers.collect::<Result<_, _>>().map_err(fail)?;
-        self.notifiers.common().apply(settings, alertmanagers)?;
+        let alertmanagers = groups_of_alertmanagers.collect::<Result<_, _>>().context("alerting")?;
+        self.notifiers.common().apply(settings, alertmanagers).map_err(anyhow::Error::msg)?;
         self.discover(&named);
         let configuration = Configuration {
             groups: files.of_config,

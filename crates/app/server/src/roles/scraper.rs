@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use anyhow::{Context as _, Result, anyhow};
 use config::Loaded;
 use discovery::{Context, Discoverer};
 use http_client::HttpClient;
@@ -33,7 +34,7 @@ pub(crate) struct ScraperRole {
 }
 
 impl ScraperRole {
-    pub(super) fn start(process: &Process, services: &Services) -> Result<Arc<Self>, String> {
+    pub(super) fn start(process: &Process, services: &Services) -> Result<Arc<Self>> {
         let client = &services.client;
         let distributor = services.distributor();
         let flags = &process.flags;
@@ -67,7 +68,7 @@ impl ScraperRole {
             registry: registry.clone(),
             tasks: tasks.clone(),
         };
-        let scraper = Scraper::new(config, environment).map_err(|error| format!("start the scraper: {error}"))?;
+        let scraper = Scraper::new(config, environment).context("start the scraper")?;
         Ok(Arc::new(Self {
             features: ScrapeFeatures {
                 start_timestamps: flags.enables("st-storage"),
@@ -87,12 +88,12 @@ impl ScraperRole {
     ///
     /// # Errors
     /// If a job can't be used.
-    pub(crate) fn apply(&self, loaded: &Loaded, external_labels: &Labels) -> Result<(), String> {
+    pub(crate) fn apply(&self, loaded: &Loaded, external_labels: &Labels) -> Result<()> {
         let mut jobs = Vec::new();
         let external_labels = stored_external_labels(&self.ring, external_labels);
         for scrape_config in &loaded.scrape_configs {
-            let job = job_of(scrape_config, self.features)
-                .map_err(|error| format!("job {}: {error}", scrape_config.job_name))?;
+            let job =
+                job_of(scrape_config, self.features).with_context(|| format!("job {}", scrape_config.job_name))?;
             let job = Job { external_labels: external_labels.clone(), ..job };
             jobs.push((job, scrape_config.discovery.mechanisms()));
         }
@@ -116,7 +117,7 @@ impl ScraperRole {
         }
         self.scraper.apply(discovered).map_err(|failed| {
             let each = failed.iter().map(|(job, error)| format!("job {job}: {error}"));
-            each.collect::<Vec<_>>().join("; ")
+            anyhow!(each.collect::<Vec<_>>().join("; "))
         })
     }
 }

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 
+use anyhow::{Context, Result};
 use ingester::{FatalError, Ingester};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -10,7 +11,7 @@ use super::Running;
 
 impl Running {
     /// Runs until a signal or a fatal error of the ingester, and then shuts down gracefully.
-    pub(super) async fn run_until_stopped(self, mut stop: StopSignals) -> Result<ExitCode, String> {
+    pub(super) async fn run_until_stopped(self, mut stop: StopSignals) -> Result<ExitCode> {
         let mut hangup = on(SignalKind::hangup())?;
         let outcome = loop {
             tokio::select! {
@@ -28,7 +29,7 @@ impl Running {
                     break Ok(ExitCode::SUCCESS);
                 }
                 why = ended(self.ingester()) => {
-                    break Err(why.to_string());
+                    break Err(why.into());
                 }
             }
         };
@@ -66,7 +67,7 @@ pub(super) struct StopSignals {
 }
 
 impl StopSignals {
-    pub(super) fn listen() -> Result<Self, String> {
+    pub(super) fn listen() -> Result<Self> {
         Ok(Self { terminate: on(SignalKind::terminate())?, interrupt: on(SignalKind::interrupt())? })
     }
 
@@ -78,8 +79,8 @@ impl StopSignals {
     }
 }
 
-fn on(kind: SignalKind) -> Result<Signal, String> {
-    signal(kind).map_err(|error| format!("wait for signals: {error}"))
+fn on(kind: SignalKind) -> Result<Signal> {
+    signal(kind).context("wait for signals")
 }
 
 async fn ended(ingester: Option<&Ingester>) -> FatalError {

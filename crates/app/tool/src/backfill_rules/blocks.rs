@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use anyhow::Result;
 use consensus::StateMachine;
 use distributor::{Delivery, Outgoing, PushedSeries};
 use futures::FutureExt;
@@ -15,6 +16,7 @@ use proto::entry;
 use proto::entry::entry::Entry as Command;
 use row_writer::Sink;
 use shard::ShardMachine;
+use stdx::error_chain;
 
 use super::BLOCK_MS;
 
@@ -42,16 +44,16 @@ impl PastShard {
     }
 
     /// The contents of the block, whose samples are before `end_ms`; `None` if there are none.
-    pub(super) fn finish(&self, end_ms: i64) -> Result<Option<CutContents>, String> {
+    pub(super) fn finish(&self, end_ms: i64) -> Result<Option<CutContents>> {
         self.apply(Command::Cut(entry::Cut { cut: 1, end_ms }))?;
         let contents = self.shard.lock().view().cut_contents(1);
-        Ok(contents.map_err(|error| error.to_string())?.pop())
+        Ok(contents?.pop())
     }
 
-    fn apply(&self, command: Command) -> Result<entry::Answer, String> {
+    fn apply(&self, command: Command) -> Result<entry::Answer> {
         let command = entry::Entry { entry: Some(command) }.encode_to_vec();
-        let answer = self.shard.lock().apply(1, command.into()).map_err(|error| error.to_string())?;
-        entry::Answer::decode(answer).map_err(|error| error.to_string())
+        let answer = self.shard.lock().apply(1, command.into())?;
+        Ok(entry::Answer::decode(answer)?)
     }
 }
 
@@ -62,7 +64,8 @@ impl Sink for PastShard {
         let batch = entry::Batch { records, feature_level: record::PARTS_ARE_KEPT, ..entry::Batch::default() };
         let answers = match self.apply(Command::Batch(batch)) {
             Ok(answer) => answer.records,
-            Err(reason) => {
+            Err(error) => {
+                let reason = error_chain(error.as_ref());
                 let outcome = entry::Outcome::Malformed.into();
                 vec![entry::RecordAnswer { outcome, reason, ..entry::RecordAnswer::default() }; count]
             }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use anyhow::{Context as _, Result};
 use api::rfc3339;
 use model::{Labels, RingName, STALE_NAN, Timestamp, Value};
 use row_writer::{ComputedSeries, ComputedTick, Sink};
@@ -44,9 +45,10 @@ impl PastRule<'_> {
     pub(super) async fn evaluate(
         &mut self,
         client: &Client,
-        (start_ms, end_ms): (i64, i64),
+        start_ms: i64,
+        end_ms: i64,
         shard: &Arc<PastShard>,
-    ) -> Result<Option<(Labels, i64)>, String> {
+    ) -> Result<Option<(Labels, i64)>> {
         let ms = |duration: std::time::Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
         let interval_ms = ms(self.group.interval).max(1);
         let phase_ms = ms(self.group.phase());
@@ -56,12 +58,12 @@ impl PastRule<'_> {
         while tick_ms < end_ms {
             let last_ms = (tick_ms + (STEPS - 1) * interval_ms).min(end_ms - 1);
             let offset_ms = ms(self.group.query_offset);
-            let times = (tick_ms - offset_ms, last_ms - offset_ms);
-            let results = Results::load(client, &self.rule.query, times, interval_ms).await;
-            let results = results.map_err(|error| self.failed(tick_ms, &error))?;
+            let results =
+                Results::load(client, &self.rule.query, tick_ms - offset_ms, last_ms - offset_ms, interval_ms).await;
+            let results = results.with_context(|| self.place(tick_ms))?;
             while tick_ms <= last_ms {
                 let at = At { tick_ms, time_ms: tick_ms - offset_ms };
-                newest = self.store(at, interval_ms, &results, (&mut target, shard)).await?.or(newest);
+                newest = self.store(at, interval_ms, &results, &mut target, shard).await?.or(newest);
                 tick_ms += interval_ms;
             }
         }
@@ -74,11 +76,12 @@ impl PastRule<'_> {
         at: At,
         interval_ms: i64,
         results: &Results,
-        (target, shard): (&mut ComputedSeries, &Arc<PastShard>),
-    ) -> Result<Option<(Labels, i64)>, String> {
+        target: &mut ComputedSeries,
+        shard: &Arc<PastShard>,
+    ) -> Result<Option<(Labels, i64)>> {
         let evaluated =
             self.rule.evaluate(at, self.group.limit, &mut Alerts::default(), &Context::default(), results).await;
-        let mut series = evaluated.map_err(|error| self.failed(at.tick_ms, &error.to_string()))?;
+        let mut series = evaluated.with_context(|| self.place(at.tick_ms))?;
         let newest = series.first().map(|(labels, _)| (labels.clone(), at.time_ms));
         let present = series.iter().map(|(labels, _)| labels.clone()).collect();
         let before = std::mem::replace(&mut self.series, present);
@@ -90,14 +93,15 @@ impl PastRule<'_> {
         let tick = ComputedTick { tick_ms: at.tick_ms, timestamp_ms: at.time_ms, interval_ms, owner_epoch: 0 };
         let sink: Arc<dyn Sink> = shard.clone();
         let stored = target.store(&sink, tick, series).await;
-        stored.map_err(|error| self.failed(at.tick_ms, &error.to_string()))?;
+        stored.with_context(|| self.place(at.tick_ms))?;
         Ok(newest)
     }
 
-    fn failed(&self, tick_ms: i64, error: &str) -> String {
+    /// Names an evaluation in an error.
+    fn place(&self, tick_ms: i64) -> String {
         let file = &self.group.file;
         let group = &self.group.name;
         let rule = &self.rule.name;
-        format!("{file}: group {group:?}, rule {rule:?}, at {}: {error}", rfc3339(Timestamp(tick_ms)))
+        format!("{file}: group {group:?}, rule {rule:?}, at {}", rfc3339(Timestamp(tick_ms)))
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::{Context, Result, anyhow, bail};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, Value};
@@ -20,16 +21,17 @@ impl Results {
     pub(super) async fn load(
         client: &Client,
         expression: &str,
-        (start_ms, end_ms): (i64, i64),
+        start_ms: i64,
+        end_ms: i64,
         step_ms: i64,
-    ) -> Result<Self, String> {
+    ) -> Result<Self> {
         let [start, end, step] = [start_ms, end_ms, step_ms].map(seconds);
         let form = [("query", expression), ("start", &start), ("end", &end), ("step", &step)];
         let data = ask(client, "/api/v1/query_range", &form).await?;
         let mut results = Self::default();
         for series in data["result"].as_array().into_iter().flatten() {
             if series.get("histograms").is_some() {
-                return Err("the result has native histograms, which can't be backfilled".to_owned());
+                bail!("the result has native histograms, which can't be backfilled");
             }
             let labels = labels_of(&series["metric"])?;
             for sample in series["values"].as_array().into_iter().flatten() {
@@ -50,37 +52,37 @@ impl Queries for Results {
 }
 
 /// The series that an expression returns at a time in ms.
-pub(super) async fn instant(client: &Client, expression: &str, time_ms: i64) -> Result<Vec<Json>, String> {
+pub(super) async fn instant(client: &Client, expression: &str, time_ms: i64) -> Result<Vec<Json>> {
     let mut data = ask(client, "/api/v1/query", &[("query", expression), ("time", &seconds(time_ms))]).await?;
     match data["result"].take() {
         Json::Array(series) => Ok(series),
-        _ => Err("the server returned no list of series".to_owned()),
+        _ => Err(anyhow!("the server returned no list of series")),
     }
 }
 
-async fn ask(client: &Client, path: &str, form: &[(&str, &str)]) -> Result<Json, String> {
+async fn ask(client: &Client, path: &str, form: &[(&str, &str)]) -> Result<Json> {
     let mut answer = client.post(path, form).await?;
     if answer["status"] == "success" {
         return Ok(answer["data"].take());
     }
-    Err(answer["error"].as_str().unwrap_or("the server gave no reason").to_owned())
+    Err(anyhow!("{}", answer["error"].as_str().unwrap_or("the server gave no reason")))
 }
 
 fn seconds(ms: i64) -> String {
     format!("{}.{:03}", ms.div_euclid(1000), ms.rem_euclid(1000))
 }
 
-fn labels_of(metric: &Json) -> Result<Labels, String> {
-    let pairs = metric.as_object().ok_or("a series has no labels")?;
+fn labels_of(metric: &Json) -> Result<Labels> {
+    let pairs = metric.as_object().context("a series has no labels")?;
     let pairs = pairs.iter().map(|(name, value)| Some((name.as_str(), value.as_str()?)));
     let pairs: Option<Vec<(&str, &str)>> = pairs.collect();
-    Ok(Labels::from_pairs(pairs.ok_or("a label has no text")?))
+    Ok(Labels::from_pairs(pairs.context("a label has no text")?))
 }
 
-fn sample_of(sample: &Json) -> Result<(i64, f64), String> {
+fn sample_of(sample: &Json) -> Result<(i64, f64)> {
     let malformed = || format!("{sample} is no sample");
-    let time = sample[0].as_f64().ok_or_else(malformed)?;
-    let value = sample[1].as_str().and_then(|text| text.parse().ok()).ok_or_else(malformed)?;
+    let time = sample[0].as_f64().with_context(malformed)?;
+    let value = sample[1].as_str().and_then(|text| text.parse().ok()).with_context(malformed)?;
     Ok(((time * 1000.0).round() as i64, value))
 }
 
@@ -92,10 +94,10 @@ mod tests {
 
     #[test]
     fn samples_have_times_in_ms_and_special_values() {
-        assert_eq!(sample_of(&json!([1_700_000_000.123, "1.5e3"])), Ok((1_700_000_000_123, 1500.0)));
-        assert_eq!(sample_of(&json!([1, "+Inf"])), Ok((1000, f64::INFINITY)));
+        assert_eq!(sample_of(&json!([1_700_000_000.123, "1.5e3"])).unwrap(), (1_700_000_000_123, 1500.0));
+        assert_eq!(sample_of(&json!([1, "+Inf"])).unwrap(), (1000, f64::INFINITY));
         assert!(sample_of(&json!([1, "NaN"])).unwrap().1.is_nan());
-        assert_eq!(sample_of(&json!([1])), Err("[1] is no sample".to_owned()));
+        assert_eq!(sample_of(&json!([1])).unwrap_err().to_string(), "[1] is no sample");
         assert_eq!([0, 1_700_000_000_005].map(seconds), ["0.000", "1700000000.005"]);
     }
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use anyhow::{Context, Result, anyhow, bail};
 use bucket::{Bucket, BucketError, ErrorKind, Listed, Usability};
 use ctl::BucketSettings;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
-use stdx::{Clock, Rng};
+use stdx::{Clock, Rng, error_chain};
 
 use super::StatefulSet;
 
@@ -22,40 +23,42 @@ const POLL_PAUSE: Duration = Duration::from_secs(2);
 /// Copies all objects, and leaves the stand-in read-only.
 ///
 /// Ingesters use the stand-in until they are replaced. Since it refuses their blocks, they keep them for the new bucket.
-pub(super) async fn move_to(bucket: &Bucket, store: &StatefulSet, clock: &Clock) -> Result<(), String> {
+pub(super) async fn move_to(bucket: &Bucket, store: &StatefulSet, clock: &Clock) -> Result<()> {
     let probe = bucket.probe(&probe_name()).await;
     if !matches!(probe.usability, Usability::Good | Usability::Limited) {
-        return Err(format!("objectStorage.url {}: {}", bucket.url(), probe.message));
+        bail!("objectStorage.url {}: {}", bucket.url(), probe.message);
     }
     let stand_in = open(store)?;
-    let fail = |error: BucketError| format!("copy the objects of {}: {error}", store.name);
-    let copied = copy(&stand_in, bucket, &BTreeSet::new()).await.map_err(fail)?;
+    let what = || format!("copy the objects of {}", store.name);
+    let copied = copy(&stand_in, bucket, &BTreeSet::new()).await.with_context(what)?;
     set_read_only(store, true).await?;
     let rest = match clock.timeout(RESTART_LIMIT, becomes_read_only(&stand_in, clock)).await {
-        Some(()) => copy(&stand_in, bucket, &copied).await.map(drop).map_err(fail),
-        None => Err(format!("{} has not restarted as a read-only server", store.name)),
+        Some(()) => copy(&stand_in, bucket, &copied).await.map(drop).with_context(what),
+        None => Err(anyhow!("{} has not restarted as a read-only server", store.name)),
     };
     if let Err(why) = &rest {
-        set_read_only(store, false).await.map_err(|error| format!("{why}; {error}"))?;
+        set_read_only(store, false)
+            .await
+            .map_err(|error| anyhow!("{}; {}", error_chain(why.as_ref()), error_chain(error.as_ref())))?;
     }
     rest
 }
 
 /// Sets whether the stand-in refuses writes. A change restarts it.
-pub(super) async fn set_read_only(store: &StatefulSet, is_read_only: bool) -> Result<(), String> {
+pub(super) async fn set_read_only(store: &StatefulSet, is_read_only: bool) -> Result<()> {
     let (key, value) = if is_read_only { ("value", "true") } else { ("$patch", "delete") };
     let container = json!({"name": "store", "env": [{"name": "VGW_READ_ONLY", key: value}]});
     let patch = json!({"spec": {"template": {"spec": {"containers": [container]}}}});
     let patched = store.requests.patch(&store.path, &patch).await;
-    patched.map_err(|failure| format!("change StatefulSet {}: {failure}", store.name))
+    patched.with_context(|| format!("change StatefulSet {}", store.name))
 }
 
 /// Opens the bucket of the chart's `store.yaml`. The settings override the environment, which is meant for the new bucket.
-fn open(store: &StatefulSet) -> Result<Bucket, String> {
+fn open(store: &StatefulSet) -> Result<Bucket> {
     let variable = |name: &str| {
         let mut all = store.spec["template"]["spec"]["containers"][0]["env"].as_array().into_iter().flatten();
         let value = all.find(|variable| variable["name"] == name).and_then(|variable| variable["value"].as_str());
-        value.ok_or_else(|| format!("StatefulSet {} has no variable {name}", store.name))
+        value.with_context(|| format!("StatefulSet {} has no variable {name}", store.name))
     };
     let endpoint = format!("http://{}.{}.svc:9000", store.name, store.namespace);
     let settings = [

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use anyhow::{Context, Result, anyhow, bail};
 use serde_json::{Value, json};
 use stdx::Clock;
 
@@ -32,12 +33,12 @@ pub(super) struct Claims {
 }
 
 impl Claims {
-    pub(super) async fn list(set: &StatefulSet) -> Result<Self, String> {
-        let labels = set.spec["selector"]["matchLabels"].as_object().ok_or("the StatefulSet has no matchLabels")?;
+    pub(super) async fn list(set: &StatefulSet) -> Result<Self> {
+        let labels = set.spec["selector"]["matchLabels"].as_object().context("the StatefulSet has no matchLabels")?;
         let labels = labels.iter().map(|(name, value)| format!("{name}={}", value.as_str().unwrap_or_default()));
         let selector = percent_encoded(&labels.collect::<Vec<_>>().join(","));
         let list = set.requests.get(&format!("{}?labelSelector={selector}", collection(set))).await;
-        let list = list.map_err(|failure| format!("list the claims of {}: {failure}", set.name))?;
+        let list = list.with_context(|| format!("list the claims of {}", set.name))?;
         let all = list.iter().filter_map(|list| list["items"].as_array()).flatten().cloned();
         let (pending, bound) = all.partition(|claim| claim["status"]["phase"] == "Pending");
         Ok(Self { pending, bound })
@@ -48,7 +49,7 @@ impl Claims {
     }
 
     /// Whether the StatefulSet must be replaced. Fails if volumes would have to shrink.
-    fn need_change(&self, present: &Value, wanted: &Value, may_shrink: bool) -> Result<bool, String> {
+    fn need_change(&self, present: &Value, wanted: &Value, may_shrink: bool) -> Result<bool> {
         let from = size_of(present);
         let to = size_of(wanted);
         let before = from.map(bytes_of).transpose()?;
@@ -58,7 +59,7 @@ impl Claims {
             && !may_shrink
             && !self.bound.is_empty()
         {
-            return Err(format!("they have {from}, and can't shrink to {to}"));
+            bail!("they have {from}, and can't shrink to {to}");
         }
         // An interrupted upgrade may have replaced the StatefulSet, but not its claims.
         let class = &wanted["storageClassName"];
@@ -76,7 +77,7 @@ pub(super) struct Change {
 
 impl Change {
     /// `None` if the claims stay the same.
-    pub(super) async fn plan(set: StatefulSet, wanted: Wanted<'_>, may_shrink: bool) -> Result<Option<Self>, String> {
+    pub(super) async fn plan(set: StatefulSet, wanted: Wanted<'_>, may_shrink: bool) -> Result<Option<Self>> {
         let present = &set.spec["volumeClaimTemplates"][0]["spec"];
         let wanted = match wanted {
             Wanted::Spec(spec) => spec.clone(),
@@ -89,19 +90,19 @@ impl Change {
         };
         let claims = Claims::list(&set).await?;
         let differs = claims.need_change(present, &wanted, may_shrink);
-        let differs = differs.map_err(|why| format!("the volumes of {}: {why}", set.name))?;
+        let differs = differs.with_context(|| format!("the volumes of {}", set.name))?;
         Ok(differs.then(|| Self { set, claims, size: size_of(&wanted).map(str::to_owned) }))
     }
 
     /// Enlarges the bound claims.
-    pub(super) async fn enlarge_claims(&self) -> Result<(), String> {
+    pub(super) async fn enlarge_claims(&self) -> Result<()> {
         let Some(size) = &self.size else { return Ok(()) };
         for claim in &self.claims.bound {
             let name = claim["metadata"]["name"].as_str().unwrap_or_default();
             if bytes_of(size_of(&claim["spec"]).unwrap_or("0"))? < bytes_of(size)? {
                 let patch = json!({"spec": {"resources": {"requests": {"storage": size}}}});
                 let patched = self.set.requests.patch(&format!("{}/{name}", collection(&self.set)), &patch).await;
-                patched.map_err(|failure| format!("enlarge PersistentVolumeClaim {name}: {failure}"))?;
+                patched.with_context(|| format!("enlarge PersistentVolumeClaim {name}"))?;
                 println!("enlarged PersistentVolumeClaim {name} to {size}");
             }
         }
@@ -109,7 +110,7 @@ impl Change {
     }
 
     /// Deletes the pending claims and the pods that wait for them. The next StatefulSet creates both from its template.
-    pub(super) async fn delete_pending_claims(&self) -> Result<(), String> {
+    pub(super) async fn delete_pending_claims(&self) -> Result<()> {
         let StatefulSet { requests, namespace, spec, .. } = &self.set;
         let Some(volume) = spec["volumeClaimTemplates"][0]["metadata"]["name"].as_str() else { return Ok(()) };
         for claim in Claims::list(&self.set).await?.pending {
@@ -118,12 +119,12 @@ impl Change {
             // The deletion fails if the claim was bound meanwhile.
             let unchanged = json!({"preconditions": {"resourceVersion": claim["metadata"]["resourceVersion"]}});
             let deleted = requests.delete(&format!("{}/{name}", collection(&self.set)), &unchanged).await;
-            deleted.map_err(|failure| format!("delete PersistentVolumeClaim {name}: {failure}"))?;
+            deleted.with_context(|| format!("delete PersistentVolumeClaim {name}"))?;
             let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}");
-            let fail = |failure| format!("delete Pod {pod}: {failure}");
+            let what = || format!("delete Pod {pod}");
             // A claim that was kept after scaling down has no pod.
-            if requests.get(&path).await.map_err(fail)?.is_some() {
-                requests.delete(&path, &json!({})).await.map_err(fail)?;
+            if requests.get(&path).await.with_context(what)?.is_some() {
+                requests.delete(&path, &json!({})).await.with_context(what)?;
             }
             println!("deleted PersistentVolumeClaim {name}, which was pending");
         }
@@ -133,16 +134,16 @@ impl Change {
     /// Deletes the StatefulSet without its pods. Helm creates it again with the new template, and it adopts them.
     ///
     /// Pods that have no claim yet are deleted, too: the controller would try for ever to add the volume to them.
-    pub(super) async fn release_pods(&self, clock: &Clock) -> Result<(), String> {
+    pub(super) async fn release_pods(&self, clock: &Clock) -> Result<()> {
         let StatefulSet { requests, name, path, spec, .. } = &self.set;
         let keeps_pods = !spec["volumeClaimTemplates"][0].is_null();
         let policy = if keeps_pods { "Orphan" } else { "Foreground" };
-        let fail = |failure| format!("delete StatefulSet {name}: {failure}");
-        requests.delete(path, &json!({"propagationPolicy": policy})).await.map_err(fail)?;
+        let what = || format!("delete StatefulSet {name}");
+        requests.delete(path, &json!({"propagationPolicy": policy})).await.with_context(what)?;
         let deadline = clock.now() + DELETION_LIMIT;
-        while requests.get(path).await.map_err(fail)?.is_some() {
+        while requests.get(path).await.with_context(what)?.is_some() {
             if clock.now() > deadline {
-                return Err(format!("StatefulSet {name} is still being deleted: repeat the upgrade"));
+                bail!("StatefulSet {name} is still being deleted: repeat the upgrade");
             }
             clock.sleep(POLL_PAUSE).await;
         }
@@ -160,7 +161,7 @@ fn size_of(spec: &Value) -> Option<&str> {
 }
 
 /// The value of a Kubernetes quantity.
-fn bytes_of(quantity: &str) -> Result<u64, String> {
+fn bytes_of(quantity: &str) -> Result<u64> {
     let number = quantity.trim_end_matches(char::is_alphabetic);
     let unit = &quantity[number.len()..];
     let power = |units: [&str; 7]| units.iter().position(|known| *known == unit).map(|power| power as i32);
@@ -169,7 +170,7 @@ fn bytes_of(quantity: &str) -> Result<u64, String> {
     // Kubernetes writes a fraction of a byte, as in 1.1Gi, in thousandths.
     match (number.parse::<f64>(), binary.or(decimal).or((unit == "m").then_some(0.001))) {
         (Ok(number), Some(factor)) if number >= 0.0 => Ok((number * factor).round() as u64),
-        _ => Err(format!("{quantity:?} is not a size such as 30Gi")),
+        _ => Err(anyhow!("{quantity:?} is not a size such as 30Gi")),
     }
 }
 
@@ -187,16 +188,16 @@ mod tests {
         let smaller = spec("10Gi", None);
         let gp3 = spec("20Gi", Some("gp3"));
 
-        assert_eq!(bound.need_change(&present, &spec("20480Mi", None), false), Ok(false));
-        assert_eq!(pending.need_change(&present, &present, false), Ok(false));
-        assert_eq!(bound.need_change(&Value::Null, &json!({}), false), Ok(false));
-        assert!(bound.need_change(&present, &smaller, false).unwrap_err().contains("can't shrink to 10Gi"));
-        assert_eq!(bound.need_change(&present, &smaller, true), Ok(true));
-        assert_eq!(pending.need_change(&present, &smaller, false), Ok(true));
-        assert_eq!(pending.need_change(&present, &gp3, false), Ok(true));
-        assert_eq!(pending.need_change(&gp3, &gp3, false), Ok(true));
-        assert_eq!(bound.need_change(&Value::Null, &present, false), Ok(true));
-        assert_eq!(bound.need_change(&present, &json!({}), false), Ok(true));
+        assert!(!bound.need_change(&present, &spec("20480Mi", None), false).unwrap());
+        assert!(!pending.need_change(&present, &present, false).unwrap());
+        assert!(!bound.need_change(&Value::Null, &json!({}), false).unwrap());
+        assert!(bound.need_change(&present, &smaller, false).unwrap_err().to_string().contains("can't shrink to 10Gi"));
+        assert!(bound.need_change(&present, &smaller, true).unwrap());
+        assert!(pending.need_change(&present, &smaller, false).unwrap());
+        assert!(pending.need_change(&present, &gp3, false).unwrap());
+        assert!(pending.need_change(&gp3, &gp3, false).unwrap());
+        assert!(bound.need_change(&Value::Null, &present, false).unwrap());
+        assert!(bound.need_change(&present, &json!({}), false).unwrap());
     }
 
     #[test]

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
+use anyhow::{Context, Result, anyhow};
 use clap::Parser;
 use cluster_state::ClusterParams;
 use distributor::PushedSeries;
-use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
+use futures::{FutureExt, TryFutureExt};
 use ingester::Ingester;
 use membership::WorkerRing;
 use model::{Labels, RingName, ShardId, TenantId};
@@ -18,7 +19,7 @@ use proto::entry::{Outcome, RecordAnswer};
 use serde_json::Value as Json;
 use series::Samples;
 use server::{Running, ServerFlags};
-use stdx::{Clock, TimeSource};
+use stdx::{Clock, TimeSource, error_chain};
 use tempfile::TempDir;
 use tokio::sync::Mutex;
 use transport::{Listener, Net, TcpNet};
@@ -81,13 +82,13 @@ impl<'a> ScriptCluster<'a> {
     }
 
     /// Appends samples to the running cluster.
-    async fn append(&mut self, series: Vec<PushedSeries>) -> Result<(), String> {
+    async fn append(&mut self, series: Vec<PushedSeries>) -> Result<()> {
         started(self.cluster.get_mut(), self.options).await?.push(&series).await
     }
 
     /// Starts a new cluster with all samples, old and new, partly in blocks. Blocks in the bucket are immutable, so each load
     /// needs a new cluster.
-    async fn append_and_ship(&mut self, series: Vec<PushedSeries>) -> Result<(), String> {
+    async fn append_and_ship(&mut self, series: Vec<PushedSeries>) -> Result<()> {
         for PushedSeries { labels, samples, .. } in series {
             let stored = self.loaded.entry(labels).or_default();
             for (sample, start_ms) in samples.iter_with_starts() {
@@ -118,7 +119,7 @@ impl<'a> ScriptCluster<'a> {
 }
 
 /// The running cluster, or a new one.
-async fn started(cluster: &mut Option<Cluster>, options: Options) -> Result<&Cluster, String> {
+async fn started(cluster: &mut Option<Cluster>, options: Options) -> Result<&Cluster> {
     let running = match cluster.take() {
         Some(running) => running,
         None => Cluster::start(options, WINDOW_MS).await?,
@@ -144,6 +145,7 @@ impl HttpServer for ScriptCluster<'_> {
         });
         let series = series.collect();
         async move { if self.options.ship { self.append_and_ship(series).await } else { self.append(series).await } }
+            .map_err(|error| error_chain(error.as_ref()))
             .boxed()
     }
 
@@ -155,8 +157,9 @@ impl HttpServer for ScriptCluster<'_> {
             for (count, name) in [(&self.counts.slices, "slices"), (&self.counts.shared_slices, "sharedSlices")] {
                 count.fetch_add(work[name].as_u64().unwrap_or(0), Ordering::Relaxed);
             }
-            Ok(json)
+            anyhow::Ok(json)
         }
+        .map_err(|error| error_chain(error.as_ref()))
         .boxed()
     }
 }
@@ -183,8 +186,8 @@ impl TimeSource for ManualTime {
 }
 
 impl Cluster {
-    async fn start(options: Options, window_ms: i64) -> Result<Self, String> {
-        let folder = tempfile::tempdir().map_err(|error| format!("make a folder: {error}"))?;
+    async fn start(options: Options, window_ms: i64) -> Result<Self> {
+        let folder = tempfile::tempdir().context("make a folder")?;
         let wall_ms = Arc::new(AtomicI64::new(0));
         let params = ClusterParams { shards: options.shards, replication: 1, block_window_ms: window_ms };
         let clock = Clock::new(ManualTime(wall_ms.clone()));
@@ -193,7 +196,7 @@ impl Cluster {
         let start = async |role: &str| {
             let (http, address) = listen().await?;
             let flags = flags(&folder, options, window_ms, role, &address, peer.as_deref())?;
-            Ok::<_, String>((Running::start(flags, clock.clone(), http).await?, address))
+            anyhow::Ok((Running::start(flags, clock.clone(), http).await?, address))
         };
         let (running, address) = start("all").await?;
         let mut other_queriers = Vec::new();
@@ -217,7 +220,7 @@ impl Cluster {
     ///
     /// A shard rejects samples that are half a window older than its newest one, and appends the floats of a record before its
     /// histograms. So each timestamp gets a record of its own; the records are sent together.
-    async fn push(&self, series: &[PushedSeries]) -> Result<(), String> {
+    async fn push(&self, series: &[PushedSeries]) -> Result<()> {
         let distributor = self.running.distributor().expect("a process of all roles has a distributor");
         let mut moments: BTreeMap<i64, Vec<PushedSeries>> = BTreeMap::new();
         for PushedSeries { labels, samples, .. } in series {
@@ -230,22 +233,20 @@ impl Cluster {
         }
         let mut appended = Vec::with_capacity(moments.len());
         for moment in moments.values() {
-            let records = distributor
-                .push(&TenantId::default(), &RingName::default(), moment)
-                .map_err(|error| error.to_string())?;
+            let records = distributor.push(&TenantId::default(), &RingName::default(), moment)?;
             appended.push(records);
         }
         let answers = self.clock.timeout(TIMEOUT, join_all(appended)).await;
-        for answer in answers.ok_or("storing the samples timed out")?.into_iter().flatten() {
-            whole(&answer.map_err(|error| error.to_string())?)?;
+        for answer in answers.context("storing the samples timed out")?.into_iter().flatten() {
+            whole(&answer?)?;
         }
         Ok(())
     }
 
     /// Ends the first window, and waits until its samples are only in the bucket.
-    async fn ship(&self, series: &[PushedSeries]) -> Result<(), String> {
+    async fn ship(&self, series: &[PushedSeries]) -> Result<()> {
         let state = self.ingester().client().state();
-        let map = state.shard_map.as_ref().ok_or("there is no shard map")?;
+        let map = state.shard_map.as_ref().context("there is no shard map")?;
         let window_ms = self.params.block_window_ms;
         let is_due = |series: &&PushedSeries| series.samples.iter().any(|sample| sample.timestamp.as_ms() < window_ms);
         let slot = |series: &PushedSeries| ring::slot_of_series(&TenantId::default(), &series.labels);
@@ -259,7 +260,7 @@ impl Cluster {
         self.until("the first window was not shipped", is_shipped).await
     }
 
-    async fn until<F>(&self, otherwise: &str, is_so: impl Fn() -> F) -> Result<(), String>
+    async fn until<F>(&self, otherwise: &str, is_so: impl Fn() -> F) -> Result<()>
     where
         F: Future<Output = bool>,
     {
@@ -269,14 +270,14 @@ impl Cluster {
                 clock.sleep(POLL_INTERVAL).await;
             }
         };
-        clock.timeout(TIMEOUT, waiting).await.ok_or_else(|| format!("{otherwise} within {TIMEOUT:?}"))
+        clock.timeout(TIMEOUT, waiting).await.with_context(|| format!("{otherwise} within {TIMEOUT:?}"))
     }
 }
 
 /// Listens on a free port, and returns its address.
-async fn listen() -> Result<(Box<dyn Listener>, String), String> {
-    let listener = TcpNet.listen("127.0.0.1:0").await.map_err(|error| format!("listen: {error}"))?;
-    let address = listener.address().map_err(|error| format!("listen: {error}"))?;
+async fn listen() -> Result<(Box<dyn Listener>, String)> {
+    let listener = TcpNet.listen("127.0.0.1:0").await.context("listen")?;
+    let address = listener.address().context("listen")?;
     Ok((listener, address))
 }
 
@@ -288,9 +289,9 @@ fn flags(
     role: &str,
     http_address: &str,
     peer: Option<&str>,
-) -> Result<ServerFlags, String> {
+) -> Result<ServerFlags> {
     let config = folder.path().join("prometheus.yml");
-    std::fs::write(&config, "").map_err(|error| format!("write {}: {error}", config.display()))?;
+    std::fs::write(&config, "").with_context(|| format!("write {}", config.display()))?;
     let path = |path: &std::path::Path| path.display().to_string();
     let assumed = promqltest::settings();
     let features = [
@@ -321,7 +322,7 @@ fn flags(
         None => arguments.push(("bucket.url", "memory://".to_owned())),
         Some(peer) => {
             let bucket = folder.path().join("bucket");
-            std::fs::create_dir_all(&bucket).map_err(|error| format!("make {}: {error}", bucket.display()))?;
+            std::fs::create_dir_all(&bucket).with_context(|| format!("make {}", bucket.display()))?;
             arguments.push(("bucket.url", format!("file://{}", bucket.display())));
             arguments.push(("cluster.bootstrap-expect", "1".to_owned()));
             let names = ["cluster.peers", "cluster.advertise-address", "grpc.listen-address"];
@@ -330,17 +331,16 @@ fn flags(
         }
     }
     let arguments = arguments.into_iter().map(|(name, value)| format!("--{name}={value}"));
-    let flags = ServerFlags::try_parse_from(std::iter::once("ringwood".to_owned()).chain(arguments));
-    let flags = flags.map_err(|error| error.to_string())?;
+    let flags = ServerFlags::try_parse_from(std::iter::once("ringwood".to_owned()).chain(arguments))?;
     // Environment variables for another cluster must not apply here.
     Ok(if peer.is_some() { flags } else { flags.without_peers() })
 }
 
 /// Whether a record was stored with every sample.
-fn whole(answer: &RecordAnswer) -> Result<(), String> {
+fn whole(answer: &RecordAnswer) -> Result<()> {
     let left_out = answer.out_of_order + answer.duplicate_timestamp + answer.too_old + answer.refused_series;
     match answer.outcome() {
         Outcome::Stored if left_out == 0 => Ok(()),
-        _ => Err(format!("not everything was stored: {answer:?}")),
+        _ => Err(anyhow!("not everything was stored: {answer:?}")),
     }
 }

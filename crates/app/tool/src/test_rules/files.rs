@@ -5,9 +5,11 @@ use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
+use anyhow::Result;
 use config::{Files, RealFiles};
 use rules::{Defaults, FileOptions, Group, Mistake, read_file};
 use ruletest::TestFile;
+use stdx::error_chain;
 
 use crate::check_rules::decode;
 
@@ -15,9 +17,9 @@ use crate::check_rules::decode;
 ///
 /// # Errors
 /// Why it can't be read, or everything that is wrong with it.
-pub(super) fn read_test(path: &Path) -> Result<TestFile, String> {
+pub(super) fn read_test(path: &Path) -> Result<TestFile> {
     let text = decode(fs::read(path))?;
-    TestFile::parse(&text).map_err(|mistakes| mistakes.to_string())
+    Ok(TestFile::parse(&text)?)
 }
 
 /// The rule files of a test file, each once, and the patterns that match none.
@@ -50,12 +52,14 @@ pub(super) fn groups(files: &[PathBuf], options: &FileOptions, defaults: &Defaul
     for path in files {
         let name = path.to_string_lossy();
         let with_name = |mistake: Mistake| format!("{name}: {mistake}");
-        let read = decode(fs::read(path)).map_err(|error| vec![format!("{name}: {error}")]).and_then(|text| {
-            let file = read_file(&text, options);
-            let file = file.map_err(|mistakes| mistakes.into_iter().map(with_name).collect::<Vec<_>>())?;
-            let groups = file.groups.iter().map(|group| Group::new(&name, group, defaults));
-            groups.collect::<Result<Vec<_>, _>>().map_err(|mistake| vec![with_name(mistake)])
-        });
+        let read = decode(fs::read(path))
+            .map_err(|error| vec![format!("{name}: {}", error_chain(error.as_ref()))])
+            .and_then(|text| {
+                let file = read_file(&text, options);
+                let file = file.map_err(|mistakes| mistakes.into_iter().map(with_name).collect::<Vec<_>>())?;
+                let groups = file.groups.iter().map(|group| Group::new(&name, group, defaults));
+                groups.collect::<Result<Vec<_>, _>>().map_err(|mistake| vec![with_name(mistake)])
+            });
         match read {
             Ok(read) => groups.extend(read),
             Err(why) => mistakes.extend(why),

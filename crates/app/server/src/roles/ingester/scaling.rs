@@ -5,13 +5,14 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use anyhow::{Context, Result, anyhow};
 use cluster_state::{Client, NodeState};
 use ingester::Ingester;
 use kubernetes::Requests;
 use model::NodeId;
 use ring::ShardCount;
 use serde_json::Value;
-use stdx::Clock;
+use stdx::{Clock, error_chain};
 
 use crate::process::Process;
 
@@ -52,10 +53,10 @@ impl Scaling {
     ///
     /// # Errors
     /// If this process is not one of its pods.
-    pub(super) fn of(process: &Process) -> Result<Option<Self>, String> {
+    pub(super) fn of(process: &Process) -> Result<Option<Self>> {
         let Some((namespace, name)) = &process.flags.kubernetes.stateful_set else { return Ok(None) };
         let pod = std::env::var("POD_NAME").unwrap_or_default();
-        let ordinal = ordinal_of(&pod, name).ok_or_else(|| {
+        let ordinal = ordinal_of(&pod, name).with_context(|| {
             format!("--kubernetes.statefulset: the variable POD_NAME is {pod:?}, which is no pod of {name}")
         })?;
         Ok(Some(Self {
@@ -74,10 +75,10 @@ impl Scaling {
     }
 
     /// The zone of the pod's Kubernetes node; `None` if it has none. Without the API server, that of the last start is used.
-    pub(super) async fn zone(&self) -> Result<Option<String>, String> {
+    pub(super) async fn zone(&self) -> Result<Option<String>> {
         let Some(label) = &self.zone_label else { return Ok(None) };
         let name = std::env::var("NODE_NAME");
-        let name = name.map_err(|_| "--kubernetes.zone-label: the variable NODE_NAME must name the pod's node")?;
+        let name = name.ok().context("--kubernetes.zone-label: the variable NODE_NAME must name the pod's node")?;
         let file = self.storage.join(ZONE);
         let zone = match self.read(&format!("/api/v1/nodes/{name}")).await {
             Ok(node) => {
@@ -87,9 +88,10 @@ impl Scaling {
                 }
                 zone
             }
-            Err(why) => {
+            Err(error) => {
+                let why = error_chain(error.as_ref());
                 let known = std::fs::read_to_string(&file);
-                let zone = known.map_err(|_| format!("--kubernetes.zone-label: read node {name}: {why}"))?;
+                let zone = known.map_err(|_| anyhow!("--kubernetes.zone-label: read node {name}: {why}"))?;
                 tracing::warn!(why, zone, "cannot read the Kubernetes node; using the zone of the last start");
                 zone
             }
@@ -98,7 +100,7 @@ impl Scaling {
     }
 
     /// Deletes the `folder` of a node that was drained and removed, so that a pod with its volume joins as a new node.
-    pub(super) fn forget_drained_node(&self, folder: &Path) -> Result<(), String> {
+    pub(super) fn forget_drained_node(&self, folder: &Path) -> Result<()> {
         let mark = self.storage.join(DRAINED);
         let forget = || -> io::Result<()> {
             if !mark.try_exists()? {
@@ -112,7 +114,7 @@ impl Scaling {
             // The mark must not come back after a power loss, when the folder has the data of the new node.
             std::fs::File::open(&self.storage)?.sync_all()
         };
-        forget().map_err(|error| format!("remove {} of a drained node: {error}", folder.display()))
+        forget().with_context(|| format!("remove {} of a drained node", folder.display()))
     }
 
     /// Cancels the drain that the previous pod with this volume did not finish.
@@ -143,10 +145,11 @@ impl Scaling {
         while let Ok(Some(map)) = states.wait_for(|it| it.shard_map.is_some()).await.map(|it| it.shard_map.clone()) {
             let flag = if map.scaling.configured.is_none() { flag } else { ShardCount::Unset };
             let annotated = self.read(&self.path).await.and_then(|set| {
-                let set = set.ok_or("it does not exist")?;
+                let set = set.context("it does not exist")?;
                 let count = set["metadata"]["annotations"][SHARDS].as_str().map(str::parse::<ShardCount>);
-                count.transpose().map_err(|error| format!("annotation {SHARDS}: {error}"))
+                count.transpose().with_context(|| format!("annotation {SHARDS}"))
             });
+            let annotated = annotated.map_err(|error| error_chain(error.as_ref()));
             match &annotated {
                 Ok(count) => ingester.configure_shards(count.unwrap_or(flag), count.is_none()),
                 Err(why) if last_failure.as_ref() == Some(why) => {}
@@ -165,7 +168,10 @@ impl Scaling {
         match self.is_removed().await {
             Ok(true) => tracing::info!("the StatefulSet was scaled down; moving the data of this node to the others"),
             Ok(false) => return,
-            Err(why) => return tracing::warn!(why, "cannot read the StatefulSet; stopping without moving data"),
+            Err(error) => {
+                let why = error_chain(error.as_ref());
+                return tracing::warn!(why, "cannot read the StatefulSet; stopping without moving data");
+            }
         }
         tokio::select! {
             left = self.leave(ingester.client(), ingester.identity().node) => match left {
@@ -197,25 +203,25 @@ impl Scaling {
         let mut answers = 0;
         while answers < 2 {
             self.clock.sleep(CHECK_INTERVAL).await;
-            answers = if self.is_removed().await == Ok(false) { answers + 1 } else { 0 };
+            answers = if matches!(self.is_removed().await, Ok(false)) { answers + 1 } else { 0 };
         }
     }
 
     /// Whether the StatefulSet goes on without this pod.
-    async fn is_removed(&self) -> Result<bool, String> {
+    async fn is_removed(&self) -> Result<bool> {
         let replicas = self.read(&self.path).await?.and_then(|set| set["spec"]["replicas"].as_u64());
         Ok(replicas.is_some_and(|replicas| replicas > 0 && u64::from(self.ordinal) >= replicas))
     }
 
     /// Reads an object; `None` if it does not exist.
-    async fn read(&self, path: &str) -> Result<Option<Value>, String> {
-        let requests = Requests::in_cluster(&self.clock).map_err(|error| error.to_string())?;
-        let mut why = "no answer in time".to_owned();
+    async fn read(&self, path: &str) -> Result<Option<Value>> {
+        let requests = Requests::in_cluster(&self.clock)?;
+        let mut why = anyhow!("no answer in time");
         let read = async {
             loop {
                 match requests.get(path).await {
                     Ok(object) => return object,
-                    Err(failure) => why = failure.to_string(),
+                    Err(failure) => why = failure.into(),
                 }
                 self.clock.sleep(RETRY_PAUSE).await;
             }

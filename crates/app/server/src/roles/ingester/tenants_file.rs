@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Context, Result};
 use ingester::Ingester;
+use stdx::error_chain;
 use telemetry::Gauge;
 use tenant_settings::{Document, Source};
 
@@ -23,19 +25,19 @@ pub(super) struct TenantsFile {
 impl TenantsFile {
     /// # Errors
     /// If it can't be read, or has mistakes.
-    pub(super) fn read(path: &Path) -> Result<Self, String> {
+    pub(super) fn read(path: &Path) -> Result<Self> {
         let mut file = Self { path: path.to_owned(), bytes: Vec::new(), document: Document::default() };
         file.read_again().map(|_| file)
     }
 
     /// Returns whether it has changed.
-    fn read_again(&mut self) -> Result<bool, String> {
-        let failed = |why: String| format!("--tenants.file: {}: {why}", self.path.display());
-        let bytes = std::fs::read(&self.path).map_err(|error| failed(error.to_string()))?;
+    fn read_again(&mut self) -> Result<bool> {
+        let file = || format!("--tenants.file: {}", self.path.display());
+        let bytes = std::fs::read(&self.path).with_context(file)?;
         if bytes == self.bytes {
             return Ok(false);
         }
-        self.document = Document::parse(&bytes).map_err(failed)?;
+        self.document = Document::parse(&bytes).map_err(anyhow::Error::msg).with_context(file)?;
         self.bytes = bytes;
         Ok(true)
     }
@@ -51,8 +53,8 @@ impl TenantsFile {
             loop {
                 let read = self.read_again();
                 is_valid.set(read.is_ok().into());
-                is_stored &= read != Ok(true) && ingester.leads_meta();
-                let mut failure = read.err();
+                is_stored &= !matches!(read, Ok(true)) && ingester.leads_meta();
+                let mut failure = read.err().map(|error| error_chain(error.as_ref()));
                 if !is_stored && ingester.leads_meta() {
                     match tenant_settings::change(&state, Source::File, |it| it.clone_from(&self.document)).await {
                         Ok(is_changed) => {

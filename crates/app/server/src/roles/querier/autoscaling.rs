@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{Context, Result, bail};
 use kubernetes::ApiServer;
 use metrics_api::{ClusterSeries, Config, Environment};
 use model::{Matcher, RingName, TenantId};
@@ -24,17 +25,17 @@ const MIN_RATE_WINDOW: Duration = Duration::from_secs(60);
 ///
 /// # Errors
 /// If the flags or their files can't work, or the address is in use.
-pub(crate) async fn serve(process: &Process, services: &Services, settings: &Arc<Settings>) -> Result<(), String> {
+pub(crate) async fn serve(process: &Process, services: &Services, settings: &Arc<Settings>) -> Result<()> {
     let flags = &process.flags;
     let own = &process.flags.metrics_api;
     let (Some(address), Some(certificate), Some(key)) = (own.address, &own.certificate, &own.key) else {
         return Ok(());
     };
     if !flags.has(Role::Querier) {
-        return Err("--metrics-api.listen-address needs the role querier".to_owned());
+        bail!("--metrics-api.listen-address needs the role querier");
     }
     if own.relist_interval < Duration::from_secs(1) {
-        return Err("--metrics-api.relist-interval must be at least 1s".to_owned());
+        bail!("--metrics-api.relist-interval must be at least 1s");
     }
     let config = Config {
         apis: own.apis.clone(),
@@ -62,9 +63,9 @@ pub(crate) async fn serve(process: &Process, services: &Services, settings: &Arc
         tasks: process.tasks.clone(),
     };
     let listener = TcpNet.listen(&address.to_string()).await;
-    let listener = listener.map_err(|error| format!("--metrics-api.listen-address: listen on {address}: {error}"))?;
+    let listener = listener.with_context(|| format!("--metrics-api.listen-address: listen on {address}"))?;
     metrics_api::start(config, listener, &environment, &process.registry)
-        .map_err(|error| format!("serve the metrics APIs of Kubernetes: {error}"))
+        .context("serve the metrics APIs of Kubernetes")
 }
 
 struct OwnSeries {

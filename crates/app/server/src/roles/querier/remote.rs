@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use anyhow::Result;
 use cluster_state::{Client, NO_SHARD};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -67,10 +68,10 @@ impl Remote {
 
     /// # Errors
     /// If the settings of an endpoint can't be used.
-    pub(crate) fn prepare(&self, config: &config::Config) -> Result<Prepared, String> {
+    pub(crate) fn prepare(&self, config: &config::Config) -> Result<Prepared> {
         let labels = if self.adds_external_labels { config.global.external_labels() } else { Labels::empty() };
-        let sources = self.reader.endpoints(&config.remote_read, &labels, &self.tenant)?;
-        Ok(Prepared(self.sender.prepare(config, &labels)?, sources))
+        let sources = self.reader.endpoints(&config.remote_read, &labels, &self.tenant).map_err(anyhow::Error::msg)?;
+        Ok(Prepared(self.sender.prepare(config, &labels).map_err(anyhow::Error::msg)?, sources))
     }
 
     pub(crate) fn apply(&self, Prepared(destinations, sources): Prepared) {

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use anyhow::Result;
 use bytes::Bytes;
 use cluster_state::{Client, SHARED_SLICES};
 use frontend::{Member, Queriers};
@@ -32,14 +33,14 @@ impl QuerierRing {
     ///
     /// # Errors
     /// If `--http.config.file` is invalid.
-    pub(super) fn start(process: &Process, client: &Client) -> Result<Arc<Self>, String> {
+    pub(super) fn start(process: &Process, client: &Client) -> Result<Arc<Self>> {
         let flags = &process.flags;
         let clock = process.clock.clone();
         let tasks = process.tasks.clone();
         let own = Member { name: member_name(flags), address: http_address(flags) };
         let Member { name, address } = own.clone();
         let identity = Identity { ring: WorkerRing::Queriers.name(), name, incarnation: process.rng.u64(), address };
-        let peers = Peers::new(flags.web.http_config_file.as_deref(), clock.clone())?;
+        let peers = Peers::new(flags.web.http_config_file.as_deref(), clock.clone()).map_err(anyhow::Error::msg)?;
         let ring = Arc::new(Self { own, client: client.clone(), peers, leaving: OnceLock::new() });
         let joining = ring.clone();
         process.tasks.spawn_until_stopped("querier-ring", async move {

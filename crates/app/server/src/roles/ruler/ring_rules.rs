@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use anyhow::Result;
 use cluster_state::Client;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -18,9 +19,10 @@ use crate::reload::Settings;
 ///
 /// # Errors
 /// If the settings for requests to other processes are invalid.
-pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings>) -> Result<(), String> {
+pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings>) -> Result<()> {
     let Some(ruler) = settings.ruler() else { return Ok(()) };
-    let peers = Peers::new(process.flags.web.http_config_file.as_deref(), process.clock.clone())?;
+    let peers =
+        Peers::new(process.flags.web.http_config_file.as_deref(), process.clock.clone()).map_err(anyhow::Error::msg)?;
     let fetcher = RingRulesFetcher {
         client: client.clone(),
         scrapers: Box::new(OverHttp(peers)),

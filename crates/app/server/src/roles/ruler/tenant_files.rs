@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use anyhow::{Context, Result, bail};
 use model::{Labels, TenantId};
 use rules::Defaults;
 
@@ -14,13 +15,13 @@ use crate::rule_files;
 ///
 /// # Errors
 /// If the directory can't be listed, or has a folder whose name is no tenant.
-pub(super) fn read(directory: &Path, defaults: &Defaults, before: &Offers) -> Result<Offers, String> {
-    let fail = |path: &Path, why: String| format!("--rules.tenants-path: {}: {why}", path.display());
+pub(super) fn read(directory: &Path, defaults: &Defaults, before: &Offers) -> Result<Offers> {
+    let place = |path: &Path| format!("--rules.tenants-path: {}", path.display());
     let mut offers = BTreeMap::new();
-    for folder in list(directory).map_err(|error| fail(directory, error.to_string()))? {
+    for folder in list(directory).with_context(|| place(directory))? {
         if !folder.is_dir() {
             if is_rule_file(&folder) {
-                return Err(fail(&folder, "a rule file must be in the folder of its tenant".to_owned()));
+                bail!("{}: a rule file must be in the folder of its tenant", place(&folder));
             }
             continue;
         }
@@ -29,7 +30,7 @@ pub(super) fn read(directory: &Path, defaults: &Defaults, before: &Offers) -> Re
             // The directory is the root of a volume.
             continue;
         }
-        let tenant: TenantId = shared_flags::tenant(&name).map_err(|why| fail(&folder, why))?;
+        let tenant: TenantId = shared_flags::tenant(&name).with_context(|| place(&folder))?;
         let former = before.get(&tenant).map_or(&[][..], |offer| &offer.sources);
         let offer = offers.entry(tenant).or_default();
         read_folder(&folder, defaults, former, offer);
