@@ -1,6 +1,7 @@
 //! Checks the project rules that rustc and clippy do not cover.
 
 mod formats;
+mod imports;
 mod layers;
 mod links;
 mod sources;
@@ -19,6 +20,7 @@ pub(crate) fn check() -> Result<String, Findings> {
     let packages = metadata["packages"].as_array().cloned().unwrap_or_default();
     let mut findings = layers::check(&packages);
     findings.extend(formats::check(&root));
+    findings.extend(imports::check(&root));
     findings.extend(links::check(&root));
     findings.extend(sources::check(&root));
     if findings.is_empty() { Ok(format!("tidy: {} packages are in order", packages.len())) } else { Err(findings) }

@@ -181,6 +181,15 @@ fn respond(body: Body) -> Response {
     ([(header::CONTENT_TYPE, "application/json")], body).into_response()
 }
 
+/// A configuration as text.
+pub(crate) struct Yaml(pub(crate) String);
+
+impl ToJson for Yaml {
+    fn write(&self, json: &mut Json) {
+        json.object(|json| json.member("yaml", &self.0));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use futures::executor::block_on;

@@ -1,5 +1,10 @@
 //! State shared by all requests.
 
+pub(crate) mod gate;
+pub(crate) mod metrics;
+pub(crate) mod receiving;
+pub(crate) mod running;
+
 use std::sync::Arc;
 
 use engine::Engine;
@@ -10,15 +15,19 @@ use series::QueryError;
 use stdx::{Clock, CpuPool};
 use usage::Usage;
 
-use crate::backend::Backend;
+use self::gate::Gate;
+use self::metrics::{EngineMetrics, Metrics};
+use self::receiving::Receiving;
+use self::running::Queries;
+use crate::backend::{Backend, NotReady};
 use crate::config::ApiConfig;
-use crate::metrics::{EngineMetrics, Metrics};
-use crate::query::{Gate, Queries};
-use crate::receive::Receiving;
+use crate::description::Endpoint;
 
 /// State shared by all requests.
 pub(crate) struct App {
     pub(crate) config: ApiConfig,
+    /// The descriptions of all routes, including those that are not enabled.
+    pub(crate) endpoints: Vec<Endpoint>,
     pub(crate) backend: Arc<dyn Backend>,
     pub(crate) engine: Engine,
     /// Evaluates queries with the engine, the long ones in slices.
@@ -45,6 +54,11 @@ impl App {
         let limit = self.engine.options().timeout;
         let result = self.clock.timeout(limit, work).await;
         result.unwrap_or(Err(QueryError::Timeout { during: "query execution", limit }))
+    }
+
+    /// Whether the process serves requests, which a degraded one does.
+    pub(crate) fn serves(&self) -> Result<(), NotReady> {
+        self.backend.readiness().or_else(|why| if matches!(why, NotReady::Degraded(_)) { Ok(()) } else { Err(why) })
     }
 
     /// The syntax that is enabled for expressions and selectors.

@@ -1,8 +1,10 @@
 //! The interface between the API and its process: a trait for each subject, in one file with its types.
 
 mod lifecycle;
+mod parse;
 mod query;
 mod rules;
+mod scope;
 mod status;
 mod targets;
 mod write;
@@ -11,6 +13,7 @@ pub use lifecycle::*;
 pub use query::*;
 pub use receiver::WriteError;
 pub use rules::*;
+pub use scope::Scope;
 pub use status::*;
 pub use targets::*;
 pub use write::*;
@@ -35,14 +38,4 @@ impl<T> Backend for T where
         + Sync
         + 'static
 {
-}
-
-/// The processes whose targets or rules are requested.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Scope {
-    /// All processes.
-    #[default]
-    Cluster,
-    /// This process only, as requested by other processes of the cluster.
-    Process,
 }

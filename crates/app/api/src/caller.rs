@@ -1,5 +1,8 @@
 //! The request headers that apply to all queries.
 
+mod limits;
+pub(crate) mod tenants;
+
 use std::sync::Arc;
 
 use access::{Permit, Tenants};
@@ -11,13 +14,14 @@ use http::request::Parts;
 use model::{Matcher, TenantId};
 use series::{Budget, Consistency, QueryError, Queryable, Restricted, Trace};
 use sha2::{Digest, Sha256};
-pub(crate) use usage::Owner;
+use usage::Owner;
 
+use self::limits::Limits;
+use self::tenants::ManyTenants;
 use crate::app::App;
+use crate::app::running::Asker;
 use crate::backend::Backend;
 use crate::error::ApiError;
-use crate::query::Limits;
-use crate::tenants::ManyTenants;
 
 pub(crate) const TENANT_HEADER: &str = "x-scope-orgid";
 const CONSISTENCY_HEADER: &str = "x-read-consistency";
@@ -43,13 +47,6 @@ pub(crate) struct Caller {
     pub(crate) start_timestamps: String,
     /// `None` without access control.
     permit: Option<Permit>,
-}
-
-/// Who has sent a query, as far as it matters for who may see its text.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Asker {
-    pub(crate) owner: Owner,
-    pub(crate) matchers: Vec<Matcher>,
 }
 
 impl<S: Sync> FromRequestParts<S> for Caller {
@@ -149,9 +146,14 @@ impl Caller {
         }
     }
 
+    /// The limits for the queries of this caller.
+    pub(crate) fn limits(&self, app: &App) -> Limits {
+        Limits::of(app, self.tenants())
+    }
+
     /// The memory for one read.
     pub(crate) fn budget(&self, app: &App) -> Budget {
-        Limits::of(app, self).budget(Trace::default())
+        self.limits(app).budget(Trace::default())
     }
 
     /// The storage to query.

@@ -8,7 +8,6 @@ use model::Labels;
 use stdx::ByteSize;
 
 use crate::backend::BuildInfo;
-use crate::page::Asset;
 
 /// The configuration of the API. The defaults are those of a Prometheus server.
 #[derive(Clone, Debug)]
@@ -136,4 +135,17 @@ impl ApiConfig {
 
 pub(crate) fn is_valid_prefix(prefix: &str) -> bool {
     prefix.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte)) && !prefix.contains("//")
+}
+
+/// A file of the web application. The name of each but `index.html` contains a hash of its content.
+#[derive(Clone, Copy, Debug)]
+pub struct Asset {
+    /// The path, such as `assets/main.js`.
+    pub path: &'static str,
+    /// The content.
+    pub plain: &'static [u8],
+    /// The same, compressed with gzip.
+    pub gzip: &'static [u8],
+    /// The same, compressed with Brotli.
+    pub brotli: &'static [u8],
 }

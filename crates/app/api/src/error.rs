@@ -1,11 +1,13 @@
 //! Error responses.
 
+use axum::Extension;
 use axum::response::{IntoResponse, Response};
 use engine::InvalidQuery;
 use go_compat::quote;
-use http::{StatusCode, header};
+use http::{Method, StatusCode, header};
 use series::QueryError;
 
+use crate::backend::NotReady;
 use crate::json::{Json, ToJson, to_bytes};
 
 /// The error of a request: a type for clients, and a message for people.
@@ -130,4 +132,39 @@ impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         (self.kind.status(), [(header::CONTENT_TYPE, "application/json")], to_bytes(self)).into_response()
     }
+}
+
+impl IntoResponse for NotReady {
+    fn into_response(self) -> Response {
+        let is_stopping = if self == Self::Stopping { "true" } else { "false" };
+        let text = format!("Service Unavailable: {self}\n");
+        (StatusCode::SERVICE_UNAVAILABLE, [("X-Prometheus-Stopping", is_stopping)], text).into_response()
+    }
+}
+
+/// An error of an endpoint without JSON, in the format of Go's servers.
+pub(crate) fn failure(status: StatusCode, message: &str) -> Response {
+    (status, [(header::X_CONTENT_TYPE_OPTIONS, "nosniff")], format!("{message}\n")).into_response()
+}
+
+/// Marks a response without CORS headers, as for unknown paths.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WithoutCors;
+
+/// Adds the mark.
+pub(crate) async fn without_cors(response: Response) -> Response {
+    (Extension(WithoutCors), response).into_response()
+}
+
+/// The response for unknown paths.
+pub(crate) async fn not_found() -> Response {
+    (Extension(WithoutCors), failure(StatusCode::NOT_FOUND, "404 page not found")).into_response()
+}
+
+/// The response for unsupported methods. The router adds a header with the supported ones.
+pub(crate) async fn method_not_allowed(method: Method) -> Response {
+    if method == Method::OPTIONS {
+        return StatusCode::OK.into_response();
+    }
+    (Extension(WithoutCors), failure(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed")).into_response()
 }

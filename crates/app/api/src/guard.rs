@@ -1,6 +1,7 @@
 //! Access control: lets a request reach its route only if its user may use it.
 
 mod audit;
+pub(crate) mod redirect;
 
 use std::sync::Arc;
 
@@ -14,10 +15,8 @@ use tracing::Instrument;
 
 use self::audit::Change;
 use crate::caller::TENANT_HEADER;
-use crate::endpoint::{Admits, Endpoint, Right, RouteScope};
+use crate::description::{API, Admits, Endpoint, Right, RouteScope};
 use crate::error::{ApiError, ErrorKind};
-use crate::login;
-use crate::route::API;
 
 /// An extension of a request that this process makes to itself, for a gateway that has checked the user.
 #[derive(Clone, Copy)]
@@ -65,8 +64,8 @@ impl Guard {
         tracing::debug!(path = request.uri.path(), why = %denial, "a request is refused");
         let Denial::Unauthenticated(_) = denial else { return refusal(denial) };
         let login = self.access.login();
-        if let Some(login) = login.as_ref().filter(|_| self.is_page && login::is_navigation(request)) {
-            return login::begin(login, request).await;
+        if let Some(login) = login.as_ref().filter(|_| self.is_page && redirect::is_navigation(request)) {
+            return redirect::to_provider(login, request).await;
         }
         // Browsers answer the first one by asking for a password.
         let scheme = if login.is_none() && self.access.has_passwords() { "Basic" } else { "Bearer" };
@@ -120,7 +119,7 @@ pub(crate) fn admit(user: &Arc<User>, need: Need, request: &mut Parts) -> Result
     Ok(())
 }
 
-pub(crate) fn refusal(denial: Denial) -> Response {
+fn refusal(denial: Denial) -> Response {
     match denial {
         Denial::Unauthenticated(why) => ApiError::new(ErrorKind::Unauthorized, why).into_response(),
         Denial::Forbidden(why) => ApiError::new(ErrorKind::Forbidden, why).into_response(),

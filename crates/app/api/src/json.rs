@@ -1,7 +1,6 @@
 //! Writes JSON in Prometheus' format directly into a buffer.
 
 mod histogram;
-pub(crate) mod parse;
 mod seconds;
 mod text;
 

@@ -30,70 +30,33 @@
 //! empty Prometheus. Responses are byte for byte those of Prometheus wherever clients could notice a difference, and errors
 //! have the same texts and codes.
 //!
-//! Each module declares its routes beside their handlers, with their scopes and descriptions. [`endpoint::subjects`] lists them all.
+//! The handlers are in `routes`, by subject, each with its scope and its description; [`endpoint::subjects`] lists them all.
+//! `router` builds the server from them. The other modules are what handlers share, and import none of them.
 
-mod accounting;
-mod admin;
-mod alertmanager;
 mod answer;
 mod app;
 mod backend;
-mod blocks;
 mod caller;
-mod cardinality;
-mod clean_path;
 mod config;
-mod cors;
+mod description;
 pub mod endpoint;
 mod error;
-mod exemplars;
-mod expression;
-mod features;
-mod federate;
 mod format;
-mod gateway;
 mod guard;
-mod influx;
+mod influxql;
 mod json;
-mod labels;
-mod lifecycle;
-mod links;
-mod login;
-mod metadata;
-mod methods;
-mod metrics;
-mod openapi;
-mod other_cluster;
-mod otlp;
-mod own_origin;
-mod page;
 mod params;
-mod pushgateway;
-mod query;
-mod ready;
-mod receive;
-mod remote_read;
-mod remote_write;
 mod restriction;
 mod route;
 mod router;
 mod routes;
-mod rule_config;
-mod rules;
-mod search;
-mod self_metrics;
 mod serve;
-mod snapshot;
-mod status;
-mod stored;
-mod targets;
-mod tenants;
+mod time;
 
 pub use backend::*;
-pub use config::{ApiConfig, ServeConfig};
-pub use gateway::answer_to;
-pub use links::MAX_LINK_BYTES;
-pub use page::Asset;
-pub use params::{parse_time, rfc3339};
+pub use config::{ApiConfig, Asset, ServeConfig};
 pub use router::{InvalidApiConfig, Routers, router, routers};
+pub use routes::pages::links::MAX_LINK_BYTES;
+pub use routes::targets::gateway::answer_to;
 pub use serve::{serve, serve_with_certificates};
+pub use time::{parse_time, rfc3339};

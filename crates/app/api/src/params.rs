@@ -2,7 +2,6 @@
 
 mod duration;
 mod multipart;
-mod time;
 
 use std::str::FromStr;
 
@@ -16,11 +15,11 @@ use model::{Matcher, TimeRange, Timestamp};
 use promql::ParseOptions;
 
 pub(crate) use duration::parse_duration;
-pub(crate) use multipart::FormParams;
-pub use time::{parse_time, rfc3339};
 
+use crate::backend::Scope;
 use crate::error::ApiError;
 use crate::serve::query_of;
+use crate::time::parse_time;
 
 /// The maximum size of a form. Dashboards send regular expressions of many kilobytes.
 pub(crate) const MAX_FORM_BYTES: usize = 10 << 20;
@@ -134,6 +133,11 @@ impl Params {
         Ok(selectors)
     }
 
+    /// The processes whose targets or rules are requested: an extension that processes of a cluster use among each other.
+    pub(crate) fn scope(&self) -> Scope {
+        if self.first("scope") == "process" { Scope::Process } else { Scope::Cluster }
+    }
+
     /// Adds the pairs of `a=1&b=2`.
     fn extend(&mut self, text: &str) {
         for pair in text.split('&').filter(|pair| !pair.is_empty()) {
@@ -158,6 +162,28 @@ impl<S: Sync> FromRequest<S> for Params {
         }
         params.extend(query_of(&parts.uri, &parts.extensions));
         Ok(params)
+    }
+}
+
+/// The parameters of endpoints that read them with Go's `FormValue`: those in the URL, then those of a `multipart/form-data` body.
+/// Any other request has the same parameters as for [`Params`].
+#[derive(Debug, Default)]
+pub(crate) struct FormParams(pub(crate) Params);
+
+impl<S: Sync> FromRequest<S> for FormParams {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
+        let content_type = request.headers().get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+        let Some(boundary) = content_type.and_then(|value| multer::parse_boundary(value).ok()) else {
+            return Params::from_request(request, state).await.map(Self);
+        };
+        let (parts, body) = request.into_parts();
+        let form = read_body(body).await?;
+        let mut params = Params::from_request(Request::from_parts(parts, Body::empty()), state).await?;
+        // As in Go, a body that can't be parsed has no values.
+        params.pairs.extend(multipart::values(form, boundary).await.unwrap_or_default());
+        Ok(Self(params))
     }
 }
 

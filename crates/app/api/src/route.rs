@@ -2,35 +2,25 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::Request;
 use axum::handler::Handler;
-use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter};
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use http::Method;
 
-use crate::accounting::charge;
 use crate::app::App;
-use crate::caller::names_tenant;
 use crate::config::ApiConfig;
-use crate::endpoint::{Admits, Endpoint, Origin, Parameter, Returns, Right, RouteScope};
-use crate::error::{ApiError, ErrorKind};
-use crate::guard::{Guard, guard};
-use crate::lifecycle::without_cors;
-use crate::own_origin::own_origin;
-use crate::ready::when_ready;
-
-/// The path below which the API is.
-pub(crate) const API: &str = "/api/v1";
+use crate::description::{API, Admits, Endpoint, Origin, Parameter, Returns, Right, RouteScope};
 
 /// A route. It can't be made without a scope, which also decides who may use it until it says otherwise.
 pub(crate) struct Route {
     pub(crate) endpoint: Endpoint,
-    handlers: MethodRouter<Arc<App>>,
-    has_cors: bool,
+    pub(crate) handlers: MethodRouter<Arc<App>>,
+    pub(crate) has_cors: bool,
     names_its_right: bool,
-    is_enabled: fn(&ApiConfig) -> bool,
+    pub(crate) is_enabled: fn(&ApiConfig) -> bool,
 }
 
 impl Route {
@@ -78,19 +68,19 @@ impl Route {
 // The handlers.
 impl Route {
     pub(crate) fn get<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
-        self.on(Method::GET, handler)
+        self.on(Method::GET, BoxHandler::new(handler))
     }
 
     pub(crate) fn post<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
-        self.on(Method::POST, handler)
+        self.on(Method::POST, BoxHandler::new(handler))
     }
 
     pub(crate) fn put<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
-        self.on(Method::PUT, handler)
+        self.on(Method::PUT, BoxHandler::new(handler))
     }
 
     pub(crate) fn delete<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
-        self.on(Method::DELETE, handler)
+        self.on(Method::DELETE, BoxHandler::new(handler))
     }
 
     pub(crate) fn get_or_post<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
@@ -103,10 +93,10 @@ impl Route {
 
     /// Refuses `GET` with a response of its own. The description does not list the method.
     pub(crate) fn refusing_get<T: 'static>(self, handler: impl Handler<T, Arc<App>>) -> Self {
-        Self { handlers: self.handlers.get(handler), ..self }
+        Self { handlers: self.handlers.get(BoxHandler::new(handler)), ..self }
     }
 
-    fn on<T: 'static>(mut self, method: Method, handler: impl Handler<T, Arc<App>>) -> Self {
+    fn on(mut self, method: Method, handler: BoxHandler) -> Self {
         let filter = MethodFilter::try_from(method.clone()).expect("the router knows all standard methods");
         self.endpoint.methods.push(method);
         Self { handlers: self.handlers.on(filter, handler), ..self }
@@ -220,44 +210,22 @@ impl Route {
     }
 }
 
-/// The router for those of the routes that are enabled. The paths of the API are relative to [`API`] in it.
-pub(crate) fn router_of(routes: Vec<Route>, app: &Arc<App>) -> Router<Arc<App>> {
-    let mut router = Router::new();
-    for route in routes.into_iter().filter(|route| (route.is_enabled)(&app.config)) {
-        let Route { endpoint, mut handlers, has_cors, .. } = route;
-        // A request passes the last layer first.
-        if endpoint.scope == RouteScope::Tenant {
-            handlers = handlers.layer(from_fn_with_state((app.clone(), endpoint.admits), charge));
-        }
-        if !has_cors {
-            handlers = handlers.layer(map_response(without_cors));
-        }
-        if endpoint.scope == RouteScope::Cluster {
-            handlers = handlers.layer(from_fn(operators_only));
-        }
-        if endpoint.is_changing {
-            handlers = handlers.layer(from_fn(own_origin));
-        }
-        if endpoint.needs_readiness {
-            handlers = handlers.layer(from_fn_with_state(app.clone(), when_ready));
-        }
-        if let Some(access) = app.config.access.as_ref().filter(|_| endpoint.admits != Admits::Anyone) {
-            handlers = handlers.layer(from_fn_with_state(Arc::new(Guard::new(access, &endpoint)), guard));
-        }
-        router = router.route(path_in_api(&endpoint).unwrap_or(&endpoint.path), handlers);
+/// A handler without its type. axum wraps each type of handler in several services, which are compiled only once for this one.
+#[derive(Clone)]
+struct BoxHandler(Arc<dyn Fn(Request, Arc<App>) -> ResponseFuture + Send + Sync>);
+
+type ResponseFuture = BoxFuture<'static, Response>;
+
+impl BoxHandler {
+    fn new<T: 'static>(handler: impl Handler<T, Arc<App>>) -> Self {
+        Self(Arc::new(move |request, app| handler.clone().call(request, app).boxed()))
     }
-    router
 }
 
-/// The path relative to [`API`]; `None` for a route that is no part of the API.
-pub(crate) fn path_in_api(endpoint: &Endpoint) -> Option<&str> {
-    endpoint.path.strip_prefix(API).filter(|_| endpoint.is_in_api)
-}
+impl Handler<(), Arc<App>> for BoxHandler {
+    type Future = ResponseFuture;
 
-async fn operators_only(request: Request, next: Next) -> Response {
-    if names_tenant(request.headers()) {
-        let why = "this is about the whole cluster, and is not shown to a tenant: ask without the header X-Scope-OrgID";
-        return ApiError::new(ErrorKind::Forbidden, why).into_response();
+    fn call(self, request: Request, app: Arc<App>) -> ResponseFuture {
+        (self.0)(request, app)
     }
-    next.run(request).await
 }

@@ -1,5 +1,12 @@
 //! Builds the servers of a process from its routes.
 
+mod accounting;
+mod clean_path;
+mod cors;
+mod layers;
+mod methods;
+mod own_origin;
+
 use std::sync::Arc;
 
 use axum::Router;
@@ -15,17 +22,20 @@ use tower_http::CompressionLevel;
 use tower_http::compression::CompressionLayer;
 use usage::Usage;
 
+use self::clean_path::clean_path;
+use self::cors::{AllowedOrigins, cors};
+use self::layers::router_of;
+use self::methods::methods;
 use crate::app::App;
+use crate::app::gate::Gate;
+use crate::app::metrics::{EngineMetrics, Metrics};
+use crate::app::receiving::Receiving;
+use crate::app::running::Queries;
 use crate::backend::Backend;
-use crate::clean_path::clean_path;
 use crate::config::{ApiConfig, is_valid_prefix};
-use crate::cors::{AllowedOrigins, cors};
-use crate::lifecycle::{method_not_allowed, not_found};
-use crate::methods::methods;
-use crate::metrics::{EngineMetrics, Metrics};
-use crate::query::{Gate, Queries};
-use crate::route::{API, router_of};
-use crate::{otlp, page, receive, routes};
+use crate::description::API;
+use crate::error::{method_not_allowed, not_found};
+use crate::routes::{self, pages, write};
 
 /// Where data sources that were set up for Mimir or Cortex expect the API.
 const MIMIR_API: &str = "/prometheus/api/v1";
@@ -79,39 +89,29 @@ pub fn routers(
     registry: &Registry,
 ) -> Result<Routers, InvalidApiConfig> {
     let origins = AllowedOrigins::new(&config.cors_origin)?;
-    let gate = Gate::new(config.max_concurrent_queries);
-    let slice_gate = Gate::new(config.max_concurrent_queries);
-    let read_gate = Gate::new(config.max_concurrent_remote_reads);
     let prefix = config.route_prefix.trim_matches('/').to_owned();
     if !is_valid_prefix(&prefix) {
         return Err(InvalidApiConfig::RoutePrefix(config.route_prefix));
     }
-    let metrics = Metrics::register(registry);
-    let engine_metrics = EngineMetrics::register(registry, config.max_concurrent_queries, &clock);
-    let queries = Queries::default();
-    let usage = backend.usage().unwrap_or_else(|| Usage::new(None, clock.clone(), Rng::from_entropy()));
-    let receiving = receive::Receiving::default();
-    let delta_totals = receiver::DeltaTotals::default();
-    let frontend = Frontend::new(config.frontend.clone(), engine.clone(), clock.clone(), pool.clone(), registry);
-    let app = App {
+    let app = Arc::new(App {
+        endpoints: routes::all().map(|route| route.endpoint).collect(),
+        metrics: Metrics::register(registry),
+        engine_metrics: EngineMetrics::register(registry, config.max_concurrent_queries, &clock),
+        frontend: Frontend::new(config.frontend.clone(), engine.clone(), clock.clone(), pool.clone(), registry),
+        gate: Gate::new(config.max_concurrent_queries),
+        slice_gate: Gate::new(config.max_concurrent_queries),
+        read_gate: Gate::new(config.max_concurrent_remote_reads),
+        queries: Queries::default(),
+        usage: backend.usage().unwrap_or_else(|| Usage::new(None, clock.clone(), Rng::from_entropy())),
+        receiving: Receiving::default(),
+        delta_totals: receiver::DeltaTotals::default(),
         config,
         backend,
         engine,
-        frontend,
         clock,
         pool,
-        gate,
-        slice_gate,
-        read_gate,
-        receiving,
-        delta_totals,
-        queries,
-        usage,
-        metrics,
-        engine_metrics,
-    };
-    let app = Arc::new(app);
-    let otlp_grpc = otlp::grpc::routes().layer(from_fn_with_state(app.clone(), count)).with_state(app.clone());
+    });
+    let otlp_grpc = write::otlp_grpc::routes().layer(from_fn_with_state(app.clone(), count)).with_state(app.clone());
     let (in_api, outside_of_api) = routes::all().partition(|route| route.endpoint.is_in_api);
     let api = router_of(in_api, &app).fallback(not_found).method_not_allowed_fallback(method_not_allowed);
     let api = api.layer(from_fn_with_state(origins, cors));
@@ -138,8 +138,8 @@ fn below(prefix: &str, routes: Router<Arc<App>>) -> Router<Arc<App>> {
         return routes;
     }
     Router::new()
-        .route("/", get(page::home))
-        .route(&format!("/{prefix}/"), get(page::home))
+        .route("/", get(pages::home))
+        .route(&format!("/{prefix}/"), get(pages::home))
         .nest(&format!("/{prefix}"), routes)
 }
 

@@ -1,39 +1,47 @@
-//! The modules that have routes. Each declares its own in a function `routes`, beside their handlers.
+//! The routes, by subject. Each module declares its own in a function `routes`, beside their handlers.
+//!
+//! A subject imports no other one: what several need is outside of this module.
 
-use crate::endpoint::Subject;
+mod admin;
+pub(crate) mod pages;
+mod process;
+mod query;
+mod read;
+mod rules;
+mod series;
+mod status;
+pub(crate) mod targets;
+pub(crate) mod write;
+
+use crate::description::Subject;
 use crate::route::Route;
-use crate::{
-    admin, alertmanager, blocks, cardinality, exemplars, expression, features, federate, gateway, influx, labels,
-    lifecycle, links, login, metadata, openapi, otlp, page, pushgateway, query, ready, remote_read, remote_write,
-    rule_config, rules, search, self_metrics, snapshot, status, stored, targets,
-};
 
 /// The function of a module that declares its routes.
 type Declare = fn() -> Vec<Route>;
 
 /// The subjects, in the order of the reference.
 const SUBJECTS: [(&str, &[Declare]); 9] = [
-    ("Queries", &[query::routes, exemplars::routes, expression::routes]),
-    ("Series, labels and metadata", &[labels::routes, search::routes, metadata::routes]),
-    ("Reads by other servers", &[remote_read::routes, federate::routes]),
-    ("Writes", &[remote_write::routes, otlp::routes, pushgateway::routes, influx::routes]),
-    ("Targets", &[targets::routes, gateway::routes]),
-    ("Rules and alerts", &[rules::routes, rule_config::routes, alertmanager::routes]),
+    ("Queries", &[query::routes, query::exemplars::routes, query::expression::routes]),
+    ("Series, labels and metadata", &[series::labels::routes, series::search::routes, series::metadata::routes]),
+    ("Reads by other servers", &[read::remote_read::routes, read::federate::routes]),
+    ("Writes", &[write::remote_write::routes, write::otlp::routes, write::pushgateway::routes, write::influx::routes]),
+    ("Targets", &[targets::routes, targets::gateway::routes]),
+    ("Rules and alerts", &[rules::routes, rules::stored::routes, rules::alertmanager::routes]),
     (
         "Status and administration",
         &[
             status::routes,
             admin::routes,
-            cardinality::routes,
-            blocks::routes,
-            stored::routes,
-            snapshot::routes,
-            features::routes,
-            openapi::routes,
+            status::cardinality::routes,
+            status::blocks::routes,
+            status::stored::routes,
+            admin::snapshot::routes,
+            status::features::routes,
+            status::openapi::routes,
         ],
     ),
-    ("The process", &[ready::routes, lifecycle::routes, self_metrics::routes]),
-    ("Web pages", &[page::routes, links::routes, login::routes]),
+    ("The process", &[process::routes, process::self_metrics::routes]),
+    ("Web pages", &[pages::routes, pages::links::routes, pages::login::routes]),
 ];
 
 /// All routes that a configuration may enable.

@@ -3,11 +3,13 @@
 mod stall;
 mod targets;
 
+use std::any::Any;
 use std::sync::Arc;
 
 use access::CertificateNames;
 use axum::Router;
 use axum::middleware::map_response;
+use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
@@ -20,7 +22,7 @@ use tower_http::timeout::RequestBodyTimeoutLayer;
 
 use crate::config::ServeConfig;
 pub(crate) use targets::query_of;
-use targets::{LongQueries, Targets};
+use targets::{Connection, LongQueries, Targets};
 
 /// The maximum size of request headers. Dashboards put long expressions into URLs.
 const MAX_HEAD_BYTES: u32 = 1 << 20;
@@ -51,46 +53,57 @@ pub fn serve_with_certificates<C>(
 ) where
     C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
+    let connections = connections.map(|connection| Box::new(connection) as Box<dyn Connection>);
+    let names_of =
+        move |connection: &dyn Any| names_of(connection.downcast_ref().expect("all connections have one type"));
+    start(connections.boxed(), Arc::new(names_of), router, config, clock, tasks);
+}
+
+type Connections = BoxStream<'static, Box<dyn Connection>>;
+type NamesOf = Arc<dyn Fn(&dyn Any) -> Option<CertificateNames> + Send + Sync>;
+
+fn start(
+    connections: Connections,
+    names_of: NamesOf,
+    router: Router,
+    config: ServeConfig,
+    clock: &Clock,
+    tasks: &Tasks,
+) {
     let stall_clock = clock.clone();
     let stall_tasks = tasks.clone();
     let end_stalled = move |response| stall::end_stalled(response, config.stall_timeout, &stall_clock, &stall_tasks);
     let router = router
         .layer(RequestBodyTimeoutLayer::new(config.read_timeout))
         .layer(map_response(move |response| std::future::ready(end_stalled(response))));
-    let server = Server { router, config, clock: clock.clone(), tasks: tasks.clone() };
-    tasks.spawn_until_stopped("http-server", server.take_in(connections, names_of));
+    let server = Server { router, names_of, config, clock: clock.clone(), tasks: tasks.clone() };
+    tasks.spawn_until_stopped("http-server", server.take_in(connections));
 }
 
 #[derive(Clone)]
 struct Server {
     router: Router,
+    names_of: NamesOf,
     config: ServeConfig,
     clock: Clock,
     tasks: Tasks,
 }
 
 impl Server {
-    async fn take_in<C>(self, connections: impl Stream<Item = C> + Send, names_of: fn(&C) -> Option<CertificateNames>)
-    where
-        C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
+    async fn take_in(self, mut connections: Connections) {
         let places = Arc::new(Semaphore::new(self.config.max_connections.clamp(1, Semaphore::MAX_PERMITS)));
-        let mut connections = std::pin::pin!(connections);
         loop {
             let place = places.clone().acquire_owned().await.expect("the semaphore is never closed");
             let Some(connection) = connections.next().await else { return };
             let server = self.clone();
             self.tasks.spawn("http-connection", async move {
-                server.serve(connection, names_of).await;
+                server.serve(connection).await;
                 drop(place);
             });
         }
     }
 
-    async fn serve<C>(self, connection: C, names_of: fn(&C) -> Option<CertificateNames>)
-    where
-        C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
+    async fn serve(self, connection: Box<dyn Connection>) {
         let mut builder = auto::Builder::new(InTasks(self.tasks.clone()));
         builder.http1().timer(TokioTimer::new()).header_read_timeout(self.config.read_timeout);
         builder.http1().max_buf_size(MAX_HEAD_BYTES as usize);
@@ -104,7 +117,7 @@ impl Server {
         if !matches!(has_begun, Some(Ok(true))) {
             return tracing::debug!("a client sent no request");
         }
-        let certificate = names_of(connection.inner());
+        let certificate = (self.names_of)(connection.inner());
         let service = MapRequest::new(self.router, move |request| {
             let mut request = long.attach(request);
             if let Some(names) = &certificate {

@@ -8,11 +8,12 @@ use futures::future::BoxFuture;
 use http::Method;
 use model::{Labels, Matcher, TenantId, TimeRange, Timestamp};
 use promql::ParseOptions;
-use serde::Deserialize;
+use receiver::WriteError;
+use serde::{Deserialize, Deserializer};
 use series::QueryError;
 
-use super::{Scope, WriteError};
-use crate::json::parse;
+use super::parse;
+use super::scope::Scope;
 
 /// What the routes for rules and alerts need of a process.
 pub trait RulesBackend {
@@ -141,7 +142,7 @@ pub struct Rule {
     #[serde(deserialize_with = "parse::optional_time")]
     pub last_evaluation: Option<Timestamp>,
     /// The parts that only alerting rules have; `None` for a recording rule.
-    #[serde(flatten, deserialize_with = "parse::alerting")]
+    #[serde(flatten, deserialize_with = "parse_alerting")]
     pub alerting: Option<AlertingRule>,
 }
 
@@ -243,4 +244,19 @@ pub struct Backfilled {
     pub samples: u64,
     /// Where the next request has to start; `None` if the range is complete.
     pub next: Option<Timestamp>,
+}
+
+/// The members of a rule that only alerting rules have.
+fn parse_alerting<'de, D: Deserializer<'de>>(json: D) -> Result<Option<AlertingRule>, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(tag = "type", rename_all = "lowercase")]
+    enum Kind {
+        Alerting(AlertingRule),
+        #[serde(other)]
+        Recording,
+    }
+    Ok(match Kind::deserialize(json)? {
+        Kind::Alerting(rule) => Some(rule),
+        Kind::Recording => None,
+    })
 }

@@ -9,8 +9,8 @@ use model::{Labels, Metadata, TenantId, Timestamp};
 use serde::Deserialize;
 use series::QueryError;
 
-use super::Scope;
-use crate::json::parse;
+use super::parse;
+use super::scope::Scope;
 
 /// What the routes for targets and scrape pools need of a process.
 pub trait TargetsBackend {

@@ -1,18 +1,45 @@
 //! The rules and alerts of a user with matchers.
 
 use model::Matcher;
+use series::QueryError;
 
 use super::{covers, hide_growth, passes};
-use crate::backend::{Rule, RuleGroups};
+use crate::answer::Annotations;
+use crate::app::App;
+use crate::backend::{Rule, RuleGroup, RuleGroups, Scope};
+use crate::caller::Caller;
 
 /// The warning in place of those that name rulers, and the rule files of all teams.
 const INCOMPLETE: &str = "some rules may be missing; the reasons are not shown to a user with matchers";
 /// An error may have the labels of any series.
 const FAILED: &str = "the evaluation failed; the reason is not shown to a user with matchers";
 
+/// The rule groups of all tenants of the caller, as far as the caller may see them, and why some may be missing.
+pub(crate) async fn visible_groups(
+    app: &App,
+    caller: &Caller,
+    scope: Scope,
+) -> Result<(Vec<RuleGroup>, Annotations), QueryError> {
+    let mut all = RuleGroups::default();
+    let keep = |found: RuleGroups| {
+        let rules = found.groups.iter().flat_map(|group| &group.rules);
+        let bytes = rules.map(|rule| size_of::<Rule>() + rule.query.len()).sum();
+        all.groups.extend(found.groups);
+        all.warnings.extend(found.warnings);
+        all.warnings.sort_unstable();
+        all.warnings.dedup();
+        bytes
+    };
+    caller.ask_each(app, |tenant| app.backend.rule_groups(tenant, scope), keep).await?;
+    let RuleGroups { groups, warnings } = visible(caller.matchers(), all);
+    let mut annotations = Annotations::default();
+    warnings.into_iter().for_each(|warning| annotations.warn(warning));
+    Ok((groups, annotations))
+}
+
 /// The groups that are bound to the same matchers. Of groups without any: the alerts that pass, with their rules, and the rules whose
 /// own labels pass.
-pub(crate) fn visible(matchers: &[Matcher], mut all: RuleGroups) -> RuleGroups {
+fn visible(matchers: &[Matcher], mut all: RuleGroups) -> RuleGroups {
     if matchers.is_empty() {
         return all;
     }

@@ -6,6 +6,7 @@
 
 mod framing;
 
+use std::any::Any;
 use std::collections::VecDeque;
 use std::io;
 use std::pin::Pin;
@@ -57,9 +58,14 @@ impl LongQueries {
     }
 }
 
+/// A connection without its type, so that hyper's server is compiled once, and not in each caller.
+pub(super) trait Connection: AsyncRead + AsyncWrite + Any + Unpin + Send {}
+
+impl<C: AsyncRead + AsyncWrite + Any + Unpin + Send> Connection for C {}
+
 /// A connection that rewrites the URLs of its requests.
-pub(super) struct Targets<C> {
-    connection: C,
+pub(super) struct Targets {
+    connection: Box<dyn Connection>,
     framing: Framing,
     /// Bytes that were received and are not processed yet.
     raw: BytesMut,
@@ -69,14 +75,14 @@ pub(super) struct Targets<C> {
     long: LongQueries,
 }
 
-impl<C: AsyncRead + Unpin> Targets<C> {
-    pub(super) fn new(connection: C, long: LongQueries, max_head_bytes: usize) -> Self {
+impl Targets {
+    pub(super) fn new(connection: Box<dyn Connection>, long: LongQueries, max_head_bytes: usize) -> Self {
         let (raw, ready, head_count) = Default::default();
         Self { connection, framing: Framing::new(max_head_bytes), raw, ready, head_count, long }
     }
 
-    pub(super) fn inner(&self) -> &C {
-        &self.connection
+    pub(super) fn inner(&self) -> &dyn Any {
+        &*self.connection
     }
 
     /// Waits for the first request; false if the client disconnects without one.
@@ -152,7 +158,7 @@ fn escape(target: &[u8]) -> String {
     escaped
 }
 
-impl<C: AsyncRead + Unpin> AsyncRead for Targets<C> {
+impl AsyncRead for Targets {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         ready!(this.fill(cx))?;
@@ -163,7 +169,7 @@ impl<C: AsyncRead + Unpin> AsyncRead for Targets<C> {
     }
 }
 
-impl<C: AsyncWrite + Unpin> AsyncWrite for Targets<C> {
+impl AsyncWrite for Targets {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.connection).poll_write(cx, bytes)
     }
@@ -201,7 +207,7 @@ mod tests {
         let (mut client, connection) = tokio::io::duplex(piece_bytes);
         let long = LongQueries::default();
         let mut text = Vec::new();
-        let mut targets = Targets::new(connection, long.clone(), 1 << 20);
+        let mut targets = Targets::new(Box::new(connection), long.clone(), 1 << 20);
         let write = async move {
             client.write_all(bytes).await.unwrap();
             drop(client);

@@ -1,0 +1,46 @@
+//! Formats and parses expressions without evaluating them.
+
+mod syntax_tree;
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::Response;
+use promql::Expr;
+
+use crate::answer::success;
+use crate::app::App;
+use crate::description::{Origin, Parameter};
+use crate::error::ApiError;
+use crate::params::{FormParams, Params};
+use crate::route::Route;
+use syntax_tree::Node;
+
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        Route::public("/api/v1/format_query", "Format an expression.")
+            .get_or_post(format)
+            .origin(Origin::Prometheus)
+            .parameters([Parameter::QUERY])
+            .returns_json("The formatted expression."),
+        Route::public("/api/v1/parse_query", "Parse an expression.")
+            .get_or_post(parse_tree)
+            .origin(Origin::Prometheus)
+            .parameters([Parameter::QUERY])
+            .returns_json("The syntax tree."),
+    ]
+}
+
+/// `/format_query`
+async fn format(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
+    Ok(success(promql::prettify(&parse(&app, &params)?)))
+}
+
+/// `/parse_query`
+async fn parse_tree(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
+    Ok(success(Node(&parse(&app, &params)?)))
+}
+
+fn parse(app: &App, params: &Params) -> Result<Expr, ApiError> {
+    promql::parse(params.first("query"), app.syntax()).map_err(|error| ApiError::parameter("query", error))
+}

@@ -1,0 +1,4 @@
+//! Reads by other servers.
+
+pub(super) mod federate;
+pub(super) mod remote_read;

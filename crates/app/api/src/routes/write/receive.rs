@@ -1,0 +1,135 @@
+//! Requests with samples: what all receivers have in common.
+
+use axum::body::Body;
+use axum::response::{IntoResponse, Response};
+use bytes::{Bytes, BytesMut};
+use http::{HeaderMap, StatusCode, header};
+use http_body_util::BodyExt;
+use model::TenantId;
+use receiver::{Compression, Counts, Faults, MAX_REQUEST_BYTES, Received, Refusal, Written};
+use series::Charge;
+
+use crate::app::App;
+use crate::app::receiving::RECEIVING_BYTES;
+use crate::caller::Caller;
+use crate::error::failure;
+use crate::restriction::hide_growth;
+
+/// While other requests take more memory than this, new series have to wait: they cost more than known ones.
+const OVERLOAD_BYTES: u64 = RECEIVING_BYTES / 2;
+/// After how many seconds a sender should repeat a request that was refused because of too much load.
+const RETRY_AFTER_SECONDS: &str = "5";
+
+/// The response to a request that is not accepted.
+pub(crate) fn refuse(refusal: Refusal) -> Response {
+    match refusal {
+        Refusal::Invalid(fault) => failure(StatusCode::BAD_REQUEST, &fault),
+        Refusal::TooLarge(fault) => failure(StatusCode::PAYLOAD_TOO_LARGE, &fault),
+        Refusal::Busy(fault) => {
+            let response = failure(StatusCode::SERVICE_UNAVAILABLE, &fault);
+            ([(header::RETRY_AFTER, RETRY_AFTER_SECONDS)], response).into_response()
+        }
+        Refusal::Throttled(fault, wait) => {
+            let seconds = wait.as_millis().div_ceil(1000).to_string();
+            ([(header::RETRY_AFTER, seconds)], failure(StatusCode::TOO_MANY_REQUESTS, &fault)).into_response()
+        }
+    }
+}
+
+/// The tenant of received samples.
+///
+/// # Errors
+/// If the request names several.
+pub(crate) fn tenant_of(caller: &Caller) -> Result<&TenantId, Refusal> {
+    let several = || Refusal::Invalid("header X-Scope-OrgID names several tenants; samples are for one".to_owned());
+    if caller.others.is_empty() { Ok(&caller.tenant) } else { Err(several()) }
+}
+
+/// The compression that a request of Pushgateway's API or with Influx line protocol announces.
+///
+/// # Errors
+/// If it is not supported.
+pub(crate) fn compression_of(headers: &HeaderMap) -> Result<Compression, Refusal> {
+    Compression::of(headers.get(header::CONTENT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default())
+}
+
+/// Reads the body of a request. Its memory is charged until the charge is dropped.
+///
+/// # Errors
+/// If it names several tenants, if it is too large, or if there is no memory for it at the moment.
+pub(crate) async fn read_body(app: &App, caller: &Caller, mut body: Body) -> Result<(Bytes, Charge), Refusal> {
+    let busy = |_| Refusal::Busy("too many requests with samples are being received".to_owned());
+    let budget = app.receiving.budget(tenant_of(caller)?, app.clock.now())?;
+    let mut charge = budget.charge(0, String::new).map_err(busy)?;
+    let mut read = BytesMut::new();
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|error| Refusal::Invalid(error.to_string()))?;
+        let Ok(bytes) = frame.into_data() else { continue };
+        if read.len() + bytes.len() > MAX_REQUEST_BYTES {
+            return Err(Refusal::TooLarge(format!("request body exceeds the {MAX_REQUEST_BYTES} bytes limit")));
+        }
+        charge.grow(bytes.len() as u64, String::new).map_err(busy)?;
+        read.extend_from_slice(&bytes);
+    }
+    Ok((read.freeze(), charge))
+}
+
+/// Like [`read_body`], for samples that the rate limit applies to.
+///
+/// # Errors
+/// Also if the tenant is known to be above its rate, which spares decoding the request.
+pub(crate) async fn read_samples(app: &App, caller: &Caller, body: Body) -> Result<(Bytes, Charge), Refusal> {
+    // A client that is still sending might not read the response.
+    let read = read_body(app, caller, body).await?;
+    let Err(refusal) = app.receiving.check_rate(&caller.tenant, app.clock.now()) else { return Ok(read) };
+    drop(read);
+    Err(delayed(app, caller, refusal).await)
+}
+
+/// Returns a refusal when its response is due.
+async fn delayed(app: &App, caller: &Caller, refusal: Refusal) -> Refusal {
+    if matches!(refusal, Refusal::Throttled(..)) {
+        app.clock.sleep(app.receiving.delay_refusal(&caller.tenant, app.clock.now())).await;
+    }
+    refusal
+}
+
+/// Stores the series of a request, whose memory is in `charge`. Returns what is stored, and what was rejected.
+///
+/// # Errors
+/// If it is not known whether everything else is stored.
+pub(crate) async fn store(
+    app: &App,
+    caller: &Caller,
+    received: Received,
+    charge: &Charge,
+) -> Result<(Counts, Faults), Refusal> {
+    let Received { series, metadata, mut counts, mut faults, rejected, protocol, .. } = received;
+    let before = counts.samples + counts.histograms;
+    // A large request by itself is no overload: it would never be accepted.
+    let is_overloaded = app.receiving.used().saturating_sub(charge.bytes()) > OVERLOAD_BYTES;
+    let rejections = match series.is_empty() && metadata.is_empty() {
+        true => Vec::new(),
+        false => {
+            let written = app.backend.write(&caller.tenant, Written { series, metadata, is_overloaded }).await;
+            match written.inspect_err(|error| app.receiving.note(&caller.tenant, error, app.clock.now())) {
+                Ok(rejections) => rejections,
+                Err(error) => return Err(delayed(app, caller, error.into()).await),
+            }
+        }
+    };
+    for mut rejection in rejections {
+        hide_growth(caller.matchers(), &mut rejection.reason);
+        counts.subtract(&rejection);
+        if rejection.floats + rejection.histograms == 0 && !protocol.reports_exemplars() {
+            continue;
+        }
+        faults.add(match &rejection.series {
+            Some(series) => format!("{} for series {series}", rejection.reason),
+            None => rejection.reason,
+        });
+    }
+    let stored = counts.samples + counts.histograms;
+    app.metrics.received(protocol.as_str(), stored, rejected + before - stored);
+    Ok((counts, faults))
+}
