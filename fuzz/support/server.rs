@@ -5,8 +5,8 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use api::{
-    ApiConfig, LifecycleBackend, MetadataByMetric, NotReady, QueryBackend, RulesBackend, RuntimeInfo, Scope,
-    StatusBackend, TargetStates, Targets, TargetsBackend, WriteBackend,
+    ApiConfig, BackendError, LifecycleBackend, MetadataByMetric, NotReady, QueryBackend, RulesBackend, RuntimeInfo,
+    Scope, StatusBackend, TargetStates, Targets, TargetsBackend, WriteBackend,
 };
 use bytes::Bytes;
 use engine::{Engine, EngineOptions};
@@ -118,7 +118,7 @@ impl StatusBackend for Process {
         RuntimeInfo::default()
     }
 
-    fn reload(&self) -> BoxFuture<'_, Result<(), String>> {
+    fn reload(&self) -> BoxFuture<'_, Result<(), BackendError>> {
         Box::pin(async { Ok(()) })
     }
 

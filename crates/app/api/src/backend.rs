@@ -1,5 +1,6 @@
 //! The interface between the API and its process: a trait for each subject, in one file with its types.
 
+mod error;
 mod lifecycle;
 mod parse;
 mod query;
@@ -9,6 +10,7 @@ mod status;
 mod targets;
 mod write;
 
+pub use error::BackendError;
 pub use lifecycle::*;
 pub use query::*;
 pub use receiver::WriteError;

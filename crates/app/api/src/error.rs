@@ -1,5 +1,7 @@
 //! Error responses.
 
+use std::fmt::Display;
+
 use axum::Extension;
 use axum::response::{IntoResponse, Response};
 use engine::InvalidQuery;
@@ -37,23 +39,18 @@ pub(crate) enum ErrorKind {
 }
 
 impl ApiError {
-    pub(crate) fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into() }
+    pub(crate) fn new(kind: ErrorKind, message: impl Display) -> Self {
+        Self { kind, message: message.to_string() }
     }
 
     /// The request is invalid.
-    pub(crate) fn bad_data(message: impl Into<String>) -> Self {
+    pub(crate) fn bad_data(message: impl Display) -> Self {
         Self::new(ErrorKind::BadData, message)
     }
 
     /// A parameter is invalid.
-    pub(crate) fn parameter(name: &str, fault: impl std::fmt::Display) -> Self {
+    pub(crate) fn parameter(name: &str, fault: impl Display) -> Self {
         Self::bad_data(format!("invalid parameter {}: {fault}", quote(name)))
-    }
-
-    #[cfg(test)]
-    pub(crate) fn message(&self) -> &str {
-        &self.message
     }
 }
 
@@ -108,7 +105,7 @@ impl From<QueryError> for ApiError {
             QueryError::TooManySeries | QueryError::TooManySamplesRead => ErrorKind::CostLimit,
             QueryError::Unavailable(_) | QueryError::Corrupt(_) => ErrorKind::Internal,
         };
-        Self::new(kind, error.to_string())
+        Self::new(kind, error)
     }
 }
 

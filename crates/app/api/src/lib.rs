@@ -59,4 +59,4 @@ pub use router::{InvalidApiConfig, Routers, router, routers};
 pub use routes::pages::links::MAX_LINK_BYTES;
 pub use routes::targets::gateway::answer_to;
 pub use serve::{serve, serve_with_certificates};
-pub use time::{parse_time, rfc3339};
+pub use time::{InvalidTime, parse_time, rfc3339};

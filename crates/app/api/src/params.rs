@@ -1,6 +1,7 @@
 //! Request parameters from URLs and forms.
 
 mod duration;
+mod error;
 mod multipart;
 
 use std::str::FromStr;
@@ -8,13 +9,13 @@ use std::str::FromStr;
 use axum::body::Body;
 use axum::extract::{FromRequest, Request};
 use bytes::Bytes;
-use go_compat::quote;
 use http::{Method, header};
 use http_body_util::{BodyExt, Limited};
 use model::{Matcher, TimeRange, Timestamp};
 use promql::ParseOptions;
 
 pub(crate) use duration::parse_duration;
+pub(crate) use error::{InvalidEncoding, InvalidSelector, InvalidValue};
 
 use crate::backend::Scope;
 use crate::error::ApiError;
@@ -30,7 +31,7 @@ pub(crate) const MAX_FORM_BYTES: usize = 10 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct Params {
     pairs: Vec<(String, String)>,
-    fault: Option<String>,
+    fault: Option<InvalidEncoding>,
 }
 
 impl Params {
@@ -123,12 +124,12 @@ impl Params {
     ///
     /// # Errors
     /// The first error.
-    pub(crate) fn selectors(&self, syntax: &ParseOptions) -> Result<Vec<Vec<Matcher>>, String> {
+    pub(crate) fn selectors(&self, syntax: &ParseOptions) -> Result<Vec<Vec<Matcher>>, InvalidSelector> {
         let selectors: Result<Vec<_>, _> =
             self.all("match[]").map(|selector| promql::parse_selector(selector, syntax)).collect();
-        let selectors = selectors.map_err(|error| error.to_string())?;
+        let selectors = selectors?;
         if selectors.iter().any(|matchers| matchers.iter().all(Matcher::matches_empty)) {
-            return Err("match[] must contain at least one non-empty matcher".to_owned());
+            return Err(InvalidSelector::MatchesEverything);
         }
         Ok(selectors)
     }
@@ -202,22 +203,22 @@ async fn read_body(body: Body) -> Result<Bytes, ApiError> {
     Ok(form.to_bytes())
 }
 
-fn decode_pair(pair: &str) -> Result<(String, String), String> {
+fn decode_pair(pair: &str) -> Result<(String, String), InvalidEncoding> {
     if pair.contains(';') {
-        return Err("invalid semicolon separator in query".to_owned());
+        return Err(InvalidEncoding::Semicolon);
     }
     let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
     Ok((decode(key)?, decode(value)?))
 }
 
 /// Decodes `%2B` and `+`. Invalid UTF-8 is replaced with U+FFFD.
-fn decode(text: &str) -> Result<String, String> {
+fn decode(text: &str) -> Result<String, InvalidEncoding> {
     let bytes = decode_bytes(text)?;
     Ok(String::from_utf8(bytes).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()))
 }
 
 /// Decodes `%2B` and `+`.
-pub(crate) fn decode_bytes(text: &str) -> Result<Vec<u8>, String> {
+pub(crate) fn decode_bytes(text: &str) -> Result<Vec<u8>, InvalidEncoding> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
     while let [first, tail @ ..] = rest {
@@ -230,7 +231,7 @@ pub(crate) fn decode_bytes(text: &str) -> Result<Vec<u8>, String> {
             }
             (b'%', ..) => {
                 let escape = &tail[..tail.len().min(2)];
-                return Err(format!("invalid URL escape {}", quote(&format!("%{}", String::from_utf8_lossy(escape)))));
+                return Err(InvalidEncoding::Escape(format!("%{}", String::from_utf8_lossy(escape))));
             }
             (b'+', ..) => bytes.push(b' '),
             (other, ..) => bytes.push(*other),
@@ -240,22 +241,21 @@ pub(crate) fn decode_bytes(text: &str) -> Result<Vec<u8>, String> {
 }
 
 /// Parses a boolean in one of Go's forms, with Go's error message.
-pub(crate) fn parse_bool(text: &str) -> Result<bool, String> {
+pub(crate) fn parse_bool(text: &str) -> Result<bool, InvalidValue> {
     match text {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
-        other => Err(format!("strconv.ParseBool: parsing {}: invalid syntax", quote(other))),
+        _ => Err(InvalidValue::Syntax { function: "ParseBool", text: text.to_owned() }),
     }
 }
 
 /// Parses an integer as Go does, with Go's error message.
-pub(crate) fn parse_integer<T: FromStr>(function: &str, text: &str) -> Result<T, String> {
-    let fault = |what| format!("strconv.{function}: parsing {}: {what}", quote(text));
+pub(crate) fn parse_integer<T: FromStr>(function: &'static str, text: &str) -> Result<T, InvalidValue> {
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(fault("invalid syntax"));
+        return Err(InvalidValue::Syntax { function, text: text.to_owned() });
     }
-    text.parse().map_err(|_| fault("value out of range"))
+    text.parse().map_err(|_| InvalidValue::OutOfRange { function, text: text.to_owned() })
 }
 
 #[cfg(test)]
@@ -277,7 +277,7 @@ mod tests {
         assert_eq!((params.first("b"), params.first("c"), params.first("d")), ("", "", ""));
         assert_eq!(params.first("é"), "\u{fffd}");
         let error = params.check().unwrap_err();
-        assert_eq!(error.message(), "error parsing form values: invalid URL escape \"%zz\"");
+        assert_eq!(error.message, "error parsing form values: invalid URL escape \"%zz\"");
     }
 
     #[test]
@@ -291,7 +291,7 @@ mod tests {
             ("99999999999999999999", Err("strconv.Atoi: parsing \"99999999999999999999\": value out of range")),
         ] {
             let params = Params { pairs: vec![("limit".to_owned(), text.to_owned())], fault: None };
-            let limit = params.limit().map_err(|error| error.message().to_owned());
+            let limit = params.limit().map_err(|error| error.message);
             assert_eq!(limit, expected.map_err(|fault| format!("invalid parameter \"limit\": {fault}")), "{text}");
         }
     }

@@ -12,15 +12,22 @@ const UNBOUNDED: [(&str, i64); 2] = [
     ("292277025-08-18T07:12:54.999999999Z", 9_223_309_901_257_974_999),
 ];
 
+/// A text is not a time.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("cannot parse {} to a valid timestamp", quote(.text))]
+pub struct InvalidTime {
+    text: String,
+}
+
 /// Parses a time: seconds since the epoch, rounded to milliseconds, or RFC 3339.
 ///
 /// # Errors
-/// The message for an invalid time.
-pub fn parse_time(text: &str) -> Result<Timestamp, String> {
+/// If the text is neither.
+pub fn parse_time(text: &str) -> Result<Timestamp, InvalidTime> {
     let seconds = parse_float(text).ok().filter(|seconds| seconds.is_finite());
     let unbounded = || UNBOUNDED.iter().find(|(known, _)| *known == text).map(|(_, ms)| *ms);
     let ms = seconds.map(seconds_to_ms).or_else(|| parse_lenient_rfc3339(text)).or_else(unbounded);
-    ms.map(Timestamp).ok_or_else(|| format!("cannot parse {} to a valid timestamp", quote(text)))
+    ms.map(Timestamp).ok_or_else(|| InvalidTime { text: text.to_owned() })
 }
 
 /// Formats a time as `2026-08-21T16:53:52.5Z`, with as many decimals as necessary.
@@ -94,7 +101,10 @@ mod tests {
             "2015-06-03T13:21:58",
             "2015-06-03T13:21:58+0100",
         ] {
-            assert_eq!(parse_time(text), Err(format!("cannot parse \"{text}\" to a valid timestamp")));
+            assert_eq!(
+                parse_time(text).unwrap_err().to_string(),
+                format!("cannot parse \"{text}\" to a valid timestamp")
+            );
         }
     }
 

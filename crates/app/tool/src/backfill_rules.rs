@@ -109,8 +109,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
 }
 
 fn range(options: &Options, now_ms: i64) -> Result<(i64, i64)> {
-    let parse =
-        |name: &str, text: &str| parse_time(text).map_err(anyhow::Error::msg).with_context(|| format!("--{name}"));
+    let parse = |name: &str, text: &str| parse_time(text).with_context(|| format!("--{name}"));
     let start = parse("start", &options.start)?;
     let end = options.end.as_deref().map_or(Ok(Timestamp(now_ms)), |text| parse("end", text))?;
     if end < start {

@@ -106,10 +106,7 @@ impl Options {
 
     fn range(&self) -> Result<TimeRange> {
         let parse = |name: &str, text: &Option<String>, default| {
-            text.as_deref()
-                .map_or(Ok(default), parse_time)
-                .map_err(anyhow::Error::msg)
-                .with_context(|| format!("--{name}"))
+            text.as_deref().map_or(Ok(default), parse_time).with_context(|| format!("--{name}"))
         };
         let start = parse("start", &self.start, Timestamp::MIN)?;
         let end = parse("end", &self.end, Timestamp::MAX)?;

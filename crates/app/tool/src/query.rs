@@ -102,9 +102,7 @@ fn answer_of(mut answer: Json) -> Result<Json> {
 
 /// The start, end and step parameters of a range query.
 fn range(span: &Span, step: Option<&str>, now_ms: i64) -> Result<[String; 3]> {
-    let parse = |name: &str, text: &String| {
-        api::parse_time(text).map_err(anyhow::Error::msg).with_context(|| format!("--{name}"))
-    };
+    let parse = |name: &str, text: &String| api::parse_time(text).with_context(|| format!("--{name}"));
     let end = span.end.as_ref().map_or(Ok(Timestamp(now_ms)), |text| parse("end", text))?.as_ms();
     let earlier = Ok(Timestamp(end.saturating_sub(DEFAULT_SPAN_MS)));
     let start = span.start.as_ref().map_or(earlier, |text| parse("start", text))?.as_ms();

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::{
-    MetadataByMetric, NotReady, QueryBackend, RulesBackend, RuntimeInfo, Scope, StatusBackend, TargetStates, Targets,
-    TargetsBackend, WriteBackend,
+    BackendError, MetadataByMetric, NotReady, QueryBackend, RulesBackend, RuntimeInfo, Scope, StatusBackend,
+    TargetStates, Targets, TargetsBackend, WriteBackend,
 };
 use futures::future::BoxFuture;
 use model::TenantId;
@@ -66,7 +66,7 @@ impl StatusBackend for Process {
         RuntimeInfo::default()
     }
 
-    fn reload(&self) -> BoxFuture<'_, Result<(), String>> {
+    fn reload(&self) -> BoxFuture<'_, Result<(), BackendError>> {
         Box::pin(async { Ok(()) })
     }
 

@@ -64,7 +64,8 @@ impl Gate {
     /// [`QueryError::Timeout`] after `limit`, or if too many queries of the tenant are waiting.
     pub(crate) async fn enter(
         &self,
-        (tenant, most): (&TenantId, usize),
+        tenant: &TenantId,
+        most: usize,
         clock: &Clock,
         limit: Duration,
         metrics: &Metrics,
@@ -212,7 +213,7 @@ mod tests {
             let gate = &gate;
             let clock = &clock;
             let metrics = &metrics;
-            async move { gate.enter((&tenant, usize::MAX), clock, LIMIT, metrics).await.unwrap().0 }.boxed_local()
+            async move { gate.enter(&tenant, usize::MAX, clock, LIMIT, metrics).await.unwrap().0 }.boxed_local()
         };
         let mut running = Some(enter("a").await);
         let names = ["a", "a", "a", "b", "b", "c"];
@@ -250,10 +251,10 @@ mod tests {
         let metrics = Metrics::register(&Registry::new());
         let a = tenant("a");
         let b = tenant("b");
-        let running = gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).await.unwrap();
-        let mut gone = gate.enter((&b, usize::MAX), &clock, LIMIT, &metrics).boxed_local();
-        let mut called = gate.enter((&b, usize::MAX), &clock, LIMIT, &metrics).boxed_local();
-        let mut patient = gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).boxed_local();
+        let running = gate.enter(&a, usize::MAX, &clock, LIMIT, &metrics).await.unwrap();
+        let mut gone = gate.enter(&b, usize::MAX, &clock, LIMIT, &metrics).boxed_local();
+        let mut called = gate.enter(&b, usize::MAX, &clock, LIMIT, &metrics).boxed_local();
+        let mut patient = gate.enter(&a, usize::MAX, &clock, LIMIT, &metrics).boxed_local();
         assert!((&mut gone).now_or_never().is_none());
         assert!((&mut called).now_or_never().is_none());
         assert!((&mut patient).now_or_never().is_none());
@@ -272,16 +273,16 @@ mod tests {
         let metrics = Metrics::register(&Registry::new());
         let a = tenant("a");
         let b = tenant("b");
-        let _running = gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).await.unwrap();
+        let _running = gate.enter(&a, usize::MAX, &clock, LIMIT, &metrics).await.unwrap();
         let mut waiting: Vec<_> =
-            (0..MAX_WAITING).map(|_| gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).boxed_local()).collect();
+            (0..MAX_WAITING).map(|_| gate.enter(&a, usize::MAX, &clock, LIMIT, &metrics).boxed_local()).collect();
         for turn in &mut waiting {
             assert!(turn.now_or_never().is_none());
         }
-        let refused = gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).now_or_never();
+        let refused = gate.enter(&a, usize::MAX, &clock, LIMIT, &metrics).now_or_never();
         assert!(matches!(refused, Some(Err(QueryError::Timeout { .. }))));
-        assert!(gate.enter((&b, usize::MAX), &clock, LIMIT, &metrics).now_or_never().is_none());
+        assert!(gate.enter(&b, usize::MAX, &clock, LIMIT, &metrics).now_or_never().is_none());
         drop(waiting.pop());
-        assert!(gate.enter((&a, usize::MAX), &clock, LIMIT, &metrics).now_or_never().is_none());
+        assert!(gate.enter(&a, usize::MAX, &clock, LIMIT, &metrics).now_or_never().is_none());
     }
 }

@@ -96,10 +96,11 @@ impl Queries {
             seconds: now.saturating_duration_since(query.since).as_secs_f64(),
         });
         let past = state.past.iter().filter(|((owner, _), _)| sees(owner));
-        let past = past.map(|((owner, text), past)| (name_of(owner), text.clone(), *past));
+        let past =
+            past.map(|((owner, text), past)| PastRow { tenant: name_of(owner), text: text.clone(), past: *past });
         let running = running.collect();
         let mut slowest = past.collect::<Vec<_>>();
-        slowest.sort_by(|a, b| b.2.longest.cmp(&a.2.longest).then_with(|| a.1.cmp(&b.1)));
+        slowest.sort_by(|a, b| b.past.longest.cmp(&a.past.longest).then_with(|| a.text.cmp(&b.text)));
         slowest.truncate(MAX_LISTED);
         List { running, slowest }
     }
@@ -144,7 +145,13 @@ impl Drop for Listed<'_> {
 
 struct List {
     running: Vec<RunningRow>,
-    slowest: Vec<(Arc<str>, String, Past)>,
+    slowest: Vec<PastRow>,
+}
+
+struct PastRow {
+    tenant: Arc<str>,
+    text: String,
+    past: Past,
 }
 
 struct RunningRow {
@@ -159,7 +166,7 @@ impl ToJson for List {
         json.object(|json| {
             json.key("running").list(&self.running);
             json.key("slowest").open_array();
-            for (tenant, text, past) in &self.slowest {
+            for PastRow { tenant, text, past } in &self.slowest {
                 json.object(|json| {
                     json.member("query", text);
                     json.member("tenant", &**tenant);

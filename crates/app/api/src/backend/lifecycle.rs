@@ -3,7 +3,9 @@
 use futures::future::BoxFuture;
 use model::{Matcher, TenantId, TimeRange};
 
-/// What the routes for deletions need of a process. Errors are for a person.
+use super::error::BackendError;
+
+/// What the routes for deletions need of a process.
 pub trait LifecycleBackend {
     /// Deletes the samples of the series that pass one of the selectors, and returns when no query finds them any more.
     fn delete_series<'a>(
@@ -11,17 +13,20 @@ pub trait LifecycleBackend {
         _tenant: &'a TenantId,
         _selectors: Vec<Vec<Matcher>>,
         _range: TimeRange,
-    ) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async { Err("this process can't delete series".to_owned()) })
+    ) -> BoxFuture<'a, Result<(), BackendError>> {
+        Box::pin(async { Err(BackendError::setup("this process can't delete series")) })
     }
 
     /// Ends the time in which the deletions of a tenant can be canceled.
-    fn begin_deletions<'a>(&'a self, _tenant: &'a TenantId) -> BoxFuture<'a, Result<(), String>> {
+    fn begin_deletions<'a>(&'a self, _tenant: &'a TenantId) -> BoxFuture<'a, Result<(), BackendError>> {
         Box::pin(async { Ok(()) })
     }
 
     /// The deletions of some tenants, or of all, that are not completed.
-    fn deletions<'a>(&'a self, _tenants: Option<&'a [TenantId]>) -> BoxFuture<'a, Result<Vec<DeletionStatus>, String>> {
+    fn deletions<'a>(
+        &'a self,
+        _tenants: Option<&'a [TenantId]>,
+    ) -> BoxFuture<'a, Result<Vec<DeletionStatus>, BackendError>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 

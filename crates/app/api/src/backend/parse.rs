@@ -34,16 +34,6 @@ pub(crate) fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Defaul
     Option::deserialize(json).map(Option::unwrap_or_default)
 }
 
-/// The members of a target that name its scraper. Older versions do not have them.
-pub(crate) fn owner<'de, D: Deserializer<'de>>(json: D) -> Result<Option<(String, String)>, D::Error> {
-    #[derive(Deserialize)]
-    struct Owner {
-        ring: Option<String>,
-        scraper: Option<String>,
-    }
-    Owner::deserialize(json).map(|owner| owner.ring.zip(owner.scraper))
-}
-
 /// The members that describe a metric.
 pub(crate) fn metadata<'de, D: Deserializer<'de>>(json: D) -> Result<Metadata, D::Error> {
     #[derive(Deserialize)]

@@ -7,9 +7,11 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use model::{Metadata, TenantId};
 use series::{Consistency, QueryError, Queryable};
-use stdx::Account;
+use stdx::{Account, Classified, ErrorClass};
 use tenant_settings::{Activity, Settings};
 use usage::Usage;
+
+use super::error::BackendError;
 
 /// What the routes for queries need of a process.
 pub trait QueryBackend {
@@ -64,29 +66,38 @@ pub trait QueryBackend {
         _tenant: &'a TenantId,
         _skips_head: bool,
     ) -> BoxFuture<'a, Result<String, SnapshotError>> {
-        Box::pin(async { Err(SnapshotError::Failed("this process makes no snapshots".to_owned())) })
+        Box::pin(async { Err(SnapshotError::Failed(BackendError::setup("this process makes no snapshots"))) })
     }
 
     /// Keeps what a short link leads to, for all processes.
-    fn save_link<'a>(&'a self, _id: &'a str, _target: &'a str) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(async { Err("this process keeps no links".to_owned()) })
+    fn save_link<'a>(&'a self, _id: &'a str, _target: &'a str) -> BoxFuture<'a, Result<(), BackendError>> {
+        Box::pin(async { Err(BackendError::setup("this process keeps no links")) })
     }
 
     /// What a short link leads to; `None` if there is no such link.
-    fn link<'a>(&'a self, _id: &'a str) -> BoxFuture<'a, Result<Option<String>, String>> {
+    fn link<'a>(&'a self, _id: &'a str) -> BoxFuture<'a, Result<Option<String>, BackendError>> {
         Box::pin(async { Ok(None) })
     }
 }
 
 /// Why there is no snapshot.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
     /// A process writes one at a time.
     #[error("another snapshot is being written")]
     Busy,
     /// The samples can't be read or written.
-    #[error("{0}")]
-    Failed(String),
+    #[error(transparent)]
+    Failed(#[from] BackendError),
+}
+
+impl Classified for SnapshotError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Busy => ErrorClass::Unavailable,
+            Self::Failed(error) => error.class(),
+        }
+    }
 }
 
 /// The cost limits of queries: the feature `query-cost`. By default there are no limits.

@@ -12,6 +12,7 @@ use receiver::WriteError;
 use serde::{Deserialize, Deserializer};
 use series::QueryError;
 
+use super::error::BackendError;
 use super::parse;
 use super::scope::Scope;
 
@@ -45,7 +46,8 @@ pub trait RulesBackend {
     /// For a user with matchers, only the groups that are bound to the same ones count.
     fn backfill<'a>(
         &'a self,
-        _user: (&'a TenantId, &'a [Matcher]),
+        _tenant: &'a TenantId,
+        _matchers: &'a [Matcher],
         _metric: &'a str,
         _range: TimeRange,
     ) -> BoxFuture<'a, Result<Backfilled, WriteError>> {
@@ -68,8 +70,8 @@ pub trait RulesBackend {
         &'a self,
         _tenant: &'a TenantId,
         _request: AlertmanagerRequest<'a>,
-    ) -> BoxFuture<'a, Result<(u16, Bytes), String>> {
-        Box::pin(async { Err("this process sends no alerts".to_owned()) })
+    ) -> BoxFuture<'a, Result<(u16, Bytes), BackendError>> {
+        Box::pin(async { Err(BackendError::setup("this process sends no alerts")) })
     }
 }
 
@@ -127,8 +129,8 @@ pub struct Rule {
     pub query: String,
     /// The labels, before templates are expanded.
     pub labels: BTreeMap<String, String>,
-    /// `ok`, `err`, or `unknown` before the first evaluation.
-    pub health: String,
+    /// The result of the last evaluation.
+    pub health: RuleHealth,
     /// The error of the last evaluation; empty if it succeeded.
     #[serde(default)]
     pub last_error: String,
@@ -146,12 +148,37 @@ pub struct Rule {
     pub alerting: Option<AlertingRule>,
 }
 
+/// The result of a rule's last evaluation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RuleHealth {
+    /// The evaluation succeeded.
+    Ok,
+    /// The evaluation failed.
+    Err,
+    /// The rule was not evaluated yet.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl RuleHealth {
+    /// The name in the HTTP API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Ok => "ok",
+            Self::Err => "err",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
 /// The parts that only alerting rules have.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AlertingRule {
-    /// The highest state of an alert: `firing`, `pending`, `inactive`, or `unknown` before the first evaluation.
-    pub state: String,
+    /// The highest state of an alert.
+    pub state: AlertState,
     /// How long an alert is pending before it fires.
     #[serde(rename = "duration", deserialize_with = "parse::seconds")]
     pub hold: Duration,
@@ -173,8 +200,8 @@ pub struct Alert {
     pub labels: Labels,
     /// Its annotations.
     pub annotations: BTreeMap<String, String>,
-    /// `pending` or `firing`.
-    pub state: String,
+    /// Whether it is pending or firing.
+    pub state: AlertState,
     /// When it became active.
     #[serde(deserialize_with = "parse::time")]
     pub active_at: Timestamp,
@@ -183,6 +210,34 @@ pub struct Alert {
     pub keep_firing_since: Option<Timestamp>,
     /// The last value of the expression, with an exponent: `1e+00`.
     pub value: String,
+}
+
+/// The state of an alert or of its rule.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AlertState {
+    /// The rule has no alerts.
+    Inactive,
+    /// The alert has not been active for long enough to fire.
+    Pending,
+    /// The alert is sent to Alertmanagers.
+    Firing,
+    /// The rule was not evaluated yet.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl AlertState {
+    /// The name in the HTTP API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Inactive => "inactive",
+            Self::Pending => "pending",
+            Self::Firing => "firing",
+            Self::Unknown => "unknown",
+        }
+    }
 }
 
 /// The URLs of the Alertmanagers.

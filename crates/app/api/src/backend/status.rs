@@ -6,6 +6,8 @@ use futures::future::BoxFuture;
 use model::{TenantId, Timestamp};
 use series::QueryError;
 
+use super::error::BackendError;
+
 /// What the routes for the status and the lifecycle need of a process.
 pub trait StatusBackend {
     /// Whether requests can be served.
@@ -65,7 +67,7 @@ pub trait StatusBackend {
     ///
     /// # Errors
     /// What is wrong with it; the previous configuration is then kept.
-    fn reload(&self) -> BoxFuture<'_, Result<(), String>>;
+    fn reload(&self) -> BoxFuture<'_, Result<(), BackendError>>;
 
     /// The metrics of the process in OpenMetrics text format.
     fn metrics_text(&self) -> String;

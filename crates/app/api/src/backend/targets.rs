@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use model::{Labels, Metadata, TenantId, Timestamp};
 use serde::Deserialize;
 use series::QueryError;
+use stdx::{Classified, ErrorClass};
 
 use super::parse;
 use super::scope::Scope;
@@ -119,9 +120,18 @@ pub struct ActiveTarget {
     pub scrape_interval: String,
     /// The scrape timeout, such as `10s`.
     pub scrape_timeout: String,
-    /// The ring and the name of its scraper; `None` if that has an older version.
-    #[serde(flatten, deserialize_with = "parse::owner")]
-    pub owner: Option<(String, String)>,
+    /// Its scraper; `None` if that has an older version.
+    #[serde(flatten)]
+    pub owner: Option<TargetOwner>,
+}
+
+/// The scraper of a target.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct TargetOwner {
+    /// Its ring.
+    pub ring: String,
+    /// Its name.
+    pub scraper: String,
 }
 
 /// A target dropped by relabelling.
@@ -194,4 +204,13 @@ pub enum ScraperPageError {
     /// The scraper is not connected, or did not answer.
     #[error("{0}")]
     NoAnswer(String),
+}
+
+impl Classified for ScraperPageError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::NoGateway => ErrorClass::Setup,
+            Self::NoAnswer(_) => ErrorClass::Unavailable,
+        }
+    }
 }

@@ -1,23 +1,24 @@
 //! Durations in parameters.
 
-use go_compat::{parse_float, quote};
+use go_compat::parse_float;
+
+use super::error::InvalidValue;
 
 /// Parses a duration, a number of seconds or Prometheus' `1h30m`, in nanoseconds. Numbers may be negative.
 ///
 /// # Errors
-/// The message for an invalid duration.
-pub(crate) fn parse_duration(text: &str) -> Result<i64, String> {
-    let invalid = || format!("cannot parse {} to a valid duration", quote(text));
+/// If the text is neither, or the duration is too long.
+pub(crate) fn parse_duration(text: &str) -> Result<i64, InvalidValue> {
     if let Ok(seconds) = parse_float(text) {
         let nanoseconds = seconds * 1e9;
         // The float nearest to the maximum duration exceeds it by one nanosecond.
         if !(i64::MIN as f64..i64::MAX as f64).contains(&nanoseconds) {
-            return Err(format!("{}. It overflows int64", invalid()));
+            return Err(InvalidValue::DurationOverflow(text.to_owned()));
         }
         return Ok(nanoseconds as i64);
     }
     // Prometheus' durations are limited to the range of nanoseconds, so they can't overflow.
-    model::parse_duration(text).map(|ms| ms * 1_000_000).map_err(|_| invalid())
+    model::parse_duration(text).map(|ms| ms * 1_000_000).map_err(|_| InvalidValue::Duration(text.to_owned()))
 }
 
 #[cfg(test)]
@@ -45,7 +46,8 @@ mod tests {
             ("1e10", Err("cannot parse \"1e10\" to a valid duration. It overflows int64")),
             ("Inf", Err("cannot parse \"Inf\" to a valid duration. It overflows int64")),
         ] {
-            assert_eq!(parse_duration(text), expected.map_err(str::to_owned), "{text}");
+            let parsed = parse_duration(text).map_err(|error| error.to_string());
+            assert_eq!(parsed, expected.map_err(str::to_owned), "{text}");
         }
     }
 }

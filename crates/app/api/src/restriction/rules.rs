@@ -6,7 +6,7 @@ use series::QueryError;
 use super::{covers, hide_growth, passes};
 use crate::answer::Annotations;
 use crate::app::App;
-use crate::backend::{Rule, RuleGroup, RuleGroups, Scope};
+use crate::backend::{AlertState, Rule, RuleGroup, RuleGroups, Scope};
 use crate::caller::Caller;
 
 /// The warning in place of those that name rulers, and the rule files of all teams.
@@ -65,10 +65,10 @@ fn restrict(matchers: &[Matcher], rule: &mut Rule) -> bool {
         let alerts = alerting.alerts.get_or_insert_default();
         alerts.retain(|alert| passes(matchers, |name| alert.labels.get(name)));
         has_alerts = !alerts.is_empty();
-        if alerting.state != "unknown" {
-            let highest =
-                ["firing", "pending"].into_iter().find(|state| alerts.iter().any(|alert| alert.state == *state));
-            highest.unwrap_or("inactive").clone_into(&mut alerting.state);
+        if alerting.state != AlertState::Unknown {
+            let occurs = |state: &AlertState| alerts.iter().any(|alert| alert.state == *state);
+            let highest = [AlertState::Firing, AlertState::Pending].into_iter().find(occurs);
+            alerting.state = highest.unwrap_or(AlertState::Inactive);
         }
     }
     // A template has no value yet.

@@ -36,7 +36,7 @@ pub(crate) fn bound(matchers: &[Matcher], body: &[u8]) -> Result<Map<String, Val
     let body = body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body);
     let mut silence: Map<String, Value> =
         serde_json::from_slice(body).map_err(|error| ApiError::bad_data(format!("read the body: {error}")))?;
-    let mut all = matchers_of(&json!({"matchers": silence.get("matchers")})).map_err(ApiError::bad_data)?;
+    let mut all = matchers_of(&json!({"matchers": silence.get("matchers")}))?;
     // With those of the user alone, a mistake would mute all their alerts.
     if all.iter().all(Matcher::matches_empty) {
         return Err(ApiError::bad_data("matchers: at least one must not match the empty string"));
@@ -64,13 +64,14 @@ fn is_equality_for(own: &Matcher, matcher: &Matcher) -> bool {
     own.op() == MatchOp::Equal && own.name() == matcher.name()
 }
 
-fn matchers_of(silence: &Value) -> Result<Vec<Matcher>, String> {
+fn matchers_of(silence: &Value) -> Result<Vec<Matcher>, ApiError> {
+    let invalid = |fault: &str| ApiError::bad_data(format!("matchers: {fault}"));
     let read = |matcher: &Value| {
         let texts = matcher["name"].as_str().zip(matcher["value"].as_str());
-        let (name, value) = texts.ok_or("matchers: each needs a name and a value")?;
+        let (name, value) = texts.ok_or_else(|| invalid("each needs a name and a value"))?;
         let flag = |key: &str, default| match &matcher[key] {
             Value::Null => Ok(default),
-            flag => flag.as_bool().ok_or_else(|| format!("matchers: {name}: {key} is neither true nor false")),
+            flag => flag.as_bool().ok_or_else(|| invalid(&format!("{name}: {key} is neither true nor false"))),
         };
         let op = match (flag("isRegex", false)?, flag("isEqual", true)?) {
             (false, true) => MatchOp::Equal,
@@ -78,9 +79,9 @@ fn matchers_of(silence: &Value) -> Result<Vec<Matcher>, String> {
             (true, true) => MatchOp::Regex,
             (true, false) => MatchOp::NotRegex,
         };
-        Matcher::new(op, name, value).map_err(|error| format!("matchers: {name}: {error}"))
+        Matcher::new(op, name, value).map_err(|error| invalid(&format!("{name}: {error}")))
     };
-    silence["matchers"].as_array().ok_or("matchers: expected a list")?.iter().map(read).collect()
+    silence["matchers"].as_array().ok_or_else(|| invalid("expected a list"))?.iter().map(read).collect()
 }
 
 fn to_json(matcher: &Matcher) -> Value {

@@ -11,7 +11,7 @@ use model::TenantId;
 
 use crate::answer::success;
 use crate::app::App;
-use crate::backend::DeletionStatus;
+use crate::backend::{BackendError, DeletionStatus};
 use crate::caller::Caller;
 use crate::description::{Origin, Parameter};
 use crate::error::{ApiError, ErrorKind};
@@ -81,8 +81,8 @@ async fn deletions(State(app): State<Arc<App>>, caller: Caller) -> Result<Respon
     Ok(success(app.backend.deletions((!caller.is_operator).then_some(&tenants)).await.map_err(failed)?))
 }
 
-fn failed(why: String) -> ApiError {
-    ApiError::new(ErrorKind::Internal, why)
+fn failed(error: BackendError) -> ApiError {
+    ApiError::new(ErrorKind::Internal, error)
 }
 
 impl ToJson for DeletionStatus {

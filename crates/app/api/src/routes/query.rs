@@ -220,8 +220,7 @@ async fn evaluate(
     let _counted = GaugeGuard::of(&app.engine_metrics.queries);
     let limits = caller.limits(app);
     let costs = query.request().cost_limits;
-    let (turn, waited) =
-        app.gate.enter((&caller.tenant, limits.concurrency()), &app.clock, limit, &app.metrics).await?;
+    let (turn, waited) = app.gate.enter(&caller.tenant, limits.concurrency(), &app.clock, limit, &app.metrics).await?;
     let running = app.backend.query_began(&logged.text, &caller.tenant);
     let mut listed = app.queries.add(&logged.text, caller.asker(), &app.clock);
     listed.is_kept = !is_unlisted;

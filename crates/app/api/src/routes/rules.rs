@@ -114,7 +114,7 @@ async fn backfill(
     }
     match app
         .backend
-        .backfill((&caller.tenant, caller.matchers()), params.first("record"), TimeRange::new(start, end))
+        .backfill(&caller.tenant, caller.matchers(), params.first("record"), TimeRange::new(start, end))
         .await
     {
         Ok(progress) => Ok(success(progress)),
@@ -202,7 +202,7 @@ impl ToJson for Rule {
     fn write(&self, json: &mut Json) {
         json.object(|json| {
             if let Some(alerting) = &self.alerting {
-                json.member("state", &alerting.state);
+                json.member("state", alerting.state.as_str());
             }
             json.member("name", &self.name);
             json.member("query", &self.query);
@@ -218,7 +218,7 @@ impl ToJson for Rule {
                     None => json.key("alerts").raw("null"),
                 }
             }
-            json.member("health", &self.health);
+            json.member("health", self.health.as_str());
             if !self.warnings.is_empty() {
                 json.member("warnings", &self.warnings);
             }
@@ -237,7 +237,7 @@ impl ToJson for Alert {
         json.object(|json| {
             json.member("labels", &self.labels);
             json.member("annotations", Texts(&self.annotations));
-            json.member("state", &self.state);
+            json.member("state", self.state.as_str());
             json.member("activeAt", rfc3339(self.active_at));
             if let Some(since) = self.keep_firing_since {
                 json.member("keepFiringSince", rfc3339(since));

@@ -11,7 +11,7 @@ use axum::response::Response;
 
 use crate::answer::{Annotations, Yaml, success, success_with};
 use crate::app::App;
-use crate::backend::{ActiveTarget, DroppedTarget, Scope, TargetStates, Targets};
+use crate::backend::{ActiveTarget, DroppedTarget, Scope, TargetOwner, TargetStates, Targets};
 use crate::caller::Caller;
 use crate::description::{Origin, Parameter};
 use crate::error::ApiError;
@@ -178,7 +178,7 @@ impl ToJson for ActiveTarget {
             json.member("health", self.health.as_str());
             json.member("scrapeInterval", &self.scrape_interval);
             json.member("scrapeTimeout", &self.scrape_timeout);
-            if let Some((ring, scraper)) = &self.owner {
+            if let Some(TargetOwner { ring, scraper }) = &self.owner {
                 json.member("ring", ring);
                 json.member("scraper", scraper);
             }

@@ -24,7 +24,7 @@ fn server() -> (Server, Arc<Writes>) {
     (Server::new(process, config), writes)
 }
 
-fn send(server: &Server, (method, path): (&str, &str), headers: &[(&str, &str)], body: &[u8]) -> Answer {
+fn send(server: &Server, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Answer {
     let request = Request::builder().method(method).uri(path);
     let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
     block_on(server.ask(request.body(Body::from(body.to_vec())).unwrap()))
@@ -45,20 +45,20 @@ fn stored(writes: &Writes) -> Vec<String> {
 fn otlp_is_accepted_in_both_encodings() {
     let (server, writes) = server();
     let json = br#"{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"name":"a","unit":"s","gauge":{"dataPoints":[{}]}}]}]}]}"#;
-    let post = ("POST", "/api/v1/otlp/v1/metrics");
+    let path = "/api/v1/otlp/v1/metrics";
     let json_type = ("content-type", "application/json");
-    let answer = send(&server, post, &[json_type], json);
+    let answer = send(&server, "POST", path, &[json_type], json);
     assert_eq!(
         (answer.status.as_u16(), answer.body.as_str(), stored(&writes)),
         (200, "", vec!["a_seconds".to_owned()])
     );
-    assert_eq!(send(&server, post, &[json_type, ("content-encoding", "gzip")], &gzip(json)).status, 200);
+    assert_eq!(send(&server, "POST", path, &[json_type, ("content-encoding", "gzip")], &gzip(json)).status, 200);
     assert_eq!(stored(&writes), ["a_seconds"]);
     let gauge = Bytes::default().message(1, Bytes::default());
     let metric = Bytes::default().bytes(1, b"a").bytes(3, b"s").message(5, gauge);
     let scope = Bytes::default().message(2, metric);
     let message = Bytes::default().message(1, Bytes::default().message(2, scope)).0;
-    assert_eq!(send(&server, post, &[("content-type", "application/x-protobuf")], &message).status, 200);
+    assert_eq!(send(&server, "POST", path, &[("content-type", "application/x-protobuf")], &message).status, 200);
     assert_eq!(stored(&writes), ["a_seconds"]);
     for (headers, fault) in [
         (&[][..], "unsupported content type: , supported: [application/json, application/x-protobuf]\n"),
@@ -68,7 +68,7 @@ fn otlp_is_accepted_in_both_encodings() {
         ),
         (&[json_type, ("content-encoding", "gzip")], "gzip: invalid gzip header\n"),
     ] {
-        let answer = send(&server, post, headers, json);
+        let answer = send(&server, "POST", path, headers, json);
         assert_eq!((answer.status.as_u16(), answer.body.as_str()), (400, fault));
     }
 }
@@ -77,7 +77,7 @@ fn otlp_is_accepted_in_both_encodings() {
 fn groups_are_pushed_and_deleted() {
     let (server, _) = server();
     let path = "/metrics/job/a/b@base64/Yy9k";
-    let push = |method: &str, page: &str| send(&server, (method, path), &[], page.as_bytes());
+    let push = |method: &str, page: &str| send(&server, method, path, &[], page.as_bytes());
     assert_eq!(push("PUT", "# TYPE x gauge\n# HELP x Help.\nx 1\n").status, 200);
     assert_eq!(push("POST", "y 2\n").status, 200);
     let series = |name: &str, value: &str| {
@@ -95,7 +95,7 @@ fn groups_are_pushed_and_deleted() {
     server.check_data("/api/v1/metrics", &expected);
     let answer = push("POST", "y 2 5\n");
     assert_eq!((answer.status.as_u16(), answer.body.as_str()), (400, "pushed metrics must not have timestamps: y\n"));
-    let answer = send(&server, ("PUT", "/metrics/job/a/b"), &[], b"");
+    let answer = send(&server, "PUT", "/metrics/job/a/b", &[], b"");
     let fault = "odd number of components in label string \"job/a/b\"\n";
     assert_eq!((answer.status.as_u16(), answer.body.as_str()), (400, fault));
     assert_eq!(push("DELETE", "").status, 202);
@@ -107,25 +107,25 @@ fn groups_are_pushed_and_deleted() {
 fn lines_are_accepted() {
     let (server, writes) = server();
     for path in ["/write?db=d&precision=s", "/api/v2/write?org=o&bucket=d&precision=ns"] {
-        assert_eq!(send(&server, ("POST", path), &[], b"cpu,host=a idle=1 5\n").status, 204, "{path}");
+        assert_eq!(send(&server, "POST", path, &[], b"cpu,host=a idle=1 5\n").status, 204, "{path}");
         assert_eq!(stored(&writes), ["cpu_idle{db=\"d\", host=\"a\"}"]);
     }
     let form = ("content-type", "application/x-www-form-urlencoded");
-    let answer = send(&server, ("POST", "/write"), &[form, ("content-encoding", "gzip")], &gzip(b"a b=1\nc\n"));
+    let answer = send(&server, "POST", "/write", &[form, ("content-encoding", "gzip")], &gzip(b"a b=1\nc\n"));
     assert_eq!((answer.status.as_u16(), answer.body.as_str()), (400, "line 2: no fields: \"c\"\n"));
     assert_eq!(stored(&writes), ["a_b"]);
-    let answer = send(&server, ("POST", "/write?precision=x"), &[], b"");
+    let answer = send(&server, "POST", "/write?precision=x", &[], b"");
     assert_eq!((answer.status.as_u16(), answer.body.as_str()), (400, "invalid parameter \"precision\": x\n"));
     assert_eq!(
-        send(&server, ("POST", "/query?q=CREATE+DATABASE+d"), &[], b"").body,
+        send(&server, "POST", "/query?q=CREATE+DATABASE+d", &[], b"").body,
         r#"{"results":[{"statement_id":0}]}"#
     );
     for method in ["GET", "POST"] {
-        let databases = send(&server, (method, "/query?q=show++DATABASES"), &[], b"").body;
+        let databases = send(&server, method, "/query?q=show++DATABASES", &[], b"").body;
         assert!(databases.contains(r#""name":"databases""#), "{databases}");
     }
     assert_eq!(["/ping", "/health"].map(|path| block_on(server.get(path)).status), [204, 200]);
-    assert_eq!(send(&server, ("HEAD", "/ping"), &[], b"").status, 204);
+    assert_eq!(send(&server, "HEAD", "/ping", &[], b"").status, 204);
     assert_eq!(block_on(server.get("/query")).status, 200, "the web page");
 }
 
@@ -139,6 +139,6 @@ fn routes_of_disabled_receivers_do_not_exist() {
         ("GET", "/api/v1/metrics", 404),
         ("POST", "/query", 405),
     ] {
-        assert_eq!(send(&server, (method, path), &[], b"").status.as_u16(), status, "{method} {path}");
+        assert_eq!(send(&server, method, path, &[], b"").status.as_u16(), status, "{method} {path}");
     }
 }

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use api::{
-    ApiConfig, MetadataByMetric, NotReady, Notice, QueryBackend, QueryCeilings, QueryLog, RuleGroup, RuleGroups,
-    RulesBackend, RuntimeInfo, Scope, StatusBackend, TargetMetadata, TargetStates, Targets, TargetsBackend,
+    ApiConfig, BackendError, MetadataByMetric, NotReady, Notice, QueryBackend, QueryCeilings, QueryLog, RuleGroup,
+    RuleGroups, RulesBackend, RuntimeInfo, Scope, StatusBackend, TargetMetadata, TargetStates, Targets, TargetsBackend,
     WriteBackend, WriteError,
 };
 use axum::Router;
@@ -331,13 +331,13 @@ impl RulesBackend for Process {
         &'a self,
         _: &'a TenantId,
         request: api::AlertmanagerRequest<'a>,
-    ) -> BoxFuture<'a, Result<(u16, Bytes), String>> {
+    ) -> BoxFuture<'a, Result<(u16, Bytes), BackendError>> {
         let api::AlertmanagerRequest::Forward(method, path, body) = request else {
-            return Box::pin(async { Err("there is no Alertmanager".to_owned()) });
+            return Box::pin(async { Err(BackendError::setup("there is no Alertmanager")) });
         };
         self.asked.lock().unwrap().push(format!("{method} {path} {}", String::from_utf8_lossy(&body)));
         let answer = self.alertmanager.map(|(status, body)| (status, Bytes::from(body)));
-        Box::pin(async move { answer.ok_or_else(|| "there is no Alertmanager".to_owned()) })
+        Box::pin(async move { answer.ok_or_else(|| BackendError::setup("there is no Alertmanager")) })
     }
 }
 
@@ -364,8 +364,8 @@ impl StatusBackend for Process {
         RuntimeInfo { storage_retention: "15d".to_owned(), config_is_loaded: true, ..RuntimeInfo::default() }
     }
 
-    fn reload(&self) -> BoxFuture<'_, Result<(), String>> {
-        let result = self.reload_fault.clone().map_or(Ok(()), Err);
+    fn reload(&self) -> BoxFuture<'_, Result<(), BackendError>> {
+        let result = self.reload_fault.clone().map(BackendError::setup).map_or(Ok(()), Err);
         Box::pin(async move { result })
     }
 

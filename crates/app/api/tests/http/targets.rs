@@ -22,7 +22,7 @@ fn server() -> Server {
         health: Health::Down,
         scrape_interval: "15s".to_owned(),
         scrape_timeout: "10s".to_owned(),
-        owner: Some(("east".to_owned(), "a".to_owned())),
+        owner: Some(api::TargetOwner { ring: "east".to_owned(), scraper: "a".to_owned() }),
     };
     let new = ActiveTarget { scrape_pool: "q".to_owned(), ..ActiveTarget::default() };
     let dropped = DroppedTarget { discovered_labels: Labels::from_pairs([("a", "b")]), scrape_pool: "p".to_owned() };

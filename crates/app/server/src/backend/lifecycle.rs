@@ -1,19 +1,19 @@
 //! Deletions, and the default resolution of a tenant.
 
-use api::{DeletionStatus, LifecycleBackend};
+use api::{BackendError, DeletionStatus, LifecycleBackend};
 use cluster_state::{Deletion, LifecycleChange, Selector};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Matcher, TenantId, TimeRange};
 use querier::Querier;
-use stdx::Rng;
+use stdx::{ErrorClass, Rng};
 
 use super::ProcessBackend;
 use crate::sources::not_a_querier;
 
 impl ProcessBackend {
-    fn deleting(&self) -> Result<&Querier, String> {
-        self.querier.as_ref().ok_or_else(|| not_a_querier().to_string())
+    fn deleting(&self) -> Result<&Querier, BackendError> {
+        self.querier.as_ref().ok_or_else(|| BackendError::setup(not_a_querier()))
     }
 }
 
@@ -23,29 +23,36 @@ impl LifecycleBackend for ProcessBackend {
         tenant: &'a TenantId,
         selectors: Vec<Vec<Matcher>>,
         range: TimeRange,
-    ) -> BoxFuture<'a, Result<(), String>> {
+    ) -> BoxFuture<'a, Result<(), BackendError>> {
         let selectors = selectors.into_iter().map(|matchers| Selector(matchers.into())).collect();
         let deletion = Deletion::request(Rng::from_entropy().u64(), tenant.clone(), selectors, range);
         async move {
             let shown: Vec<String> = deletion.selectors.iter().map(Selector::to_string).collect();
             tracing::info!(%tenant, id = format!("{:016x}", deletion.id), selectors = shown.join(" "), "deleting series");
             let changed = self.deleting()?.change_deletions(tenant, LifecycleChange::Delete(deletion)).await;
-            changed.map_err(|error| format!("delete series: {error}"))
+            changed.map_err(|error| failed("delete series", error))
         }
         .boxed()
     }
 
-    fn begin_deletions<'a>(&'a self, tenant: &'a TenantId) -> BoxFuture<'a, Result<(), String>> {
+    fn begin_deletions<'a>(&'a self, tenant: &'a TenantId) -> BoxFuture<'a, Result<(), BackendError>> {
         async move {
             let begun = self.deleting()?.begin_deletions(tenant).await;
-            begun.map(drop).map_err(|error| format!("begin the deletions: {error}"))
+            begun.map(drop).map_err(|error| failed("begin the deletions", error))
         }
         .boxed()
     }
 
-    fn deletions<'a>(&'a self, tenants: Option<&'a [TenantId]>) -> BoxFuture<'a, Result<Vec<DeletionStatus>, String>> {
+    fn deletions<'a>(
+        &'a self,
+        tenants: Option<&'a [TenantId]>,
+    ) -> BoxFuture<'a, Result<Vec<DeletionStatus>, BackendError>> {
         async move {
-            let all = self.deleting()?.deletions(tenants).await.map_err(|error| error.to_string())?;
+            let all = self
+                .deleting()?
+                .deletions(tenants)
+                .await
+                .map_err(|error| BackendError::new(ErrorClass::Unavailable, error))?;
             let status = all.into_iter().map(|(deletion, progress)| DeletionStatus {
                 id: deletion.id,
                 tenant: deletion.tenant.clone(),
@@ -66,4 +73,8 @@ impl LifecycleBackend for ProcessBackend {
     fn is_approximate(&self, tenant: &TenantId) -> bool {
         self.client.state().lifecycle.policy_of(tenant).is_some_and(|policy| policy.is_approximate)
     }
+}
+
+fn failed(action: &'static str, error: impl Into<anyhow::Error>) -> BackendError {
+    BackendError::new(ErrorClass::Unavailable, error.into().context(action))
 }

@@ -5,7 +5,7 @@ mod snapshots;
 
 use std::sync::Arc;
 
-use api::{MetadataByMetric, QueryBackend, QueryCeilings, QueryLog, SnapshotError};
+use api::{BackendError, MetadataByMetric, QueryBackend, QueryCeilings, QueryLog, SnapshotError};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::TenantId;
@@ -76,15 +76,15 @@ impl QueryBackend for ProcessBackend {
     fn snapshot<'a>(&'a self, tenant: &'a TenantId, skips_head: bool) -> BoxFuture<'a, Result<String, SnapshotError>> {
         match &self.snapshots {
             Some(snapshots) => snapshots.create(tenant, skips_head).boxed(),
-            None => async { Err(SnapshotError::Failed(not_a_querier().to_string())) }.boxed(),
+            None => async { Err(BackendError::setup(not_a_querier()).into()) }.boxed(),
         }
     }
 
-    fn save_link<'a>(&'a self, id: &'a str, target: &'a str) -> BoxFuture<'a, Result<(), String>> {
+    fn save_link<'a>(&'a self, id: &'a str, target: &'a str) -> BoxFuture<'a, Result<(), BackendError>> {
         links::save(&self.bucket, id, target).boxed()
     }
 
-    fn link<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Option<String>, String>> {
+    fn link<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<Option<String>, BackendError>> {
         links::load(&self.bucket, id).boxed()
     }
 }

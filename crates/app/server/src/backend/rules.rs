@@ -7,8 +7,8 @@ mod stored;
 use std::collections::BTreeMap;
 
 use api::{
-    Alert, AlertingRule, AlertmanagerRequest, Alertmanagers, Backfilled, Rule, RuleConfigError, RuleConfigRequest,
-    RuleGroup, RuleGroups, RulesBackend, Scope, WriteError,
+    Alert, AlertState, AlertingRule, AlertmanagerRequest, Alertmanagers, BackendError, Backfilled, Rule,
+    RuleConfigError, RuleConfigRequest, RuleGroup, RuleGroups, RuleHealth, RulesBackend, Scope, WriteError,
 };
 use bytes::Bytes;
 use cluster_state::ScraperId;
@@ -43,11 +43,12 @@ impl RulesBackend for ProcessBackend {
 
     fn backfill<'a>(
         &'a self,
-        user: (&'a TenantId, &'a [model::Matcher]),
+        tenant: &'a TenantId,
+        matchers: &'a [Matcher],
         metric: &'a str,
         range: TimeRange,
     ) -> BoxFuture<'a, Result<Backfilled, WriteError>> {
-        self.backfill_rules(user, metric, range).boxed()
+        self.backfill_rules(tenant, matchers, metric, range).boxed()
     }
 
     fn alertmanagers(&self, tenant: Option<&TenantId>) -> Alertmanagers {
@@ -65,20 +66,20 @@ impl RulesBackend for ProcessBackend {
         &'a self,
         tenant: &'a TenantId,
         request: AlertmanagerRequest<'a>,
-    ) -> BoxFuture<'a, Result<(u16, Bytes), String>> {
+    ) -> BoxFuture<'a, Result<(u16, Bytes), BackendError>> {
         self.ask_alertmanager(tenant, request).boxed()
     }
 }
 
 impl ProcessBackend {
     /// The rules of a tenant, if this process evaluates them.
-    fn ruler_of(&self, tenant: &TenantId) -> Result<&RulerRole, String> {
+    fn ruler_of(&self, tenant: &TenantId) -> Result<&RulerRole, BackendError> {
         match self.settings.ruler() {
             Some(role) if role.ruler.has_tenant(tenant) => Ok(role),
-            Some(_) => {
-                Err(format!("the rules of this process, and their alerts, belong to another tenant than {tenant}"))
-            }
-            None => Err("this process is no ruler: it has no rules and no Alertmanager".to_owned()),
+            Some(_) => Err(BackendError::setup(format!(
+                "the rules of this process, and their alerts, belong to another tenant than {tenant}"
+            ))),
+            None => Err(BackendError::setup("this process is no ruler: it has no rules and no Alertmanager")),
         }
     }
 
@@ -137,22 +138,22 @@ fn group_of(status: &GroupStatus) -> RuleGroup {
 
 fn rule_of(rule: &rules::Rule, status: &RuleStatus, findings: &[String]) -> Rule {
     let alerting = rule.alerting().map(|alerting| AlertingRule {
-        state: status.state.map_or("unknown", rules::AlertState::as_str).to_owned(),
+        state: status.state.map_or(AlertState::Unknown, state_of),
         hold: alerting.hold,
         keep_firing_for: alerting.keep_firing_for,
         annotations: alerting.annotations.clone(),
         alerts: Some(status.alerts.iter().map(alert_of).collect()),
     });
     let health = match status.health {
-        Health::Unknown => "unknown",
-        Health::Good => "ok",
-        Health::Bad => "err",
+        Health::Unknown => RuleHealth::Unknown,
+        Health::Good => RuleHealth::Ok,
+        Health::Bad => RuleHealth::Err,
     };
     Rule {
         name: rule.name.clone(),
         query: rule.query.clone(),
         labels: rule.labels.clone(),
-        health: health.to_owned(),
+        health,
         warnings: findings.to_vec(),
         last_error: status.last_error.clone(),
         evaluation_time: status.evaluation_time,
@@ -165,9 +166,17 @@ fn alert_of(alert: &rules::Alert) -> Alert {
     Alert {
         labels: alert.labels.clone(),
         annotations: alert.annotations.clone(),
-        state: alert.state.as_str().to_owned(),
+        state: state_of(alert.state),
         active_at: Timestamp(alert.active_at_ms),
         keep_firing_since: alert.keep_firing_since_ms.map(Timestamp),
         value: go_compat::format_float_exponent(alert.value),
+    }
+}
+
+fn state_of(state: rules::AlertState) -> AlertState {
+    match state {
+        rules::AlertState::Inactive => AlertState::Inactive,
+        rules::AlertState::Pending => AlertState::Pending,
+        rules::AlertState::Firing => AlertState::Firing,
     }
 }

@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use api::{BlockSize, Features, HeadStats, NotReady, Notice, RuntimeInfo, StatusBackend, Stored, StoredMetric};
+use api::{
+    BackendError, BlockSize, Features, HeadStats, NotReady, Notice, RuntimeInfo, StatusBackend, Stored, StoredMetric,
+};
 use cluster_state::{ClusterState, day_of};
 use cluster_status::ClusterStatus;
 use futures::FutureExt;
@@ -16,7 +18,6 @@ use model::{TenantId, TimeRange, Timestamp};
 use querier::Querier;
 use runs::Manifests;
 use series::QueryError;
-use stdx::error_chain;
 
 use super::ProcessBackend;
 use crate::features::features;
@@ -125,8 +126,8 @@ impl StatusBackend for ProcessBackend {
         }
     }
 
-    fn reload(&self) -> BoxFuture<'_, Result<(), String>> {
-        async { self.settings.reload().map_err(|error| error_chain(error.as_ref())) }.boxed()
+    fn reload(&self) -> BoxFuture<'_, Result<(), BackendError>> {
+        async { self.settings.reload().map_err(BackendError::setup) }.boxed()
     }
 
     fn metrics_text(&self) -> String {

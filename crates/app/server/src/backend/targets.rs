@@ -2,7 +2,9 @@
 
 mod pools;
 
-use api::{ActiveTarget, Health, Scope, ScraperPageError, TargetMetadata, TargetStates, Targets, TargetsBackend};
+use api::{
+    ActiveTarget, Health, Scope, ScraperPageError, TargetMetadata, TargetOwner, TargetStates, Targets, TargetsBackend,
+};
 use bytes::Bytes;
 use cluster_state::ScraperId;
 use futures::FutureExt;
@@ -172,7 +174,7 @@ fn active_of<'a>(
             },
             scrape_interval: span(target.interval),
             scrape_timeout: span(target.timeout),
-            owner: Some((owner.ring.as_str().to_owned(), owner.name.clone())),
+            owner: Some(TargetOwner { ring: owner.ring.as_str().to_owned(), scraper: owner.name.clone() }),
         }
     })
 }

@@ -41,7 +41,7 @@ async fn snapshot(
     };
     match app.backend.snapshot(tenant, skips_head).await {
         Ok(name) => Ok(success(Snapshot(name))),
-        Err(error @ SnapshotError::Busy) => Err(ApiError::new(ErrorKind::Unavailable, error.to_string())),
+        Err(error @ SnapshotError::Busy) => Err(ApiError::new(ErrorKind::Unavailable, error)),
         Err(error) => Err(ApiError::new(ErrorKind::Internal, format!("create snapshot: {error}"))),
     }
 }

@@ -35,7 +35,7 @@ pub(crate) fn routes() -> Vec<Route> {
 /// `POST /api/v1/links`
 async fn create(State(app): State<Arc<App>>, FormParams(params): FormParams) -> Result<Response, ApiError> {
     let target = params.first("target");
-    let id = id_of(target).map_err(|fault| ApiError::parameter("target", fault))?;
+    let id = id_of(target)?;
     app.backend.save_link(&id, target).await.map_err(|why| ApiError::new(ErrorKind::Unavailable, why))?;
     Ok(success(format!("s/{id}")))
 }
@@ -49,19 +49,22 @@ async fn follow(State(app): State<Arc<App>>, Path(id): Path<String>) -> Response
             (StatusCode::FOUND, [(header::LOCATION, format!("../{target}"))]).into_response()
         }
         Ok(_) => failure(StatusCode::NOT_FOUND, "this short link does not exist"),
-        Err(why) => failure(StatusCode::SERVICE_UNAVAILABLE, &why),
+        Err(why) => failure(StatusCode::SERVICE_UNAVAILABLE, &why.to_string()),
     }
 }
 
 /// The id of a link. Links lead only to the pages of this server.
-fn id_of(target: &str) -> Result<String, String> {
+fn id_of(target: &str) -> Result<String, ApiError> {
     if target.len() > MAX_LINK_BYTES {
-        return Err(format!("it is longer than {MAX_LINK_BYTES} bytes"));
+        return Err(ApiError::parameter("target", format!("it is longer than {MAX_LINK_BYTES} bytes")));
     }
     if !PAGES.contains(&target.split('?').next().unwrap_or_default())
         || !target.bytes().all(|byte| byte.is_ascii_graphic())
     {
-        return Err("it is not a page with encoded parameters, such as query?g0.expr=up".to_owned());
+        return Err(ApiError::parameter(
+            "target",
+            "it is not a page with encoded parameters, such as query?g0.expr=up",
+        ));
     }
     Ok(Sha256::digest(target)[..ID_BYTES].iter().map(|byte| format!("{byte:02x}")).collect())
 }

@@ -67,8 +67,8 @@ pub(super) async fn estimate(
     query: &Query,
     limit: Duration,
 ) -> Result<CostEstimate, QueryError> {
-    let entering = (&caller.tenant, caller.limits(app).concurrency());
-    let (_turn, waited) = app.gate.enter(entering, &app.clock, limit, &app.metrics).await?;
+    let concurrency = caller.limits(app).concurrency();
+    let (_turn, waited) = app.gate.enter(&caller.tenant, concurrency, &app.clock, limit, &app.metrics).await?;
     let storage = caller.storage(app);
     let interval = app.backend.query_ceilings().scrape_interval;
     let estimated = app.clock.timeout(limit.saturating_sub(waited), app.engine.estimate(query, storage, interval));

@@ -1,5 +1,6 @@
 //! The parameters and headers of a query, as a request for the engine.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use engine::{CostLimits, QueryRequest, Resolution};
@@ -11,7 +12,7 @@ use crate::app::App;
 use crate::backend::QueryCeilings;
 use crate::caller::Caller;
 use crate::error::ApiError;
-use crate::params::{Params, parse_bool, parse_duration, parse_integer};
+use crate::params::{InvalidValue, Params, parse_bool, parse_duration, parse_integer};
 
 /// The maximum number of steps, which exceeds the width of any screen in pixels.
 pub(super) const MAX_STEPS: i128 = 11_000;
@@ -133,12 +134,12 @@ fn read_count(params: &Params, name: &str) -> Result<u64, ApiError> {
         return Ok(0);
     }
     if text.starts_with('+') || text.starts_with('-') {
-        return Err(unread(name, format!("strconv.ParseUint: parsing {}: invalid syntax", quote(text))));
+        return Err(unread(name, InvalidValue::Syntax { function: "ParseUint", text: text.to_owned() }));
     }
     parse_integer("ParseUint", text).map_err(|fault| unread(name, fault))
 }
 
-fn unread(name: &str, fault: String) -> ApiError {
+fn unread(name: &str, fault: impl Display) -> ApiError {
     ApiError::bad_data(format!("error parsing {name}: {fault}"))
 }
 
@@ -156,7 +157,7 @@ fn above(name: &str, own: &str, ceiling: &str) -> ApiError {
 }
 
 /// A duration in nanoseconds; `None` for an empty text.
-fn duration(text: &str) -> Result<Option<i64>, String> {
+fn duration(text: &str) -> Result<Option<i64>, InvalidValue> {
     if text.is_empty() { Ok(None) } else { parse_duration(text).map(Some) }
 }
 

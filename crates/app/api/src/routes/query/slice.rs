@@ -41,8 +41,8 @@ pub(super) async fn evaluate(
 async fn reply(app: &App, caller: &Caller, asked: &SliceRequest, own: QueryRequest) -> Result<Bytes, QueryError> {
     let limit = app.engine.options().timeout;
     let limits = caller.limits(app);
-    let entering = (&caller.tenant, limits.concurrency());
-    let _turn = app.slice_gate.enter(entering, &app.clock, limit, &app.metrics).await?;
+    let concurrency = limits.concurrency();
+    let _turn = app.slice_gate.enter(&caller.tenant, concurrency, &app.clock, limit, &app.metrics).await?;
     Ok(app.frontend.serve(asked, own, caller.storage(app), &|query| limits.check(query).is_ok()).await)
 }
 

@@ -73,20 +73,20 @@ async fn answer(app: Arc<App>, caller: &Caller, body: Body) -> Result<Response, 
     let selects = selects?;
     app.usage.count(&caller.owner(), selects.iter().map(|select| &*select.matchers));
     let limit = app.engine.options().timeout;
-    let entering = (&caller.tenant, caller.limits(&app).concurrency());
-    let (turn, waited) = app.read_gate.enter(entering, &app.clock, limit, &app.metrics).await?;
+    let concurrency = caller.limits(&app).concurrency();
+    let (turn, waited) = app.read_gate.enter(&caller.tenant, concurrency, &app.clock, limit, &app.metrics).await?;
     let left = limit.saturating_sub(waited);
     let storage = caller.storage(&app);
     let budget = caller.budget(&app);
     match response_type {
         ResponseType::Samples => {
-            let results = samples(&app, &*storage, selects, (budget, left)).await?;
+            let results = samples(&app, &*storage, selects, budget, left).await?;
             let bytes = app.pool.run(move || results.compress()).await;
             let headers = [(header::CONTENT_TYPE, "application/x-protobuf"), (header::CONTENT_ENCODING, "snappy")];
             Ok((headers, bytes).into_response())
         }
         ResponseType::StreamedXorChunks => {
-            let body = ChunkStream::new(app, storage, selects, (budget, left), turn).into_body().await?;
+            let body = ChunkStream::new(app, storage, selects, budget, left, turn).into_body().await?;
             Ok(([(header::CONTENT_TYPE, stream::CONTENT_TYPE)], body).into_response())
         }
     }
@@ -113,7 +113,8 @@ async fn samples(
     app: &App,
     storage: &dyn Queryable,
     selects: Vec<Select>,
-    (budget, limit): (Budget, Duration),
+    budget: Budget,
+    limit: Duration,
 ) -> Result<Results, ReadError> {
     let results = app.clock.timeout(limit, async {
         let mut results = Results::new(&budget, app.config.remote_read_sample_limit)?;

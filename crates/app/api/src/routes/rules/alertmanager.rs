@@ -1,5 +1,6 @@
 //! `/alertmanagers/…`: alerts, silences and their schedules, for users who can't reach Alertmanager themselves.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
@@ -210,6 +211,6 @@ async fn answer_to(app: &App, caller: &Caller, request: Request<'_>) -> Result<S
     }
 }
 
-fn unavailable(why: String) -> ApiError {
+fn unavailable(why: impl Display) -> ApiError {
     ApiError::new(ErrorKind::Unavailable, why)
 }

@@ -10,11 +10,7 @@ use sha2::{Digest, Sha256};
 
 use crate::backend::{Rule, RuleGroup};
 use crate::error::ApiError;
-use crate::params::{Params, parse_integer};
-
-/// The lower-case forms that Go's `strconv.ParseBool` accepts, and their values.
-const BOOLEANS: [(&str, bool); 7] =
-    [("", false), ("1", true), ("t", true), ("true", true), ("0", false), ("f", false), ("false", false)];
+use crate::params::{Params, parse_bool, parse_integer};
 
 /// The parameters that select rules.
 pub(super) struct Filter {
@@ -22,8 +18,8 @@ pub(super) struct Filter {
     groups: BTreeSet<String>,
     files: BTreeSet<String>,
     selectors: Vec<Vec<Matcher>>,
-    /// Whether alerting and recording rules are returned.
-    kinds: (bool, bool),
+    includes_alerting: bool,
+    includes_recording: bool,
     excludes_alerts: bool,
     limit: Option<usize>,
     token: String,
@@ -50,7 +46,8 @@ impl Filter {
             groups: set("rule_group[]"),
             files: set("file[]"),
             selectors,
-            kinds: (rule_type != "record", rule_type != "alert"),
+            includes_alerting: rule_type != "record",
+            includes_recording: rule_type != "alert",
             excludes_alerts,
             limit,
             token: params.first("group_next_token").to_owned(),
@@ -94,7 +91,7 @@ impl Filter {
     fn selects(&self, rule: &Rule) -> bool {
         let value = |name: &str| rule.labels.get(name).map_or("", String::as_str);
         let matches = |matchers: &Vec<Matcher>| matchers.iter().all(|matcher| matcher.matches(value(matcher.name())));
-        let is_of_kind = if rule.alerting.is_some() { self.kinds.0 } else { self.kinds.1 };
+        let is_of_kind = if rule.alerting.is_some() { self.includes_alerting } else { self.includes_recording };
         is_of_kind && (self.selectors.is_empty() || self.selectors.iter().any(matches))
     }
 }
@@ -109,12 +106,8 @@ fn token_of(group: &RuleGroup) -> String {
 }
 
 fn boolean(text: &str) -> Result<bool, ApiError> {
-    let text = text.to_lowercase();
-    if let Some((_, value)) = BOOLEANS.iter().find(|(form, _)| *form == text) {
-        return Ok(*value);
-    }
-    let fault = format!("strconv.ParseBool: parsing {}: invalid syntax", quote(&text));
-    Err(ApiError::parameter("exclude_alerts", format!("error converting exclude_alerts: {fault}")))
+    let invalid = |fault| ApiError::parameter("exclude_alerts", format!("error converting exclude_alerts: {fault}"));
+    if text.is_empty() { Ok(false) } else { parse_bool(&text.to_lowercase()).map_err(invalid) }
 }
 
 fn check_pagination(limit: &str, token: &str) -> Result<Option<usize>, ApiError> {

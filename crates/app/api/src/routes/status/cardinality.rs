@@ -77,17 +77,18 @@ async fn status(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
 fn past_range(params: &Params, now: Timestamp) -> Result<Option<TimeRange>, ApiError> {
     match (params.optional_time("time")?, params.first("date")) {
         (time, "") => Ok(time.map(|time| TimeRange::inclusive(time.saturating_sub(SPAN), time))),
-        (None, date) => day(date, now).map(Some).map_err(|fault| ApiError::parameter("date", fault)),
+        (None, date) => day(date, now).map(Some),
         (Some(_), _) => Err(ApiError::bad_data("only one of time and date is supported")),
     }
 }
 
 /// The UTC day with a date.
-fn day(date: &str, now: Timestamp) -> Result<TimeRange, String> {
-    let start_ms = parse_rfc3339(&format!("{date}T00:00:00Z"));
-    let start_ms = start_ms.ok_or_else(|| format!("{} is not a valid date of the form YYYY-MM-DD", quote(date)))?;
+fn day(date: &str, now: Timestamp) -> Result<TimeRange, ApiError> {
+    let Some(start_ms) = parse_rfc3339(&format!("{date}T00:00:00Z")) else {
+        return Err(ApiError::parameter("date", format!("{} is not a valid date of the form YYYY-MM-DD", quote(date))));
+    };
     if start_ms > now.as_ms() {
-        return Err(format!("the day {date} has not begun in UTC"));
+        return Err(ApiError::parameter("date", format!("the day {date} has not begun in UTC")));
     }
     Ok(TimeRange::new(Timestamp(start_ms), Timestamp(start_ms + DAY_SECONDS * 1000)))
 }

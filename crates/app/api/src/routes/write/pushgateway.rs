@@ -130,16 +130,16 @@ impl ToJson for Shown {
             json.member("last_push_successful", group.pushed_ms >= group.failed_ms);
             for series in group.times() {
                 let name = series.0.metric().to_owned();
-                write_family(&name, ("gauge", ""), &[series], json);
+                write_family(&name, "gauge", "", &[series], json);
             }
             for family in &group.families {
-                write_family(&family.name, (family.metric_type.as_str(), &family.help), &family.series, json);
+                write_family(&family.name, family.metric_type.as_str(), &family.help, &family.series, json);
             }
         });
     }
 }
 
-fn write_family(name: &str, (metric_type, help): (&str, &str), series: &[(Labels, Value)], json: &mut Json) {
+fn write_family(name: &str, metric_type: &str, help: &str, series: &[(Labels, Value)], json: &mut Json) {
     json.key_text(name).object(|json| {
         json.member("type", metric_type.to_uppercase().as_str());
         json.member("help", help);

@@ -53,7 +53,7 @@ async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, 
     }
     let protocol = match protocol_of(&headers) {
         Ok(protocol) => protocol,
-        Err(fault) => return failure(StatusCode::UNSUPPORTED_MEDIA_TYPE, &fault),
+        Err(fault) => return failure(StatusCode::UNSUPPORTED_MEDIA_TYPE, &fault.to_string()),
     };
     let (response, counts) = match receive(&app, &caller, protocol, body).await {
         Ok((counts, faults)) if faults.is_empty() => (StatusCode::NO_CONTENT.into_response(), counts),
@@ -88,36 +88,49 @@ async fn receive(app: &App, caller: &Caller, protocol: Protocol, body: Body) -> 
     store(app, caller, received, &charge).await
 }
 
-/// The protocol that the headers announce. Errors have the words of Prometheus.
-fn protocol_of(headers: &HeaderMap) -> Result<Protocol, String> {
+/// Why the headers announce no supported protocol, in the words of Prometheus.
+#[derive(Debug, thiserror::Error)]
+enum Unsupported {
+    #[error("{0} encoding (compression) is not accepted by this server; only snappy is acceptable")]
+    Encoding(String),
+    #[error("expected application/x-protobuf as the first (media) part, got {content_type} content-type")]
+    MediaType { content_type: String },
+    #[error(
+        "as per https://www.rfc-editor.org/rfc/rfc9110#parameter expected parameters to be key-values, got {part} in \
+         {content_type} content-type"
+    )]
+    Parameter { part: String, content_type: String },
+    #[error(
+        "got {content_type} content type; unknown type for remote write protobuf message {name}, supported: \
+         prometheus.WriteRequest, io.prometheus.write.v2.Request"
+    )]
+    Message { name: String, content_type: String },
+}
+
+/// The protocol that the headers announce.
+fn protocol_of(headers: &HeaderMap) -> Result<Protocol, Unsupported> {
     let text = |name: HeaderName| {
         headers.get(name).map_or_else(String::new, |value| String::from_utf8_lossy(value.as_bytes()).trim().to_owned())
     };
     let encoding = text(header::CONTENT_ENCODING);
     if !encoding.is_empty() && encoding != "snappy" {
-        let fault = "encoding (compression) is not accepted by this server; only snappy is acceptable";
-        return Err(format!("{encoding} {fault}"));
+        return Err(Unsupported::Encoding(encoding));
     }
     let content_type = text(header::CONTENT_TYPE);
     let mut parts = content_type.split(';').map(str::trim);
     let media_type = parts.next().unwrap_or_default();
     if !media_type.is_empty() && !media_type.eq_ignore_ascii_case("application/x-protobuf") {
-        let fault = "expected application/x-protobuf as the first (media) part";
-        return Err(format!("{fault}, got {content_type} content-type"));
+        return Err(Unsupported::MediaType { content_type });
     }
     for part in parts {
         let Some((name, value)) = part.split_once('=') else {
-            let fault = "as per https://www.rfc-editor.org/rfc/rfc9110#parameter expected parameters to be key-values";
-            return Err(format!("{fault}, got {part} in {content_type} content-type"));
+            return Err(Unsupported::Parameter { part: part.to_owned(), content_type });
         };
         if name.trim().eq_ignore_ascii_case("proto") {
             return match value.trim().trim_matches('"') {
                 "prometheus.WriteRequest" => Ok(Protocol::RemoteWrite1),
                 "io.prometheus.write.v2.Request" => Ok(Protocol::RemoteWrite2),
-                other => Err(format!(
-                    "got {content_type} content type; unknown type for remote write protobuf message {other}, supported: \
-                     prometheus.WriteRequest, io.prometheus.write.v2.Request"
-                )),
+                other => Err(Unsupported::Message { name: other.to_owned(), content_type }),
             };
         }
     }

@@ -26,7 +26,7 @@ async fn only_series_that_pass_the_matchers_are_stored() {
         ("/write", "text/plain", influx.into_bytes()),
     ] {
         let answer = fixture
-            .send(("POST", path), &[("authorization", &bearer("part")), ("content-type", content_type)], body)
+            .send("POST", path, &[("authorization", &bearer("part")), ("content-type", content_type)], body)
             .await;
         assert_eq!(answer.status, 400, "{path}");
         let why = format!(r#"the user may write only {{namespace=~"{OWN}|unused"}}, not the series"#);
@@ -44,20 +44,20 @@ async fn a_group_needs_the_labels_of_the_matchers() {
     for user in ["part", "negative"] {
         for method in ["PUT", "POST", "DELETE"] {
             for group in ["job/a".to_owned(), format!("job/a/namespace/{HIDDEN}")] {
-                let answer = fixture.send_as(user, (method, &format!("/metrics/{group}")), "a 1\n").await;
+                let answer = fixture.send_as(user, method, &format!("/metrics/{group}"), "a 1\n").await;
                 assert!(answer.status == 400 && answer.body.contains("may write only"), "{user} {method} {group}");
             }
         }
     }
     assert!(fixture.writes.groups.lock().unwrap().is_empty());
     let page = format!("a{{namespace=\"{HIDDEN}\"}} 1\n");
-    assert_eq!(fixture.send_as("part", ("PUT", &format!("/metrics/job/a/namespace/{OWN}")), page).await.status, 200);
-    assert!(!fixture.send_as("team", ("GET", "/api/v1/metrics"), "").await.body.contains(HIDDEN));
+    assert_eq!(fixture.send_as("part", "PUT", &format!("/metrics/job/a/namespace/{OWN}"), page).await.status, 200);
+    assert!(!fixture.send_as("team", "GET", "/api/v1/metrics", "").await.body.contains(HIDDEN));
 }
 
 /// The status, and the silence that Alertmanager gets.
 async fn post(fixture: &Fixture, silence: Value) -> (u16, Option<Value>) {
-    let status = fixture.send_as("part", ("POST", SILENCES), silence.to_string()).await.status.as_u16();
+    let status = fixture.send_as("part", "POST", SILENCES, silence.to_string()).await.status.as_u16();
     let asked = std::mem::take(&mut *fixture.asked.lock().unwrap());
     (status, asked.iter().find_map(|request| serde_json::from_str(request.strip_prefix("POST silences ")?).ok()))
 }
@@ -77,7 +77,7 @@ async fn a_silence_mutes_only_alerts_that_pass_the_matchers() {
     assert_eq!(post(&fixture, json!({"matchers": [matcher("namespace", HIDDEN, false)]})).await, (403, None));
     assert_eq!(post(&fixture, json!({"matchers": []})).await, (400, None));
     for (id, is_ended) in [("1", true), ("2", false), ("3", false), ("4", false)] {
-        let status = fixture.send_as("part", ("DELETE", &format!("{SILENCES}/{id}")), "").await.status;
+        let status = fixture.send_as("part", "DELETE", &format!("{SILENCES}/{id}"), "").await.status;
         let was_asked = fixture.asked.lock().unwrap().contains(&format!("DELETE silence/{id} "));
         assert_eq!((status.as_u16(), was_asked), (if is_ended { 200 } else { 404 }, is_ended), "{id}");
     }
@@ -88,16 +88,16 @@ async fn shared_alertmanagers_show_and_mute_other_tenants_only_for_users_who_hav
     let fixture = Fixture::new().await;
     let operator = [("authorization", &*bearer("operator")), ("x-scope-orgid", "other")];
     for path in ["/api/v1/alertmanagers/alerts", SILENCES] {
-        let answer = fixture.send_as("stranger", ("GET", path), "").await;
+        let answer = fixture.send_as("stranger", "GET", path, "").await;
         assert!(answer.status == 200 && !answer.body.contains("far"), "{}", answer.body);
-        assert!(fixture.send(("GET", path), &operator, "").await.body.contains("far"));
+        assert!(fixture.send("GET", path, &operator, "").await.body.contains("far"));
     }
     let delivery = "/api/v1/alertmanagers/delivery?labels=%7B__tenant_id__%3D%22far%22%7D";
-    assert_eq!(fixture.send_as("stranger", ("GET", delivery), "").await.status, 403);
-    assert_eq!(fixture.send_as("stranger", ("DELETE", &format!("{SILENCES}/5")), "").await.status, 404);
+    assert_eq!(fixture.send_as("stranger", "GET", delivery, "").await.status, 403);
+    assert_eq!(fixture.send_as("stranger", "DELETE", &format!("{SILENCES}/5"), "").await.status, 404);
     let silence = |name| json!({"matchers": [{"name": name, "value": "far"}]}).to_string();
-    assert_eq!(fixture.send_as("stranger", ("POST", SILENCES), silence("__tenant_id__")).await.status, 403);
-    assert_eq!(fixture.send_as("stranger", ("POST", SILENCES), silence("alertname")).await.status, 200);
+    assert_eq!(fixture.send_as("stranger", "POST", SILENCES, silence("__tenant_id__")).await.status, 403);
+    assert_eq!(fixture.send_as("stranger", "POST", SILENCES, silence("alertname")).await.status, 200);
     let sent = fixture.asked.lock().unwrap().pop().unwrap();
     let sent: Value = serde_json::from_str(sent.strip_prefix("POST silences ").unwrap()).unwrap();
     assert_eq!(sent["matchers"][1], json!({"name": "__tenant_id__", "value": "", "isRegex": false, "isEqual": true}));

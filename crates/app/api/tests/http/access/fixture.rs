@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use access::Access;
 use api::endpoint::Right;
-use api::{ActiveTarget, Alert, AlertingRule, ApiConfig, DroppedTarget, Rule, RuleGroup, TargetMetadata, Targets};
+use api::{
+    ActiveTarget, Alert, AlertState, AlertingRule, ApiConfig, DroppedTarget, Rule, RuleGroup, TargetMetadata, Targets,
+};
 use axum::body::Body;
 use http::Request;
 use model::{Labels, Metadata, MetricType};
@@ -103,7 +105,8 @@ impl Fixture {
 
     pub(super) async fn send(
         &self,
-        (method, path): (&str, &str),
+        method: &str,
+        path: &str,
         headers: &[(&str, &str)],
         body: impl Into<Body>,
     ) -> Answer {
@@ -113,13 +116,13 @@ impl Fixture {
     }
 
     /// Sends a request with the token of an entry.
-    pub(super) async fn send_as(&self, name: &str, target: (&str, &str), body: impl Into<Body>) -> Answer {
-        self.send(target, &[("authorization", &bearer(name))], body).await
+    pub(super) async fn send_as(&self, name: &str, method: &str, path: &str, body: impl Into<Body>) -> Answer {
+        self.send(method, path, &[("authorization", &bearer(name))], body).await
     }
 
     /// The name of the user with these headers, or the status and the error.
     pub(super) async fn user(&self, headers: &[(&str, &str)]) -> String {
-        let answer = self.send(("GET", "/api/v1/status/user"), headers, "").await;
+        let answer = self.send("GET", "/api/v1/status/user", headers, "").await;
         let body: Value = serde_json::from_str(&answer.body).unwrap();
         let error = || format!("{} {}", answer.status.as_u16(), body["error"].as_str().unwrap());
         body["data"]["name"].as_str().map_or_else(error, str::to_owned)
@@ -186,7 +189,7 @@ fn filled() -> Process {
             scrape_pool: name.to_owned(),
             ..ActiveTarget::default()
         });
-        alerts.push(Alert { labels, state: "firing".to_owned(), ..Alert::default() });
+        alerts.push(Alert { labels, state: AlertState::Firing, ..Alert::default() });
         let labels = BTreeMap::from([("namespace".to_owned(), name.to_owned())]);
         rules.push(Rule {
             name: name.to_owned(),
@@ -203,7 +206,7 @@ fn filled() -> Process {
         .push(DroppedTarget { discovered_labels: Labels::from_pairs([(HIDDEN, "1")]), scrape_pool: HIDDEN.to_owned() });
     targets.dropped_counts.insert(HIDDEN.to_owned(), 1);
     targets.warnings.push(HIDDEN.to_owned());
-    let alerting = Some(AlertingRule { alerts: Some(alerts), ..AlertingRule::default() });
+    let alerting = Some(AlertingRule { state: AlertState::Firing, alerts: Some(alerts), ..AlertingRule::default() });
     rules.push(Rule { query: "up".to_owned(), warnings: vec![HIDDEN.to_owned()], alerting, ..Rule::default() });
     let foreign = RuleGroup { name: HIDDEN.to_owned(), rules: vec![rules[1].clone()], ..RuleGroup::default() };
     Process {

@@ -18,7 +18,7 @@ fn cookies(answer: &Answer) -> String {
 
 /// Opens a page, and logs in at the provider. Returns the cookies, and the path to which the provider redirects.
 async fn begin(fixture: &Fixture, claim: (&str, serde_json::Value)) -> (String, String) {
-    let answer = fixture.send(("GET", "/alerts?search=a%20b"), &[("accept", "text/html,*/*")], "").await;
+    let answer = fixture.send("GET", "/alerts?search=a%20b", &[("accept", "text/html,*/*")], "").await;
     let query =
         answer.headers["location"].to_str().unwrap().strip_prefix(&format!("{}/auth?", fixture.provider.url)).unwrap();
     let field = |name: &str| query.split('&').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('=')).unwrap();
@@ -35,15 +35,15 @@ async fn begin(fixture: &Fixture, claim: (&str, serde_json::Value)) -> (String, 
 async fn a_browser_logs_in_and_returns_to_its_page() {
     let fixture = Fixture::new().await;
     let (pending, callback) = begin(&fixture, ("long", json!("x".repeat(6000)))).await;
-    let answer = fixture.send(("GET", &callback), &[("cookie", &pending)], "").await;
+    let answer = fixture.send("GET", &callback, &[("cookie", &pending)], "").await;
     assert_eq!(answer.headers["location"], "https://metrics.example.org/base/alerts?search=a%20b");
     let session = cookies(&answer);
     assert_eq!(session.split("; ").map(|cookie| cookie.len() < 4096).collect::<Vec<_>>(), [true; 3]);
     assert_eq!(fixture.user(&[("cookie", &format!("other=1; {session}"))]).await, "ann@example.org");
 
     let foreign = [("cookie", &*session), ("sec-fetch-site", "same-site")];
-    assert_eq!(fixture.send(("DELETE", "/api/v1/alertmanagers/silences/1"), &foreign, "").await.status, 403);
-    let answer = fixture.send(("POST", "/logout"), &[("cookie", &session)], "").await;
+    assert_eq!(fixture.send("DELETE", "/api/v1/alertmanagers/silences/1", &foreign, "").await.status, 403);
+    let answer = fixture.send("POST", "/logout", &[("cookie", &session)], "").await;
     assert_eq!((answer.headers.get_all("set-cookie").iter().count(), cookies(&answer).as_str()), (4, ""));
 }
 
@@ -51,7 +51,7 @@ async fn a_browser_logs_in_and_returns_to_its_page() {
 async fn a_login_needs_its_own_browser_nonce_and_code() {
     let fixture = Fixture::new().await;
     let check = async |callback: &str, cookie: &str, expected: &str| {
-        let answer = fixture.send(("GET", callback), &[("cookie", cookie)], "").await;
+        let answer = fixture.send("GET", callback, &[("cookie", cookie)], "").await;
         assert_eq!((answer.status.as_u16(), cookies(&answer).as_str()), (403, ""));
         assert!(answer.body.contains(expected) && !answer.body.contains(CLIENT_SECRET), "{}", answer.body);
     };

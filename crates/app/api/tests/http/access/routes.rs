@@ -99,8 +99,8 @@ async fn filled() -> Fixture {
     for (user, name) in [("part", OWN), ("negative", OWN), ("team", HIDDEN)] {
         let headers = [("authorization", &*bearer(user)), ("x-scope-orgid", "team")];
         let group = format!("/metrics/job/{name}/namespace/{name}");
-        assert_eq!(fixture.send(("PUT", &group), &headers, "pushed 1\n").await.status, 200);
-        assert_eq!(fixture.send(("GET", &format!("/api/v1/query?query={name}")), &headers, "").await.status, 200);
+        assert_eq!(fixture.send("PUT", &group, &headers, "pushed 1\n").await.status, 200);
+        assert_eq!(fixture.send("GET", &format!("/api/v1/query?query={name}"), &headers, "").await.status, 200);
     }
     fixture
 }
@@ -225,7 +225,7 @@ async fn matchers_apply_without_a_selector_and_to_several_tenants() {
             "query?query=count_values(%22v%22,%7Bnamespace!%3D%22%22%7D)by(namespace)",
         ] {
             let headers = [("authorization", &*bearer("negative")), ("x-scope-orgid", tenants)];
-            let body = fixture.send(("GET", &format!("/api/v1/{path}")), &headers, "").await.body;
+            let body = fixture.send("GET", &format!("/api/v1/{path}"), &headers, "").await.body;
             assert!(body.contains(OWN) && !body.contains(HIDDEN), "{path}: {body}");
         }
     }

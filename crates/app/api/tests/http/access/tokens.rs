@@ -57,9 +57,9 @@ async fn an_anonymous_entry_is_no_fallback_for_wrong_credentials() {
     let file = "users: [{name: guests, anonymous: true, tenants: [team], rights: [read]}]";
     std::fs::write(fixture.folder.path().join("access.yml"), file).unwrap();
     fixture.access.reload().unwrap();
-    assert_eq!(fixture.send(("GET", "/api/v1/labels"), &[], "").await.status, 200);
-    assert_eq!(fixture.send(("POST", "/write"), &[], "a value=1").await.status, 401);
-    assert_eq!(fixture.send_as("team", ("GET", "/api/v1/labels"), "").await.status, 401);
+    assert_eq!(fixture.send("GET", "/api/v1/labels", &[], "").await.status, 200);
+    assert_eq!(fixture.send("POST", "/write", &[], "a value=1").await.status, 401);
+    assert_eq!(fixture.send_as("team", "GET", "/api/v1/labels", "").await.status, 401);
 }
 
 #[tokio::test]

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use api::{SnapshotError, rfc3339};
+use api::{BackendError, SnapshotError, rfc3339};
 use export::{BlockOptions, Export, ExportError, RawDays, Temporary};
 use go_compat::{Decimals, format_rfc3339};
 use model::{TenantId, TimeRange};
 use querier::Querier;
 use series::{Budget, Consistency, QueryError};
-use stdx::{Clock, CpuPool, RealDisk, Rng, Tasks, error_chain};
+use stdx::{Clock, CpuPool, ErrorClass, RealDisk, Rng, Tasks};
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::process::Process;
@@ -51,16 +51,18 @@ impl Snapshots {
         let tenant = tenant.clone();
         let (answer, answered) = oneshot::channel();
         self.tasks.spawn_until_stopped("snapshot", async move {
-            let written = snapshots.write(&name, &tenant, skips_head).await.map_err(|error| error_chain(&error));
+            let written = snapshots.write(&name, &tenant, skips_head).await;
+            let written = written.map_err(|error| BackendError::new(ErrorClass::Unavailable, error));
             match &written {
                 Ok(()) => tracing::info!(name, %tenant, "a snapshot is complete"),
-                Err(error) => tracing::error!(%tenant, error, "can't create a snapshot"),
+                Err(error) => tracing::error!(%tenant, %error, "can't create a snapshot"),
             }
             drop(turn);
             // The client may have left.
             drop(answer.send(written.map(|()| name)));
         });
-        answered.await.unwrap_or_else(|_| Err("the process is stopping".to_owned())).map_err(SnapshotError::Failed)
+        let stopping = |_| Err(BackendError::new(ErrorClass::Unavailable, "the process is stopping"));
+        answered.await.unwrap_or_else(stopping).map_err(SnapshotError::Failed)
     }
 
     async fn write(&self, name: &str, tenant: &TenantId, skips_head: bool) -> Result<(), ExportError> {

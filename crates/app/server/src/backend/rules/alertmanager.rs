@@ -2,10 +2,12 @@
 
 use alertmanager::{Schedule, deliveries};
 use api::AlertmanagerRequest as Request;
+use api::BackendError;
 use bytes::Bytes;
 use model::TenantId;
 use serde::de::IgnoredAny;
 use serde_json::json;
+use stdx::ErrorClass;
 
 use crate::backend::ProcessBackend;
 
@@ -15,40 +17,41 @@ impl ProcessBackend {
         &self,
         tenant: &TenantId,
         request: Request<'_>,
-    ) -> Result<(u16, Bytes), String> {
+    ) -> Result<(u16, Bytes), BackendError> {
         let ruler = self.ruler_of(tenant)?;
         let notifier = ruler.notifiers.own(tenant).ok_or_else(|| {
-            format!(
+            BackendError::setup(format!(
                 "tenant {tenant} has no Alertmanager of its own, and the common ones have the alerts of other tenants"
-            )
+            ))
         })?;
         let schedules = ruler.silences.schedules(tenant, notifier.clone());
         let answer = match request {
             Request::Forward(method, path, body) => {
-                return checked(notifier.ask(method, path, body).await.map_err(text)?);
+                let (status, body) = notifier.ask(method, path, body).await.map_err(failed)?;
+                return checked(status, body);
             }
             Request::Delivery(labels) => deliveries(&notifier, &labels).await,
-            Request::Schedules => schedules.list().await.map_err(text)?,
+            Request::Schedules => schedules.list().await.map_err(failed)?,
             Request::AddSchedule(body) => match Schedule::parse(&body) {
-                Ok(schedule) => json!({"id": schedules.add(&schedule).await.map_err(text)?}),
+                Ok(schedule) => json!({"id": schedules.add(&schedule).await.map_err(failed)?}),
                 Err(fault) => return Ok((400, fault.into())),
             },
             Request::RemoveSchedule(id) => {
-                return schedules.remove(id).await.map(|()| (204, Bytes::new())).map_err(text);
+                return schedules.remove(id).await.map(|()| (204, Bytes::new())).map_err(failed);
             }
         };
         Ok((200, answer.to_string().into()))
     }
 }
 
-fn text(error: impl ToString) -> String {
-    error.to_string()
+fn failed(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> BackendError {
+    BackendError::new(ErrorClass::Unavailable, error)
 }
 
-fn checked((status, body): (u16, Bytes)) -> Result<(u16, Bytes), String> {
+fn checked(status: u16, body: Bytes) -> Result<(u16, Bytes), BackendError> {
     let is_json = body.is_empty() || serde_json::from_slice::<IgnoredAny>(&body).is_ok();
     if (200..300).contains(&status) && !is_json {
-        return Err("what answers at the address of Alertmanager is another server".to_owned());
+        return Err(BackendError::setup("what answers at the address of Alertmanager is another server"));
     }
     Ok((status, body))
 }

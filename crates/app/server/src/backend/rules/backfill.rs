@@ -16,14 +16,15 @@ const REQUEST_TIME: Duration = Duration::from_secs(10);
 impl ProcessBackend {
     pub(super) async fn backfill_rules(
         &self,
-        (tenant, matchers): (&TenantId, &[Matcher]),
+        tenant: &TenantId,
+        matchers: &[Matcher],
         metric: &str,
         range: TimeRange,
     ) -> Result<Backfilled, WriteError> {
         if !self.flags.rules.enables_backfill {
             return Err(WriteError::Invalid("backfills need the flag --rules.enable-backfill".to_owned()));
         }
-        let ruler = &self.ruler_of(tenant).map_err(WriteError::Invalid)?.ruler;
+        let ruler = &self.ruler_of(tenant).map_err(|error| WriteError::Invalid(error.to_string()))?.ruler;
         let mut backfill = ruler.backfill(tenant, &rules::Restriction::new(matchers), metric, range)?;
         let mut samples = 0;
         let started = self.clock.now();

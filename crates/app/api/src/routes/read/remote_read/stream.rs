@@ -43,7 +43,8 @@ impl ChunkStream {
         app: Arc<App>,
         storage: Arc<dyn Queryable>,
         selects: Vec<Select>,
-        (budget, limit): (Budget, Duration),
+        budget: Budget,
+        limit: Duration,
         turn: Turn,
     ) -> Self {
         let selects = selects.into_iter().enumerate();
