@@ -12,5 +12,5 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
     let _ = promql::parse_selector(text, &promql::ParseOptions::ALL);
     let _ = exposition::Format::of_content_type(text, None, true);
     let _ = http_client::parse_url(text);
-    let _ = aws::of_profile(text, "default");
+    let _ = cloud_auth::aws::of_profile(text, "default");
 });

@@ -11,7 +11,7 @@ const RESTRICTED: [(&str, &[&str]); 7] = [
     ("rocksdb", &["rocks_device"]),
     ("openraft", &["raftlog", "consensus"]),
     ("openraft-rt-tokio", &["raftlog", "consensus"]),
-    ("object_store", &["aws", "bucket", "remote_write"]),
+    ("object_store", &["bucket", "cloud_auth"]),
     ("axum", &["api"]),
     ("kube", &["kubernetes"]),
     ("procfs", &["telemetry"]),

@@ -3,21 +3,23 @@
 use std::error::Error;
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
 
-/// The cause of an error, in shared ownership.
-pub(crate) type Cause = Arc<dyn Error + Send + Sync>;
+use http::StatusCode;
+use stdx::{Classified, ErrorClass};
+
+use crate::cause::{Cause, is_tls_refusal};
+use crate::oauth2::OAuth2Error;
 
 /// Why a request failed.
 ///
-/// The messages are those of Prometheus where it has one. They do not include the causes: [`HttpError::message`] adds them.
+/// The messages are those of Prometheus where it has one.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum HttpError {
     /// The request timed out.
     #[error("context deadline exceeded")]
     Timeout,
     /// No connection could be made.
-    #[error("dial {address}")]
+    #[error("dial {address}: {cause}")]
     Dial {
         /// Host and port, or the path of a socket.
         address: String,
@@ -26,7 +28,7 @@ pub enum HttpError {
         cause: Cause,
     },
     /// The TLS handshake failed, often because a certificate is not trusted.
-    #[error("tls handshake with {server}")]
+    #[error("tls handshake with {server}: {cause}")]
     Tls {
         /// The name that was expected in the certificate.
         server: String,
@@ -38,7 +40,7 @@ pub enum HttpError {
     #[error("tls settings: {0}")]
     TlsSettings(String),
     /// A file that the settings name cannot be read.
-    #[error("unable to read {what} {path}")]
+    #[error("unable to read {what} {path}: {cause}")]
     File {
         /// What the file is for.
         what: &'static str,
@@ -62,14 +64,23 @@ pub enum HttpError {
     /// The proxy's settings cannot be used.
     #[error("proxy: {0}")]
     Proxy(String),
+    /// The proxy is unreachable, or did not connect to the server.
+    #[error("proxy: {proxy}: {cause}")]
+    Tunnel {
+        /// The proxy's address.
+        proxy: String,
+        /// Why.
+        #[source]
+        cause: Cause,
+    },
     /// No OAuth 2 token could be fetched.
     #[error("oauth2: {0}")]
-    OAuth2(String),
+    OAuth2(#[from] OAuth2Error),
     /// There were too many redirects.
     #[error("stopped after {0} redirects")]
     Redirects(usize),
     /// The connection broke, or the response is not HTTP.
-    #[error("exchange with {server}")]
+    #[error("exchange with {server}: {cause}")]
     Exchange {
         /// The server's address.
         server: String,
@@ -81,47 +92,55 @@ pub enum HttpError {
     #[error("body size limit exceeded")]
     TooLarge(u64),
     /// The body cannot be decompressed.
-    #[error("decompress body")]
+    #[error("decompress body: {0}")]
     Decompress(#[source] Cause),
 }
 
 impl HttpError {
     /// The error with its causes in one line, as the targets page shows it.
     pub fn message(&self) -> String {
-        let mut message = self.to_string();
-        let mut source = self.source();
-        while let Some(cause) = source {
-            let text = cause.to_string();
-            // The operating system's error number adds nothing to the text before it.
-            let text = text.split_once(" (os error").map_or(text.as_str(), |(words, _)| words);
-            // Some libraries repeat their cause.
-            if !message.contains(text) {
-                message = format!("{message}: {}", lower_first(text));
-            }
-            source = cause.source();
-        }
-        message
+        self.to_string()
     }
 
     pub(crate) fn dial(address: impl Into<String>, cause: impl Error + Send + Sync + 'static) -> Self {
-        Self::Dial { address: address.into(), cause: Arc::new(cause) }
+        Self::Dial { address: address.into(), cause: Cause::new(cause) }
     }
 
     pub(crate) fn tls(server: &str, cause: io::Error) -> Self {
-        Self::Tls { server: server.to_owned(), cause: Arc::new(cause) }
+        Self::Tls { server: server.to_owned(), cause: Cause::new(cause) }
     }
 
     pub(crate) fn file(what: &'static str, path: PathBuf, cause: io::Error) -> Self {
-        Self::File { what, path, cause: Arc::new(cause) }
+        Self::File { what, path, cause: Cause::new(cause) }
     }
 
     pub(crate) fn exchange(server: &str, cause: impl Error + Send + Sync + 'static) -> Self {
-        Self::Exchange { server: server.to_owned(), cause: Arc::new(cause) }
+        Self::Exchange { server: server.to_owned(), cause: Cause::new(cause) }
     }
 }
 
-fn lower_first(text: &str) -> String {
-    let mut characters = text.chars();
-    let first = characters.next().map(|first| first.to_ascii_lowercase());
-    first.into_iter().chain(characters).collect()
+impl Classified for HttpError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::OAuth2(error) => error.class(),
+            // With TLS 1.3, a server refuses the certificate of a client after the handshake.
+            Self::Tls { .. } | Self::Tunnel { .. } | Self::Exchange { .. } if is_tls_refusal(self) => ErrorClass::Setup,
+            Self::Timeout | Self::Dial { .. } | Self::Tls { .. } | Self::Tunnel { .. } | Self::Exchange { .. } => {
+                ErrorClass::Unavailable
+            }
+            Self::TlsSettings(_) | Self::File { .. } | Self::Header(_) | Self::Url { .. } | Self::Proxy(_) => {
+                ErrorClass::Setup
+            }
+            Self::Redirects(_) | Self::TooLarge(_) | Self::Decompress(_) => ErrorClass::Protocol,
+        }
+    }
+}
+
+/// The class of an unexpected status, for a request that was built from the operator's settings.
+pub fn class_of_status(status: StatusCode) -> ErrorClass {
+    match status.as_u16() {
+        408 | 429 | 500 | 502..=599 => ErrorClass::Unavailable,
+        400..=499 | 501 => ErrorClass::Setup,
+        _ => ErrorClass::Protocol,
+    }
 }

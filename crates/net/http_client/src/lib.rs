@@ -17,6 +17,7 @@
 //! # }
 //! ```
 
+mod cause;
 mod client;
 mod config;
 mod credentials;
@@ -25,15 +26,18 @@ mod network;
 mod oauth2;
 mod redirect;
 mod request;
+pub mod rest;
 mod source;
 mod tls;
 mod transport;
 mod url;
 
+pub use cause::{Cause, causes, is_tls_refusal};
 pub use client::HttpClient;
 pub use config::{Authentication, HttpClientConfig, OAuth2Config, Proxy, TlsConfig, TlsVersion};
-pub use error::HttpError;
+pub use error::{HttpError, class_of_status};
 pub use http::{HeaderMap, Method, StatusCode, Uri};
+pub use oauth2::OAuth2Error;
 pub use request::{Request, Response, parse_headers};
 pub use source::Source;
 pub use transport::{Body, Outgoing, Transport};

@@ -1,12 +1,13 @@
 //! OAuth 2 tokens with the grant `client_credentials` of RFC 6749, section 4.4.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use http::{HeaderValue, Method, Uri};
-use stdx::Clock;
+use http::{HeaderValue, Method, StatusCode, Uri};
+use stdx::{Classified, Clock, ErrorClass};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use url::form_urlencoded::{Serializer, byte_serialize};
@@ -14,7 +15,7 @@ use url::form_urlencoded::{Serializer, byte_serialize};
 use crate::client::HttpClient;
 use crate::config::OAuth2Config;
 use crate::credentials::{basic, secret_value};
-use crate::error::HttpError;
+use crate::error::{HttpError, class_of_status};
 use crate::request::{Request, Response};
 
 /// How long a token server may take; the request that waits for the token has its own deadline too.
@@ -23,6 +24,37 @@ const TOKEN_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_TOKEN_BYTES: u64 = 1 << 20;
 /// A token is renewed this long before it expires, so that it does not expire in flight. The value is Go's.
 const MARGIN: Duration = Duration::from_secs(10);
+
+/// Why no OAuth 2 token could be fetched.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum OAuth2Error {
+    /// The URL of the token server is invalid.
+    #[error("token_url: {0}")]
+    Url(#[source] Arc<http::uri::InvalidUri>),
+    /// There is no response.
+    #[error("{0}")]
+    Request(#[source] Box<HttpError>),
+    /// The response reports a failure.
+    #[error("cannot fetch token: {0}")]
+    Status(StatusCode),
+    /// The response is not JSON.
+    #[error("cannot parse token: {0}")]
+    Decode(#[source] Arc<serde_json::Error>),
+    /// The response has no token.
+    #[error("server response missing access_token")]
+    NoToken,
+}
+
+impl Classified for OAuth2Error {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Url(_) => ErrorClass::Setup,
+            Self::Request(error) => error.class(),
+            Self::Status(status) => class_of_status(*status),
+            Self::Decode(_) | Self::NoToken => ErrorClass::Protocol,
+        }
+    }
+}
 
 /// Gets tokens, and keeps one until shortly before it expires or the secret changes.
 pub(crate) struct TokenSource {
@@ -81,13 +113,12 @@ impl TokenSource {
     async fn request_token(&self, secret: &str, secret_in: SecretIn) -> Result<Response, HttpError> {
         let request = self.request(secret, secret_in)?;
         // Boxed because the type is recursive: the client that fetches tokens could itself use tokens, but never does.
-        Box::pin(self.client.send(request)).await.map_err(|error| HttpError::OAuth2(error.message()))
+        Box::pin(self.client.send(request)).await.map_err(|error| OAuth2Error::Request(Box::new(error)).into())
     }
 
     fn request(&self, secret: &str, secret_in: SecretIn) -> Result<Request, HttpError> {
         let config = &self.config;
-        let fail = |error: http::uri::InvalidUri| HttpError::OAuth2(format!("token_url: {error}"));
-        let uri: Uri = config.token_url.parse().map_err(fail)?;
+        let uri: Uri = config.token_url.parse().map_err(|error| OAuth2Error::Url(Arc::new(error)))?;
         let mut form = Serializer::new(String::new());
         form.append_pair("grant_type", "client_credentials");
         if !config.scopes.is_empty() {
@@ -120,15 +151,14 @@ impl fmt::Debug for TokenSource {
 }
 
 /// The value for the header `Authorization` and how long it is valid.
-fn read_token(response: &Response) -> Result<(String, Option<Duration>), HttpError> {
-    let fail = |problem: &str| HttpError::OAuth2(problem.to_owned());
+fn read_token(response: &Response) -> Result<(String, Option<Duration>), OAuth2Error> {
     if !response.status.is_success() {
-        return Err(fail(&format!("cannot fetch token: {}", response.status)));
+        return Err(OAuth2Error::Status(response.status));
     }
     let answer: serde_json::Value =
-        serde_json::from_slice(&response.body).map_err(|error| fail(&format!("cannot parse token: {error}")))?;
+        serde_json::from_slice(&response.body).map_err(|error| OAuth2Error::Decode(Arc::new(error)))?;
     let text = |key: &str| answer.get(key).and_then(serde_json::Value::as_str).filter(|text| !text.is_empty());
-    let token = text("access_token").ok_or_else(|| fail("server response missing access_token"))?;
+    let token = text("access_token").ok_or(OAuth2Error::NoToken)?;
     let kind = match text("token_type") {
         Some(kind) if !kind.eq_ignore_ascii_case("bearer") => kind,
         _ => "Bearer",

@@ -2,7 +2,6 @@
 
 use std::io::Read;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,6 +9,7 @@ use flate2::bufread::MultiGzDecoder;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri};
 
+use crate::cause::Cause;
 use crate::error::HttpError;
 
 /// The base-two logarithm of the largest window that zstd may use, which is memory per response: 8 MiB, as in Prometheus.
@@ -97,7 +97,7 @@ impl Response {
         match self.content_encoding() {
             "gzip" => decompress(MultiGzDecoder::new(&*self.body), self.body.len(), max_bytes),
             "zstd" => {
-                let fail = |error| HttpError::Decompress(Arc::new(error));
+                let fail = |error| HttpError::Decompress(Cause::new(error));
                 let mut decoder = zstd::Decoder::with_buffer(&*self.body).map_err(fail)?;
                 decoder.window_log_max(MAX_WINDOW_LOG).map_err(fail)?;
                 decompress(decoder, self.body.len(), max_bytes)
@@ -120,6 +120,6 @@ fn decompress(decoder: impl Read, compressed_bytes: usize, max_bytes: u64) -> Re
     decoder
         .take(max_bytes.saturating_add(1))
         .read_to_end(&mut body)
-        .map_err(|error| HttpError::Decompress(Arc::new(error)))?;
+        .map_err(|error| HttpError::Decompress(Cause::new(error)))?;
     if body.len() as u64 > max_bytes { Err(HttpError::TooLarge(max_bytes)) } else { Ok(body.into()) }
 }

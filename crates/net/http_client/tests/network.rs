@@ -19,7 +19,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{RootCertStore, ServerConfig};
-use stdx::{Clock, Tasks};
+use stdx::{Classified, Clock, ErrorClass, Tasks};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, UnixListener};
 use tokio_rustls::TlsAcceptor;
@@ -142,7 +142,7 @@ async fn failures_to_connect_name_the_address() {
     let address = listener.local_addr().unwrap();
     drop(listener);
     let error = echoed(&client(HttpClientConfig::default()), get(&format!("http://{address}"))).await.unwrap_err();
-    let message = error.message();
+    let message = error.to_string();
     assert!(
         message.starts_with(&format!("dial tcp {address}: ")) && message.ends_with("connection refused"),
         "{message}"
@@ -167,7 +167,7 @@ async fn unix_sockets_are_reached_by_path() {
     assert_eq!(head, "GET /x HTTP/1.1\r\nhost: name\r\n\r\n");
     request.unix_socket = Some(folder.path().join("nothing"));
     let error = echoed(&client(HttpClientConfig::default()), request).await.unwrap_err();
-    assert!(matches!(error, HttpError::Dial { .. }), "{error}");
+    assert!(matches!(error, HttpError::Dial { .. }) && error.is_retryable(), "{error}");
 }
 
 #[tokio::test]
@@ -185,10 +185,10 @@ async fn certificates_are_checked() {
 
     let wrong_name = TlsConfig { ca, ..TlsConfig::default() };
     let error = echoed(&client(with_tls(wrong_name)), get(&url)).await.unwrap_err();
-    assert!(error.message().contains("not valid for name"), "{}", error.message());
+    assert!(error.to_string().contains("not valid for name"), "{error}");
     let unknown = TlsConfig { server_name: name, ..TlsConfig::default() };
     let error = echoed(&client(with_tls(unknown)), get(&url)).await.unwrap_err();
-    assert!(error.message().contains("UnknownIssuer"), "{}", error.message());
+    assert!(error.to_string().contains("UnknownIssuer"), "{error}");
 }
 
 #[tokio::test]
@@ -205,7 +205,7 @@ async fn self_signed_certificates_can_be_trusted() {
     };
     echoed(&client(settings("self.example")), get(&url)).await.unwrap();
     let error = echoed(&client(settings("other.example")), get(&url)).await.unwrap_err();
-    assert!(error.message().contains("not valid for name"), "{}", error.message());
+    assert!(error.to_string().contains("not valid for name"), "{error}");
 }
 
 #[tokio::test]
@@ -227,7 +227,7 @@ async fn certificates_with_the_ca_flag_are_checked_like_others() {
         let url = format!("https://{}/", serve(&tasks, Some(server(&pem, &key, None))).await);
         let server_name = Some("name.example".to_owned());
         let tls = TlsConfig { ca: Some(Source::Text(ca)), server_name, ..TlsConfig::default() };
-        echoed(&client(with_tls(tls)), get(&url)).await.err().map(|error| error.message()).unwrap_or_default()
+        echoed(&client(with_tls(tls)), get(&url)).await.err().map(|error| error.to_string()).unwrap_or_default()
     };
     let ca = || trusted.pem.clone();
     assert_eq!(ask(ca(), &trusted.issuer, |_| ()).await, "");
@@ -291,7 +291,7 @@ async fn refused_handshakes_name_the_probable_reason() {
         }
     });
     let careless = TlsConfig { insecure_skip_verify: true, ..TlsConfig::default() };
-    let message = echoed(&client(with_tls(careless)), get(&url)).await.unwrap_err().message();
+    let message = echoed(&client(with_tls(careless)), get(&url)).await.unwrap_err().to_string();
     assert!(message.contains("only cipher suites in CBC mode"), "{message}");
 }
 
@@ -361,14 +361,16 @@ async fn files_of_authorities_are_read_again() {
     let address = serve(&tasks, Some(two.server())).await;
     let url = format!("https://localhost:{}/", address.rsplit(':').next().unwrap());
     let client = client(with_tls(TlsConfig { ca: Some(Source::File(path.clone())), ..TlsConfig::default() }));
-    assert!(matches!(echoed(&client, get(&url)).await, Err(HttpError::Tls { .. })));
+    let error = echoed(&client, get(&url)).await.unwrap_err();
+    assert!(matches!(error, HttpError::Tls { .. }), "{error}");
+    assert_eq!(error.class(), ErrorClass::Setup);
     fs::write(&path, &two.pem).unwrap();
     echoed(&client, get(&url)).await.unwrap();
 }
 
 #[test]
 fn settings_are_checked_at_once() {
-    let check = |tls: TlsConfig| HttpClient::new(with_tls(tls), Clock::system()).unwrap_err().message();
+    let check = |tls: TlsConfig| HttpClient::new(with_tls(tls), Clock::system()).unwrap_err().to_string();
     let text = |text: &str| Some(Source::Text(text.to_owned()));
     let message = "tls settings: unable to use specified CA cert: no certificate in it";
     assert_eq!(check(TlsConfig { ca: text("nonsense"), ..TlsConfig::default() }), message);
@@ -380,7 +382,7 @@ fn settings_are_checked_at_once() {
     ] {
         let proxy = Proxy::Url { url: url.to_owned(), no_proxy: String::new(), connect_headers: Vec::new() };
         let config = HttpClientConfig { proxy, ..HttpClientConfig::default() };
-        assert_eq!(HttpClient::new(config, Clock::system()).unwrap_err().message(), message);
+        assert_eq!(HttpClient::new(config, Clock::system()).unwrap_err().to_string(), message);
     }
     let file = Some(Source::File(Path::new("/nowhere").to_owned()));
     client(with_tls(TlsConfig { ca: file, ..TlsConfig::default() }));
@@ -401,7 +403,7 @@ async fn plain_requests_have_absolute_urls_for_proxies() {
         "GET http://far.invalid/x HTTP/1.1\r\nproxy-authorization: Basic bWU6c2VjcmV0\r\nhost: far.invalid\r\n\r\n";
     assert_eq!(head, expected);
     let error = echoed(&client, get("http://direct.invalid/")).await.unwrap_err();
-    assert!(matches!(error, HttpError::Dial { .. }), "{error}");
+    assert!(matches!(error, HttpError::Dial { .. }) && error.is_retryable(), "{error}");
 }
 
 #[tokio::test]
@@ -419,7 +421,7 @@ async fn tls_requests_go_through_tunnels() {
         String::from_utf8(received).unwrap()
     });
     let error = echoed(&through(proxy, ""), get("https://far.invalid/x")).await.unwrap_err();
-    assert!(matches!(error, HttpError::Proxy(_)), "{error}");
+    assert!(matches!(error, HttpError::Tunnel { .. }), "{error}");
     assert!(asked.await.unwrap().starts_with("CONNECT far.invalid:443 HTTP/1.1\r\n"));
 }
 

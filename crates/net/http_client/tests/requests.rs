@@ -112,7 +112,7 @@ async fn changed_credential_files_are_used_at_once() {
     let error = client.send(get("http://h/")).await.unwrap_err();
     let expected =
         format!("unable to read authorization credentials file {}: no such file or directory", path.display());
-    assert_eq!(error.message(), expected);
+    assert_eq!(error.to_string(), expected);
     for token in ["one\n", "two\n"] {
         fs::write(&path, token).unwrap();
         client.send(get("http://h/")).await.unwrap();
@@ -172,7 +172,7 @@ async fn redirects_change_methods_as_in_go() {
 async fn redirects_are_limited() {
     let script = Script::new((0..20).map(|_| redirect(302, "/")));
     let error = client(HttpClientConfig::default(), &script).send(get("http://h/")).await.unwrap_err();
-    assert_eq!((error.message().as_str(), script.seen().len()), ("stopped after 10 redirects", 10));
+    assert_eq!((error.to_string().as_str(), script.seen().len()), ("stopped after 10 redirects", 10));
 
     let script = Script::new([redirect(302, "/")]);
     let config = HttpClientConfig { follow_redirects: false, ..HttpClientConfig::default() };
@@ -189,13 +189,13 @@ async fn bodies_have_a_limit() {
     request.max_bytes = 3;
     let error = client.send(request).await.unwrap_err();
     assert!(matches!(error, HttpError::TooLarge(3)), "{error}");
-    assert_eq!(error.message(), "body size limit exceeded");
+    assert_eq!(error.to_string(), "body size limit exceeded");
 }
 
 #[tokio::test(start_paused = true)]
 async fn requests_have_a_deadline() {
     let error = client(HttpClientConfig::default(), &Script::new([])).send(get("http://h/")).await.unwrap_err();
-    assert_eq!(error.message(), "context deadline exceeded");
+    assert_eq!(error.to_string(), "context deadline exceeded");
 }
 
 #[tokio::test]
@@ -205,7 +205,7 @@ async fn urls_must_be_absolute() {
         ("ftp://u:p@h/x", "unsupported URL h/x: unsupported protocol scheme \"ftp\""),
         ("/x", "unsupported URL /x: unsupported protocol scheme \"\""),
     ] {
-        assert_eq!(client.send(get(url)).await.unwrap_err().message(), message);
+        assert_eq!(client.send(get(url)).await.unwrap_err().to_string(), message);
     }
 }
 
@@ -278,7 +278,7 @@ async fn token_server_failures_are_reported() {
     ] {
         let script = Script::new([answer(status, &[], body)]);
         let error = client(oauth2(), &script).send(get("http://h/")).await.unwrap_err();
-        assert_eq!(error.message(), message);
+        assert_eq!(error.to_string(), message);
     }
 }
 

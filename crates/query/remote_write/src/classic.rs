@@ -8,7 +8,11 @@ use model::{BUCKET_LABEL, Histogram, LabelsBuilder, METRIC_NAME, STALE_NAN, Samp
 use crate::batch::Outgoing;
 
 /// A series of a classic histogram: the suffix of its name, and its label `le`, if any.
-type Member = (&'static str, String);
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Member {
+    suffix: &'static str,
+    bound: String,
+}
 
 /// Replaces histograms with custom buckets by classic series. These end when the histogram ends or has other bounds.
 pub(crate) fn to_classic(mut series: Outgoing) -> Vec<Outgoing> {
@@ -46,7 +50,7 @@ fn custom(value: &Value) -> Option<&Histogram> {
 }
 
 fn bucket(bound: f64) -> Member {
-    ("_bucket", format_float_label(bound))
+    Member { suffix: "_bucket", bound: format_float_label(bound) }
 }
 
 fn members(histogram: &Histogram) -> BTreeMap<Member, f64> {
@@ -56,8 +60,8 @@ fn members(histogram: &Histogram) -> BTreeMap<Member, f64> {
         counts.extend((0..span.offset).map(|_| 0.0));
         counts.extend(populated.by_ref().take(span.length as usize));
     }
-    let mut members =
-        BTreeMap::from([(("_count", String::new()), histogram.count), (("_sum", String::new()), histogram.sum)]);
+    let unbounded = |suffix| Member { suffix, bound: String::new() };
+    let mut members = BTreeMap::from([(unbounded("_count"), histogram.count), (unbounded("_sum"), histogram.sum)]);
     let mut total = 0.0;
     for (index, bound) in histogram.custom_values.iter().chain([&f64::INFINITY]).enumerate() {
         total += counts.get(index).unwrap_or(&0.0);
@@ -66,7 +70,7 @@ fn members(histogram: &Histogram) -> BTreeMap<Member, f64> {
     members
 }
 
-fn series_of(native: &Outgoing, (suffix, bound): &Member) -> Outgoing {
+fn series_of(native: &Outgoing, Member { suffix, bound }: &Member) -> Outgoing {
     let mut labels = LabelsBuilder::from(&native.labels);
     labels.set(METRIC_NAME, &format!("{}{suffix}", native.labels.metric())).set(BUCKET_LABEL, bound);
     Outgoing { labels: labels.build(), ..native.with(Vec::new()) }

@@ -2,153 +2,118 @@
 //!
 //! Credentials are looked up when the first request needs them, so that missing ones delay samples but do not stop the process.
 
-mod aws;
-mod azure;
-mod azure_assertion;
-
 use std::time::Duration;
 
-use bytes::Bytes;
+use cloud_auth::aws::{self, Credentials, Keys, Role};
+use cloud_auth::azure::{self, Certificate, Identity, Proof};
+use cloud_auth::{AuthError, Environment, Tokens, Variables, google};
+use config::azure_ad::AzureAd;
 use config::remote_write::RemoteWrite;
-use http::HeaderValue;
-use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use http_client::{HttpClient, HttpClientConfig, Method, Proxy, Request, parse_url};
-use object_store::gcp::{GcpCredentialProvider, GoogleCloudStorageBuilder};
-use stdx::{Clock, Instant};
-use tokio::sync::{Mutex, OnceCell};
-use url::form_urlencoded::Serializer;
+use config::sigv4::SigV4;
+use http_client::Request;
+use tokio::sync::OnceCell;
 
-use crate::delivery::message_of;
+use crate::error::SendError;
 
-/// The timeout for credentials, and the maximum size of a response with them.
-const TIMEOUT: Duration = Duration::from_secs(30);
-const MAX_BYTES: u64 = 1 << 20;
-/// `object_store` finds credentials only for a store, which needs the name of a bucket. No request is made to it.
-const NO_BUCKET: &str = "unused";
+/// The duration of a session with a role: the shortest that AWS allows.
+const SESSION: Duration = Duration::from_secs(900);
 
-/// Adds the credentials of a cloud to requests.
+/// Adds the credentials of a cloud to the requests of one endpoint.
 pub(crate) struct Cloud {
-    provider: Provider,
-    pub(crate) context: Context,
-}
-
-enum Provider {
-    Aws(Box<aws::Signer>),
-    Azure(Box<azure::Tokens>),
-    Google { file: String, credentials: OnceCell<GcpCredentialProvider> },
-}
-
-/// What the search for credentials uses.
-pub(crate) struct Context {
-    /// The client for token services.
-    pub(crate) client: HttpClient,
-    /// The client for the metadata service of the machine, which is never behind a proxy.
-    pub(crate) direct: HttpClient,
-    /// Reads an environment variable.
-    pub(crate) variable: fn(&str) -> Option<String>,
-    clock: Clock,
+    environment: Environment,
+    credentials: OnceCell<Credentials>,
+    tokens: OnceCell<Tokens>,
 }
 
 impl Cloud {
-    /// `None` if the endpoint has no settings of a cloud.
-    pub(crate) fn of(remote: &RemoteWrite, clock: &Clock) -> Result<Option<Self>, String> {
-        let provider = match (&remote.sigv4, &remote.azuread, &remote.google_iam) {
-            (Some(sigv4), ..) => Provider::Aws(Box::new(aws::Signer::new(sigv4.clone()))),
-            (_, Some(azure), _) => Provider::Azure(Box::new(azure::Tokens::new(azure.clone()))),
-            (.., Some(google)) => {
-                Provider::Google { file: google.credentials_file.clone(), credentials: OnceCell::new() }
-            }
-            _ => return Ok(None),
-        };
-        // The HTTP client of `object_store` needs it. An error means that it is installed already.
-        drop(rustls::crypto::ring::default_provider().install_default());
-        let client = |proxy| {
-            HttpClient::new(HttpClientConfig { proxy, ..HttpClientConfig::default() }, clock.clone())
-                .map_err(|error| error.message())
-        };
-        let context = Context {
-            client: client(Proxy::FromEnvironment { connect_headers: Vec::new() })?,
-            direct: client(Proxy::None)?,
-            variable: |name| std::env::var(name).ok().filter(|value| !value.is_empty()),
-            clock: clock.clone(),
-        };
-        Ok(Some(Self { provider, context }))
+    pub(crate) fn new(environment: Environment) -> Self {
+        Self { environment, credentials: OnceCell::new(), tokens: OnceCell::new() }
     }
 
-    /// Adds credentials to a request that is otherwise complete.
-    pub(crate) async fn authorize(&self, request: &mut Request) -> Result<(), String> {
-        let token = match &self.provider {
-            Provider::Aws(signer) => {
-                return signer.sign(request, &self.context).await.map_err(|why| format!("sigv4: {why}"));
-            }
-            Provider::Azure(tokens) => tokens.get(&self.context).await.map_err(|why| format!("azuread: {why}"))?,
-            Provider::Google { file, credentials } => {
-                google_token(file, credentials).await.map_err(|why| format!("google_iam: {why}"))?
-            }
-        };
-        let mut value =
-            HeaderValue::try_from(format!("Bearer {token}")).map_err(|_| "the token is invalid in a header")?;
-        value.set_sensitive(true);
-        request.headers.insert(AUTHORIZATION, value);
+    /// Adds credentials to a request that is otherwise complete, if `remote` has the settings of a cloud.
+    pub(crate) async fn authorize(&self, remote: &RemoteWrite, request: &mut Request) -> Result<(), SendError> {
+        if let Some(settings) = &remote.sigv4 {
+            self.sign(settings, request).await.map_err(SendError::SigV4)
+        } else if let Some(settings) = &remote.azuread {
+            self.add_token(|| azure_tokens(settings, &self.environment), request).await.map_err(SendError::AzureAd)
+        } else if let Some(settings) = &remote.google_iam {
+            let find = || google::platform_tokens(&settings.credentials_file, &self.environment);
+            self.add_token(find, request).await.map_err(SendError::GoogleIam)
+        } else {
+            Ok(())
+        }
+    }
+
+    async fn sign(&self, settings: &SigV4, request: &mut Request) -> Result<(), AuthError> {
+        let find = || async { aws_credentials(settings, &self.environment) };
+        let credentials = self.credentials.get_or_try_init(find).await?;
+        let service = if settings.service_name.is_empty() { "aps" } else { &settings.service_name };
+        aws::sign(request, &*credentials.current().await?, service, credentials.region())
+    }
+
+    async fn add_token(
+        &self,
+        find: impl FnOnce() -> Result<Tokens, AuthError>,
+        request: &mut Request,
+    ) -> Result<(), AuthError> {
+        let tokens = self.tokens.get_or_try_init(|| async { find() }).await?;
+        request.headers.extend(tokens.headers().await?);
         Ok(())
     }
 }
 
-async fn google_token(file: &str, credentials: &OnceCell<GcpCredentialProvider>) -> object_store::Result<String> {
-    let find = || async {
-        let builder = match file {
-            "" => GoogleCloudStorageBuilder::from_env(),
-            file => GoogleCloudStorageBuilder::new().with_application_credentials(file),
-        };
-        builder.with_bucket_name(NO_BUCKET).build().map(|store| store.credentials().clone())
+fn aws_credentials(settings: &SigV4, environment: &Environment) -> Result<Credentials, AuthError> {
+    let variables = &environment.variables;
+    let keys = Keys::find(&settings.access_key, settings.secret_key.reveal(), &settings.profile, variables);
+    let role = Role {
+        arn: settings.role_arn.clone(),
+        external_id: settings.external_id.clone(),
+        session_name: settings.session_name.clone(),
+        session_duration: Some(SESSION),
+        tags: settings.tags.clone(),
+        uses_fips: settings.use_fips_sts_endpoint,
+        client: None,
     };
-    Ok(credentials.get_or_try_init(find).await?.get_credential().await?.bearer.clone())
+    Ok(Credentials::new(aws::region(&settings.region, variables)?, keys, role, environment))
 }
 
-/// Credentials that are renewed after half of their lifetime.
-struct Expiring<T>(Mutex<Option<(T, Instant)>>);
+/// Tokens for Azure Monitor.
+fn azure_tokens(settings: &AzureAd, environment: &Environment) -> Result<Tokens, AuthError> {
+    let (authority, scope) = match settings.cloud.as_str() {
+        "AzureChina" => (azure::CHINA_AUTHORITY, "https://monitor.azure.cn//.default"),
+        "AzureGovernment" => (azure::GOVERNMENT_AUTHORITY, "https://monitor.azure.us//.default"),
+        _ => (azure::PUBLIC_AUTHORITY, "https://monitor.azure.com//.default"),
+    };
+    let authority = environment.variables.get("AZURE_AUTHORITY_HOST").unwrap_or(authority);
+    let scope = if settings.scope.is_empty() { scope } else { &settings.scope };
+    Ok(azure_identity(settings, &environment.variables)?.tokens(authority, scope, environment))
+}
 
-impl<T: Clone> Expiring<T> {
-    fn new() -> Self {
-        Self(Mutex::new(None))
+fn azure_identity(settings: &AzureAd, variables: &Variables) -> Result<Identity, AuthError> {
+    if let Some(managed) = &settings.managed_identity {
+        return Ok(Identity::Managed(managed.client_id.clone()));
     }
-
-    async fn get(
-        &self,
-        clock: &Clock,
-        renew: impl Future<Output = Result<(T, Duration), String>>,
-    ) -> Result<T, String> {
-        let mut kept = self.0.lock().await;
-        if let Some((value, _)) = kept.as_ref().filter(|(_, end)| clock.now() < *end) {
-            return Ok(value.clone());
-        }
-        let (value, lifetime) = renew.await?;
-        *kept = Some((value.clone(), clock.now() + lifetime / 2));
-        Ok(value)
+    if let Some(workload) = &settings.workload_identity {
+        let proof = Proof::TokenFile(workload.token_file_path.clone());
+        return Ok(Identity::application(&workload.tenant_id, &workload.client_id, proof));
     }
-}
-
-fn encode_form(fields: &[(impl AsRef<str>, impl AsRef<str>)]) -> String {
-    Serializer::new(String::new()).extend_pairs(fields).finish()
-}
-
-fn get(url: &str) -> Result<Request, String> {
-    let uri = parse_url(url).map_err(|error| format!("{url}: {error}"))?;
-    Ok(Request { max_bytes: MAX_BYTES, ..Request::get(uri, TIMEOUT) })
-}
-
-fn post_form(url: &str, form: String) -> Result<Request, String> {
-    let mut request = Request { method: Method::POST, body: form.into(), ..get(url)? };
-    request.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
-    Ok(request)
-}
-
-/// The body of a successful response.
-async fn fetch(client: &HttpClient, request: Request) -> Result<Bytes, String> {
-    let response = client.send(request).await.map_err(|error| error.message())?;
-    if response.status.is_success() { Ok(response.body) } else { Err(message_of(&response)) }
-}
-
-async fn read_file(path: &str) -> Result<String, String> {
-    tokio::fs::read_to_string(path).await.map_err(|error| format!("read {path}: {error}"))
+    if let Some(oauth) = &settings.oauth {
+        let proof = Proof::Secret(oauth.client_secret.reveal().to_owned());
+        return Ok(Identity::application(&oauth.tenant_id, &oauth.client_id, proof));
+    }
+    if let Some(own) = &settings.certificate {
+        let proof = Proof::Certificate(Certificate {
+            path: own.certificate_path.clone(),
+            key_path: own.certificate_key_path.clone(),
+            sends_chain: own.send_certificate_chain,
+        });
+        return Ok(Identity::application(&own.tenant_id, &own.client_id, proof));
+    }
+    let sdk = settings.sdk.as_ref().ok_or(AuthError::Unset("the method of authentication"))?;
+    // The setting replaces the tenant of each kind of application, not only that of a workload identity.
+    let mut variables = variables.clone();
+    if !sdk.tenant_id.is_empty() {
+        variables.set("AZURE_TENANT_ID", &sdk.tenant_id);
+    }
+    Identity::of_environment("", &variables)
 }

@@ -13,6 +13,7 @@ use prompb::CLUSTER_HEADER;
 use crate::batch::{Batch, Counts, Outgoing, convert, divide, divide_by_time, retain};
 use crate::census::target_of;
 use crate::endpoint::Endpoint;
+use crate::error::SendError;
 use crate::messages::{encode_v1, encode_v2};
 use crate::metadata::Families;
 
@@ -207,7 +208,7 @@ impl<'a> Attempts<'a> {
                 || status == StatusCode::TOO_MANY_REQUESTS && endpoint.remote().queue_config.retry_on_http_429
         };
         let (error, pause) = match response {
-            Err(error) => (error, None),
+            Err(error) => (error.to_string(), None),
             Ok(response) if is_temporary(response.status) => {
                 (message_of(&response), retry_after(&response, endpoint.clock().wall_ms()))
             }
@@ -223,19 +224,17 @@ impl<'a> Attempts<'a> {
         None
     }
 
-    async fn post(&self, body: Bytes) -> Result<Response, String> {
+    async fn post(&self, body: Bytes) -> Result<Response, SendError> {
         let endpoint = self.endpoint;
         let mut request = Request { body, ..endpoint.request.clone() };
-        let cluster = endpoint.shared.env.storage.cluster_id().ok_or("the cluster is not known yet")?;
+        let cluster = endpoint.shared.env.storage.cluster_id().ok_or(SendError::UnknownCluster)?;
         let cluster = HeaderValue::try_from(format!("{cluster:032x}")).expect("digits are valid in a header");
         request.headers.insert(CLUSTER_HEADER, cluster);
         if self.failures > 0 {
             request.headers.insert("retry-attempt", self.failures.into());
         }
-        if let Some(cloud) = &endpoint.cloud {
-            cloud.authorize(&mut request).await?;
-        }
-        endpoint.client.send(request).await.map_err(|error| error.message())
+        endpoint.cloud.authorize(endpoint.remote(), &mut request).await?;
+        Ok(endpoint.client.send(request).await?)
     }
 
     fn outcome(&self, response: &Response, sent: Counts) -> Result<(), Rejected> {
@@ -266,7 +265,7 @@ impl<'a> Attempts<'a> {
 }
 
 /// The status of a response, and the beginning of its body.
-pub(crate) fn message_of(response: &Response) -> String {
+fn message_of(response: &Response) -> String {
     let body = String::from_utf8_lossy(&response.body[..response.body.len().min(SHOWN_BYTES)]);
     format!("server returned HTTP status {}: {}", response.status_line(), body.trim_end())
 }

@@ -17,6 +17,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use crate::cloud::Cloud;
 use crate::combiner::Combiner;
+use crate::error::SettingsError;
 use crate::metadata::MetadataCache;
 use crate::metrics::{EndpointLabels, EndpointMetrics};
 use crate::sender::Shared;
@@ -81,7 +82,7 @@ pub(crate) struct Endpoint {
     pub(crate) created_ms: i64,
     pub(crate) relabel: Vec<relabel::Rule>,
     pub(crate) client: HttpClient,
-    pub(crate) cloud: Option<Cloud>,
+    pub(crate) cloud: Cloud,
     /// A request without a body.
     pub(crate) request: Request,
     /// Limits the number of concurrent requests.
@@ -95,19 +96,19 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
-    pub(crate) fn new(settings: Settings, shared: Arc<Shared>) -> Result<Self, String> {
+    pub(crate) fn new(settings: Settings, shared: Arc<Shared>) -> Result<Self, SettingsError> {
         let remote = &settings.remote;
         let clock = &shared.env.clock;
-        let relabel = config::relabel::compile(&remote.write_relabel_configs, settings.names);
+        let relabel = config::relabel::compile(&remote.write_relabel_configs, settings.names)?;
         let http = HttpClientConfig { round_robin_dns: remote.round_robin_dns, ..remote.http.client() };
         let name = if remote.name.is_empty() { format!("{:06x}", settings.id >> 104) } else { remote.name.clone() };
         let name = if settings.tenant == shared.config.tenant { name } else { format!("{}:{name}", settings.tenant) };
         let labels = [("remote_name", name), ("url", shown_url(remote))];
         Ok(Self {
             created_ms: clock.wall_ms(),
-            relabel: relabel.map_err(|error| error.to_string())?,
-            client: HttpClient::new(http, clock.clone()).map_err(|error| error.message())?,
-            cloud: Cloud::of(remote, clock)?,
+            relabel,
+            client: HttpClient::new(http, clock.clone())?,
+            cloud: Cloud::new(cloud_auth::Environment::of_process(clock.clone())),
             request: request_of(remote)?,
             permits: Semaphore::new((remote.queue_config.max_shards as usize).min(Semaphore::MAX_PERMITS)),
             combiner: Combiner::default(),
@@ -164,9 +165,9 @@ impl Endpoint {
     }
 }
 
-fn request_of(remote: &RemoteWrite) -> Result<Request, String> {
-    let uri = parse_url(remote.url.as_ref().map_or("", |url| url.as_str())).map_err(|error| format!("url: {error}"))?;
-    let mut headers = parse_headers(&remote.headers).map_err(|error| error.message())?;
+fn request_of(remote: &RemoteWrite) -> Result<Request, SettingsError> {
+    let uri = parse_url(remote.url.as_ref().map_or("", |url| url.as_str()))?;
+    let mut headers = parse_headers(&remote.headers)?;
     let (content_type, version) = match remote.is_version_2() {
         true => ("application/x-protobuf;proto=io.prometheus.write.v2.Request", "2.0.0"),
         false => ("application/x-protobuf", "0.1.0"),

@@ -12,6 +12,7 @@ mod cloud;
 mod combiner;
 mod delivery;
 mod endpoint;
+mod error;
 mod messages;
 mod metadata;
 mod metrics;
@@ -25,5 +26,6 @@ mod sender;
 #[cfg(test)]
 mod tests;
 
+pub use error::EndpointError;
 pub use metadata::Families;
 pub use sender::{Config, Endpoints, Environment, Sender, Storage};

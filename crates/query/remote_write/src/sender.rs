@@ -16,6 +16,7 @@ use telemetry::Registry;
 use tokio::sync::watch;
 
 use crate::endpoint::{Endpoint, Settings};
+use crate::error::EndpointError;
 use crate::metadata::Families;
 use crate::metrics::Metrics;
 use crate::partition::{self, RELEASE_LIMIT};
@@ -99,7 +100,7 @@ impl Sender {
     ///
     /// # Errors
     /// The endpoint whose settings can't be used, and why.
-    pub fn prepare(&self, config: &config::Config, external_labels: &Labels) -> Result<Endpoints, String> {
+    pub fn prepare(&self, config: &config::Config, external_labels: &Labels) -> Result<Endpoints, EndpointError> {
         let current = self.endpoints.borrow().clone();
         let mut endpoints = Vec::new();
         for (index, settings) in Settings::all(config, external_labels, &self.shared.config.tenant) {
@@ -107,7 +108,7 @@ impl Sender {
                 Some(unchanged) => unchanged.clone(),
                 None => {
                     let endpoint = Endpoint::new(settings, self.shared.clone());
-                    Arc::new(endpoint.map_err(|why| format!("remote_write[{index}]: {why}"))?)
+                    Arc::new(endpoint.map_err(|source| EndpointError { index, source })?)
                 }
             });
         }

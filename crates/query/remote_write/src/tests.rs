@@ -18,6 +18,7 @@ use telemetry::Registry;
 
 use self::server::Server;
 use self::storage::Stored;
+use crate::cloud::Cloud;
 use crate::endpoint::{Endpoint, Settings};
 use crate::metrics::Metrics;
 use crate::selection::PARTITIONS;
@@ -105,13 +106,13 @@ impl World {
             self.server.clone(),
         );
         let mut endpoint = Endpoint::new(settings, self.shared.clone()).unwrap();
-        if let Some(cloud) = &mut endpoint.cloud {
-            cloud.context.client = client.clone();
-            cloud.context.direct = client.clone();
-            cloud.context.variable = |name| {
-                ["AWS_ENDPOINT_URL_STS", "AZURE_AUTHORITY_HOST"].contains(&name).then(|| "http://localhost/".into())
-            };
-        }
+        let variables =
+            ["AWS_ENDPOINT_URL_STS", "AZURE_AUTHORITY_HOST"].map(|name| (name.into(), "http://localhost/".into()));
+        endpoint.cloud = Cloud::new(cloud_auth::Environment {
+            clock: self.shared.env.clock.clone(),
+            variables: cloud_auth::Variables::new(variables.into()),
+            transport: Some(self.server.clone()),
+        });
         endpoint.client = client;
         endpoint
     }

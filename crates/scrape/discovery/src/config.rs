@@ -6,6 +6,7 @@ use std::time::Duration;
 use http_client::HttpClientConfig;
 
 use crate::discoverer::{Context, Mechanism};
+use crate::error::BuildError;
 use crate::file::{self, Files};
 use crate::group::TargetGroup;
 use crate::http::Urls;
@@ -73,7 +74,7 @@ impl MechanismConfig {
     ///
     /// # Errors
     /// If the settings are invalid; the message is meant for users.
-    pub(crate) fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    pub(crate) fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         Ok(match self {
             Self::Static(groups) => Box::new(groups.clone()),
             Self::File(config) => Box::new(Files::new(config.clone(), context)),

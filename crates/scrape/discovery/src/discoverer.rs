@@ -4,8 +4,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cloud_auth::{Environment, Variables};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use http_client::rest::CloudClient;
 use http_client::{HttpClient, HttpClientConfig, HttpError, Transport};
 use kubernetes::Kubernetes;
 use stdx::{Clock, Tasks};
@@ -15,7 +17,6 @@ use crate::config::MechanismConfig;
 use crate::group::TargetGroup;
 use crate::metrics::{Metrics, pool_labels};
 use crate::updates::{Board, MechanismId, Updates};
-use crate::variables::Variables;
 
 /// How long to wait for further changes after the first: at the start, and after a reload, many come together.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
@@ -65,6 +66,14 @@ pub struct Context {
 }
 
 impl Context {
+    pub(crate) fn environment(&self) -> Environment {
+        Environment { clock: self.clock.clone(), variables: self.variables.clone(), transport: self.transport.clone() }
+    }
+
+    pub(crate) fn cloud_client(&self, config: &HttpClientConfig) -> Result<CloudClient, HttpError> {
+        Ok(CloudClient::new(self.client(config)?, self.clock.clone()))
+    }
+
     pub(crate) fn client(&self, config: &HttpClientConfig) -> Result<HttpClient, HttpError> {
         match &self.transport {
             Some(transport) => Ok(HttpClient::with_transport(config.clone(), self.clock.clone(), transport.clone())),
@@ -149,7 +158,7 @@ impl Discoverer {
                     tracing::error!(
                         pool = self.pool,
                         mechanism = config.name(),
-                        error,
+                        error = error.to_string(),
                         "cannot create service discovery"
                     );
                 }

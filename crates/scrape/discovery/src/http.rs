@@ -1,10 +1,12 @@
 //! Targets at a URL.
 
-use http_client::{HttpClient, HttpError, Request, StatusCode, parse_url};
+use http_client::rest::{RestError, get};
+use http_client::{HttpClient, Request, StatusCode};
 
 use crate::config::HttpConfig;
 use crate::discoverer::Context;
-use crate::group::{GroupError, TargetGroup, groups_from_json};
+use crate::error::{BuildError, RefreshError};
+use crate::group::{TargetGroup, groups_from_json};
 use crate::poller::{Poller, Source};
 
 /// The label with the URL that returned a target.
@@ -22,36 +24,20 @@ pub(crate) struct Urls {
     group_count: usize,
 }
 
-/// Why a refresh failed.
-#[derive(Debug, thiserror::Error)]
-enum RefreshError {
-    #[error("{}", .0.message())]
-    Http(#[from] HttpError),
-    #[error("server returned HTTP status {0}")]
-    Status(StatusCode),
-    #[error("unsupported content type {0:?}")]
-    ContentType(String),
-    #[error(transparent)]
-    Wrong(#[from] GroupError),
-    #[error("the runtime is shutting down")]
-    Stopping,
-}
-
 impl Urls {
-    pub(crate) fn mechanism(config: &HttpConfig, context: &Context) -> Result<Poller<Self>, String> {
-        let uri = parse_url(&config.url).map_err(|error| format!("parse URL {:?}: {error}", config.url))?;
-        let mut request = Request::get(uri, config.refresh_interval);
+    pub(crate) fn mechanism(config: &HttpConfig, context: &Context) -> Result<Poller<Self>, BuildError> {
+        let mut request = Request { timeout: config.refresh_interval, ..get(&config.url)? };
         for (name, value) in [
             ("accept", "application/json".to_owned()),
             ("accept-encoding", "gzip".to_owned()),
             ("user-agent", concat!("Ringwood/", env!("CARGO_PKG_VERSION")).to_owned()),
             ("x-prometheus-refresh-interval-seconds", config.refresh_interval.as_secs_f64().to_string()),
         ] {
-            let value = value.parse().map_err(|error| format!("header {name}: {error}"))?;
+            let value = value.parse().map_err(|_| RestError::Header(name))?;
             request.headers.insert(name, value);
         }
         request.max_bytes = MAX_BYTES;
-        let client = context.client(&config.client).map_err(|error| error.message())?;
+        let client = context.client(&config.client)?;
         let urls = Self { client, url: config.url.clone(), request, group_count: 0 };
         Ok(Poller::new(urls, config.refresh_interval, context))
     }
@@ -81,8 +67,8 @@ impl Source for Urls {
         &self.url
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
-        let mut groups = self.request().await.map_err(|error| error.to_string())?;
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
+        let mut groups = self.request().await?;
         let new_count = groups.len();
         let gone = new_count..self.group_count;
         groups.extend(gone.map(|index| TargetGroup::gone(format!("{}:{index}", self.url))));

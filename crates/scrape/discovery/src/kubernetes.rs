@@ -18,6 +18,7 @@ use ::kubernetes::{ApiServer, Kind, ObjectKey, Selectors};
 use model::Labels;
 
 use crate::discoverer::{Context, Mechanism};
+use crate::error::BuildError;
 use finder::Finder;
 use related::Related;
 
@@ -85,7 +86,7 @@ impl KubernetesConfig {
 ///
 /// # Errors
 /// If the settings can never work.
-pub(crate) fn build(config: &KubernetesConfig, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+pub(crate) fn build(config: &KubernetesConfig, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
     Ok(match config.role {
         KubernetesRole::Node => Box::new(Finder::<node::Nodes>::new(config, context)?),
         KubernetesRole::Pod => Box::new(Finder::<pod::Pods>::new(config, context)?),

@@ -5,15 +5,13 @@
 //!
 //! `providers.rs` says how to add a mechanism.
 
-mod cloud_client;
 mod config;
 mod discoverer;
-mod fetch;
+mod error;
 mod file;
 mod glob;
 mod group;
 mod http;
-mod json;
 mod kubernetes;
 mod metrics;
 mod pages;
@@ -22,10 +20,9 @@ mod providers;
 mod settings;
 mod target;
 mod text;
-mod token;
 mod updates;
-mod variables;
 
+pub use cloud_auth::Variables;
 pub use config::{FileConfig, HttpConfig, MechanismConfig, is_supported};
 pub use discoverer::{Context, Discovered, Discoverer, Groups, Mechanism};
 pub use file::{FileError, groups_in_file};
@@ -36,4 +33,3 @@ pub use metrics::Metrics;
 pub use providers::ProviderConfig;
 pub use settings::Settings;
 pub use updates::Updates;
-pub use variables::Variables;

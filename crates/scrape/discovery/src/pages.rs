@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::error::RefreshError;
+
 /// The maximum number of pages of a list. It ends a refresh whose server never sends a last page.
 const MAX_PAGES: usize = 10_000;
 
@@ -17,15 +19,15 @@ impl Pages {
     }
 
     /// Sets the cursor of the next page. The last page has an empty one.
-    pub(crate) fn follow(&mut self, next: &str) -> Result<(), String> {
+    pub(crate) fn follow(&mut self, next: &str) -> Result<(), RefreshError> {
         if next.is_empty() {
             return Ok(());
         }
         if !self.seen.insert(next.to_owned()) {
-            return Err("the server repeats a page".to_owned());
+            return Err(RefreshError::RepeatedPage);
         }
         if self.seen.len() > MAX_PAGES {
-            return Err(format!("the list has more than {MAX_PAGES} pages"));
+            return Err(RefreshError::TooManyPages(MAX_PAGES));
         }
         self.next = Some(next.to_owned());
         Ok(())
@@ -58,7 +60,7 @@ mod tests {
     fn a_list_without_an_end_is_an_error() {
         let mut pages = Pages::new("0");
         (1..MAX_PAGES).for_each(|number| pages.follow(&number.to_string()).unwrap());
-        assert_eq!(pages.follow("1").unwrap_err(), "the server repeats a page");
-        assert_eq!(pages.follow("new").unwrap_err(), "the list has more than 10000 pages");
+        assert_eq!(pages.follow("1").unwrap_err().to_string(), "the server repeats a page");
+        assert_eq!(pages.follow("new").unwrap_err().to_string(), "the list has more than 10000 pages");
     }
 }

@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use stdx::Clock;
 
 use crate::discoverer::{Context, Mechanism};
+use crate::error::RefreshError;
 use crate::group::TargetGroup;
 use crate::metrics::Metrics;
 use crate::updates::Updates;
@@ -21,7 +22,7 @@ pub(crate) trait Source: Send + 'static {
     fn name(&self) -> &str;
 
     /// Asks for the targets. Groups that are not returned stay as they are. The error is meant for users.
-    fn refresh(&mut self) -> impl Future<Output = Result<Vec<TargetGroup>, String>> + Send;
+    fn refresh(&mut self) -> impl Future<Output = Result<Vec<TargetGroup>, RefreshError>> + Send;
 }
 
 /// Asks a source at an interval. If that fails, the last targets stay.
@@ -46,6 +47,7 @@ impl<S: Source> Poller<S> {
                     self.metrics.refresh_failed(S::NAME);
                     let mechanism = S::NAME;
                     let source = self.source.name();
+                    let error = error.to_string();
                     tracing::warn!(mechanism, source, error, "cannot refresh targets, keeping the last ones");
                 }
             }

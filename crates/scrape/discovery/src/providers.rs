@@ -28,6 +28,7 @@ use std::sync::Arc;
 use http_client::HttpClientConfig;
 
 use crate::discoverer::{Context, Mechanism};
+use crate::error::BuildError;
 use crate::settings::Settings;
 
 const PROVIDERS: &[Registration] = &[
@@ -55,7 +56,7 @@ trait Provider: Debug + Eq + Send + Sync + 'static {
     fn read(settings: &dyn Settings) -> Self;
 
     /// Creates the mechanism, usually a [`Poller`](crate::poller::Poller). The error is meant for users.
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String>;
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError>;
 }
 
 /// The settings of a mechanism that reads them from [`Settings`], such as Consul or EC2.
@@ -82,7 +83,7 @@ impl ProviderConfig {
         self.name
     }
 
-    pub(crate) fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    pub(crate) fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         self.provider.mechanism(context)
     }
 }
@@ -111,13 +112,13 @@ const fn register<P: Provider>() -> Registration {
 
 /// A [`Provider`] as a trait object.
 trait AnyProvider: Any + Debug + Send + Sync {
-    fn mechanism(&self, context: &Context) -> Result<Box<dyn Mechanism>, String>;
+    fn mechanism(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError>;
 
     fn equals(&self, other: &dyn AnyProvider) -> bool;
 }
 
 impl<P: Provider> AnyProvider for P {
-    fn mechanism(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn mechanism(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         self.build(context)
     }
 

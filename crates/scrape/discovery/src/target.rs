@@ -2,10 +2,10 @@
 
 use std::fmt::Display;
 
+use http_client::rest::Json;
 use model::{Labels, LabelsBuilder};
 use serde_json::Value;
 
-use crate::json::Json;
 use crate::text::{host_and_port, sanitized};
 
 /// Collects the meta labels of a target. Names are given without `__meta_<mechanism>_`. An empty value sets no label.

@@ -11,14 +11,14 @@ use futures::StreamExt;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
-use stdx::{Backoff, Clock, Rng};
+use stdx::{Backoff, Classified, Clock, Rng};
 use telemetry::Registry;
 use tokio::sync::Semaphore;
 
 use crate::error::Failure;
 use crate::folder::Folder;
 use crate::metrics::Metrics;
-use crate::{BucketConfig, BucketError, DiskCache, ErrorKind, Fault, Faults, Operation, store};
+use crate::{BucketConfig, BucketError, DiskCache, Fault, Faults, Operation, store};
 
 const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
@@ -77,7 +77,7 @@ impl Bucket {
     /// Opens a bucket. A local directory is created; remote stores are not contacted yet.
     ///
     /// # Errors
-    /// [`ErrorKind::Rejected`] if the kind of store is not supported, or a setting is invalid.
+    /// [`ErrorKind::Rejected`](crate::ErrorKind::Rejected) if the kind of store is not supported, or a setting is invalid.
     pub fn open(config: BucketConfig, clock: Clock, rng: &Rng, registry: &Registry) -> Result<Self, BucketError> {
         let url: Arc<str> = config.url.as_str().into();
         let (store, folder) =
@@ -119,7 +119,7 @@ impl Bucket {
     /// Reads an object of at most `limit_bytes` bytes.
     ///
     /// # Errors
-    /// [`ErrorKind::NotFound`]; [`ErrorKind::Rejected`] if it is longer.
+    /// [`ErrorKind::NotFound`](crate::ErrorKind::NotFound); [`ErrorKind::Rejected`](crate::ErrorKind::Rejected) if it is longer.
     pub async fn read(&self, key: &str, limit_bytes: u64) -> Result<Bytes, BucketError> {
         let read = |path: Path, fault: Fault| async move {
             let object = self.store.get(&path).await?;
@@ -137,7 +137,7 @@ impl Bucket {
     /// Reads a range of an object, which must be within it.
     ///
     /// # Errors
-    /// [`ErrorKind::NotFound`]; [`ErrorKind::Unavailable`] if the object is too short.
+    /// [`ErrorKind::NotFound`](crate::ErrorKind::NotFound); [`ErrorKind::Unavailable`](crate::ErrorKind::Unavailable) if the object is too short.
     pub async fn read_range(&self, key: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
         let length = range.end.saturating_sub(range.start);
         if length == 0 {
@@ -163,7 +163,7 @@ impl Bucket {
     /// The size of an object.
     ///
     /// # Errors
-    /// [`ErrorKind::NotFound`].
+    /// [`ErrorKind::NotFound`](crate::ErrorKind::NotFound).
     pub async fn size(&self, key: &str) -> Result<u64, BucketError> {
         let head = |path: Path, _| async move { Ok(self.store.head(&path).await?.size) };
         self.run(Operation::Head, key, self.timeouts(), head).await
@@ -183,7 +183,7 @@ impl Bucket {
             match self.run(Operation::List, folder, timeouts, |path, _| self.list_on(path, &listed)).await {
                 Ok(()) => break,
                 // A listing that advances is continued, however long it takes.
-                Err(error) if error.kind() == ErrorKind::Unavailable && self.continues_after(&listed).0 > before => {}
+                Err(error) if error.is_retryable() && self.continues_after(&listed).0 > before => {}
                 Err(error) => return Err(error),
             }
         }
@@ -283,7 +283,7 @@ impl Bucket {
             let pause = backoff.next_pause();
             let error = self.error(operation, key, failure);
             metrics.failed(operation, error.kind());
-            if error.kind() != ErrorKind::Unavailable || clock.now() + pause >= too_late {
+            if !error.is_retryable() || clock.now() + pause >= too_late {
                 return Err(error);
             }
             clock.sleep(pause).await;

@@ -1,10 +1,13 @@
 //! The errors of bucket operations.
 
+use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use block::MetaError;
 use series::QueryError;
+use stdx::{Classified, ErrorClass};
 
 use crate::response;
 
@@ -51,7 +54,7 @@ pub enum ErrorKind {
     AlreadyExists,
     /// The operation failed after several retries. A write may have been applied or not; repeating it later is safe.
     Unavailable,
-    /// The store rejects the operation, because of credentials, permissions, an invalid key or an invalid setting.
+    /// The store rejects the operation, because of credentials, a certificate, permissions, an invalid key or an invalid setting.
     Rejected,
     /// The contents of the object are wrong.
     Corrupt,
@@ -78,14 +81,19 @@ pub struct BucketError {
     operation: Operation,
     url: Arc<str>,
     key: String,
+    #[source]
     cause: Arc<Failure>,
 }
 
 impl BucketError {
     pub(crate) fn new(url: &Arc<str>, operation: Operation, key: &str, failure: Failure) -> Self {
-        let url = url.clone();
-        let key = key.to_owned();
-        Self { kind: failure.kind(), operation, url, key, cause: Arc::new(failure) }
+        Self {
+            kind: failure.kind(operation),
+            operation,
+            url: url.clone(),
+            key: key.to_owned(),
+            cause: Arc::new(failure),
+        }
     }
 
     /// The kind of the error.
@@ -103,9 +111,31 @@ impl BucketError {
         self.cause.to_string()
     }
 
+    /// Whether the store has seen the request and rejected it, unlike after a refused certificate or login.
+    pub(crate) fn is_rejected_by_store(&self) -> bool {
+        self.kind == ErrorKind::Rejected
+            && !matches!(&*self.cause, Failure::Store(error) if response::is_misconfigured(error))
+    }
+
     /// The key of the object or directory.
     pub fn key(&self) -> &str {
         &self.key
+    }
+}
+
+impl Classified for BucketError {
+    fn class(&self) -> ErrorClass {
+        match self.kind {
+            ErrorKind::Unavailable => ErrorClass::Unavailable,
+            ErrorKind::NotFound | ErrorKind::Corrupt => ErrorClass::Corrupt,
+            ErrorKind::AlreadyExists => ErrorClass::Input,
+            ErrorKind::Rejected => match *self.cause {
+                Failure::Key | Failure::TooLarge { .. } | Failure::Store(object_store::Error::InvalidPath { .. }) => {
+                    ErrorClass::Input
+                }
+                _ => ErrorClass::Setup,
+            },
+        }
     }
 }
 
@@ -122,8 +152,9 @@ impl From<BucketError> for QueryError {
 /// Why one attempt failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
+    /// The chain of sources ends here, because the errors of `object_store` would repeat the response as raw XML.
     #[error("{}", response::error_message(.0))]
-    Store(#[from] object_store::Error),
+    Store(object_store::Error),
     #[error("the store did not complete the multipart upload: {0}")]
     Incomplete(String),
     #[error("the object exists")]
@@ -140,8 +171,14 @@ pub(crate) enum Failure {
     Vanished,
     #[error("the object has {found} bytes, which exceeds the limit of {limit}")]
     TooLarge { found: u64, limit: u64 },
-    #[error("{0}")]
-    Setting(String),
+    #[error("{0:?} is not a URL")]
+    Url(String),
+    #[error("unsupported scheme {0:?}")]
+    Scheme(String),
+    #[error("unknown setting {0:?}")]
+    UnknownSetting(String),
+    #[error("folder {0:?}: {1}")]
+    Folder(PathBuf, #[source] io::Error),
     #[error("the object has other contents")]
     OtherBytes,
     #[error("the object has {found} bytes, not {expected}")]
@@ -154,8 +191,14 @@ pub(crate) enum Failure {
     Contents(String),
 }
 
+impl From<object_store::Error> for Failure {
+    fn from(error: object_store::Error) -> Self {
+        Self::Store(error)
+    }
+}
+
 impl Failure {
-    fn kind(&self) -> ErrorKind {
+    fn kind(&self, operation: Operation) -> ErrorKind {
         use object_store::Error;
         match self {
             Self::Store(error @ Error::NotFound { .. }) if !response::is_about_bucket(error) => ErrorKind::NotFound,
@@ -171,10 +214,20 @@ impl Failure {
                 | Error::Unauthenticated { .. }
                 | Error::UnknownConfigurationKey { .. },
             )
-            | Self::Setting(_)
+            | Self::Url(_)
+            | Self::Scheme(_)
+            | Self::UnknownSetting(_)
+            | Self::Folder(..)
             | Self::Key
             | Self::TooLarge { .. } => ErrorKind::Rejected,
-            Self::Store(error) if response::is_refusal(error) => ErrorKind::Rejected,
+            Self::Store(error) if response::is_refusal(error) || response::is_misconfigured(error) => {
+                ErrorKind::Rejected
+            }
+            Self::Store(error) if operation == Operation::Delete && response::is_denied_deletion(error) => {
+                ErrorKind::Rejected
+            }
+            // Opening sends no request.
+            Self::Store(_) if operation == Operation::Open => ErrorKind::Rejected,
             Self::Store(_)
             | Self::Incomplete(_)
             | Self::TimedOut(_)
@@ -183,5 +236,43 @@ impl Failure {
             | Self::Vanished => ErrorKind::Unavailable,
             Self::Size { .. } | Self::Hash { .. } | Self::Meta(_) | Self::Contents(_) => ErrorKind::Corrupt,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use object_store::client::{HttpError, HttpErrorKind};
+
+    use super::*;
+
+    fn failed(operation: Operation, source: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> BucketError {
+        let error = object_store::Error::Generic { store: "S3", source: source.into() };
+        BucketError::new(&"s3://a".into(), operation, "k", error.into())
+    }
+
+    #[test]
+    fn a_denied_deletion_is_no_outage() {
+        for (text, class) in [
+            ("DeleteObjects request failed for key k: Access Denied (code: AccessDenied)", ErrorClass::Setup),
+            ("DeleteObjects request failed for key k: Try again (code: InternalError)", ErrorClass::Unavailable),
+            ("Bulk delete request failed for key k: Forbidden (code: 403)", ErrorClass::Setup),
+            ("Bulk delete request failed for key k: Busy (code: 503)", ErrorClass::Unavailable),
+        ] {
+            assert_eq!(failed(Operation::Delete, text).class(), class, "{text}");
+        }
+        assert_eq!(
+            failed(Operation::Delete, io::Error::from(io::ErrorKind::PermissionDenied)).class(),
+            ErrorClass::Setup
+        );
+    }
+
+    #[test]
+    fn a_refused_certificate_is_no_outage() {
+        let connect = |cause: io::Error| failed(Operation::Create, HttpError::new(HttpErrorKind::Connect, cause));
+        let expired =
+            connect(io::Error::other(io::Error::other(rustls::Error::from(rustls::CertificateError::Expired))));
+        assert_eq!(expired.class(), ErrorClass::Setup);
+        assert!(!expired.is_rejected_by_store());
+        assert!(connect(io::ErrorKind::ConnectionRefused.into()).is_retryable());
     }
 }

@@ -24,7 +24,13 @@ pub(crate) struct KeyFiles<C, F> {
     folder: PathBuf,
     create: F,
     clock: Clock,
-    current: Mutex<Option<(Instant, Files, Provider<C>)>>,
+    current: Mutex<Option<Loaded<C>>>,
+}
+
+struct Loaded<C> {
+    read_at: Instant,
+    files: Files,
+    provider: Provider<C>,
 }
 
 impl<C, F: Fn(&Files) -> object_store::Result<Provider<C>>> KeyFiles<C, F> {
@@ -35,17 +41,17 @@ impl<C, F: Fn(&Files) -> object_store::Result<Provider<C>>> KeyFiles<C, F> {
     async fn provider(&self) -> object_store::Result<Provider<C>> {
         let mut current = self.current.lock().await;
         let now = self.clock.now();
-        if let Some((_, _, provider)) = current.as_ref().filter(|(read_at, ..)| now - *read_at < INTERVAL) {
-            return Ok(provider.clone());
+        if let Some(loaded) = current.as_ref().filter(|loaded| now - loaded.read_at < INTERVAL) {
+            return Ok(loaded.provider.clone());
         }
         let files = read(&self.folder).await.map_err(|error| object_store::Error::Generic {
             store: SETTING,
             source: format!("read {}: {error}", self.folder.display()).into(),
         })?;
         // A provider keeps its tokens.
-        let kept = current.take().filter(|(_, before, _)| *before == files);
-        let provider = kept.map_or_else(|| (self.create)(&files), |(.., provider)| Ok(provider))?;
-        *current = Some((now, files, provider.clone()));
+        let kept = current.take().filter(|loaded| loaded.files == files);
+        let provider = kept.map_or_else(|| (self.create)(&files), |loaded| Ok(loaded.provider))?;
+        *current = Some(Loaded { read_at: now, files, provider: provider.clone() });
         Ok(provider)
     }
 }

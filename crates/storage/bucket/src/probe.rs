@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use object_store::path::Path;
 use object_store::{ObjectStoreExt, PutMode};
+use stdx::Classified;
 
 use crate::keys::{BLOCKS, RETENTION_FOLDER};
 use crate::{Bucket, BucketError, ErrorKind, Operation};
@@ -50,10 +51,7 @@ impl BucketProbe {
     }
 
     fn failed(what: &str, error: &BucketError) -> Self {
-        let usability = match error.kind() {
-            ErrorKind::Unavailable => Usability::Unavailable,
-            _ => Usability::Unusable,
-        };
+        let usability = if error.is_retryable() { Usability::Unavailable } else { Usability::Unusable };
         Self::new(usability, format!("{what}: {error}"))
     }
 }
@@ -170,7 +168,7 @@ impl Bucket {
 fn note(outcome: Result<(), BucketError>, lack: &str, lacks: &mut Lacks) -> Result<(), BucketProbe> {
     match outcome {
         Ok(()) => {}
-        Err(error) if error.kind() == ErrorKind::Unavailable => {
+        Err(error) if error.is_retryable() => {
             return Err(BucketProbe::failed("the store does not answer", &error));
         }
         Err(error) => lacks.push(format!("{lack}: {error}")),

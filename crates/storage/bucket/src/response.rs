@@ -2,13 +2,22 @@
 //!
 //! `object_store` has the status and body of a failed request only in the text of its errors, after the phrases below.
 
+use std::io;
+
+use cloud_auth::AuthError;
+use http_client::{causes, is_tls_refusal};
 use object_store::Error;
 use object_store::client::HttpError;
+use stdx::{Classified, ErrorClass};
 
 /// Precedes the status and the body of a response.
 const STATUS: &str = "non-2xx status code: ";
 /// Precedes the body of a response that has the status 200 but reports an error.
 const BODY: &str = "error response: ";
+/// Precedes the code for one object in the response to a bulk deletion, whose own status is a success.
+const DELETION_CODE: &str = "(code: ";
+/// Those codes for an object that may not be deleted: S3 has names, and Azure has statuses.
+const DENIED: [&str; 5] = ["AccessDenied", "AllAccessDisabled", "MethodNotAllowed", "401", "403"];
 /// A redirect without a location, which S3 returns for a bucket in another region.
 const REDIRECT: &str = "redirect without LOCATION";
 /// The maximum length of a body that is not XML, above which it is truncated.
@@ -56,14 +65,23 @@ pub(crate) fn is_refusal(error: &Error) -> bool {
 
 /// Whether there was no response: the store may have applied the request, or may still be doing so.
 pub(crate) fn is_lost(error: &Error) -> bool {
-    let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(error);
-    while let Some(error) = cause {
-        if error.is::<HttpError>() {
-            return true;
-        }
-        cause = error.source();
+    causes(error).any(|cause| cause.is::<HttpError>())
+}
+
+/// Whether the request was not sent, because a certificate or a login was refused.
+pub(crate) fn is_misconfigured(error: &Error) -> bool {
+    let login = causes(error).find_map(|cause| cause.downcast_ref::<AuthError>());
+    is_tls_refusal(error) || login.is_some_and(|login| login.class() == ErrorClass::Setup)
+}
+
+/// Whether a store or a local directory does not permit the deletion of an object.
+pub(crate) fn is_denied_deletion(error: &Error) -> bool {
+    if let Some(cause) = causes(error).find_map(|cause| cause.downcast_ref::<io::Error>()) {
+        return !is_lost(error)
+            && matches!(cause.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem);
     }
-    false
+    let text = error.to_string();
+    text.rsplit_once(DELETION_CODE).is_some_and(|(_, code)| DENIED.contains(&code.trim_end_matches(')')))
 }
 
 /// Whether the bucket is missing, not an object.
@@ -125,7 +143,7 @@ mod tests {
         let region =
             answer("Received redirect without LOCATION, this normally indicates an incorrectly configured region");
         assert!(is_refusal(&region) && error_message(&region).contains("aws_region"));
-        let cause = std::io::Error::other("connection closed");
+        let cause = io::Error::other("connection closed");
         let cause = HttpError::new(HttpErrorKind::Interrupted, cause);
         let lost = Error::Generic { store: "S3", source: cause.into() };
         assert!(

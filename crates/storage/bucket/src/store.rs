@@ -4,6 +4,7 @@ use std::fs;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use cloud_auth::{Environment, StoreLogins, install_crypto};
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
@@ -12,6 +13,7 @@ use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{ClientConfigKey, ObjectStore, RetryConfig};
+use stdx::Clock;
 
 use crate::config::{BucketConfig, folder_of};
 use crate::error::Failure;
@@ -33,7 +35,7 @@ pub(crate) fn open(config: &BucketConfig) -> Result<(Arc<dyn ObjectStore>, Optio
 
 fn open_remote(config: &BucketConfig) -> Result<Arc<dyn ObjectStore>, Failure> {
     let Some((scheme, rest)) = config.url.split_once("://") else {
-        return Err(Failure::Setting(format!("{:?} is not a URL", config.url)));
+        return Err(Failure::Url(config.url.clone()));
     };
     let (name, prefix) = rest.split_once('/').unwrap_or((rest, ""));
     match scheme {
@@ -50,14 +52,13 @@ fn open_remote(config: &BucketConfig) -> Result<Arc<dyn ObjectStore>, Failure> {
             let builder = with_settings(MicrosoftAzureBuilder::from_env().with_container_name(name), config)?;
             below(builder.with_retry(retries(config)).build()?, prefix)
         }
-        _ => Err(Failure::Setting(format!("unsupported scheme {scheme:?}"))),
+        _ => Err(Failure::Scheme(scheme.to_owned())),
     }
 }
 
 /// Opens a local directory. Files are synced, so that blocks survive a power loss.
 fn open_folder(folder: &std::path::Path) -> Result<Arc<LocalFileSystem>, Failure> {
-    let not_there = |error| Failure::Setting(format!("folder {folder:?}: {error}"));
-    fs::create_dir_all(folder).map_err(not_there)?;
+    fs::create_dir_all(folder).map_err(|error| Failure::Folder(folder.to_owned(), error))?;
     Ok(Arc::new(LocalFileSystem::new_with_prefix(folder)?.with_fsync(true)))
 }
 
@@ -77,11 +78,12 @@ trait Builder: Sized {
     fn get(&self, key: &Self::Key) -> Option<String>;
     fn allow_http() -> Self::Key;
     /// Takes credentials from files with the names of environment variables.
-    fn with_key_files(self, folder: &str) -> Self;
+    fn with_key_files(self, folder: &str, logins: StoreLogins) -> Self;
+    fn with_logins(self, logins: &StoreLogins) -> object_store::Result<Self>;
 }
 
 macro_rules! builder {
-    ($builder:ty, $key:ident, $environment:literal, $($endpoint:ident),+) => {
+    ($builder:ty, $key:ident, $cloud:ident, $environment:literal, $($endpoint:ident),+) => {
         impl Builder for $builder {
             type Key = $key;
             const ENVIRONMENT: &'static str = $environment;
@@ -95,15 +97,19 @@ macro_rules! builder {
                 self.get_config_value(key)
             }
 
-            fn with_key_files(self, folder: &str) -> Self {
+            fn with_key_files(self, folder: &str, logins: StoreLogins) -> Self {
                 let base = self.clone();
                 let create = move |files: &Files| {
                     let own = files.iter().filter(|(name, _)| name.starts_with($environment));
                     let known = own.filter_map(|(name, text)| Some((name.to_ascii_lowercase().parse().ok()?, text)));
                     let builder = known.fold(base.clone(), |builder, (key, text)| builder.with_config(key, text));
-                    Ok(builder.build()?.credentials().clone())
+                    Ok(builder.with_logins(&logins)?.build()?.credentials().clone())
                 };
                 self.with_credentials(Arc::new(KeyFiles::new(folder, create)))
+            }
+
+            fn with_logins(self, logins: &StoreLogins) -> object_store::Result<Self> {
+                logins.$cloud(self)
             }
 
             fn allow_http() -> $key {
@@ -113,19 +119,18 @@ macro_rules! builder {
     };
 }
 
-builder!(AmazonS3Builder, AmazonS3ConfigKey, "AWS_", Endpoint, S3Endpoint, StsEndpoint);
-builder!(GoogleCloudStorageBuilder, GoogleConfigKey, "GOOGLE_", BaseUrl);
-builder!(MicrosoftAzureBuilder, AzureConfigKey, "AZURE_", Endpoint);
+builder!(AmazonS3Builder, AmazonS3ConfigKey, aws, "AWS_", Endpoint, S3Endpoint, StsEndpoint);
+builder!(GoogleCloudStorageBuilder, GoogleConfigKey, google, "GOOGLE_", BaseUrl);
+builder!(MicrosoftAzureBuilder, AzureConfigKey, azure, "AZURE_", Endpoint);
 
 /// Applies the settings to a builder that already has those of the environment. An endpoint that begins with `http://` enables
 /// plain HTTP, unless the settings forbid it.
 fn with_settings<B: Builder>(mut builder: B, config: &BucketConfig) -> Result<B, Failure> {
     install_crypto();
-    let key = |name: &str| {
-        name.to_ascii_lowercase().parse().map_err(|_| Failure::Setting(format!("unknown setting {name:?}")))
-    };
+    let key = |name: &str| name.to_ascii_lowercase().parse().map_err(|_| Failure::UnknownSetting(name.to_owned()));
     builder = builder.set(key("timeout")?, format!("{}s", config.attempt_timeout.as_secs().max(1)));
-    for (name, value) in config.settings.iter().filter(|(name, _)| *name != key_files::SETTING) {
+    let is_for_builder = |name: &str| name != key_files::SETTING && !StoreLogins::has_setting(name);
+    for (name, value) in config.settings.iter().filter(|(name, _)| is_for_builder(name)) {
         builder = builder.set(key(name)?, value.clone());
     }
     let says_http = |name: &str| name.to_ascii_lowercase().ends_with("allow_http");
@@ -135,15 +140,11 @@ fn with_settings<B: Builder>(mut builder: B, config: &BucketConfig) -> Result<B,
     if !is_decided && B::ENDPOINTS.iter().any(is_plain) {
         builder = builder.set(B::allow_http(), "true".to_owned());
     }
-    if let Some(folder) = config.settings.get(key_files::SETTING) {
-        builder = builder.with_key_files(folder);
-    }
-    Ok(builder)
-}
-
-/// Installs the default crypto provider of rustls for the HTTP client, unless the process has installed one.
-fn install_crypto() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let logins = StoreLogins::new(&config.settings, Environment::of_process(Clock::system()));
+    Ok(match config.settings.get(key_files::SETTING) {
+        Some(folder) => builder.with_key_files(folder, logins),
+        None => builder.with_logins(&logins)?,
+    })
 }
 
 fn below(store: impl ObjectStore, prefix: &str) -> Result<Arc<dyn ObjectStore>, Failure> {

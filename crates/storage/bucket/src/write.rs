@@ -61,7 +61,7 @@ impl Bucket {
         let mut refused = None;
         if self.core.unconditional.get().is_none() {
             match self.put(operation, key, parts, PutMode::Create).await {
-                Err(error) if error.kind() == ErrorKind::Rejected => refused = Some(error),
+                Err(error) if error.is_rejected_by_store() => refused = Some(error),
                 put => return put,
             }
         }

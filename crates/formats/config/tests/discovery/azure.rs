@@ -220,7 +220,7 @@ async fn errors_name_what_is_not_supported() {
     let cloud = cloud().await;
     let host = format!("http://{}", cloud.address);
     let cases = [
-        ("SDK", "AZURE_CLIENT_CERTIFICATE_PATH", "AZURE_CLIENT_CERTIFICATE_PATH is set, but"),
+        ("SDK", "AZURE_CLIENT_CERTIFICATE_PATH", "get a token: read dev: "),
         ("SDK", "AZURE_USERNAME", "AZURE_USERNAME is set, but"),
         ("SDK", "AZURE_TOKEN_CREDENTIALS", "AZURE_TOKEN_CREDENTIALS=dev is not supported"),
         ("SDK", "OTHER", "logins of the Azure CLI are not supported"),

@@ -24,6 +24,7 @@ use super::address::{address, default_port, with_port, without_zone};
 use super::proxy::Proxies;
 use super::resolve::{Resolver, Rotation};
 use super::socket::Socket;
+use crate::cause::Cause;
 use crate::error::HttpError;
 use crate::tls::{explain, server_name};
 
@@ -86,13 +87,14 @@ impl Connector {
 
     /// A connection to a URL's host through a proxy, or to the proxy itself if it forwards plain requests.
     async fn connect_through(&self, proxies: &Proxies, proxy: &Intercept, uri: &Uri) -> Result<Socket, HttpError> {
-        let failed = |error: &dyn std::error::Error| HttpError::Proxy(format!("{}: {error}", address(proxy.uri())));
+        let failed = |cause| HttpError::Tunnel { proxy: address(proxy.uri()), cause };
         if proxy.uri().scheme_str().is_some_and(|scheme| scheme.starts_with("socks")) {
             let mut socks = SocksV5::new(with_port(proxy.uri(), 1080)?, Dial(self.clone()));
             if let Some((name, password)) = proxy.raw_auth() {
                 socks = socks.with_auth(name.to_owned(), password.to_owned());
             }
-            let socket = socks.call(with_port(uri, default_port(uri))?).await.map_err(|error| failed(&error))?;
+            let socket =
+                socks.call(with_port(uri, default_port(uri))?).await.map_err(|error| failed(Cause::new(error)))?;
             return Ok(socket.into_inner());
         }
         if uri.scheme() != Some(&Scheme::HTTPS) {
@@ -104,7 +106,7 @@ impl Connector {
             headers.insert(http::header::PROXY_AUTHORIZATION, authorization.clone());
         }
         let mut tunnel = Tunnel::new(proxy.uri().clone(), Dial(self.clone())).with_headers(headers);
-        tunnel.call(uri.clone()).await.map(TokioIo::into_inner).map_err(|error| failed(&error))
+        tunnel.call(uri.clone()).await.map(TokioIo::into_inner).map_err(|error| failed(Cause::new(error)))
     }
 
     /// Secures a connection.

@@ -4,13 +4,14 @@ use http::HeaderMap;
 
 use super::World;
 use crate::endpoint::Endpoint;
+use crate::error::SendError;
 
 const KEYS: &str = "region: eu-west-1, access_key: OWN, secret_key: s";
 const IDS: &str = "client_id: 00000000-0000-0000-0000-000000000001, tenant_id: 00000000-0000-0000-0000-000000000002";
 
-async fn headers(endpoint: &Endpoint) -> Result<HeaderMap, String> {
+async fn headers(endpoint: &Endpoint) -> Result<HeaderMap, SendError> {
     let mut request = endpoint.request.clone();
-    endpoint.cloud.as_ref().unwrap().authorize(&mut request).await.map(|()| request.headers)
+    endpoint.cloud.authorize(endpoint.remote(), &mut request).await.map(|()| request.headers)
 }
 
 #[track_caller]
@@ -27,7 +28,7 @@ async fn requests_are_signed_with_keys_or_with_a_role() {
 
     let endpoint = world.endpoint(&format!("sigv4: {{{KEYS}, role_arn: r, external_id: e, tags: {{a: b}}}}"));
     world.server.answer(403, "", "denied");
-    assert_has(headers(&endpoint).await.unwrap_err(), &["sigv4: assume the role", "denied"]);
+    assert_has(headers(&endpoint).await.unwrap_err().to_string(), &["sigv4: assume the role", "denied"]);
     world.server.answer(
         200,
         "",

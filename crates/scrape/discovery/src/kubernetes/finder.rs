@@ -11,6 +11,7 @@ use stdx::Clock;
 use super::place::Place;
 use super::{KubernetesConfig, Role};
 use crate::discoverer::{Context, Mechanism};
+use crate::error::BuildError;
 use crate::metrics::Metrics;
 use crate::updates::Updates;
 
@@ -29,14 +30,12 @@ pub(super) struct Finder<R: Role> {
 
 impl<R: Role> Finder<R> {
     /// The watches begin here and not when the mechanism runs: so they go on when a mechanism replaces one that used them.
-    pub(super) fn new(config: &KubernetesConfig, context: &Context) -> Result<Self, String> {
+    pub(super) fn new(config: &KubernetesConfig, context: &Context) -> Result<Self, BuildError> {
         let mut namespaces: BTreeSet<String> = config.namespaces.iter().cloned().collect();
         if config.own_namespace {
             namespaces.insert(own_namespace(&config.api_server, &context.kubernetes)?);
         }
-        let place = |namespace: Option<&str>| {
-            Place::new(config, namespace, &context.kubernetes).map_err(|error| error.to_string())
-        };
+        let place = |namespace: Option<&str>| Place::new(config, namespace, &context.kubernetes);
         let places = if namespaces.is_empty() || !R::Object::IS_NAMESPACED {
             vec![place(None)?]
         } else {
@@ -74,8 +73,8 @@ impl<R: Role> Mechanism for Finder<R> {
     }
 }
 
-fn own_namespace(server: &ApiServer, kubernetes: &Kubernetes) -> Result<String, String> {
+fn own_namespace(server: &ApiServer, kubernetes: &Kubernetes) -> Result<String, BuildError> {
     let account = kubernetes.service_account().filter(|_| *server == ApiServer::InCluster);
-    let account = account.ok_or("the own namespace is only known in a cluster")?;
-    account.namespace().map_err(|error| format!("cannot read the own namespace: {error}"))
+    let account = account.ok_or(BuildError::NoOwnNamespace)?;
+    account.namespace().map_err(BuildError::OwnNamespace)
 }

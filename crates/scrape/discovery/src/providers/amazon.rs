@@ -1,14 +1,13 @@
 //! What the mechanisms for AWS share: settings, credentials and signed requests.
 
 mod api;
-mod credentials;
 
+use cloud_auth::aws::{self, Credentials, Keys, Role};
 use http_client::HttpClientConfig;
 
-pub(super) use self::api::{Api, EC2_VERSION, List, field};
-pub(super) use self::credentials::Credentials;
-use crate::cloud_client::CloudClient;
+pub(super) use self::api::{Api, List, field};
 use crate::discoverer::Context;
+use crate::error::BuildError;
 use crate::settings::{Secret, Settings};
 
 /// How to reach AWS. An empty text is not set.
@@ -48,22 +47,24 @@ impl AwsConfig {
     }
 
     /// A client for a service. If `endpoint` is empty, its URL is that of the environment or of the region.
-    pub(super) fn api(&self, service: &'static str, endpoint: &str, context: &Context) -> Result<Api, String> {
-        let variable = |name| context.variables.get(name);
-        let region = given(&self.region).or_else(|| variable("AWS_REGION")).or_else(|| variable("AWS_DEFAULT_REGION"));
-        let region = region.ok_or("neither region nor the environment variable AWS_REGION is set")?;
+    pub(super) fn api(&self, service: &'static str, endpoint: &str, context: &Context) -> Result<Api, BuildError> {
+        let region = aws::region(&self.region, &context.variables)?;
         // Not AWS_ENDPOINT_URL, which names the store of the bucket.
         let name = format!("AWS_ENDPOINT_URL_{}", service.to_uppercase());
-        let url = given(endpoint).or_else(|| variable(&name));
+        let url = if endpoint.is_empty() { context.variables.get(&name) } else { Some(endpoint) };
         let url = url.map_or_else(|| aws::endpoint(service, region), str::to_owned);
-        Api::new(CloudClient::with_settings(&self.client, context)?, service, region, url)
+        Api::new(context.cloud_client(&self.client)?, service, region, url)
     }
 
-    pub(super) fn credentials(&self, context: &Context) -> Result<Credentials, String> {
-        Ok(Credentials::new(self.clone(), self.api("sts", "", context)?, context.clock.clone()))
+    pub(super) fn credentials(&self, context: &Context) -> Result<Credentials, BuildError> {
+        let region = aws::region(&self.region, &context.variables)?;
+        let keys = Keys::find(&self.access_key, &self.secret_key.0, &self.profile, &context.variables);
+        let role = Role {
+            arn: self.role_arn.clone(),
+            external_id: self.external_id.clone(),
+            client: Some(context.cloud_client(&self.client)?),
+            ..Role::default()
+        };
+        Ok(Credentials::new(region, keys, role, &context.environment()))
     }
-}
-
-fn given(setting: &str) -> Option<&str> {
-    Some(setting).filter(|text| !text.is_empty())
 }

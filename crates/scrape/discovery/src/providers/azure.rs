@@ -1,32 +1,30 @@
 //! Targets in Azure: virtual machines, also those of scale sets.
 
 mod api;
-mod credentials;
 mod interfaces;
 mod machine;
 
 use std::time::Duration;
 
+use cloud_auth::azure::{Identity, Proof};
+use cloud_auth::{AuthError, Tokens, Variables};
 use futures::future::try_join_all;
 use http::HeaderMap;
 use http_client::HttpClientConfig;
+use http_client::rest::{Json, encoded};
 use model::Labels;
 use serde_json::Value;
 
 use self::api::{Api, Cloud};
-use self::credentials::Identity;
 use self::interfaces::{Interface, Interfaces};
 use self::machine::{Machine, resource_group};
 use super::{Provider, Settings};
-use crate::cloud_client::CloudClient;
 use crate::discoverer::{Context, Mechanism};
-use crate::fetch::encoded;
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
-use crate::json::Json;
 use crate::metrics::Metrics;
 use crate::poller::{Poller, Source};
 use crate::settings::Secret;
-use crate::token::{TokenCache, TokenServices};
 
 /// Settings of Azure discovery. An empty text is not set.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,15 +70,15 @@ impl Provider for AzureConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         let cloud = Cloud::named(&self.environment)?;
+        let identity = self.identity(&context.variables);
+        let identity =
+            identity.map_err(|error| BuildError::AzureIdentity(self.authentication_method.clone(), error))?;
         let machines = Machines {
             config: self.clone(),
-            cloud,
-            identity: Identity::find(self, &context.variables)?,
-            services: TokenServices::new(context)?,
-            token: TokenCache::default(),
-            api: Api::new(CloudClient::with_settings(&self.client, context)?, cloud, &self.subscription_id),
+            tokens: identity.tokens(cloud.authority, &format!("{}/.default", cloud.audience), &context.environment()),
+            api: Api::new(context.cloud_client(&self.client)?, cloud, &self.subscription_id),
             interfaces: Interfaces::new(self.refresh_interval, context),
             metrics: context.metrics.clone(),
         };
@@ -88,28 +86,39 @@ impl Provider for AzureConfig {
     }
 }
 
+impl AzureConfig {
+    /// The identity that `authentication_method` selects.
+    fn identity(&self, variables: &Variables) -> Result<Identity, AuthError> {
+        let identity = match self.authentication_method.as_str() {
+            "ManagedIdentity" => Identity::Managed(self.client_id.clone()),
+            "WorkloadIdentity" => Identity::workload("", variables)?,
+            "SDK" => Identity::selected(&self.tenant_id, variables)?,
+            _ => Identity::application(&self.tenant_id, &self.client_id, Proof::Secret(self.client_secret.0.clone())),
+        };
+        identity.check_platform(variables)?;
+        Ok(identity)
+    }
+}
+
 /// Lists the machines of a subscription.
 struct Machines {
     config: AzureConfig,
-    cloud: &'static Cloud,
-    identity: Identity,
-    services: TokenServices,
-    token: TokenCache,
+    tokens: Tokens,
     api: Api,
     interfaces: Interfaces,
     metrics: Metrics,
 }
 
 impl Machines {
-    async fn targets(&mut self) -> Result<Vec<Labels>, String> {
-        let headers = self.token.headers(&self.services.clock, self.identity.token(self.cloud, &self.services)).await?;
+    async fn targets(&mut self) -> Result<Vec<Labels>, RefreshError> {
+        let headers = self.tokens.headers().await?;
         let machines = self.machines(&headers).await?;
         self.interfaces.remove_expired();
         let targets = machines.iter().map(|machine| self.target(machine, &headers));
         Ok(try_join_all(targets).await?.into_iter().flatten().collect())
     }
 
-    async fn machines(&self, headers: &HeaderMap) -> Result<Vec<Machine>, String> {
+    async fn machines(&self, headers: &HeaderMap) -> Result<Vec<Machine>, RefreshError> {
         let config = &self.config;
         let mut machines = Vec::new();
         let mut scale_sets = Vec::new();
@@ -126,7 +135,7 @@ impl Machines {
         Ok(machines)
     }
 
-    async fn members(&self, group: &str, scale_set: &str, headers: &HeaderMap) -> Result<Vec<Machine>, String> {
+    async fn members(&self, group: &str, scale_set: &str, headers: &HeaderMap) -> Result<Vec<Machine>, RefreshError> {
         let path = format!("virtualMachineScaleSets/{}/virtualMachines", encoded(scale_set));
         let mut machines = Vec::new();
         let mut add =
@@ -136,7 +145,7 @@ impl Machines {
     }
 
     /// The target at the primary interface of a machine; `None` if the machine is deallocated or lacks an interface.
-    async fn target(&self, machine: &Machine, headers: &HeaderMap) -> Result<Option<Labels>, String> {
+    async fn target(&self, machine: &Machine, headers: &HeaderMap) -> Result<Option<Labels>, RefreshError> {
         for path in &machine.interfaces {
             let Some(interface) = self.interfaces.get(&self.api, path, headers).await? else {
                 tracing::warn!(machine = machine.name, interface = path, "a network interface in Azure does not exist");
@@ -147,7 +156,7 @@ impl Machines {
                 Interface::Deallocated => return Ok(None),
                 Interface::Primary { private_ip, public_ip } => {
                     if private_ip.is_empty() {
-                        return Err(format!("the machine {} has no private IP address", machine.name));
+                        return Err(RefreshError::NoPrivateAddress(machine.name.clone()));
                     }
                     let mut target = machine.target.clone();
                     target.set("machine_private_ip", &private_ip).set("machine_public_ip", &public_ip);
@@ -166,9 +175,9 @@ impl Source for Machines {
         &self.config.subscription_id
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
         let targets = self.targets().await.inspect_err(|_| {
-            self.token.clear();
+            self.tokens.clear();
             self.metrics.azure_failures.inc();
         })?;
         Ok(vec![TargetGroup { source: "Azure".to_owned(), targets, labels: Labels::empty() }])

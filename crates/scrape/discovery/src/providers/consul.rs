@@ -9,14 +9,16 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use http_client::HttpClientConfig;
+use http_client::rest::RestError;
 use stdx::{Clock, Tasks};
 
 use super::{Provider, Settings};
 use crate::discoverer::{Context, Mechanism};
+use crate::error::BuildError;
 use crate::group::TargetGroup;
 use crate::metrics::Metrics;
 use crate::updates::Updates;
-use api::{Api, ApiError};
+use api::Api;
 use service::Instance;
 
 /// How long to wait after a failed request.
@@ -86,7 +88,7 @@ impl Provider for ConsulConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         Ok(Box::new(Services::new(self, context)?))
     }
 }
@@ -110,8 +112,8 @@ impl Drop for Follower {
 }
 
 impl Services {
-    fn new(config: &ConsulConfig, context: &Context) -> Result<Self, String> {
-        let client = context.client(&config.client).map_err(|error| error.message())?;
+    fn new(config: &ConsulConfig, context: &Context) -> Result<Self, BuildError> {
+        let client = context.client(&config.client)?;
         Ok(Self {
             api: Api::new(config, client)?,
             config: config.clone(),
@@ -179,7 +181,7 @@ impl Services {
         }
     }
 
-    async fn fail(&self, error: ApiError) {
+    async fn fail(&self, error: RestError) {
         report(&self.metrics, &self.config.url, &error);
         self.clock.sleep(RETRY_TIME).await;
     }
@@ -245,7 +247,7 @@ impl Services {
     }
 }
 
-fn report(metrics: &Metrics, url: &str, error: &ApiError) {
+fn report(metrics: &Metrics, url: &str, error: &RestError) {
     metrics.consul_failures.inc();
     tracing::warn!(url, %error, "cannot refresh targets from Consul, keeping the last ones");
 }

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use http::HeaderMap;
 use http_client::HttpClientConfig;
+use http_client::rest::{CloudClient, Json, RestError};
 use model::Labels;
 use serde_json::Value;
 
 use super::{Provider, Settings};
-use crate::cloud_client::CloudClient;
 use crate::discoverer::{Context, Mechanism};
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
-use crate::json::Json;
 use crate::pages::Pages;
 use crate::poller::{Poller, Source};
 use crate::target::Target;
@@ -68,8 +68,8 @@ impl Provider for DigitalOceanConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
-        let resources = Resources { config: self.clone(), client: CloudClient::with_settings(&self.client, context)? };
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
+        let resources = Resources { config: self.clone(), client: context.cloud_client(&self.client)? };
         Ok(Box::new(Poller::new(resources, self.refresh_interval, context)))
     }
 }
@@ -81,11 +81,11 @@ struct Resources {
 }
 
 impl Resources {
-    async fn page(&self, number: &str) -> Result<Value, String> {
+    async fn page(&self, number: &str) -> Result<Value, RestError> {
         self.client.get(&format!("{URL}/{}?page={number}&per_page=100", self.config.role), &HeaderMap::new()).await
     }
 
-    async fn droplets(&self) -> Result<Vec<Labels>, String> {
+    async fn droplets(&self) -> Result<Vec<Labels>, RefreshError> {
         let mut pages = Pages::new("1");
         let mut count = 0;
         let mut targets = Vec::new();
@@ -101,7 +101,7 @@ impl Resources {
     }
 
     /// This list has no links. It ends with a page that has nothing new, so also if the server ignores the page's number.
-    async fn databases(&self) -> Result<Vec<Labels>, String> {
+    async fn databases(&self) -> Result<Vec<Labels>, RefreshError> {
         let mut pages = Pages::new("1");
         let mut count = 0;
         let mut targets = Vec::new();
@@ -128,7 +128,7 @@ impl Source for Resources {
         &self.config.role
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
         let (source, targets) = match self.config.role.as_str() {
             "databases" => ("DigitalOcean Databases", self.databases().await?),
             _ => ("DigitalOcean", self.droplets().await?),

@@ -13,6 +13,7 @@ use model::Labels;
 
 use super::{Provider, Settings};
 use crate::discoverer::{Context, Mechanism};
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
 use crate::metrics::Metrics;
 use crate::poller::{Poller, Source};
@@ -50,7 +51,7 @@ impl Provider for DnsConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         Ok(Box::new(Lookups::mechanism(self, context)))
     }
 }
@@ -160,8 +161,8 @@ impl Source for Lookups {
         &self.label
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
-        let resolver = self.resolver().await.map_err(|error| format!("read the system's DNS settings: {error}"))?;
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
+        let resolver = self.resolver().await.map_err(|error| RefreshError::DnsSettings(Box::new(error)))?;
         let names = &self.config.names;
         let answers = join_all(names.iter().map(|name| self.look_up(&resolver, name))).await;
         let mut groups = Vec::new();
@@ -172,13 +173,14 @@ impl Source for Lookups {
                 Ok(group) => groups.push(group),
                 Err(error) => {
                     self.metrics.dns_lookup_failures.inc();
-                    last_error = Some(format!("look up {name}: {error}"));
+                    last_error = Some(RefreshError::Lookup(name.clone(), Box::new(error)));
                 }
             }
         }
         match last_error {
             // Other names have targets, which must not wait.
             Some(error) if !groups.is_empty() => {
+                let error = error.to_string();
                 tracing::warn!(error, "cannot look up all names, keeping the last targets of those that failed");
                 Ok(groups)
             }

@@ -6,11 +6,12 @@ mod daemon;
 use std::time::Duration;
 
 use http_client::HttpClientConfig;
+use http_client::rest::from_json;
 use model::Labels;
 
 use super::{Provider, Settings};
 use crate::discoverer::{Context, Mechanism};
-use crate::fetch::from_json;
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
 use crate::poller::{Poller, Source};
 use container::{Container, Network, targets};
@@ -50,7 +51,7 @@ impl Provider for DockerConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         let daemon = Daemon::new(&self.host, &self.client, self.refresh_interval, context)?;
         Ok(Box::new(Poller::new(Containers { config: self.clone(), daemon }, self.refresh_interval, context)))
     }
@@ -69,7 +70,7 @@ impl Source for Containers {
         &self.config.host
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
         let containers: Vec<Container> = from_json(&self.daemon.list("/containers/json", &self.config.filters).await?)?;
         let networks: Vec<Network> = from_json(&self.daemon.list("/networks", &[]).await?)?;
         let targets = targets(&self.config, &containers, &networks);

@@ -7,6 +7,7 @@ use std::fmt;
 use std::time::Duration;
 
 use http_client::HttpClientConfig;
+use http_client::rest::{Json, RestError};
 use model::Labels;
 use serde::Deserializer;
 use serde::de::{SeqAccess, Visitor};
@@ -16,8 +17,8 @@ use self::objects::{ById, node_target, service_targets, task_targets};
 use super::docker::Daemon;
 use super::{Provider, Settings};
 use crate::discoverer::{Context, Mechanism};
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
-use crate::json::Json;
 use crate::poller::{Poller, Source};
 
 /// Settings of Docker Swarm discovery.
@@ -51,7 +52,7 @@ impl Provider for SwarmConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         let daemon = Daemon::new(&self.host, &self.client, self.refresh_interval, context)?;
         Ok(Box::new(Poller::new(Swarm { config: self.clone(), daemon }, self.refresh_interval, context)))
     }
@@ -65,8 +66,9 @@ struct Swarm {
 
 impl Swarm {
     /// All objects of a kind, by the value of their field `id_key`.
-    async fn by_id(&self, kind: &str, id_key: &str) -> Result<ById, String> {
-        let response = self.daemon.list(&format!("/{kind}"), &[]).await.map_err(|why| format!("list {kind}: {why}"))?;
+    async fn by_id(&self, kind: &str, id_key: &str) -> Result<ById, RefreshError> {
+        let response =
+            self.daemon.list(&format!("/{kind}"), &[]).await.map_err(|error| error.in_call(format!("list {kind}")))?;
         let mut objects = BTreeMap::new();
         for_each(&response.body, &mut |object| drop(objects.insert(object.text(id_key).to_owned(), object)))?;
         Ok(objects)
@@ -80,10 +82,13 @@ impl Source for Swarm {
         &self.config.host
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
         let SwarmConfig { role, port, filters, .. } = &self.config;
-        let listed =
-            self.daemon.list(&format!("/{role}"), filters).await.map_err(|why| format!("list {role}: {why}"))?;
+        let listed = self
+            .daemon
+            .list(&format!("/{role}"), filters)
+            .await
+            .map_err(|error| error.in_call(format!("list {role}")))?;
         let mut targets = Vec::new();
         match role.as_str() {
             "nodes" => for_each(&listed.body, &mut |node| targets.push(node_target(&node, *port)))?,
@@ -105,10 +110,10 @@ impl Source for Swarm {
 }
 
 /// Decodes a list one object at a time. Docker has no pages, and thousands of tasks take far more memory decoded than as text.
-fn for_each(list: &[u8], visit: &mut dyn FnMut(Value)) -> Result<(), String> {
+fn for_each(list: &[u8], visit: &mut dyn FnMut(Value)) -> Result<(), RestError> {
     let mut decoder = serde_json::Deserializer::from_slice(list);
     let decoded = decoder.deserialize_any(Each(visit)).and_then(|()| decoder.end());
-    decoded.map_err(|error| format!("decode response: {error}"))
+    decoded.map_err(|error| RestError::Decode(error.into()))
 }
 
 struct Each<'a>(&'a mut dyn FnMut(Value));

@@ -5,14 +5,16 @@ mod instance;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cloud_auth::aws::Credentials;
 use model::Labels;
 use serde::Deserialize;
 
 pub(super) use self::instance::Instance;
 use self::instance::Reservation;
-use super::amazon::{Api, AwsConfig, Credentials, EC2_VERSION, List, field};
+use super::amazon::{Api, AwsConfig, List, field};
 use super::{Provider, Settings};
 use crate::discoverer::{Context, Mechanism};
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
 use crate::pages::Pages;
 use crate::poller::{Poller, Source};
@@ -42,7 +44,7 @@ impl Provider for Ec2Config {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         let instances = Instances {
             config: self.clone(),
             api: self.aws.api("ec2", &self.aws.endpoint, context)?,
@@ -102,23 +104,23 @@ impl Source for Instances {
         &self.api.region
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
         let credential = self.credentials.current().await?;
         if self.zone_ids.is_none() {
-            match self.api.call::<Zones>(("DescribeAvailabilityZones", EC2_VERSION), "", &credential).await {
+            match self.api.call::<Zones>("DescribeAvailabilityZones", "", &credential).await {
                 Ok(zones) => {
                     let zones = zones.availability_zone_info.item.into_iter();
                     self.zone_ids = Some(zones.map(|zone| (zone.zone_name, zone.zone_id)).collect());
                 }
                 // As in Prometheus, the permission for this is optional.
-                Err(error) => tracing::debug!(error, "cannot read the IDs of the availability zones"),
+                Err(error) => tracing::debug!(%error, "cannot read the IDs of the availability zones"),
             }
         }
         let mut pages = Pages::new("");
         let mut targets = Vec::new();
         while let Some(token) = pages.next() {
             let form = if token.is_empty() { self.filters() } else { self.filters() + &field("NextToken", &token) };
-            let page: InstancePage = self.api.call(("DescribeInstances", EC2_VERSION), &form, &credential).await?;
+            let page: InstancePage = self.api.call("DescribeInstances", &form, &credential).await?;
             for reservation in &page.reservation_set.item {
                 targets.extend(reservation.targets(self.config.port, self.zone_ids.as_ref()));
             }

@@ -6,18 +6,20 @@ mod cluster;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cloud_auth::aws::Credentials;
 use futures::future::join_all;
+use http_client::rest::Json;
 use model::Labels;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
 use self::api::Session;
 use self::cluster::Cluster;
-use super::amazon::{Api, AwsConfig, Credentials};
+use super::amazon::{Api, AwsConfig};
 use super::{Provider, Settings};
 use crate::discoverer::{Context, Mechanism};
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
-use crate::json::Json;
 use crate::metrics::Metrics;
 use crate::poller::{Poller, Source};
 
@@ -50,7 +52,7 @@ impl Provider for EcsConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         let tasks = Tasks {
             config: self.clone(),
             ecs: self.aws.api("ecs", &self.aws.endpoint, context)?,
@@ -76,9 +78,14 @@ struct Tasks {
 
 impl Tasks {
     /// The targets of the cluster with a name or ARN.
-    async fn targets(&self, session: &Session<'_>, described: &[Value], name: &str) -> Result<Vec<Labels>, String> {
+    async fn targets(
+        &self,
+        session: &Session<'_>,
+        described: &[Value],
+        name: &str,
+    ) -> Result<Vec<Labels>, RefreshError> {
         let is_named = |cluster: &&Value| [cluster.text("clusterArn"), cluster.text("clusterName")].contains(&name);
-        let cluster = described.iter().find(is_named).ok_or("it does not exist")?;
+        let cluster = described.iter().find(is_named).ok_or(RefreshError::NoCluster)?;
         Ok(Cluster::read(session, cluster).await?.targets(&self.ecs.region, self.config.port))
     }
 }
@@ -90,7 +97,7 @@ impl Source for Tasks {
         &self.ecs.region
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
         let credential = self.credentials.current().await?;
         let session = Session::new(&self.ecs, &self.ec2, &credential, self.config.request_concurrency);
         let names = match self.config.clusters.as_slice() {
@@ -105,18 +112,19 @@ impl Source for Tasks {
         for (name, result) in names.iter().zip(results) {
             match result {
                 Ok(targets) => drop(self.last.insert(name.clone(), targets)),
-                Err(why) => errors.push(format!("cluster {name}: {why}")),
+                Err(error) => errors.push(RefreshError::Cluster(name.clone(), Box::new(error))),
             }
         }
         if !errors.is_empty() {
-            let error = errors.join("; ");
-            if errors.len() == names.len() {
+            let have_all_failed = errors.len() == names.len();
+            let error = RefreshError::Several(errors);
+            if have_all_failed {
                 return Err(error);
             }
             self.metrics.refresh_failed(Self::NAME);
             tracing::warn!(
                 region = self.ecs.region,
-                error,
+                error = error.to_string(),
                 "cannot refresh some clusters of ECS, keeping their last targets"
             );
         }

@@ -1,25 +1,24 @@
 //! Targets in Google Compute Engine: instances.
 
-mod credentials;
-
 use std::time::Duration;
 
+use cloud_auth::{Tokens, google};
 use http::HeaderMap;
+use http_client::rest::{CloudClient, Json, encoded, form};
 use model::Labels;
 use serde_json::Value;
 
 use super::{Provider, Settings};
 use crate::discoverer::{Context, Mechanism};
-use crate::fetch::{encoded, form};
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
-use crate::json::Json;
 use crate::pages::Pages;
 use crate::poller::{Poller, Source};
 use crate::target::Target;
 use crate::text::surrounded;
-use crate::token::{TokenCache, TokenServices};
 
 const URL: &str = "https://compute.googleapis.com/compute/v1";
+const SCOPE: &str = "https://www.googleapis.com/auth/compute.readonly";
 
 const FIELDS: &[(&str, &str)] = &[
     ("zone", "zone"),
@@ -64,12 +63,13 @@ impl Provider for GceConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
+        let environment = context.environment();
         let instances = Instances {
             config: self.clone(),
             source: format!("GCE_{}_{}", self.project, self.zone),
-            services: TokenServices::new(context)?,
-            token: TokenCache::default(),
+            client: environment.public_client()?,
+            tokens: google::tokens(SCOPE, &environment),
         };
         Ok(Box::new(Poller::new(instances, self.refresh_interval, context)))
     }
@@ -79,19 +79,19 @@ impl Provider for GceConfig {
 struct Instances {
     config: GceConfig,
     source: String,
-    services: TokenServices,
-    token: TokenCache,
+    client: CloudClient,
+    tokens: Tokens,
 }
 
 impl Instances {
-    async fn targets(&self, headers: &HeaderMap) -> Result<Vec<Labels>, String> {
+    async fn targets(&self, headers: &HeaderMap) -> Result<Vec<Labels>, RefreshError> {
         let GceConfig { project, zone, filter, .. } = &self.config;
         let url = format!("{URL}/projects/{}/zones/{}/instances", encoded(project), encoded(zone));
         let mut pages = Pages::new("");
         let mut targets = Vec::new();
         while let Some(token) = pages.next() {
             let query = form(&[("prettyPrint", "false"), ("filter", filter), ("pageToken", &token)]);
-            let page = self.services.public.get(&format!("{url}?{query}"), headers).await?;
+            let page = self.client.get(&format!("{url}?{query}"), headers).await?;
             // A page without instances has its kind, but no list.
             let instances = if page.has("kind") { page.items("items") } else { page.list("items")? };
             targets.extend(instances.iter().filter_map(|instance| target(instance, &self.config)));
@@ -108,9 +108,9 @@ impl Source for Instances {
         &self.source
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
-        let headers = self.token.headers(&self.services.clock, credentials::token(&self.services)).await?;
-        let targets = self.targets(&headers).await.inspect_err(|_| self.token.clear())?;
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
+        let headers = self.tokens.headers().await?;
+        let targets = self.targets(&headers).await.inspect_err(|_| self.tokens.clear())?;
         Ok(vec![TargetGroup { source: self.source.clone(), targets, labels: Labels::empty() }])
     }
 }

@@ -6,15 +6,14 @@ use std::time::Duration;
 
 use http::HeaderMap;
 use http_client::HttpClientConfig;
+use http_client::rest::{CloudClient, Json, encoded};
 use model::Labels;
 use serde_json::Value;
 
 use super::{Provider, Settings};
-use crate::cloud_client::CloudClient;
 use crate::discoverer::{Context, Mechanism};
-use crate::fetch::encoded;
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
-use crate::json::Json;
 use crate::pages::Pages;
 use crate::poller::{Poller, Source};
 use crate::target::Target;
@@ -78,8 +77,8 @@ impl Provider for HetznerConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
-        let servers = Servers { config: self.clone(), client: CloudClient::with_settings(&self.client, context)? };
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
+        let servers = Servers { config: self.clone(), client: context.cloud_client(&self.client)? };
         Ok(Box::new(Poller::new(servers, self.refresh_interval, context)))
     }
 }
@@ -91,21 +90,21 @@ struct Servers {
 }
 
 impl Servers {
-    async fn cloud_targets(&self) -> Result<Vec<Labels>, String> {
+    async fn cloud_targets(&self) -> Result<Vec<Labels>, RefreshError> {
         let servers = self.list("servers", &self.config.label_selector).await?;
         let networks = self.list("networks", "").await?;
         let names = networks.iter().map(|network| (network.number("id"), network.text("name"))).collect();
         Ok(servers.iter().map(|server| cloud_target(server, &names, self.config.port)).collect())
     }
 
-    async fn robot_targets(&self) -> Result<Vec<Labels>, String> {
+    async fn robot_targets(&self) -> Result<Vec<Labels>, RefreshError> {
         let response = self.client.get(ROBOT_URL, &HeaderMap::new()).await?;
-        let entries = response.as_array().ok_or("the response is no list of servers")?;
+        let entries = response.as_array().ok_or(RefreshError::NoServers)?;
         Ok(entries.iter().map(|entry| robot_target(entry.at("server"), self.config.port)).collect())
     }
 
     /// The cloud's resources of a kind.
-    async fn list(&self, kind: &str, selector: &str) -> Result<Vec<Value>, String> {
+    async fn list(&self, kind: &str, selector: &str) -> Result<Vec<Value>, RefreshError> {
         let filter = if selector.is_empty() { String::new() } else { format!("&label_selector={}", encoded(selector)) };
         let mut pages = Pages::new("1");
         let mut all = Vec::new();
@@ -129,7 +128,7 @@ impl Source for Servers {
         &self.config.role
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
         let targets = match self.config.role.as_str() {
             "robot" => self.robot_targets().await?,
             _ => self.cloud_targets().await?,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use http_client::rest::{RestError, encoded, fetch_json, get};
 use http_client::{HttpClient, HttpClientConfig};
 use kubernetes::or_default;
 use model::Labels;
@@ -10,7 +11,7 @@ use serde::de::DeserializeOwned;
 
 use super::{Provider, Settings};
 use crate::discoverer::{Context, Mechanism};
-use crate::fetch::{encoded, fetch_json, get};
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
 use crate::poller::{Poller, Source};
 use crate::text::{host_and_port, surrounded, target};
@@ -50,7 +51,7 @@ impl Provider for NomadConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         Ok(Box::new(Registrations::mechanism(self, context)?))
     }
 }
@@ -87,12 +88,12 @@ struct Service {
 }
 
 impl Registrations {
-    fn mechanism(config: &NomadConfig, context: &Context) -> Result<Poller<Self>, String> {
-        let client = context.client(&config.client).map_err(|error| error.message())?;
+    fn mechanism(config: &NomadConfig, context: &Context) -> Result<Poller<Self>, BuildError> {
+        let client = context.client(&config.client)?;
         Ok(Poller::new(Self { config: config.clone(), client }, config.refresh_interval, context))
     }
 
-    async fn list<T: DeserializeOwned>(&self, path: &str, namespace: &str) -> Result<Vec<T>, String> {
+    async fn list<T: DeserializeOwned>(&self, path: &str, namespace: &str) -> Result<Vec<T>, RestError> {
         let server = self.config.server.trim_end_matches('/');
         let region = encoded(&self.config.region);
         let stale = if self.config.allow_stale { "&stale=" } else { "" };
@@ -123,7 +124,7 @@ impl Source for Registrations {
         &self.config.server
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
         let mut targets = Vec::new();
         for Namespace { namespace, services } in self.list("services", &self.config.namespace).await? {
             for service in services {

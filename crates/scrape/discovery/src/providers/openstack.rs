@@ -6,14 +6,15 @@ mod session;
 
 use std::time::Duration;
 
+use http_client::rest::CloudClient;
 use http_client::{HttpClientConfig, TlsConfig};
 use model::Labels;
 
 use self::credentials::{Credentials, Login};
 use self::session::Session;
 use super::{Provider, Settings};
-use crate::cloud_client::CloudClient;
 use crate::discoverer::{Context, Mechanism};
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
 use crate::poller::{Poller, Source};
 
@@ -55,12 +56,12 @@ impl Provider for OpenStackConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         let settings = HttpClientConfig { tls: self.tls.clone(), ..HttpClientConfig::default() };
         let resources = Resources {
             config: self.clone(),
             login: self.credentials.login(&context.variables)?,
-            client: CloudClient::with_settings(&settings, context)?,
+            client: context.cloud_client(&settings)?,
         };
         Ok(Box::new(Poller::new(resources, self.refresh_interval, context)))
     }
@@ -80,11 +81,11 @@ impl Source for Resources {
         &self.config.region
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
         let config = &self.config;
         // Each refresh has its own token, and so the current catalog.
         let session = Session::open(&self.client, &self.login, config).await;
-        let session = session.map_err(|why| format!("authenticate: {why}"))?;
+        let session = session.map_err(|error| RefreshError::Keystone(Box::new(error)))?;
         let targets = match config.role.as_str() {
             "hypervisor" => roles::hypervisors(&session, config.port).await?,
             "loadbalancer" => roles::load_balancers(&session).await?,

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use http::HeaderValue;
 use http::header::{ACCEPT, CONTENT_TYPE};
+use http_client::rest::{fetch_json, get};
 use http_client::{HttpClient, HttpClientConfig, Method, Request};
 use model::{Labels, LabelsBuilder};
 use serde_json::{Map, Value, json};
 
 use super::{Provider, Settings};
 use crate::discoverer::{Context, Mechanism};
-use crate::fetch::{fetch_json, get};
+use crate::error::{BuildError, RefreshError};
 use crate::group::TargetGroup;
 use crate::poller::{Poller, Source};
 use crate::text::{host_and_port, sanitized, surrounded, target};
@@ -46,7 +47,7 @@ impl Provider for PuppetDbConfig {
         }
     }
 
-    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, String> {
+    fn build(&self, context: &Context) -> Result<Box<dyn Mechanism>, BuildError> {
         Ok(Box::new(Resources::mechanism(self, context)?))
     }
 }
@@ -58,8 +59,8 @@ struct Resources {
 }
 
 impl Resources {
-    fn mechanism(config: &PuppetDbConfig, context: &Context) -> Result<Poller<Self>, String> {
-        let client = context.client(&config.client).map_err(|error| error.message())?;
+    fn mechanism(config: &PuppetDbConfig, context: &Context) -> Result<Poller<Self>, BuildError> {
+        let client = context.client(&config.client)?;
         Ok(Poller::new(Self { config: config.clone(), client }, config.refresh_interval, context))
     }
 
@@ -106,7 +107,7 @@ impl Source for Resources {
         &self.config.url
     }
 
-    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, String> {
+    async fn refresh(&mut self) -> Result<Vec<TargetGroup>, RefreshError> {
         let url = format!("{}/pdb/query/v4", self.config.url.trim_end_matches('/'));
         let body = json!({"query": self.config.query}).to_string().into();
         let mut request = Request { method: Method::POST, body, ..get(&url)? };

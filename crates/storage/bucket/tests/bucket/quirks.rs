@@ -52,6 +52,7 @@ async fn a_probe_finds_each_missing_permission() {
         (Quirk::Denies("GET", ""), Usability::Unusable, "can't be read"),
         (Quirk::Denies("GET", "list-type"), Usability::Limited, "does not list objects"),
         (Quirk::Denies("POST", "uploads"), Usability::Limited, "refuses multipart uploads"),
+        (Quirk::DeniesDeleteObject, Usability::Limited, "does not delete objects"),
         (Quirk::Denies("DELETE", "uploadId"), Usability::Limited, "does not abort multipart uploads"),
     ] {
         let (_folder, _server, bucket) = start(quirk, |_| ()).await;

@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode, header};
@@ -32,6 +33,8 @@ pub(crate) enum Quirk {
     LosesCompletions,
     /// The client lacks `s3:ListBucket`: listings are denied, and so are requests for missing objects.
     DeniesListBucket,
+    /// The client lacks `s3:DeleteObject`: a bulk deletion has the status 200, and an error for its object.
+    DeniesDeleteObject,
     /// Requests with this method, and this text in their query, are denied.
     Denies(&'static str, &'static str),
 }
@@ -84,6 +87,13 @@ async fn answer(
     match quirk {
         Quirk::DeniesListBucket if query.contains("list-type") => return denied(),
         Quirk::Denies(method, text) if request.method() == method && query.contains(text) => return denied(),
+        Quirk::DeniesDeleteObject if query.starts_with("delete") => {
+            let body = request.into_body().collect().await.unwrap().to_bytes();
+            let body = String::from_utf8_lossy(&body);
+            let key = body.split_once("<Key>").unwrap().1.split_once('<').unwrap().0;
+            let error = format!("<Key>{key}</Key><Code>AccessDenied</Code><Message>Access Denied</Message>");
+            return Ok(Response::new(format!("<DeleteResult><Error>{error}</Error></DeleteResult>").into()));
+        }
         Quirk::RefusesConditions if is_conditional => {
             return Ok(refusal(StatusCode::NOT_IMPLEMENTED, "NotImplemented", "If-None-Match is not implemented."));
         }

@@ -1,13 +1,13 @@
 //! The API of Azure Resource Manager.
 
+use cloud_auth::azure::{CHINA_AUTHORITY, GOVERNMENT_AUTHORITY, PUBLIC_AUTHORITY};
 use http::HeaderMap;
+use http_client::rest::{CloudClient, Json, decode, encoded, get};
 use http_client::{Request, StatusCode};
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
-use crate::cloud_client::{CloudClient, decode};
-use crate::fetch::{encoded, get};
-use crate::json::Json;
+use crate::error::{BuildError, RefreshError};
 use crate::pages::Pages;
 
 /// The version of the compute API that Prometheus 3.16 requests.
@@ -26,26 +26,24 @@ pub(super) struct Cloud {
 
 impl Cloud {
     /// The cloud for a value of the setting `environment`.
-    pub(super) fn named(name: &str) -> Result<&'static Self, String> {
+    pub(super) fn named(name: &str) -> Result<&'static Self, BuildError> {
         match name.to_ascii_lowercase().as_str() {
             "azurecloud" | "azurepubliccloud" | "azuregermancloud" => Ok(&Self {
-                authority: "https://login.microsoftonline.com",
+                authority: PUBLIC_AUTHORITY,
                 audience: "https://management.core.windows.net/",
                 resource_manager: "https://management.azure.com",
             }),
             "azurechinacloud" => Ok(&Self {
-                authority: "https://login.chinacloudapi.cn",
+                authority: CHINA_AUTHORITY,
                 audience: "https://management.core.chinacloudapi.cn/",
                 resource_manager: "https://management.chinacloudapi.cn",
             }),
             "azureusgovernment" | "azureusgovernmentcloud" => Ok(&Self {
-                authority: "https://login.microsoftonline.us",
+                authority: GOVERNMENT_AUTHORITY,
                 audience: "https://management.core.usgovcloudapi.net/",
                 resource_manager: "https://management.usgovcloudapi.net",
             }),
-            _ => {
-                Err(format!("environment {name:?} is none of AzurePublicCloud, AzureChinaCloud and AzureUSGovernment"))
-            }
+            _ => Err(BuildError::AzureEnvironment(name.to_owned())),
         }
     }
 }
@@ -69,8 +67,8 @@ impl Api {
         group: &str,
         path: &str,
         headers: &HeaderMap,
-        visit: &mut (dyn FnMut(&Value) -> Result<(), String> + Send),
-    ) -> Result<(), String> {
+        visit: &mut (dyn FnMut(&Value) -> Result<(), RefreshError> + Send),
+    ) -> Result<(), RefreshError> {
         let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
         let scope = if group.is_empty() { String::new() } else { format!("/resourceGroups/{}", encoded(group)) };
         let first = format!("{}{scope}/providers/Microsoft.Compute/{path}?api-version={COMPUTE_VERSION}", self.url);
@@ -84,13 +82,13 @@ impl Api {
     }
 
     /// The resource at a path and query below the subscription; `None` if it does not exist.
-    pub(super) async fn find(&self, path: &str, headers: &HeaderMap) -> Result<Option<Value>, String> {
+    pub(super) async fn find(&self, path: &str, headers: &HeaderMap) -> Result<Option<Value>, RefreshError> {
         let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
         let request = Request { headers: headers.clone(), ..get(&format!("{}{path}", self.url))? };
         let found = self.client.send(request).await.and_then(|response| match response.status {
             StatusCode::NOT_FOUND => Ok(None),
             _ => decode(&response).map(Some),
         });
-        found.map_err(|why| format!("GET {path}: {why}"))
+        found.map_err(|error| error.in_call(format!("GET {path}")).into())
     }
 }

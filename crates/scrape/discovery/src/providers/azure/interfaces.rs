@@ -5,6 +5,7 @@ use std::hash::{DefaultHasher, Hasher};
 use std::time::Duration;
 
 use http::HeaderMap;
+use http_client::rest::Json;
 use parking_lot::Mutex;
 use serde_json::Value;
 use stdx::{Clock, Instant};
@@ -12,7 +13,7 @@ use telemetry::Counter;
 
 use super::api::Api;
 use crate::discoverer::Context;
-use crate::json::Json;
+use crate::error::RefreshError;
 
 /// For how many refresh intervals an interface is cached at least, as in Prometheus.
 const MIN_INTERVALS: u32 = 10;
@@ -65,7 +66,12 @@ impl Interfaces {
     }
 
     /// The interface at a path; `None` if it does not exist.
-    pub(super) async fn get(&self, api: &Api, path: &str, headers: &HeaderMap) -> Result<Option<Interface>, String> {
+    pub(super) async fn get(
+        &self,
+        api: &Api,
+        path: &str,
+        headers: &HeaderMap,
+    ) -> Result<Option<Interface>, RefreshError> {
         if let Some((interface, _)) = self.cached.lock().get(path) {
             self.hits.inc();
             return Ok(Some(interface.clone()));

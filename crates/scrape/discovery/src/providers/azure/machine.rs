@@ -1,10 +1,10 @@
 //! The labels of virtual machines.
 
+use http_client::rest::{Json, encoded};
 use serde_json::Value;
 
 use super::AzureConfig;
-use crate::fetch::encoded;
-use crate::json::Json;
+use crate::error::RefreshError;
 use crate::providers::Provider;
 use crate::target::Target;
 
@@ -31,7 +31,7 @@ pub(super) struct Machine {
 
 impl Machine {
     /// `scale_set` is empty for a machine outside of scale sets.
-    pub(super) fn read(machine: &Value, scale_set: &str, config: &AzureConfig) -> Result<Self, String> {
+    pub(super) fn read(machine: &Value, scale_set: &str, config: &AzureConfig) -> Result<Self, RefreshError> {
         let mut target = Target::new(AzureConfig::NAME);
         target.set("subscription_id", &config.subscription_id).set("tenant_id", &config.tenant_id);
         target.set("machine_resource_group", resource_group(machine.text("id"))?).set("machine_scale_set", scale_set);
@@ -59,10 +59,10 @@ impl Machine {
 }
 
 /// The resource group in an ID of the form `/subscriptions/<id>/resourceGroups/<name>/…`.
-pub(super) fn resource_group(id: &str) -> Result<&str, String> {
+pub(super) fn resource_group(id: &str) -> Result<&str, RefreshError> {
     let mut parts = id.split('/').skip(3);
     match (parts.next(), parts.next()) {
         (Some(key), Some(name)) if key.eq_ignore_ascii_case("resourceGroups") => Ok(name),
-        _ => Err(format!("the ID {id:?} has no resource group")),
+        _ => Err(RefreshError::NoResourceGroup(id.to_owned())),
     }
 }

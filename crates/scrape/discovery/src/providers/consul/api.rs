@@ -3,33 +3,22 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use http_client::{HttpClient, HttpError, Request, StatusCode, parse_url};
+use http_client::rest::{RestError, fetch, from_json, get};
+use http_client::{HttpClient, Request};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::ConsulConfig;
 use super::service::Instance;
+use crate::error::BuildError;
 
 /// How long the server may wait for a change, and the timeout of the request.
 const WAIT_TIME: Duration = Duration::from_secs(2 * 60);
 const TIMEOUT: Duration = Duration::from_secs(2 * 60 + 15);
-/// The maximum size of a response.
-const MAX_BYTES: u64 = 256 << 20;
 
 /// The header with the version of an answer.
 const INDEX: &str = "x-consul-index";
-
-/// Why there is no answer.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum ApiError {
-    #[error("{}", .0.message())]
-    Http(#[from] HttpError),
-    #[error("server returned HTTP status {0}: {1}")]
-    Status(StatusCode, String),
-    #[error("decode response: {0}")]
-    Wrong(#[from] serde_json::Error),
-}
 
 /// Sends requests to a server.
 #[derive(Clone)]
@@ -56,9 +45,9 @@ struct AgentConfig {
 }
 
 impl Api {
-    pub(super) fn new(config: &ConsulConfig, client: HttpClient) -> Result<Self, String> {
+    pub(super) fn new(config: &ConsulConfig, client: HttpClient) -> Result<Self, BuildError> {
         let url = config.url.trim_end_matches('/').to_owned();
-        parse_url(&url).map_err(|error| format!("parse URL {url:?}: {error}"))?;
+        get(&url)?;
         let mut parameters = format!("wait={}ms", WAIT_TIME.as_millis());
         for (name, value) in [("dc", &config.datacenter), ("ns", &config.namespace), ("partition", &config.partition)] {
             parameters += &parameter(name, value);
@@ -75,35 +64,28 @@ impl Api {
     }
 
     /// The datacenter of the server.
-    pub(super) async fn datacenter(&self) -> Result<String, ApiError> {
+    pub(super) async fn datacenter(&self) -> Result<String, RestError> {
         let (agent, _) = self.get::<Agent>("agent/self?").await?;
         Ok(agent.config.datacenter)
     }
 
     /// All services with their tags, as soon as the version is another than `index`, and the version.
-    pub(super) async fn services(&self, index: u64) -> Result<(BTreeMap<String, Vec<String>>, u64), ApiError> {
+    pub(super) async fn services(&self, index: u64) -> Result<(BTreeMap<String, Vec<String>>, u64), RestError> {
         self.get(&format!("catalog/services?index={index}&{}{}", self.parameters, self.filter)).await
     }
 
     /// The instances of a service, as soon as the version is another than `index`, and the version.
-    pub(super) async fn instances(&self, name: &str, index: u64) -> Result<(Vec<Instance>, u64), ApiError> {
+    pub(super) async fn instances(&self, name: &str, index: u64) -> Result<(Vec<Instance>, u64), RestError> {
         let name = utf8_percent_encode(name, NON_ALPHANUMERIC);
         let parameters = format!("{}{}", self.parameters, self.instance_parameters);
         self.get(&format!("health/service/{name}?index={index}&{parameters}")).await
     }
 
-    async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<(T, u64), ApiError> {
+    async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<(T, u64), RestError> {
         let url = format!("{}/v1/{path}", self.url);
-        let uri = parse_url(&url).map_err(|error| HttpError::Url { url: url.clone(), problem: error.to_string() })?;
-        let mut request = Request::get(uri, TIMEOUT);
-        request.max_bytes = MAX_BYTES;
-        let response = self.client.send(request).await?;
-        if response.status != StatusCode::OK {
-            let message = String::from_utf8_lossy(&response.body).trim().to_owned();
-            return Err(ApiError::Status(response.status, message));
-        }
+        let response = fetch(&self.client, Request { timeout: TIMEOUT, ..get(&url)? }).await?;
         let index = response.headers.get(INDEX).and_then(|index| index.to_str().ok()?.parse().ok());
-        Ok((serde_json::from_slice(&response.body)?, index.unwrap_or_default()))
+        Ok((from_json(&response)?, index.unwrap_or_default()))
     }
 }
 

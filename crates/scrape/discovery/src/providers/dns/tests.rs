@@ -89,6 +89,6 @@ async fn records_become_targets() {
 
     let partial = find(DnsRecordType::A, &["broken.example.org", "a.example.org"]).await.unwrap();
     assert_eq!(partial.iter().map(|group| group.source.as_str()).collect::<Vec<_>>(), ["a.example.org"]);
-    let error = find(DnsRecordType::A, &["broken.example.org"]).await.unwrap_err();
+    let error = find(DnsRecordType::A, &["broken.example.org"]).await.unwrap_err().to_string();
     assert!(error.starts_with("look up broken.example.org: "), "{error}");
 }

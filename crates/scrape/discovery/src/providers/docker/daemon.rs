@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use http_client::rest::{RestError, encoded, fetch, get};
 use http_client::{HttpClient, HttpClientConfig, Request, Response, parse_url};
 
 use crate::discoverer::Context;
-use crate::fetch::{encoded, fetch, get};
+use crate::error::BuildError;
 
 /// A client of one daemon.
 pub(crate) struct Daemon {
@@ -24,21 +25,21 @@ impl Daemon {
         settings: &HttpClientConfig,
         timeout: Duration,
         context: &Context,
-    ) -> Result<Self, String> {
-        let (scheme, rest) = host.split_once("://").ok_or_else(|| format!("no scheme in host {host:?}"))?;
+    ) -> Result<Self, BuildError> {
+        let (scheme, rest) = host.split_once("://").ok_or_else(|| BuildError::NoScheme(host.to_owned()))?;
         let (url, unix_socket, settings) = match scheme {
             "http" | "https" => (host.to_owned(), None, settings.clone()),
             "tcp" => (format!("http://{rest}"), None, HttpClientConfig::default()),
             "unix" => ("http://docker".to_owned(), Some(PathBuf::from(rest)), HttpClientConfig::default()),
-            _ => return Err(format!("unsupported scheme in host {host:?}")),
+            _ => return Err(BuildError::UnsupportedScheme(host.to_owned())),
         };
-        parse_url(&url).map_err(|error| format!("parse host {host:?}: {error}"))?;
-        let client = context.client(&settings).map_err(|error| error.message())?;
+        parse_url(&url).map_err(|error| BuildError::Host(host.to_owned(), error))?;
+        let client = context.client(&settings)?;
         Ok(Self { client, url: url.trim_end_matches('/').to_owned(), unix_socket, timeout })
     }
 
     /// Requests a list. `filters` has the names of filters with their values.
-    pub(crate) async fn list(&self, path: &str, filters: &[(String, Vec<String>)]) -> Result<Response, String> {
+    pub(crate) async fn list(&self, path: &str, filters: &[(String, Vec<String>)]) -> Result<Response, RestError> {
         let request = get(&format!("{}{path}{}", self.url, query(filters)))?;
         fetch(&self.client, Request { unix_socket: self.unix_socket.clone(), timeout: self.timeout, ..request }).await
     }

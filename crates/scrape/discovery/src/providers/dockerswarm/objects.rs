@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use http_client::rest::Json;
 use model::Labels;
 use serde_json::Value;
 
 use super::SwarmConfig;
-use crate::json::Json;
 use crate::providers::Provider;
 use crate::target::Target;
 

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use aws::AwsCredential;
+use cloud_auth::aws::AwsCredential;
 use futures::future::try_join_all;
+use http_client::rest::{Json, RestError};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::json::Json;
+use crate::error::RefreshError;
 use crate::pages::Pages;
-use crate::providers::amazon::{Api, EC2_VERSION, List, field};
+use crate::providers::amazon::{Api, List, field};
 use crate::providers::ec2::{Instance, InstancePage};
 
 const ECS_PREFIX: &str = "AmazonEC2ContainerServiceV20141113";
@@ -69,7 +70,7 @@ impl<'a> Session<'a> {
     }
 
     /// The ARNs that an action lists under `key`. `cluster` is empty for the list of clusters.
-    pub(super) async fn list(&self, action: &str, cluster: &str, key: &str) -> Result<Vec<String>, String> {
+    pub(super) async fn list(&self, action: &str, cluster: &str, key: &str) -> Result<Vec<String>, RefreshError> {
         let mut pages = Pages::new("");
         let mut arns = Vec::new();
         while let Some(token) = pages.next() {
@@ -78,7 +79,7 @@ impl<'a> Session<'a> {
                 input["nextToken"] = token.into();
             }
             let page = self.call(action, cluster, input).await?;
-            let listed = page.list(key).map_err(|why| format!("{action}: {why}"))?;
+            let listed = page.list(key).map_err(|error| error.in_call(action))?;
             arns.extend(listed.iter().filter_map(Value::as_str).map(str::to_owned));
             pages.follow(page.text("nextToken"))?;
         }
@@ -86,7 +87,12 @@ impl<'a> Session<'a> {
     }
 
     /// The objects with these ARNs, except those that do not exist.
-    pub(super) async fn describe(&self, kind: &Kind, cluster: &str, arns: &[String]) -> Result<Vec<Value>, String> {
+    pub(super) async fn describe(
+        &self,
+        kind: &Kind,
+        cluster: &str,
+        arns: &[String],
+    ) -> Result<Vec<Value>, RefreshError> {
         let mut calls = Vec::new();
         for batch in arns.chunks(kind.batch_size) {
             let mut input = json!({kind.key: batch});
@@ -99,22 +105,21 @@ impl<'a> Session<'a> {
         for mut output in try_join_all(calls).await? {
             match output.get_mut(kind.key) {
                 Some(Value::Array(batch)) => objects.append(batch),
-                _ => return Err(format!("{}: the response has no list {:?}", kind.action, kind.key)),
+                _ => return Err(RestError::NoList(kind.key.to_owned()).in_call(kind.action).into()),
             }
         }
         Ok(objects)
     }
 
     /// The EC2 instances with these IDs, by their IDs.
-    pub(super) async fn instances(&self, ids: &[String]) -> Result<BTreeMap<String, Instance>, String> {
+    pub(super) async fn instances(&self, ids: &[String]) -> Result<BTreeMap<String, Instance>, RefreshError> {
         let mut instances = BTreeMap::new();
         for batch in ids.chunks(FILTER_SIZE) {
             let mut pages = Pages::new("");
             while let Some(token) = pages.next() {
                 let form = filter("instance-id", batch, &token);
                 let _permit = self.permit().await;
-                let page: InstancePage =
-                    self.ec2.call(("DescribeInstances", EC2_VERSION), &form, self.credential).await?;
+                let page: InstancePage = self.ec2.call("DescribeInstances", &form, self.credential).await?;
                 let listed =
                     page.reservation_set.item.into_iter().flat_map(|reservation| reservation.instances_set.item);
                 instances.extend(listed.map(|instance| (instance.instance_id.clone(), instance)));
@@ -125,15 +130,14 @@ impl<'a> Session<'a> {
     }
 
     /// The public addresses of the network interfaces with these IDs, by their IDs. An interface without one has an empty address.
-    pub(super) async fn public_ips(&self, ids: &[String]) -> Result<BTreeMap<String, String>, String> {
+    pub(super) async fn public_ips(&self, ids: &[String]) -> Result<BTreeMap<String, String>, RefreshError> {
         let mut addresses = BTreeMap::new();
         for batch in ids.chunks(FILTER_SIZE) {
             let mut pages = Pages::new("");
             while let Some(token) = pages.next() {
                 let form = filter("network-interface-id", batch, &token);
                 let _permit = self.permit().await;
-                let action = ("DescribeNetworkInterfaces", EC2_VERSION);
-                let page: InterfacePage = self.ec2.call(action, &form, self.credential).await?;
+                let page: InterfacePage = self.ec2.call("DescribeNetworkInterfaces", &form, self.credential).await?;
                 for Interface { network_interface_id, association } in page.network_interface_set.item {
                     addresses.insert(network_interface_id, association.public_ip);
                 }
@@ -143,12 +147,12 @@ impl<'a> Session<'a> {
         Ok(addresses)
     }
 
-    async fn call(&self, action: &str, cluster: &str, mut input: Value) -> Result<Value, String> {
+    async fn call(&self, action: &str, cluster: &str, mut input: Value) -> Result<Value, RefreshError> {
         if !cluster.is_empty() {
             input["cluster"] = cluster.into();
         }
         let _permit = self.permit().await;
-        self.ecs.call_json((ECS_PREFIX, action), &input, self.credential).await
+        self.ecs.call_json(ECS_PREFIX, action, &input, self.credential).await
     }
 
     async fn permit(&self) -> SemaphorePermit<'_> {

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use http_client::rest::Json;
 use model::Labels;
 use serde_json::Value;
 
 use super::EcsConfig;
 use super::api::{CONTAINER_INSTANCES, SERVICES, Session, TASKS};
-use crate::json::Json;
+use crate::error::RefreshError;
 use crate::providers::Provider;
 use crate::providers::ec2::Instance;
 use crate::target::Target;
@@ -46,7 +47,7 @@ pub(super) struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    pub(super) async fn read(session: &Session<'_>, cluster: &'a Value) -> Result<Self, String> {
+    pub(super) async fn read(session: &Session<'_>, cluster: &'a Value) -> Result<Self, RefreshError> {
         let arn = cluster.text("clusterArn");
         let tasks = session.describe(&TASKS, arn, &session.list("ListTasks", arn, "taskArns").await?).await?;
         let services =

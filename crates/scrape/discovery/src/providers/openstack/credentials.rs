@@ -1,9 +1,10 @@
 //! Credentials for version 3 of Keystone, the identity service.
 
+use cloud_auth::Variables;
 use serde_json::{Value, json};
 
+use crate::error::LoginError;
 use crate::settings::{Secret, Settings};
-use crate::variables::Variables;
 
 /// Who logs in, and for which project. An empty text is not set.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,20 +51,15 @@ impl Credentials {
         }
     }
 
-    fn of_environment(variables: &Variables) -> Result<Self, String> {
+    fn of_environment(variables: &Variables) -> Result<Self, LoginError> {
         if variables.get("OS_PASSCODE").is_some() {
-            return Err(
-                "OS_PASSCODE is not supported, because a one-time password cannot serve each refresh".to_owned()
-            );
+            return Err(LoginError::Passcode);
         }
         let text = |name| variables.get(name).unwrap_or_default().to_owned();
         let named = |id, name| Named { id: text(id), name: text(name) };
         let either = |name, older| variables.get(name).map_or_else(|| text(older), str::to_owned);
         Ok(Self {
-            endpoint: variables
-                .get("OS_AUTH_URL")
-                .ok_or("neither identity_endpoint nor OS_AUTH_URL is set")?
-                .to_owned(),
+            endpoint: variables.get("OS_AUTH_URL").ok_or(LoginError::NoEndpoint)?.to_owned(),
             user: named("OS_USERID", "OS_USERNAME"),
             password: Secret(text("OS_PASSWORD")),
             domain: named("OS_DOMAIN_ID", "OS_DOMAIN_NAME"),
@@ -78,7 +74,7 @@ impl Credentials {
     }
 
     /// The request with these credentials, or with those of the environment if these have no endpoint.
-    pub(super) fn login(&self, variables: &Variables) -> Result<Login, String> {
+    pub(super) fn login(&self, variables: &Variables) -> Result<Login, LoginError> {
         let credentials = if self.endpoint.is_empty() { &Self::of_environment(variables)? } else { self };
         let mut auth = json!({"identity": credentials.identity()?});
         if let Some(scope) = credentials.scope()? {
@@ -87,17 +83,16 @@ impl Credentials {
         Ok(Login { endpoint: credentials.endpoint.clone(), body: json!({"auth": auth}).to_string() })
     }
 
-    fn identity(&self) -> Result<Value, String> {
-        let user = || self.in_domain(&self.user, "username")?.ok_or("neither username nor userid is set".to_owned());
+    fn identity(&self) -> Result<Value, LoginError> {
+        let user = || self.in_domain(&self.user, "username")?.ok_or(LoginError::NoUser);
         if !self.password.0.is_empty() {
             let mut user = user()?;
             user["password"] = json!(self.password.0);
             return Ok(json!({"methods": ["password"], "password": {"user": user}}));
         }
-        let mut application =
-            self.application.reference().ok_or("neither a password nor an application credential is set")?;
+        let mut application = self.application.reference().ok_or(LoginError::NoMethod)?;
         if self.application_secret.0.is_empty() {
-            return Err("application_credential_secret is not set".to_owned());
+            return Err(LoginError::NoSecret);
         }
         application["secret"] = json!(self.application_secret.0);
         if self.application.id.is_empty() {
@@ -106,7 +101,7 @@ impl Credentials {
         Ok(json!({"methods": ["application_credential"], "application_credential": application}))
     }
 
-    fn scope(&self) -> Result<Option<Value>, String> {
+    fn scope(&self) -> Result<Option<Value>, LoginError> {
         // An application credential has a fixed scope.
         if self.application.reference().is_some() {
             return Ok(None);
@@ -118,12 +113,10 @@ impl Credentials {
     }
 
     /// The reference to a user or a project, whose name is unique only in a domain. `key` is the setting of the name.
-    fn in_domain(&self, object: &Named, key: &str) -> Result<Option<Value>, String> {
+    fn in_domain(&self, object: &Named, key: &'static str) -> Result<Option<Value>, LoginError> {
         let Some(mut reference) = object.reference() else { return Ok(None) };
         if object.id.is_empty() {
-            reference["domain"] = self.domain.reference().ok_or_else(|| {
-                format!("{key} needs domain_name or domain_id, or in the environment OS_DOMAIN_NAME or OS_DOMAIN_ID")
-            })?;
+            reference["domain"] = self.domain.reference().ok_or(LoginError::NoDomain(key))?;
         }
         Ok(Some(reference))
     }

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use http_client::rest::Json;
 use model::Labels;
 use serde_json::Value;
 
 use super::OpenStackConfig;
 use super::session::Session;
-use crate::json::Json;
+use crate::error::RefreshError;
 use crate::providers::Provider;
 use crate::target::Target;
 
@@ -47,7 +48,7 @@ struct FloatingIp {
     port: String,
 }
 
-pub(super) async fn hypervisors(session: &Session<'_>, port: u16) -> Result<Vec<Labels>, String> {
+pub(super) async fn hypervisors(session: &Session<'_>, port: u16) -> Result<Vec<Labels>, RefreshError> {
     let mut targets = Vec::new();
     let mut add = |hypervisor: &Value| {
         let mut target = Target::new(OpenStackConfig::NAME);
@@ -58,7 +59,7 @@ pub(super) async fn hypervisors(session: &Session<'_>, port: u16) -> Result<Vec<
 }
 
 /// A target for each fixed address of each instance.
-pub(super) async fn instances(session: &Session<'_>, config: &OpenStackConfig) -> Result<Vec<Labels>, String> {
+pub(super) async fn instances(session: &Session<'_>, config: &OpenStackConfig) -> Result<Vec<Labels>, RefreshError> {
     let mut devices = BTreeMap::new();
     let mut add = |port: &Value| drop(devices.insert(port.text("id").to_owned(), port.text("device_id").to_owned()));
     session.list("network", "v2.0/ports?fields=id&fields=device_id", "ports", &mut add).await?;
@@ -92,7 +93,7 @@ pub(super) async fn instances(session: &Session<'_>, config: &OpenStackConfig) -
 }
 
 /// A target for each load balancer that has a listener for metrics, at the port of the first such listener.
-pub(super) async fn load_balancers(session: &Session<'_>) -> Result<Vec<Labels>, String> {
+pub(super) async fn load_balancers(session: &Session<'_>) -> Result<Vec<Labels>, RefreshError> {
     let mut ports = BTreeMap::new();
     let mut add = |listener: &Value| {
         if listener.text("protocol") == "PROMETHEUS" {
@@ -116,7 +117,7 @@ pub(super) async fn load_balancers(session: &Session<'_>) -> Result<Vec<Labels>,
     Ok(targets)
 }
 
-async fn floating_ips(session: &Session<'_>) -> Result<Vec<FloatingIp>, String> {
+async fn floating_ips(session: &Session<'_>) -> Result<Vec<FloatingIp>, RefreshError> {
     let mut all = Vec::new();
     let mut add = |ip: &Value| {
         let text = |key| ip.text(key).to_owned();

@@ -1,14 +1,13 @@
 //! A token of Keystone, and requests to the services in its catalog.
 
 use http::HeaderMap;
+use http_client::rest::{CloudClient, Json, RestError, TIMEOUT, decode, get, header, post};
 use http_client::{Request, StatusCode};
 use serde_json::Value;
 
 use super::OpenStackConfig;
 use super::credentials::Login;
-use crate::cloud_client::{CloudClient, decode};
-use crate::fetch::{TIMEOUT, get, header, post};
-use crate::json::Json;
+use crate::error::RefreshError;
 use crate::pages::Pages;
 
 /// A client that is logged in.
@@ -24,12 +23,12 @@ impl<'a> Session<'a> {
         client: &'a CloudClient,
         login: &Login,
         config: &'a OpenStackConfig,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, RefreshError> {
         let url = format!("{}/auth/tokens", version_3(client, &login.endpoint).await?);
         let response = client.send(post(&url, "application/json", login.body.clone())?).await?;
         let catalog = decode(&response)?.items("token.catalog").to_vec();
         let token = response.headers.get("x-subject-token").and_then(|token| token.to_str().ok());
-        let headers = header("x-auth-token", token.ok_or("the response has no header X-Subject-Token")?)?;
+        let headers = header("x-auth-token", token.ok_or(RestError::Missing("header X-Subject-Token"))?)?;
         Ok(Self { client, config, headers, catalog })
     }
 
@@ -40,7 +39,7 @@ impl<'a> Session<'a> {
         path: &str,
         key: &str,
         visit: &mut (dyn FnMut(&Value) + Send),
-    ) -> Result<(), String> {
+    ) -> Result<(), RefreshError> {
         // A large cloud may need minutes for a list.
         let timeout = TIMEOUT.max(self.config.refresh_interval);
         let mut pages = Pages::new(&format!("{}/{path}", self.endpoint(service)?));
@@ -56,26 +55,30 @@ impl<'a> Session<'a> {
     }
 
     /// The URL of a service, without the version `v2.0` that some catalogs include.
-    fn endpoint(&self, service: &str) -> Result<&str, String> {
+    fn endpoint(&self, service: &str) -> Result<&str, RefreshError> {
         let OpenStackConfig { region, availability, .. } = self.config;
         let entries = self.catalog.iter().filter(|entry| entry.text("type") == service);
         let endpoint = entries.flat_map(|entry| entry.items("endpoints")).find(|endpoint| {
             let regions = [endpoint.text("region"), endpoint.text("region_id")];
             endpoint.text("interface") == availability && regions.contains(&region.as_str())
         });
-        let missing = || format!("the catalog has no {availability} endpoint of type {service} in the region {region}");
+        let missing = || RefreshError::NoEndpoint {
+            availability: availability.clone(),
+            service: service.to_owned(),
+            region: region.clone(),
+        };
         Ok(endpoint.ok_or_else(missing)?.text("url").trim_end_matches('/').trim_end_matches("/v2.0"))
     }
 }
 
 /// The URL of Keystone's version 3. An endpoint without a version is asked for it.
-async fn version_3(client: &CloudClient, endpoint: &str) -> Result<String, String> {
+async fn version_3(client: &CloudClient, endpoint: &str) -> Result<String, RefreshError> {
     let endpoint = endpoint.trim_end_matches('/');
     if endpoint.ends_with("/v3") {
         return Ok(endpoint.to_owned());
     }
     if endpoint.ends_with("/v2.0") {
-        return Err("version 2.0 of the identity API is not supported: use an endpoint that ends with /v3".to_owned());
+        return Err(RefreshError::KeystoneVersion2);
     }
     let mut response = client.send(get(&format!("{endpoint}/"))?).await?;
     if response.status == StatusCode::MULTIPLE_CHOICES {
@@ -83,7 +86,7 @@ async fn version_3(client: &CloudClient, endpoint: &str) -> Result<String, Strin
     }
     let versions = decode(&response)?;
     let version = versions.items("versions.values").iter().find(|version| version.text("id").starts_with("v3"));
-    let version = version.ok_or("the endpoint lacks version 3 of the identity API, and others are not supported")?;
+    let version = version.ok_or(RefreshError::NoKeystoneVersion3)?;
     Ok(link(version.items("links"), "self").trim_end_matches('/').to_owned())
 }
 

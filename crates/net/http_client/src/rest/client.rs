@@ -4,36 +4,32 @@ use std::time::Duration;
 
 use http::header::{ACCEPT, RETRY_AFTER, USER_AGENT};
 use http::{HeaderMap, HeaderValue};
-use http_client::{HttpClient, HttpClientConfig, Request, Response, StatusCode};
 use serde_json::Value;
 use stdx::Clock;
 
-use crate::discoverer::Context;
-use crate::fetch::{failure, from_json, get, send};
+use super::{RestError, failure, from_json, get, send};
+use crate::{HttpClient, Request, Response, StatusCode};
 
 /// The delay before each retry, unless the server asks for another one.
 const RETRY_DELAYS: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(2), Duration::from_secs(4)];
-/// If a server asks for a longer delay, the refresh fails instead.
+/// If a server asks for a longer delay, the call fails instead.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 
-/// A client that retries throttled requests and temporary failures: one refresh may need hundreds of requests.
+/// A client that retries throttled requests and temporary failures: one list of targets may need hundreds of requests.
 #[derive(Clone)]
-pub(crate) struct CloudClient {
+pub struct CloudClient {
     client: HttpClient,
     clock: Clock,
 }
 
 impl CloudClient {
-    pub(crate) fn new(client: HttpClient, clock: Clock) -> Self {
+    /// Sends requests with `client`, and waits on `clock` before a retry.
+    pub fn new(client: HttpClient, clock: Clock) -> Self {
         Self { client, clock }
     }
 
-    pub(crate) fn with_settings(settings: &HttpClientConfig, context: &Context) -> Result<Self, String> {
-        Ok(Self::new(context.client(settings).map_err(|error| error.message())?, context.clock.clone()))
-    }
-
     /// The last response, whatever its status.
-    pub(crate) async fn send(&self, mut request: Request) -> Result<Response, String> {
+    pub async fn send(&self, mut request: Request) -> Result<Response, RestError> {
         request.headers.insert(USER_AGENT, HeaderValue::from_static(concat!("Ringwood/", env!("CARGO_PKG_VERSION"))));
         let mut delays = RETRY_DELAYS.into_iter();
         loop {
@@ -45,20 +41,27 @@ impl CloudClient {
         }
     }
 
-    /// The body of a successful response. The error names the request, without its query.
-    pub(crate) async fn json(&self, mut request: Request) -> Result<Value, String> {
-        request.headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
-        let name = format!("{} {}{}", request.method, request.uri.host().unwrap_or_default(), request.uri.path());
-        self.send(request).await.and_then(|response| decode(&response)).map_err(|why| format!("{name}: {why}"))
+    /// The response, if its status is a success.
+    pub async fn fetch(&self, request: Request) -> Result<Response, RestError> {
+        let response = self.send(request).await?;
+        if response.status.is_success() { Ok(response) } else { Err(failure(&response)) }
     }
 
-    pub(crate) async fn get(&self, url: &str, headers: &HeaderMap) -> Result<Value, String> {
+    /// The body of a successful response. The error names the request, without its query.
+    pub async fn json(&self, mut request: Request) -> Result<Value, RestError> {
+        request.headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
+        let name = format!("{} {}{}", request.method, request.uri.host().unwrap_or_default(), request.uri.path());
+        self.send(request).await.and_then(|response| decode(&response)).map_err(|error| error.in_call(name))
+    }
+
+    /// Like [`Self::json`], for a GET request.
+    pub async fn get(&self, url: &str, headers: &HeaderMap) -> Result<Value, RestError> {
         self.json(Request { headers: headers.clone(), ..get(url)? }).await
     }
 }
 
 /// The body of a response, if its status is a success.
-pub(crate) fn decode(response: &Response) -> Result<Value, String> {
+pub fn decode(response: &Response) -> Result<Value, RestError> {
     if response.status.is_success() { from_json(response) } else { Err(failure(response)) }
 }
 

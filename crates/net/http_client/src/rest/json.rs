@@ -5,8 +5,10 @@
 
 use serde_json::Value;
 
+use super::RestError;
+
 /// Reads fields by paths: keys and indexes, separated by dots. A field that is missing or has another type is empty.
-pub(crate) trait Json {
+pub trait Json {
     /// The field; null if it is missing.
     fn at(&self, path: &str) -> &Value;
 
@@ -15,6 +17,7 @@ pub(crate) trait Json {
         !self.at(path).is_null()
     }
 
+    /// A string.
     fn text(&self, path: &str) -> &str {
         self.at(path).as_str().unwrap_or_default()
     }
@@ -25,10 +28,12 @@ pub(crate) trait Json {
         field.as_u64().unwrap_or_else(|| field.as_f64().unwrap_or_default() as u64)
     }
 
+    /// A boolean.
     fn flag(&self, path: &str) -> bool {
         self.at(path).as_bool().unwrap_or_default()
     }
 
+    /// The items of a list.
     fn items(&self, path: &str) -> &[Value] {
         self.at(path).as_array().map_or(&[], Vec::as_slice)
     }
@@ -39,8 +44,8 @@ pub(crate) trait Json {
     }
 
     /// A list that the API always sends. A response without it is an error, because it must not remove all targets.
-    fn list(&self, path: &str) -> Result<&[Value], String> {
-        self.at(path).as_array().map(Vec::as_slice).ok_or_else(|| format!("the response has no list {path:?}"))
+    fn list(&self, path: &str) -> Result<&[Value], RestError> {
+        self.at(path).as_array().map(Vec::as_slice).ok_or_else(|| RestError::NoList(path.to_owned()))
     }
 }
 
