@@ -1,13 +1,13 @@
 //! A cache for the pages of blocks on a local disk, which outlives the process.
 
-use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::{fs, io};
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use moka::policy::EvictionPolicy;
+use moka::sync::Cache;
 use stdx::{CpuPool, Tasks};
 use telemetry::{Counter, Gauge, Registry};
 use tokio::sync::mpsc;
@@ -31,22 +31,13 @@ pub struct DiskCache {
 
 struct Shared {
     folder: PathBuf,
-    limit_bytes: u64,
-    entries: Mutex<Entries>,
+    /// The room that the file of each page takes.
+    pages: Cache<u128, u32>,
     pool: CpuPool,
     hits: Counter,
     misses: Counter,
     failures: Counter,
     bytes: Gauge,
-}
-
-#[derive(Default)]
-struct Entries {
-    /// The last use and the room of each page.
-    pages: HashMap<u128, (u64, u64)>,
-    by_use: BTreeMap<u64, u128>,
-    uses: u64,
-    size_bytes: u64,
 }
 
 impl DiskCache {
@@ -72,10 +63,9 @@ impl DiskCache {
         }
         found.sort_unstable();
         let counter = |name, help| registry.register(name, help, Counter::default());
-        let shared = Arc::new(Shared {
+        let shared = Arc::new_cyclic(|shared| Shared {
             folder: folder.to_owned(),
-            limit_bytes,
-            entries: Mutex::default(),
+            pages: index(limit_bytes, shared.clone()),
             pool,
             hits: counter("bucket_disk_cache_hits", "Reads of pages that were in the cache on disk."),
             misses: counter("bucket_disk_cache_misses", "Reads of pages that were not in the cache on disk."),
@@ -117,7 +107,7 @@ impl DiskCache {
     pub(crate) async fn get(&self, key: &str, ranges: &[Range<u64>]) -> Vec<Option<Bytes>> {
         let cached = |range: &Range<u64>| {
             let id = id_of(key, range);
-            self.shared.entries.lock().touch(id).then_some((id, range.end - range.start))
+            self.shared.pages.get(&id).map(|_| (id, range.end - range.start))
         };
         let wanted: Vec<_> = ranges.iter().map(cached).collect();
         let shared = self.shared.clone();
@@ -138,8 +128,25 @@ impl DiskCache {
 
     /// Makes the next read of a range go to the bucket, which then replaces its file.
     pub(crate) fn forget(&self, key: &str, range: &Range<u64>) {
-        self.shared.entries.lock().remove(id_of(key, range));
+        self.shared.pages.invalidate(&id_of(key, range));
     }
+}
+
+/// An index of pages that removes the files of those that it evicts.
+fn index(limit_bytes: u64, shared: Weak<Shared>) -> Cache<u128, u32> {
+    Cache::<u128, u32>::builder()
+        // With a capacity of 0, `moka` ignores entries instead of evicting them.
+        .max_capacity(limit_bytes.max(1))
+        .weigher(|_, room| *room)
+        .eviction_policy(EvictionPolicy::lru())
+        .eviction_listener(move |id, _, cause| {
+            if cause.was_evicted()
+                && let Some(shared) = shared.upgrade()
+            {
+                fs::remove_file(shared.path(*id)).unwrap_or_else(|error| shared.note_failure(&error));
+            }
+        })
+        .build()
 }
 
 fn id_of(key: &str, range: &Range<u64>) -> u128 {
@@ -175,21 +182,14 @@ impl Shared {
 
     /// Counts the file of a page, and removes others until the cache is within its limit.
     fn admit(&self, id: u128, length: u64) {
-        let mut removed = Vec::new();
-        {
-            let mut entries = self.entries.lock();
-            entries.insert(id, length.next_multiple_of(BLOCK_BYTES));
-            while entries.size_bytes > self.limit_bytes
-                && let Some((_, &oldest)) = entries.by_use.first_key_value()
-            {
-                entries.remove(oldest);
-                removed.push(oldest);
-            }
-            self.bytes.set(entries.size_bytes.cast_signed());
-        }
-        for id in removed {
-            fs::remove_file(self.path(id)).unwrap_or_else(|error| self.note_failure(&error));
-        }
+        self.pages.insert(id, u32::try_from(length.next_multiple_of(BLOCK_BYTES)).unwrap_or(u32::MAX));
+        self.settle();
+    }
+
+    /// Applies pending evictions in this thread, so that they are not left to a query, and reports the size.
+    fn settle(&self) {
+        self.pages.run_pending_tasks();
+        self.bytes.set(self.pages.weighted_size().cast_signed());
     }
 
     fn clear_for(&self, epoch: u64) -> io::Result<()> {
@@ -198,8 +198,8 @@ impl Shared {
         if fs::read_to_string(&marker).is_ok_and(|known| known == text) {
             return Ok(());
         }
-        *self.entries.lock() = Entries::default();
-        self.bytes.set(0);
+        self.pages.iter().for_each(|(id, _)| self.pages.invalidate(&*id));
+        self.settle();
         for entry in fs::read_dir(&self.folder)? {
             let path = entry?.path();
             if path.to_string_lossy().ends_with(ENDING) {
@@ -213,29 +213,6 @@ impl Shared {
         // A page may be removed while it is read.
         if error.kind() != io::ErrorKind::NotFound && self.failures.inc().is_multiple_of(10_000) {
             tracing::warn!(folder = %self.folder.display(), %error, "the cache on disk fails; pages are read from the bucket");
-        }
-    }
-}
-
-impl Entries {
-    fn insert(&mut self, id: u128, room: u64) {
-        self.remove(id);
-        self.uses += 1;
-        self.pages.insert(id, (self.uses, room));
-        self.by_use.insert(self.uses, id);
-        self.size_bytes += room;
-    }
-
-    /// Makes a page the most recently used one. Returns whether it is cached.
-    fn touch(&mut self, id: u128) -> bool {
-        let room = self.pages.get(&id).map(|(_, room)| *room);
-        room.inspect(|room| self.insert(id, *room)).is_some()
-    }
-
-    fn remove(&mut self, id: u128) {
-        if let Some((last_use, room)) = self.pages.remove(&id) {
-            self.by_use.remove(&last_use);
-            self.size_bytes -= room;
         }
     }
 }
