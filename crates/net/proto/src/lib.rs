@@ -40,6 +40,8 @@ messages! {
     quota = "ringwood.quota.v1";
     /// What replicas of a group say to each other, and how entries lie in the log.
     raft = "ringwood.raft.v1";
+    /// The saved progress of remote write.
+    remote_write = "ringwood.remote_write.v1";
     /// Runs, and the documents in the bucket that list them.
     runs = "ringwood.runs.v1";
     /// How queriers read from ingesters.

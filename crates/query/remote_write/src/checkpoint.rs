@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use bytes::{Buf, Bytes};
 use prost::Message;
+use proto::remote_write::{self as stored, Newest};
 use shared_state::{Key, SharedState, Space, StateError, Version};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -33,48 +34,6 @@ pub(crate) struct Claim {
     pub(crate) is_released: bool,
 }
 
-#[derive(Clone, PartialEq, Message)]
-struct Stored {
-    #[prost(int64, tag = "1")]
-    floor_ms: i64,
-    #[prost(int64, tag = "2")]
-    claimed_until_ms: i64,
-    #[prost(bool, tag = "3")]
-    is_released: bool,
-    #[prost(message, required, tag = "4")]
-    samples: Newest,
-    #[prost(message, required, tag = "5")]
-    exemplars: Newest,
-    #[prost(int64, repeated, tag = "6")]
-    slices: Vec<i64>,
-    #[prost(fixed32, repeated, tag = "7")]
-    metrics: Vec<u32>,
-    #[prost(uint64, repeated, tag = "8")]
-    counts: Vec<u64>,
-    #[prost(message, optional, tag = "9")]
-    census: Option<StoredCensus>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct StoredCensus {
-    #[prost(int64, tag = "1")]
-    complete_from_ms: i64,
-    #[prost(int64, tag = "2")]
-    recent_from_ms: i64,
-    #[prost(int64, repeated, tag = "3")]
-    starts_ms: Vec<i64>,
-    #[prost(uint64, repeated, tag = "4")]
-    counts: Vec<u64>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Newest {
-    #[prost(fixed64, repeated, tag = "1")]
-    series: Vec<u64>,
-    #[prost(sint64, repeated, tag = "2")]
-    ages_ms: Vec<i64>,
-}
-
 pub(crate) fn encode(progress: &Progress, claim: Claim, detail: Detail) -> Vec<u8> {
     let newest = |times: &HashMap<u64, i64>| {
         let (series, ages_ms) =
@@ -82,11 +41,18 @@ pub(crate) fn encode(progress: &Progress, claim: Claim, detail: Detail) -> Vec<u
         Newest { series, ages_ms }
     };
     let Claim { until_ms: claimed_until_ms, is_released } = claim;
-    let mut stored = Stored { floor_ms: progress.floor_ms, claimed_until_ms, is_released, ..Stored::default() };
+    let mut stored = stored::Checkpoint {
+        floor_ms: progress.floor_ms,
+        claimed_until_ms,
+        is_released,
+        samples: Some(Newest::default()),
+        exemplars: Some(Newest::default()),
+        ..Default::default()
+    };
     match detail {
         Detail::Series => {
-            stored.samples = newest(&progress.samples);
-            stored.exemplars = newest(&progress.exemplars);
+            stored.samples = Some(newest(&progress.samples));
+            stored.exemplars = Some(newest(&progress.exemplars));
             (stored.slices, stored.metrics) = progress.tally.keys().copied().unzip();
             stored.counts = progress.tally.values().copied().collect();
         }
@@ -94,7 +60,7 @@ pub(crate) fn encode(progress: &Progress, claim: Claim, detail: Detail) -> Vec<u
             let Census { complete_from_ms, recent_from_ms, ref periods } = progress.census;
             let starts_ms = periods.keys().copied().collect();
             let counts = periods.values().flatten().copied().collect();
-            stored.census = Some(StoredCensus { complete_from_ms, recent_from_ms, starts_ms, counts });
+            stored.census = Some(stored::Census { complete_from_ms, recent_from_ms, starts_ms, counts });
         }
     }
     let mut bytes = progress.position_ms.to_le_bytes().to_vec();
@@ -110,12 +76,12 @@ fn decode(bytes: &[u8]) -> Option<(Progress, Claim, Detail)> {
         return None;
     }
     let position_ms = content.try_get_i64_le().ok()?;
-    let stored = Stored::decode(content).ok()?;
+    let stored = stored::Checkpoint::decode(content).ok()?;
     let times = |Newest { series, ages_ms }| {
         series.into_iter().zip(ages_ms).map(|(series, age)| (series, position_ms.wrapping_sub(age))).collect()
     };
     let (census, detail) = match stored.census {
-        Some(StoredCensus { complete_from_ms, recent_from_ms, starts_ms, counts }) => {
+        Some(stored::Census { complete_from_ms, recent_from_ms, starts_ms, counts }) => {
             let periods = starts_ms.into_iter().zip(counts.as_chunks::<CLASSES>().0.iter().copied()).collect();
             (Census { complete_from_ms, recent_from_ms, periods }, Detail::Census)
         }
@@ -126,8 +92,8 @@ fn decode(bytes: &[u8]) -> Option<(Progress, Claim, Detail)> {
         inherited_ms: 0,
         position_ms,
         floor_ms: stored.floor_ms,
-        samples: times(stored.samples),
-        exemplars: times(stored.exemplars),
+        samples: times(stored.samples.unwrap_or_default()),
+        exemplars: times(stored.exemplars.unwrap_or_default()),
         tally: stored.slices.into_iter().zip(stored.metrics).zip(stored.counts).collect(),
     };
     Some((progress, Claim { until_ms: stored.claimed_until_ms, is_released: stored.is_released }, detail))
