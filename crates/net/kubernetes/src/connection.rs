@@ -1,5 +1,6 @@
 //! Connections to API servers.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -8,7 +9,7 @@ use http::header::{ACCEPT, CONTENT_TYPE, HeaderValue, USER_AGENT};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Limited};
 use http_client::{HttpClient, HttpClientConfig, HttpError, Request, parse_url};
-use stdx::Clock;
+use stdx::{Clock, ErrorClass};
 
 use crate::failure::Failure;
 use crate::kubeconfig::Kubeconfig;
@@ -34,9 +35,9 @@ pub enum ConnectError {
     NotInCluster,
     /// The URL is invalid.
     #[error("parse URL {0:?}: {1}")]
-    Url(String, String),
+    Url(String, #[source] Arc<http::uri::InvalidUri>),
     /// The HTTP client settings are invalid.
-    #[error("{}", .0.message())]
+    #[error(transparent)]
     Http(#[from] HttpError),
 }
 
@@ -54,7 +55,7 @@ pub(crate) enum Connection {
 
 impl Connection {
     pub(crate) fn http(url: &str, config: HttpClientConfig, clock: Clock) -> Result<Self, ConnectError> {
-        parse_url(url).map_err(|error| ConnectError::Url(url.to_owned(), error.to_string()))?;
+        parse_url(url).map_err(|error| ConnectError::Url(url.to_owned(), Arc::new(error)))?;
         Ok(Self::Http { client: HttpClient::new(config, clock)?, base: url.trim_end_matches('/').to_owned() })
     }
 
@@ -82,14 +83,15 @@ impl Connection {
         }
         let response = match self {
             Self::Http { client, base } => {
-                let uri = parse_url(&format!("{base}{path}")).map_err(|error| Failure::new(error.to_string()))?;
+                let uri = parse_url(&format!("{base}{path}"))
+                    .map_err(|error| Failure::new(ErrorClass::Input, error.to_string(), error))?;
                 let mut request = Request { method, body, ..Request::get(uri, TIMEOUT) };
                 request.headers.extend(headers);
                 client.open(request).await?.map(|body| body.map_err(Failure::from).boxed_unsync())
             }
             Self::Kubeconfig(kubeconfig) => {
                 let request = http::Request::builder().method(method).uri(path).body(body);
-                let mut request = request.map_err(|error| Failure::new(error.to_string()))?;
+                let mut request = request.map_err(|error| Failure::new(ErrorClass::Input, error.to_string(), error))?;
                 request.headers_mut().extend(headers);
                 let answer = clock.timeout(TIMEOUT, kubeconfig.send(request)).await;
                 answer.unwrap_or_else(|| Err(HttpError::Timeout.into()))?

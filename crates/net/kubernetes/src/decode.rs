@@ -61,8 +61,7 @@ struct AnyObject {
 
 /// Decodes a page. Objects that cannot be decoded are logged and left out.
 pub(crate) fn page<T: Kind>(text: &[u8]) -> Result<Page<T>, Failure> {
-    let raw: RawPage<'_> =
-        serde_json::from_slice(text).map_err(|error| Failure::new(format!("decode list: {error}")))?;
+    let raw: RawPage<'_> = serde_json::from_slice(text).map_err(|error| Failure::decode("list", error))?;
     let ListMetadata { resource_version: version, r#continue: next } = raw.metadata;
     let mut page = Page { objects: Vec::with_capacity(raw.items.len()), undecodable: Vec::new(), version, next };
     for item in raw.items {
@@ -76,7 +75,7 @@ pub(crate) fn page<T: Kind>(text: &[u8]) -> Result<Page<T>, Failure> {
 
 /// Decodes an event; also returns the version up to which the watch has got with it.
 pub(crate) fn event<T: Kind>(line: &[u8]) -> Result<(Event<T>, String), Failure> {
-    let fail = |error: serde_json::Error| Failure::new(format!("decode event: {error}"));
+    let fail = |error: serde_json::Error| Failure::decode("event", error);
     let raw: RawEvent<'_> = serde_json::from_slice(line).map_err(fail)?;
     if raw.r#type == "ERROR" {
         return Err(Failure::event(serde_json::from_str::<ServerStatus>(raw.object.get()).map_err(fail)?));

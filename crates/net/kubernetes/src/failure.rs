@@ -1,14 +1,17 @@
 //! Why a request to an API server failed.
 
+use std::error::Error;
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::StatusCode;
 use http::header::RETRY_AFTER;
-use http_client::HttpError;
+use http_client::{HttpError, class_of_status};
 use serde::Deserialize;
+use stdx::{Classified, ErrorClass};
 
 /// Why a request to an API server failed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct Failure {
     /// The HTTP status; `None` if there was no response.
@@ -17,6 +20,8 @@ pub struct Failure {
     pub message: String,
     /// How long the server wants no further request.
     pub(crate) retry_after: Option<Duration>,
+    class: ErrorClass,
+    source: Option<Arc<dyn Error + Send + Sync>>,
 }
 
 impl Failure {
@@ -37,8 +42,14 @@ impl Failure {
         matches!(self.status, Some(StatusCode::GONE | StatusCode::GATEWAY_TIMEOUT))
     }
 
-    pub(crate) fn new(message: impl Into<String>) -> Self {
-        Self { status: None, message: message.into(), retry_after: None }
+    /// A failure without a status. `message` quotes `source`.
+    pub(crate) fn new(class: ErrorClass, message: String, source: impl Error + Send + Sync + 'static) -> Self {
+        Self { status: None, message, retry_after: None, class, source: Some(Arc::new(source)) }
+    }
+
+    /// A malformed response.
+    pub(crate) fn decode(what: &str, error: serde_json::Error) -> Self {
+        Self::new(ErrorClass::Protocol, format!("decode {what}: {error}"), error)
     }
 
     /// The failure that a response reports.
@@ -49,19 +60,41 @@ impl Failure {
             // A proxy's answer, which may be a whole page.
             _ => format!("the server returned HTTP status {status}"),
         };
-        Self { status: Some(status), message, retry_after: seconds.map(Duration::from_secs) }
+        Self {
+            status: Some(status),
+            message,
+            retry_after: seconds.map(Duration::from_secs),
+            class: class_of_status(status),
+            source: None,
+        }
     }
 
     /// The failure that a watch reports as its last event.
     pub(crate) fn event(answer: ServerStatus) -> Self {
         let status = StatusCode::from_u16(answer.code).ok();
-        Self { status, message: answer.message, retry_after: None }
+        let class = status.map_or(ErrorClass::Protocol, class_of_status);
+        Self { status, message: answer.message, retry_after: None, class, source: None }
+    }
+}
+
+/// Ignores the source, which the message quotes.
+impl PartialEq for Failure {
+    fn eq(&self, other: &Self) -> bool {
+        self.status == other.status && self.message == other.message && self.retry_after == other.retry_after
+    }
+}
+
+impl Eq for Failure {}
+
+impl Classified for Failure {
+    fn class(&self) -> ErrorClass {
+        self.class
     }
 }
 
 impl From<HttpError> for Failure {
     fn from(error: HttpError) -> Self {
-        Self::new(error.message())
+        Self::new(error.class(), error.to_string(), error)
     }
 }
 

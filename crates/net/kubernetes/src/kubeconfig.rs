@@ -4,9 +4,10 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use http_body_util::BodyExt;
+use http_client::is_tls_refusal;
 use kube::config::{KubeConfigOptions, Kubeconfig as File};
 use kube::{Client, Config};
-use stdx::error_chain;
+use stdx::{ErrorClass, error_chain};
 use tokio::sync::Mutex;
 
 use crate::connection::Body;
@@ -31,17 +32,19 @@ impl Kubeconfig {
 
     pub(crate) async fn send(&self, request: http::Request<Bytes>) -> Result<http::Response<Body>, Failure> {
         let request = request.map(kube::client::Body::from);
-        let response = self.client().await?.send(request).await.map_err(|error| Failure::new(error_chain(&error)))?;
+        let response = self.client().await?.send(request).await.map_err(unanswered)?;
         if response.status() == http::StatusCode::UNAUTHORIZED {
             // The certificate or the credentials of a plugin may have been replaced: the next request reads them again.
             *self.known.lock().await = None;
         }
-        Ok(response.map(|body| body.map_err(|error| Failure::new(error_chain(&error))).boxed_unsync()))
+        Ok(response.map(|body| body.map_err(unanswered).boxed_unsync()))
     }
 
     /// The client, made again if the file has changed.
     async fn client(&self) -> Result<Client, Failure> {
-        let fail = |error: std::io::Error| Failure::new(format!("read {}: {error}", self.path.display()));
+        let fail = |error: std::io::Error| {
+            Failure::new(ErrorClass::Setup, format!("read {}: {error}", self.path.display()), error)
+        };
         let text = tokio::fs::read(&self.path).await.map_err(fail)?;
         let mut known = self.known.lock().await;
         if let Some(known) = known.as_ref().filter(|known| known.text == text) {
@@ -54,13 +57,21 @@ impl Kubeconfig {
 }
 
 async fn build(path: &Path) -> Result<Client, Failure> {
-    let fail = |error: &dyn std::error::Error| Failure::new(format!("{}: {}", path.display(), error_chain(error)));
-    let file = File::read_from(path).map_err(|error| fail(&error))?;
+    let file = File::read_from(path).map_err(|error| invalid(path, error))?;
     let options = KubeConfigOptions::default();
-    let mut config = Config::from_custom_kubeconfig(file, &options).await.map_err(|error| fail(&error))?;
+    let mut config = Config::from_custom_kubeconfig(file, &options).await.map_err(|error| invalid(path, error))?;
     // The watch decides when to try again.
     config.default_retry = false;
     // Off the runtime, because this runs the plugin that provides credentials, if there is one.
     let client = tokio::task::spawn_blocking(move || Client::try_from(config)).await;
-    client.map_err(|error| fail(&error))?.map_err(|error| fail(&error))
+    client.map_err(|error| invalid(path, error))?.map_err(|error| invalid(path, error))
+}
+
+fn invalid(path: &Path, error: impl std::error::Error + Send + Sync + 'static) -> Failure {
+    Failure::new(ErrorClass::Setup, format!("{}: {}", path.display(), error_chain(&error)), error)
+}
+
+fn unanswered(error: kube::Error) -> Failure {
+    let is_refused = matches!(error, kube::Error::Auth(_)) || is_tls_refusal(&error);
+    Failure::new(if is_refused { ErrorClass::Setup } else { ErrorClass::Unavailable }, error_chain(&error), error)
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
-use stdx::{Backoff, Clock, Rng};
+use stdx::{Backoff, Clock, ErrorClass, Rng};
 use telemetry::Counter;
 
 use crate::connection::{Body, Connection, TIMEOUT, next_data};
@@ -71,7 +71,9 @@ impl<T: Kind> Reflector<T> {
             let path = format!("{}&limit={PAGE_LENGTH}&continue={}", self.path, encode(&next));
             let text = self.connection.get(&path, &self.clock).await?;
             let decoded = tokio::task::spawn_blocking(move || page::<T>(&text)).await;
-            let page = decoded.map_err(|_| Failure::new("the runtime is shutting down"))??;
+            let page = decoded.map_err(|error| {
+                Failure::new(ErrorClass::Unavailable, "the runtime is shutting down".to_owned(), error)
+            })??;
             objects.extend(page.objects);
             undecodable.extend(page.undecodable);
             next = page.next;

@@ -42,7 +42,7 @@ impl Requests {
     pub async fn get(&self, path: &str) -> Result<Option<Value>, Failure> {
         let body = unless(StatusCode::NOT_FOUND, self.connection.get(path, &self.clock).await)?;
         let object = body.map(|body| serde_json::from_slice(&body)).transpose();
-        object.map_err(|error| Failure::new(format!("decode {path}: {error}")))
+        object.map_err(|error| Failure::decode(path, error))
     }
 
     /// The metadata of the objects in a list.
@@ -98,7 +98,7 @@ impl Requests {
     ) -> Result<T, Failure> {
         let response = self.connection.send(method, path, body, accept, &self.clock).await?;
         let body = Connection::read(response, &self.clock).await?;
-        serde_json::from_slice(&body).map_err(|error| Failure::new(format!("decode {path}: {error}")))
+        serde_json::from_slice(&body).map_err(|error| Failure::decode(path, error))
     }
 }
 

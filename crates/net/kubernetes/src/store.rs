@@ -247,7 +247,7 @@ mod tests {
     fn a_new_status_is_a_change() {
         let store = Store::<Namespace>::new();
         let user = store.add_user();
-        let failure = Failure { status: Some(http::StatusCode::FORBIDDEN), ..Failure::new("no") };
+        let failure = Failure::response(http::StatusCode::FORBIDDEN, &http::HeaderMap::new(), br#"{"message": "no"}"#);
         store.set_failure(Some(failure.clone()));
         assert!(user.changed().now_or_never().is_some());
         assert_eq!(user.take_changes(), Changes::default());

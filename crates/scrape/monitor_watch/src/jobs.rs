@@ -12,7 +12,7 @@ use yaml::Output;
 use crate::source::Rejected;
 
 /// The outcome of reading one job.
-type Read = Result<Vec<ScrapeConfig>, String>;
+type Read = Result<Vec<ScrapeConfig>, config::Errors>;
 
 /// Reads translated jobs. Those that are unchanged are not read again.
 #[derive(Default)]
@@ -53,7 +53,7 @@ impl Jobs {
                         }
                     }
                 }
-                Err(why) => self.rejected.push(Rejected::new(object, why.clone())),
+                Err(errors) => self.rejected.push(Rejected::new(object, errors.to_string())),
             }
             self.next.insert(text, read);
         }
@@ -68,13 +68,9 @@ pub(crate) fn external_labels(translation: &Translation) -> Labels {
 }
 
 fn read(text: &str, object: &str) -> Read {
-    match config::parse(text, Path::new(object), Mode::Server, &RealFiles) {
-        Ok(loaded) => {
-            // The global settings are those of the Prometheus resource, and the same for all jobs.
-            let about_job = loaded.notices.iter().filter(|notice| !notice.path.starts_with("global."));
-            about_job.for_each(|notice| tracing::warn!("{notice}"));
-            Ok(loaded.scrape_configs)
-        }
-        Err(errors) => Err(errors.to_string()),
-    }
+    let loaded = config::parse(text, Path::new(object), Mode::Server, &RealFiles)?;
+    // The global settings are those of the Prometheus resource, and the same for all jobs.
+    let about_job = loaded.notices.iter().filter(|notice| !notice.path.starts_with("global."));
+    about_job.for_each(|notice| tracing::warn!("{notice}"));
+    Ok(loaded.scrape_configs)
 }

@@ -5,6 +5,7 @@
 //! reported in [`Monitored::rejected`] and as Kubernetes events. Objects without targets are reported likewise.
 
 mod definitions;
+mod error;
 mod events;
 mod jobs;
 mod manifests;

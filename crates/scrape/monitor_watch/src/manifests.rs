@@ -6,17 +6,19 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use yaml::Output;
 
+use crate::error::ReadError;
+
 /// The objects of a file.
 ///
 /// # Errors
 /// If it cannot be read; the message names it.
-pub(crate) fn read(path: &Path) -> Result<Vec<Value>, String> {
-    let fail = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
-    let bytes = fs::read(path).map_err(|error| fail(&error))?;
-    let text = yaml::decode(&bytes).map_err(|error| fail(&error))?;
+pub(crate) fn read(path: &Path) -> Result<Vec<Value>, ReadError> {
+    let fail = |error| ReadError::Syntax(path.to_owned(), error);
+    let bytes = fs::read(path).map_err(|error| ReadError::File(path.to_owned(), error))?;
+    let text = yaml::decode(&bytes).map_err(fail)?;
     let mut objects = Vec::new();
     for document in documents(&text) {
-        let Some(root) = yaml::parse(&document).map_err(|error| fail(&error))?.filter(|root| !root.is_null()) else {
+        let Some(root) = yaml::parse(&document).map_err(fail)?.filter(|root| !root.is_null()) else {
             continue;
         };
         let object = json(&Output::from_node(&root));
@@ -32,8 +34,8 @@ pub(crate) fn read(path: &Path) -> Result<Vec<Value>, String> {
 ///
 /// # Errors
 /// If the folder or one of the files cannot be read.
-pub(crate) fn read_folder(folder: &Path) -> Result<Vec<Value>, String> {
-    let fail = |error: std::io::Error| format!("{}: {error}", folder.display());
+pub(crate) fn read_folder(folder: &Path) -> Result<Vec<Value>, ReadError> {
+    let fail = |error| ReadError::File(folder.to_owned(), error);
     let entries = fs::read_dir(folder).map_err(fail)?.collect::<Result<Vec<_>, _>>().map_err(fail)?;
     let is_manifest =
         |path: &PathBuf| path.extension().is_some_and(|kind| kind == "yaml" || kind == "yml" || kind == "json");
@@ -84,7 +86,7 @@ mod tests {
         assert_eq!(kinds, ["A", "B", "C"]);
         assert_eq!((&objects[1]["spec"]["n"], &objects[1]["spec"]["t"]), (&5.into(), &"yes".into()));
         fs::write(folder.path().join("d.yml"), "kind: A\n---\nkind: [\n").unwrap();
-        let error = read_folder(folder.path()).unwrap_err();
+        let error = read_folder(folder.path()).unwrap_err().to_string();
         assert!(error.contains("d.yml") && error.contains("line 3"), "{error}");
     }
 }

@@ -17,6 +17,7 @@ use stdx::{Clock, CpuPool, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;
 
+use crate::error::ReadError;
 use crate::events::{self, Event};
 use crate::jobs::{Jobs, external_labels};
 use crate::metrics::Metrics;
@@ -227,12 +228,12 @@ impl Source {
                 if let Some(folder) = &self.config.objects {
                     match in_files(folder, &prometheus) {
                         Ok(objects) => add(run(selecting_all(&prometheus), &objects), &mut self.jobs),
-                        Err(why) => self.jobs.rejected.push(Rejected::new("files", why)),
+                        Err(error) => self.jobs.rejected.push(Rejected::new("files", error.to_string())),
                     }
                 }
                 add(run(Prometheus::from_json(&prometheus), &objects), &mut self.jobs);
             }
-            Err(why) => rejected.push(Rejected::new("Prometheus", why)),
+            Err(error) => rejected.push(Rejected::new("Prometheus", error.to_string())),
         }
         let asked = asked.asked.into_inner();
         if let Err(error) = self.references.set(asked, &self.kubernetes, &self.config.server) {
@@ -246,19 +247,19 @@ impl Source {
     }
 
     /// The Prometheus resource.
-    fn prometheus(&self) -> Result<Value, String> {
+    fn prometheus(&self) -> Result<Value, ReadError> {
         match &self.config.prometheus {
             PrometheusSource::File(path) => {
                 let objects = manifests::read(path)?;
-                objects.into_iter().next().ok_or_else(|| format!("{} is empty", path.display()))
+                objects.into_iter().next().ok_or_else(|| ReadError::Empty(path.clone()))
             }
             PrometheusSource::Api { namespace, name } => {
-                let watch = self.watches.prometheus.as_ref().ok_or("it is not watched")?;
+                let watch = self.watches.prometheus.as_ref().ok_or(ReadError::NotWatched)?;
                 watch.take_changes();
                 let found = watch.objects().into_iter().next().map(|found| found.object.clone());
                 found.ok_or_else(|| match watch.status().failure {
-                    Some(failure) => format!("{namespace}/{name}: {failure}"),
-                    None => format!("{namespace}/{name} does not exist"),
+                    Some(failure) => ReadError::Watch(format!("{namespace}/{name}"), failure),
+                    None => ReadError::Missing(format!("{namespace}/{name}")),
                 })
             }
         }
@@ -266,7 +267,7 @@ impl Source {
 }
 
 /// The objects in a folder. Without a namespace, they are in that of the Prometheus resource.
-fn in_files(folder: &std::path::Path, prometheus: &Value) -> Result<Objects, String> {
+fn in_files(folder: &std::path::Path, prometheus: &Value) -> Result<Objects, ReadError> {
     let mut objects = Objects::default();
     for mut object in manifests::read_folder(folder)? {
         if object["metadata"]["namespace"].is_null() {
@@ -274,7 +275,7 @@ fn in_files(folder: &std::path::Path, prometheus: &Value) -> Result<Objects, Str
         }
         let kind = object["kind"].as_str().unwrap_or_default();
         let name = &object["metadata"]["name"];
-        let fail = |invalid: Invalid| format!("{kind} {name} in {}: {invalid}", folder.display());
+        let fail = |source| ReadError::Invalid { object: format!("{kind} {name}"), folder: folder.to_owned(), source };
         match kind {
             ServiceMonitor::KIND => objects.service_monitors.push(Arc::new(Resource::read(&object).map_err(fail)?)),
             PodMonitor::KIND => objects.pod_monitors.push(Arc::new(Resource::read(&object).map_err(fail)?)),
@@ -282,7 +283,7 @@ fn in_files(folder: &std::path::Path, prometheus: &Value) -> Result<Objects, Str
             monitors::ScrapeConfig::KIND => {
                 objects.scrape_configs.push(Arc::new(Resource::read(&object).map_err(fail)?));
             }
-            _ => return Err(format!("{}: {kind:?} is not a kind of monitor", folder.display())),
+            _ => return Err(ReadError::UnknownKind { folder: folder.to_owned(), kind: kind.to_owned() }),
         }
     }
     add_namespaces(&mut objects);

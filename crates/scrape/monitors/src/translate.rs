@@ -75,8 +75,8 @@ impl Translation {
     ///
     /// # Errors
     /// If the check fails for the global section, or for a job of no object: then the Prometheus resource is invalid.
-    pub fn reject(&mut self, check: impl Fn(&str) -> Result<(), String>) -> Result<(), Invalid> {
-        let check = |jobs| check(&self.document(jobs)).map_err(Invalid::new);
+    pub fn reject<E: ToString>(&mut self, check: impl Fn(&str) -> Result<(), E>) -> Result<(), Invalid> {
+        let check = |jobs| check(&self.document(jobs)).map_err(|error| Invalid::new(error.to_string()));
         check(&[]).at("spec")?;
         let mut rejected: Vec<Rejected> = Vec::new();
         for job in &self.jobs {

@@ -28,10 +28,10 @@ pub(crate) enum ScrapeError {
     Forced(Arc<str>),
     #[error("invalid URL: {0}")]
     Url(String),
-    #[error("Get {url}: {message}", url = go_compat::quote(.0), message = .1.message())]
-    Http(String, HttpError),
-    #[error("{}", .0.message())]
-    Body(HttpError),
+    #[error("Get {url}: {1}", url = go_compat::quote(.0))]
+    Http(String, #[source] HttpError),
+    #[error("{0}")]
+    Body(#[source] HttpError),
     #[error("received a zstd-compressed response, but the \"zstd-scrape\" feature flag is not enabled")]
     Zstd,
     #[error("body size limit exceeded")]

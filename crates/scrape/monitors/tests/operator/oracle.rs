@@ -6,6 +6,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
+use anyhow::{Context, bail};
 use monitors::{Flavour, Job, Options};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -102,7 +103,7 @@ fn random_objects_are_translated_as_by_the_operator() {
             continue;
         }
         if let Err(difference) = compare(&options, &objects, &theirs, &mut tally) {
-            failures.push(format!("SEED={seed} CLUSTERS=1: {difference}"));
+            failures.push(format!("SEED={seed} CLUSTERS=1: {}", stdx::error_chain(difference.as_ref())));
         }
     }
     println!("{count} clusters: {tally:?}");
@@ -111,15 +112,15 @@ fn random_objects_are_translated_as_by_the_operator() {
 }
 
 /// Compares the configuration, and which objects are rejected.
-fn compare(options: &Options, objects: &[Value], theirs: &Answer, tally: &mut Tally) -> Result<(), String> {
-    let cluster = Cluster::from_objects(objects.to_vec()).map_err(|error| format!("can't be read: {error}"))?;
+fn compare(options: &Options, objects: &[Value], theirs: &Answer, tally: &mut Tally) -> anyhow::Result<()> {
+    let cluster = Cluster::from_objects(objects.to_vec()).context("can't be read")?;
     let ours = match (cluster.translate(options), theirs.error.as_str()) {
         (Ok(ours), "") => ours,
         (Err(_), error) if !error.is_empty() => {
             tally.errors += 1;
             return Ok(());
         }
-        (ours, error) => return Err(format!("error {:?} instead of {error:?}", ours.err())),
+        (ours, error) => bail!("error {:?} instead of {error:?}", ours.err()),
     };
     let rejected = ours.rejected.iter().map(|rejected| {
         let object = &rejected.object;
@@ -131,11 +132,11 @@ fn compare(options: &Options, objects: &[Value], theirs: &Answer, tally: &mut Ta
         if rejected.contains_key(object) != theirs.rejected.contains_key(object) {
             let ours = rejected.get(object);
             let theirs = theirs.rejected.get(object);
-            return Err(format!("{object} is rejected for {ours:?} instead of {theirs:?}"));
+            bail!("{object} is rejected for {ours:?} instead of {theirs:?}");
         }
     }
     if let Some(difference) = difference(&scraping(&ours.to_yaml()), &scraping(&theirs.config)) {
-        return Err(difference);
+        bail!(difference);
     }
     tally.jobs += ours.jobs.len();
     tally.rejected += rejected.len();
@@ -144,7 +145,7 @@ fn compare(options: &Options, objects: &[Value], theirs: &Answer, tally: &mut Ta
 
 /// Checks that Ringwood accepts its own flavour: the jobs of an object if Prometheus accepts those that the operator writes,
 /// and everything once other objects are rejected.
-fn check_own_flavour(mut objects: Vec<Value>, options: &Options, tally: &mut Tally) -> Result<(), String> {
+fn check_own_flavour(mut objects: Vec<Value>, options: &Options, tally: &mut Tally) -> anyhow::Result<()> {
     // An older Prometheus may accept a job only because the operator leaves out settings that it does not know.
     objects[0]["spec"]["version"] = Value::Null;
     let cluster = Cluster::from_objects(objects).unwrap();
@@ -153,19 +154,18 @@ fn check_own_flavour(mut objects: Vec<Value>, options: &Options, tally: &mut Tal
     if theirs.reject(accept).is_err() {
         return Ok(());
     }
-    ours.reject(accept).map_err(|error| error.to_string())?;
+    ours.reject(accept)?;
     let is_ours = |job: &&Job| ours.jobs.iter().any(|own| name(own) == name(job));
     if let Some(job) = theirs.jobs.iter().find(|job| !is_ours(job)) {
         let rejected = ours.rejected.iter().find(|rejected| Some(&rejected.object) == job.object.as_ref());
-        return Err(format!("{} is not accepted: {rejected:?}", name(job)));
+        bail!("{} is not accepted: {rejected:?}", name(job));
     }
     tally.ringwood += ours.jobs.len();
-    accept(&ours.to_yaml()).map_err(|errors| format!("not accepted as a whole: {errors}"))
+    accept(&ours.to_yaml()).context("not accepted as a whole")
 }
 
-fn accept(text: &str) -> Result<(), String> {
-    let read = config::parse(text, "/x".as_ref(), config::Mode::Server, &config::RealFiles);
-    read.map(|_| ()).map_err(|errors| errors.to_string())
+fn accept(text: &str) -> Result<(), config::Errors> {
+    config::parse(text, "/x".as_ref(), config::Mode::Server, &config::RealFiles).map(drop)
 }
 
 fn name(job: &Job) -> Value {

@@ -13,7 +13,7 @@ fn group(server: &Server, instance: &str) -> Vec<TargetGroup> {
 
 /// Replaces the target `db` of a job by another one. Returns the series that have a staleness marker once `old` has one, without
 /// those about the scrape.
-async fn ended(first: Job, (second, instance, response): (Job, &str, TestResponse)) -> Vec<String> {
+async fn ended(first: Job, second: Job, instance: &str, response: TestResponse) -> Vec<String> {
     let world = World::new("both 1\nold 1\nown{instance=\"own\"} 1\n").await;
     let node = world.scraper("one", vec![first], group(&world.server, "db"));
     world.until("the page is stored", || world.shard.newest("old{instance=\"db\", job=\"j\"}").is_some()).await;
@@ -33,22 +33,22 @@ fn page() -> TestResponse {
 
 #[tokio::test(start_paused = true)]
 async fn only_series_end_that_the_successor_does_not_write() {
-    assert_eq!(ended(job("j", 400), (job("j", 400), "db", page())).await, ["old"]);
+    assert_eq!(ended(job("j", 400), job("j", 400), "db", page()).await, ["old"]);
     let other_job = Job { metrics_path: "/other".to_owned(), ..job("renamed", 3_600_000) };
-    assert_eq!(ended(job("j", 400), (other_job, "db", page())).await, ["old"]);
+    assert_eq!(ended(job("j", 400), other_job, "db", page()).await, ["old"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_successor_that_is_down_continues_only_the_series_about_the_scrape() {
     let down = TestResponse { status: 503, ..page() };
-    assert_eq!(ended(job("j", 400), (job("j", 400), "db", down)).await, ["both", "old", "own"]);
+    assert_eq!(ended(job("j", 400), job("j", 400), "db", down).await, ["both", "old", "own"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_target_with_other_labels_continues_series_whose_labels_are_honored() {
-    assert_eq!(ended(job("j", 400), (job("j", 400), "other", page())).await, ["both", "old", "own", "up"]);
+    assert_eq!(ended(job("j", 400), job("j", 400), "other", page()).await, ["both", "old", "own", "up"]);
     let honoring = || Job { honor_labels: true, ..job("j", 400) };
-    assert_eq!(ended(honoring(), (honoring(), "other", page())).await, ["both", "old", "up"]);
+    assert_eq!(ended(honoring(), honoring(), "other", page()).await, ["both", "old", "up"]);
 }
 
 #[tokio::test(start_paused = true)]
