@@ -94,6 +94,9 @@ pub struct NodeStatus {
     pub receives_bytes_per_second: u64,
     /// The result of the node's bucket probe.
     pub bucket: String,
+    /// Whether that probe found that blocks can't be stored. The JSON has only the text.
+    #[serde(skip)]
+    pub is_bucket_unusable: bool,
     /// The highest feature level that it supports.
     pub feature_level: u32,
     /// Its replicas.
@@ -279,9 +282,18 @@ fn node_of(status: &wire::NodeStatus) -> Option<NodeStatus> {
         received_bytes: status.received_bytes,
         receives_bytes_per_second: status.receives_bytes_per_second,
         bucket: status.bucket.clone(),
+        is_bucket_unusable: is_bucket_unusable(status),
         feature_level: status.feature_level,
         replicas: status.replicas.iter().map(replica_of).collect(),
     })
+}
+
+fn is_bucket_unusable(status: &wire::NodeStatus) -> bool {
+    match status.is_bucket_usable {
+        Some(is_usable) => !is_usable,
+        // An ingester or a leader of meta of an earlier release sends only the text.
+        None => !status.bucket.is_empty() && !status.bucket.starts_with("blocks can be written"),
+    }
 }
 
 fn replica_of(replica: &wire::ReplicaStatus) -> ReplicaStatus {

@@ -504,6 +504,7 @@ fn status(state: &ClusterState, replica: &Replica, own: u64) -> meta::StatusRepl
             received_bytes: heartbeat.map_or(0, |heartbeat| heartbeat.request.received_bytes),
             receives_bytes_per_second: heartbeat.map_or(0, |heartbeat| heartbeat.request.receives_bytes_per_second),
             bucket: heartbeat.map_or_else(String::new, |heartbeat| heartbeat.request.bucket.clone()),
+            is_bucket_usable: heartbeat.and_then(|heartbeat| heartbeat.request.is_bucket_usable),
             feature_level: heartbeat.map_or(0, |heartbeat| level_of(heartbeat.request.feature_level)),
         }
     });

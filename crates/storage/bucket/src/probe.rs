@@ -15,7 +15,7 @@ const FIRST: Bytes =
 const SECOND: Bytes =
     Bytes::from_static(b"Ringwood probes whether this bucket overwrites objects: this object can be deleted.\n");
 
-/// How the message begins if blocks can be stored.
+/// How the message begins if blocks can be stored. Earlier releases recognize a usable bucket by these words.
 const USABLE: &str = "blocks can be written";
 
 /// Whether a store can be used for blocks.
@@ -41,9 +41,9 @@ pub struct BucketProbe {
 }
 
 impl BucketProbe {
-    /// Whether a message is that of a store in which blocks can be stored. Heartbeats have only the message.
-    pub fn reports_usable(message: &str) -> bool {
-        message.starts_with(USABLE)
+    /// Whether blocks can be stored.
+    pub fn is_usable(&self) -> bool {
+        matches!(self.usability, Usability::Good | Usability::Limited)
     }
 
     fn new(usability: Usability, message: impl Into<String>) -> Self {

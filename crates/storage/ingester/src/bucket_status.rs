@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bucket::{Bucket, Usability};
+use bucket::{Bucket, BucketProbe, Usability};
 use model::NodeId;
 use parking_lot::Mutex;
 use stdx::{Backoff, Clock, Rng};
@@ -15,11 +15,11 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 
 /// The result of the last probe, for operators. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct BucketStatus(Arc<Mutex<String>>);
+pub(crate) struct BucketStatus(Arc<Mutex<Option<BucketProbe>>>);
 
 impl BucketStatus {
-    /// The result as a sentence; empty until the first probe has finished.
-    pub(crate) fn message(&self) -> String {
+    /// The result; `None` until the first probe has finished.
+    pub(crate) fn last(&self) -> Option<BucketProbe> {
         self.0.lock().clone()
     }
 
@@ -30,8 +30,8 @@ impl BucketStatus {
         loop {
             let probe = bucket.probe(&format!("{node}-{incarnation:016x}")).await;
             let url = bucket.url();
-            let before = std::mem::replace(&mut *self.0.lock(), probe.message.clone());
-            if before != probe.message {
+            let before = self.0.lock().replace(probe.clone());
+            if before.as_ref() != Some(&probe) {
                 match probe.usability {
                     Usability::Good => tracing::info!(url, result = probe.message, "the bucket is usable"),
                     Usability::Limited => tracing::warn!(url, result = probe.message, "the bucket lacks some features"),
@@ -42,7 +42,7 @@ impl BucketStatus {
                     ),
                 }
             }
-            if matches!(probe.usability, Usability::Good | Usability::Limited) {
+            if probe.is_usable() {
                 return;
             }
             clock.sleep(backoff.next_pause()).await;

@@ -5,6 +5,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bucket::BucketProbe;
 use cluster_state::Client;
 use consensus::{Group, GroupStatus, RaftRole};
 use futures::future::join_all;
@@ -64,6 +65,7 @@ impl Heartbeats {
             }
             replicas.metrics().leaderless_shards.set(reports.iter().filter(|report| report.leader == 0).count() as i64);
             let configured = *self.configured_shards.borrow();
+            let probe = self.bucket.last();
             let request = wire::HeartbeatRequest {
                 node_id: self.own.0,
                 incarnation: self.incarnation,
@@ -72,7 +74,8 @@ impl Heartbeats {
                 wall_ms: self.time.own_wall_ms(),
                 received_bytes: self.receiving.taken_bytes(),
                 receives_bytes_per_second: self.receives_bytes_per_second(),
-                bucket: self.bucket.message(),
+                is_bucket_usable: probe.as_ref().map(BucketProbe::is_usable),
+                bucket: probe.map(|probe| probe.message).unwrap_or_default(),
                 configured_shards: configured.map(|(count, _)| cluster_state::wire::shard_count_to_proto(count)),
                 configured_shards_are_new: configured.is_some_and(|(_, may_be_left_over)| !may_be_left_over),
                 dropped: replicas.dropped().into_iter().map(|shard| shard.0).collect(),

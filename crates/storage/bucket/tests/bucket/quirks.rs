@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use bucket::{Bucket, BucketConfig, BucketProbe, ErrorKind, Usability, contract};
+use bucket::{Bucket, BucketConfig, ErrorKind, Usability, contract};
 use bytes::Bytes;
 use tempfile::TempDir;
 
@@ -58,7 +58,9 @@ async fn a_probe_finds_each_missing_permission() {
         let (_folder, _server, bucket) = start(quirk, |_| ()).await;
         let probe = bucket.probe("1-a").await;
         assert!(probe.usability == usability && probe.message.contains(expected), "{quirk:?}: {probe:?}");
-        assert_eq!(BucketProbe::reports_usable(&probe.message), usability == Usability::Limited, "{probe:?}");
+        assert_eq!(probe.is_usable(), usability == Usability::Limited, "{probe:?}");
+        // Earlier releases read only the message.
+        assert_eq!(probe.message.starts_with("blocks can be written"), usability == Usability::Limited, "{probe:?}");
     }
 }
 

@@ -1,7 +1,6 @@
 //! What users of the web pages should know.
 
 use api::Notice;
-use bucket::BucketProbe;
 use cluster_status::ClusterStatus;
 use model::TenantId;
 use proto::quota::{ReachedReply, ReachedRequest};
@@ -66,7 +65,7 @@ fn problems_of(status: &ClusterStatus) -> Vec<String> {
         if node.is_silent {
             problems.push(format!("{name} does not answer."));
         }
-        if !node.bucket.is_empty() && !BucketProbe::reports_usable(&node.bucket) {
+        if node.is_bucket_unusable {
             problems.push(format!("{name} can't use the bucket: {}.", node.bucket));
         }
         let waiting: u32 = node.replicas.iter().map(|replica| replica.unshipped_cuts).max().unwrap_or_default();
