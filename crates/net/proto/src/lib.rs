@@ -20,6 +20,10 @@ macro_rules! messages {
 }
 
 messages! {
+    /// The alerts that rulers save.
+    alerts = "ringwood.alerts.v1";
+    /// The document that lists a backup.
+    backup = "ringwood.backup.v1";
     /// How compactors get their work.
     compaction = "ringwood.compaction.v1";
     /// What a data shard replicates, and the answers to it.
@@ -36,6 +40,8 @@ messages! {
     meta = "ringwood.meta.v1";
     /// What processes ask of scrapers, rulers and queriers.
     peer = "ringwood.peer.v1";
+    /// The metrics that batch jobs have pushed.
+    pushed = "ringwood.pushed.v1";
     /// The limits of tenants in shards.
     quota = "ringwood.quota.v1";
     /// What replicas of a group say to each other, and how entries lie in the log.
@@ -50,4 +56,6 @@ messages! {
     slice = "ringwood.slice.v1";
     /// State that several processes change.
     state = "ringwood.state.v1";
+    /// How often metrics are queried.
+    usage = "ringwood.usage.v1";
 }

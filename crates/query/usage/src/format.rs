@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use model::Timestamp;
 use prost::{DecodeError, Message};
+use proto::usage::{Entry, Usage};
 
 use crate::{Counts, Used};
 
@@ -15,38 +16,16 @@ pub(crate) struct Saved {
     pub(crate) batches: Vec<u64>,
 }
 
-#[derive(Message)]
-struct Value {
-    #[prost(int64, tag = "1")]
-    since_ms: i64,
-    #[prost(message, repeated, tag = "2")]
-    metrics: Vec<Entry>,
-    #[prost(message, repeated, tag = "3")]
-    patterns: Vec<Entry>,
-    #[prost(fixed64, repeated, tag = "4")]
-    batches: Vec<u64>,
-}
-
-#[derive(Message)]
-struct Entry {
-    #[prost(string, tag = "1")]
-    text: String,
-    #[prost(uint64, tag = "2")]
-    queries: u64,
-    #[prost(int64, tag = "3")]
-    last_ms: i64,
-}
-
 impl Saved {
     pub(crate) fn encode(self) -> Vec<u8> {
         let entry = |(text, used): (String, Used)| Entry { text, queries: used.queries, last_ms: used.last.as_ms() };
         let Counts { since, metrics, patterns } = self.counts;
         let [metrics, patterns] = [metrics, patterns].map(|counts| counts.into_iter().map(entry).collect());
-        Value { since_ms: since.as_ms(), metrics, patterns, batches: self.batches }.encode_to_vec()
+        Usage { since_ms: since.as_ms(), metrics, patterns, batches: self.batches }.encode_to_vec()
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let Value { since_ms, metrics, patterns, batches } = Value::decode(bytes)?;
+        let Usage { since_ms, metrics, patterns, batches } = Usage::decode(bytes)?;
         let used = |Entry { text, queries, last_ms }| (text, Used { queries, last: Timestamp(last_ms) });
         let [metrics, patterns]: [BTreeMap<_, _>; 2] = [metrics, patterns].map(|it| it.into_iter().map(used).collect());
         Ok(Self { counts: Counts { since: Timestamp(since_ms), metrics, patterns }, batches })

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster_state::Lifecycle;
-use cluster_state::wire::{id_from_proto, id_to_proto, lifecycle_from_proto, lifecycle_to_proto};
+use cluster_state::wire::{WireError, id_from_proto, id_to_proto, lifecycle_from_proto, lifecycle_to_proto};
 use model::TenantId;
 use prost::Message;
+use proto::backup::{Document, Period, Value};
 use runs::{Manifest, RunFile};
 use shared_state::Key;
 use xxhash_rust::xxh3::xxh3_64;
+use zstd::zstd_safe;
 
 use crate::Settings;
 
@@ -35,38 +37,42 @@ pub struct Backup {
     pub settings: Settings,
 }
 
-#[derive(Message)]
-struct Document {
-    #[prost(bytes = "bytes", tag = "1")]
-    cluster_id: Bytes,
-    #[prost(int64, tag = "2")]
-    began_ms: i64,
-    #[prost(message, repeated, tag = "3")]
-    periods: Vec<Period>,
-    #[prost(message, optional, tag = "4")]
-    lifecycle: Option<proto::lifecycle::Lifecycle>,
-    #[prost(message, repeated, tag = "5")]
-    values: Vec<Value>,
-    #[prost(btree_map = "string, bytes", tag = "6")]
-    links: BTreeMap<String, Bytes>,
-}
-
-#[derive(Message)]
-struct Period {
-    #[prost(string, tag = "1")]
-    tenant: String,
-    #[prost(sint64, tag = "2")]
-    number: i64,
-    #[prost(message, optional, tag = "3")]
-    manifest: Option<proto::runs::Manifest>,
-}
-
-#[derive(Message)]
-struct Value {
-    #[prost(message, optional, tag = "1")]
-    key: Option<proto::state::Key>,
-    #[prost(bytes = "bytes", tag = "2")]
-    value: Bytes,
+/// Why a document can't be written or read.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub enum DocumentError {
+    /// The backup lists too many files.
+    #[error("it would have more than {LIMIT_BYTES} bytes")]
+    TooLarge,
+    /// The document has no checksum.
+    #[error("it is too short")]
+    TooShort,
+    /// The document is damaged.
+    #[error("its checksum is wrong")]
+    Checksum,
+    /// A later version has written it.
+    #[error("its format is not supported by this version")]
+    UnknownFormat,
+    /// The frame has no content size, or one above the limit.
+    #[error("its size is invalid")]
+    Size,
+    /// The frame can't be decompressed.
+    #[error("{}", zstd_safe::get_error_name(*.0))]
+    Compression(zstd_safe::ErrorCode),
+    /// The frame has no valid protobuf message.
+    #[error(transparent)]
+    Message(#[from] prost::DecodeError),
+    /// A field of the message is invalid.
+    #[error(transparent)]
+    Field(#[from] WireError),
+    /// A period has this invalid tenant.
+    #[error("{0:?} is not a valid tenant")]
+    Tenant(String),
+    /// A manifest has an empty run.
+    #[error("it lists a run without files")]
+    EmptyRun,
+    /// The key of a value is missing or invalid.
+    #[error("it has a setting of an unknown kind")]
+    UnknownSetting,
 }
 
 impl Backup {
@@ -87,7 +93,7 @@ impl Backup {
         tenants
     }
 
-    pub(crate) fn encode(&self) -> Result<Bytes, String> {
+    pub(crate) fn encode(&self) -> Result<Bytes, DocumentError> {
         let periods = self.manifests.iter().map(|((tenant, number), manifest)| Period {
             tenant: tenant.to_string(),
             number: *number,
@@ -103,7 +109,7 @@ impl Backup {
             links: self.settings.links.clone(),
         };
         if document.encoded_len() as u64 > LIMIT_BYTES {
-            return Err(format!("it would have more than {LIMIT_BYTES} bytes"));
+            return Err(DocumentError::TooLarge);
         }
         let compressed = zstd::bulk::compress(&document.encode_to_vec(), COMPRESSION_LEVEL);
         let mut bytes = [&MAGIC[..], &compressed.expect("the buffer has room for the worst case")].concat();
@@ -111,37 +117,33 @@ impl Backup {
         Ok(bytes.into())
     }
 
-    /// The error says what is wrong, for a person.
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let (checked, sum) = bytes.split_last_chunk().ok_or("it is too short")?;
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DocumentError> {
+        let (checked, sum) = bytes.split_last_chunk().ok_or(DocumentError::TooShort)?;
         if xxh3_64(checked) != u64::from_le_bytes(*sum) {
-            return Err("its checksum is wrong".to_owned());
+            return Err(DocumentError::Checksum);
         }
-        let compressed = checked.strip_prefix(MAGIC).ok_or("its format is not supported by this version")?;
-        let length = zstd::zstd_safe::get_frame_content_size(compressed).ok().flatten();
-        let length = length.filter(|length| *length <= LIMIT_BYTES).ok_or("its size is invalid")?;
-        let plain = zstd::bulk::decompress(compressed, length as usize).map_err(text)?;
-        let document = Document::decode(Bytes::from(plain)).map_err(text)?;
+        let compressed = checked.strip_prefix(MAGIC).ok_or(DocumentError::UnknownFormat)?;
+        let length = zstd_safe::get_frame_content_size(compressed).ok().flatten();
+        let length = length.filter(|length| *length <= LIMIT_BYTES).ok_or(DocumentError::Size)?;
+        let mut plain = Vec::with_capacity(length as usize);
+        zstd_safe::decompress(&mut plain, compressed).map_err(DocumentError::Compression)?;
+        let document = Document::decode(Bytes::from(plain))?;
         let period = |Period { tenant, number, manifest }| {
-            let tenant = TenantId::new(&tenant).ok_or_else(|| format!("{tenant:?} is not a valid tenant"))?;
-            let manifest = Manifest::from_proto(manifest.unwrap_or_default()).map_err(text)?;
+            let tenant = TenantId::new(&tenant).ok_or(DocumentError::Tenant(tenant))?;
+            let manifest = Manifest::from_proto(manifest.unwrap_or_default())?;
             if manifest.runs.iter().any(|run| run.files.is_empty()) {
-                return Err("it lists a run without files".to_owned());
+                return Err(DocumentError::EmptyRun);
             }
             Ok(((tenant, number), manifest))
         };
         let value = |Value { key, value }| Some((Key::from_proto(key.as_ref())?, value));
         let values = document.values.into_iter().map(value).collect::<Option<_>>();
         Ok(Self {
-            cluster_id: id_from_proto(&document.cluster_id).map_err(text)?,
+            cluster_id: id_from_proto(&document.cluster_id)?,
             began_ms: document.began_ms,
-            manifests: document.periods.into_iter().map(period).collect::<Result<_, String>>()?,
-            lifecycle: lifecycle_from_proto(&document.lifecycle.unwrap_or_default()).map_err(text)?,
-            settings: Settings { values: values.ok_or("it has a setting of an unknown kind")?, links: document.links },
+            manifests: document.periods.into_iter().map(period).collect::<Result<_, DocumentError>>()?,
+            lifecycle: lifecycle_from_proto(&document.lifecycle.unwrap_or_default())?,
+            settings: Settings { values: values.ok_or(DocumentError::UnknownSetting)?, links: document.links },
         })
     }
-}
-
-fn text(error: impl std::error::Error) -> String {
-    error.to_string()
 }

@@ -9,6 +9,8 @@ use series::QueryError;
 use shared_state::StateError;
 use transport::RpcError;
 
+use crate::DocumentError;
+
 /// Why a backup can't be made, read or restored.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
@@ -18,7 +20,15 @@ pub enum BackupError {
     /// A file that is to be copied does not exist.
     #[error("{0} is missing")]
     Missing(String),
-    /// A file or a document is damaged, or of a later version.
+    /// A document is too large, damaged, or of a later version.
+    #[error("{place}: {source}")]
+    Document {
+        /// The bucket and the key.
+        place: String,
+        /// What is wrong.
+        source: DocumentError,
+    },
+    /// An object has other bytes than expected.
     #[error("{place}: {what}")]
     Damaged {
         /// The bucket and the key.

@@ -20,7 +20,7 @@ mod settings;
 mod tests;
 
 pub use create::{Created, create};
-pub use document::Backup;
+pub use document::{Backup, DocumentError};
 pub use env::Env;
 pub use error::BackupError;
 pub use plan::{Plan, PlanOptions, PolicyOutcome, TenantPlan};

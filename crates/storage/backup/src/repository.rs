@@ -69,11 +69,11 @@ impl Repository {
     /// Reads the document of a backup.
     ///
     /// # Errors
-    /// [`BackupError::Missing`], [`BackupError::Damaged`]; if a request fails.
+    /// [`BackupError::Missing`], [`BackupError::Document`]; if a request fails.
     pub async fn load(&self, id: &str) -> Result<Backup, BackupError> {
         match self.bucket.read(&document_key(id), LIMIT_BYTES).await {
             Err(error) if error.kind() == ErrorKind::NotFound => Err(BackupError::Missing(self.place_of(id))),
-            read => Backup::decode(&read?).map_err(|what| BackupError::Damaged { place: self.place_of(id), what }),
+            read => Backup::decode(&read?).map_err(|source| BackupError::Document { place: self.place_of(id), source }),
         }
     }
 
@@ -81,13 +81,13 @@ impl Repository {
     pub(crate) async fn save(&self, backup: &Backup) -> Result<String, BackupError> {
         let time = format_rfc3339(backup.began_ms, Decimals::Three).replace(['-', ':'], "");
         let id = format!("{time}-{:08x}", self.rng.u64() as u32);
-        let damaged = |what| BackupError::Damaged { place: self.place_of(&id), what };
         let key = document_key(&id);
-        let bytes = backup.encode().map_err(damaged)?;
+        let bytes = backup.encode().map_err(|source| BackupError::Document { place: self.place_of(&id), source })?;
         self.bucket.create(&key, bytes.clone()).await?;
         if self.bucket.read(&key, LIMIT_BYTES).await? != bytes {
             self.bucket.delete(&key).await?;
-            return Err(damaged("it differs from what was just written".to_owned()));
+            let what = "it differs from what was just written".to_owned();
+            return Err(BackupError::Damaged { place: self.place_of(&id), what });
         }
         Ok(id)
     }

@@ -4,52 +4,8 @@ use std::sync::Arc;
 
 use model::{Histogram, Labels, MetricType, Value};
 use prost::Message;
+use proto::pushed::{Family, Group, Label, Series};
 use receiver::{PushedFamily, PushedGroup};
-
-#[derive(Clone, PartialEq, Message)]
-struct GroupMessage {
-    #[prost(message, repeated, tag = "1")]
-    labels: Vec<LabelMessage>,
-    #[prost(int64, tag = "2")]
-    pushed_ms: i64,
-    #[prost(int64, tag = "3")]
-    failed_ms: i64,
-    #[prost(int64, optional, tag = "4")]
-    deleted_ms: Option<i64>,
-    #[prost(message, repeated, tag = "5")]
-    families: Vec<FamilyMessage>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct LabelMessage {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, tag = "2")]
-    value: String,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct FamilyMessage {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, tag = "2")]
-    metric_type: String,
-    #[prost(string, tag = "3")]
-    help: String,
-    #[prost(message, repeated, tag = "4")]
-    series: Vec<SeriesMessage>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct SeriesMessage {
-    #[prost(message, repeated, tag = "1")]
-    labels: Vec<LabelMessage>,
-    #[prost(double, tag = "2")]
-    value: f64,
-    /// A column of one native histogram, instead of the value.
-    #[prost(bytes = "vec", tag = "3")]
-    histogram: Vec<u8>,
-}
 
 /// Encodes a group.
 ///
@@ -59,7 +15,7 @@ pub(crate) fn encode(group: &PushedGroup) -> Result<Vec<u8>, String> {
     let mut families = Vec::with_capacity(group.families.len());
     for family in &group.families {
         let series: Result<_, String> = family.series.iter().map(series_message).collect();
-        families.push(FamilyMessage {
+        families.push(Family {
             name: family.name.clone(),
             metric_type: family.metric_type.as_str().to_owned(),
             help: family.help.clone(),
@@ -68,14 +24,14 @@ pub(crate) fn encode(group: &PushedGroup) -> Result<Vec<u8>, String> {
     }
     let labels = group.labels.iter().map(|(name, value)| label(name, value)).collect();
     let PushedGroup { pushed_ms, failed_ms, deleted_ms, .. } = *group;
-    Ok(GroupMessage { labels, pushed_ms, failed_ms, deleted_ms, families }.encode_to_vec())
+    Ok(Group { labels, pushed_ms, failed_ms, deleted_ms, families }.encode_to_vec())
 }
 
-fn label(name: &str, value: &str) -> LabelMessage {
-    LabelMessage { name: name.to_owned(), value: value.to_owned() }
+fn label(name: &str, value: &str) -> Label {
+    Label { name: name.to_owned(), value: value.to_owned() }
 }
 
-fn series_message((labels, value): &(Labels, Value)) -> Result<SeriesMessage, String> {
+fn series_message((labels, value): &(Labels, Value)) -> Result<Series, String> {
     let (value, histogram) = match value {
         Value::Float(value) => (*value, Vec::new()),
         Value::Histogram(histogram) => {
@@ -85,7 +41,11 @@ fn series_message((labels, value): &(Labels, Value)) -> Result<SeriesMessage, St
             (0.0, column)
         }
     };
-    Ok(SeriesMessage { labels: labels.iter().map(|(name, value)| label(name, value)).collect(), value, histogram })
+    Ok(Series {
+        labels: labels.iter().map(|(name, value)| label(name, value)).collect(),
+        value,
+        histogram: histogram.into(),
+    })
 }
 
 /// Why the bytes of a group can't be decoded.
@@ -104,7 +64,7 @@ pub(crate) enum Damage {
 /// # Errors
 /// What is wrong with the bytes.
 pub(crate) fn decode(bytes: &[u8]) -> Result<PushedGroup, Damage> {
-    let message = GroupMessage::decode(bytes)?;
+    let message = Group::decode(bytes)?;
     let mut families = Vec::with_capacity(message.families.len());
     for family in message.families {
         let series: Result<_, Damage> = family.series.into_iter().map(series_of).collect();
@@ -120,7 +80,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<PushedGroup, Damage> {
     })
 }
 
-fn series_of(message: SeriesMessage) -> Result<(Labels, Value), Damage> {
+fn series_of(message: Series) -> Result<(Labels, Value), Damage> {
     let labels = Labels::from_pairs(message.labels.iter().map(|label| (label.name.as_str(), label.value.as_str())));
     if message.histogram.is_empty() {
         return Ok((labels, Value::Float(message.value)));

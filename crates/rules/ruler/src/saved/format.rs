@@ -1,9 +1,8 @@
 //! The saved alerts of a rule: see `docs/formats/alerts.md`.
 
-use std::collections::BTreeMap;
-
 use model::Labels;
 use prost::Message;
+use proto::alerts::{SavedAlert, SavedRule};
 use rules::{Alert, Alerts};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -15,42 +14,10 @@ pub(super) struct Times {
     pub(super) due_ms: i64,
 }
 
-#[derive(Clone, PartialEq, Message)]
-struct RuleMessage {
-    #[prost(int64, tag = "1")]
-    tick_ms: i64,
-    #[prost(int64, tag = "2")]
-    due_ms: i64,
-    #[prost(bytes = "vec", tag = "3")]
-    rule: Vec<u8>,
-    #[prost(message, repeated, tag = "4")]
-    alerts: Vec<AlertMessage>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct AlertMessage {
-    #[prost(bytes = "vec", tag = "1")]
-    labels: Vec<u8>,
-    #[prost(btree_map = "string, string", tag = "2")]
-    annotations: BTreeMap<String, String>,
-    #[prost(double, tag = "3")]
-    value: f64,
-    #[prost(int64, tag = "4")]
-    active_at_ms: i64,
-    #[prost(int64, optional, tag = "5")]
-    fired_at_ms: Option<i64>,
-    #[prost(int64, optional, tag = "6")]
-    resolved_at_ms: Option<i64>,
-    #[prost(int64, optional, tag = "7")]
-    keep_firing_since_ms: Option<i64>,
-    #[prost(int64, optional, tag = "8")]
-    no_data_since_ms: Option<i64>,
-}
-
 /// Encodes the alerts of the rule with an exact hash. `times` gets their size. Returns the bytes, and when the next save is due.
 pub(super) fn encode(alerts: &Alerts, rule: u128, times: impl FnOnce(usize) -> Times) -> (Vec<u8>, i64) {
-    let alerts = alerts.confirmed().map(|alert| AlertMessage {
-        labels: alert.labels.canonical_bytes().to_vec(),
+    let alerts = alerts.confirmed().map(|alert| SavedAlert {
+        labels: alert.labels.canonical_bytes().to_vec().into(),
         annotations: alert.annotations.clone(),
         value: alert.value,
         active_at_ms: alert.active_at_ms,
@@ -59,14 +26,15 @@ pub(super) fn encode(alerts: &Alerts, rule: u128, times: impl FnOnce(usize) -> T
         keep_firing_since_ms: alert.keep_firing_since_ms,
         no_data_since_ms: alert.no_data_since_ms,
     });
-    let mut message = RuleMessage { rule: rule.to_be_bytes().to_vec(), alerts: alerts.collect(), ..Default::default() };
+    let mut message =
+        SavedRule { rule: rule.to_be_bytes().to_vec().into(), alerts: alerts.collect(), ..Default::default() };
     Times { tick_ms: message.tick_ms, due_ms: message.due_ms } = times(message.encoded_len());
     (message.encode_to_vec(), message.due_ms)
 }
 
 /// `None` if the bytes are damaged.
 pub(super) fn decode(bytes: &[u8]) -> Option<(Times, u128, Vec<Alert>)> {
-    let RuleMessage { tick_ms, due_ms, rule, alerts } = RuleMessage::decode(bytes).ok()?;
+    let SavedRule { tick_ms, due_ms, rule, alerts } = SavedRule::decode(bytes).ok()?;
     let alerts = alerts.into_iter().map(|saved| {
         let labels = Labels::from_canonical_bytes(&saved.labels)?;
         let mut alert = Alert::pending(labels, saved.annotations, saved.value, saved.active_at_ms);
@@ -76,7 +44,7 @@ pub(super) fn decode(bytes: &[u8]) -> Option<(Times, u128, Vec<Alert>)> {
         alert.no_data_since_ms = saved.no_data_since_ms;
         Some(alert)
     });
-    Some((Times { tick_ms, due_ms }, u128::from_be_bytes(rule.try_into().ok()?), alerts.collect::<Option<_>>()?))
+    Some((Times { tick_ms, due_ms }, u128::from_be_bytes(rule[..].try_into().ok()?), alerts.collect::<Option<_>>()?))
 }
 
 /// A hash of everything that is saved of alerts, except for their values and annotations.
