@@ -242,11 +242,27 @@ pub struct ContentTypeError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Problem {
     Blank,
-    /// With Go's error message.
-    Malformed(&'static str),
+    Malformed(MimeError),
     Unsupported,
     /// OpenMetrics 2.0.0, which is not enabled.
     Disabled,
+}
+
+/// Why a header is malformed. The messages are those of Go.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+enum MimeError {
+    #[error("no media type")]
+    NoType,
+    #[error("expected slash after first token")]
+    NoSlash,
+    #[error("expected token after slash")]
+    NoSubtype,
+    #[error("unexpected content after media subtype")]
+    TrailingText,
+    #[error("invalid media parameter")]
+    InvalidParameter,
+    #[error("duplicate parameter name")]
+    DuplicateParameter,
 }
 
 impl ContentTypeError {
@@ -285,10 +301,10 @@ impl ContentTypeError {
     }
 }
 
-/// The media type of a header, in lower case, and its version; or Go's error message if the header is invalid.
+/// The media type of a header, in lower case, and its version.
 ///
 /// Other parameters are ignored, but must be well-formed, as in Go's `mime.ParseMediaType`.
-fn media_type(header: &str) -> Result<(String, Option<String>), &'static str> {
+fn media_type(header: &str) -> Result<(String, Option<String>), MimeError> {
     let (base, mut parameters) = match header.find(';') {
         Some(at) => header.split_at(at),
         None => (header, ""),
@@ -296,14 +312,14 @@ fn media_type(header: &str) -> Result<(String, Option<String>), &'static str> {
     let media_type = base.trim().to_lowercase();
     let (kind, rest) = token(&media_type);
     if kind.is_empty() {
-        return Err("no media type");
+        return Err(MimeError::NoType);
     }
     if !rest.is_empty() {
-        let subtype = rest.strip_prefix('/').ok_or("expected slash after first token")?;
+        let subtype = rest.strip_prefix('/').ok_or(MimeError::NoSlash)?;
         match token(subtype) {
-            ("", _) => return Err("expected token after slash"),
+            ("", _) => return Err(MimeError::NoSubtype),
             (_, "") => {}
-            _ => return Err("unexpected content after media subtype"),
+            _ => return Err(MimeError::TrailingText),
         }
     }
     let mut seen: Vec<(String, String)> = Vec::new();
@@ -313,9 +329,9 @@ fn media_type(header: &str) -> Result<(String, Option<String>), &'static str> {
             let version = seen.into_iter().find(|(name, _)| name == "version").map(|(_, version)| version);
             return Ok((media_type, version));
         }
-        let (name, value, rest) = parameter(parameters).ok_or("invalid media parameter")?;
+        let (name, value, rest) = parameter(parameters).ok_or(MimeError::InvalidParameter)?;
         if seen.iter().any(|(other, with)| *other == name && *with != value) {
-            return Err("duplicate parameter name");
+            return Err(MimeError::DuplicateParameter);
         }
         seen.push((name, value));
         parameters = rest;

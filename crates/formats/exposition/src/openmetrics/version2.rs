@@ -348,14 +348,14 @@ impl<'a> OpenMetrics2Parser<'a> {
             self.error_while_parsing(&format!("composite value not supported for metric type \"{metric_type}\""))
         })?;
         let fields = self.fields(allowed)?;
-        fields.check_required(metric_type).map_err(|problem| self.error(&problem))?;
+        fields.check_required(metric_type).map_err(|error| self.error(&error.to_string()))?;
         self.rest_of_line()?;
         let parts = if metric_type == MetricType::Summary {
             summary_parts(&fields)
         } else {
             histogram_parts(&fields, metric_type, self.options)
         };
-        self.parts = parts.map_err(|problem| self.error(&problem))?;
+        self.parts = parts.map_err(|error| self.error(&error.to_string()))?;
         Ok(())
     }
 

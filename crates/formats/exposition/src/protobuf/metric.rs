@@ -7,6 +7,15 @@ use model::{ClassicHistogram, ClassicHistogramError, CounterReset, Histogram, NO
 use super::wire::{Fields, Value, WireError, zigzag};
 use crate::item::{RawExemplar, RawLabel};
 
+/// Why a native histogram is invalid. The messages are those of Prometheus.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NativeError {
+    #[error("{side} side: spans require {required} buckets, have {have}")]
+    Buckets { side: &'static str, required: u64, have: usize },
+    #[error("histogram has an invalid schema, which must be between -4 and 8 for exponential buckets, got schema {0}")]
+    Schema(i64),
+}
+
 /// The types of families, with their numbers in messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -108,14 +117,10 @@ impl Side {
         self.deltas.iter().map(add).collect()
     }
 
-    fn check(&self, name: &str, is_float: bool) -> Result<(), String> {
+    fn check(&self, side: &'static str, is_float: bool) -> Result<(), NativeError> {
         let have = if is_float { self.counts.len() } else { self.deltas.len() };
         let required: u64 = self.spans.iter().map(|span| u64::from(span.length)).sum();
-        if required == have as u64 {
-            Ok(())
-        } else {
-            Err(format!("{name} side: spans require {required} buckets, have {have}"))
-        }
+        if required == have as u64 { Ok(()) } else { Err(NativeError::Buckets { side, required, have }) }
     }
 }
 
@@ -160,14 +165,11 @@ impl Metric {
     }
 
     /// The native histogram; an error if its parts do not fit together.
-    pub(super) fn histogram(&self, kind: Kind) -> Result<Histogram, String> {
+    pub(super) fn histogram(&self, kind: Kind) -> Result<Histogram, NativeError> {
         let is_float = self.is_float();
         self.positive.check("positive", is_float)?;
         self.negative.check("negative", is_float)?;
-        let schema = i8::try_from(self.schema).map_err(|_| {
-            let schema = self.schema;
-            format!("histogram has an invalid schema, which must be between -4 and 8 for exponential buckets, got schema {schema}")
-        })?;
+        let schema = i8::try_from(self.schema).map_err(|_| NativeError::Schema(self.schema))?;
         let [count, zero_count] = if is_float {
             [self.count_float, self.zero_count_float]
         } else {

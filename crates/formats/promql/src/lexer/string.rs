@@ -4,6 +4,26 @@ use super::Lexer;
 use crate::ParseError;
 use crate::token::{Token, TokenKind};
 
+/// Why a string is invalid. The messages are those of Prometheus.
+#[derive(Debug, thiserror::Error)]
+enum StringError {
+    #[error("unterminated quoted string")]
+    Unterminated,
+    #[error("unterminated raw string")]
+    UnterminatedRaw,
+    #[error("escape sequence not terminated")]
+    UnterminatedEscape,
+    /// Go can't distinguish a valid U+FFFD from the replacement of invalid UTF-8.
+    #[error("invalid UTF-8 rune")]
+    InvalidCharacter,
+    #[error("unknown escape sequence {}", code_point(*.0))]
+    UnknownEscape(char),
+    #[error("illegal character {} in escape sequence", code_point(*.0))]
+    Digit(char),
+    #[error("escape sequence is an invalid Unicode code point")]
+    CodePoint,
+}
+
 impl Lexer<'_> {
     /// A quoted string, which starts at the next character.
     pub(super) fn string(&mut self) -> Result<Token, ParseError> {
@@ -12,26 +32,26 @@ impl Lexer<'_> {
         let checked = if quote == '`' { self.take_raw_string() } else { self.take_string(quote) };
         match checked {
             Ok(()) => Ok(self.token(TokenKind::String, start)),
-            Err(fault) => Err(self.error(start, fault)),
+            Err(fault) => Err(self.error(start, fault.to_string())),
         }
     }
 
-    fn take_raw_string(&mut self) -> Result<(), String> {
+    fn take_raw_string(&mut self) -> Result<(), StringError> {
         loop {
             match self.next_char() {
-                None => return Err("unterminated raw string".to_owned()),
-                Some(char::REPLACEMENT_CHARACTER) => return Err(INVALID_CHARACTER.to_owned()),
+                None => return Err(StringError::UnterminatedRaw),
+                Some(char::REPLACEMENT_CHARACTER) => return Err(StringError::InvalidCharacter),
                 Some('`') => return Ok(()),
                 Some(_) => {}
             }
         }
     }
 
-    fn take_string(&mut self, quote: char) -> Result<(), String> {
+    fn take_string(&mut self, quote: char) -> Result<(), StringError> {
         loop {
             match self.next_char() {
-                None | Some('\n') => return Err("unterminated quoted string".to_owned()),
-                Some(char::REPLACEMENT_CHARACTER) => return Err(INVALID_CHARACTER.to_owned()),
+                None | Some('\n') => return Err(StringError::Unterminated),
+                Some(char::REPLACEMENT_CHARACTER) => return Err(StringError::InvalidCharacter),
                 Some('\\') => self.take_escape(quote)?,
                 Some(c) if c == quote => return Ok(()),
                 Some(_) => {}
@@ -40,7 +60,7 @@ impl Lexer<'_> {
     }
 
     /// Takes the rest of an escape sequence after the backslash.
-    fn take_escape(&mut self, quote: char) -> Result<(), String> {
+    fn take_escape(&mut self, quote: char) -> Result<(), StringError> {
         let mut next = self.next_char();
         let (digits, radix, largest) = match next {
             Some('a' | 'b' | 'f' | 'n' | 'r' | 't' | 'v' | '\\') => return Ok(()),
@@ -49,24 +69,23 @@ impl Lexer<'_> {
             Some('x') => (2, 16, 255),
             Some('u') => (4, 16, u32::from(char::MAX)),
             Some('U') => (8, 16, u32::from(char::MAX)),
-            Some(c) => return Err(format!("unknown escape sequence {}", code_point(c))),
-            None => return Err(UNTERMINATED_ESCAPE.to_owned()),
+            Some(c) => return Err(StringError::UnknownEscape(c)),
+            None => return Err(StringError::UnterminatedEscape),
         };
         if radix == 16 {
             next = self.next_char();
         }
         let mut code = 0u32;
         for left in (0..digits).rev() {
-            let c = next.ok_or(UNTERMINATED_ESCAPE)?;
-            let digit =
-                c.to_digit(radix).ok_or_else(|| format!("illegal character {} in escape sequence", code_point(c)))?;
+            let c = next.ok_or(StringError::UnterminatedEscape)?;
+            let digit = c.to_digit(radix).ok_or(StringError::Digit(c))?;
             code = code.wrapping_mul(radix).wrapping_add(digit);
             if left > 0 {
                 next = self.next_char();
             }
         }
         if code > largest || (0xd800..0xe000).contains(&code) {
-            return Err("escape sequence is an invalid Unicode code point".to_owned());
+            return Err(StringError::CodePoint);
         }
         Ok(())
     }
@@ -77,10 +96,6 @@ impl Lexer<'_> {
         Some(next)
     }
 }
-
-/// Go can't distinguish a valid U+FFFD from the replacement of invalid UTF-8.
-const INVALID_CHARACTER: &str = "invalid UTF-8 rune";
-const UNTERMINATED_ESCAPE: &str = "escape sequence not terminated";
 
 /// A character as formatted by Go's `%#U`: `U+0063 'c'`, or only the code point if it is not printable.
 fn code_point(c: char) -> String {

@@ -1,13 +1,15 @@
 //! The values of histograms and summaries.
 
 use std::borrow::Cow;
-use std::fmt::Display;
 use std::sync::Arc;
 
 use go_compat::{format_float_g, quote};
-use model::{BUCKET_LABEL, ClassicHistogram, CounterReset, Histogram, MetricType, QUANTILE_LABEL, Span, Value};
+use model::{
+    BUCKET_LABEL, ClassicHistogram, ClassicHistogramError, CounterReset, Histogram, HistogramError, MetricType,
+    QUANTILE_LABEL, Span, Value,
+};
 
-use crate::float::parse_float;
+use crate::float::{FloatError, parse_float};
 use crate::parser::Options;
 
 /// The fields of a composite value.
@@ -105,6 +107,45 @@ const GAUGE_HISTOGRAM: &[Field] = &[
     Bucket,
 ];
 
+/// Why a composite value is invalid. The messages are those of Prometheus.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ValueError {
+    #[error("missing required field: {}", .0.name())]
+    Missing(Field),
+    /// A list lacks its brackets, or an item its colon.
+    #[error("{0}")]
+    Syntax(String),
+    /// A number is out of range.
+    #[error("{0}")]
+    Range(String),
+    #[error("{list} must be sorted in increasing order: {}", quote(.item))]
+    Unsorted { list: &'static str, item: String },
+    #[error("classic histogram buckets must include a +Inf threshold")]
+    NoInfinity,
+    #[error("strconv.ParseInt: parsing {}: {reason}", quote(.text))]
+    Integer { text: String, reason: &'static str },
+    #[error(transparent)]
+    Float(#[from] FloatError),
+    #[error(transparent)]
+    Classic(#[from] ClassicHistogramError),
+    #[error(transparent)]
+    Native(HistogramError),
+    #[error("invalid {part}: {source}")]
+    Within { part: String, source: Box<ValueError> },
+    #[error("error parsing {kind} composite: {source}")]
+    Composite { kind: &'static str, source: Box<ValueError> },
+}
+
+impl ValueError {
+    fn within(self, part: &str) -> Self {
+        Self::Within { part: part.to_owned(), source: Box::new(self) }
+    }
+
+    fn within_item(self, what: &str, text: &str) -> Self {
+        self.within(&format!("{what} {}", quote(text)))
+    }
+}
+
 /// The fields of one value, as they are written.
 #[derive(Default)]
 pub(super) struct Fields<'a>([Option<&'a [u8]>; Field::ALL.len()]);
@@ -121,7 +162,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Checks that all required fields of the type are present.
-    pub(super) fn check_required(&self, metric_type: MetricType) -> Result<(), String> {
+    pub(super) fn check_required(&self, metric_type: MetricType) -> Result<(), ValueError> {
         let (count, sum) = totals(metric_type);
         let others: &[Field] = match metric_type {
             MetricType::Summary => &[Quantile],
@@ -129,7 +170,7 @@ impl<'a> Fields<'a> {
             _ => &[Bucket],
         };
         match [count, sum].iter().chain(others).find(|field| !self.has(**field)) {
-            Some(missing) => Err(format!("missing required field: {}", missing.name())),
+            Some(missing) => Err(ValueError::Missing(*missing)),
             None => Ok(()),
         }
     }
@@ -146,27 +187,32 @@ impl<'a> Fields<'a> {
         String::from_utf8_lossy(self.0[field as usize].unwrap_or_default())
     }
 
-    fn number(&self, field: Field) -> Result<f64, String> {
-        number(&self.text(field)).map_err(|error| format!("invalid {}: {error}", field.name()))
+    fn number(&self, field: Field) -> Result<f64, ValueError> {
+        number(&self.text(field)).map_err(|error| error.within(field.name()))
     }
 
     /// A number that is not negative.
-    fn count(&self, field: Field) -> Result<f64, String> {
+    fn count(&self, field: Field) -> Result<f64, ValueError> {
         let count = self.number(field)?;
         if count < 0.0 {
-            return Err(format!("{} must not be negative, got {}", field.name(), format_float_g(count)));
+            return Err(ValueError::Range(format!(
+                "{} must not be negative, got {}",
+                field.name(),
+                format_float_g(count)
+            )));
         }
         Ok(count)
     }
 
     /// The items of a list in brackets; none if the field is missing. `what` names the list in errors.
-    fn items(&self, field: Field, what: &str) -> Result<Vec<String>, String> {
+    fn items(&self, field: Field, what: &str) -> Result<Vec<String>, ValueError> {
         let text = self.text(field);
         if text.is_empty() {
             return Ok(Vec::new());
         }
         let inner = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-        let inner = inner.ok_or_else(|| format!("{what} must be wrapped in []: {}", quote(&text)))?;
+        let inner =
+            inner.ok_or_else(|| ValueError::Syntax(format!("{what} must be wrapped in []: {}", quote(&text))))?;
         Ok(inner.split(',').filter(|item| !item.is_empty()).map(str::to_owned).collect())
     }
 }
@@ -197,12 +243,12 @@ impl Part {
 }
 
 /// The samples of a summary.
-pub(super) fn summary_parts(fields: &Fields<'_>) -> Result<Vec<Part>, String> {
-    let fail = |error: String| format!("error parsing summary composite: {error}");
+pub(super) fn summary_parts(fields: &Fields<'_>) -> Result<Vec<Part>, ValueError> {
+    let fail = |error| ValueError::Composite { kind: "summary", source: Box::new(error) };
     let read = || {
         let mut parts =
             vec![Part::of("_count", None, fields.number(Count)?), Part::of("_sum", None, fields.number(Sum)?)];
-        let quantiles = quantiles(fields).map_err(|error| format!("invalid quantile: {error}"))?;
+        let quantiles = quantiles(fields).map_err(|error| error.within("quantile"))?;
         parts.extend(
             quantiles.into_iter().map(|(quantile, value)| Part::of("", Some((QUANTILE_LABEL, quantile)), value)),
         );
@@ -216,14 +262,14 @@ pub(super) fn histogram_parts(
     fields: &Fields<'_>,
     metric_type: MetricType,
     options: Options,
-) -> Result<Vec<Part>, String> {
-    let fail = |error: String| format!("error parsing classic histogram composite: {error}");
+) -> Result<Vec<Part>, ValueError> {
+    let fail = |error| ValueError::Composite { kind: "classic histogram", source: Box::new(error) };
     let is_native = fields.has(Schema);
     let mut parts = Vec::new();
     let keeps_classic = if is_native && !options.ignore_native_histograms {
         let read = native(fields, metric_type);
         let (histogram, has_integers) =
-            read.map_err(|error| format!("error parsing native histogram composite: {error}"))?;
+            read.map_err(|error| ValueError::Composite { kind: "native histogram", source: Box::new(error) })?;
         parts.push(Part { has_integers, ..Part::single(Value::Histogram(Arc::new(histogram))) });
         options.keep_classic_histograms && fields.has(Bucket)
     } else if options.convert_classic_histograms {
@@ -244,7 +290,7 @@ fn totals(metric_type: MetricType) -> (Field, Field) {
     if metric_type == MetricType::GaugeHistogram { (GaugeCount, GaugeSum) } else { (Count, Sum) }
 }
 
-fn classic(fields: &Fields<'_>, metric_type: MetricType) -> Result<Vec<Part>, String> {
+fn classic(fields: &Fields<'_>, metric_type: MetricType) -> Result<Vec<Part>, ValueError> {
     let is_gauge = metric_type == MetricType::GaugeHistogram;
     let (count, sum) = totals(metric_type);
     let count = fields.number(count)?;
@@ -254,7 +300,7 @@ fn classic(fields: &Fields<'_>, metric_type: MetricType) -> Result<Vec<Part>, St
     for (bound, cumulative) in buckets(fields)?.unwrap_or_else(|| vec![(f64::INFINITY, count)]) {
         if cumulative < 0.0 && !is_gauge {
             let count = format_float_g(cumulative);
-            return Err(format!("invalid bucket: value must not be negative, got {count}"));
+            return Err(ValueError::Range(format!("invalid bucket: value must not be negative, got {count}")));
         }
         parts.push(Part::of("_bucket", Some((BUCKET_LABEL, bound)), cumulative));
     }
@@ -262,7 +308,7 @@ fn classic(fields: &Fields<'_>, metric_type: MetricType) -> Result<Vec<Part>, St
 }
 
 /// A classic histogram in native form.
-fn converted(fields: &Fields<'_>, metric_type: MetricType) -> Result<Histogram, String> {
+fn converted(fields: &Fields<'_>, metric_type: MetricType) -> Result<Histogram, ValueError> {
     let (count, sum) = totals(metric_type);
     let mut classic = ClassicHistogram::default();
     classic.set_count(fields.number(count)?);
@@ -270,54 +316,57 @@ fn converted(fields: &Fields<'_>, metric_type: MetricType) -> Result<Histogram, 
     for (bound, cumulative) in buckets(fields)?.unwrap_or_default() {
         classic.set_bucket(bound, cumulative);
     }
-    let mut histogram = classic.to_native().map_err(|error| error.to_string())?;
+    let mut histogram = classic.to_native()?;
     histogram.counter_reset = counter_reset(metric_type);
     Ok(histogram)
 }
 
 /// The upper bounds of the classic buckets, ascending, with their cumulative counts; `None` if there are no such buckets.
-fn buckets(fields: &Fields<'_>) -> Result<Option<Vec<(f64, f64)>>, String> {
+fn buckets(fields: &Fields<'_>) -> Result<Option<Vec<(f64, f64)>>, ValueError> {
     if !fields.has(Bucket) {
         return Ok(None);
     }
-    let buckets = read_buckets(fields).map_err(|error| format!("invalid bucket: {error}"))?;
+    let buckets = read_buckets(fields).map_err(|error| error.within("bucket"))?;
     if buckets.last().is_none_or(|(bound, _)| *bound != f64::INFINITY) {
-        return Err("classic histogram buckets must include a +Inf threshold".to_owned());
+        return Err(ValueError::NoInfinity);
     }
     Ok(Some(buckets))
 }
 
-fn read_buckets(fields: &Fields<'_>) -> Result<Vec<(f64, f64)>, String> {
+fn read_buckets(fields: &Fields<'_>) -> Result<Vec<(f64, f64)>, ValueError> {
     let mut buckets: Vec<(f64, f64)> = Vec::new();
     for item in fields.items(Bucket, "bucket")? {
-        let (bound, count) = item.rsplit_once(':').ok_or_else(|| format!("bucket missing ':': {}", quote(&item)))?;
-        let count = number(count).map_err(|error| format!("invalid bucket count {}: {error}", quote(count)))?;
-        let bound = number(bound).map_err(|error| format!("invalid bucket threshold {}: {error}", quote(bound)))?;
+        let (bound, count) =
+            item.rsplit_once(':').ok_or_else(|| ValueError::Syntax(format!("bucket missing ':': {}", quote(&item))))?;
+        let count = number(count).map_err(|error| error.within_item("bucket count", count))?;
+        let bound = number(bound).map_err(|error| error.within_item("bucket threshold", bound))?;
         if bound.is_nan() {
-            return Err(format!("bucket threshold must not be NaN: {}", quote(&item)));
+            return Err(ValueError::Range(format!("bucket threshold must not be NaN: {}", quote(&item))));
         }
         if buckets.last().is_some_and(|(last, _)| bound <= *last) {
-            return Err(format!("classic histogram buckets must be sorted in increasing order: {}", quote(&item)));
+            return Err(ValueError::Unsorted { list: "classic histogram buckets", item });
         }
         buckets.push((bound, count));
     }
     Ok(buckets)
 }
 
-fn quantiles(fields: &Fields<'_>) -> Result<Vec<(f64, f64)>, String> {
+fn quantiles(fields: &Fields<'_>) -> Result<Vec<(f64, f64)>, ValueError> {
     let mut quantiles: Vec<(f64, f64)> = Vec::new();
     for item in fields.items(Quantile, "quantile")? {
-        let (text, value) = item.split_once(':').ok_or_else(|| format!("quantile missing ':': {}", quote(&item)))?;
-        let value = number(value).map_err(|error| format!("invalid quantile value {}: {error}", quote(value)))?;
-        let quantile = number(text).map_err(|error| format!("invalid quantile {}: {error}", quote(text)))?;
+        let (text, value) = item
+            .split_once(':')
+            .ok_or_else(|| ValueError::Syntax(format!("quantile missing ':': {}", quote(&item))))?;
+        let value = number(value).map_err(|error| error.within_item("quantile value", value))?;
+        let quantile = number(text).map_err(|error| error.within_item("quantile", text))?;
         if quantile.is_nan() {
-            return Err(format!("quantile must not be NaN: {}", quote(&item)));
+            return Err(ValueError::Range(format!("quantile must not be NaN: {}", quote(&item))));
         }
         if !(0.0..=1.0).contains(&quantile) {
-            return Err(format!("quantile must be between 0.0 and 1.0, got {}", quote(text)));
+            return Err(ValueError::Range(format!("quantile must be between 0.0 and 1.0, got {}", quote(text))));
         }
         if quantiles.last().is_some_and(|(last, _)| quantile <= *last) {
-            return Err(format!("quantiles must be sorted in increasing order: {}", quote(&item)));
+            return Err(ValueError::Unsorted { list: "quantiles", item });
         }
         quantiles.push((quantile, value));
     }
@@ -325,19 +374,21 @@ fn quantiles(fields: &Fields<'_>) -> Result<Vec<(f64, f64)>, String> {
 }
 
 /// A native histogram, and whether its counts are integers.
-fn native(fields: &Fields<'_>, metric_type: MetricType) -> Result<(Histogram, bool), String> {
-    let schema = integer::<i64>(&fields.text(Schema)).map_err(|error| format!("invalid schema: {error}"))?;
+fn native(fields: &Fields<'_>, metric_type: MetricType) -> Result<(Histogram, bool), ValueError> {
+    let schema = integer::<i64>(&fields.text(Schema)).map_err(|error| error.within("schema"))?;
     let schema = i8::try_from(schema)
         .ok()
         .filter(|schema| (-4..=8).contains(schema))
-        .ok_or_else(|| format!("schema must be between -4 and 8, got {schema}"))?;
+        .ok_or_else(|| ValueError::Range(format!("schema must be between -4 and 8, got {schema}")))?;
     let (count, sum) = totals(metric_type);
     let count = fields.count(count)?;
     let sum = fields.number(sum)?;
     let zero_threshold = fields.number(ZeroThreshold)?;
     if !zero_threshold.is_finite() || zero_threshold < 0.0 {
         let threshold = format_float_g(zero_threshold);
-        return Err(format!("zero_threshold must be a non-negative, finite number, got {threshold}"));
+        return Err(ValueError::Range(format!(
+            "zero_threshold must be a non-negative, finite number, got {threshold}"
+        )));
     }
     let zero_count = fields.count(ZeroCount)?;
     let has_fraction = |field| fields.text(field).contains(['.', 'e', 'E']);
@@ -359,7 +410,7 @@ fn native(fields: &Fields<'_>, metric_type: MetricType) -> Result<(Histogram, bo
     };
     let checked = if has_integers { histogram.validate_integers() } else { histogram.validate() };
     let kind = if has_integers { "histogram" } else { "float histogram" };
-    checked.map_err(|error| format!("invalid {kind}: {error}"))?;
+    checked.map_err(|error| ValueError::Native(error).within(kind))?;
     Ok((histogram, has_integers))
 }
 
@@ -367,41 +418,40 @@ fn counter_reset(metric_type: MetricType) -> CounterReset {
     if metric_type == MetricType::GaugeHistogram { CounterReset::Gauge } else { CounterReset::Unknown }
 }
 
-fn spans(fields: &Fields<'_>, field: Field) -> Result<Vec<Span>, String> {
+fn spans(fields: &Fields<'_>, field: Field) -> Result<Vec<Span>, ValueError> {
     let span = |item: &String| {
-        let (offset, length) = item.split_once(':').ok_or_else(|| format!("span missing ':': {}", quote(item)))?;
-        let invalid =
-            |what: &str, text: &str, error: &dyn Display| format!("invalid span {what} {}: {error}", quote(text));
+        let (offset, length) =
+            item.split_once(':').ok_or_else(|| ValueError::Syntax(format!("span missing ':': {}", quote(item))))?;
         Ok(Span {
-            offset: integer(offset).map_err(|error| invalid("offset", offset, &error))?,
-            length: integer(length).map_err(|error| invalid("length", length, &error))?,
+            offset: integer(offset).map_err(|error| error.within_item("span offset", offset))?,
+            length: integer(length).map_err(|error| error.within_item("span length", length))?,
         })
     };
     let read = fields.items(field, "spans").and_then(|items| items.iter().map(span).collect());
-    read.map_err(|error| format!("invalid {}: {error}", field.name()))
+    read.map_err(|error| error.within(field.name()))
 }
 
 /// The counts of native buckets.
-fn counts(fields: &Fields<'_>, field: Field, are_integers: bool) -> Result<Vec<f64>, String> {
+fn counts(fields: &Fields<'_>, field: Field, are_integers: bool) -> Result<Vec<f64>, ValueError> {
     let what = if are_integers { "bucket" } else { "float bucket" };
     let count = |item: &String| {
         let count = if are_integers { integer::<i64>(item).map(|count| count as f64) } else { number(item) };
-        count.map_err(|error| format!("invalid {what} {}: {error}", quote(item)))
+        count.map_err(|error| error.within_item(what, item))
     };
     let read = fields.items(field, &format!("{what}s")).and_then(|items| items.iter().map(count).collect());
-    read.map_err(|error| format!("invalid {}: {error}", field.name()))
+    read.map_err(|error| error.within(field.name()))
 }
 
-fn number(text: &str) -> Result<f64, String> {
-    parse_float(text.as_bytes()).map_err(|error| error.to_string())
+fn number(text: &str) -> Result<f64, ValueError> {
+    Ok(parse_float(text.as_bytes())?)
 }
 
 /// An integer, with the errors of Go.
-fn integer<T: std::str::FromStr<Err = std::num::ParseIntError>>(text: &str) -> Result<T, String> {
+fn integer<T: std::str::FromStr<Err = std::num::ParseIntError>>(text: &str) -> Result<T, ValueError> {
     use std::num::IntErrorKind::{NegOverflow, PosOverflow};
     text.parse().map_err(|error: std::num::ParseIntError| {
         let reason =
             if matches!(error.kind(), PosOverflow | NegOverflow) { "value out of range" } else { "invalid syntax" };
-        format!("strconv.ParseInt: parsing {}: {reason}", quote(text))
+        ValueError::Integer { text: text.to_owned(), reason }
     })
 }

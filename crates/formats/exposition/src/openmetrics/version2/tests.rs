@@ -11,10 +11,10 @@ const NATIVE: Options = Options {
 };
 
 /// The samples of a page, a line each, or the error it ends with.
-fn read(page: &str, options: Options) -> Result<Vec<String>, String> {
+fn read(page: &str, options: Options) -> Result<Vec<String>, crate::ParseError> {
     let mut parser = Parser::new(page.as_bytes(), Format::OpenMetrics2, options);
     let mut lines = Vec::new();
-    while let Some(item) = parser.next().map_err(|error| error.to_string())? {
+    while let Some(item) = parser.next()? {
         let Item::Sample(mut sample) = item else { continue };
         sample.series.tell_type_and_unit();
         let value = match &sample.value {
@@ -41,7 +41,7 @@ fn check(page: &str, options: Options, expected: &[&str]) {
 
 #[track_caller]
 fn check_error(page: &str, expected: &str) {
-    let error = read(&format!("{page}\n# EOF\n"), NATIVE).unwrap_err();
+    let error = read(&format!("{page}\n# EOF\n"), NATIVE).unwrap_err().to_string();
     assert!(error.starts_with(expected), "{error}");
 }
 
@@ -150,7 +150,7 @@ fn errors_match_prometheus() {
     ] {
         check_error(page, error);
     }
-    assert_eq!(read("a 1", NATIVE).unwrap_err(), "data does not end with # EOF");
+    assert_eq!(read("a 1", NATIVE).unwrap_err().to_string(), "data does not end with # EOF");
 }
 
 proptest! {
