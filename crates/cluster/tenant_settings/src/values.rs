@@ -7,13 +7,29 @@ use promql::ParseOptions;
 use stdx::ByteSize;
 use yaml::Text;
 
+/// Why a text is not a value of its setting.
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidValue {
+    /// The selector can't be parsed.
+    #[error("{0} is no series selector: {1}")]
+    Selector(String, #[source] promql::ParseError),
+    /// The selector is empty.
+    #[error("the selector {0} has no matcher")]
+    NoMatcher(String),
+    /// No tenant can have this name.
+    #[error("{0:?} is not a valid tenant name")]
+    Tenant(String),
+}
+
 /// A size: a number of bytes as in Mimir, or with a unit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Bytes(pub u64);
 
 impl Text for Bytes {
-    fn parse(text: &str) -> Result<Self, String> {
-        let with_unit = |_| text.parse::<ByteSize>().map(ByteSize::bytes).map_err(|error| error.to_string());
+    type Error = stdx::ParseByteSizeError;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
+        let with_unit = |_| text.parse::<ByteSize>().map(ByteSize::bytes);
         text.parse().or_else(with_unit).map(Self)
     }
 
@@ -38,11 +54,13 @@ pub struct Selector {
 }
 
 impl Text for Selector {
-    fn parse(text: &str) -> Result<Self, String> {
+    type Error = InvalidValue;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
         let matchers = promql::parse_selector(text, &ParseOptions::default());
-        let matchers = matchers.map_err(|error| format!("{text} is no series selector: {error}"))?;
+        let matchers = matchers.map_err(|error| InvalidValue::Selector(text.to_owned(), error))?;
         if matchers.is_empty() {
-            return Err(format!("the selector {text} has no matcher"));
+            return Err(InvalidValue::NoMatcher(text.to_owned()));
         }
         Ok(Self { text: text.to_owned(), matchers })
     }
@@ -81,8 +99,10 @@ impl Ord for Selector {
 pub(crate) struct TenantKey(pub(crate) TenantId);
 
 impl Text for TenantKey {
-    fn parse(text: &str) -> Result<Self, String> {
-        TenantId::new(text).map(Self).ok_or_else(|| format!("{text:?} is not a valid tenant name"))
+    type Error = InvalidValue;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
+        TenantId::new(text).map(Self).ok_or_else(|| InvalidValue::Tenant(text.to_owned()))
     }
 
     fn print(&self) -> String {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use model::NameScheme;
 use yaml::{At, Text, as_text, record};
 
+use crate::InvalidText;
 use crate::discovery::Discovery;
 use crate::http::HttpSettings;
 use crate::relabel::{RelabelRule, validate_rules};
@@ -53,12 +54,10 @@ pub enum ApiVersion {
 }
 
 impl Text for ApiVersion {
-    fn parse(text: &str) -> Result<Self, String> {
-        if text == "v2" {
-            Ok(Self::V2)
-        } else {
-            Err(format!("expected Alertmanager api version to be one of [v2] but got {text}"))
-        }
+    type Error = InvalidText;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
+        if text == "v2" { Ok(Self::V2) } else { Err(InvalidText::ApiVersion(text.to_owned())) }
     }
 
     fn print(&self) -> String {

@@ -1,6 +1,7 @@
 //! Environment variables in external labels.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::fmt;
 
 use yaml::{Text, as_text};
@@ -11,9 +12,11 @@ use yaml::{Text, as_text};
 pub(crate) struct Expanded(pub(crate) String);
 
 impl Text for Expanded {
+    type Error = Infallible;
+
     const NOUN: &'static str = "label value";
 
-    fn parse(text: &str) -> Result<Self, String> {
+    fn parse(text: &str) -> Result<Self, Self::Error> {
         Ok(Self(text.to_owned()))
     }
 

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use yaml::{At, record};
 
+use crate::invalid::{InvalidKey, refuse};
 use crate::values::{FilePath, Secret};
 
 pub use oauth2::{Anything, JWT_BEARER, OAuth2};
@@ -113,7 +114,7 @@ impl HttpSettings {
     /// Called by the section that contains these settings, in the same order as in Prometheus: after reading the section,
     /// before or after its own checks.
     pub(crate) fn validate(&mut self, at: &mut At<'_>) {
-        if let Err((key, message)) = self.check_authentication() {
+        if let Err(InvalidKey { key, message }) = self.check_authentication() {
             at.invalid_key(key, message);
             return;
         }
@@ -133,30 +134,30 @@ impl HttpSettings {
     }
 
     /// Checks the authentication settings, in Prometheus' order.
-    fn check_authentication(&mut self) -> Result<(), (&'static str, &'static str)> {
+    fn check_authentication(&mut self) -> Result<(), InvalidKey> {
         if !self.bearer_token.is_empty() && !self.bearer_token_file.is_empty() {
-            return Err(("bearer_token", "at most one of bearer_token & bearer_token_file must be configured"));
+            return refuse("bearer_token", "at most one of bearer_token & bearer_token_file must be configured");
         }
         if (self.basic_auth.is_some() || self.oauth2.is_some()) && self.has_bearer_token() {
             let key = if self.bearer_token.is_empty() { "bearer_token_file" } else { "bearer_token" };
-            return Err((
+            return refuse(
                 key,
                 "at most one of basic_auth, oauth2, bearer_token & bearer_token_file must be configured",
-            ));
+            );
         }
         if let Some(basic) = &self.basic_auth {
-            basic.validate().map_err(|message| ("basic_auth", message))?;
+            basic.validate()?;
         }
         if self.authorization.is_some() {
             if self.has_bearer_token() {
                 let message = "authorization is not compatible with bearer_token & bearer_token_file";
-                return Err(("authorization", message));
+                return refuse("authorization", message);
             }
             if let Some(authorization) = &mut self.authorization {
-                authorization.validate().map_err(|message| ("authorization", message))?;
+                authorization.validate()?;
             }
             if self.basic_auth.is_some() || self.oauth2.is_some() {
-                return Err(("authorization", ONE_OF_THREE));
+                return refuse("authorization", ONE_OF_THREE);
             }
         } else if self.has_bearer_token() {
             self.authorization = Some(Authorization {
@@ -167,8 +168,8 @@ impl HttpSettings {
             });
         }
         match &self.oauth2 {
-            Some(_) if self.basic_auth.is_some() => Err(("oauth2", ONE_OF_THREE)),
-            Some(oauth2) => oauth2.validate().map_err(|message| ("oauth2", message)),
+            Some(_) if self.basic_auth.is_some() => refuse("oauth2", ONE_OF_THREE),
+            Some(oauth2) => oauth2.validate(),
             None => Ok(()),
         }
     }
@@ -177,30 +178,42 @@ impl HttpSettings {
 const BEARER: &str = "Bearer";
 
 impl BasicAuth {
-    fn validate(&self) -> Result<(), &'static str> {
+    fn validate(&self) -> Result<(), InvalidKey> {
         if given(&[!self.username.is_empty(), !self.username_file.is_empty(), !self.username_ref.is_empty()]) > 1 {
-            return Err("at most one of basic_auth username, username_file & username_ref must be configured");
+            return refuse(
+                "basic_auth",
+                "at most one of basic_auth username, username_file & username_ref must be configured",
+            );
         }
         if given(&[!self.password.is_empty(), !self.password_file.is_empty(), !self.password_ref.is_empty()]) > 1 {
-            return Err("at most one of basic_auth password, password_file & password_ref must be configured");
+            return refuse(
+                "basic_auth",
+                "at most one of basic_auth password, password_file & password_ref must be configured",
+            );
         }
         Ok(())
     }
 }
 
 impl Authorization {
-    fn validate(&mut self) -> Result<(), &'static str> {
+    fn validate(&mut self) -> Result<(), InvalidKey> {
         let sources =
             [!self.credentials.is_empty(), !self.credentials_file.is_empty(), !self.credentials_ref.is_empty()];
         if given(&sources) > 1 {
-            return Err("at most one of authorization credentials & credentials_file must be configured");
+            return refuse(
+                "authorization",
+                "at most one of authorization credentials & credentials_file must be configured",
+            );
         }
         self.scheme = self.scheme.trim().to_owned();
         if self.scheme.is_empty() {
             self.scheme = BEARER.to_owned();
         }
         if self.scheme.eq_ignore_ascii_case("basic") {
-            return Err("authorization type cannot be set to \"basic\", use \"basic_auth\" instead");
+            return refuse(
+                "authorization",
+                "authorization type cannot be set to \"basic\", use \"basic_auth\" instead",
+            );
         }
         Ok(())
     }

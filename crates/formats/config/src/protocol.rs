@@ -6,16 +6,27 @@ use model::NameScheme;
 const ESCAPING_SCHEMES: [EscapingScheme; 4] =
     [EscapingScheme::AllowUtf8, EscapingScheme::Underscores, EscapingScheme::Dots, EscapingScheme::Values];
 
+/// Why a list of protocols is invalid.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ProtocolsError {
+    #[error("scrape_protocols cannot be empty")]
+    Empty,
+    #[error("duplicated protocol in scrape_protocols, got [{}]", .0.join(" "))]
+    Duplicate(Vec<String>),
+    #[error("scrape_protocols: {0}")]
+    Unknown(#[from] UnknownProtocol),
+}
+
 /// Checks a list of protocols: it must not be empty, and have no unknown or duplicate ones.
-pub(crate) fn check_protocols(names: &[String]) -> Result<(), String> {
+pub(crate) fn check_protocols(names: &[String]) -> Result<(), ProtocolsError> {
     if names.is_empty() {
-        return Err("scrape_protocols cannot be empty".to_owned());
+        return Err(ProtocolsError::Empty);
     }
     for (at, name) in names.iter().enumerate() {
         if names[..at].iter().any(|earlier| earlier.eq_ignore_ascii_case(name)) {
-            return Err(format!("duplicated protocol in scrape_protocols, got [{}]", names.join(" ")));
+            return Err(ProtocolsError::Duplicate(names.to_vec()));
         }
-        check_protocol(name).map_err(|problem| format!("scrape_protocols: {problem}"))?;
+        check_protocol(name)?;
     }
     Ok(())
 }

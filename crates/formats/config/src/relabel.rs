@@ -95,8 +95,10 @@ impl Value for Pattern {
 pub struct Action(pub Option<relabel::Action>);
 
 impl Text for Action {
-    fn parse(text: &str) -> Result<Self, String> {
-        text.parse().map(|action| Self(Some(action))).map_err(|error: Error| error.to_string())
+    type Error = Error;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
+        text.parse().map(|action| Self(Some(action)))
     }
 
     fn print(&self) -> String {

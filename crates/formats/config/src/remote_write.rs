@@ -8,6 +8,7 @@ use yaml::{At, record};
 
 use crate::azure_ad::AzureAd;
 use crate::http::HttpSettings;
+use crate::invalid::{InvalidKey, refuse};
 use crate::relabel::{RelabelRule, validate_rules};
 use crate::sigv4::SigV4;
 use crate::tenants;
@@ -125,7 +126,7 @@ impl RemoteWrite {
             at.invalid_key("protobuf_message", message);
         }
         self.http.validate(at);
-        if let Err((key, message)) = self.queue_config.validate() {
+        if let Err(InvalidKey { key, message }) = self.queue_config.validate() {
             at.in_key("queue_config", |at| at.invalid_key(key, message));
         }
         self.check_authentication(at);
@@ -159,19 +160,19 @@ impl RemoteWrite {
 }
 
 impl Queue {
-    fn validate(&self) -> Result<(), (&'static str, &'static str)> {
+    fn validate(&self) -> Result<(), InvalidKey> {
         if self.max_shards <= 0 {
-            Err(("max_shards", "remote write queue max_shards must be positive"))
+            refuse("max_shards", "remote write queue max_shards must be positive")
         } else if self.min_shards <= 0 {
-            Err(("min_shards", "remote write queue min_shards must be positive"))
+            refuse("min_shards", "remote write queue min_shards must be positive")
         } else if self.min_shards > self.max_shards {
-            Err(("min_shards", "remote write queue min_shards must not be greater than max_shards"))
+            refuse("min_shards", "remote write queue min_shards must not be greater than max_shards")
         } else if self.max_samples_per_send <= 0 {
-            Err(("max_samples_per_send", "remote write queue max_samples_per_send must be positive"))
+            refuse("max_samples_per_send", "remote write queue max_samples_per_send must be positive")
         } else if self.capacity <= 0 {
-            Err(("capacity", "remote write queue capacity must be positive"))
+            refuse("capacity", "remote write queue capacity must be positive")
         } else if self.max_backoff < self.min_backoff {
-            Err(("max_backoff", "remote write queue max_backoff must not be less than min_backoff"))
+            refuse("max_backoff", "remote write queue max_backoff must not be less than min_backoff")
         } else {
             Ok(())
         }

@@ -2,6 +2,8 @@
 
 use yaml::{Text, as_text, record};
 
+use crate::InvalidText;
+
 record! {
     /// Settings of the process.
     pub struct Runtime: "config.RuntimeConfig" {
@@ -17,12 +19,14 @@ record! {
 pub struct LogLevel(pub String);
 
 impl Text for LogLevel {
-    fn parse(text: &str) -> Result<Self, String> {
+    type Error = InvalidText;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
         let level = text.to_ascii_lowercase();
         match level.as_str() {
             "" => Ok(Self("info".to_owned())),
             "debug" | "info" | "warn" | "error" => Ok(Self(level)),
-            _ => Err(format!("unrecognized log level {text}")),
+            _ => Err(InvalidText::LogLevel(text.to_owned())),
         }
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use yaml::{At, Text, as_text, record};
 
+use crate::InvalidText;
 use crate::http::TlsSettings;
 use crate::remote_write::check_headers;
 
@@ -43,11 +44,13 @@ pub enum ClientType {
 }
 
 impl Text for ClientType {
-    fn parse(text: &str) -> Result<Self, String> {
+    type Error = InvalidText;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
         match text {
             "grpc" => Ok(Self::Grpc),
             "http" => Ok(Self::Http),
-            _ => Err(format!("expected tracing client type to be to be http or grpc, but got {text}")),
+            _ => Err(InvalidText::TracingClient(text.to_owned())),
         }
     }
 

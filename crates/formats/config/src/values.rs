@@ -3,9 +3,10 @@
 use std::fmt;
 use std::path::{Component, Path, PathBuf};
 
-use go_compat::quote;
 use model::NameScheme;
 use yaml::{Node, Output, Reader, Text, Value, as_text};
+
+use crate::InvalidText;
 
 /// A secret, which is never shown.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -129,10 +130,12 @@ pub struct Bytes(pub i64);
 const BYTE_UNITS: [(&str, u32); 7] = [("", 0), ("K", 10), ("M", 20), ("G", 30), ("T", 40), ("P", 50), ("E", 60)];
 
 impl Text for Bytes {
+    type Error = InvalidText;
+
     const GO_TYPE: &'static str = "units.Base2Bytes";
 
-    fn parse(text: &str) -> Result<Self, String> {
-        let invalid = || format!("units: invalid {text}");
+    fn parse(text: &str) -> Result<Self, Self::Error> {
+        let invalid = || InvalidText::Size(text.to_owned());
         let (sign, mut rest) = match text.as_bytes().first() {
             Some(b'-') => (-1.0, &text[1..]),
             Some(b'+') => (1.0, &text[1..]),
@@ -153,15 +156,11 @@ impl Text for Bytes {
             let number: f64 = number.parse().ok().filter(|_| has_digit).ok_or_else(invalid)?;
             let prefix = unit.strip_suffix("iB").or_else(|| unit.strip_suffix('B'));
             let shift = prefix.and_then(|prefix| BYTE_UNITS.iter().find(|(name, _)| *name == prefix));
-            let (_, shift) = shift.ok_or_else(|| format!("units: unknown unit {unit} in {text}"))?;
+            let (_, shift) = shift.ok_or_else(|| InvalidText::SizeUnit(unit.to_owned(), text.to_owned()))?;
             total += number * (1u64 << shift) as f64;
             rest = tail;
         }
-        if total >= i64::MAX as f64 {
-            Err("units: overflow parsing unit".to_owned())
-        } else {
-            Ok(Self((sign * total) as i64))
-        }
+        if total >= i64::MAX as f64 { Err(InvalidText::SizeOverflow) } else { Ok(Self((sign * total) as i64)) }
     }
 
     /// Writes the sum of whole units: `1GiB512KiB`.
@@ -191,15 +190,13 @@ as_text!(Bytes);
 pub struct LabelName(pub String);
 
 impl Text for LabelName {
+    type Error = InvalidText;
+
     const GO_TYPE: &'static str = "model.LabelName";
     const NOUN: &'static str = "label name";
 
-    fn parse(text: &str) -> Result<Self, String> {
-        if text.is_empty() {
-            Err(format!("{} is not a valid label name", quote(text)))
-        } else {
-            Ok(Self(text.to_owned()))
-        }
+    fn parse(text: &str) -> Result<Self, Self::Error> {
+        if text.is_empty() { Err(InvalidText::LabelName(text.to_owned())) } else { Ok(Self(text.to_owned())) }
     }
 
     fn print(&self) -> String {
@@ -218,12 +215,14 @@ as_text!(LabelName);
 pub(crate) struct NameSetting(pub(crate) Option<NameScheme>);
 
 impl Text for NameSetting {
-    fn parse(text: &str) -> Result<Self, String> {
+    type Error = InvalidText;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
         match text {
             "" => Ok(Self(None)),
             "utf8" => Ok(Self(Some(NameScheme::Utf8))),
             "legacy" => Ok(Self(Some(NameScheme::Legacy))),
-            _ => Err(format!("unrecognized ValidationScheme: {}", quote(text))),
+            _ => Err(InvalidText::NameScheme(text.to_owned())),
         }
     }
 
@@ -288,7 +287,7 @@ mod tests {
             ("1.2.3MB", "units: invalid 1.2.3MB"),
             ("8EB", "units: overflow parsing unit"),
         ] {
-            assert_eq!(Bytes::parse(text), Err(message.to_owned()));
+            assert_eq!(Bytes::parse(text).unwrap_err().to_string(), message);
         }
     }
 

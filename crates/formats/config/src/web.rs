@@ -6,6 +6,7 @@ use std::time::Duration;
 use go_compat::quote;
 use yaml::{At, Text, as_text, record};
 
+use crate::InvalidText;
 use crate::http::TlsVersion;
 use crate::values::{FilePath, Secret};
 
@@ -218,12 +219,14 @@ fn is_bcrypt(text: &str) -> bool {
 }
 
 impl Text for ClientAuth {
-    fn parse(text: &str) -> Result<Self, String> {
+    type Error = InvalidText;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
         let found = CLIENT_AUTHS.iter().find(|(name, _)| *name == text);
         match found {
             Some((_, auth)) => Ok(*auth),
             None if text.is_empty() => Ok(Self::None),
-            None => Err(format!("Invalid ClientAuth: {text}")),
+            None => Err(InvalidText::ClientAuth(text.to_owned())),
         }
     }
 
@@ -240,8 +243,10 @@ impl Text for ClientAuth {
 as_text!(ClientAuth);
 
 impl Text for Cipher {
-    fn parse(text: &str) -> Result<Self, String> {
-        if CIPHERS.contains(&text) { Ok(Self(text.to_owned())) } else { Err(format!("unknown cipher: {text}")) }
+    type Error = InvalidText;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
+        if CIPHERS.contains(&text) { Ok(Self(text.to_owned())) } else { Err(InvalidText::Cipher(text.to_owned())) }
     }
 
     fn print(&self) -> String {
@@ -256,8 +261,10 @@ impl Text for Cipher {
 as_text!(Cipher);
 
 impl Text for Curve {
-    fn parse(text: &str) -> Result<Self, String> {
-        if CURVES.contains(&text) { Ok(Self(text.to_owned())) } else { Err(format!("unknown curve: {text}")) }
+    type Error = InvalidText;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
+        if CURVES.contains(&text) { Ok(Self(text.to_owned())) } else { Err(InvalidText::Curve(text.to_owned())) }
     }
 
     fn print(&self) -> String {

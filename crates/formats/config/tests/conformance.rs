@@ -4,6 +4,7 @@
 
 use std::path::Path;
 
+use anyhow::anyhow;
 use config::discovery::StaticGroup;
 use config::{Errors, Loaded, Mode, RealFiles};
 use serde_json::Value;
@@ -26,24 +27,24 @@ fn mode(expected: &Value) -> Mode {
     if expected["agent"] == true { Mode::Agent } else { Mode::Server }
 }
 
-fn load(path: &Path, mode: Mode) -> Result<Loaded, String> {
+fn load(path: &Path, mode: Mode) -> anyhow::Result<Loaded> {
     // The expectations are those of a version that does not have this protocol.
-    let message = |errors: Errors| errors.to_string().replace("OpenMetricsText2.0.0 ", "");
+    let message = |errors: Errors| anyhow!(errors.to_string().replace("OpenMetricsText2.0.0 ", ""));
     config::load(path, mode, &RealFiles).map_err(message)
 }
 
 /// The result of loading a file of the kind given by the case.
-fn outcome(path: &Path, expected: &Value) -> Result<(), String> {
+fn outcome(path: &Path, expected: &Value) -> anyhow::Result<()> {
     match expected["kind"].as_str() {
         None => load(path, mode(expected)).map(drop),
         Some("target_group") => {
             let text = std::fs::read_to_string(path).unwrap();
-            yaml::from_text::<StaticGroup>(&text).map(drop).map_err(|mistakes| mistakes.to_string())
+            yaml::from_text::<StaticGroup>(&text).map(drop).map_err(Into::into)
         }
         Some("scrape_config_file") => {
             let text = format!("scrape_config_files: ['{}']", path.display());
             let loaded = config::parse(&text, Path::new("main.yml"), Mode::Server, &RealFiles);
-            loaded.map(drop).map_err(|errors| errors.to_string())
+            loaded.map(drop).map_err(Into::into)
         }
         Some(other) => panic!("{}: unknown kind {other}", path.display()),
     }
@@ -56,8 +57,8 @@ fn files_load_or_fail_as_in_prometheus() {
             expected["contains"].as_array().into_iter().flatten().map(|it| it.as_str().unwrap()).collect();
         match (outcome(path, expected), expected["result"].as_str().unwrap()) {
             (Ok(()), "ok") => Ok(()),
-            (Err(message), "error") if wanted.iter().all(|part| message.contains(part)) => Ok(()),
-            (outcome, _) => Err(format!("{}: {outcome:?}, wanted {expected}", path.display())),
+            (Err(error), "error") if wanted.iter().all(|part| error.to_string().contains(part)) => Ok(()),
+            (outcome, _) => Err(anyhow!("{}: {outcome:?}, wanted {expected}", path.display())),
         }
     });
 }
@@ -70,9 +71,9 @@ fn printed_configurations_load_again() {
         let loaded = load(path, mode(expected))?;
         let printed = loaded.config.to_yaml();
         let again = config::parse(&printed, path, mode(expected), &RealFiles);
-        let again = again.map_err(|errors| format!("{}: {errors}\n{printed}", path.display()))?;
+        let again = again.map_err(|errors| anyhow!("{}: {errors}\n{printed}", path.display()))?;
         let reprinted = again.config.to_yaml();
-        if printed == reprinted { Ok(()) } else { Err(format!("{}: {printed}\n{reprinted}", path.display())) }
+        if printed == reprinted { Ok(()) } else { Err(anyhow!("{}: {printed}\n{reprinted}", path.display())) }
     });
 }
 

@@ -50,6 +50,6 @@ pub use output::Output;
 pub use reader::{At, Reader, from_single, from_text};
 pub use record::{Fields, Record, plain_name, read_record};
 pub use text::Text;
-pub use url::Url;
+pub use url::{Url, UrlError};
 pub use value::Value;
 pub use writer::to_text;

@@ -123,7 +123,7 @@ impl Reader {
     pub(crate) fn scalar<'n>(&mut self, node: &'n Node, wanted: &str) -> Option<Scalar<'n>> {
         match scalar::resolve(node) {
             Some(Ok(scalar)) => return Some(scalar),
-            Some(Err(message)) => self.invalid(node, format!("yaml: {message}")),
+            Some(Err(error)) => self.invalid(node, format!("yaml: {error}")),
             None => self.wrong_type(node, wanted),
         }
         None

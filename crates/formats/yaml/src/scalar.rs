@@ -40,11 +40,20 @@ impl Scalar<'_> {
     }
 }
 
+/// Why the text of a scalar does not match its tag.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(crate) enum TagError {
+    #[error("!!binary value contains invalid base64 data")]
+    Base64,
+    #[error("cannot decode {found} `{text}` as a !!{tag}")]
+    Type { found: &'static str, text: String, tag: String },
+}
+
 /// Resolves the scalar `node`; `None` if it is not a scalar.
 ///
 /// # Errors
 /// If its text does not match its tag.
-pub(crate) fn resolve(node: &Node) -> Option<Result<Scalar<'_>, String>> {
+pub(crate) fn resolve(node: &Node) -> Option<Result<Scalar<'_>, TagError>> {
     let Content::Scalar { text, is_plain } = &node.content else { return None };
     let Some(tag) = node.tag.as_deref() else {
         return Some(Ok(if *is_plain { resolve_plain(text) } else { Scalar::Text(Cow::Borrowed(text)) }));
@@ -52,11 +61,11 @@ pub(crate) fn resolve(node: &Node) -> Option<Result<Scalar<'_>, String>> {
     Some(resolve_tagged(tag.strip_prefix("tag:yaml.org,2002:").unwrap_or_default(), text))
 }
 
-fn resolve_tagged<'a>(tag: &str, text: &'a str) -> Result<Scalar<'a>, String> {
+fn resolve_tagged<'a>(tag: &str, text: &'a str) -> Result<Scalar<'a>, TagError> {
     let meant = resolve_plain(text);
     match (tag, meant) {
         ("binary", _) => {
-            let bytes = decode_base64(text).ok_or("!!binary value contains invalid base64 data")?;
+            let bytes = decode_base64(text).ok_or(TagError::Base64)?;
             Ok(match String::from_utf8(bytes) {
                 Ok(text) => Scalar::Text(text.into()),
                 Err(error) => Scalar::Bytes(error.into_bytes()),
@@ -67,7 +76,7 @@ fn resolve_tagged<'a>(tag: &str, text: &'a str) -> Result<Scalar<'a>, String> {
             if meant.tag() == format!("!!{tag}") {
                 Ok(meant)
             } else {
-                Err(format!("cannot decode {} `{text}` as a !!{tag}", meant.tag()))
+                Err(TagError::Type { found: meant.tag(), text: text.to_owned(), tag: tag.to_owned() })
             }
         }
         _ => Ok(Scalar::Text(Cow::Borrowed(text))),
@@ -262,7 +271,7 @@ mod tests {
         assert_eq!(resolve_tagged("str", "5"), Ok(Scalar::Text("5".into())));
         assert_eq!(resolve_tagged("int", "5"), Ok(Scalar::Int(5)));
         assert_eq!(resolve_tagged("float", "5"), Ok(Scalar::Float(5.0)));
-        assert_eq!(resolve_tagged("int", "x").unwrap_err(), "cannot decode !!str `x` as a !!int");
+        assert_eq!(resolve_tagged("int", "x").unwrap_err().to_string(), "cannot decode !!str `x` as a !!int");
         assert_eq!(resolve_tagged("binary", "aGkh"), Ok(Scalar::Text("hi!".into())));
         assert_eq!(resolve_tagged("binary", "aGk=\n"), Ok(Scalar::Text("hi".into())));
         assert_eq!(resolve_tagged("binary", "/w=="), Ok(Scalar::Bytes(vec![0xff])));

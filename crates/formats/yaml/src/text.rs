@@ -1,9 +1,13 @@
 //! Values with a textual form.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 /// A value with a textual form. [`as_text!`](crate::as_text) makes it a [`Value`](crate::Value).
 pub trait Text: Sized {
+    /// Why a text is invalid.
+    type Error: std::error::Error;
+
     /// The Go type that Prometheus reads the text into.
     const GO_TYPE: &'static str = "string";
 
@@ -14,7 +18,7 @@ pub trait Text: Sized {
     ///
     /// # Errors
     /// Why it is invalid, with Prometheus' message.
-    fn parse(text: &str) -> Result<Self, String>;
+    fn parse(text: &str) -> Result<Self, Self::Error>;
 
     /// The text for this value.
     fn print(&self) -> String;
@@ -24,7 +28,9 @@ pub trait Text: Sized {
 }
 
 impl Text for String {
-    fn parse(text: &str) -> Result<Self, String> {
+    type Error = Infallible;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
         Ok(text.to_owned())
     }
 
@@ -39,8 +45,10 @@ impl Text for String {
 
 /// A duration as Prometheus writes it: `1h30m`. Whole milliseconds.
 impl Text for Duration {
-    fn parse(text: &str) -> Result<Self, String> {
-        let ms = model::parse_duration(text).map_err(|error| error.to_string())?;
+    type Error = model::ParseDurationError;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
+        let ms = model::parse_duration(text)?;
         Ok(Self::from_millis(ms.unsigned_abs()))
     }
 
@@ -62,7 +70,7 @@ macro_rules! as_text {
                 let Some(text) = reader.text::<Self>(node) else { return };
                 match <Self as $crate::Text>::parse(&text) {
                     Ok(value) => *self = value,
-                    Err(message) => reader.invalid(node, message),
+                    Err(error) => reader.invalid(node, error),
                 }
             }
 

@@ -16,6 +16,36 @@ pub struct Url {
     host: String,
 }
 
+/// Why a text is not a URL. The message is that of Go.
+#[derive(Debug, thiserror::Error)]
+#[error("parse {}: {problem}", quote(.text))]
+pub struct UrlError {
+    text: String,
+    problem: Problem,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Problem {
+    #[error("net/url: invalid control character in URL")]
+    ControlCharacter,
+    #[error("first path segment in URL cannot contain colon")]
+    ColonInPath,
+    #[error("net/url: invalid userinfo")]
+    UserInfo,
+    #[error("missing protocol scheme")]
+    NoScheme,
+    #[error("missing ']' in host")]
+    UnclosedBracket,
+    #[error("invalid host: ParseAddr({}): unable to parse IP", quote(.0))]
+    Address(String),
+    #[error("invalid port {} after host", quote(.0))]
+    Port(String),
+    #[error("invalid character {} in host name", quote(&.0.to_string()))]
+    HostCharacter(char),
+    #[error("invalid URL escape {}", quote(.0))]
+    Escape(String),
+}
+
 impl std::fmt::Debug for Url {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.redacted())
@@ -52,9 +82,9 @@ impl Url {
         text
     }
 
-    fn parse_parts(text: &str) -> Result<Self, String> {
+    fn parse_parts(text: &str) -> Result<Self, Problem> {
         if text.bytes().any(|byte| byte < b' ' || byte == 0x7f) {
-            return Err("net/url: invalid control character in URL".to_owned());
+            return Err(Problem::ControlCharacter);
         }
         let mut url = Self { text: text.to_owned(), ..Self::default() };
         let (before_fragment, fragment) = text.split_once('#').unwrap_or((text, ""));
@@ -68,7 +98,7 @@ impl Url {
                 return Ok(url);
             }
             if rest.split('/').next().unwrap_or_default().contains(':') {
-                return Err("first path segment in URL cannot contain colon".to_owned());
+                return Err(Problem::ColonInPath);
             }
         }
         let path = match rest.strip_prefix("//") {
@@ -84,13 +114,13 @@ impl Url {
     }
 
     /// Parses `user:password@host:port`, which begins at `start` of the text.
-    fn take_authority(&mut self, authority: &str, start: usize) -> Result<(), String> {
+    fn take_authority(&mut self, authority: &str, start: usize) -> Result<(), Problem> {
         let host = match authority.rsplit_once('@') {
             None => authority,
             Some((user, host)) => {
                 let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-._:~!$&'()*+,;=%@".contains(c);
                 if !user.chars().all(is_allowed) {
-                    return Err("net/url: invalid userinfo".to_owned());
+                    return Err(Problem::UserInfo);
                 }
                 check_escapes(user)?;
                 if let Some((name, password)) = user.split_once(':') {
@@ -107,22 +137,22 @@ impl Url {
 }
 
 /// The scheme before the first colon, empty if there is none, and the rest.
-fn split_scheme(text: &str) -> Result<(&str, &str), String> {
+fn split_scheme(text: &str) -> Result<(&str, &str), Problem> {
     let Some((scheme, rest)) = text.split_once(':') else { return Ok(("", text)) };
     if scheme.is_empty() {
-        return Err("missing protocol scheme".to_owned());
+        return Err(Problem::NoScheme);
     }
     let is_scheme = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
         && scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c));
     Ok(if is_scheme { (scheme, rest) } else { ("", text) })
 }
 
-fn check_host(host: &str) -> Result<(), String> {
+fn check_host(host: &str) -> Result<(), Problem> {
     let (name, port) = match host.strip_prefix('[') {
         Some(inner) => {
-            let (address, port) = inner.rsplit_once(']').ok_or("missing ']' in host")?;
+            let (address, port) = inner.rsplit_once(']').ok_or(Problem::UnclosedBracket)?;
             if address.parse::<std::net::Ipv6Addr>().is_err() && !address.contains('%') {
-                return Err(format!("invalid host: ParseAddr({}): unable to parse IP", quote(address)));
+                return Err(Problem::Address(address.to_owned()));
             }
             ("", port)
         }
@@ -130,30 +160,32 @@ fn check_host(host: &str) -> Result<(), String> {
     };
     let digits = port.strip_prefix(':');
     if !port.is_empty() && !digits.is_some_and(|digits| digits.bytes().all(|byte| byte.is_ascii_digit())) {
-        return Err(format!("invalid port {} after host", quote(port)));
+        return Err(Problem::Port(port.to_owned()));
     }
     check_escapes(name)?;
     let is_allowed = |c: char| !c.is_ascii() || c.is_ascii_alphanumeric() || "-_.~!$&'()*+,;=:[]<>\"%".contains(c);
     match name.chars().find(|c| !is_allowed(*c)) {
-        Some(c) => Err(format!("invalid character {} in host name", quote(&c.to_string()))),
+        Some(c) => Err(Problem::HostCharacter(c)),
         None => Ok(()),
     }
 }
 
 /// Each `%` needs two hexadecimal digits.
-fn check_escapes(text: &str) -> Result<(), String> {
+fn check_escapes(text: &str) -> Result<(), Problem> {
     for (at, _) in text.match_indices('%') {
         let escape: String = text[at..].chars().take(3).collect();
         if escape.len() != 3 || !escape[1..].bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            return Err(format!("invalid URL escape {}", quote(&escape)));
+            return Err(Problem::Escape(escape));
         }
     }
     Ok(())
 }
 
 impl Text for Url {
-    fn parse(text: &str) -> Result<Self, String> {
-        Self::parse_parts(text).map_err(|problem| format!("parse {}: {problem}", quote(text)))
+    type Error = UrlError;
+
+    fn parse(text: &str) -> Result<Self, UrlError> {
+        Self::parse_parts(text).map_err(|problem| UrlError { text: text.to_owned(), problem })
     }
 
     fn print(&self) -> String {
@@ -196,7 +228,7 @@ mod tests {
             ("http://a/%zz", "invalid URL escape \"%zz\""),
             ("http://a\n", "net/url: invalid control character in URL"),
         ] {
-            assert_eq!(Url::parse(text).unwrap_err(), format!("parse {}: {problem}", quote(text)));
+            assert_eq!(Url::parse(text).unwrap_err().to_string(), format!("parse {}: {problem}", quote(text)));
         }
     }
 

@@ -7,11 +7,18 @@ use yaml::{Text, as_text};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StartTime(pub i64);
 
+/// A text that is not a [`StartTime`].
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("cannot parse {} to a valid timestamp", quote(.0))]
+pub struct InvalidStartTime(String);
+
 impl Text for StartTime {
-    fn parse(text: &str) -> Result<Self, String> {
+    type Error = InvalidStartTime;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
         let seconds = text.parse().ok().filter(|seconds: &f64| seconds.is_finite());
         let ms = seconds.map(|seconds| (seconds * 1000.0).round() as i64).or_else(|| parse_rfc3339(text));
-        ms.map(Self).ok_or_else(|| format!("cannot parse {} to a valid timestamp", quote(text)))
+        ms.map(Self).ok_or_else(|| InvalidStartTime(text.to_owned()))
     }
 
     fn print(&self) -> String {

@@ -51,7 +51,7 @@ impl Proxy {
 
 /// Checks that Go can parse a URL, which may be empty, and returns it.
 pub(crate) fn parse_url(text: &str) -> Result<Url, Invalid> {
-    Url::parse(text).map_err(Invalid::new)
+    Url::parse(text).map_err(|error| Invalid::new(error.to_string()))
 }
 
 fn check_url(text: &str) -> Result<(), Invalid> {

@@ -82,7 +82,7 @@ pub(super) fn dns(entry: &mut Entry, at: &mut At<'_>) {
 
 pub(super) fn docker(entry: &mut Entry, at: &mut At<'_>) {
     require(entry, at, "host", "host missing");
-    check_url(entry, at, "host", |problem| problem);
+    check_url(entry, at, "host", |problem| problem.to_string());
 }
 
 pub(super) fn dockerswarm(entry: &mut Entry, at: &mut At<'_>) {
@@ -314,7 +314,7 @@ fn check_secret_key(entry: &Entry, at: &mut At<'_>) {
     }
 }
 
-fn check_url(entry: &Entry, at: &mut At<'_>, key: &str, message: impl FnOnce(String) -> String) {
+fn check_url(entry: &Entry, at: &mut At<'_>, key: &str, message: impl FnOnce(yaml::UrlError) -> String) {
     if let Err(problem) = Url::parse(entry.text(key)) {
         at.invalid_key(key, message(problem));
     }

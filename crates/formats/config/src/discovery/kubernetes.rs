@@ -1,8 +1,8 @@
 //! Targets in Kubernetes.
 
-use go_compat::quote;
 use yaml::{At, Text, as_text, record};
 
+use crate::InvalidText;
 use crate::http::HttpSettings;
 use crate::url::Url;
 use crate::values::FilePath;
@@ -110,9 +110,11 @@ impl Role {
 }
 
 impl Text for Role {
-    fn parse(text: &str) -> Result<Self, String> {
+    type Error = InvalidText;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
         let found = ROLES.iter().find(|(name, _)| *name == text);
-        found.map(|(_, role)| *role).ok_or_else(|| format!("unknown Kubernetes SD role {}", quote(text)))
+        found.map(|(_, role)| *role).ok_or_else(|| InvalidText::Role(text.to_owned()))
     }
 
     fn print(&self) -> String {
@@ -168,7 +170,8 @@ impl KubernetesSd {
                 let names: Vec<_> = selectable.iter().map(Role::print).collect();
                 Some(format!("{} role supports only {} selectors", self.role.print(), names.join(", ")))
             } else {
-                check_field_selector(&selector.field).err()
+                let field = &selector.field;
+                invalid_term(field).map(|term| format!("invalid selector: '{field}'; can't understand '{term}'"))
             };
             if let Some(problem) = problem {
                 at.invalid_item("selectors", index, problem);
@@ -177,11 +180,7 @@ impl KubernetesSd {
     }
 }
 
-/// Checks a selector of fields: `a=b`, `a==b` or `a!=b`, separated by commas. Label selectors are validated by the API server.
-fn check_field_selector(selector: &str) -> Result<(), String> {
-    let mut terms = selector.split(',').filter(|term| !term.is_empty());
-    match terms.find(|term| !term.contains('=')) {
-        Some(term) => Err(format!("invalid selector: '{selector}'; can't understand '{term}'")),
-        None => Ok(()),
-    }
+/// The first term of a field selector that is none of `a=b`, `a==b` and `a!=b`. Label selectors are validated by the API server.
+fn invalid_term(selector: &str) -> Option<&str> {
+    selector.split(',').find(|term| !term.is_empty() && !term.contains('='))
 }

@@ -28,17 +28,30 @@ impl HttpSd {
     }
 }
 
+/// Why a text is not the URL of an HTTP server.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum HttpUrlError {
+    #[error("URL is missing")]
+    Missing,
+    #[error(transparent)]
+    Syntax(#[from] yaml::UrlError),
+    #[error("URL scheme must be 'http' or 'https'")]
+    Scheme,
+    #[error("host is missing in URL")]
+    NoHost,
+}
+
 /// Checks that a string is a valid HTTP URL.
-pub(super) fn check_http_url(text: &str) -> Result<(), String> {
+pub(super) fn check_http_url(text: &str) -> Result<(), HttpUrlError> {
     if text.is_empty() {
-        return Err("URL is missing".to_owned());
+        return Err(HttpUrlError::Missing);
     }
     let url = Url::parse(text)?;
     if !matches!(url.scheme(), "http" | "https") {
-        return Err("URL scheme must be 'http' or 'https'".to_owned());
+        return Err(HttpUrlError::Scheme);
     }
     if url.host().is_empty() {
-        return Err("host is missing in URL".to_owned());
+        return Err(HttpUrlError::NoHost);
     }
     Ok(())
 }

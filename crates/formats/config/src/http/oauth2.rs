@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use yaml::{At, Node, Output, Reader, Value, record};
 
 use super::{ProxySettings, TlsSettings, given};
+use crate::invalid::{InvalidKey, refuse};
 use crate::values::{FilePath, Secret};
 
 record! {
@@ -58,12 +59,12 @@ impl OAuth2 {
     }
 
     /// Checks the settings together with the rest of a client's settings.
-    pub(super) fn validate(&self) -> Result<(), &'static str> {
+    pub(super) fn validate(&self) -> Result<(), InvalidKey> {
         if self.client_id.is_empty() {
-            return Err("oauth2 client_id must be configured");
+            return refuse("oauth2", "oauth2 client_id must be configured");
         }
         if self.token_url.is_empty() {
-            return Err("oauth2 token_url must be configured");
+            return refuse("oauth2", "oauth2 token_url must be configured");
         }
         let secrets =
             [!self.client_secret.is_empty(), !self.client_secret_file.is_empty(), !self.client_secret_ref.is_empty()];
@@ -74,7 +75,8 @@ impl OAuth2 {
         ];
         if self.grant_type != JWT_BEARER {
             return if given(&secrets) > 1 {
-                Err(
+                refuse(
+                    "oauth2",
                     "at most one of oauth2 client_secret, client_secret_file & client_secret_ref must be configured using grant-type=client_credentials",
                 )
             } else {
@@ -82,12 +84,13 @@ impl OAuth2 {
             };
         }
         if given(&keys) > 1 {
-            return Err(
+            return refuse(
+                "oauth2",
                 "at most one of oauth2 client_certificate_key, client_certificate_key_file & client_certificate_key_ref must be configured using grant-type=urn:ietf:params:oauth:grant-type:jwt-bearer",
             );
         }
         if !matches!(self.signature_algorithm.as_str(), "" | "RS256" | "RS384" | "RS512") {
-            return Err("valid signature algorithms are RS256, RS384 and RS512");
+            return refuse("oauth2", "valid signature algorithms are RS256, RS384 and RS512");
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 use yaml::{At, Text, as_text, record};
 
 use super::given;
+use crate::InvalidText;
 use crate::values::{FilePath, Secret};
 
 record! {
@@ -72,9 +73,11 @@ const VERSIONS: [(&str, http_client::TlsVersion); 4] = [
 ];
 
 impl Text for TlsVersion {
-    fn parse(text: &str) -> Result<Self, String> {
+    type Error = InvalidText;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
         let found = VERSIONS.iter().find(|(name, _)| *name == text);
-        found.map(|(_, version)| Self(Some(*version))).ok_or_else(|| format!("unknown TLS version: {text}"))
+        found.map(|(_, version)| Self(Some(*version))).ok_or_else(|| InvalidText::TlsVersion(text.to_owned()))
     }
 
     fn print(&self) -> String {

@@ -88,7 +88,7 @@ fn create_owners(server: &FakeKubernetes) {
 }
 
 /// A pod with one container that declares these ports, and an init container that declares one.
-fn pod(name: &str, ip: &str, node: &str, (kind, owner): (&str, &str), ports: &[i32]) -> Value {
+fn pod(name: &str, ip: &str, node: &str, kind: &str, owner: &str, ports: &[i32]) -> Value {
     let app = name.split('-').next().unwrap();
     let mut pod = owned("shop", name, kind, owner);
     pod["metadata"]["uid"] = format!("uid-{name}").into();
@@ -116,14 +116,14 @@ fn pod(name: &str, ip: &str, node: &str, (kind, owner): (&str, &str), ports: &[i
 }
 
 fn create_pods(server: &FakeKubernetes) {
-    server.put(PODS, pod("web-1-a", "10.1.0.1", "worker-1", ("ReplicaSet", "web-1"), &[8080, 9090]));
-    server.put(PODS, pod("web-1-b", "fd00:1::2", "worker-2", ("ReplicaSet", "web-1"), &[8080]));
-    server.put(PODS, pod("db-0", "10.1.0.3", "worker-2", ("StatefulSet", "db"), &[5432]));
-    server.put(PODS, pod("db-1-x", "10.1.0.4", "missing", ("ReplicaSet", "db-1"), &[5432]));
-    server.put(PODS, pod("backup-1-x", "10.1.0.5", "worker-1", ("Job", "backup-1"), &[]));
-    server.put(PODS, pod("once-x", "10.1.0.6", "worker-1", ("Job", "once"), &[]));
-    server.put(PODS, pod("lost-x", "10.1.0.7", "worker-1", ("ReplicaSet", "missing"), &[1]));
-    server.put(PODS, pod("pending-x", "", "", ("ReplicaSet", "web-1"), &[8080]));
+    server.put(PODS, pod("web-1-a", "10.1.0.1", "worker-1", "ReplicaSet", "web-1", &[8080, 9090]));
+    server.put(PODS, pod("web-1-b", "fd00:1::2", "worker-2", "ReplicaSet", "web-1", &[8080]));
+    server.put(PODS, pod("db-0", "10.1.0.3", "worker-2", "StatefulSet", "db", &[5432]));
+    server.put(PODS, pod("db-1-x", "10.1.0.4", "missing", "ReplicaSet", "db-1", &[5432]));
+    server.put(PODS, pod("backup-1-x", "10.1.0.5", "worker-1", "Job", "backup-1", &[]));
+    server.put(PODS, pod("once-x", "10.1.0.6", "worker-1", "Job", "once", &[]));
+    server.put(PODS, pod("lost-x", "10.1.0.7", "worker-1", "ReplicaSet", "missing", &[1]));
+    server.put(PODS, pod("pending-x", "", "", "ReplicaSet", "web-1", &[8080]));
 }
 
 fn service(name: &str, kind: &str, more: Value) -> Value {
@@ -223,9 +223,9 @@ pub(crate) fn change(server: &FakeKubernetes) {
     server.put(NAMESPACES, json!({"metadata": {"name": "shop", "labels": {"team": "new"}}}));
     server.put(REPLICA_SETS, owned("shop", "missing", "Deployment", "found"));
     server.delete(JOBS, "shop", "backup-1");
-    server.put(PODS, pod("web-1-a", "10.1.0.1", "worker-2", ("ReplicaSet", "web-1"), &[9091]));
+    server.put(PODS, pod("web-1-a", "10.1.0.1", "worker-2", "ReplicaSet", "web-1", &[9091]));
     server.delete(PODS, "shop", "db-0");
-    server.put(PODS, pod("pending-x", "10.1.0.8", "worker-2", ("ReplicaSet", "web-1"), &[8080]));
+    server.put(PODS, pod("pending-x", "10.1.0.8", "worker-2", "ReplicaSet", "web-1", &[8080]));
     server.put(SERVICES, service("web", "NodePort", json!({})));
     server.delete(SERVICES, "shop", "db");
     server.delete(INGRESSES, "shop", "web");
