@@ -9,7 +9,7 @@ use bytes::Bytes;
 use cluster_state::SHARED_STATE;
 use model::TenantId;
 use proto::state::{GetRequest, ListRequest, SwapRequest};
-use stdx::{Clock, CpuPool};
+use stdx::{Classified, Clock, CpuPool, ErrorClass};
 use transport::{ErrorKind, RpcError};
 
 use crate::in_bucket::InBucket;
@@ -87,6 +87,16 @@ pub enum StateError {
     /// Meta or the bucket does not answer. A change may have been made nevertheless.
     #[error("{0}")]
     Unavailable(String),
+}
+
+impl Classified for StateError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Conflict | Self::Unavailable(_) => ErrorClass::Unavailable,
+            Self::Refused(_) => ErrorClass::Input,
+            Self::Damaged(..) => ErrorClass::Corrupt,
+        }
+    }
 }
 
 impl From<RpcError> for StateError {

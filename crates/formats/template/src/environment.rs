@@ -1,11 +1,13 @@
 //! What an expansion depends on besides the template and its data, and its result.
 
 use std::collections::HashMap;
+use std::error::Error;
+use std::sync::Arc;
 
 use crate::Sample;
 
-/// The results of the function `query`, by expression: samples, or the message of an error.
-pub type Answers = HashMap<String, Result<Vec<Sample>, String>>;
+/// The results of the function `query`, by expression: samples, or why the query has failed.
+pub type Answers = HashMap<String, Result<Vec<Sample>, Arc<dyn Error + Send + Sync>>>;
 
 /// The result of expanding a template.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,9 +1,15 @@
 //! Why a template cannot be parsed or expanded.
 
-use std::fmt;
+use std::sync::Arc;
+
+use go_compat::{ParseFloatError, quote};
+use model::ParseDurationError;
+
+use crate::limits::{MAX_REPLACED_BYTES, MAX_TEXT_BYTES};
 
 /// Why a template cannot be parsed or expanded. The message is that of Prometheus.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("error {phase} template {template}: {detail}")]
 pub struct Error {
     phase: &'static str,
     template: String,
@@ -11,7 +17,8 @@ pub struct Error {
 }
 
 impl Error {
-    pub(crate) fn parsing(template: &str, detail: String) -> Self {
+    pub(crate) fn parsing(template: &str, error: &SyntaxError) -> Self {
+        let detail = format!("template: {template}:{error}");
         Self { phase: "parsing", template: template.to_owned(), detail }
     }
 
@@ -25,10 +32,58 @@ impl Error {
     }
 }
 
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "error {} template {}: {}", self.phase, self.template, self.detail)
-    }
+/// A mistake in the text of a template, with the message of Go.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{line}: {message}")]
+pub(crate) struct SyntaxError {
+    pub(crate) line: usize,
+    pub(crate) message: String,
 }
 
-impl std::error::Error for Error {}
+/// Why a number or character constant is invalid.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(crate) enum ConstantError {
+    #[error("illegal number syntax: {}", quote(.0))]
+    Number(String),
+    #[error("integer overflow: {}", quote(.0))]
+    Overflow(String),
+    #[error("invalid syntax")]
+    Escape,
+    #[error("malformed character constant: {0}")]
+    Character(String),
+}
+
+/// Why the call of a function has failed. The messages are those of Go and Prometheus.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CallError {
+    /// A value is missing, or `nil`.
+    #[error("{0}")]
+    Missing(&'static str),
+    /// The function is not defined for the types of its arguments.
+    #[error("{0}")]
+    Type(String),
+    /// An index or a number is out of range.
+    #[error("{0}")]
+    Range(String),
+    #[error(transparent)]
+    Float(#[from] ParseFloatError),
+    #[error(transparent)]
+    Duration(#[from] ParseDurationError),
+    #[error(transparent)]
+    Regex(#[from] re2::Error),
+    #[error("regexp: Compile({pattern}): {source}")]
+    Compile { pattern: String, source: Box<re2::Error> },
+    #[error(transparent)]
+    Query(Arc<dyn std::error::Error + Send + Sync>),
+    #[error("html/template: {} is undefined", quote(.0))]
+    UndefinedTemplate(String),
+    /// The called template has failed with this message.
+    #[error("{0}")]
+    Template(String),
+    #[error("a text exceeds {MAX_TEXT_BYTES} bytes")]
+    TextTooLong,
+    #[error("the result may exceed {MAX_REPLACED_BYTES} bytes")]
+    ReplacementTooLong,
+    #[error("the arguments contain too many values")]
+    TooManyValues,
+}

@@ -234,7 +234,7 @@ impl<'t> Execution<'t> {
             Value::Nil => self.write("<no value>"),
             Value::String(text) => self.write(text),
             _ => {
-                write_value(&mut self.out, value).map_err(|message| self.fail(&message))?;
+                write_value(&mut self.out, value).map_err(|error| self.fail(&error.to_string()))?;
                 self.write("")
             }
         }

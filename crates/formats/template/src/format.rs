@@ -9,6 +9,7 @@ use std::fmt::Write;
 
 use printer::Printer;
 
+use crate::error::CallError;
 use crate::limits::MAX_TEXT_BYTES;
 use crate::value::Value;
 
@@ -44,7 +45,7 @@ pub(crate) fn display(value: &Value) -> String {
 }
 
 /// Writes a value as an action does.
-pub(crate) fn write_value(out: &mut String, value: &Value) -> Result<(), String> {
+pub(crate) fn write_value(out: &mut String, value: &Value) -> Result<(), CallError> {
     match value {
         Value::String(text) | Value::Html(text) => out.push_str(text),
         Value::Int(value) => write!(out, "{value}").expect("writing to a string cannot fail"),
@@ -59,7 +60,7 @@ pub(crate) fn write_value(out: &mut String, value: &Value) -> Result<(), String>
 }
 
 /// `fmt.Sprint`: a space between two values of which neither is a string.
-pub(crate) fn print(values: &[Value]) -> Result<String, String> {
+pub(crate) fn print(values: &[Value]) -> Result<String, CallError> {
     let mut printer = Printer::new();
     let mut is_after_string = true;
     for value in values {
@@ -74,7 +75,7 @@ pub(crate) fn print(values: &[Value]) -> Result<String, String> {
 }
 
 /// `fmt.Sprintln`: spaces between all values, and a new line.
-pub(crate) fn print_line(values: &[Value]) -> Result<String, String> {
+pub(crate) fn print_line(values: &[Value]) -> Result<String, CallError> {
     let mut printer = Printer::new();
     for (at, value) in values.iter().enumerate() {
         printer.push(if at > 0 { " " } else { "" });
@@ -85,7 +86,7 @@ pub(crate) fn print_line(values: &[Value]) -> Result<String, String> {
 }
 
 /// `fmt.Sprintf`
-pub(crate) fn print_formatted(format: &str, values: &[Value]) -> Result<String, String> {
+pub(crate) fn print_formatted(format: &str, values: &[Value]) -> Result<String, CallError> {
     let mut printer = Printer::new();
     directive::print(&mut printer, format, values);
     printer.finish()

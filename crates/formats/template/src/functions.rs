@@ -13,6 +13,7 @@ use std::fmt;
 
 pub(crate) use escape::escape_html;
 
+use crate::error::CallError;
 use crate::limits::{COMMAND_WORK, REGEX_WORK};
 use crate::parameter::{Arguments, Type};
 use crate::value::Value;
@@ -31,7 +32,7 @@ pub(crate) struct Function {
 
 /// What a function does.
 pub(crate) enum Code {
-    Pure(fn(Arguments<'_>) -> Result<Value, String>),
+    Pure(fn(Arguments<'_>) -> Result<Value, CallError>),
     /// Depends on the environment.
     Environment(fn(&Environment) -> Value),
     /// Evaluates its arguments only as far as needed.
@@ -58,7 +59,7 @@ impl Function {
     const fn pure(
         name: &'static str,
         parameters: &'static [Type],
-        code: fn(Arguments<'_>) -> Result<Value, String>,
+        code: fn(Arguments<'_>) -> Result<Value, CallError>,
     ) -> Self {
         Self::new(name, parameters, Code::Pure(code))
     }

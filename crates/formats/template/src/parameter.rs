@@ -1,7 +1,6 @@
 //! The types of functions' parameters.
 
-use std::borrow::Cow;
-
+use crate::error::CallError;
 use crate::value::{Duration, Time, Value};
 
 /// The type of a parameter.
@@ -39,7 +38,7 @@ impl Type {
     }
 
     /// Checks an argument. A pointer may stand for what it points to.
-    pub(crate) fn check(self, value: Value) -> Result<Value, Cow<'static, str>> {
+    pub(crate) fn check(self, value: Value) -> Result<Value, CallError> {
         let fits = |value: &Value| match self {
             Self::Any => true,
             Self::String => matches!(value, Value::String(_)),
@@ -51,12 +50,12 @@ impl Type {
         };
         match &value {
             Value::Nil if self.has_nil() => Ok(value),
-            Value::Nil => Err(format!("invalid value; expected {}", self.name()).into()),
+            Value::Nil => Err(CallError::Type(format!("invalid value; expected {}", self.name()))),
             _ if fits(&value) => Ok(value),
             Value::Pointer(target) if fits(target) => Ok(Value::clone(target)),
             _ => {
                 let found = value.type_name();
-                Err(format!("wrong type for value; expected {}; got {found}", self.name()).into())
+                Err(CallError::Type(format!("wrong type for value; expected {}; got {found}", self.name())))
             }
         }
     }

@@ -53,7 +53,7 @@ impl Template {
         if !text.contains("{{") {
             return Ok(Self(Arc::new(Source::Plain(text.to_owned()))));
         }
-        let parsed = syntax::parse(name, text, functions).map_err(|detail| Error::parsing(name, detail))?;
+        let parsed = syntax::parse(name, text, functions).map_err(|error| Error::parsing(name, &error))?;
         Ok(Self(Arc::new(Source::Actions { name: name.to_owned(), text: text.to_owned(), parsed })))
     }
 
@@ -78,8 +78,8 @@ impl Template {
 
     fn check_format(&self, format: Format) -> Result<(), Error> {
         match &*self.0 {
-            Source::Actions { name, parsed: Parsed { html_only: Some(detail), .. }, .. } if format == Format::Text => {
-                Err(Error::parsing(name, detail.clone()))
+            Source::Actions { name, parsed: Parsed { html_only: Some(error), .. }, .. } if format == Format::Text => {
+                Err(Error::parsing(name, error))
             }
             _ => Ok(()),
         }

@@ -44,7 +44,7 @@ fn run(template: &Template, data: &Value, environment: &Environment) -> Result<S
             Expansion::Query(expression) => expression,
         };
         let answer = match expression.as_str() {
-            "bad" => Err("query failed".to_owned()),
+            "bad" => Err(Box::<dyn std::error::Error + Send + Sync>::from("query failed").into()),
             "none" => Ok(Vec::new()),
             _ => Ok(samples()),
         };

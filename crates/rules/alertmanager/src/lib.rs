@@ -11,5 +11,5 @@ mod schedules;
 pub use client::ApiError;
 pub use delivery::deliveries;
 pub use renew::renew_silences;
-pub use schedule::Schedule;
+pub use schedule::{InvalidSchedule, Schedule};
 pub use schedules::{ScheduleError, Schedules};

@@ -7,7 +7,7 @@ use notifier::Notifier;
 use serde_json::Value;
 use stdx::Clock;
 
-use crate::client::{ApiError, comment_of, list, now, put_silence};
+use crate::client::{ApiError, State, comment_of, list, now, put_silence, state_of};
 
 /// How the comment of such a silence begins. The web pages write it.
 const MARK: &str = "[until resolved]";
@@ -27,7 +27,7 @@ pub async fn renew_silences(notifier: Notifier, clock: Clock, interval: Duration
 async fn renew_due(notifier: &Notifier, now: Timestamp) -> Result<(), ApiError> {
     let is_due = |silence: &Value| {
         let end = silence["endsAt"].as_str().and_then(|end| end.parse::<Timestamp>().ok());
-        silence["status"]["state"] == "active"
+        state_of(silence) == Some(State::Active)
             && comment_of(silence).starts_with(MARK)
             && end.is_some_and(|end| end < now + LENGTH / 2)
     };

@@ -5,6 +5,8 @@ use promql::{ParseOptions, parse_selector};
 use serde::Serialize;
 use yaml::Node;
 
+use crate::ApiError;
+
 /// The settings that decide when a receiver is notified.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -17,15 +19,30 @@ pub(crate) struct Route {
     active_time_intervals: Vec<String>,
 }
 
-pub(crate) fn routes_of(config: &str, alert: &Labels) -> Result<Vec<Route>, String> {
-    let config = yaml::parse(config).map_err(|error| error.to_string())?;
-    let root = config.as_ref().and_then(|config| config.get("route")).ok_or("it has no route")?;
+/// Why the configuration of an Alertmanager can't be read.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RouteError {
+    #[error(transparent)]
+    Status(ApiError),
+    #[error(transparent)]
+    Syntax(#[from] yaml::SyntaxError),
+    #[error("it has no route")]
+    NoRoute,
+    #[error("{key}: {source}")]
+    Regex { key: &'static str, source: re2::Error },
+    #[error("{text}: {source}")]
+    Matcher { text: String, source: promql::ParseError },
+}
+
+pub(crate) fn routes_of(config: &str, alert: &Labels) -> Result<Vec<Route>, RouteError> {
+    let config = yaml::parse(config)?;
+    let root = config.as_ref().and_then(|config| config.get("route")).ok_or(RouteError::NoRoute)?;
     let [group_wait, group_interval, repeat_interval] = ["30s", "5m", "4h"].map(str::to_owned);
     descend(root, &Route { group_wait, group_interval, repeat_interval, ..Route::default() }, alert)
 }
 
 /// The routes at or below one that matches.
-fn descend(node: &Node, parent: &Route, alert: &Labels) -> Result<Vec<Route>, String> {
+fn descend(node: &Node, parent: &Route, alert: &Labels) -> Result<Vec<Route>, RouteError> {
     let inherited = |key: &str, of_parent: &str| node.get(key).and_then(Node::text).unwrap_or(of_parent).to_owned();
     let own = |key: &str| items(node, key).filter_map(Node::text).map(str::to_owned).collect();
     let route = Route {
@@ -48,17 +65,18 @@ fn descend(node: &Node, parent: &Route, alert: &Labels) -> Result<Vec<Route>, St
     Ok(if found.is_empty() { vec![route] } else { found })
 }
 
-fn matchers_of(route: &Node) -> Result<Vec<Matcher>, String> {
+fn matchers_of(route: &Node) -> Result<Vec<Matcher>, RouteError> {
     let mut matchers = Vec::new();
     for (key, op) in [("match", MatchOp::Equal), ("match_re", MatchOp::Regex)] {
         for (name, value) in route.get(key).into_iter().flat_map(Node::entries) {
             let [name, value] = [name, value].map(|node| node.text().unwrap_or_default());
-            matchers.push(Matcher::new(op, name, value).map_err(|error| format!("{key}: {error}"))?);
+            matchers.push(Matcher::new(op, name, value).map_err(|source| RouteError::Regex { key, source })?);
         }
     }
     for text in items(route, "matchers").filter_map(Node::text) {
         matchers.extend(
-            parse_selector(&format!("{{{text}}}"), &ParseOptions::ALL).map_err(|error| format!("{text}: {error}"))?,
+            parse_selector(&format!("{{{text}}}"), &ParseOptions::ALL)
+                .map_err(|source| RouteError::Matcher { text: text.to_owned(), source })?,
         );
     }
     Ok(matchers)

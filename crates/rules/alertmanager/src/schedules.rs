@@ -6,10 +6,10 @@ use model::TenantId;
 use notifier::Notifier;
 use serde_json::{Value, json};
 use shared_state::{Key, Listing, SharedState, Space, StateError};
-use stdx::{Clock, Rng};
+use stdx::{Classified, Clock, ErrorClass, Rng};
 
-use crate::client::{ApiError, comment_of, end_silence, list, now, put_silence};
-use crate::schedule::Schedule;
+use crate::client::{ApiError, State, comment_of, end_silence, list, now, put_silence, state_of};
+use crate::schedule::{InvalidSchedule, Schedule};
 
 /// How long before its window a silence is created. An outage of rulers or of meta that is shorter has no effect.
 const LEAD: Duration = Duration::from_secs(24 * 3600);
@@ -25,6 +25,15 @@ pub enum ScheduleError {
     /// Alertmanager has failed, or has refused a silence.
     #[error(transparent)]
     Alertmanager(#[from] ApiError),
+}
+
+impl Classified for ScheduleError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::State(error) => error.class(),
+            Self::Alertmanager(error) => error.class(),
+        }
+    }
 }
 
 /// The schedules of a tenant.
@@ -47,12 +56,12 @@ impl Schedules {
     /// # Errors
     /// If they can't be read.
     pub async fn list(&self) -> Result<Value, StateError> {
-        let shown = |(id, schedule): (String, Result<Schedule, String>)| match schedule {
+        let shown = |(id, schedule): (String, Result<Schedule, InvalidSchedule>)| match schedule {
             Ok(schedule) => {
                 let next = schedule.windows(now(&self.clock)).next().map(|window| window.start.to_string());
                 json!({"id": id, "schedule": schedule.spec, "next": next})
             }
-            Err(error) => json!({"id": id, "error": error}),
+            Err(error) => json!({"id": id, "error": error.to_string()}),
         };
         Ok(self.load().await?.into_iter().map(shown).collect())
     }
@@ -108,8 +117,11 @@ impl Schedules {
         }
         let silences = list(&self.notifier, "silences").await?;
         for (id, schedule) in schedules {
-            let create = async { self.create_due(&id, &schedule?, &silences).await.map_err(|error| error.to_string()) };
-            if let Err(error) = create.await {
+            let failure = match schedule {
+                Ok(schedule) => self.create_due(&id, &schedule, &silences).await.err().map(|error| error.to_string()),
+                Err(error) => Some(error.to_string()),
+            };
+            if let Some(error) = failure {
                 tracing::warn!(schedule = id, error, "can't create a scheduled silence");
             }
         }
@@ -137,7 +149,7 @@ impl Schedules {
         Ok(())
     }
 
-    async fn load(&self) -> Result<Vec<(String, Result<Schedule, String>)>, StateError> {
+    async fn load(&self) -> Result<Vec<(String, Result<Schedule, InvalidSchedule>)>, StateError> {
         let mut listing = Listing::default();
         self.state.list(Space::Schedules, Some(&self.tenant), &mut listing).await?;
         let ids = listing.versions.into_keys().map(|key| key.name).collect();
@@ -156,5 +168,5 @@ fn mark_of(id: &str) -> String {
 }
 
 fn has_expired(silence: &Value) -> bool {
-    silence["status"]["state"] == "expired"
+    state_of(silence) == Some(State::Expired)
 }

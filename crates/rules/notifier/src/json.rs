@@ -79,7 +79,8 @@ mod tests {
 
     fn alert(
         annotations: &[(&str, &str)],
-        times: (i64, i64),
+        starts_at_ms: i64,
+        ends_at_ms: i64,
         generator_url: &str,
         labels: &[(&str, &str)],
     ) -> Arc<Alert> {
@@ -87,8 +88,8 @@ mod tests {
         Arc::new(Alert {
             labels: set(labels),
             annotations: set(annotations),
-            starts_at_ms: times.0,
-            ends_at_ms: times.1,
+            starts_at_ms,
+            ends_at_ms,
             is_firing: false,
             generator_url: generator_url.to_owned(),
         })
@@ -101,12 +102,13 @@ mod tests {
         let alerts = [
             alert(
                 &[("summary", odd), ("<b>", "1")],
-                (1_783_944_000_123, 1_783_944_240_000),
+                1_783_944_000_123,
+                1_783_944_240_000,
                 "http://localhost:9090/graph?g0.expr=up+%3D%3D+0&g0.tab=1",
                 &[("b", "2"), ("alertname", "Down"), ("Z", "3")],
             ),
-            alert(&[], (0, -1), "", &[("alertname", "Plain")]),
-            alert(&[], (951_827_696_789, 253_402_300_799_999), "", &[]),
+            alert(&[], 0, -1, "", &[("alertname", "Plain")]),
+            alert(&[], 951_827_696_789, 253_402_300_799_999, "", &[]),
         ];
         let expected = [
             r#"[{"annotations":{"\u003cb\u003e":"1","summary":"\u003ca href=\"x\"\u003e\u0026'\u003c/a\u003e \\ / \b\f\n\r\t\u0000\u001f"#,

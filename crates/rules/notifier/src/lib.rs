@@ -1,7 +1,7 @@
 //! Sends alerts to Alertmanagers, as Prometheus does.
 //!
 //! ```no_run
-//! # async fn example(alerts: Vec<notifier::Alert>) -> Result<(), String> {
+//! # async fn example(alerts: Vec<notifier::Alert>) -> Result<(), notifier::InvalidClient> {
 //! use std::time::Duration;
 //!
 //! use http_client::HttpClientConfig;
@@ -41,7 +41,7 @@ mod warnings;
 
 pub use alert::Alert;
 pub use alertmanagers::Alertmanagers;
-pub use notifier::{Notifier, TENANT_LABEL};
-pub use request::{Endpoint, NoAnswer, RequestError};
+pub use notifier::{InvalidClient, Notifier, TENANT_LABEL};
+pub use request::{Answer, Endpoint, NoAnswer, RequestError};
 pub use settings::{AlertmanagerSet, Settings};
 pub use tenants::Notifiers;

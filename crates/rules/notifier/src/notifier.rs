@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http_client::{HttpClient, HttpClientConfig, Transport};
+use http_client::{HttpClient, HttpClientConfig, HttpError, Transport};
 use model::{Labels, LabelsBuilder, TenantId};
 use parking_lot::Mutex;
 use stdx::{Clock, Tasks};
@@ -19,6 +19,14 @@ use crate::settings::{AlertmanagerSet, Settings};
 
 /// The label that tells the alerts of tenants apart in Alertmanagers that they share.
 pub const TENANT_LABEL: &str = "__tenant_id__";
+
+/// The client settings of a set of Alertmanagers are invalid.
+#[derive(Debug, thiserror::Error)]
+#[error("alertmanagers of {set}: {}", .source.message())]
+pub struct InvalidClient {
+    set: String,
+    source: HttpError,
+}
 
 /// Sends alerts to Alertmanagers. Cheap to clone; clones share the queues.
 ///
@@ -135,14 +143,14 @@ impl Notifier {
     ///
     /// # Errors
     /// If the client settings of a set are invalid. Nothing is changed then.
-    pub fn apply(&self, settings: Settings, sets: Vec<AlertmanagerSet>) -> Result<(), String> {
+    pub fn apply(&self, settings: Settings, sets: Vec<AlertmanagerSet>) -> Result<(), InvalidClient> {
         let mut state = self.0.state.lock();
         let mut clients = Vec::new();
         for set in &sets {
             // A client with the same settings has open connections and tokens.
             let known = state.sets.iter().find(|known| known.set.client == set.client);
             let client = known.map_or_else(|| self.0.client(&set.client), |known| Ok(known.client.clone()));
-            clients.push(client.map_err(|error| format!("alertmanagers of {}: {error}", set.name))?);
+            clients.push(client.map_err(|source| InvalidClient { set: set.name.clone(), source })?);
         }
         let mut before = std::mem::take(&mut state.sets);
         for (set, client) in sets.into_iter().zip(clients) {
@@ -289,10 +297,10 @@ impl Notifier {
 }
 
 impl Shared {
-    fn client(&self, config: &HttpClientConfig) -> Result<HttpClient, String> {
+    fn client(&self, config: &HttpClientConfig) -> Result<HttpClient, HttpError> {
         match &self.transport {
             Some(transport) => Ok(HttpClient::with_transport(config.clone(), self.clock.clone(), transport.clone())),
-            None => HttpClient::new(config.clone(), self.clock.clone()).map_err(|error| error.message()),
+            None => HttpClient::new(config.clone(), self.clock.clone()),
         }
     }
 

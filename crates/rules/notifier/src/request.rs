@@ -8,6 +8,7 @@ use http::header::{CONTENT_TYPE, HeaderValue};
 use http::uri::InvalidUri;
 use http_client::{HeaderMap, HttpClient, HttpError, Method, Request, parse_url};
 use model::Labels;
+use stdx::{Classified, ErrorClass};
 
 use crate::alert::labels_to_send;
 use crate::notifier::Notifier;
@@ -26,13 +27,22 @@ pub enum RequestError {
     InvalidUrl(#[from] InvalidUri),
     /// The request has failed.
     #[error("{}", .0.message())]
-    Http(HttpError),
+    Http(#[source] HttpError),
 }
 
 impl RequestError {
     /// Whether the Alertmanager may have received the request.
     fn may_have_arrived(&self) -> bool {
         matches!(self, Self::Http(error) if !matches!(error, HttpError::Dial { .. } | HttpError::Tls { .. }))
+    }
+}
+
+impl Classified for RequestError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::UnknownRoot | Self::InvalidUrl(_) => ErrorClass::Setup,
+            Self::Http(error) => error.class(),
+        }
     }
 }
 
@@ -48,6 +58,25 @@ impl fmt::Display for NoAnswer {
         let failures: Vec<String> = self.0.iter().map(|(url, error)| format!("{url}: {error}")).collect();
         f.write_str(&failures.join("; "))
     }
+}
+
+impl Classified for NoAnswer {
+    /// A retry can help if it can for one of the Alertmanagers, or if none is discovered yet.
+    fn class(&self) -> ErrorClass {
+        match self.0.first() {
+            Some((_, first)) if !self.0.iter().any(|(_, error)| error.is_retryable()) => first.class(),
+            _ => ErrorClass::Unavailable,
+        }
+    }
+}
+
+/// The response of an Alertmanager.
+#[derive(Debug)]
+pub struct Answer {
+    /// The status code.
+    pub status: u16,
+    /// The decompressed body.
+    pub body: Bytes,
 }
 
 /// One Alertmanager.
@@ -71,18 +100,18 @@ impl Endpoint {
     ///
     /// # Errors
     /// If there is no answer.
-    pub async fn get(&self, path: &str) -> Result<(u16, Bytes), RequestError> {
+    pub async fn get(&self, path: &str) -> Result<Answer, RequestError> {
         self.ask(Method::GET, path, Bytes::new()).await
     }
 
-    async fn ask(&self, method: Method, path: &str, body: Bytes) -> Result<(u16, Bytes), RequestError> {
+    async fn ask(&self, method: Method, path: &str, body: Bytes) -> Result<Answer, RequestError> {
         let root = self.url.strip_suffix("alerts").ok_or(RequestError::UnknownRoot)?;
         let uri = parse_url(&format!("{root}{path}"))?;
         let headers = HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static("application/json"))]);
         let request = Request { method, headers, body, max_bytes: MAX_ANSWER_BYTES, ..Request::get(uri, self.timeout) };
         let response = self.client.send(request).await.map_err(RequestError::Http)?;
         let body = response.decoded(MAX_ANSWER_BYTES).map_err(RequestError::Http)?;
-        Ok((response.status.as_u16(), body))
+        Ok(Answer { status: response.status.as_u16(), body })
     }
 }
 
@@ -92,7 +121,7 @@ impl Notifier {
     ///
     /// # Errors
     /// Why none of them answers.
-    pub async fn ask(&self, method: Method, path: &str, body: Bytes) -> Result<(u16, Bytes), NoAnswer> {
+    pub async fn ask(&self, method: Method, path: &str, body: Bytes) -> Result<Answer, NoAnswer> {
         let mut failures = Vec::new();
         for endpoint in self.endpoints() {
             let error = match endpoint.ask(method.clone(), path, body.clone()).await {

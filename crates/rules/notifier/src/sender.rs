@@ -12,6 +12,7 @@ use crate::alert::Alert;
 use crate::json;
 use crate::metrics::AlertmanagerMetrics;
 use crate::queue::Queue;
+use crate::request::RequestError;
 use crate::warnings::Warnings;
 
 /// How much of an answer is read. Alertmanager's own are empty or one line; those of proxies are pages.
@@ -20,6 +21,15 @@ const MAX_ANSWER_BYTES: u64 = 64 << 10;
 const LOGGED_CHARACTERS: usize = 200;
 /// How long a failure is shown to users if no request follows it.
 const PROBLEM_LIFETIME: Duration = Duration::from_secs(900);
+
+/// Why an Alertmanager has not accepted alerts.
+#[derive(Debug, thiserror::Error)]
+enum PostError {
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    #[error("bad response status {status}{}{answer}", if answer.is_empty() { "" } else { ": " })]
+    Refused { status: String, answer: String },
+}
 
 /// Posts alerts to one Alertmanager, in the order in which they were queued.
 #[derive(Debug)]
@@ -124,7 +134,7 @@ impl Sender {
     async fn deliver(&self, alerts: &[Arc<Alert>], connection: Connection) {
         let began = self.clock.now();
         let outcome = self.post(json::body(alerts), connection).await;
-        *self.last_failure.lock() = outcome.clone().err().map(|error| (began, error));
+        *self.last_failure.lock() = outcome.as_ref().err().map(|error| (began, error.to_string()));
         match outcome {
             Ok(()) => {
                 self.metrics.latency.observe((self.clock.now() - began).as_secs_f64());
@@ -134,14 +144,14 @@ impl Sender {
                 self.metrics.errors.inc_by(alerts.len() as u64);
                 self.metrics.dropped.inc_by(alerts.len() as u64);
                 if let Some(alerts) = self.failures.count(alerts.len(), &self.clock) {
-                    tracing::warn!(alertmanager = self.url, alerts, error, "Alertmanager did not accept alerts");
+                    tracing::warn!(alertmanager = self.url, alerts, %error, "Alertmanager did not accept alerts");
                 }
             }
         }
     }
 
-    async fn post(&self, body: String, connection: Connection) -> Result<(), String> {
-        let uri = parse_url(&self.url).map_err(|error| error.to_string())?;
+    async fn post(&self, body: String, connection: Connection) -> Result<(), PostError> {
+        let uri = parse_url(&self.url).map_err(RequestError::InvalidUrl)?;
         let agent = concat!("Ringwood/", env!("CARGO_PKG_VERSION"));
         let headers = [(CONTENT_TYPE, "application/json"), (USER_AGENT, agent)];
         let headers = headers.map(|(name, value)| (name, HeaderValue::from_static(value)));
@@ -157,12 +167,11 @@ impl Sender {
             Ok(response) => {
                 let answer = String::from_utf8_lossy(&response.body);
                 let answer: String = answer.trim().chars().take(LOGGED_CHARACTERS).collect();
-                let separator = if answer.is_empty() { "" } else { ": " };
-                Err(format!("bad response status {}{separator}{answer}", response.status_line()))
+                Err(PostError::Refused { status: response.status_line(), answer })
             }
             // Only a response that reports success can be too large.
             Err(HttpError::TooLarge(_)) => Ok(()),
-            Err(error) => Err(error.message()),
+            Err(error) => Err(RequestError::Http(error).into()),
         }
     }
 }

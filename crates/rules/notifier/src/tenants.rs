@@ -145,7 +145,7 @@ impl Notifiers {
         }
         match known.notifier.apply(Settings { alert_relabel: Vec::new(), ..self.common.settings() }, sets) {
             Ok(()) => targets.into_iter().for_each(|(name, target)| known.notifier.set_targets(&name, vec![target])),
-            Err(why) => mistakes.push(why),
+            Err(why) => mistakes.push(why.to_string()),
         }
         for why in mistakes.iter().filter(|why| !known.mistakes.contains(why)) {
             tracing::warn!(%tenant, why, "an Alertmanager of a tenant can't be used");

@@ -11,16 +11,24 @@ use crate::settings::AlertmanagerSet;
 /// The timeout of a request: the default of Prometheus and of Mimir.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// What is wrong with a URL, without the URL: it may have a password.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum UrlError {
+    #[error(transparent)]
+    Syntax(#[from] http::uri::InvalidUri),
+    #[error("it does not begin with http:// or https://")]
+    Scheme,
+    #[error("it has a query")]
+    Query,
+}
+
 /// A set with this one Alertmanager, and its target. Requests name the tenant, which Mimir's Alertmanager needs.
-///
-/// # Errors
-/// What is wrong with the URL, without the URL: it may have a password.
-pub(crate) fn set_of(name: String, url: &str, tenant: &TenantId) -> Result<(AlertmanagerSet, Labels), String> {
-    let uri = parse_url(url).map_err(|error| error.to_string())?;
+pub(crate) fn set_of(name: String, url: &str, tenant: &TenantId) -> Result<(AlertmanagerSet, Labels), UrlError> {
+    let uri = parse_url(url)?;
     let scheme = uri.scheme_str().filter(|scheme| ["http", "https"].contains(scheme));
-    let (scheme, authority) = scheme.zip(uri.authority()).ok_or("it does not begin with http:// or https://")?;
+    let (scheme, authority) = scheme.zip(uri.authority()).ok_or(UrlError::Scheme)?;
     if uri.query().is_some() {
-        return Err("it has a query".to_owned());
+        return Err(UrlError::Query);
     }
     let decoded = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
     let (authentication, address) = match authority.as_str().rsplit_once('@') {
@@ -57,7 +65,7 @@ mod tests {
         let [username, password] = ["jo", "p@ss"].map(|text| Some(Source::Text(text.to_owned())));
         assert_eq!(set.client.authentication, Authentication::Basic { username, password });
         for url in ["am:9093", "dns+http://jo:secret@am", "http://jo:secret@am/?a=b", "http://jo:secret@[", ""] {
-            assert!(!read(url).unwrap_err().contains("secret"), "{url}");
+            assert!(!read(url).unwrap_err().to_string().contains("secret"), "{url}");
         }
     }
 }

@@ -1,12 +1,11 @@
 //! Why a rule was not evaluated.
 
-use std::fmt;
-
 use distributor::Dropped;
 use row_writer::NotStored;
 
 /// Why a rule was not evaluated, or its result not stored.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
 pub(crate) struct Failure {
     message: String,
     /// Whether storage was unavailable. The evaluation is then missing, and made up for later. Other failures are the result of the
@@ -21,12 +20,6 @@ impl Failure {
 
     pub(crate) fn temporary(message: impl Into<String>) -> Self {
         Self { message: message.into(), is_temporary: true }
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
     }
 }
 

@@ -33,10 +33,10 @@ mod store;
 mod tenant;
 
 pub use backfill::Backfill;
-pub use limits::Limits;
+pub use limits::{LimitError, Limits};
 pub use links::graph_link;
 pub use ring_rules::{FetchedRules, Offer, Offering, RingRules, RingRulesFetcher, Scrapers};
 pub use ruler::{Config, Environment, Ruler};
 pub use status::{GroupStatus, Health, RuleStatus};
-pub use store::{RuleStore, StoreError, StoredGroup, StoredGroups, StoredOfTenant};
+pub use store::{InvalidGroup, NotEvaluated, RuleStore, StoreError, StoredGroup, StoredGroups, StoredOfTenant};
 pub use tenant::{EngineOf, SeriesOf};

@@ -17,6 +17,34 @@ pub struct Limits {
     pub min_interval: Duration,
 }
 
+/// The limit that a group exceeds.
+#[derive(Debug, thiserror::Error)]
+pub enum LimitError {
+    /// [`Limits::max_groups`], which has this value.
+    #[error("the tenant has reached its limit ruler_max_rule_groups_per_tenant of {0}")]
+    Groups(u64),
+    /// [`Limits::max_rules_per_group`].
+    #[error("it has {count} rules, and the limit ruler_max_rules_per_rule_group is {limit}")]
+    Rules {
+        /// The rules of the group.
+        count: usize,
+        /// The limit.
+        limit: u64,
+    },
+    /// [`Limits::min_interval`].
+    #[error(
+        "its interval is {}, and the limit ruler_min_rule_evaluation_interval is {}",
+        format_duration(*.own_ms),
+        format_duration(*.limit_ms)
+    )]
+    Interval {
+        /// The interval of the group.
+        own_ms: i64,
+        /// The limit.
+        limit_ms: i64,
+    },
+}
+
 impl Limits {
     /// Leaves out the groups with too many rules, and the last ones if there are too many. Lengthens intervals that are too short.
     /// Returns a warning for each group that this concerns.
@@ -39,27 +67,27 @@ impl Limits {
         warnings
     }
 
-    pub(crate) fn check_groups(&self, count: usize) -> Result<(), String> {
+    pub(crate) fn check_groups(&self, count: usize) -> Result<(), LimitError> {
         let limit = self.max_groups;
         if limit > 0 && count as u64 > limit {
-            return Err(format!("the tenant has reached its limit ruler_max_rule_groups_per_tenant of {limit}"));
+            return Err(LimitError::Groups(limit));
         }
         Ok(())
     }
 
-    pub(crate) fn check_rules(&self, count: usize) -> Result<(), String> {
+    pub(crate) fn check_rules(&self, count: usize) -> Result<(), LimitError> {
         let limit = self.max_rules_per_group;
         if limit > 0 && count as u64 > limit {
-            return Err(format!("it has {count} rules, and the limit ruler_max_rules_per_rule_group is {limit}"));
+            return Err(LimitError::Rules { count, limit });
         }
         Ok(())
     }
 
-    pub(crate) fn check_interval(&self, interval: Duration) -> Result<(), String> {
+    pub(crate) fn check_interval(&self, interval: Duration) -> Result<(), LimitError> {
         if interval < self.min_interval {
-            let [own, limit] = [interval, self.min_interval]
-                .map(|duration| format_duration(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)));
-            return Err(format!("its interval is {own}, and the limit ruler_min_rule_evaluation_interval is {limit}"));
+            let [own_ms, limit_ms] =
+                [interval, self.min_interval].map(|duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX));
+            return Err(LimitError::Interval { own_ms, limit_ms });
         }
         Ok(())
     }

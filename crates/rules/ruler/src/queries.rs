@@ -11,7 +11,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, LabelsBuilder};
 use promql::Expr;
-use rules::{Queries, Restriction, Rule};
+use rules::{Queries, QueryFailure, Restriction, Rule};
 use series::{Budget, QueryError, Queryable, Restricted, Scoped, Trace};
 use stdx::{Account, ByteSize};
 use template::Sample;
@@ -187,15 +187,14 @@ impl<'a> RuleQueries<'a> {
 }
 
 impl Queries for RuleQueries<'_> {
-    fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, String>> {
+    fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, QueryFailure>> {
         async move {
             let parsed = (expression == self.rule.query).then_some(&self.rule.expr);
             let found = self.queries.run(QueryRequest::instant(expression, time_ms), parsed).await.and_then(vector);
-            let found = found.map_err(|failure| {
+            let found = found.inspect_err(|failure| {
                 self.storage_failed.fetch_or(failure.is_temporary, Ordering::Relaxed);
-                failure.to_string()
             })?;
-            self.queries.check_size(found.len()).map_err(|failure| failure.to_string())?;
+            self.queries.check_size(found.len())?;
             Ok(found
                 .into_iter()
                 .map(|sample| Sample { labels: with_scope(sample.labels, self.scope), ..sample })

@@ -168,7 +168,7 @@ impl RuleState {
         if self.alerts_tick_ms != tick.at.tick_ms {
             return Ok(());
         }
-        self.saved.save((rule, &self.alerts), tick.at.tick_ms, order, shared).await
+        self.saved.save(rule, &self.alerts, tick.at.tick_ms, order, shared).await
     }
 
     pub(crate) fn saved(&self) -> &Saved {

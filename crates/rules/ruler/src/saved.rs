@@ -20,12 +20,19 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 /// What was saved of a rule's alerts.
 #[derive(Debug, Default)]
 pub(crate) struct Saved {
-    /// The hash in the key of the value, and its version; `None` if there is no value.
-    place: Option<(u128, Version)>,
+    /// `None` if there is no value.
+    place: Option<Place>,
     /// The [`essence`] of the saved alerts.
     essence: u64,
     /// The tick from which active alerts are saved again although their essence is the same.
     due_ms: i64,
+}
+
+/// The hash in the key of a value, and its version.
+#[derive(Clone, Copy, Debug)]
+struct Place {
+    hash: u128,
+    version: Version,
 }
 
 /// The alerts that a former ruler has saved.
@@ -63,7 +70,7 @@ pub(crate) fn load(found: &Found, rule: &Rule, order: &Order, now_ms: i64, share
         // Ticks before the one at which the next save was due may have been evaluated.
         let last_ms = times.tick_ms.max(times.due_ms.min(now_ms) - order.group.interval.as_millis() as i64);
         let alerts = Alerts::resume(rule, alerts, last_ms, now_ms, &order.restoring(rule, shared));
-        let saved = Saved { place: Some((hash, *version)), ..Saved::default() };
+        let saved = Saved { place: Some(Place { hash, version: *version }), ..Saved::default() };
         Some(Loaded { saved, alerts, tick_ms: times.tick_ms })
     })
 }
@@ -76,7 +83,8 @@ impl Saved {
     /// Saves the alerts as of a tick, if that is needed.
     pub(crate) async fn save(
         &mut self,
-        (rule, alerts): (&Rule, &Alerts),
+        rule: &Rule,
+        alerts: &Alerts,
         tick_ms: i64,
         order: &Order,
         shared: &Shared,
@@ -89,7 +97,7 @@ impl Saved {
         let essence = essence(alerts);
         let hash = order.configured.key_of(rule, identity);
         let is_due = tick_ms >= self.due_ms && alerts.active().next().is_some();
-        if !is_due && essence == self.essence && self.place.is_some_and(|(saved, _)| saved == hash) {
+        if !is_due && essence == self.essence && self.place.is_some_and(|place| place.hash == hash) {
             return Ok(());
         }
         let longest = LONGEST_PAUSE.min(shared.outage_tolerance / 2);
@@ -99,11 +107,12 @@ impl Saved {
             due_ms: tick_ms + pause(bytes).as_millis() as i64,
         });
         let writer = Writer { shared, tick_ms, keep_for: shared.outage_tolerance + longest + order.group.interval };
-        let (former, current) = self.place.map_or((None, Version::Absent), |place @ (saved, version)| {
-            if saved == hash { (None, version) } else { (Some(place), Version::Absent) }
-        });
+        let (former, current) = match self.place {
+            Some(place) if place.hash == hash => (None, place.version),
+            former => (former, Version::Absent),
+        };
         let Some(version) = writer.write(hash, current, (!is_empty).then_some(value)).await? else { return Ok(()) };
-        *self = Self { place: (version != Version::Absent).then_some((hash, version)), essence, due_ms };
+        *self = Self { place: (version != Version::Absent).then_some(Place { hash, version }), essence, due_ms };
         let Some(former) = former else { return Ok(()) };
         delete(former, shared).await
     }
@@ -115,12 +124,12 @@ impl Saved {
         configured: &Configured,
         shared: &Shared,
     ) -> Result<(), StateError> {
-        let Some(place) = self.place.filter(|(hash, _)| !configured.reads_key(rule, *hash)) else { return Ok(()) };
+        let Some(place) = self.place.filter(|place| !configured.reads_key(rule, place.hash)) else { return Ok(()) };
         delete(place, shared).await
     }
 }
 
-async fn delete((hash, version): (u128, Version), shared: &Shared) -> Result<(), StateError> {
+async fn delete(Place { hash, version }: Place, shared: &Shared) -> Result<(), StateError> {
     match shared.state.swap(&key_of(hash, shared), version, None).await {
         // A conflict means that another rule has that key.
         Ok(_) | Err(StateError::Conflict) => Ok(()),

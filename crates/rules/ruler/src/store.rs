@@ -1,10 +1,10 @@
 //! The rule groups that users store through the API, as shared state. See `docs/formats/rule-groups.md`.
 
+mod error;
 mod follow;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use go_compat::quote;
 use model::TenantId;
 use promql::ParseOptions;
 use rules::{Defaults, FileOptions, Group, Restriction, SingleGroup};
@@ -13,6 +13,7 @@ use shared_state::{Key, Listing, SharedState, Space, StateError, Version};
 use stdx::CpuPool;
 use xxhash_rust::xxh3::xxh3_128;
 
+pub use self::error::{InvalidGroup, NotEvaluated, StoreError};
 pub use self::follow::{StoredGroups, StoredOfTenant};
 use crate::limits::Limits;
 
@@ -20,28 +21,6 @@ use crate::limits::Limits;
 const ATTEMPTS: usize = 10;
 /// The longest name of a namespace or a group. Both are in the value of a label.
 const MAX_NAME_BYTES: usize = 255;
-
-/// Why a request has failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StoreError {
-    /// The group is invalid, or exceeds a limit.
-    Invalid(String),
-    /// The user sees no such group or namespace.
-    NotFound,
-    /// The name is that of a group with other matchers.
-    Taken,
-    /// Meta does not answer, or has not reached the feature level. A change may have been made nevertheless.
-    Unavailable(String),
-}
-
-impl From<StateError> for StoreError {
-    fn from(error: StateError) -> Self {
-        match error {
-            StateError::Refused(why) => Self::Invalid(why),
-            other => Self::Unavailable(other.to_string()),
-        }
-    }
-}
 
 /// A stored group. Unknown members may be restrictions, so they make it unreadable.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,18 +38,24 @@ impl StoredGroup {
     ///
     /// # Errors
     /// Its mistakes. The process that has stored it may allow more syntax than this one.
-    pub fn prepare(&self, defaults: &Defaults) -> Result<Group, String> {
-        let fail = |why: String| format!("{}: group {} is not evaluated: {why}", self.namespace, quote(&self.name));
+    pub fn prepare(&self, defaults: &Defaults) -> Result<Group, NotEvaluated> {
+        let fail = |error| NotEvaluated {
+            namespace: self.namespace.clone(),
+            name: self.name.clone(),
+            source: Box::new(error),
+        };
         let matchers = match self.matchers.as_str() {
             "" => Vec::new(),
-            text => promql::parse_selector(text, &ParseOptions::default()).map_err(|error| fail(error.to_string()))?,
+            text => promql::parse_selector(text, &ParseOptions::default())
+                .map_err(|error| fail(InvalidGroup::Matchers(error)))?,
         };
         let group = read(self.yaml.as_bytes(), defaults).map_err(fail)?.prepare(&self.namespace, defaults);
-        Ok(group.map_err(|mistake| fail(mistake.to_string()))?.restricted(&Restriction::new(&matchers)))
+        let group = group.map_err(|mistake| fail(InvalidGroup::Mistakes(vec![mistake])))?;
+        Ok(group.restricted(&Restriction::new(&matchers)))
     }
 
-    fn decode(name: &str, value: &[u8]) -> Result<Self, String> {
-        serde_json::from_slice(value).map_err(|error| format!("the stored rule group {name} is damaged: {error}"))
+    fn decode(value: &[u8]) -> serde_json::Result<Self> {
+        serde_json::from_slice(value)
     }
 
     fn encode(&self) -> String {
@@ -99,14 +84,14 @@ impl RuleStore {
     /// The groups of one namespace or of all, as YAML.
     ///
     /// # Errors
-    /// [`StoreError::Unavailable`].
+    /// [`StoreError::Damaged`], [`StoreError::State`].
     pub async fn list(&self, namespace: Option<&str>) -> Result<String, StoreError> {
         let mut groups = self.visible(namespace).await?;
         let write = move || {
             groups.sort_by(|a, b| a.name.cmp(&b.name));
             let mut namespaces: BTreeMap<String, Vec<SingleGroup>> = BTreeMap::new();
             for StoredGroup { namespace, name, yaml, .. } in groups {
-                let damaged = |why| StoreError::Unavailable(format!("{namespace}: group {name:?} is damaged: {why}"));
+                let damaged = |source| StoreError::Damaged { namespace: namespace.clone(), name, source };
                 let group = SingleGroup::from_yaml(&yaml).map_err(damaged)?;
                 namespaces.entry(namespace).or_default().push(group);
             }
@@ -118,7 +103,7 @@ impl RuleStore {
     /// One group as YAML.
     ///
     /// # Errors
-    /// [`StoreError::NotFound`], [`StoreError::Unavailable`].
+    /// [`StoreError::NotFound`], [`StoreError::State`].
     pub async fn get(&self, namespace: &str, name: &str) -> Result<String, StoreError> {
         let (_, group) = self.read(&self.key(name_of(namespace, name))).await?;
         group.filter(|group| group.is_visible_to(&self.user)).map(|group| group.yaml).ok_or(StoreError::NotFound)
@@ -136,12 +121,10 @@ impl RuleStore {
         limits: Limits,
     ) -> Result<String, StoreError> {
         if !self.state.is_replicated().await? {
-            let why = "rule groups can be stored from feature level 5 on: run `ringwood ctl finalize`";
-            return Err(StoreError::Unavailable(why.to_owned()));
+            return Err(StoreError::FeatureLevel);
         }
-        check_name("namespace", namespace).map_err(StoreError::Invalid)?;
-        let checked = self.cpu.run(move || check(&document, &defaults, &limits)).await;
-        let (name, yaml) = checked.map_err(StoreError::Invalid)?;
+        check_name("namespace", namespace)?;
+        let (name, yaml) = self.cpu.run(move || check(&document, &defaults, &limits)).await?;
         let key = self.key(name_of(namespace, &name));
         let mut group = StoredGroup { namespace: namespace.to_owned(), name, matchers: String::new(), yaml };
         let mut replaced = None;
@@ -172,7 +155,7 @@ impl RuleStore {
     /// Deletes a group.
     ///
     /// # Errors
-    /// [`StoreError::NotFound`], [`StoreError::Unavailable`].
+    /// [`StoreError::NotFound`], [`StoreError::State`].
     pub async fn delete(&self, namespace: &str, name: &str) -> Result<(), StoreError> {
         self.delete_key(&self.key(name_of(namespace, name))).await
     }
@@ -180,7 +163,7 @@ impl RuleStore {
     /// Deletes the groups of a namespace that the user sees.
     ///
     /// # Errors
-    /// [`StoreError::NotFound`], [`StoreError::Unavailable`]. Some of the groups may be deleted then.
+    /// [`StoreError::NotFound`], [`StoreError::State`]. Some of the groups may be deleted then.
     pub async fn delete_namespace(&self, namespace: &str) -> Result<(), StoreError> {
         let mut outcome = Err(StoreError::NotFound);
         for name in self.names(Some(namespace)).await? {
@@ -202,12 +185,12 @@ impl RuleStore {
         let known: BTreeSet<String> = known.iter().map(|(namespace, name)| name_of(namespace, name)).collect();
         let others = self.names(None).await?.into_iter().filter(|name| !known.contains(name)).collect();
         let found = self.state.get_many(Space::RuleGroups, &self.tenant, others).await?.entries;
-        let is_empty = |name: &str, value: &[u8]| {
-            let group = StoredGroup::decode(name, value).ok().and_then(|it| SingleGroup::from_yaml(&it.yaml).ok());
+        let is_empty = |value: &[u8]| {
+            let group = StoredGroup::decode(value).ok().and_then(|it| SingleGroup::from_yaml(&it.yaml).ok());
             group.is_some_and(|group| group.spec.rules.is_empty())
         };
         let has_none = found.is_empty();
-        let count = move || found.iter().filter(|(name, entry)| !is_empty(name, &entry.value)).count();
+        let count = move || found.values().filter(|entry| !is_empty(&entry.value)).count();
         Ok(self.cpu.run_unless(has_none, count).await)
     }
 
@@ -215,7 +198,7 @@ impl RuleStore {
     /// A group is never removed again because of that, since another request may have been told that it is stored.
     async fn check_room(&self, key: &Key, group: &StoredGroup, limits: &Limits) -> Result<(), StoreError> {
         let others = self.names(None).await?.iter().filter(|name| **name != key.name).count();
-        let refused = |why| StoreError::Invalid(format!("group {} is not stored: {why}", quote(&group.name)));
+        let refused = |why| StoreError::Invalid(InvalidGroup::Limit(group.name.clone(), why));
         limits.check_groups(others + 1).map_err(refused)
     }
 
@@ -237,7 +220,7 @@ impl RuleStore {
     /// A damaged group has a version, but no content. Rulers report it.
     async fn read(&self, key: &Key) -> Result<(Version, Option<StoredGroup>), StateError> {
         match self.state.get(key).await {
-            Ok(Some(entry)) => Ok((entry.version, StoredGroup::decode(&key.name, &entry.value).ok())),
+            Ok(Some(entry)) => Ok((entry.version, StoredGroup::decode(&entry.value).ok())),
             Ok(None) => Ok((Version::Absent, None)),
             Err(StateError::Damaged(version, _)) => Ok((version, None)),
             Err(error) => Err(error),
@@ -247,7 +230,7 @@ impl RuleStore {
     /// Without damaged groups, which rulers report.
     async fn visible(&self, namespace: Option<&str>) -> Result<Vec<StoredGroup>, StateError> {
         let found = self.state.get_many(Space::RuleGroups, &self.tenant, self.names(namespace).await?).await?;
-        let groups = found.entries.iter().filter_map(|(name, entry)| StoredGroup::decode(name, &entry.value).ok());
+        let groups = found.entries.values().filter_map(|entry| StoredGroup::decode(&entry.value).ok());
         Ok(groups.filter(|group| group.is_visible_to(&self.user)).collect())
     }
 
@@ -263,18 +246,17 @@ impl RuleStore {
     }
 }
 
-fn read(document: &[u8], defaults: &Defaults) -> Result<SingleGroup, String> {
+fn read(document: &[u8], defaults: &Defaults) -> Result<SingleGroup, InvalidGroup> {
     let options = FileOptions { names: defaults.names, syntax: defaults.syntax, ..FileOptions::default() };
-    SingleGroup::read(document, &options)
-        .map_err(|mistakes| mistakes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
+    SingleGroup::read(document, &options).map_err(InvalidGroup::Mistakes)
 }
 
 /// The name and the YAML of a valid group.
-fn check(document: &[u8], defaults: &Defaults, limits: &Limits) -> Result<(String, String), String> {
+fn check(document: &[u8], defaults: &Defaults, limits: &Limits) -> Result<(String, String), InvalidGroup> {
     let group = read(document, defaults)?;
     let spec = &group.spec;
     check_name("group", &spec.name)?;
-    let refused = |why| format!("group {} is not stored: {why}", quote(&spec.name));
+    let refused = |why| InvalidGroup::Limit(spec.name.clone(), why);
     limits.check_rules(spec.rules.len()).map_err(refused)?;
     if !spec.interval.is_zero() {
         limits.check_interval(spec.interval).map_err(refused)?;
@@ -282,13 +264,13 @@ fn check(document: &[u8], defaults: &Defaults, limits: &Limits) -> Result<(Strin
     Ok((spec.name.clone(), group.to_yaml()))
 }
 
-fn check_name(what: &str, name: &str) -> Result<(), String> {
+fn check_name(what: &'static str, name: &str) -> Result<(), InvalidGroup> {
     if name.len() > MAX_NAME_BYTES {
-        return Err(format!("the name of the {what} has {} bytes, and may have {MAX_NAME_BYTES}", name.len()));
+        return Err(InvalidGroup::LongName(what, name.len()));
     }
     // Clients remove such segments from paths, so the group could not be deleted.
     if matches!(name, "." | "..") {
-        return Err(format!("a {what} can't have the name {}", quote(name)));
+        return Err(InvalidGroup::ReservedName(what, name.to_owned()));
     }
     Ok(())
 }

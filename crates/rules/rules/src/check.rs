@@ -64,7 +64,9 @@ fn mistakes_in(rule: &RuleSpec, options: &FileOptions) -> Vec<(&'static str, Str
         found.push(("expr", "field 'expr' must be set in rule".to_owned()));
     } else {
         match promql::parse(&rule.expr, &options.syntax) {
-            Ok(expr) => found.extend(Comparison::of(&expr, &rule.annotations).err().map(|why| ("annotations", why))),
+            Ok(expr) => {
+                found.extend(Comparison::of(&expr, &rule.annotations).err().map(|why| ("annotations", why.to_string())))
+            }
             Err(error) => found.push(("expr", format!("could not parse expression: {error}"))),
         }
     }

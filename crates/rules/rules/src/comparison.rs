@@ -19,20 +19,28 @@ pub(crate) struct Comparison {
     pub(crate) adds_resolved_value: bool,
 }
 
+/// Why one of the annotations is invalid.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum AnnotationError {
+    #[error("annotation {WITHOUT_DATA}: {0}")]
+    Duration(#[from] model::ParseDurationError),
+    #[error("annotation {RESOLVED_VALUE} is neither true nor false")]
+    NoBoolean,
+    #[error("annotation {0} needs a comparison such as `a > 1`, without bool, on and ignoring")]
+    NoComparison(&'static str),
+}
+
 impl Comparison {
     /// `None` if the annotations ask for nothing.
-    pub(crate) fn of(expr: &Expr, annotations: &BTreeMap<String, String>) -> Result<Option<Self>, String> {
-        let keep_ms = annotations.get(WITHOUT_DATA).map_or(Ok(0), |text| model::parse_duration(text));
-        let keep_ms = keep_ms.map_err(|error| format!("annotation {WITHOUT_DATA}: {error}"))?;
+    pub(crate) fn of(expr: &Expr, annotations: &BTreeMap<String, String>) -> Result<Option<Self>, AnnotationError> {
+        let keep_ms = annotations.get(WITHOUT_DATA).map_or(Ok(0), |text| model::parse_duration(text))?;
         let adds = annotations.get(RESOLVED_VALUE).map_or(Ok(false), |text| text.parse());
-        let adds_resolved_value = adds.map_err(|_| format!("annotation {RESOLVED_VALUE} is neither true nor false"))?;
+        let adds_resolved_value = adds.map_err(|_| AnnotationError::NoBoolean)?;
         if keep_ms == 0 && !adds_resolved_value {
             return Ok(None);
         }
         let name = if adds_resolved_value { RESOLVED_VALUE } else { WITHOUT_DATA };
-        let left = left_side(expr).ok_or_else(|| {
-            format!("annotation {name} needs a comparison such as `a > 1`, without bool, on and ignoring")
-        })?;
+        let left = left_side(expr).ok_or(AnnotationError::NoComparison(name))?;
         let keep_without_data = Duration::from_millis(keep_ms.unsigned_abs());
         Ok(Some(Self { query: left.to_string(), keep_without_data, adds_resolved_value }))
     }

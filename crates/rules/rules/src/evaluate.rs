@@ -1,6 +1,7 @@
 //! Evaluates rules.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use model::{Labels, LabelsBuilder, METRIC_NAME, Value};
@@ -9,13 +10,16 @@ use template::{Answers, Environment, Expansion, Sample, Template};
 use crate::alerts::{ALERTNAME, Alerts, Found};
 use crate::group::{AlertingRule, Rule, RuleKind};
 
+/// The error of an implementation of [`Queries`].
+pub type QueryFailure = Box<dyn std::error::Error + Send + Sync>;
+
 /// Answers the queries of rules and of their templates.
 pub trait Queries: Send + Sync {
     /// The result of an expression at a time in ms: a vector, or a scalar as a sample without labels.
     ///
     /// # Errors
-    /// The message of the failed query.
-    fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, String>>;
+    /// If the query fails.
+    fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, QueryFailure>>;
 }
 
 /// The labels and annotations of a rule's alerts may have this many bytes, and that many more for each alert.
@@ -41,11 +45,11 @@ pub struct Context {
 }
 
 /// Why an evaluation failed. The messages are those of Prometheus.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, thiserror::Error)]
 pub enum RuleError {
     /// A query failed.
-    #[error("{0}")]
-    Query(String),
+    #[error(transparent)]
+    Query(QueryFailure),
     /// Two recorded series have the same labels.
     #[error("vector contains metrics with the same labelset after applying rule labels")]
     RepeatedSeries,
@@ -242,7 +246,7 @@ impl<'a> Expander<'a> {
                 Expansion::Text(text) => return Ok(text),
                 Expansion::Query(expression) => {
                     let answer = self.queries.query(&expression, self.at.tick_ms).await;
-                    self.answers.insert(expression, answer);
+                    self.answers.insert(expression, answer.map_err(Arc::from));
                 }
             }
         }

@@ -161,7 +161,7 @@ impl Rule {
             let mut sent = spec.annotations.clone();
             sent.retain(|name, _| !is_setting(name));
             RuleKind::Alerting(Box::new(AlertingRule {
-                comparison: Comparison::of(&expr, &spec.annotations).map_err(mistake)?,
+                comparison: Comparison::of(&expr, &spec.annotations).map_err(|error| mistake(error.to_string()))?,
                 hold: spec.hold,
                 keep_firing_for: spec.keep_firing_for,
                 annotations: spec.annotations.clone(),

@@ -32,7 +32,7 @@ pub use alerts::{
     Restoring, StoredAlert,
 };
 pub use dependencies::{needs, selected_metrics};
-pub use evaluate::{At, Context, Queries, RuleError};
+pub use evaluate::{At, Context, Queries, QueryFailure, RuleError};
 pub use file::{FileOptions, GroupSpec, RuleFile, RuleSpec, read_file};
 pub use group::{AlertingRule, Defaults, Group, Rule, RuleKind};
 pub use mistake::Mistake;

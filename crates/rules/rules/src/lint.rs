@@ -10,7 +10,7 @@ use template::Sample;
 
 use crate::alerts::{ALERTNAME, ALERTS, ALERTS_FOR_STATE};
 use crate::comparison::left_side;
-use crate::evaluate::{At, Context, Expander, Queries};
+use crate::evaluate::{At, Context, Expander, Queries, QueryFailure};
 use crate::group::{AlertingRule, Rule};
 
 impl Rule {
@@ -85,7 +85,7 @@ impl Rule {
         at: At,
         context: &Context,
         queries: &dyn Queries,
-    ) -> Result<Vec<String>, String> {
+    ) -> Result<Vec<String>, QueryFailure> {
         let Some(alerting) = self.alerting() else { return Ok(Vec::new()) };
         if !self.labels.values().chain(alerting.annotations.values()).any(|text| text.contains("{{")) {
             return Ok(Vec::new());

@@ -86,8 +86,8 @@ mod tests {
 
     use super::*;
 
-    fn read(text: &str) -> Result<SingleGroup, String> {
-        SingleGroup::read(text.as_bytes(), &FileOptions::default()).map_err(|mistakes| mistakes[0].to_string())
+    fn read(text: &str) -> Result<SingleGroup, Vec<Mistake>> {
+        SingleGroup::read(text.as_bytes(), &FileOptions::default())
     }
 
     #[test]
@@ -115,7 +115,7 @@ mod tests {
             ("name: g\nsource_tenants: [b]", "source_tenants is not supported"),
             ("name: g\nquery_offset: 1m\nevaluation_delay: 2m", "evaluation_delay and query_offset differ"),
         ] {
-            let mistake = read(text).unwrap_err();
+            let mistake = read(text).unwrap_err()[0].to_string();
             assert!(mistake.contains(expected), "{text}: {mistake}");
         }
     }

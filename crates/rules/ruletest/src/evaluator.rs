@@ -8,10 +8,11 @@ use engine::{Engine, EngineOptions, Features, PushDown, QueryRequest, Value};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, STALE_NAN};
-use rules::{Alerts, At, Context, Group, Queries, Rule};
+use rules::{Alerts, At, Context, Group, Queries, QueryFailure, Rule};
 use stdx::{Clock, CpuPool};
 use template::Sample;
 
+use crate::error::TestError;
 use crate::storage::Storage;
 
 /// The maximum number of samples that a query may hold at once: the limit of promtool.
@@ -55,23 +56,23 @@ impl Database {
         self.storage
     }
 
-    async fn evaluate(&self, expression: &str, time_ms: i64) -> Result<Vec<Sample>, String> {
+    async fn evaluate(&self, expression: &str, time_ms: i64) -> Result<Vec<Sample>, QueryFailure> {
         let mut request = QueryRequest::instant(expression, time_ms);
         request.push_down = PushDown::Never;
-        let query = self.engine.prepare(request).map_err(|error| error.to_string())?;
-        let result = self.engine.run(query, self.storage.clone()).await.map_err(|error| error.to_string())?;
+        let query = self.engine.prepare(request)?;
+        let result = self.engine.run(query, self.storage.clone()).await?;
         match result.value {
             Value::Vector(samples) => {
                 Ok(samples.into_iter().map(|sample| Sample { labels: sample.labels, value: sample.value }).collect())
             }
             Value::Scalar(value) => Ok(vec![Sample { labels: Labels::empty(), value: model::Value::Float(value) }]),
-            Value::String(_) | Value::Matrix(_) => Err("rule result is not a vector or scalar".to_owned()),
+            Value::String(_) | Value::Matrix(_) => Err(TestError::ResultType.into()),
         }
     }
 }
 
 impl Queries for Database {
-    fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, String>> {
+    fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, QueryFailure>> {
         self.evaluate(expression, time_ms).boxed()
     }
 }
@@ -85,7 +86,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Evaluates all rules at a time, and stores their results. Returns the rules that failed, and why.
-    pub(crate) async fn evaluate(&mut self, tick_ms: i64, database: &mut Database) -> Vec<(&'a Rule, String)> {
+    pub(crate) async fn evaluate(&mut self, tick_ms: i64, database: &mut Database) -> Vec<(&'a Rule, TestError)> {
         let mut failures = Vec::new();
         for state in &mut self.rules {
             if let Err(why) = state.evaluate(tick_ms, &self.context, database).await {
@@ -103,18 +104,15 @@ impl<'a> Evaluator<'a> {
 }
 
 impl RuleState<'_> {
-    async fn evaluate(&mut self, tick_ms: i64, context: &Context, database: &mut Database) -> Result<(), String> {
+    async fn evaluate(&mut self, tick_ms: i64, context: &Context, database: &mut Database) -> Result<(), TestError> {
         let at = At { tick_ms, time_ms: tick_ms - self.group.query_offset.as_millis() as i64 };
-        let results = self.rule.evaluate(at, self.group.limit, &mut self.alerts, context, database).await;
-        let results = results.map_err(|error| error.to_string())?;
+        let results = self.rule.evaluate(at, self.group.limit, &mut self.alerts, context, database).await?;
         let mut stored = BTreeSet::new();
         let mut outcome = Ok(());
         for (labels, value) in results {
             match database.storage().append(&labels, at.time_ms, value) {
                 Ok(()) => drop(stored.insert(labels)),
-                Err(error) => {
-                    outcome = Err(format!("{error}: another rule or an input series has samples of {labels} too"));
-                }
+                Err(source) => outcome = Err(TestError::ResultRefused { labels, source }),
             }
         }
         for labels in self.series.difference(&stored) {

@@ -8,11 +8,12 @@ use model::{Histogram, IncompatibleSchemas, Labels, Sample, Timestamp, Value};
 use promql::Sign;
 use promql::series_notation::{Point, Series, parse_series, parse_start_times};
 
+use crate::error::{SeriesError, TestError};
 use crate::file::Test;
 use crate::storage::Storage;
 
 /// More points than any test needs. Without a limit, a typing error in a time could use up all memory.
-const MAX_POINTS: usize = 10_000_000;
+pub(crate) const MAX_POINTS: usize = 10_000_000;
 
 /// The samples that are not yet stored.
 #[derive(Debug)]
@@ -26,7 +27,7 @@ impl Input {
     ///
     /// # Errors
     /// The first invalid series.
-    pub(crate) fn parse(test: &Test, duration_ms: i64) -> Result<(Self, Option<String>), String> {
+    pub(crate) fn parse(test: &Test, duration_ms: i64) -> Result<(Self, Option<String>), TestError> {
         let interval_ms = test.interval.as_millis() as i64;
         let count = duration_ms / interval_ms + 1;
         let times = |at: i64| Timestamp(test.start_timestamp.0 + at * interval_ms);
@@ -40,12 +41,16 @@ impl Input {
                     warning = ignored(index, test);
                     break 'all;
                 }
-                let fail = |why: String| format!("input_series {}, {}: {why}", index + 1, input.series.trim());
+                let fail = |error: SeriesError| TestError::Input {
+                    number: index + 1,
+                    series: input.series.trim().to_owned(),
+                    source: Box::new(error),
+                };
                 // Start timestamps have no effect: rates ignore them.
-                if parse_start_times(line).map_err(|error| fail(error.to_string()))?.is_some() {
+                if parse_start_times(line).map_err(|error| fail(error.into()))?.is_some() {
                     continue;
                 }
-                let series = parse_series(line).map_err(|error| fail(error.to_string()))?;
+                let series = parse_series(line).map_err(|error| fail(error.into()))?;
                 let samples = samples(&series, (0..count).map(times)).map_err(fail)?;
                 all.insert(series.labels, samples.into_iter().peekable());
             }
@@ -54,11 +59,13 @@ impl Input {
     }
 
     /// Stores the samples up to a time.
-    pub(crate) fn store(&mut self, storage: &mut Storage, until_ms: i64) -> Result<(), String> {
+    pub(crate) fn store(&mut self, storage: &mut Storage, until_ms: i64) -> Result<(), TestError> {
         for (labels, samples) in &mut self.series {
             while let Some(Sample { timestamp, value }) = samples.next_if(|sample| sample.timestamp.as_ms() <= until_ms)
             {
-                storage.append(labels, timestamp.as_ms(), value).map_err(|error| format!("{labels}: {error}"))?;
+                storage
+                    .append(labels, timestamp.as_ms(), value)
+                    .map_err(|source| TestError::InputRefused { labels: labels.clone(), source })?;
             }
         }
         Ok(())
@@ -76,14 +83,14 @@ fn ignored(index: usize, test: &Test) -> Option<String> {
 }
 
 /// The samples of a series whose points have these times.
-fn samples(series: &Series, times: impl Iterator<Item = Timestamp>) -> Result<Vec<Sample>, String> {
+fn samples(series: &Series, times: impl Iterator<Item = Timestamp>) -> Result<Vec<Sample>, SeriesError> {
     let points = series.items.iter().flat_map(|item| item.points(combine));
     let mut samples = Vec::new();
     for (at, (timestamp, point)) in times.zip(points).enumerate() {
         if at == MAX_POINTS {
-            return Err(format!("the series has more than {MAX_POINTS} points"));
+            return Err(SeriesError::TooManyPoints);
         }
-        let value = match point.map_err(|_| "the histograms are incompatible".to_owned())? {
+        let value = match point.map_err(|_| SeriesError::IncompatibleHistograms)? {
             Point::Missing => continue,
             Point::Float(value) => Value::Float(value),
             Point::Histogram { histogram, .. } => Value::Histogram((*histogram).into()),

@@ -17,6 +17,7 @@
 
 mod coverage;
 mod difference;
+mod error;
 mod evaluator;
 mod file;
 mod input;
@@ -34,5 +35,5 @@ pub use file::{AlertCheck, ExpectedAlert, ExpectedSample, ExprCheck, InputSeries
 pub use junit::{JunitSuite, junit_xml};
 pub use lint::{duplicate_rules, has_second_document, rule_warnings};
 pub use report::{Failure, Report};
-pub use start_time::StartTime;
+pub use start_time::{InvalidStartTime, StartTime};
 pub use suite::Suite;

@@ -6,7 +6,7 @@ use crate::item::{Content, Item, Pairs};
 pub(crate) fn complete(expected: &mut [Item], actual: &[Item]) {
     let mut partners = vec![None; actual.len()];
     for wanted in 0..expected.len() {
-        assign(wanted, (expected, actual), &mut partners, &mut vec![false; actual.len()]);
+        assign(wanted, expected, actual, &mut partners, &mut vec![false; actual.len()]);
     }
     for (alert, partner) in actual.iter().zip(partners) {
         if let Some(wanted) = partner {
@@ -18,13 +18,14 @@ pub(crate) fn complete(expected: &mut [Item], actual: &[Item]) {
 /// Finds an augmenting path: a vague expectation gives up its alert if another one needs it.
 fn assign(
     wanted: usize,
-    (expected, actual): (&[Item], &[Item]),
+    expected: &[Item],
+    actual: &[Item],
     partners: &mut [Option<usize>],
     tried: &mut [bool],
 ) -> bool {
     for at in (0..actual.len()).filter(|at| is_part(&expected[wanted], &actual[*at])) {
         if !std::mem::replace(&mut tried[at], true)
-            && partners[at].is_none_or(|other| assign(other, (expected, actual), partners, tried))
+            && partners[at].is_none_or(|other| assign(other, expected, actual, partners, tried))
         {
             partners[at] = Some(wanted);
             return true;

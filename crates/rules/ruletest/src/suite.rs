@@ -1,6 +1,7 @@
 //! Runs the tests of a file.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::time::Duration;
 
 use engine::Features;
@@ -10,6 +11,7 @@ use promql::series_notation::{Item as Notation, parse_series};
 use rules::{ALERTNAME, Alert, AlertState, Context, Group, Queries};
 
 use crate::difference::differences;
+use crate::error::{SeriesError, TestError};
 use crate::evaluator::{Database, Evaluator};
 use crate::file::{AlertCheck, ExpectedSample, ExprCheck, Test, TestFile};
 use crate::input::Input;
@@ -17,7 +19,7 @@ use crate::item::{Content, Item, Pairs, Precision, shown_alerts, shown_samples};
 use crate::report::{Failure, Report, heading};
 
 /// More evaluations than any test needs. Without a limit, a typing error in a time could take for ever.
-const MAX_EVALUATIONS: u64 = 10_000_000;
+pub(crate) const MAX_EVALUATIONS: u64 = 10_000_000;
 
 /// A test file with the groups of its rule files.
 #[derive(Debug)]
@@ -64,17 +66,14 @@ impl Suite {
     ///
     /// # Errors
     /// Why the test can't be run to its end.
-    async fn check(&self, test: &Test, database: &mut Database, report: &mut Report) -> Result<(), String> {
+    async fn check(&self, test: &Test, database: &mut Database, report: &mut Report) -> Result<(), TestError> {
         let interval = self.file.evaluation_interval;
         let evaluations = test.duration().as_millis() / interval.as_millis() + 1;
         if evaluations > u128::from(MAX_EVALUATIONS) {
-            return Err(format!("{evaluations} evaluations are too many, at most {MAX_EVALUATIONS} are possible"));
+            return Err(TestError::TooManyEvaluations(evaluations));
         }
         if let Some(check) = test.alert_rule_test.iter().find(|check| check.alertname.is_empty()) {
-            let time = duration(check.eval_time);
-            return Err(format!(
-                "an item under alert_rule_test misses required attribute alertname at eval_time {time}"
-            ));
+            return Err(TestError::NoAlertName { time: duration(check.eval_time) });
         }
         let interval_ms = interval.as_millis() as i64;
         let last_ms = (evaluations as i64 - 1) * interval_ms;
@@ -92,9 +91,9 @@ impl Suite {
             let failed = evaluator.evaluate(now_ms, database).await;
             if !failed.is_empty() {
                 let time = template::Duration::from_nanoseconds(since_start_ms.saturating_mul(1_000_000));
-                let message =
-                    |(rule, why): (&rules::Rule, String)| format!("rule: {}, time: {time}, err: {why}", rule.name);
-                report.failures.extend(failed.into_iter().map(|failed| Failure::new(&test.name, message(failed))));
+                let messages =
+                    failed.iter().map(|(rule, why)| format!("rule: {}, time: {time}, err: {why}", rule.name));
+                report.failures.extend(messages.map(|message| Failure::new(&test.name, message)));
                 return Ok(());
             }
             let next = Duration::from_millis((since_start_ms + interval_ms) as u64);
@@ -149,15 +148,15 @@ impl Suite {
 
     async fn check_expr(&self, test: &Test, check: &ExprCheck, database: &Database) -> Option<Failure> {
         let subject = format!("expr: {}, time: {},", quote(&check.expr), duration(check.eval_time));
-        let fail = |why: String| Some(Failure::new(&test.name, format!("{subject} err: {why}")));
+        let fail = |why: &dyn Display| Some(Failure::new(&test.name, format!("{subject} err: {why}")));
         let time_ms = test.start_timestamp.0 + check.eval_time.as_millis() as i64;
         let samples = match database.query(&check.expr, time_ms).await {
             Ok(samples) => samples,
-            Err(why) => return fail(why),
+            Err(why) => return fail(&why),
         };
         let expected = match check.exp_samples.iter().map(expected_sample).collect::<Result<Vec<_>, _>>() {
             Ok(expected) => sorted(expected),
-            Err(why) => return fail(why),
+            Err(why) => return fail(&why),
         };
         let actual = sorted(samples.iter().map(|sample| Item::sample(pairs(&sample.labels), &sample.value)));
         let precision = if self.file.fuzzy_compare { Precision::Fuzzy } else { Precision::Exact };
@@ -168,26 +167,26 @@ impl Suite {
     }
 }
 
-fn expected_sample(sample: &ExpectedSample) -> Result<Item, String> {
-    let fail = |why: String| format!("labels {}: {why}", quote(&sample.labels));
+fn expected_sample(sample: &ExpectedSample) -> Result<Item, TestError> {
+    let fail = |error: SeriesError| TestError::Expected { labels: sample.labels.clone(), source: Box::new(error) };
     let labels = if sample.labels.trim().is_empty() { "{}" } else { &sample.labels };
-    let series = parse_series(labels).map_err(|error| fail(error.to_string()))?;
+    let series = parse_series(labels).map_err(|error| fail(error.into()))?;
     if !series.items.is_empty() {
-        return Err(fail("the labels are followed by a value".to_owned()));
+        return Err(fail(SeriesError::ValueInLabels));
     }
     let labels = pairs(&series.labels);
     if sample.histogram.is_empty() {
         return Ok(Item { labels, content: Content::Float(sample.value) });
     }
     if sample.value != 0.0 {
-        return Err(fail("a sample has either a value or a histogram".to_owned()));
+        return Err(fail(SeriesError::ValueAndHistogram));
     }
-    let series = parse_series(&format!("{{}} {}", sample.histogram)).map_err(|error| fail(error.to_string()))?;
+    let series = parse_series(&format!("{{}} {}", sample.histogram)).map_err(|error| fail(error.into()))?;
     match series.items.as_slice() {
         [Notation::Histogram { first, count: 1, .. }] => {
             Ok(Item { labels, content: Content::Histogram(first.notation()) })
         }
-        _ => Err(fail(format!("expected a histogram, got {}", sample.histogram))),
+        _ => Err(fail(SeriesError::NoHistogram(sample.histogram.clone()))),
     }
 }
 

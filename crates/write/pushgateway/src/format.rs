@@ -7,14 +7,22 @@ use prost::Message;
 use proto::pushed::{Family, Group, Label, Series};
 use receiver::{PushedFamily, PushedGroup};
 
+/// The histogram of a series can't be encoded.
+#[derive(Debug, thiserror::Error)]
+#[error("{labels}: {source}")]
+pub(crate) struct InvalidHistogram {
+    labels: Labels,
+    source: chunk::EncodeError,
+}
+
 /// Encodes a group.
 ///
 /// # Errors
 /// If a histogram is invalid.
-pub(crate) fn encode(group: &PushedGroup) -> Result<Vec<u8>, String> {
+pub(crate) fn encode(group: &PushedGroup) -> Result<Vec<u8>, InvalidHistogram> {
     let mut families = Vec::with_capacity(group.families.len());
     for family in &group.families {
-        let series: Result<_, String> = family.series.iter().map(series_message).collect();
+        let series: Result<_, _> = family.series.iter().map(|(labels, value)| series_message(labels, value)).collect();
         families.push(Family {
             name: family.name.clone(),
             metric_type: family.metric_type.as_str().to_owned(),
@@ -31,13 +39,13 @@ fn label(name: &str, value: &str) -> Label {
     Label { name: name.to_owned(), value: value.to_owned() }
 }
 
-fn series_message((labels, value): &(Labels, Value)) -> Result<Series, String> {
+fn series_message(labels: &Labels, value: &Value) -> Result<Series, InvalidHistogram> {
     let (value, histogram) = match value {
         Value::Float(value) => (*value, Vec::new()),
         Value::Histogram(histogram) => {
             let mut column = Vec::new();
             let encoded = chunk::histograms::encode(&[&**histogram], &mut column);
-            encoded.map_err(|error| format!("{labels}: {error}"))?;
+            encoded.map_err(|source| InvalidHistogram { labels: labels.clone(), source })?;
             (0.0, column)
         }
     };

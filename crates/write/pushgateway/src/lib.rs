@@ -9,4 +9,4 @@ mod pushgateway;
 mod repeating;
 mod store;
 
-pub use pushgateway::{Config, Environment, PushError, Pushgateway};
+pub use pushgateway::{Config, Environment, Pushgateway};

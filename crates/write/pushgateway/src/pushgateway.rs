@@ -50,17 +50,6 @@ pub struct Environment {
     pub tasks: Tasks,
 }
 
-/// Why a push is not stored.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PushError {
-    /// The cluster is not available. The push may be stored nevertheless.
-    #[error("{0}")]
-    Unavailable(String),
-    /// The push can't be stored.
-    #[error("{0}")]
-    Invalid(String),
-}
-
 /// Takes pushes, and stores the last values of the groups that it owns.
 pub struct Pushgateway {
     store: Arc<Store>,
@@ -105,20 +94,18 @@ impl Pushgateway {
     /// Changes a group.
     ///
     /// # Errors
-    /// If the change is not known to be stored.
-    pub async fn change(&self, tenant: &TenantId, labels: &GroupLabels, change: GroupChange) -> Result<(), PushError> {
+    /// [`StateError::Refused`] if the change can't be stored. After other errors it may be stored nevertheless.
+    pub async fn change(&self, tenant: &TenantId, labels: &GroupLabels, change: GroupChange) -> Result<(), StateError> {
         let is_push = matches!(change, GroupChange::Replace(_) | GroupChange::Merge(_));
-        match self.store.change(tenant, labels, change).await {
-            Ok(()) => Ok(()),
-            Err(StateError::Refused(why)) => {
-                // The group shows when a push failed last. A tenant at its limit has no room for that either.
-                if is_push && let Err(error) = self.store.change(tenant, labels, GroupChange::Fail).await {
-                    tracing::debug!(%error, "can't record a failed push");
-                }
-                Err(PushError::Invalid(why))
-            }
-            Err(error) => Err(PushError::Unavailable(error.to_string())),
+        let outcome = self.store.change(tenant, labels, change).await;
+        // The group shows when a push failed last. A tenant at its limit has no room for that either.
+        if is_push
+            && matches!(outcome, Err(StateError::Refused(_)))
+            && let Err(error) = self.store.change(tenant, labels, GroupChange::Fail).await
+        {
+            tracing::debug!(%error, "can't record a failed push");
         }
+        outcome
     }
 
     /// The groups of a tenant. Changes by other receivers are known after an interval.

@@ -1,6 +1,7 @@
 //! Groups as shared state, and the copies that this process has of them.
 
 use std::collections::{BTreeMap, HashMap};
+use std::fmt::Display;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -114,10 +115,10 @@ impl Store {
         let apply = move || {
             let current =
                 current.map_or_else(|| PushedGroup { labels, ..PushedGroup::default() }, Arc::unwrap_or_clone);
-            let group = current.changed(&change, now_ms)?;
-            encode(&group).map(|bytes| (group, Bytes::from(bytes)))
+            let group = current.changed(&change, now_ms).map_err(refused)?;
+            encode(&group).map(|bytes| (group, Bytes::from(bytes))).map_err(refused)
         };
-        let (group, bytes) = self.cpu.run(apply).await.map_err(StateError::Refused)?;
+        let (group, bytes) = self.cpu.run(apply).await?;
         let version = self.state.swap(key, expected, Some(bytes)).await?;
         Ok(Some(Versioned { tenant: key.tenant.clone(), version, group: Arc::new(group) }))
     }
@@ -215,6 +216,10 @@ fn id_of(tenant: &TenantId, labels: &GroupLabels) -> TargetId {
         hash.update(text.as_bytes());
     }
     TargetId(hash.digest128())
+}
+
+fn refused(why: impl Display) -> StateError {
+    StateError::Refused(why.to_string())
 }
 
 #[cfg(test)]

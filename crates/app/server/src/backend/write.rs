@@ -8,8 +8,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::TenantId;
 use push_writer::{PairLabels, WriteOptions};
-use pushgateway::PushError;
 use receiver::{Deltas, GroupChange, GroupLabels, OtlpSettings, Promoted, PushedGroup, Rejection, Written};
+use shared_state::StateError;
 
 use super::ProcessBackend;
 
@@ -42,8 +42,8 @@ impl WriteBackend for ProcessBackend {
             let disabled = || WriteError::Invalid("this process does not take pushed metrics".to_owned());
             let pushgateway = self.pushgateway.as_ref().ok_or_else(disabled)?;
             pushgateway.change(tenant, group, change).await.map_err(|error| match error {
-                PushError::Unavailable(fault) => WriteError::Unavailable(fault),
-                PushError::Invalid(fault) => WriteError::Invalid(fault),
+                StateError::Refused(fault) => WriteError::Invalid(fault),
+                _ => WriteError::Unavailable(error.to_string()),
             })
         }
         .boxed()

@@ -174,7 +174,7 @@ impl RulerRole {
             (0..).zip(&alerting.alertmanagers).map(|(index, config)| (format!("config-{index}"), config)).collect();
         let groups_of_alertmanagers = named.iter().map(|(name, config)| group_of(name, config, names));
         let alertmanagers = groups_of_alertmanagers.collect::<Result<_, _>>().context("alerting")?;
-        self.notifiers.common().apply(settings, alertmanagers).map_err(anyhow::Error::msg)?;
+        self.notifiers.common().apply(settings, alertmanagers)?;
         self.discover(&named);
         let configuration = Configuration {
             groups: files.of_config,

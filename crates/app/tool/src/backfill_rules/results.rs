@@ -6,7 +6,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, Value};
-use rules::Queries;
+use rules::{Queries, QueryFailure};
 use serde_json::Value as Json;
 use template::Sample;
 
@@ -45,7 +45,7 @@ impl Results {
 }
 
 impl Queries for Results {
-    fn query<'a>(&'a self, _: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, String>> {
+    fn query<'a>(&'a self, _: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, QueryFailure>> {
         let samples = self.0.get(&time_ms).cloned().unwrap_or_default();
         async { Ok(samples) }.boxed()
     }

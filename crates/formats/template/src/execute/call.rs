@@ -3,9 +3,8 @@
 use std::mem;
 use std::sync::Arc;
 
-use go_compat::quote;
-
 use super::{Execution, Stop};
+use crate::error::CallError;
 use crate::functions::{Code, Function};
 use crate::parameter::{Arguments, Type};
 use crate::syntax::{Located, Operand};
@@ -34,9 +33,9 @@ impl<'t> Execution<'t> {
             Code::Template => self.template_text(&arguments)?,
             Code::Call | Code::And | Code::Or => Err(refused_call(&arguments, operands)),
         };
-        let result = result.map_err(|message| {
+        let result = result.map_err(|error| {
             self.part = Some(call);
-            self.fail(&format!("error calling {}: {message}", function.name))
+            self.fail(&format!("error calling {}: {error}", function.name))
         })?;
         self.spend(size(&result))?;
         Ok(result)
@@ -69,7 +68,7 @@ impl<'t> Execution<'t> {
         }
         if let Some(last) = last {
             let checked = parameter(operands.len()).check(last);
-            arguments.push(checked.map_err(|message| self.fail(&message))?);
+            arguments.push(checked.map_err(|error| self.fail(&error.to_string()))?);
         }
         Ok(arguments)
     }
@@ -95,36 +94,36 @@ impl<'t> Execution<'t> {
         Ok(last.unwrap_or(value))
     }
 
-    /// The answer to a query, or the message of its error.
-    fn query(&self, expression: &str) -> Result<Result<Value, String>, Stop> {
+    /// The answer to a query, or its error.
+    fn query(&self, expression: &str) -> Result<Result<Value, CallError>, Stop> {
         match self.answers.get(expression) {
             None => Err(Stop::Query(expression.to_owned())),
-            Some(Err(message)) => Ok(Err(message.clone())),
+            Some(Err(error)) => Ok(Err(CallError::Query(error.clone()))),
             Some(Ok(samples)) => Ok(Ok(Value::Samples(samples.iter().cloned().map(Arc::new).collect()))),
         }
     }
 
-    /// `tmpl "name" data`: the text of another template, or the message of its error.
-    fn template_text(&mut self, arguments: &[Value]) -> Result<Result<Value, String>, Stop> {
+    /// `tmpl "name" data`: the text of another template, or its error.
+    fn template_text(&mut self, arguments: &[Value]) -> Result<Result<Value, CallError>, Stop> {
         let arguments = Arguments(arguments);
         let Some((name, _)) = self.definitions.get_key_value(arguments.text(0)) else {
-            return Ok(Err(format!("html/template: {} is undefined", quote(arguments.text(0)))));
+            return Ok(Err(CallError::UndefinedTemplate(arguments.text(0).to_owned())));
         };
         let out = mem::take(&mut self.out);
         let result = self.template(name, arguments.any(1));
         let text = mem::replace(&mut self.out, out);
         match result {
             Ok(()) => Ok(Ok(Value::Html(text.into()))),
-            Err(Stop::Failed(message)) => Ok(Err(message)),
+            Err(Stop::Failed(message)) => Ok(Err(CallError::Template(message))),
             Err(stop @ Stop::Query(_)) => Err(stop),
         }
     }
 }
 
 /// Why `call` fails: there are no values that are functions.
-fn refused_call(arguments: &[Value], operands: &[Operand]) -> String {
+fn refused_call(arguments: &[Value], operands: &[Operand]) -> CallError {
     match arguments.first() {
-        None | Some(Value::Nil) => "call of nil".to_owned(),
+        None | Some(Value::Nil) => CallError::Missing("call of nil"),
         Some(value) => {
             let type_name = value.type_name();
             let name = match (operands.first(), value) {
@@ -132,7 +131,7 @@ fn refused_call(arguments: &[Value], operands: &[Operand]) -> String {
                 (None, Value::String(text) | Value::Html(text)) => text.to_string(),
                 (None, _) => format!("<{type_name} Value>"),
             };
-            format!("non-function {name} of type {type_name}")
+            CallError::Type(format!("non-function {name} of type {type_name}"))
         }
     }
 }

@@ -136,7 +136,7 @@ impl<'t> Execution<'t> {
                 return self.constant(dot, parameter, operand);
             }
         };
-        parameter.check(value).map_err(|message| self.fail(&message))
+        parameter.check(value).map_err(|error| self.fail(&error.to_string()))
     }
 
     /// A constant as an argument: its type is that of the parameter.

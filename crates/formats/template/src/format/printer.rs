@@ -5,6 +5,7 @@ use go_compat::format_magnitude;
 use super::Flags;
 use super::integer::Integer;
 use super::text::{hexadecimal, quoted, quoted_character, truncate};
+use crate::error::CallError;
 use crate::limits::MAX_TEXT_BYTES;
 use crate::value::{Kind, Value};
 
@@ -34,8 +35,8 @@ impl Printer {
     ///
     /// # Errors
     /// If it is too long.
-    pub(super) fn finish(self) -> Result<String, String> {
-        if self.is_full() { Err(format!("a text exceeds {MAX_TEXT_BYTES} bytes")) } else { Ok(self.out) }
+    pub(super) fn finish(self) -> Result<String, CallError> {
+        if self.is_full() { Err(CallError::TextTooLong) } else { Ok(self.out) }
     }
 
     /// A value that is an argument of its own.

@@ -3,14 +3,15 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
+use crate::error::CallError;
 use crate::format::{display, print_formatted};
 use crate::parameter::Arguments;
 use crate::value::{Kind, Value};
 
 /// Whether the first value equals one of the others.
-pub(super) fn equal_any(values: &[Value]) -> Result<bool, String> {
+pub(super) fn equal_any(values: &[Value]) -> Result<bool, CallError> {
     let Some((first, others)) = values.split_first().filter(|(_, others)| !others.is_empty()) else {
-        return Err("missing argument for comparison".to_owned());
+        return Err(CallError::Missing("missing argument for comparison"));
     };
     for other in others {
         if equal(first, other)? {
@@ -20,7 +21,7 @@ pub(super) fn equal_any(values: &[Value]) -> Result<bool, String> {
     Ok(false)
 }
 
-fn equal(a: &Value, b: &Value) -> Result<bool, String> {
+fn equal(a: &Value, b: &Value) -> Result<bool, CallError> {
     match (Kind::from(a), Kind::from(b)) {
         (Kind::Other, Kind::Other) => equal_others(a, b),
         (Kind::Complex(a, b), Kind::Complex(c, d)) => Ok(a == c && b == d),
@@ -33,7 +34,7 @@ fn equal(a: &Value, b: &Value) -> Result<bool, String> {
 }
 
 /// Compares values that are no numbers, strings or booleans. Pointers are equal if they are the same.
-fn equal_others(a: &Value, b: &Value) -> Result<bool, String> {
+fn equal_others(a: &Value, b: &Value) -> Result<bool, CallError> {
     match (a, b) {
         (Value::Nil, Value::Nil) => Ok(true),
         (Value::Nil, _) | (_, Value::Nil) => Ok(false),
@@ -44,10 +45,10 @@ fn equal_others(a: &Value, b: &Value) -> Result<bool, String> {
         _ if form(a) != form(b) => {
             let a_type = a.type_name();
             let b_type = b.type_name();
-            Err(format!("non-comparable types {}: {a_type}, {b_type}: {}", shown(a), display(b)))
+            Err(CallError::Type(format!("non-comparable types {}: {a_type}, {b_type}: {}", shown(a), display(b))))
         }
         _ if form(a) == Form::Pointer => Ok(false),
-        _ => Err(format!("non-comparable type {}: {}", shown(b), b.type_name())),
+        _ => Err(CallError::Type(format!("non-comparable type {}: {}", shown(b), b.type_name()))),
     }
 }
 
@@ -75,7 +76,7 @@ fn form(value: &Value) -> Form {
 }
 
 /// Whether the first value is less than the second one.
-pub(super) fn less(arguments: Arguments<'_>) -> Result<bool, String> {
+pub(super) fn less(arguments: Arguments<'_>) -> Result<bool, CallError> {
     let a = arguments.any(0);
     let b = arguments.any(1);
     let kinds = (Kind::from(a), Kind::from(b));
@@ -83,13 +84,13 @@ pub(super) fn less(arguments: Arguments<'_>) -> Result<bool, String> {
         (Kind::Other, _)
         | (_, Kind::Other)
         | (Kind::Bool(_), Kind::Bool(_))
-        | (Kind::Complex(..), Kind::Complex(..)) => Err("invalid type for comparison".to_owned()),
+        | (Kind::Complex(..), Kind::Complex(..)) => Err(CallError::Type("invalid type for comparison".to_owned())),
         _ => compare(kinds.0, kinds.1).map(|order| order == Some(Ordering::Less)).ok_or_else(|| incompatible(a, b)),
     }
 }
 
 /// Whether the first value is less than the second one or equal.
-pub(super) fn less_or_equal(arguments: Arguments<'_>) -> Result<bool, String> {
+pub(super) fn less_or_equal(arguments: Arguments<'_>) -> Result<bool, CallError> {
     Ok(less(arguments)? || equal_any(arguments.0)?)
 }
 
@@ -108,6 +109,6 @@ fn compare(a: Kind<'_>, b: Kind<'_>) -> Option<Option<Ordering>> {
     Some(Some(order))
 }
 
-fn incompatible(a: &Value, b: &Value) -> String {
-    format!("incompatible types for comparison: {} and {}", a.type_name(), b.type_name())
+fn incompatible(a: &Value, b: &Value) -> CallError {
+    CallError::Type(format!("incompatible types for comparison: {} and {}", a.type_name(), b.type_name()))
 }

@@ -3,12 +3,13 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
+use crate::error::CallError;
 use crate::format;
 use crate::parameter::Arguments;
 use crate::value::Value;
 
 /// Prints the arguments as actions do, and escapes the text.
-pub(super) fn printed(arguments: Arguments<'_>, escape: fn(&str) -> String) -> Result<Value, String> {
+pub(super) fn printed(arguments: Arguments<'_>, escape: fn(&str) -> String) -> Result<Value, CallError> {
     if let [Value::String(text)] = arguments.0 {
         return Ok(escape(text).into());
     }

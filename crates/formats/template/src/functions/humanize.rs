@@ -3,6 +3,7 @@
 use go_compat::format_float_digits;
 
 use super::convert::{time, to_float, to_int};
+use crate::error::CallError;
 use crate::parameter::Arguments;
 use crate::value::Value;
 
@@ -16,7 +17,7 @@ fn short(value: f64) -> String {
 }
 
 /// `humanize`: `1.235M`, `120m`.
-pub(super) fn number(arguments: Arguments<'_>) -> Result<Value, String> {
+pub(super) fn number(arguments: Arguments<'_>) -> Result<Value, CallError> {
     let value = to_float(arguments.any(0))?;
     let text = if value == 0.0 || !value.is_finite() {
         short(value)
@@ -29,7 +30,7 @@ pub(super) fn number(arguments: Arguments<'_>) -> Result<Value, String> {
 }
 
 /// `humanize1024`: `1.5Mi`.
-pub(super) fn binary_number(arguments: Arguments<'_>) -> Result<Value, String> {
+pub(super) fn binary_number(arguments: Arguments<'_>) -> Result<Value, CallError> {
     let value = to_float(arguments.any(0))?;
     let has_prefix = value.is_finite() && value.abs() > 1.0;
     let text = if has_prefix { enlarged(value, 1024.0, BINARY) } else { short(value) };
@@ -63,7 +64,7 @@ fn reduced(mut value: f64) -> String {
 }
 
 /// `humanizeDuration`: `1d 2h 3m 4s`, `1.234s`, `100ms`.
-pub(super) fn duration(arguments: Arguments<'_>) -> Result<Value, String> {
+pub(super) fn duration(arguments: Arguments<'_>) -> Result<Value, CallError> {
     let value = to_float(arguments.any(0))?;
     if !value.is_finite() {
         return Ok(short(value).into());
@@ -88,13 +89,13 @@ pub(super) fn duration(arguments: Arguments<'_>) -> Result<Value, String> {
 }
 
 /// `humanizePercentage`: 0.1234 is `12.34%`.
-pub(super) fn percentage(arguments: Arguments<'_>) -> Result<Value, String> {
+pub(super) fn percentage(arguments: Arguments<'_>) -> Result<Value, CallError> {
     let value = to_float(arguments.any(0))?;
     Ok(format!("{}%", short(value * 100.0)).into())
 }
 
 /// `humanizeTimestamp`: `2012-11-24 11:14:12 +0000 UTC`.
-pub(super) fn timestamp(arguments: Arguments<'_>) -> Result<Value, String> {
+pub(super) fn timestamp(arguments: Arguments<'_>) -> Result<Value, CallError> {
     let value = to_float(arguments.any(0))?;
     if !value.is_finite() {
         return Ok(short(value).into());

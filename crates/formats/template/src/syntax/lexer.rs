@@ -79,19 +79,19 @@ impl<'t> Lexer<'t> {
                 return token;
             }
             self.position += OPEN.len() + marker;
-            if let Err(message) = self.skip_comment() {
-                return self.fail(message);
+            if let Err(invalid) = self.skip_comment() {
+                return invalid;
             }
         }
     }
 
-    fn skip_comment(&mut self) -> Result<(), &'static str> {
+    fn skip_comment(&mut self) -> Result<(), Token<'t>> {
         let Some(length) = self.rest()[2..].find("*/") else {
-            return Err("unclosed comment");
+            return Err(self.fail("unclosed comment"));
         };
         let after = &self.rest()[2 + length + 2..];
         let Some(close) = close_length(after) else {
-            return Err("comment ends before closing delimiter");
+            return Err(self.fail("comment ends before closing delimiter"));
         };
         self.position += 2 + length + 2;
         self.skip_close(close);

@@ -1,8 +1,9 @@
 //! Go's number constants.
 
-use go_compat::{parse_float, quote};
+use go_compat::parse_float;
 
 use super::string::unquote_character;
+use crate::error::ConstantError;
 
 /// A number constant, as each of the types that can represent it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -17,7 +18,7 @@ pub(crate) struct Number {
 
 impl Number {
     /// Reads `'a'`.
-    pub(super) fn from_character(text: &str) -> Result<Self, String> {
+    pub(super) fn from_character(text: &str) -> Result<Self, ConstantError> {
         let code = unquote_character(text)?;
         let int = Some(code.into());
         let uint = Some(code.into());
@@ -26,8 +27,8 @@ impl Number {
     }
 
     /// Reads `1+2i` or `2i`.
-    pub(super) fn from_complex(text: &str) -> Result<Self, String> {
-        let illegal = || format!("illegal number syntax: {}", quote(text));
+    pub(super) fn from_complex(text: &str) -> Result<Self, ConstantError> {
+        let illegal = || ConstantError::Number(text.to_owned());
         let digits = text.strip_suffix('i').ok_or_else(illegal)?;
         // The sign between the parts is the last one that belongs to no exponent.
         let between = digits.rmatch_indices(['+', '-']).map(|(at, _)| at).find(|at| {
@@ -45,7 +46,7 @@ impl Number {
     }
 
     /// Reads an integer or a float.
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(super) fn parse(text: &str) -> Result<Self, ConstantError> {
         if text.ends_with('i') {
             return Self::from_complex(text);
         }
@@ -63,9 +64,9 @@ impl Number {
         } else if let Some(uint) = number.uint {
             number.float = Some(uint as f64);
         } else {
-            let float = parse_float(text).map_err(|_| format!("illegal number syntax: {}", quote(text)))?;
+            let float = parse_float(text).map_err(|_| ConstantError::Number(text.to_owned()))?;
             if !text.contains(['.', 'e', 'E', 'p', 'P']) {
-                return Err(format!("integer overflow: {}", quote(text)));
+                return Err(ConstantError::Overflow(text.to_owned()));
             }
             number.set_float(float);
         }
@@ -130,8 +131,8 @@ mod tests {
         assert_eq!(read("1e3"), Ok((Some(1000), Some(1000), Some(1000.0))));
         assert_eq!(read("1.5"), Ok((None, None, Some(1.5))));
         assert_eq!(read("18446744073709551615"), Ok((None, Some(u64::MAX), Some(18446744073709551615.0))));
-        assert_eq!(read("089"), Err("integer overflow: \"089\"".to_owned()));
-        assert_eq!(read("1__0"), Err("illegal number syntax: \"1__0\"".to_owned()));
+        assert_eq!(read("089").unwrap_err().to_string(), "integer overflow: \"089\"");
+        assert_eq!(read("1__0").unwrap_err().to_string(), "illegal number syntax: \"1__0\"");
         assert_eq!(Number::from_complex("1e+2-2i").map(|number| number.complex), Ok(Some((100.0, -2.0))));
     }
 }

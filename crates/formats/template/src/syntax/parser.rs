@@ -9,14 +9,15 @@ use super::lexer::Lexer;
 use super::string::unquote;
 use super::token::{Keyword, Token, TokenKind};
 use super::tree::{Branch, Branches, Call, List, Node, Pipeline};
+use crate::error::SyntaxError;
 use crate::limits::MAX_SYNTAX_DEPTH;
 
 /// The templates that a text defines, by name, itself included.
 #[derive(Debug)]
 pub(crate) struct Parsed {
     pub(crate) definitions: HashMap<String, List>,
-    /// The message if the text calls a function that only HTML templates have.
-    pub(crate) html_only: Option<String>,
+    /// The error if the text calls a function that only HTML templates have.
+    pub(crate) html_only: Option<SyntaxError>,
 }
 
 /// Which functions a text may call.
@@ -31,8 +32,8 @@ pub(crate) enum Functions {
 /// Parses a template.
 ///
 /// # Errors
-/// With the message of Go: `template: NAME:1: unclosed action`.
-pub(crate) fn parse(name: &str, text: &str, functions: Functions) -> Result<Parsed, String> {
+/// The first mistake.
+pub(crate) fn parse(name: &str, text: &str, functions: Functions) -> Result<Parsed, SyntaxError> {
     let mut parser = Parser {
         name,
         text,
@@ -95,7 +96,7 @@ enum Terminator {
 }
 
 impl<'t> Parser<'t> {
-    fn top_level(&mut self) -> Result<List, String> {
+    fn top_level(&mut self) -> Result<List, SyntaxError> {
         let mut list = List::new();
         loop {
             let token = self.next();
@@ -120,7 +121,7 @@ impl<'t> Parser<'t> {
     }
 
     /// `{{define "name"}}…{{end}}`, after the keyword.
-    fn definition(&mut self) -> Result<(), String> {
+    fn definition(&mut self) -> Result<(), SyntaxError> {
         let token = self.next_operand();
         let name = self.template_name(&token, "define clause")?;
         self.expect_close("define clause")?;
@@ -128,7 +129,7 @@ impl<'t> Parser<'t> {
     }
 
     /// A list up to `{{end}}`, which becomes a template of its own.
-    fn define_until_end(&mut self, name: String, context: &str) -> Result<(), String> {
+    fn define_until_end(&mut self, name: String, context: &str) -> Result<(), SyntaxError> {
         let scope = mem::replace(&mut self.scope, Scope::new());
         let action = self.action.take();
         self.enter()?;
@@ -144,7 +145,7 @@ impl<'t> Parser<'t> {
     }
 
     /// Adds a template. One that has only white space replaces none, and is replaced by any.
-    fn define(&mut self, name: String, list: List) -> Result<(), String> {
+    fn define(&mut self, name: String, list: List) -> Result<(), SyntaxError> {
         let is_empty = |list: &List| list.iter().all(|node| matches!(node, Node::Text(text) if text.trim().is_empty()));
         match self.parsed.definitions.get(&name) {
             Some(existing) if !is_empty(existing) => {
@@ -161,7 +162,7 @@ impl<'t> Parser<'t> {
     }
 
     /// Text and actions up to `{{else}}` or `{{end}}`.
-    fn list(&mut self) -> Result<(List, Terminator), String> {
+    fn list(&mut self) -> Result<(List, Terminator), SyntaxError> {
         let mut list = List::new();
         loop {
             let token = self.next_operand();
@@ -177,7 +178,7 @@ impl<'t> Parser<'t> {
         }
     }
 
-    fn item(&mut self) -> Result<Item, String> {
+    fn item(&mut self) -> Result<Item, SyntaxError> {
         let token = self.next_operand();
         match token.kind {
             TokenKind::Text => Ok(Item::Node(Node::Text(token.text.into_owned()))),
@@ -192,7 +193,7 @@ impl<'t> Parser<'t> {
     }
 
     /// An action after `{{`.
-    fn action(&mut self) -> Result<Item, String> {
+    fn action(&mut self) -> Result<Item, SyntaxError> {
         let token = self.next_operand();
         let TokenKind::Keyword(keyword) = token.kind else {
             self.push_back(token);
@@ -220,7 +221,7 @@ impl<'t> Parser<'t> {
     }
 
     /// `{{else}}`. After `{{else if` and `{{else with`, the keyword is the next token.
-    fn else_action(&mut self) -> Result<Item, String> {
+    fn else_action(&mut self) -> Result<Item, SyntaxError> {
         let next = self.peek_operand();
         if !matches!(next, TokenKind::Keyword(Keyword::If | Keyword::With)) {
             self.expect_close("else")?;
@@ -228,7 +229,7 @@ impl<'t> Parser<'t> {
         Ok(Item::Else)
     }
 
-    fn jump(&mut self, action: &str, node: Node) -> Result<Node, String> {
+    fn jump(&mut self, action: &str, node: Node) -> Result<Node, SyntaxError> {
         self.expect_close(action)?;
         if self.scope.ranges == 0 {
             return Err(self.error(&format!("{action} outside {{{{range}}}}")));
@@ -237,7 +238,7 @@ impl<'t> Parser<'t> {
     }
 
     /// `{{if a}}…{{else if b}}…{{else}}…{{end}}`, or the same with `with`, after the first keyword.
-    fn branches(&mut self, keyword: Keyword, context: &str) -> Result<Branches, String> {
+    fn branches(&mut self, keyword: Keyword, context: &str) -> Result<Branches, SyntaxError> {
         self.enter()?;
         let variables = self.scope.variables.len();
         let mut branches = Vec::new();
@@ -258,7 +259,7 @@ impl<'t> Parser<'t> {
         Ok(Branches { branches, otherwise })
     }
 
-    fn range(&mut self) -> Result<Node, String> {
+    fn range(&mut self) -> Result<Node, SyntaxError> {
         self.enter()?;
         let variables = self.scope.variables.len();
         let pipeline = self.pipeline("range", TokenKind::Close)?;
@@ -275,7 +276,7 @@ impl<'t> Parser<'t> {
     }
 
     /// The list after `{{else}}`.
-    fn last_list(&mut self) -> Result<List, String> {
+    fn last_list(&mut self) -> Result<List, SyntaxError> {
         match self.list()? {
             (list, Terminator::End) => Ok(list),
             (_, Terminator::Else) => Err(self.error("expected end; found {{else}}")),
@@ -283,7 +284,7 @@ impl<'t> Parser<'t> {
     }
 
     /// `{{block "name" pipeline}}…{{end}}`: a definition and its call.
-    fn block(&mut self) -> Result<Node, String> {
+    fn block(&mut self) -> Result<Node, SyntaxError> {
         let token = self.next_operand();
         let name = self.template_name(&token, "block clause")?;
         let pipeline = self.pipeline("block clause", TokenKind::Close)?;
@@ -292,7 +293,7 @@ impl<'t> Parser<'t> {
     }
 
     /// `{{template "name" pipeline}}`, with or without a pipeline.
-    fn template(&mut self) -> Result<Node, String> {
+    fn template(&mut self) -> Result<Node, SyntaxError> {
         let token = self.next_operand();
         let name = self.template_name(&token, "template clause")?;
         let pipeline: Option<Pipeline> = if self.peek_operand() == TokenKind::Close {
@@ -304,20 +305,20 @@ impl<'t> Parser<'t> {
         Ok(Node::Template(Call { position: token.position, name, pipeline }))
     }
 
-    fn template_name(&mut self, token: &Token<'_>, context: &str) -> Result<String, String> {
+    fn template_name(&mut self, token: &Token<'_>, context: &str) -> Result<String, SyntaxError> {
         if token.kind != TokenKind::String {
             return Err(self.unexpected(token, context));
         }
         unquote(&token.text).ok_or_else(|| self.error("invalid syntax"))
     }
 
-    fn expect_close(&mut self, context: &str) -> Result<(), String> {
+    fn expect_close(&mut self, context: &str) -> Result<(), SyntaxError> {
         let token = self.next_operand();
         if token.kind == TokenKind::Close { Ok(()) } else { Err(self.unexpected(&token, context)) }
     }
 
     /// Counts a block or parenthesis. [`Self::leave`] ends it.
-    pub(super) fn enter(&mut self) -> Result<(), String> {
+    pub(super) fn enter(&mut self) -> Result<(), SyntaxError> {
         self.depth += 1;
         if self.depth > MAX_SYNTAX_DEPTH { Err(self.error("max expression depth exceeded")) } else { Ok(()) }
     }
@@ -363,7 +364,7 @@ impl<'t> Parser<'t> {
         kind
     }
 
-    pub(super) fn unexpected(&self, token: &Token<'_>, context: &str) -> String {
+    pub(super) fn unexpected(&self, token: &Token<'_>, context: &str) -> SyntaxError {
         if token.kind != TokenKind::Error {
             return self.error(&format!("unexpected {token} in {context}"));
         }
@@ -375,8 +376,8 @@ impl<'t> Parser<'t> {
         self.error(&format!("{token}{}", extra.unwrap_or_default()))
     }
 
-    pub(super) fn error(&self, message: &str) -> String {
-        format!("template: {}:{}: {message}", self.name, self.line(self.last_position))
+    pub(super) fn error(&self, message: &str) -> SyntaxError {
+        SyntaxError { line: self.line(self.last_position), message: message.to_owned() }
     }
 
     fn line(&self, position: usize) -> usize {

@@ -7,11 +7,12 @@ use super::parser::{Functions, Parser};
 use super::string::unquote;
 use super::token::{Keyword, Token, TokenKind};
 use super::tree::{Command, Operand, OperandKind, Pipeline};
+use crate::error::SyntaxError;
 use crate::functions;
 
 impl<'t> Parser<'t> {
     /// A pipeline up to a token of the kind `end`, which is consumed.
-    pub(super) fn pipeline(&mut self, context: &str, end: TokenKind) -> Result<Pipeline, String> {
+    pub(super) fn pipeline(&mut self, context: &str, end: TokenKind) -> Result<Pipeline, SyntaxError> {
         let first = self.next_operand();
         let position = first.position;
         self.push_back(first);
@@ -39,7 +40,7 @@ impl<'t> Parser<'t> {
     }
 
     /// `$a :=`, `$a =` or, for `range`, `$a, $b :=`: the variables, and whether they exist already.
-    fn declarations(&mut self, context: &str) -> Result<(Vec<String>, bool), String> {
+    fn declarations(&mut self, context: &str) -> Result<(Vec<String>, bool), SyntaxError> {
         let mut variables = Vec::new();
         while self.peek_operand() == TokenKind::Variable {
             let variable = self.next();
@@ -72,7 +73,7 @@ impl<'t> Parser<'t> {
     }
 
     /// Operands up to a pipe, which is consumed, or the end of the pipeline.
-    fn command(&mut self) -> Result<Command, String> {
+    fn command(&mut self) -> Result<Command, SyntaxError> {
         let start = self.next_operand();
         let position = start.position;
         self.push_back(start);
@@ -97,7 +98,7 @@ impl<'t> Parser<'t> {
     }
 
     /// A term and the fields after it; `None` if the next token is no term.
-    fn operand(&mut self) -> Result<Option<Operand>, String> {
+    fn operand(&mut self) -> Result<Option<Operand>, SyntaxError> {
         let Some(term) = self.term()? else {
             return Ok(None);
         };
@@ -125,7 +126,7 @@ impl<'t> Parser<'t> {
     }
 
     /// A constant, function, variable, field, or pipeline in parentheses.
-    fn term(&mut self) -> Result<Option<Operand>, String> {
+    fn term(&mut self) -> Result<Option<Operand>, SyntaxError> {
         let token = self.next_operand();
         let text = &*token.text;
         let mut position = token.position;
@@ -140,7 +141,7 @@ impl<'t> Parser<'t> {
                     TokenKind::Complex => Number::from_complex(text),
                     _ => Number::from_character(text),
                 };
-                OperandKind::Number(number.map_err(|message| self.error(&message))?)
+                OperandKind::Number(number.map_err(|error| self.error(&error.to_string()))?)
             }
             TokenKind::String => {
                 let value = unquote(text).ok_or_else(|| self.error("invalid syntax"))?;
@@ -168,7 +169,7 @@ impl<'t> Parser<'t> {
         Ok(Some(Operand { position, kind }))
     }
 
-    fn function(&mut self, token: &Token<'t>) -> Result<&'static functions::Function, String> {
+    fn function(&mut self, token: &Token<'t>) -> Result<&'static functions::Function, SyntaxError> {
         let undefined = self.error(&format!("function {} not defined", quote(&token.text)));
         let function = functions::find(&token.text).ok_or_else(|| undefined.clone())?;
         if function.is_html_only() {

@@ -2,6 +2,8 @@
 
 use go_compat::{unescape, unescape_char};
 
+use crate::error::ConstantError;
+
 /// The text of a string constant in double quotes or backquotes; `None` if an escape is invalid.
 ///
 /// Bytes that are no valid UTF-8, written as `\xff`, become replacement characters.
@@ -14,9 +16,9 @@ pub(super) fn unquote(constant: &str) -> Option<String> {
 }
 
 /// The code of a character constant such as `'\n'`.
-pub(super) fn unquote_character(constant: &str) -> Result<u32, String> {
-    let (code, after) = unescape_char(&constant[1..]).ok_or("invalid syntax")?;
-    if after == "'" { Ok(code) } else { Err(format!("malformed character constant: {constant}")) }
+pub(super) fn unquote_character(constant: &str) -> Result<u32, ConstantError> {
+    let (code, after) = unescape_char(&constant[1..]).ok_or(ConstantError::Escape)?;
+    if after == "'" { Ok(code) } else { Err(ConstantError::Character(constant.to_owned())) }
 }
 
 #[cfg(test)]
@@ -40,7 +42,7 @@ mod tests {
         }
         assert_eq!(unquote_character(r"'\''"), Ok(39));
         assert_eq!(unquote_character("'é'"), Ok(0xe9));
-        assert_eq!(unquote_character("'ab'"), Err("malformed character constant: 'ab'".to_owned()));
-        assert_eq!(unquote_character("''"), Err("invalid syntax".to_owned()));
+        assert_eq!(unquote_character("'ab'").unwrap_err().to_string(), "malformed character constant: 'ab'");
+        assert_eq!(unquote_character("''").unwrap_err().to_string(), "invalid syntax");
     }
 }

@@ -140,7 +140,7 @@ async fn invalid_settings_change_nothing() {
     let tls = TlsConfig { ca: Some(Source::Text("no certificate".to_owned())), ..TlsConfig::default() };
     let invalid =
         AlertmanagerSet { client: HttpClientConfig { tls, ..HttpClientConfig::default() }, ..set("config-1") };
-    let error = notifier.apply(Settings::default(), vec![invalid]).unwrap_err();
+    let error = notifier.apply(Settings::default(), vec![invalid]).unwrap_err().to_string();
     assert!(error.starts_with("alertmanagers of config-1: tls settings: "), "{error}");
     assert_eq!(notifier.alertmanagers().active, [url("127.0.0.1:1")]);
 }

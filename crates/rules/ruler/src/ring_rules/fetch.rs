@@ -1,6 +1,7 @@
 //! A ruler's requests for the rules of all rings.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use model::{RingName, TenantId};
 use serde::{Deserialize, Serialize};
 use shared_state::{Key, SharedState, Space, StateError};
 use stdx::Clock;
+use transport::RpcError;
 
 use super::{Offer, RingRules};
 
@@ -23,7 +25,11 @@ const STATUS_LIMIT: Duration = Duration::from_secs(5);
 /// The HTTP API of scrapers.
 pub trait Scrapers: Send + Sync + 'static {
     /// The offer of the scraper at an address, for a ruler that has the rules with the hash `known`. The error is shown to users.
-    fn offer<'a>(&'a self, address: &'a str, known: &'a str) -> BoxFuture<'a, Result<Offer, String>>;
+    fn offer<'a>(
+        &'a self,
+        address: &'a str,
+        known: &'a str,
+    ) -> BoxFuture<'a, Result<Offer, Box<dyn Error + Send + Sync>>>;
 }
 
 /// The rules of the rings of one tenant at one time.
@@ -57,7 +63,47 @@ struct Known {
     is_loaded: bool,
     needs_saving: bool,
     /// Why the offered rules are not evaluated.
-    refusal: Option<String>,
+    refusal: Option<Refusal>,
+}
+
+/// Why the rules of a ring are not evaluated by a ruler of this tenant.
+#[derive(Debug, thiserror::Error)]
+#[error("they are not evaluated, because the ring has another tenant than {tenant}, which needs {needed}")]
+struct Refusal {
+    tenant: TenantId,
+    needed: &'static str,
+}
+
+/// Why the rules of a ring may be outdated.
+#[derive(Debug, thiserror::Error)]
+enum FetchError {
+    #[error("the scraper at {address} has not read them yet")]
+    Loading { address: String },
+    #[error("the scraper at {address} did not answer: {source}")]
+    NoAnswer { address: String, source: Box<dyn Error + Send + Sync> },
+    #[error("the tenant of the ring is not known yet")]
+    UnknownTenant,
+    #[error("the scrapers of the ring have different tenants")]
+    DifferentTenants,
+    #[error("meta: {0}")]
+    Meta(#[from] RpcError),
+    #[error(transparent)]
+    State(StateError),
+    #[error("read the last ones: {0}")]
+    Load(#[from] LoadError),
+    #[error("they are evaluated, but not saved: {0}")]
+    Save(#[source] StateError),
+}
+
+/// Why the saved rules of a ring can't be read.
+#[derive(Debug, thiserror::Error)]
+enum LoadError {
+    #[error(transparent)]
+    State(#[from] StateError),
+    #[error("{0}: {1}")]
+    Json(Key, #[source] serde_json::Error),
+    #[error("{0}: {1:?} is no tenant")]
+    Tenant(Key, String),
 }
 
 /// Fetches the rules that the scrapers of named rings offer.
@@ -109,7 +155,10 @@ impl RingRulesFetcher {
             rings.entry(name.clone()).or_default();
         }
         let updates = rings.iter_mut().map(|(name, known)| async move {
-            let why = self.update(name, known).await.err().or_else(|| known.refusal.clone())?;
+            let why = match self.update(name, known).await {
+                Ok(()) => known.refusal.as_ref()?.to_string(),
+                Err(error) => error.to_string(),
+            };
             Some((self.tenant_of(known), format!("PrometheusRule objects of ring {name}: {why}")))
         });
         let warnings = join_all(updates).await.into_iter().flatten().collect();
@@ -117,14 +166,14 @@ impl RingRulesFetcher {
         warnings
     }
 
-    async fn update(&self, name: &RingName, known: &mut Known) -> Result<(), String> {
+    async fn update(&self, name: &RingName, known: &mut Known) -> Result<(), FetchError> {
         let fetched = self.fetch(name, known).await;
         if !known.is_loaded {
-            self.load(name, known).await.map_err(|error| format!("read the last ones: {error}"))?;
+            self.load(name, known).await?;
             known.is_loaded = true;
         }
         if known.needs_saving {
-            self.save(name, known).await.map_err(|error| format!("they are evaluated, but not saved: {error}"))?;
+            self.save(name, known).await.map_err(FetchError::Save)?;
             known.needs_saving = false;
         }
         fetched
@@ -139,16 +188,16 @@ impl RingRulesFetcher {
         })
     }
 
-    async fn load(&self, name: &RingName, known: &mut Known) -> Result<(), String> {
+    async fn load(&self, name: &RingName, known: &mut Known) -> Result<(), LoadError> {
         let [own, other] = self.keys(name);
-        if let Some(saved) = self.state.get(&own).await.map_err(|error| error.to_string())? {
-            known.rules = Arc::new(serde_json::from_slice(&saved.value).map_err(|error| format!("{own}: {error}"))?);
+        if let Some(saved) = self.state.get(&own).await? {
+            known.rules = Arc::new(serde_json::from_slice(&saved.value).map_err(|error| LoadError::Json(own, error))?);
         } else if self.has_all_tenants
-            && let Some(saved) = self.state.get(&other).await.map_err(|error| error.to_string())?
+            && let Some(saved) = self.state.get(&other).await?
         {
             let OfOtherTenant { tenant, rules } =
-                serde_json::from_slice(&saved.value).map_err(|error| format!("{other}: {error}"))?;
-            known.tenant = Some(TenantId::new(&tenant).ok_or_else(|| format!("{other}: {tenant:?} is no tenant"))?);
+                serde_json::from_slice(&saved.value).map_err(|error| LoadError::Json(other.clone(), error))?;
+            known.tenant = Some(TenantId::new(&tenant).ok_or(LoadError::Tenant(other, tenant))?);
             known.rules = Arc::new(rules);
         }
         Ok(())
@@ -167,7 +216,7 @@ impl RingRulesFetcher {
         self.state.put(&own, (has_rules && known.tenant.is_none()).then(|| known.rules.to_json().into())).await
     }
 
-    async fn fetch(&self, name: &RingName, known: &mut Known) -> Result<(), String> {
+    async fn fetch(&self, name: &RingName, known: &mut Known) -> Result<(), FetchError> {
         let state = self.client.state();
         let mut rules = match state.scrapers.ring(name) {
             // An operator has removed the ring.
@@ -189,8 +238,8 @@ impl RingRulesFetcher {
             }
         };
         let owner = if rules.files.is_empty() { Ok(None) } else { self.owner_of(name).await? };
-        let tenant;
-        (tenant, known.refusal) = owner.map_or_else(|why| (None, Some(why)), |tenant| (tenant, None));
+        let tenant = owner.as_ref().ok().cloned().flatten();
+        known.refusal = owner.err();
         known.hash = rules.hash();
         if known.refusal.is_some() {
             rules = RingRules::default();
@@ -203,15 +252,15 @@ impl RingRulesFetcher {
     }
 
     /// The rules of the first scraper that has some; `None` if the known ones stay. They are removed only if no scraper follows objects.
-    async fn ask(&self, addresses: &[&str], hash: &str) -> Result<Option<RingRules>, String> {
+    async fn ask(&self, addresses: &[&str], hash: &str) -> Result<Option<RingRules>, FetchError> {
         let mut outcome = Ok((!addresses.is_empty()).then(RingRules::default));
-        for address in addresses {
+        for &address in addresses {
             match self.scrapers.offer(address, hash).await {
                 Ok(Offer::Loaded(rules)) => return Ok(Some(rules)),
                 Ok(Offer::Unchanged) => return Ok(None),
                 Ok(Offer::Off) => {}
-                Ok(Offer::Loading) => outcome = Err(format!("the scraper at {address} has not read them yet")),
-                Err(why) => outcome = Err(format!("the scraper at {address} did not answer: {why}")),
+                Ok(Offer::Loading) => outcome = Err(FetchError::Loading { address: address.to_owned() }),
+                Err(source) => outcome = Err(FetchError::NoAnswer { address: address.to_owned(), source }),
             }
         }
         outcome
@@ -219,30 +268,25 @@ impl RingRulesFetcher {
 
     /// The tenant of a ring's rules, unless it is that of the ruler, or why they are refused. It is taken from the ring's leases,
     /// which certificates limit. The outer error means that it is not known.
-    async fn owner_of(&self, ring: &RingName) -> Result<Result<Option<TenantId>, String>, String> {
-        let status = self.client.status(STATUS_LIMIT).await.map_err(|error| format!("meta: {error}"))?;
+    async fn owner_of(&self, ring: &RingName) -> Result<Result<Option<TenantId>, Refusal>, FetchError> {
+        let status = self.client.status(STATUS_LIMIT).await?;
         let scrapers =
             ClusterStatus::from(&status).scrapers.into_iter().filter(|scraper| scraper.ring == ring.as_str());
         let tenants: Vec<String> = scrapers.map(|scraper| scraper.tenant).collect();
         if tenants.is_empty() || tenants.iter().any(String::is_empty) {
-            return Err("the tenant of the ring is not known yet".to_owned());
+            return Err(FetchError::UnknownTenant);
         }
         if tenants.iter().all(|tenant| *tenant == self.tenant.as_str()) {
             return Ok(Ok(None));
         }
-        let refused = |needed| {
-            Ok(Err(format!(
-                "they are not evaluated, because the ring has another tenant than {}, which needs {needed}",
-                self.tenant
-            )))
-        };
+        let refused = |needed| Ok(Err(Refusal { tenant: self.tenant.clone(), needed }));
         if !self.has_all_tenants {
             return refused("--rules.rings-of-all-tenants");
         }
-        if !self.state.is_replicated().await.map_err(|error| error.to_string())? {
+        if !self.state.is_replicated().await.map_err(FetchError::State)? {
             return refused("feature level 5");
         }
         let only = TenantId::new(&tenants[0]).filter(|first| tenants.iter().all(|tenant| tenant == first.as_str()));
-        only.map(|tenant| Ok(Some(tenant))).ok_or_else(|| "the scrapers of the ring have different tenants".to_owned())
+        only.map(|tenant| Ok(Some(tenant))).ok_or(FetchError::DifferentTenants)
     }
 }

@@ -9,7 +9,16 @@ use shared_state::{Listing, SharedState, Space, StateError, Version};
 use super::StoredGroup;
 
 /// The values of a tenant by their names; an error if one is damaged.
-type Values = BTreeMap<String, (Version, Result<Arc<StoredGroup>, String>)>;
+type Values = BTreeMap<String, (Version, Result<Arc<StoredGroup>, Damage>)>;
+
+/// Why a stored group can't be read.
+#[derive(Debug, thiserror::Error)]
+enum Damage {
+    #[error("stored rule groups: {0}")]
+    Value(#[source] StateError),
+    #[error("the stored rule group {name} is damaged: {source}")]
+    Json { name: String, source: serde_json::Error },
+}
 
 /// The stored groups of one tenant.
 #[derive(Debug, Default)]
@@ -70,7 +79,7 @@ impl StoredGroups {
             for (_, value) in values.values() {
                 match value {
                     Ok(group) => stored.groups.push(group.clone()),
-                    Err(why) => stored.warnings.push(why.clone()),
+                    Err(why) => stored.warnings.push(why.to_string()),
                 }
             }
             stored.groups.sort_by(|a, b| (&a.namespace, &a.name).cmp(&(&b.namespace, &b.name)));
@@ -87,11 +96,12 @@ async fn read(state: &SharedState, tenant: &TenantId, names: Vec<String>) -> Res
     while let Some(names) = batches.pop() {
         match (state.get_many(Space::RuleGroups, tenant, names.clone()).await, names.as_slice()) {
             (Ok(found), _) => values.extend(found.entries.into_iter().map(|(name, entry)| {
-                let group = StoredGroup::decode(&name, &entry.value).map(Arc::new);
+                let group = StoredGroup::decode(&entry.value).map(Arc::new);
+                let group = group.map_err(|source| Damage::Json { name: name.clone(), source });
                 (name, (entry.version, group))
             })),
-            (Err(StateError::Damaged(version, why)), [name]) => {
-                values.insert(name.clone(), (version, Err(format!("stored rule groups: {why}"))));
+            (Err(error @ StateError::Damaged(version, _)), [name]) => {
+                values.insert(name.clone(), (version, Err(Damage::Value(error))));
             }
             (Err(StateError::Damaged(..)), _) => batches.extend(names.iter().map(|name| vec![name.clone()])),
             (Err(error), _) => return Err(error),

@@ -60,7 +60,7 @@ async fn concurrent_changes_of_a_group_all_succeed() {
     let documents = Vec::from_iter((0..100).map(|at| format!("{{name: g, rules: [{{record: r, expr: 'x + {at}'}}]}}")));
     let limits = Limits { max_groups: 1, ..Limits::default() };
     let outcomes = futures::future::join_all(documents.iter().map(|it| put(&store, it, limits))).await;
-    assert!(outcomes.iter().all(|outcome| outcome.as_deref() == Ok("g")), "{outcomes:?}");
+    assert!(outcomes.iter().all(|outcome| matches!(outcome.as_deref(), Ok("g"))), "{outcomes:?}");
     put(&store, "{name: g, rules: [{record: r, expr: last}]}", Limits::default()).await.unwrap();
     assert!(store.get("n", "g").await.unwrap().contains("expr: last"));
 }
@@ -177,13 +177,13 @@ async fn users_see_and_change_only_groups_with_their_matchers() {
     }
     assert_eq!(x.list(None).await.unwrap(), "\"n\":\n- name: of-x\n  rules: []\n");
     for other in ["of-y", "of-all"] {
-        assert_eq!(x.get("n", other).await, Err(StoreError::NotFound));
-        assert_eq!(x.delete("n", other).await, Err(StoreError::NotFound));
-        assert_eq!(put(&x, &format!("name: {other}"), none).await, Err(StoreError::Taken));
+        assert!(matches!(x.get("n", other).await, Err(StoreError::NotFound)));
+        assert!(matches!(x.delete("n", other).await, Err(StoreError::NotFound)));
+        assert!(matches!(put(&x, &format!("name: {other}"), none).await, Err(StoreError::Taken)));
     }
     put(&admin, "{name: of-y, limit: 3}", none).await.unwrap();
     x.delete_namespace("n").await.unwrap();
-    assert_eq!(x.delete_namespace("n").await, Err(StoreError::NotFound));
+    assert!(matches!(x.delete_namespace("n").await, Err(StoreError::NotFound)));
 
     let damaged = Key { space: Space::RuleGroups, tenant: tenant("a"), name: "damaged".to_owned() };
     admin.state.put(&damaged, Some("{".into())).await.unwrap();
@@ -213,7 +213,7 @@ async fn limits_refuse_stored_groups_and_apply_to_all_others() {
         ("name: ..", "can't have the name"),
     ] {
         let refusal = put(&admin, document, limits).await;
-        assert!(matches!(&refusal, Err(StoreError::Invalid(why)) if why.contains(expected)), "{refusal:?}");
+        assert!(matches!(&refusal, Err(StoreError::Invalid(why)) if why.to_string().contains(expected)), "{refusal:?}");
     }
     put(&admin, &format!("{{name: a, rules: [{rule}]}}"), limits).await.unwrap();
     assert_eq!([admin.count_others(&[]).await, admin.count_others(&[("n", "a")]).await], [Ok(1), Ok(0)]);
@@ -224,5 +224,5 @@ async fn limits_refuse_stored_groups_and_apply_to_all_others() {
     let refusal =
         put(&store(&World::with_meta(MemoryMeta::of_previous_release), Restriction::default()), "name: a", limits)
             .await;
-    assert!(matches!(refusal, Err(StoreError::Unavailable(why)) if why.contains("feature level 5")));
+    assert!(matches!(refusal, Err(why @ StoreError::FeatureLevel) if why.to_string().contains("feature level 5")));
 }

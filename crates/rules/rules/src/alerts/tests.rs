@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use template::Sample;
 
 use super::*;
-use crate::{Context, Defaults, FileOptions, Group, Queries, read_file};
+use crate::{Context, Defaults, FileOptions, Group, Queries, QueryFailure, read_file};
 
 const MINUTE_MS: i64 = 60_000;
 
@@ -15,7 +15,7 @@ const MINUTE_MS: i64 = 60_000;
 struct Results(Mutex<Vec<(&'static str, f64)>>);
 
 impl Queries for Results {
-    fn query<'a>(&'a self, _: &'a str, _: i64) -> BoxFuture<'a, Result<Vec<Sample>, String>> {
+    fn query<'a>(&'a self, _: &'a str, _: i64) -> BoxFuture<'a, Result<Vec<Sample>, QueryFailure>> {
         let sample = |(instance, value): &(&str, f64)| Sample {
             labels: Labels::from_pairs([(METRIC_NAME, "load"), ("instance", *instance)]),
             value: Value::Float(*value),
@@ -133,7 +133,7 @@ fn too_many_alerts_are_an_error() {
 fn alerts_with_equal_labels_are_an_error() {
     let mut fixture = Fixture::new("labels: {instance: all}");
     let error = fixture.evaluate(1, &[("a", 3.0), ("b", 3.0)]).unwrap_err();
-    assert_eq!(error, RuleError::RepeatedAlert);
+    assert!(matches!(error, RuleError::RepeatedAlert), "{error}");
 }
 
 #[test]

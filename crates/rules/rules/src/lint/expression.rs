@@ -9,9 +9,22 @@ type Bounds = (f64, f64);
 
 const ANY: Bounds = (f64::NEG_INFINITY, f64::INFINITY);
 
+/// Why an expression has no result.
+#[derive(Debug, thiserror::Error)]
+enum NoResult {
+    #[error("no series matches both {0} and {1}")]
+    Contradiction(String, String),
+    #[error("histogram_quantile needs the label {BUCKET_LABEL}, which its argument removes")]
+    BucketsRemoved,
+    #[error("both sides of unless are equal")]
+    EqualSides,
+    #[error("its comparison is never true: {left}, and {right}")]
+    NeverTrue { left: String, right: String },
+}
+
 /// Why an expression has no result, whatever series there are; `None` if it may have one.
 pub(super) fn why_empty(expr: &Expr) -> Option<String> {
-    bounds(expr).err()
+    bounds(expr).err().map(|why| why.to_string())
 }
 
 /// Whether a result of an expression may have a label.
@@ -51,7 +64,7 @@ fn selects_series(op: AggregateOp) -> bool {
 }
 
 /// The values that an expression may have, or why it has no result.
-fn bounds(expr: &Expr) -> Result<Bounds, String> {
+fn bounds(expr: &Expr) -> Result<Bounds, NoResult> {
     if let Some(selector) = expr.selector() {
         check_matchers(&selector.matchers)?;
         return Ok(if selector.name() == "up" { (0.0, 1.0) } else { ANY });
@@ -75,16 +88,16 @@ fn bounds(expr: &Expr) -> Result<Bounds, String> {
     }
 }
 
-fn check_matchers(matchers: &[Matcher]) -> Result<(), String> {
+fn check_matchers(matchers: &[Matcher]) -> Result<(), NoResult> {
     for equal in matchers.iter().filter(|matcher| matcher.op() == MatchOp::Equal) {
         if let Some(other) = matchers.iter().find(|it| it.name() == equal.name() && !it.matches(equal.value())) {
-            return Err(format!("no series matches both {equal} and {other}"));
+            return Err(NoResult::Contradiction(equal.to_string(), other.to_string()));
         }
     }
     Ok(())
 }
 
-fn of_call(call: &Call) -> Result<Bounds, String> {
+fn of_call(call: &Call) -> Result<Bounds, NoResult> {
     let is_series = |arg: &&Expr| matches!(arg.value_type(), ValueType::Vector | ValueType::Matrix);
     let input = match (call.function.name, call.args.iter().find(is_series)) {
         ("absent" | "absent_over_time", _) => return Ok((1.0, 1.0)),
@@ -95,7 +108,7 @@ fn of_call(call: &Call) -> Result<Bounds, String> {
     let values = bounds(input)?;
     match call.function.name {
         "histogram_quantile" if has_only_buckets(input) && !may_have(input, BUCKET_LABEL) => {
-            Err(format!("histogram_quantile needs the label {BUCKET_LABEL}, which its argument removes"))
+            Err(NoResult::BucketsRemoved)
         }
         "rate" | "irate" | "increase" | "changes" | "resets" | "abs" => Ok((0.0, f64::INFINITY)),
         "count_over_time" => Ok((1.0, f64::INFINITY)),
@@ -114,7 +127,7 @@ fn has_only_buckets(expr: &Expr) -> bool {
     are_buckets
 }
 
-fn of_binary(binary: &Binary) -> Result<Bounds, String> {
+fn of_binary(binary: &Binary) -> Result<Bounds, NoResult> {
     let Binary { op, left, right, matching, returns_bool, .. } = binary;
     match op {
         _ if matching.as_ref().is_some_and(|matching| matching.fill.is_some()) => Ok(ANY),
@@ -122,7 +135,7 @@ fn of_binary(binary: &Binary) -> Result<Bounds, String> {
             (Ok(one), Ok(other)) => Ok((one.0.min(other.0), one.1.max(other.1))),
             (one, other) => one.or(other),
         },
-        BinaryOp::Unless if left.to_string() == right.to_string() => Err("both sides of unless are equal".to_owned()),
+        BinaryOp::Unless if left.to_string() == right.to_string() => Err(NoResult::EqualSides),
         BinaryOp::Unless => bounds(left),
         BinaryOp::And => bounds(right).and(bounds(left)),
         _ => {
@@ -141,11 +154,7 @@ fn of_binary(binary: &Binary) -> Result<Bounds, String> {
                 _ => return Ok(ANY),
             };
             if !holds {
-                return Err(format!(
-                    "its comparison is never true: {}, and {}",
-                    told(left, of_left),
-                    told(right, of_right)
-                ));
+                return Err(NoResult::NeverTrue { left: describe(left, of_left), right: describe(right, of_right) });
             }
             Ok(match op {
                 _ if left.value_type() == ValueType::Scalar => of_right,
@@ -158,7 +167,7 @@ fn of_binary(binary: &Binary) -> Result<Bounds, String> {
 }
 
 /// The values of one side of a comparison, as text.
-fn told(expr: &Expr, (low, high): Bounds) -> String {
+fn describe(expr: &Expr, (low, high): Bounds) -> String {
     match (expr, low.is_finite(), high.is_finite()) {
         (Expr::Number(_), ..) => format!("the threshold is {expr}"),
         (_, true, false) => format!("{expr} is at least {low}"),

@@ -27,14 +27,14 @@ impl ProcessBackend {
         let schedules = ruler.silences.schedules(tenant, notifier.clone());
         let answer = match request {
             Request::Forward(method, path, body) => {
-                let (status, body) = notifier.ask(method, path, body).await.map_err(failed)?;
-                return checked(status, body);
+                let answer = notifier.ask(method, path, body).await.map_err(failed)?;
+                return checked(answer.status, answer.body);
             }
             Request::Delivery(labels) => deliveries(&notifier, &labels).await,
             Request::Schedules => schedules.list().await.map_err(failed)?,
             Request::AddSchedule(body) => match Schedule::parse(&body) {
                 Ok(schedule) => json!({"id": schedules.add(&schedule).await.map_err(failed)?}),
-                Err(fault) => return Ok((400, fault.into())),
+                Err(fault) => return Ok((400, fault.to_string().into())),
             },
             Request::RemoveSchedule(id) => {
                 return schedules.remove(id).await.map(|()| (204, Bytes::new())).map_err(failed);

@@ -9,6 +9,7 @@ use ruler::{RuleStore, StoreError};
 use rules::Restriction;
 use shared_state::SharedState;
 use stdx::CpuPool;
+use stdx::{Classified, ErrorClass};
 use tenant_settings::Tenants;
 
 use crate::backend::ProcessBackend;
@@ -79,10 +80,10 @@ impl ProcessBackend {
             }),
         };
         outcome.map_err(|error| match error {
-            StoreError::Invalid(why) => RuleConfigError::Invalid(why),
             StoreError::NotFound => RuleConfigError::NotFound,
             StoreError::Taken => RuleConfigError::Taken,
-            StoreError::Unavailable(why) => RuleConfigError::Unavailable(why),
+            _ if error.class() == ErrorClass::Input => RuleConfigError::Invalid(error.to_string()),
+            _ => RuleConfigError::Unavailable(error.to_string()),
         })
     }
 

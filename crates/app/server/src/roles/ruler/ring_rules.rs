@@ -1,6 +1,7 @@
 //! Connects a ruler to the PrometheusRule objects that scrapers of other rings offer.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::sync::Arc;
 
 use anyhow::Result;
@@ -56,7 +57,11 @@ fn offer_of(FetchedRules { rings, warnings }: FetchedRules) -> sources::Offer {
 struct OverHttp(Peers);
 
 impl Scrapers for OverHttp {
-    fn offer<'a>(&'a self, address: &'a str, known: &'a str) -> BoxFuture<'a, Result<Offer, String>> {
-        async move { self.0.rule_objects(address, known).await.map_err(|error| error.to_string()) }.boxed()
+    fn offer<'a>(
+        &'a self,
+        address: &'a str,
+        known: &'a str,
+    ) -> BoxFuture<'a, Result<Offer, Box<dyn Error + Send + Sync>>> {
+        async move { self.0.rule_objects(address, known).await.map_err(Into::into) }.boxed()
     }
 }

@@ -91,7 +91,9 @@ impl Sources {
             let found = match source {
                 Source::File { name, text, scope } => rule_files::parse(name, text, defaults)
                     .map(|found| found.into_iter().map(|group| group.within(scope)).collect()),
-                Source::Stored(stored) => stored.prepare(defaults).map(|group| vec![group]).map_err(|why| vec![why]),
+                Source::Stored(stored) => {
+                    stored.prepare(defaults).map(|group| vec![group]).map_err(|why| vec![why.to_string()])
+                }
             };
             match found {
                 Ok(found) if matches!(source, Source::Stored(_)) => of_api.extend(found),
