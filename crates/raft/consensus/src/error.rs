@@ -43,6 +43,6 @@ impl From<ProposeError> for RpcError {
             ProposeError::Unknown(_) => ErrorKind::Unknown,
             ProposeError::Stopped(_) | ProposeError::Membership(..) => ErrorKind::Unavailable,
         };
-        Self { kind, message: error.to_string() }
+        Self::new(kind, error.to_string())
     }
 }
