@@ -109,8 +109,14 @@ impl Histogram {
             if has_mismatched_bounds {
                 self.combine_mismatched(other, sign);
             } else {
-                let buckets = (&mut self.positive_spans, &mut self.positive_buckets);
-                add_buckets(buckets, &other.positive_spans, &other.positive_buckets, 0, sign);
+                add_buckets(
+                    &mut self.positive_spans,
+                    &mut self.positive_buckets,
+                    &other.positive_spans,
+                    &other.positive_buckets,
+                    0,
+                    sign,
+                );
             }
         } else {
             self.combine_exponential(other, sign);
@@ -136,10 +142,22 @@ impl Histogram {
         let hidden = |spans| hidden_buckets(spans, self.schema, self.zero_threshold);
         let positive = hidden(&other.positive_spans);
         let negative = hidden(&other.negative_spans);
-        let buckets = (&mut self.positive_spans, &mut self.positive_buckets);
-        add_buckets(buckets, &other.positive_spans, &other.positive_buckets, positive, sign);
-        let buckets = (&mut self.negative_spans, &mut self.negative_buckets);
-        add_buckets(buckets, &other.negative_spans, &other.negative_buckets, negative, sign);
+        add_buckets(
+            &mut self.positive_spans,
+            &mut self.positive_buckets,
+            &other.positive_spans,
+            &other.positive_buckets,
+            positive,
+            sign,
+        );
+        add_buckets(
+            &mut self.negative_spans,
+            &mut self.negative_buckets,
+            &other.negative_spans,
+            &other.negative_buckets,
+            negative,
+            sign,
+        );
     }
 
     fn combine_mismatched(&mut self, other: &Self, sign: f64) {
@@ -177,7 +195,8 @@ pub(super) fn hidden_buckets(spans: &[Span], schema: i8, zero_threshold: f64) ->
 
 /// Adds the buckets of one layout, except the given number of first ones, to those of another one in the same schema.
 fn add_buckets(
-    (spans, buckets): (&mut Vec<Span>, &mut Vec<f64>),
+    spans: &mut Vec<Span>,
+    buckets: &mut Vec<f64>,
     other_spans: &[Span],
     other_buckets: &[f64],
     hidden: usize,

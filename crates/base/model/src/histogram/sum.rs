@@ -123,6 +123,23 @@ impl Lost {
     }
 }
 
+/// The buckets of one side of a sum, with their rounding errors.
+struct SideSum<'a> {
+    spans: &'a mut Vec<Span>,
+    buckets: &'a mut Vec<f64>,
+    lost: &'a mut Vec<f64>,
+}
+
+impl<'a> SideSum<'a> {
+    fn of(value: &'a mut Histogram, lost: &'a mut Lost, side: Side) -> Self {
+        let lost = lost.side_mut(side);
+        match side {
+            Side::Positive => Self { spans: &mut value.positive_spans, buckets: &mut value.positive_buckets, lost },
+            Side::Negative => Self { spans: &mut value.negative_spans, buckets: &mut value.negative_buckets, lost },
+        }
+    }
+}
+
 fn with_lost(mut value: Histogram, lost: Option<Lost>) -> Histogram {
     if let Some(lost) = lost {
         value.zero_count += lost.zero_count;
@@ -152,8 +169,13 @@ fn add_keeping_lost(
         if has_mismatched_bounds {
             add_mismatched(value, lost, other);
         } else {
-            let buckets = (&mut value.positive_spans, &mut value.positive_buckets, &mut lost.positive);
-            add_buckets(buckets, &other.positive_spans, (&other.positive_buckets, &[]), 0);
+            add_buckets(
+                SideSum::of(value, lost, Side::Positive),
+                &other.positive_spans,
+                &other.positive_buckets,
+                &[],
+                0,
+            );
         }
     } else {
         add_exponential(value, lost, other);
@@ -170,35 +192,27 @@ fn add_exponential(value: &mut Histogram, lost: &mut Lost, other: &Histogram) {
     }
     let schema = value.schema.min(other.schema);
     if schema < value.schema {
-        for (spans, buckets, lost) in [
-            (&mut value.positive_spans, &mut value.positive_buckets, &mut lost.positive),
-            (&mut value.negative_spans, &mut value.negative_buckets, &mut lost.negative),
-        ] {
-            (*spans, *buckets, *lost) = reduce_keeping_lost(spans, buckets, lost, value.schema, schema);
+        let from = value.schema;
+        for side in [Side::Positive, Side::Negative] {
+            let SideSum { spans, buckets, lost } = SideSum::of(value, lost, side);
+            (*spans, *buckets, *lost) = reduce_keeping_lost(spans, buckets, lost, from, schema);
         }
         value.schema = schema;
     }
     let threshold = value.zero_threshold;
-    for (target, spans, counts) in [
-        (
-            (&mut value.positive_spans, &mut value.positive_buckets, &mut lost.positive),
-            &other.positive_spans,
-            &other.positive_buckets,
-        ),
-        (
-            (&mut value.negative_spans, &mut value.negative_buckets, &mut lost.negative),
-            &other.negative_spans,
-            &other.negative_buckets,
-        ),
+    for (side, spans, counts) in [
+        (Side::Positive, &other.positive_spans, &other.positive_buckets),
+        (Side::Negative, &other.negative_spans, &other.negative_buckets),
     ] {
+        let target = SideSum::of(value, lost, side);
         if schema < other.schema {
             let nothing = vec![0.0; counts.len()];
             let (spans, counts, lost) = reduce_keeping_lost(spans, counts, &nothing, other.schema, schema);
             let hidden = hidden_buckets(&spans, schema, threshold);
-            add_buckets(target, &spans, (&counts, &lost), hidden);
+            add_buckets(target, &spans, &counts, &lost, hidden);
         } else {
             let hidden = hidden_buckets(spans, schema, threshold);
-            add_buckets(target, spans, (counts, &[]), hidden);
+            add_buckets(target, spans, counts, &[], hidden);
         }
     }
 }
@@ -235,12 +249,8 @@ fn reduce_keeping_lost(
 
 /// Adds the buckets of one layout, except the given number of first ones, to those of another one in the same schema. Their
 /// previous rounding errors may be empty.
-fn add_buckets(
-    (spans, buckets, lost): (&mut Vec<Span>, &mut Vec<f64>, &mut Vec<f64>),
-    other_spans: &[Span],
-    (other_buckets, other_lost): (&[f64], &[f64]),
-    hidden: usize,
-) {
+fn add_buckets(target: SideSum<'_>, other_spans: &[Span], other_buckets: &[f64], other_lost: &[f64], hidden: usize) {
+    let SideSum { spans, buckets, lost } = target;
     if hidden > 0 || *spans != other_spans {
         let union = unite(spans, Indexes::new(other_spans).skip(hidden));
         let mut counts = vec![0.0; union.len];
