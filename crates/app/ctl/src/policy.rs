@@ -139,9 +139,7 @@ pub(crate) async fn change(
         Update::Unset => None,
     };
     let after = new.clone().unwrap_or(fallback);
-    if let Some(fault) = after.fault() {
-        bail!(fault);
-    }
+    after.check()?;
     let whose = tenant.as_ref().map_or_else(|| "all tenants without their own".to_owned(), |it| format!("tenant {it}"));
     let entries = entries_of(&after);
     progress(output, &format!("The policy of {whose} will be:\n  {}", entries.join("\n  ")));

@@ -28,7 +28,7 @@ pub use heads::{oldest_in_shards_ms, tenants_in_shards};
 pub use lifecycle::{Deletion, Lifecycle, LifecycleChange, Selector};
 pub use mend::CatalogMend;
 pub use outside::{GATEWAY, ThroughGateway};
-pub use policy::{FOREVER_MS, Policy, PolicyRule};
+pub use policy::{FOREVER_MS, InvalidPolicy, Policy, PolicyRule};
 pub use recent::Recent;
 pub use runs::{
     DAY_MS, ManifestChange, ManifestRef, PERIOD_DAYS, Replacement, RunHistory, Runs, day_of, day_range, period_of,

@@ -36,6 +36,20 @@ impl Default for Policy {
     }
 }
 
+/// Why a policy is invalid.
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidPolicy {
+    /// A period, in ms, is shorter than a day.
+    #[error("a policy removes whole days, so its periods are at least 1d, not {}", format_duration(*.0))]
+    ShortPeriod(i64),
+    /// Aggregates would be removed before their raw samples.
+    #[error("the period of 1h must not be shorter than that of raw, which is for ever by default")]
+    HourlyShorterThanRaw,
+    /// The policy has this many rules.
+    #[error("a policy has at most {most} rules, not {0}", most = Policy::MOST_RULES)]
+    TooManyRules(usize),
+}
+
 impl Policy {
     /// The most rules of a policy.
     pub const MOST_RULES: usize = 100;
@@ -77,20 +91,20 @@ impl Policy {
         is_longer && (self.hourly_ms.is_none() || Some(&self.raw_ms) >= longest_raw)
     }
 
-    /// Why it is invalid, for a person.
-    pub fn fault(&self) -> Option<String> {
+    /// Checks the periods and the number of rules.
+    ///
+    /// # Errors
+    /// Why the policy is invalid.
+    pub fn check(&self) -> Result<(), InvalidPolicy> {
         let mut periods = self.rules.iter().map(|rule| rule.keep_ms).chain([self.raw_ms]);
         if let Some(short) = periods.find(|period| *period < DAY_MS) {
-            let short = format_duration(short);
-            return Some(format!("a policy removes whole days, so its periods are at least 1d, not {short}"));
+            return Err(InvalidPolicy::ShortPeriod(short));
         }
         if self.hourly_ms.is_some_and(|hourly_ms| hourly_ms < self.raw_ms) {
-            return Some(
-                "the period of 1h must not be shorter than that of raw, which is for ever by default".to_owned(),
-            );
+            return Err(InvalidPolicy::HourlyShorterThanRaw);
         }
         let count = self.rules.len();
-        (count > Self::MOST_RULES).then(|| format!("a policy has at most {} rules, not {count}", Self::MOST_RULES))
+        if count > Self::MOST_RULES { Err(InvalidPolicy::TooManyRules(count)) } else { Ok(()) }
     }
 }
 

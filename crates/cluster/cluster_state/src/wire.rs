@@ -31,19 +31,30 @@ pub use shard_map::{
 
 /// A message lacks a required field, or is inconsistent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a message about the cluster is malformed: {0}")]
-pub struct WireError(String);
-
-fn malformed(what: impl Into<String>) -> WireError {
-    WireError(what.into())
+pub enum WireError {
+    /// A part is missing or empty.
+    #[error("{MALFORMED}: {0}")]
+    Incomplete(&'static str),
+    /// A field has an invalid value.
+    #[error("{MALFORMED}: {0}")]
+    Invalid(String),
+    /// The number of shards is invalid.
+    #[error("{MALFORMED}: {0}")]
+    ShardCount(#[from] ring::InvalidShardCount),
+    /// The slots and the shards of a map do not match.
+    #[error("{MALFORMED}: {0}")]
+    ShardMap(#[from] ring::ShardMapError),
 }
+
+const MALFORMED: &str = "a message about the cluster is malformed";
 
 pub fn id_to_proto(id: u128) -> Bytes {
     Bytes::copy_from_slice(&id.to_be_bytes())
 }
 
 pub fn id_from_proto(bytes: &[u8]) -> Result<u128, WireError> {
-    let bytes = bytes.try_into().map_err(|_| malformed(format!("an id has {} bytes instead of 16", bytes.len())))?;
+    let bytes =
+        bytes.try_into().map_err(|_| WireError::Invalid(format!("an id has {} bytes instead of 16", bytes.len())))?;
     Ok(u128::from_be_bytes(bytes))
 }
 
@@ -55,7 +66,7 @@ pub fn params_to_proto(params: ClusterParams) -> meta::ClusterParams {
 pub fn params_from_proto(message: &meta::ClusterParams) -> Result<ClusterParams, WireError> {
     let meta::ClusterParams { shards, replication, block_window_ms } = *message;
     if shards == 0 || replication == 0 || block_window_ms <= 0 {
-        return Err(malformed(format!("invalid cluster parameters {message:?}")));
+        return Err(WireError::Invalid(format!("invalid cluster parameters {message:?}")));
     }
     Ok(ClusterParams { shards, replication, block_window_ms })
 }
@@ -97,7 +108,7 @@ fn from_ids(ids: &[u64]) -> Vec<NodeId> {
 pub fn ring_from_proto(name: &str) -> Result<RingName, WireError> {
     let invalid = || {
         let most = RingName::MAX_LENGTH;
-        malformed(format!(
+        WireError::Invalid(format!(
             "{name:?} is not a valid ring name: use up to {most} letters, digits and the characters - _ ."
         ))
     };
@@ -105,7 +116,7 @@ pub fn ring_from_proto(name: &str) -> Result<RingName, WireError> {
 }
 
 fn tenant_from_proto(name: &str) -> Result<TenantId, WireError> {
-    TenantId::new(name).ok_or_else(|| malformed(format!("invalid tenant {name:?}")))
+    TenantId::new(name).ok_or_else(|| WireError::Invalid(format!("invalid tenant {name:?}")))
 }
 
 pub fn block_to_proto(id: BlockId, block: &Block) -> meta::Block {
@@ -170,9 +181,9 @@ pub fn change_to_proto(change: &Change) -> meta::Change {
 
 pub fn change_from_proto(message: meta::Change) -> Result<Change, WireError> {
     use meta::change::Change as Wire;
-    Ok(match message.change.ok_or_else(|| malformed("a change is empty"))? {
+    Ok(match message.change.ok_or(WireError::Incomplete("a change is empty"))? {
         Wire::Cluster(cluster) => {
-            let params = cluster.params.as_ref().ok_or_else(|| malformed("a cluster has no parameters"))?;
+            let params = cluster.params.as_ref().ok_or(WireError::Incomplete("a cluster has no parameters"))?;
             Change::Formed {
                 cluster_id: id_from_proto(&cluster.cluster_id)?,
                 params: params_from_proto(params)?,

@@ -10,7 +10,7 @@ use futures::future::join_all;
 use model::NodeId;
 use proto::meta;
 use proto::meta::meta_client::MetaClient;
-use stdx::{Clock, Rng};
+use stdx::{Classified, Clock, ErrorClass, Rng};
 use tokio::sync::{mpsc, oneshot};
 use transport::{ErrorKind, Nodes, RpcError, deadline};
 
@@ -71,8 +71,21 @@ pub enum BootstrapError {
     Stopped,
 }
 
+impl Classified for BootstrapError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Identity(error) => error.class(),
+            Self::Elsewhere { .. } => ErrorClass::Setup,
+            Self::Stopped => ErrorClass::Unavailable,
+        }
+    }
+}
+
 /// A request of a founder, and the channel for the answer.
-pub(crate) type Formation = (meta::FormRequest, oneshot::Sender<Result<(), String>>);
+pub(crate) struct Formation {
+    pub(crate) request: meta::FormRequest,
+    pub(crate) answer: oneshot::Sender<Result<(), RpcError>>,
+}
 
 /// The identity of this node, and the founders if it is one of them.
 #[derive(Clone, Debug)]
@@ -127,8 +140,8 @@ impl Bootstrap {
             tokio::select! {
                 () = self.clock.sleep(PAUSE) => {}
                 formation = formations.recv() => {
-                    let (request, answer) = formation.ok_or(BootstrapError::Stopped)?;
-                    if let Some(belonging) = self.accept(request, answer)? {
+                    let formation = formation.ok_or(BootstrapError::Stopped)?;
+                    if let Some(belonging) = self.accept(formation)? {
                         return Ok(belonging);
                     }
                 }

@@ -1,12 +1,13 @@
 //! The identity of a node, on its disk.
 
+use std::error::Error;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use model::NodeId;
 use serde::{Deserialize, Serialize};
-use stdx::Disk;
+use stdx::{Classified, Disk, ErrorClass};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The identity of a node.
@@ -22,7 +23,7 @@ pub struct Identity {
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// The disk failed.
-    #[error("read or write {path}")]
+    #[error("read or write {path}: {source}")]
     Io {
         /// The file.
         path: String,
@@ -30,13 +31,22 @@ pub enum IdentityError {
         source: io::Error,
     },
     /// The file is damaged.
-    #[error("{path} is not a valid node identity: {what}")]
+    #[error("{path} is not a valid node identity: {source}")]
     Malformed {
         /// The file.
         path: String,
         /// Why.
-        what: String,
+        source: Box<dyn Error + Send + Sync>,
     },
+}
+
+impl Classified for IdentityError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Io { .. } => ErrorClass::Setup,
+            Self::Malformed { .. } => ErrorClass::Corrupt,
+        }
+    }
 }
 
 /// The file that holds a node's identity. It is readable text, but must not be edited.
@@ -104,15 +114,6 @@ impl Stored {
         format!("{:016x}", xxh3_64(&text))
     }
 
-    fn check(&self) -> Result<(), &'static str> {
-        match (self.version, &self.hash) {
-            (1, None) => Ok(()),
-            (2, Some(hash)) if *hash == self.hash_of_rest() => Ok(()),
-            (2, _) => Err("its hash does not match its content"),
-            _ => Err("its version is not supported"),
-        }
-    }
-
     pub(crate) fn identity(&self) -> Option<Identity> {
         let cluster_id = u128::from_str_radix(&self.cluster_id, 16).ok()?;
         Some(Identity { cluster_id, node: NodeId(self.node_id) })
@@ -140,13 +141,17 @@ impl IdentityFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(source) => return Err(self.io(source)),
         };
-        let stored: Stored = serde_json::from_slice(&bytes).map_err(|error| self.malformed(&error.to_string()))?;
-        stored.check().map_err(|what| self.malformed(what))?;
-        Ok(Some(stored))
+        let stored: Stored = serde_json::from_slice(&bytes).map_err(|error| self.malformed(error))?;
+        match (stored.version, &stored.hash) {
+            (1, None) => Ok(Some(stored)),
+            (2, Some(hash)) if *hash == stored.hash_of_rest() => Ok(Some(stored)),
+            (2, _) => Err(self.malformed("its hash does not match its content")),
+            _ => Err(self.malformed("its version is not supported")),
+        }
     }
 
     pub(crate) fn save(&self, stored: &Stored) -> Result<(), IdentityError> {
-        let text = serde_json::to_vec_pretty(stored).map_err(|error| self.malformed(&error.to_string()))?;
+        let text = serde_json::to_vec_pretty(stored).map_err(|error| self.malformed(error))?;
         self.disk.write_atomic(&self.path, &[&text, b"\n"]).map_err(|source| self.io(source))
     }
 
@@ -155,8 +160,8 @@ impl IdentityFile {
         self.disk.remove(&self.path).map_err(|source| self.io(source))
     }
 
-    fn malformed(&self, what: &str) -> IdentityError {
-        IdentityError::Malformed { path: self.path.display().to_string(), what: what.to_owned() }
+    fn malformed(&self, source: impl Into<Box<dyn Error + Send + Sync>>) -> IdentityError {
+        IdentityError::Malformed { path: self.path.display().to_string(), source: source.into() }
     }
 
     fn io(&self, source: io::Error) -> IdentityError {

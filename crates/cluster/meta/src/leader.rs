@@ -280,11 +280,11 @@ impl Leader {
                 Phase::Rebuilding => self.readd_rebuilt(*id, shard).await,
                 Phase::Moving => {
                     if !self.rebuild_damaged_joiner(*id, shard).await {
-                        self.step((*id, shard), leaders.get(id), map.epoch).await;
+                        self.step(*id, shard, leaders.get(id), map.epoch).await;
                     }
                 }
                 Phase::Stable if self.membership_differs(*id, shard, leaders.get(id)) => {
-                    self.step((*id, shard), leaders.get(id), map.epoch).await;
+                    self.step(*id, shard, leaders.get(id), map.epoch).await;
                 }
                 Phase::Stable => {}
             }
@@ -309,7 +309,7 @@ impl Leader {
     }
 
     /// Takes the next step of a move, or of the way back to the members in the map.
-    async fn step(&self, (id, shard): (ShardId, &Shard), leader: Option<&NodeId>, map_epoch: u64) {
+    async fn step(&self, id: ShardId, shard: &Shard, leader: Option<&NodeId>, map_epoch: u64) {
         let wanted = shard.wanted();
         let stepped = match (id, leader) {
             (ShardId::META, _) => {

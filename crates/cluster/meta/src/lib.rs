@@ -9,6 +9,7 @@ mod identity;
 mod leader;
 mod machine;
 mod placement;
+mod refusal;
 mod service;
 mod time;
 

@@ -24,6 +24,7 @@ use shared_state::Table;
 use transport::without_tenant;
 
 use crate::placement::{self, META_VOTERS};
+use crate::refusal::Refusal;
 
 /// The state machine of meta.
 #[derive(Clone, Debug, Default)]
@@ -69,7 +70,7 @@ pub(crate) fn founders_of(hosts: &[Host]) -> Vec<NodeId> {
 }
 
 /// The outcome of a command: the changes, and the node that it concerns, if any.
-type Decision = Result<(Vec<Change>, Option<NodeId>), String>;
+type Decision = Result<(Vec<Change>, Option<NodeId>), Refusal>;
 
 impl StateMachine for MetaMachine {
     type View = MetaView;
@@ -87,14 +88,14 @@ impl StateMachine for MetaMachine {
             }
             Ok(meta::Command { command: Some(command) }) => self.decide(command, &mut answer),
             Ok(meta::Command { command: None }) => return Err(too_new("a command of meta")),
-            Err(error) => Err(format!("the command does not decode: {error}")),
+            Err(error) => Err(Refusal::Undecodable(error)),
         };
         match decision {
             Ok((changes, node)) => {
                 answer.node_id = node.map_or(0, |node| node.0);
                 self.commit(changes);
             }
-            Err(why) => answer.refused = why,
+            Err(refusal) => answer.refused = refusal.to_string(),
         }
         answer.version = self.state.version;
         Ok(answer.encode_to_vec().into())
@@ -109,8 +110,7 @@ impl StateMachine for MetaMachine {
     }
 
     fn install(&mut self, files: &SnapshotReader<'_>) -> io::Result<()> {
-        let damaged = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
-        let [file] = files.files() else { return Err(damaged("a snapshot of meta is one file".to_owned())) };
+        let [file] = files.files() else { return Err(damaged("a snapshot of meta is one file")) };
         *self = Self::from_bytes(&files.read(file)?)?;
         Ok(())
     }
@@ -151,14 +151,14 @@ impl MetaMachine {
                 Ok((self.raise_feature_level(level, Table::of_upgraded_cluster), None))
             }
             Command::SharedState(change) => {
-                let table = self.shared_state.as_mut().ok_or("the cluster has no shared state at its feature level")?;
-                answer.swapped = Some(table.apply(change).map_err(|error| error.to_string())?);
+                let table = self.shared_state.as_mut().ok_or(Refusal::NoSharedState)?;
+                answer.swapped = Some(table.apply(change)?);
                 Ok((Vec::new(), None))
             }
             Command::MoveSlot(request) => self.move_slot(&request),
             Command::SlotMoved(moved) => Ok(self.with_map(|map| map.end_move(moved.r#move, moved.at_ms))),
             Command::ResizeTenant(request) => {
-                let (tenant, slots) = wire::tenant_slots_from_proto(&request).map_err(|error| error.to_string())?;
+                let (tenant, slots) = wire::tenant_slots_from_proto(&request)?;
                 Ok(self.with_map(|map| map.begin_resize(tenant, slots.count().into())))
             }
             Command::Reshard(command) => self.reshard(command),
@@ -172,10 +172,10 @@ impl MetaMachine {
         if self.state.params.is_some() {
             return Ok((Vec::new(), None));
         }
-        let cluster = bootstrap.cluster.ok_or("a bootstrap without a cluster")?;
-        let params = cluster.params.as_ref().ok_or("a bootstrap without parameters")?;
-        let params = wire::params_from_proto(params).map_err(|error| error.to_string())?;
-        let cluster_id = wire::id_from_proto(&cluster.cluster_id).map_err(|error| error.to_string())?;
+        let cluster = bootstrap.cluster.ok_or(Refusal::BootstrapWithoutCluster)?;
+        let params = cluster.params.as_ref().ok_or(Refusal::BootstrapWithoutParams)?;
+        let params = wire::params_from_proto(params)?;
+        let cluster_id = wire::id_from_proto(&cluster.cluster_id)?;
         let hosts: Vec<_> = bootstrap
             .members
             .iter()
@@ -201,7 +201,7 @@ impl MetaMachine {
 
     fn register(&mut self, request: meta::RegisterRequest) -> Decision {
         if self.state.params.is_none() {
-            return Err("the cluster is not formed yet".to_owned());
+            return Err(Refusal::NotFormed);
         }
         if request.node_id == 0 { Ok(self.new_node(request)) } else { self.known_node(request) }
     }
@@ -224,11 +224,9 @@ impl MetaMachine {
 
     fn known_node(&self, request: meta::RegisterRequest) -> Decision {
         let id = NodeId(request.node_id);
-        let node = self.state.nodes.get(&id).ok_or_else(|| format!("node {id} was never part of this cluster"))?;
+        let node = self.state.nodes.get(&id).ok_or(Refusal::UnknownNode(id))?;
         if node.state == NodeState::Gone {
-            return Err(format!(
-                "the identity of node {id} has ended; wipe its data directory and restart it, to join as a new node"
-            ));
+            return Err(Refusal::EndedNodeRegisters(id));
         }
         let meta::RegisterRequest { address, zone, incarnation, .. } = request;
         let now = Node { address, zone, incarnation, ..node.clone() };
@@ -237,29 +235,29 @@ impl MetaMachine {
     }
 
     fn node_gone(&self, id: NodeId) -> Decision {
-        let node = self.state.nodes.get(&id).ok_or_else(|| format!("node {id} was never part of this cluster"))?;
+        let node = self.state.nodes.get(&id).ok_or(Refusal::UnknownNode(id))?;
         let gone = Node { state: NodeState::Gone, ..node.clone() };
         Ok((if gone == *node { Vec::new() } else { vec![Change::Node(id, gone)] }, Some(id)))
     }
 
     fn drain(&self, request: &meta::DrainRequest) -> Decision {
         let id = NodeId(request.node_id);
-        let node = self.state.nodes.get(&id).ok_or_else(|| format!("node {id} was never part of this cluster"))?;
+        let node = self.state.nodes.get(&id).ok_or(Refusal::UnknownNode(id))?;
         let state = match (node.state, request.cancel) {
-            (NodeState::Gone, _) => return Err(format!("the identity of node {id} has ended")),
+            (NodeState::Gone, _) => return Err(Refusal::NodeEnded(id)),
             (_, true) => NodeState::Up,
             (_, false) => NodeState::Draining,
         };
         let others = self.state.nodes_up().filter(|(other, _)| *other != id).count();
         if state == NodeState::Draining && others == 0 {
-            return Err(format!("node {id} can't be drained: there is no other node for its replicas"));
+            return Err(Refusal::LastNode(id));
         }
         let next = Node { state, ..node.clone() };
         Ok((if next == *node { Vec::new() } else { vec![Change::Node(id, next)] }, Some(id)))
     }
 
     fn place(&mut self, request: &meta::PlaceRequest) -> Decision {
-        let order = request.order.as_ref().ok_or("this version does not support the order")?;
+        let order = request.order.as_ref().ok_or(Refusal::UnknownOrder)?;
         let id = ShardId(request.shard);
         let shard = placement::ordered(&self.state, id, order)?;
         let Order::Recover(recover) = order else { return self.replace_shard(id, shard) };
@@ -274,7 +272,7 @@ impl MetaMachine {
     }
 
     fn move_slot(&self, request: &meta::MoveSlotRequest) -> Decision {
-        let slot = wire::slot_from_proto(request.slot).map_err(|error| error.to_string())?;
+        let slot = wire::slot_from_proto(request.slot)?;
         let map = placement::slot_ordered(&self.state, slot, ShardId(request.to))?;
         Ok((map.map(|map| Change::ShardMap(Arc::new(map))).into_iter().collect(), None))
     }
@@ -307,14 +305,14 @@ impl MetaMachine {
     }
 
     fn replace_shard(&self, id: ShardId, mut shard: Shard) -> Decision {
-        let map = self.state.shard_map.as_ref().ok_or("the cluster is not formed yet")?;
-        let old = map.shards.get(&id).ok_or_else(|| format!("there is no shard {id}"))?;
+        let map = self.state.shard_map.as_ref().ok_or(Refusal::NotFormed)?;
+        let old = map.shards.get(&id).ok_or(Refusal::UnknownShard(id))?;
         let mut named = shard.replicas.iter().chain(&shard.joining).chain(&shard.leaving).chain(&shard.rebuilding);
         if let Some(node) = named.find(|node| !self.is_known(**node)) {
-            return Err(format!("node {node} was never part of this cluster"));
+            return Err(Refusal::UnknownNode(*node));
         }
         if shard.replicas.is_empty() || shard.wanted().is_empty() {
-            return Err(format!("shard {id} can't be without replicas"));
+            return Err(Refusal::NoReplicas(id));
         }
         // After a move of its replicas a shard must not be initialized again: a founder that left and is added again is empty,
         // and several of them would be a majority of the first voters.
@@ -358,13 +356,13 @@ impl MetaMachine {
     }
 
     fn remove_ring(&self, name: &str) -> Decision {
-        let name = wire::ring_from_proto(name).map_err(|error| error.to_string())?;
+        let name = wire::ring_from_proto(name)?;
         if !name.is_named() {
-            return Err("the ring without a name can't be removed".to_owned());
+            return Err(Refusal::UnnamedRing);
         }
-        let ring = self.state.scrapers.ring(&name).ok_or_else(|| format!("there is no ring {name}"))?;
+        let ring = self.state.scrapers.ring(&name).ok_or_else(|| Refusal::UnknownRing(name.clone()))?;
         if !ring.members.is_empty() {
-            return Err(format!("ring {name} has {} scrapers: stop them first", ring.members.len()));
+            return Err(Refusal::RingInUse { scrapers: ring.members.len(), name });
         }
         Ok((self.with_scrapers(|scrapers| scrapers.remove_ring(&name)), None))
     }
@@ -389,16 +387,15 @@ impl MetaMachine {
     }
 
     fn from_bytes(bytes: &[u8]) -> io::Result<Self> {
-        let damaged = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
         let bytes = zstd::decode_all(bytes)?;
-        let state = meta::State::decode(&bytes[..]).map_err(|error| damaged(error.to_string()))?;
+        let state = meta::State::decode(&bytes[..]).map_err(damaged)?;
         if state.feature_level > FEATURE_LEVEL {
             let level = state.feature_level;
             let what =
                 format!("the state of meta is of feature level {level}, this binary knows {FEATURE_LEVEL}: upgrade it");
             return Err(io::Error::new(io::ErrorKind::Unsupported, what));
         }
-        Self::from_proto(state).map_err(damaged)
+        Self::from_proto(state)
     }
 
     fn to_proto(&self) -> meta::State {
@@ -431,7 +428,7 @@ impl MetaMachine {
         }
     }
 
-    fn from_proto(message: meta::State) -> Result<Self, String> {
+    fn from_proto(message: meta::State) -> io::Result<Self> {
         use meta::change::Change as Wire;
         let wires = message.cluster.map(Wire::Cluster).into_iter();
         let wires = wires.chain(message.nodes.into_iter().map(Wire::Node));
@@ -445,19 +442,22 @@ impl MetaMachine {
         let wires = wires.chain(Some(Wire::FeatureLevel(message.feature_level)));
         let changes = wires.map(|change| wire::change_from_proto(meta::Change { change: Some(change) }));
         let mut state = ClusterState::default();
-        state.apply(message.version, changes.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?);
+        state.apply(message.version, changes.collect::<Result<Vec<_>, _>>().map_err(damaged)?);
         let shipped = message.shipped.into_iter().map(|cut| (ShardId(cut.shard), (cut.cut, cut.version)));
-        let shared_state =
-            message.shared_state.map(Table::from_proto).transpose().map_err(|error| error.to_string())?;
+        let shared_state = message.shared_state.map(Table::from_proto).transpose().map_err(damaged)?;
         let next_node_id = message.next_node_id;
         let recent = Recent::after(message.version);
         Ok(Self { state, next_node_id, shipped: shipped.collect(), shared_state, recent })
     }
 }
 
-fn scraper_id(ring: &str, name: String) -> Result<ScraperId, String> {
-    let ring = wire::ring_from_proto(ring).map_err(|error| error.to_string())?;
-    Ok(ScraperId { ring, name })
+fn scraper_id(ring: &str, name: String) -> Result<ScraperId, Refusal> {
+    Ok(ScraperId { ring: wire::ring_from_proto(ring)?, name })
+}
+
+/// The error for a snapshot that can't be decoded.
+fn damaged(source: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, source)
 }
 
 #[cfg(test)]

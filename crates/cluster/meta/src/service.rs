@@ -239,9 +239,8 @@ impl Meta for MetaService {
         }
         let busy = || RpcError::new(ErrorKind::Unavailable, "this node can't join a new cluster at the moment");
         let (answer, answered) = oneshot::channel();
-        self.0.formations.send((request, answer)).await.map_err(|_| busy())?;
-        let accepted = answered.await.map_err(|_| busy())?;
-        accepted.map_err(|why| RpcError::new(ErrorKind::Rejected, why))?;
+        self.0.formations.send(Formation { request, answer }).await.map_err(|_| busy())?;
+        answered.await.map_err(|_| busy())??;
         Ok(Response::new(meta::FormReply {}))
     }
 
@@ -376,7 +375,7 @@ impl Meta for MetaService {
         let counted = watchers.count(level_of(request.feature_level));
         self.0.tasks.spawn_until_stopped("meta-watch", async move {
             let _counted = counted;
-            watch::send_changes((source, map_changes), request, (&watchers, clock), sender).await;
+            watch::send_changes(source, map_changes, request, &watchers, clock, sender).await;
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(replies))))
     }

@@ -41,7 +41,12 @@ pub struct Table {
 }
 
 /// A key in a form that has a lower bound for each space and tenant.
-type Place = (Space, String, String);
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    space: Space,
+    tenant: String,
+    name: String,
+}
 
 #[derive(Clone, Debug)]
 struct Stored {
@@ -101,7 +106,7 @@ impl Table {
             Change::Swap(request) => return self.swap(request, now_ms),
             Change::TakeOver(request) => {
                 let place = place_of(&request)?;
-                if self.is_pending(place.0) {
+                if self.is_pending(place.space) {
                     self.set(place, Some((request.value, 0)));
                 }
             }
@@ -141,7 +146,8 @@ impl Table {
     }
 
     /// A value that does not grow is always accepted, so that whatever exceeds a limit can be made smaller.
-    fn check_limits(&self, (space, tenant, _): &Place, value: &[u8], weight_before: u64) -> Result<(), TableError> {
+    fn check_limits(&self, place: &Place, value: &[u8], weight_before: u64) -> Result<(), TableError> {
+        let Place { space, tenant, .. } = place;
         let own = weight(value).ok_or(TableError::InvalidValue)?;
         let Some(growth) = (own + ENTRY_WEIGHT).checked_sub(weight_before).filter(|growth| *growth > 0) else {
             return Ok(());
@@ -163,7 +169,7 @@ impl Table {
     /// Sets or deletes a value with its expiry. Returns its version, which is 0 without a value.
     fn set(&mut self, place: Place, value: Option<(Bytes, i64)>) -> u64 {
         self.last_version += 1;
-        self.spaces[place.0 as usize].1 = self.last_version;
+        self.spaces[place.space as usize].1 = self.last_version;
         if let Some(old) = self.entries.remove(&place) {
             self.expiring.remove(&(old.expires_ms, place.clone()));
             self.reweigh(&place, |weight| weight - old.weight());
@@ -182,7 +188,8 @@ impl Table {
         self.entries.insert(place, stored);
     }
 
-    fn reweigh(&mut self, (space, tenant, _): &Place, change: impl Fn(u64) -> u64) {
+    fn reweigh(&mut self, place: &Place, change: impl Fn(u64) -> u64) {
+        let Place { space, tenant, .. } = place;
         let total = &mut self.spaces[*space as usize].0;
         *total = change(*total);
         let owner = (*space, tenant.clone());
@@ -198,7 +205,7 @@ impl Table {
         let mut reply = GetReply { upgraded_ago_ms, ..GetReply::default() };
         let mut bytes = 0;
         for name in &request.names {
-            let place = (request.space(), request.tenant.clone(), name.clone());
+            let place = Place { space: request.space(), tenant: request.tenant.clone(), name: name.clone() };
             if let Some(stored) = self.entries.get(&place) {
                 bytes += stored.value.len() as u64 + ENTRY_WEIGHT;
                 if bytes > MAX_WEIGHT && !reply.entries.is_empty() {
@@ -218,9 +225,9 @@ impl Table {
             return ListReply { version, ..ListReply::default() };
         }
         let (tenant, name) = request.after.as_ref().map_or((&*request.tenant, ""), |key| (&key.tenant, &key.name));
-        let later = self.after((request.space(), tenant.to_owned(), name.to_owned()));
-        let wanted = later.take_while(|((_, tenant, _), _)| request.tenant.is_empty() || *tenant == request.tenant);
-        let page = wanted.filter(|((_, tenant, _), _)| is_allowed(tenant)).take(PAGE);
+        let later = self.after(Place { space: request.space(), tenant: tenant.to_owned(), name: name.to_owned() });
+        let wanted = later.take_while(|(place, _)| request.tenant.is_empty() || place.tenant == request.tenant);
+        let page = wanted.filter(|(place, _)| is_allowed(&place.tenant)).take(PAGE);
         let entries: Vec<_> =
             page.map(|(at, stored)| state::Entry { value: Bytes::new(), ..entry_of(at, stored) }).collect();
         ListReply { version, next: entries.get(PAGE - 1).and_then(|last| last.key.clone()), entries }
@@ -228,15 +235,18 @@ impl Table {
 
     /// All values of a space, compressed, with their versions.
     pub(crate) fn values(&self, space: Space) -> impl Iterator<Item = (Key, u64, &Bytes)> {
-        self.after((space, String::new(), String::new())).filter_map(move |((_, tenant, name), stored)| {
+        let first = Place { space, tenant: String::new(), name: String::new() };
+        self.after(first).filter_map(move |(Place { tenant, name, .. }, stored)| {
             Some((Key { space, tenant: TenantId::new(tenant)?, name: name.clone() }, stored.version, &stored.value))
         })
     }
 
     /// The entries after a place in its space.
     fn after(&self, place: Place) -> impl Iterator<Item = (&Place, &Stored)> {
-        let space = place.0;
-        self.entries.range((Bound::Excluded(place), Bound::Unbounded)).take_while(move |(place, _)| place.0 == space)
+        let space = place.space;
+        self.entries
+            .range((Bound::Excluded(place), Bound::Unbounded))
+            .take_while(move |(place, _)| place.space == space)
     }
 
     /// For each space, the fraction that is used of its nearest limit: that of the largest tenant, or that of all tenants.
@@ -272,8 +282,8 @@ impl Table {
     }
 }
 
-fn entry_of((space, tenant, name): &Place, stored: &Stored) -> state::Entry {
-    let key = state::Key { space: (*space).into(), tenant: tenant.clone(), name: name.clone() };
+fn entry_of(place: &Place, stored: &Stored) -> state::Entry {
+    let key = state::Key { space: place.space.into(), tenant: place.tenant.clone(), name: place.name.clone() };
     state::Entry { key: Some(key), version: stored.version, value: stored.value.clone(), expires_ms: stored.expires_ms }
 }
 
@@ -283,7 +293,7 @@ fn place_of(request: &SwapRequest) -> Result<Place, TableError> {
 
 fn place(key: Option<&state::Key>) -> Result<Place, TableError> {
     let Key { space, tenant, name } = Key::from_proto(key).ok_or(TableError::InvalidKey)?;
-    Ok((space, tenant.as_str().to_owned(), name))
+    Ok(Place { space, tenant: tenant.as_str().to_owned(), name })
 }
 
 fn space_of(number: i32) -> Result<Space, TableError> {

@@ -25,14 +25,19 @@ pub struct Layer(BTreeMap<String, Written>);
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Written(Option<Arc<Node>>);
 
+/// The mistakes in some settings. The message has a line for each.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", lines(.0))]
+pub struct InvalidSettings(Mistakes);
+
 impl Document {
     /// Reads a file.
     ///
     /// # Errors
-    /// All its mistakes, one in each line.
-    pub fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let text = yaml::decode(bytes).map_err(|error| lines(&error.into()))?;
-        yaml::from_single(&text).map_err(|mistakes| lines(&mistakes))
+    /// All its mistakes.
+    pub fn parse(bytes: &[u8]) -> Result<Self, InvalidSettings> {
+        let text = yaml::decode(bytes).map_err(|error| InvalidSettings(error.into()))?;
+        yaml::from_single(&text).map_err(InvalidSettings)
     }
 
     /// Reads what meta has. Settings that only a later release knows are kept, and have no effect.
@@ -44,7 +49,7 @@ impl Document {
             reader.finish(())
         });
         if let Err(mistakes) = read {
-            tracing::warn!(mistakes = lines(&mistakes), "some settings of tenants are ignored");
+            tracing::warn!(mistakes = InvalidSettings(mistakes).to_string(), "some settings of tenants are ignored");
         }
         document
     }
@@ -87,9 +92,9 @@ impl Layer {
     /// Reads settings such as `ingestion_rate: 10000`.
     ///
     /// # Errors
-    /// All mistakes, one in each line.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        yaml::from_single(text).map_err(|mistakes| lines(&mistakes))
+    /// All mistakes.
+    pub fn parse(text: &str) -> Result<Self, InvalidSettings> {
+        yaml::from_single(text).map_err(InvalidSettings)
     }
 
     /// Adds the settings of another layer, which replace those with the same keys.

@@ -13,7 +13,7 @@ mod tests;
 mod values;
 
 pub use accounts::{Accounts, Activity};
-pub use document::{Document, Layer};
+pub use document::{Document, InvalidSettings, Layer};
 pub use settings::{BlockedQuery, Settings};
 pub use store::{Source, Stored, change};
 pub use tenants::Tenants;

@@ -63,7 +63,7 @@ async fn overrides_replace_defaults_and_commands_replace_the_file() {
 fn each_mistake_is_named_with_its_line() {
     let text = "defaults:\n  max_series: 1\n  ingestion_rate: fast\noverrides:\n  a/b: {}\n  c:\n    \
                 max_global_series_per_selector: {'{a=': 1}\n  d: {blocked_queries: [{pattern: '(', regex: true}]}\n";
-    let mistakes = Document::parse(text.as_bytes()).unwrap_err();
+    let mistakes = Document::parse(text.as_bytes()).unwrap_err().to_string();
     let expected = ["line 2: field max_series", "line 3: ", "line 5: overrides: \"a/b\"", "line 7: ", "line 8: "];
     assert_eq!(mistakes.lines().count(), expected.len(), "{mistakes}");
     assert!(mistakes.lines().zip(expected).all(|(line, start)| line.starts_with(start)), "{mistakes}");
@@ -81,21 +81,21 @@ fn a_malformed_url_of_an_alertmanager_is_refused_and_not_shown() {
     let parse = |urls| Layer::parse(&format!("ruler_alertmanager_client_config: {{alertmanager_url: '{urls}'}}"));
     assert!(parse("https://u:zq%2F7@a:9093/base, http://b").is_ok());
     for urls in ["http://u:zq/7@a", "http://u:1/zq@a", "http://u:1,zq@a", "http://u:1#zq@a", "u:zq@a", "ftp://u:zq@a"] {
-        let mistake = parse(urls).unwrap_err();
+        let mistake = parse(urls).unwrap_err().to_string();
         assert!(mistake.contains("percent-encode") && !mistake.contains("zq"), "{mistake}");
     }
 }
 
 #[test]
 fn a_second_document_is_a_mistake() {
-    let mistake = Document::parse(b"defaults: {}\n---\noverrides: {a: {ingestion_rate: 1}}").unwrap_err();
+    let mistake = Document::parse(b"defaults: {}\n---\noverrides: {a: {ingestion_rate: 1}}").unwrap_err().to_string();
     assert!(mistake.contains("line 3") && mistake.contains("expected one document"), "{mistake}");
 }
 
 #[test]
 fn a_fraction_does_not_turn_a_limit_off() {
     for text in ["max_global_series_per_user: 0.5", "max_global_series_per_selector: {up: 0.5}"] {
-        assert!(Layer::parse(text).unwrap_err().contains("a limit must be at least 1"), "{text}");
+        assert!(Layer::parse(text).unwrap_err().to_string().contains("a limit must be at least 1"), "{text}");
     }
     assert_eq!(Layer::parse("ingestion_rate: 0.5").unwrap().settings().ingestion_rate, 0.5);
 }

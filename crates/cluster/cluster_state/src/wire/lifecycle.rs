@@ -7,7 +7,7 @@ use proto::lifecycle::change::Change;
 use proto::select::matcher::Op;
 use proto::{lifecycle as wire, select};
 
-use super::{WireError, malformed, tenant_from_proto};
+use super::{WireError, tenant_from_proto};
 use crate::{Deletion, Lifecycle, LifecycleChange, Policy, PolicyRule, Selector};
 
 pub fn matcher_to_proto(matcher: &Matcher) -> select::Matcher {
@@ -21,13 +21,13 @@ pub fn matcher_to_proto(matcher: &Matcher) -> select::Matcher {
 }
 
 fn matcher_from_proto(message: &select::Matcher) -> Result<Matcher, WireError> {
-    let op = match Op::try_from(message.op).map_err(|error| malformed(error.to_string()))? {
+    let op = match Op::try_from(message.op).map_err(|error| WireError::Invalid(error.to_string()))? {
         Op::Equal => MatchOp::Equal,
         Op::NotEqual => MatchOp::NotEqual,
         Op::Regex => MatchOp::Regex,
         Op::NotRegex => MatchOp::NotRegex,
     };
-    Matcher::new(op, &message.name, &message.value).map_err(|error| malformed(error.to_string()))
+    Matcher::new(op, &message.name, &message.value).map_err(|error| WireError::Invalid(error.to_string()))
 }
 
 fn selector_to_proto(selector: &Selector) -> wire::Selector {
@@ -36,7 +36,7 @@ fn selector_to_proto(selector: &Selector) -> wire::Selector {
 
 fn selector_from_proto(message: &wire::Selector) -> Result<Selector, WireError> {
     if message.matchers.is_empty() {
-        return Err(malformed("a selector has no matchers"));
+        return Err(WireError::Incomplete("a selector has no matchers"));
     }
     message.matchers.iter().map(matcher_from_proto).collect::<Result<_, _>>().map(Selector)
 }
@@ -104,7 +104,7 @@ pub fn lifecycle_to_proto(lifecycle: &Lifecycle) -> wire::Lifecycle {
 
 pub fn lifecycle_from_proto(message: &wire::Lifecycle) -> Result<Lifecycle, WireError> {
     let policy = |it: &wire::TenantPolicy| {
-        let policy = it.policy.as_ref().ok_or_else(|| malformed("a policy is missing"))?;
+        let policy = it.policy.as_ref().ok_or(WireError::Incomplete("a policy is missing"))?;
         Ok((owner_from_proto(&it.tenant)?, Arc::new(policy_from_proto(policy)?)))
     };
     let deletions = message.deletions.iter().map(|deletion| deletion_from_proto(deletion).map(Arc::new));
@@ -132,7 +132,7 @@ pub fn lifecycle_change_to_proto(change: &LifecycleChange) -> wire::Change {
 }
 
 pub fn lifecycle_change_from_proto(message: &wire::Change) -> Result<LifecycleChange, WireError> {
-    Ok(match message.change.as_ref().ok_or_else(|| malformed("a change is empty"))? {
+    Ok(match message.change.as_ref().ok_or(WireError::Incomplete("a change is empty"))? {
         Change::Delete(deletion) => LifecycleChange::Delete(deletion_from_proto(deletion)?),
         Change::Cancel(id) => LifecycleChange::Cancel(*id),
         Change::Begin(begin) => LifecycleChange::Begin(begin.ids.clone()),

@@ -3,7 +3,7 @@
 use model::{BlockId, ShardId, TimeRange, Timestamp};
 use proto::meta;
 
-use super::{WireError, id_from_proto, id_to_proto, malformed, tenant_from_proto};
+use super::{WireError, id_from_proto, id_to_proto, tenant_from_proto};
 use crate::runs::{ManifestChange, ManifestRef, Replacement, RunHistory};
 
 pub fn range_to_proto(range: TimeRange) -> meta::TimeRange {
@@ -14,7 +14,7 @@ pub fn range_to_proto(range: TimeRange) -> meta::TimeRange {
 /// If the range is missing or empty.
 pub fn range_from_proto(message: Option<meta::TimeRange>) -> Result<TimeRange, WireError> {
     let range = message.map(|range| TimeRange::new(Timestamp(range.start_ms), Timestamp(range.end_ms)));
-    range.filter(|range| !range.is_empty()).ok_or_else(|| malformed("a time range is empty"))
+    range.filter(|range| !range.is_empty()).ok_or(WireError::Incomplete("a time range is empty"))
 }
 
 pub fn manifest_to_proto(manifest: &ManifestRef) -> meta::ManifestRef {
@@ -84,7 +84,7 @@ pub fn replacement_from_proto(message: meta::ReplaceRequest) -> Result<Replaceme
         let tenant = tenant_from_proto(&period.tenant)?;
         let new = change.new.map(manifest_from_proto).transpose()?;
         if new.as_ref().is_some_and(|new| new.tenant != tenant || new.period() != period.number) {
-            return Err(malformed("a manifest is of another tenant or period"));
+            return Err(WireError::Invalid("a manifest is of another tenant or period".to_owned()));
         }
         Ok(ManifestChange { tenant, period: period.number, expected_key: change.expected_key, new })
     };

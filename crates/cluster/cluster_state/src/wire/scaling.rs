@@ -4,7 +4,7 @@ use proto::meta;
 use proto::meta::shard_count::Count;
 use ring::{Scaling, ShardCount, Stage};
 
-use super::{WireError, malformed};
+use super::WireError;
 
 pub fn shard_count_to_proto(count: ShardCount) -> meta::ShardCount {
     let count = match count {
@@ -19,7 +19,7 @@ pub fn shard_count_from_proto(message: &meta::ShardCount) -> Result<ShardCount, 
     match message.count {
         None => Ok(ShardCount::Unset),
         Some(Count::Auto(_)) => Ok(ShardCount::Auto),
-        Some(Count::Fixed(count)) => ShardCount::fixed(count).map_err(|error| malformed(error.to_string())),
+        Some(Count::Fixed(count)) => Ok(ShardCount::fixed(count)?),
     }
 }
 

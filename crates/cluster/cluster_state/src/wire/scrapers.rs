@@ -9,7 +9,9 @@ use super::{WireError, ring_from_proto};
 use crate::scrapers::{Ring, ScraperMember, Scrapers};
 
 pub fn scrapers_to_proto(scrapers: &Scrapers) -> meta::Scrapers {
-    let members = scrapers.rings().flat_map(|(ring, it)| it.members.iter().map(move |it| member_to_proto(ring, it)));
+    let members = scrapers
+        .rings()
+        .flat_map(|(ring, it)| it.members.iter().map(move |(name, member)| member_to_proto(ring, name, member)));
     // Binaries without rings must not receive them.
     let rings = scrapers.rings().filter(|_| scrapers.has_named_rings());
     let rings = rings.map(|(name, ring)| meta::Ring { name: name.as_str().to_owned(), epoch: ring.epoch });
@@ -41,9 +43,9 @@ pub fn scraper_changes(old: &Scrapers, new: &Scrapers) -> meta::ScraperChanges {
         for changed in before.diff(&ring.members) {
             match changed {
                 DiffItem::Add(scraper, member) | DiffItem::Update { new: (scraper, member), .. } => {
-                    changes.scrapers.push(member_to_proto(name, (scraper, member)));
+                    changes.scrapers.push(member_to_proto(name, scraper, member));
                 }
-                DiffItem::Remove(scraper, member) => changes.removed.push(member_to_proto(name, (scraper, member))),
+                DiffItem::Remove(scraper, member) => changes.removed.push(member_to_proto(name, scraper, member)),
             }
         }
     }
@@ -72,9 +74,9 @@ fn ring_in<'a>(rings: &'a mut OrdMap<RingName, Ring>, name: &str) -> Result<&'a 
     Ok(rings.entry(ring_from_proto(name)?).or_default())
 }
 
-fn member_to_proto(ring: &RingName, (name, member): (&String, &ScraperMember)) -> meta::Scraper {
+fn member_to_proto(ring: &RingName, name: &str, member: &ScraperMember) -> meta::Scraper {
     meta::Scraper {
-        name: name.clone(),
+        name: name.to_owned(),
         incarnation: member.incarnation,
         address: member.address.clone(),
         leaving: member.is_leaving,
@@ -89,7 +91,7 @@ mod tests {
     use super::*;
     use crate::ScraperId;
 
-    fn set(scrapers: &mut Scrapers, (ring, number): (&str, u64), incarnation: Option<u64>) {
+    fn set(scrapers: &mut Scrapers, ring: &str, number: u64, incarnation: Option<u64>) {
         let id = ScraperId { ring: RingName::new(ring).unwrap(), name: format!("scraper-{number}") };
         let member =
             |incarnation| ScraperMember { incarnation, address: format!("10.0.0.{number}"), is_leaving: false };
@@ -107,7 +109,7 @@ mod tests {
                 let ring = ["", "east", "west"][rng.below(3) as usize];
                 match rng.below(300) {
                     0 => sent.remove_ring(&RingName::new(ring).unwrap()),
-                    dice => set(&mut sent, (ring, rng.below(200)), (dice % 3 > 0).then_some(dice)),
+                    dice => set(&mut sent, ring, rng.below(200), (dice % 3 > 0).then_some(dice)),
                 }
             }
             received = changed_scrapers(&received, scraper_changes(&old, &sent)).unwrap();
@@ -120,9 +122,9 @@ mod tests {
     #[test]
     fn the_restart_of_one_of_many_scrapers_is_one_change() {
         let mut old = Scrapers::default();
-        (0..2_000).for_each(|number| set(&mut old, (["", "east"][number as usize % 2], number), Some(1)));
+        (0..2_000).for_each(|number| set(&mut old, ["", "east"][number as usize % 2], number, Some(1)));
         let mut new = old.clone();
-        set(&mut new, ("east", 7), Some(2));
+        set(&mut new, "east", 7, Some(2));
         let changes = scraper_changes(&old, &new);
         assert_eq!([changes.rings.len(), changes.scrapers.len(), changes.removed.len()], [1, 1, 0]);
     }

@@ -6,7 +6,7 @@ use model::{SLOT_COUNT, ShardId, Slot, TenantId};
 use proto::meta;
 use ring::{Shard, ShardMap, SlotMove, TenantSlots};
 
-use super::{WireError, from_ids, malformed, scaling, tenant_from_proto, to_ids};
+use super::{WireError, from_ids, scaling, tenant_from_proto, to_ids};
 
 pub fn shard_to_proto(id: ShardId, shard: &Shard) -> meta::Shard {
     meta::Shard {
@@ -41,7 +41,7 @@ pub fn shard_map_to_proto(map: &ShardMap) -> meta::ShardMap {
         slots: map.slots().iter().map(|shard| shard.0).collect(),
         shards: map.shards.iter().map(|(id, shard)| shard_to_proto(*id, shard)).collect(),
         moved: map.moved.values().map(|(it, since_ms)| slot_move_to_proto(it, *since_ms)).collect(),
-        tenants: map.tenants.iter().map(tenant_slots_to_proto).collect(),
+        tenants: map.tenants.iter().map(|(tenant, slots)| tenant_slots_to_proto(tenant, slots)).collect(),
         ..small_fields(map)
     }
 }
@@ -53,7 +53,7 @@ fn small_fields(map: &ShardMap) -> meta::ShardMap {
         moves: map.moves.iter().map(|it| slot_move_to_proto(it, 0)).collect(),
         last_move: map.last_move,
         forgotten_resize: map.forgotten_resize,
-        resizing: map.resizing.as_ref().map(|(tenant, slots)| tenant_slots_to_proto((tenant, slots))),
+        resizing: map.resizing.as_ref().map(|(tenant, slots)| tenant_slots_to_proto(tenant, slots)),
         scaling: scaling::to_proto(map.scaling),
         slots: Vec::new(),
         shards: Vec::new(),
@@ -68,7 +68,7 @@ pub fn slots_of_resize(map: &ShardMap) -> meta::ShardMap {
     meta::ShardMap {
         slots: map.slots().iter().map(|shard| shard.0).collect(),
         shards: map.shards.keys().map(|id| meta::Shard { shard: id.0, ..meta::Shard::default() }).collect(),
-        tenants: resizing.map(tenant_slots_to_proto).into_iter().collect(),
+        tenants: resizing.map(|(tenant, slots)| tenant_slots_to_proto(tenant, slots)).into_iter().collect(),
         ..small_fields(map)
     }
 }
@@ -81,7 +81,7 @@ pub fn shard_map_changes(old: &ShardMap, new: &ShardMap) -> meta::ShardMapChange
     let map = meta::ShardMap {
         shards: shards.into_iter().map(|(id, shard)| shard_to_proto(*id, shard)).collect(),
         moved: moved.into_iter().map(|(_, (it, since_ms))| slot_move_to_proto(it, *since_ms)).collect(),
-        tenants: tenants.into_iter().map(tenant_slots_to_proto).collect(),
+        tenants: tenants.into_iter().map(|(tenant, slots)| tenant_slots_to_proto(tenant, slots)).collect(),
         ..small_fields(new)
     };
     let slots = (0..).zip(old.slots().iter().zip(new.slots())).filter(|(_, (from, to))| from != to);
@@ -111,7 +111,7 @@ fn differences<'a, K: Ord, V: PartialEq>(
 
 /// The map after some changes.
 pub fn changed_shard_map(old: &ShardMap, changes: &meta::ShardMapChanges) -> Result<ShardMap, WireError> {
-    let message = changes.map.as_ref().ok_or_else(|| malformed("the changes of a shard map have no version"))?;
+    let message = changes.map.as_ref().ok_or(WireError::Incomplete("the changes of a shard map have no version"))?;
     let mut map = old.clone();
     map.epoch = message.epoch;
     map.shards.extend(message.shards.iter().map(shard_from_proto));
@@ -120,18 +120,18 @@ pub fn changed_shard_map(old: &ShardMap, changes: &meta::ShardMapChanges) -> Res
     }
     let owners = changes.slots.iter().map(|it| Ok((slot_from_proto(it.slot)?, ShardId(it.to))));
     let removed: Vec<ShardId> = changes.removed_shards.iter().copied().map(ShardId).collect();
-    let map = map.with_owners(&owners.collect::<Result<Vec<_>, _>>()?, &removed);
-    with_details(message, map.map_err(|error| malformed(error.to_string()))?)
+    let map = map.with_owners(&owners.collect::<Result<Vec<_>, _>>()?, &removed)?;
+    with_details(message, map)
 }
 
-pub fn tenant_slots_to_proto((tenant, slots): (&TenantId, &TenantSlots)) -> meta::Tenant {
+pub fn tenant_slots_to_proto(tenant: &TenantId, slots: &TenantSlots) -> meta::Tenant {
     meta::Tenant { name: tenant.as_str().to_owned(), resize: slots.resize(), slot_count: slots.count().into() }
 }
 
 pub fn tenant_slots_from_proto(message: &meta::Tenant) -> Result<(TenantId, TenantSlots), WireError> {
     let meta::Tenant { name, resize, slot_count } = message;
     let both = TenantId::new(name).zip(TenantSlots::new(*resize, *slot_count));
-    both.ok_or_else(|| malformed(format!("invalid tenant {name:?} with {slot_count} slots")))
+    both.ok_or_else(|| WireError::Invalid(format!("invalid tenant {name:?} with {slot_count} slots")))
 }
 
 fn slot_move_to_proto(it: &SlotMove, since_ms: i64) -> meta::SlotMove {
@@ -145,13 +145,14 @@ fn slot_move_from_proto(message: &meta::SlotMove) -> Result<SlotMove, WireError>
 
 pub fn slot_from_proto(number: u32) -> Result<Slot, WireError> {
     let slot = u16::try_from(number).ok().filter(|slot| *slot < SLOT_COUNT);
-    slot.map(Slot).ok_or_else(|| malformed(format!("there is no slot {number}: they are 0 to {}", SLOT_COUNT - 1)))
+    slot.map(Slot)
+        .ok_or_else(|| WireError::Invalid(format!("there is no slot {number}: they are 0 to {}", SLOT_COUNT - 1)))
 }
 
 pub fn shard_map_from_proto(message: &meta::ShardMap) -> Result<ShardMap, WireError> {
     let slots = message.slots.iter().copied().map(ShardId).collect();
-    let map = ShardMap::from_parts(message.epoch, slots, message.shards.iter().map(shard_from_proto).collect());
-    with_details(message, map.map_err(|error| malformed(error.to_string()))?)
+    let map = ShardMap::from_parts(message.epoch, slots, message.shards.iter().map(shard_from_proto).collect())?;
+    with_details(message, map)
 }
 
 /// Adds the fields of a message to a map, apart from its version, slots and shards.

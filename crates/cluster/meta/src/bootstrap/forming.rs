@@ -8,7 +8,7 @@ use futures::future::join_all;
 use model::NodeId;
 use proto::meta;
 use proto::meta::meta_client::MetaClient;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use transport::{ErrorKind, RpcError, deadline};
 
 use super::{
@@ -115,7 +115,7 @@ impl Bootstrap {
             tokio::select! {
                 sent = &mut sending => return (sent.map(drop), other),
                 Some(formation) = formations.recv() => {
-                    let id = identity_of(formation.0.identity.as_ref()).map(|identity| identity.cluster_id);
+                    let id = identity_of(formation.request.identity.as_ref()).map(|identity| identity.cluster_id);
                     // A founder without an answer retries, and will receive this cluster's request meanwhile.
                     other = Some(formation).filter(|_| id.is_ok_and(|id| id < own.cluster_id)).or(other);
                 }
@@ -141,34 +141,34 @@ impl Bootstrap {
         &self,
         own: Identity,
         founding: &Founding,
-        (request, answer): Formation,
+        formation: Formation,
     ) -> Result<Option<Belonging>, BootstrapError> {
         match self.is_known(own, founding).await {
-            Some(false) => return self.accept(request, answer),
-            Some(true) => drop(answer.send(Err(format!("this node forms cluster {:032x}", own.cluster_id)))),
+            Some(false) => return self.accept(formation),
+            Some(true) => {
+                let why = format!("this node forms cluster {:032x}", own.cluster_id);
+                drop(formation.answer.send(Err(RpcError::new(ErrorKind::Rejected, why))));
+            }
             None => {}
         }
         Ok(None)
     }
 
     /// Accepts the identity that a founder assigns, and answers once it is stored.
-    pub(super) fn accept(
-        &self,
-        request: meta::FormRequest,
-        answer: oneshot::Sender<Result<(), String>>,
-    ) -> Result<Option<Belonging>, BootstrapError> {
+    pub(super) fn accept(&self, formation: Formation) -> Result<Option<Belonging>, BootstrapError> {
+        let Formation { request, answer } = formation;
         if answer.is_closed() {
             // The founder has stopped waiting, and may belong to another cluster meanwhile. If not, it retries.
             return Ok(None);
         }
         let accepted = identity_of(request.identity.as_ref()).and_then(|identity| {
-            let founding = Founding::from_request(request).map_err(|why| RpcError::new(ErrorKind::Rejected, why))?;
+            let founding = Founding::from_request(request)?;
             Ok(Belonging { identity, founding: Some(founding) })
         });
         let belonging = match accepted {
             Ok(belonging) => belonging,
             Err(error) => {
-                drop(answer.send(Err(error.message)));
+                drop(answer.send(Err(error)));
                 return Ok(None);
             }
         };
@@ -194,9 +194,10 @@ impl Founding {
         }
     }
 
-    fn from_request(request: meta::FormRequest) -> Result<Self, String> {
-        let params = request.params.as_ref().ok_or("the message has no cluster parameters")?;
-        let params = wire::params_from_proto(params).map_err(|error| error.to_string())?;
+    fn from_request(request: meta::FormRequest) -> Result<Self, RpcError> {
+        let rejected = |why: &str| RpcError::new(ErrorKind::Rejected, why);
+        let params = request.params.as_ref().ok_or_else(|| rejected("the message has no cluster parameters"))?;
+        let params = wire::params_from_proto(params).map_err(|error| rejected(&error.to_string()))?;
         let member = |member: meta::Member| {
             let meta::Member { node_id, address, zone } = member;
             FoundingMember { node_id, address, zone }

@@ -5,30 +5,30 @@ use model::{NodeId, ShardId};
 use proto::meta;
 use proto::meta::command::Command;
 use proto::meta::place_request::Order;
-use transport::{ErrorKind, RpcError};
+use transport::RpcError;
 
 use super::{LEASE, Leader};
 use crate::placement;
+use crate::refusal::Refusal;
 
 impl Leader {
     /// Accepts an order if the nodes that it needs are reachable. Conditions on the replicated state are checked again when the
     /// order is applied.
     ///
     /// # Errors
-    /// [`ErrorKind::Rejected`] with the reason.
+    /// [`transport::ErrorKind::Rejected`] with the reason.
     pub(crate) async fn place(
         &self,
         state: &ClusterState,
         request: meta::PlaceRequest,
     ) -> Result<meta::PlaceReply, RpcError> {
-        let refused = |why: String| RpcError::new(ErrorKind::Rejected, why);
-        let order = request.order.ok_or_else(|| refused("this version does not support the order".to_owned()))?;
+        let order = request.order.ok_or(Refusal::UnknownOrder)?;
         let id = ShardId(request.shard);
         // A permanent reason is a better answer than a temporary one, so it is checked first.
-        let next = placement::ordered(state, id, &order).map_err(refused)?;
+        let next = placement::ordered(state, id, &order)?;
         let before = state.shard_map.as_ref().and_then(|map| map.shards.get(&id));
         if before != Some(&next) {
-            self.check(state, id, &order).map_err(refused)?;
+            self.check(state, id, &order)?;
         }
         if let (ShardId::META, Order::Lead(node)) = (id, &order) {
             // The metadata group has no preferred leader: the transfer is done once, and later elections may undo it.
@@ -40,7 +40,7 @@ impl Leader {
         Ok(meta::PlaceReply { version: answer.version })
     }
 
-    fn check(&self, state: &ClusterState, id: ShardId, order: &Order) -> Result<(), String> {
+    fn check(&self, state: &ClusterState, id: ShardId, order: &Order) -> Result<(), Refusal> {
         if let Order::Recover(order) = order {
             self.check_is_lost(state, id, NodeId(order.survivor))?;
             return match order.survivor {
@@ -49,7 +49,7 @@ impl Leader {
             };
         }
         if id != ShardId::META && !self.shard_leaders().contains_key(&id) {
-            return Err(format!("shard {id} has no leader: nothing can be changed before it has one"));
+            return Err(Refusal::Leaderless(id));
         }
         match order {
             Order::Move(order) => self.check_is_reachable(NodeId(order.to)),
@@ -60,45 +60,43 @@ impl Leader {
     }
 
     /// Checks that a shard has no leader and that the survivor, if there is one, has an intact replica.
-    fn check_is_lost(&self, state: &ClusterState, id: ShardId, survivor: NodeId) -> Result<(), String> {
+    fn check_is_lost(&self, state: &ClusterState, id: ShardId, survivor: NodeId) -> Result<(), Refusal> {
         // The last heartbeat of a node that was just removed may be recent.
         self.drop_gone_nodes(state);
         let now = self.clock.now();
         let heartbeats = self.heartbeats();
         let mut fresh = heartbeats.iter().filter(|(_, heartbeat)| now.duration_since(heartbeat.at) < LEASE);
         if survivor != NodeId(0) && !self.has_intact(survivor, id) {
-            return Err(format!("node {survivor} is unreachable, or has no intact replica of shard {id}"));
+            return Err(Refusal::SurvivorUnusable { survivor, shard: id });
         }
         let leads =
             |heartbeat: &super::Heartbeat| heartbeat.request.replicas.iter().any(|it| it.shard == id.0 && it.is_leader);
         match fresh.find(|(node, heartbeat)| **node != survivor && leads(heartbeat)) {
-            Some((node, _)) => Err(format!("node {node} leads shard {id}: there is nothing to recover")),
+            Some((node, _)) => Err(Refusal::StillLed { node: *node, shard: id }),
             None => Ok(()),
         }
     }
 
     /// Checks that no other replica has committed entries that the survivor lacks. They would be lost, and that replica could join
     /// again with a state that the others don't have.
-    fn check_none_is_ahead(&self, id: ShardId, survivor: NodeId) -> Result<(), String> {
+    fn check_none_is_ahead(&self, id: ShardId, survivor: NodeId) -> Result<(), Refusal> {
         let heartbeats = self.heartbeats();
         let own = heartbeats.get(&survivor).and_then(|it| it.report(id)).map_or(0, |report| report.log_count);
         let is_ahead = |heartbeat: &super::Heartbeat| heartbeat.report(id).is_some_and(|it| it.committed_count > own);
         match heartbeats.iter().find(|(node, heartbeat)| is_ahead(heartbeat) && self.has_intact(**node, id)) {
-            Some((node, _)) => Err(format!(
-                "node {node} has entries of shard {id} that node {survivor} lacks: let it be the survivor, or try again if the shard has moved away from it"
-            )),
+            Some((node, _)) => Err(Refusal::SurvivorBehind { survivor, node: *node, shard: id }),
             None => Ok(()),
         }
     }
 
     /// Checks that no node has a replica from which the shard has moved away. A node keeps that for some seconds, and would join the
     /// recreated shard with a log that its leader does not have.
-    fn check_former_replicas_are_gone(&self, state: &ClusterState, id: ShardId) -> Result<(), String> {
+    fn check_former_replicas_are_gone(&self, state: &ClusterState, id: ShardId) -> Result<(), Refusal> {
         let Some(shard) = state.shard_map.as_ref().and_then(|map| map.shards.get(&id)) else { return Ok(()) };
         let is_former = |node: &NodeId| !shard.replicas.contains(node) && !shard.joining.contains(node);
         let mut former = state.nodes_up().map(|(node, _)| node).filter(is_former);
         match former.find(|node| self.has_intact(*node, id)) {
-            Some(node) => Err(format!("node {node} is still removing its former replica of shard {id}: try again")),
+            Some(node) => Err(Refusal::FormerReplicaRemains { node, shard: id }),
             None => Ok(()),
         }
     }
@@ -115,11 +113,11 @@ impl Leader {
         has && self.is_reachable(node)
     }
 
-    fn check_is_reachable(&self, node: NodeId) -> Result<(), String> {
-        if self.is_reachable(node) { Ok(()) } else { Err(format!("node {node} sends no heartbeats: is it running?")) }
+    fn check_is_reachable(&self, node: NodeId) -> Result<(), Refusal> {
+        if self.is_reachable(node) { Ok(()) } else { Err(Refusal::NodeUnreachable(node)) }
     }
 
-    fn check_can_lead(&self, id: ShardId, node: NodeId) -> Result<(), String> {
+    fn check_can_lead(&self, id: ShardId, node: NodeId) -> Result<(), Refusal> {
         self.check_is_reachable(node)?;
         let heartbeats = self.heartbeats();
         let report_of =
@@ -127,27 +125,22 @@ impl Leader {
         let committed =
             heartbeats.values().filter_map(report_of).map(|report| report.committed_count).max().unwrap_or(0);
         let own = heartbeats.get(&node).and_then(report_of);
-        let own = own.ok_or_else(|| format!("node {node} has not opened its replica of shard {id}"))?;
+        let own = own.ok_or(Refusal::ReplicaNotOpen { node, shard: id })?;
         match own.log_count.saturating_add(consensus::CAUGHT_UP_ENTRIES) < committed {
             false => Ok(()),
-            true => Err(format!("node {node} lacks {} entries of shard {id}", committed - own.log_count)),
+            true => Err(Refusal::ReplicaBehind { node, shard: id, entries: committed - own.log_count }),
         }
     }
 
     /// Checks that the other replicas of a shard are a majority without that of a node.
-    fn check_can_miss(&self, state: &ClusterState, id: ShardId, node: NodeId) -> Result<(), String> {
+    fn check_can_miss(&self, state: &ClusterState, id: ShardId, node: NodeId) -> Result<(), Refusal> {
         self.check_is_reachable(node)?;
         let replicas = state.shard_map.as_ref().map_or(&[][..], |map| map.replicas(id));
         let others = replicas.iter().copied().filter(|other| *other != node);
         let (whole, missed): (Vec<NodeId>, Vec<NodeId>) = others.partition(|other| self.has_intact(*other, id));
         match 2 * whole.len() > replicas.len() {
             true => Ok(()),
-            false => {
-                let missed: Vec<u64> = missed.iter().map(|node| node.0).collect();
-                Err(format!(
-                    "shard {id} needs node {node} for a majority: replicas on {missed:?} are unreachable or damaged"
-                ))
-            }
+            false => Err(Refusal::TooFewIntact { node, shard: id, missed: placement::ids(&missed) }),
         }
     }
 }

@@ -46,7 +46,7 @@ impl Leader {
         let slot = wire::slot_from_proto(request.slot).map_err(|error| refused(error.to_string()))?;
         let to = ShardId(request.to);
         // Without a leader of both shards the move could not finish, and the slot's samples would have to wait.
-        if let Some(map) = placement::slot_ordered(state, slot, to).map_err(refused)? {
+        if let Some(map) = placement::slot_ordered(state, slot, to)? {
             let leaders = self.shard_leaders();
             if let Some(shard) = [map.shard_of(slot), to].into_iter().find(|shard| !leaders.contains_key(shard)) {
                 return Err(refused(format!("shard {shard} has no leader: no slot can move before it has one")));
@@ -152,7 +152,7 @@ impl Leader {
             from: it.from.0,
             to: it.to.0,
             to_leader: to.0,
-            tenants: map.tenants.iter().map(wire::tenant_slots_to_proto).collect(),
+            tenants: map.tenants.iter().map(|(tenant, slots)| wire::tenant_slots_to_proto(tenant, slots)).collect(),
         };
         let given = (self.steps.give_slot)(from, request).await;
         given.inspect_err(|error| tracing::info!(%slot, %error, "a slot could not be moved yet")).ok().map(|()| it)

@@ -7,6 +7,7 @@ use model::{BlockId, ShardId};
 use proto::meta;
 
 use super::{Decision, MetaMachine};
+use crate::refusal::Refusal;
 
 impl MetaMachine {
     /// Each cut is added once and in order. A shard leader that retries after a crash gets the same answer again.
@@ -16,16 +17,16 @@ impl MetaMachine {
             Some(_) if stdx::bug_injected("list blocks without a condition") => {}
             Some((last, _)) if request.cut <= *last => return Ok((Vec::new(), None)),
             Some((last, _)) if request.cut != last + 1 => {
-                return Err(format!("cut {} of shard {shard} comes before cut {}", request.cut, last + 1));
+                return Err(Refusal::CutOutOfOrder { shard, cut: request.cut, expected: last + 1 });
             }
             // The first cut since the shard was created or recovered: see `place`.
             _ => {}
         }
         let mut changes = Vec::new();
         for message in &request.blocks {
-            let (id, block) = wire::block_from_proto(message).map_err(|error| error.to_string())?;
+            let (id, block) = wire::block_from_proto(message)?;
             if block.shard != shard || block.cut != request.cut {
-                return Err(format!("block {id} is not of cut {} of shard {shard}", request.cut));
+                return Err(Refusal::BlockOfOtherCut { block: id, shard, cut: request.cut });
             }
             changes.push(Change::Block(id, Arc::new(Block { added_version: self.added_version(), ..block })));
         }
@@ -38,7 +39,7 @@ impl MetaMachine {
     pub(super) fn mend_catalog(&self, request: &meta::MendCatalogRequest) -> Decision {
         let mut changes = Vec::new();
         for message in &request.blocks {
-            let (id, block) = wire::block_from_proto(message).map_err(|error| error.to_string())?;
+            let (id, block) = wire::block_from_proto(message)?;
             let known = self.state.blocks.get(&id);
             // Blocks of shards that a repair finds in the bucket keep their order by shard and cut.
             let new_version = if block.shard == NO_SHARD { self.added_version() } else { 0 };
@@ -48,7 +49,7 @@ impl MetaMachine {
             }
         }
         for id in &request.removed {
-            let id = BlockId(wire::id_from_proto(id).map_err(|error| error.to_string())?);
+            let id = BlockId(wire::id_from_proto(id)?);
             changes.extend(self.state.blocks.contains_key(&id).then_some(Change::RemovedBlock(id)));
         }
         let later = |before: &i64| self.state.adopted_before_ms.is_none_or(|known| known < *before);
@@ -64,21 +65,21 @@ impl MetaMachine {
     /// Replaces blocks and manifests, if all of them are as the command expects.
     pub(super) fn replace(&self, request: meta::ReplaceRequest) -> Decision {
         if self.state.feature_level < RUNS {
-            return Err(how_to_raise(&self.state, RUNS));
+            return Err(Refusal::FeatureLevel { advice: how_to_raise(&self.state, RUNS) });
         }
-        let replacement = wire::replacement_from_proto(request).map_err(|error| error.to_string())?;
+        let replacement = wire::replacement_from_proto(request)?;
         let mut changes = Vec::new();
         let mut history = (*self.state.runs.history).clone();
         let mut merged_until = Vec::new();
         for id in replacement.merged_blocks {
-            let block = self.state.blocks.get(&id).ok_or_else(|| format!("block {id} is not in the catalog"))?;
+            let block = self.state.blocks.get(&id).ok_or(Refusal::UnknownBlock(id))?;
             merged_until.extend((block.shard != NO_SHARD).then(|| (block.shard, block.range.end().as_ms())));
             changes.push(Change::RemovedBlock(id));
         }
         for change in replacement.manifests {
             let current = self.state.runs.manifest(&change.tenant, change.period).map(|manifest| &manifest.key);
             if current != change.expected_key.as_ref() {
-                return Err(format!("the manifest of tenant {} has changed", change.tenant));
+                return Err(Refusal::ManifestChanged(change.tenant));
             }
             changes.push(match change.new {
                 Some(manifest) => Change::Manifest(Arc::new(manifest)),

@@ -6,6 +6,7 @@ use cluster_state::{Change, Deletion, LIFECYCLE, Lifecycle, LifecycleChange, Run
 use prost::Message;
 
 use super::{Decision, MetaMachine};
+use crate::refusal::Refusal;
 
 /// The largest change. Each querier receives all deletions and policies whenever one of them changes.
 const LIMIT_BYTES: usize = 64 << 10;
@@ -13,12 +14,12 @@ const LIMIT_BYTES: usize = 64 << 10;
 impl MetaMachine {
     pub(super) fn change_lifecycle(&self, message: &proto::lifecycle::Change) -> Decision {
         if self.state.feature_level < LIFECYCLE {
-            return Err(how_to_raise(&self.state, LIFECYCLE));
+            return Err(Refusal::FeatureLevel { advice: how_to_raise(&self.state, LIFECYCLE) });
         }
         if message.encoded_len() > LIMIT_BYTES {
-            return Err(format!("the selectors have more than {LIMIT_BYTES} bytes"));
+            return Err(Refusal::SelectorsTooLarge { limit_bytes: LIMIT_BYTES });
         }
-        let change = wire::lifecycle_change_from_proto(message).map_err(|error| error.to_string())?;
+        let change = wire::lifecycle_change_from_proto(message)?;
         let mut lifecycle = Lifecycle::clone(&self.state.lifecycle);
         apply(&mut lifecycle, change, self.state.version + 1)?;
         if lifecycle == *self.state.lifecycle {
@@ -31,8 +32,8 @@ impl MetaMachine {
     }
 }
 
-/// `version` is that of the state after the change. The error is for a person.
-fn apply(lifecycle: &mut Lifecycle, change: LifecycleChange, version: u64) -> Result<(), String> {
+/// `version` is that of the state after the change.
+fn apply(lifecycle: &mut Lifecycle, change: LifecycleChange, version: u64) -> Result<(), Refusal> {
     let place = |id: u64| lifecycle.deletions.iter().position(|deletion| deletion.id == id);
     match change {
         LifecycleChange::Delete(deletion) if deletion.range.is_empty() || place(deletion.id).is_some() => {}
@@ -40,10 +41,7 @@ fn apply(lifecycle: &mut Lifecycle, change: LifecycleChange, version: u64) -> Re
             let tenant = &deletion.tenant;
             let most = Deletion::MOST_OF_TENANT;
             if lifecycle.deletions_of(tenant).count() >= most {
-                return Err(format!(
-                    "tenant {tenant} has {most} deletions that are not completed, which is the limit: wait for them, \
-                     and give one request several selectors"
-                ));
+                return Err(Refusal::TooManyDeletions { tenant: tenant.clone(), most });
             }
             lifecycle.deletions.push(Arc::new(deletion));
             lifecycle.deletions_version = version;
@@ -51,7 +49,7 @@ fn apply(lifecycle: &mut Lifecycle, change: LifecycleChange, version: u64) -> Re
         LifecycleChange::Cancel(id) => {
             let Some(at) = place(id) else { return Ok(()) };
             if lifecycle.deletions.remove(at).has_begun {
-                return Err(format!("deletion {id:016x} has begun, and can't be taken back"));
+                return Err(Refusal::DeletionBegun(id));
             }
             lifecycle.deletions_version = version;
         }
@@ -67,12 +65,12 @@ fn apply(lifecycle: &mut Lifecycle, change: LifecycleChange, version: u64) -> Re
         LifecycleChange::SetPolicy { tenant, expected, new } => {
             let current = lifecycle.policies.remove(&tenant);
             if ![expected.as_ref(), new.as_ref()].contains(&current.as_deref()) {
-                return Err("the policy has changed meanwhile: repeat the command".to_owned());
+                return Err(Refusal::PolicyChanged);
             }
-            if let Some(fault) = new.as_ref().and_then(|policy| policy.fault()) {
-                return Err(fault);
+            if let Some(policy) = new {
+                policy.check()?;
+                lifecycle.policies.insert(tenant, Arc::new(policy));
             }
-            lifecycle.policies.extend(new.map(|policy| (tenant, Arc::new(policy))));
         }
     }
     Ok(())

@@ -9,24 +9,26 @@ use proto::meta::reshard::Step;
 use ring::{Host, ShardMap, place};
 
 use super::{Decision, MetaMachine};
+use crate::refusal::Refusal;
 
 impl MetaMachine {
     pub(super) fn reshard(&self, command: meta::Reshard) -> Decision {
-        let before = self.state.shard_map.as_deref().ok_or("the cluster is not formed yet")?;
-        let count_of = |count: &meta::ShardCount| wire::shard_count_from_proto(count).map_err(|it| it.to_string());
+        let before = self.state.shard_map.as_deref().ok_or(Refusal::NotFormed)?;
         let mut map = before.clone();
-        match command.step.ok_or("this version does not support the step")? {
+        match command.step.ok_or(Refusal::UnknownStep)? {
             Step::Resize(_) | Step::Balance(_) if command.map_epoch != map.epoch => {
-                return Err("the shard map has changed".to_owned());
+                return Err(Refusal::MapChanged);
             }
-            Step::Want(count) => map.scaling.wanted = count_of(&count)?,
-            Step::Configured(it) => map.scaling.configure(count_of(&it.count.unwrap_or_default())?, !it.is_new),
+            Step::Want(count) => map.scaling.wanted = wire::shard_count_from_proto(&count)?,
+            Step::Configured(it) => {
+                map.scaling.configure(wire::shard_count_from_proto(&it.count.unwrap_or_default())?, !it.is_new)
+            }
             Step::Resize(count) => self.resize(&mut map, count)?,
             Step::Start(started) => map.start_shards(|id| started.shards.contains(&id.0)),
             Step::Balance(moves) => {
                 map.scaling.is_balancing = !moves.orders.is_empty();
                 for order in moves.orders {
-                    let slot = wire::slot_from_proto(order.slot).map_err(|error| error.to_string())?;
+                    let slot = wire::slot_from_proto(order.slot)?;
                     map.begin_move(slot, ShardId(order.to));
                 }
             }
@@ -45,16 +47,16 @@ impl MetaMachine {
         Ok((vec![Change::ShardMap(Arc::new(map))], None))
     }
 
-    fn resize(&self, map: &mut ShardMap, count: u32) -> Result<(), String> {
+    fn resize(&self, map: &mut ShardMap, count: u32) -> Result<(), Refusal> {
         if !map.moves.is_empty() || map.resizing.is_some() {
-            return Err("slots are moving".to_owned());
+            return Err(Refusal::ResizeDuringMoves);
         }
         let Some(more) = count.checked_sub(map.shard_count()) else {
             map.retire_shards(count);
             return Ok(());
         };
         let hosts: Vec<Host> = self.state.nodes_up().map(|(node, it)| Host { node, zone: it.zone.clone() }).collect();
-        let params = self.state.params.filter(|_| !hosts.is_empty()).ok_or("no node is up")?;
+        let params = self.state.params.filter(|_| !hosts.is_empty()).ok_or(Refusal::NoNodeUp)?;
         map.add_shards(place(more, params.replication as usize, &hosts).into_values());
         Ok(())
     }

@@ -7,22 +7,24 @@ use model::{ShardId, Slot};
 use proto::meta;
 use ring::{ShardMap, Stage};
 
+use crate::refusal::Refusal;
+
 /// The map after an order to move a slot; `None` if the slot is on that shard, or moving there. Pure.
 ///
 /// # Errors
-/// Why the order is impossible, as text for the operator.
-pub(crate) fn ordered(state: &ClusterState, slot: Slot, to: ShardId) -> Result<Option<ShardMap>, String> {
-    let map = state.shard_map.as_ref().ok_or("the cluster is not formed yet")?;
+/// Why the order is impossible.
+pub(crate) fn ordered(state: &ClusterState, slot: Slot, to: ShardId) -> Result<Option<ShardMap>, Refusal> {
+    let map = state.shard_map.as_ref().ok_or(Refusal::NotFormed)?;
     if to == ShardId::META || !map.shards.contains_key(&to) {
-        return Err(format!("there is no shard {to} for samples"));
+        return Err(Refusal::NoDataShard(to));
     }
     if map.shards[&to].stage != Stage::Serving {
-        return Err(format!("shard {to} is starting or retired, and takes no slots"));
+        return Err(Refusal::NotServing(to));
     }
     if let Some(under_way) = map.moves.iter().find(|it| it.slot == slot) {
         return match under_way.to == to {
             true => Ok(None),
-            false => Err(format!("slot {slot} is on its way to shard {}", under_way.to)),
+            false => Err(Refusal::SlotMoving { slot, to: under_way.to }),
         };
     }
     if map.shard_of(slot) == to {

@@ -7,6 +7,7 @@ use proto::meta::{MoveReplica, RecoverShard, Release};
 use ring::ShardMap;
 
 use super::*;
+use crate::refusal::Refusal;
 use NodeState::{Draining, Gone, Up};
 
 const REPLICATION: u32 = 3;
@@ -35,10 +36,6 @@ fn change(state: &mut ClusterState, id: u32, change: impl FnOnce(&mut Shard)) {
     let mut map = ShardMap::clone(state.shard_map.as_ref().unwrap());
     change(map.shards.entry(ShardId(id)).or_insert_with(|| Shard::initial(Vec::new())));
     state.shard_map = Some(Arc::new(map));
-}
-
-fn ids(nodes: &[NodeId]) -> Vec<u64> {
-    nodes.iter().map(|node| node.0).collect()
 }
 
 /// The new replicas of all shards that change.
@@ -105,7 +102,10 @@ fn a_new_node_gets_replicas() {
     assert_eq!(changes(&state, &BTreeMap::new(), 1).len(), 1);
     assert!(changes(&state, &BTreeMap::new(), 0).is_empty());
     // A move under way continues and counts for its target.
-    change(&mut state, 1, |shard| (shard.joining, shard.leaving) = (vec![NodeId(4)], vec![NodeId(1)]));
+    change(&mut state, 1, |shard| {
+        shard.joining = vec![NodeId(4)];
+        shard.leaving = vec![NodeId(1)];
+    });
     let changed = wanted(&state);
     assert!(!changed.contains_key(&1) && changed.values().filter(|nodes| nodes.contains(&4)).count() == 1);
 }
@@ -133,14 +133,20 @@ fn leaders_are_spread() {
 fn a_move_to_a_lost_node_gets_another_target() {
     let zones = [("a", Up), ("b", Gone), ("c", Up), ("b", Gone), ("b", Up)];
     let mut state = state(&zones, &[&[1, 2, 3]]);
-    change(&mut state, 1, |shard| (shard.joining, shard.leaving) = (vec![NodeId(4)], vec![NodeId(2)]));
+    change(&mut state, 1, |shard| {
+        shard.joining = vec![NodeId(4)];
+        shard.leaving = vec![NodeId(2)];
+    });
     check(&state, &[(1, &[1, 3, 5])]);
 }
 
 #[test]
 fn a_reversed_move_keeps_track_of_all_nodes() {
     let mut state = state(&[("a", Up), ("b", Up), ("c", Up), ("c", Gone)], &[&[1, 2, 3]]);
-    change(&mut state, 1, |shard| (shard.joining, shard.leaving) = (vec![NodeId(4)], vec![NodeId(3)]));
+    change(&mut state, 1, |shard| {
+        shard.joining = vec![NodeId(4)];
+        shard.leaving = vec![NodeId(3)];
+    });
     let turned = changes(&state, &BTreeMap::new(), 100).remove(&ShardId(1)).unwrap();
     // Node 4 may have a vote already, and node 3 may have lost its own.
     assert_eq!((ids(&turned.replicas), ids(&turned.leaving)), (vec![1, 2, 3, 4], vec![4]));
@@ -176,14 +182,14 @@ fn a_node_is_replaced_only_if_others_can_take_its_replicas() {
 }
 
 /// Shard 1 after an order: replicas, joining, leaving, rebuilding.
-fn order(state: &ClusterState, order: Order) -> Result<[Vec<u64>; 4], String> {
+fn order(state: &ClusterState, order: Order) -> Result<[Vec<u64>; 4], Refusal> {
     let shard = ordered(state, ShardId(1), &order)?;
     Ok([&shard.replicas, &shard.joining, &shard.leaving, &shard.rebuilding].map(|nodes| ids(nodes)))
 }
 
 #[track_caller]
 fn check_refused(state: &ClusterState, given: Order, why: &str) {
-    let refused = order(state, given).unwrap_err();
+    let refused = order(state, given).unwrap_err().to_string();
     assert!(refused.contains(why), "{refused}");
 }
 
@@ -239,7 +245,7 @@ fn a_replica_that_is_rebuilt_keeps_its_place() {
     let mut state = state(&zones, &[&[1, 2, 3], &[4, 2], &[4, 1, 3], &[4, 1, 2]]);
     assert_eq!(order(&state, Order::Rebuild(2)).unwrap(), [vec![1, 2, 3], vec![], vec![2], vec![2]]);
     check_refused(&state, Order::Rebuild(4), "holds no replica");
-    let pair = ordered(&state, ShardId(2), &Order::Rebuild(2)).unwrap_err();
+    let pair = ordered(&state, ShardId(2), &Order::Rebuild(2)).unwrap_err().to_string();
     assert!(pair.contains("needs that of node 2 for a majority"), "{pair}");
 
     // No other node takes the place while the replica is removed and its data are dropped.
@@ -271,7 +277,7 @@ fn a_shard_is_recovered_only_if_its_majority_is_gone() {
     check_refused(&lost, survivor(4), "holds no replica");
     check_refused(&lost, survivor(2), "has ended");
     check_refused(&lost, survivor(0), "[1] may still have shard 1");
-    let most = ordered(&lost, ShardId(3), &survivor(1)).unwrap_err();
+    let most = ordered(&lost, ShardId(3), &survivor(1)).unwrap_err().to_string();
     assert!(most.contains("[1, 4] may still have most replicas"), "{most}");
     change(&mut lost, 0, |shard| shard.replicas = vec![NodeId(1), NodeId(2), NodeId(3)]);
     assert!(ordered(&lost, ShardId::META, &survivor(1)).is_err());

@@ -110,9 +110,11 @@ impl Sent {
 
 /// Sends a watcher the whole state and then changes, until it disconnects or the source loses contact to meta.
 pub(super) async fn send_changes(
-    (mut source, map_changes): (Source, MapChanges),
+    mut source: Source,
+    map_changes: MapChanges,
     request: meta::WatchRequest,
-    (watchers, clock): (&Watchers, Clock),
+    watchers: &Watchers,
+    clock: Clock,
     sender: mpsc::Sender<Result<meta::WatchReply, Status>>,
 ) {
     let mut sent = Sent { map_changes, ..Sent::default() };
