@@ -14,7 +14,7 @@ use compactor::Destination;
 use ctl::{BucketChoice, Cluster, Place};
 use http_client::{HttpClient, parse_headers};
 use import::{Context, Endpoint, Importer, Plan, Source};
-use model::{Matcher, TenantId, TimeRange, Timestamp};
+use model::{Selector, TenantId, TimeRange, Timestamp};
 use promql::ParseOptions;
 use stdx::{Clock, CpuPool, RealDisk, Rng, error_chain};
 use telemetry::Registry;
@@ -74,11 +74,8 @@ pub(crate) struct Options {
     bucket: BucketChoice,
 }
 
-#[derive(Clone, Debug)]
-struct Selector(Vec<Matcher>);
-
-fn selector(text: &str) -> Result<Selector> {
-    promql::parse_selector(text, &ParseOptions::ALL).map(Selector).map_err(anyhow::Error::from)
+fn selector(text: &str) -> Result<Selector, promql::ParseError> {
+    promql::parse_selector(text, &ParseOptions::ALL).map(Selector::from)
 }
 
 fn label(text: &str) -> Result<(String, String)> {
@@ -162,7 +159,7 @@ impl Options {
         }
         Ok(import::Options {
             range: TimeRange::inclusive(start, end),
-            selectors: self.selectors.iter().map(|selector| selector.0.clone()).collect(),
+            selectors: self.selectors.iter().map(|selector| selector.0.to_vec()).collect(),
             added_labels: self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect(),
             dropped_labels: self.dropped_labels.clone(),
             tenant: self.tenant.clone(),

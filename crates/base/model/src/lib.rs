@@ -13,6 +13,7 @@ mod matcher;
 mod metadata;
 mod names;
 mod sample;
+mod selector;
 mod time;
 
 pub use compensated::{CompensatedSum, add_compensated};
@@ -30,4 +31,5 @@ pub use matcher::{MatchOp, Matcher};
 pub use metadata::{Metadata, MetricType};
 pub use names::{NameScheme, is_legacy_label_name, is_legacy_metric_name};
 pub use sample::{NORMAL_NAN, STALE_NAN, Sample, Value, is_stale};
+pub use selector::Selector;
 pub use time::{TimeRange, Timestamp};

@@ -23,6 +23,11 @@ pub enum MatchOp {
 }
 
 impl MatchOp {
+    /// The operator that PromQL writes this way.
+    pub fn parse(text: &str) -> Option<Self> {
+        [Self::Equal, Self::NotEqual, Self::Regex, Self::NotRegex].into_iter().find(|op| op.as_str() == text)
+    }
+
     /// The operator in PromQL syntax.
     pub fn as_str(self) -> &'static str {
         match self {

@@ -25,8 +25,9 @@ pub use feature::{
     SHARED_SLICES, SHARED_STATE, SMALL_TENANTS, TENANT_LIMITS, check_level, how_to_raise, is_at_birth, level_of,
 };
 pub use heads::{oldest_in_shards_ms, tenants_in_shards};
-pub use lifecycle::{Deletion, Lifecycle, LifecycleChange, Selector};
+pub use lifecycle::{Deletion, Lifecycle, LifecycleChange};
 pub use mend::CatalogMend;
+pub use model::Selector;
 pub use outside::{GATEWAY, ThroughGateway};
 pub use policy::{FOREVER_MS, InvalidPolicy, Policy, PolicyRule};
 pub use recent::Recent;

@@ -4,10 +4,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Result;
 use clap::Args;
 use metrics_api::Api;
-use model::{Matcher, RingName};
+use model::{RingName, Selector};
 use shared_flags::{duration, ring};
 
 use super::listen::listen_address;
@@ -88,10 +87,6 @@ pub(crate) struct MetricsApiFlags {
     pub(crate) selector: Option<Selector>,
 }
 
-/// The matchers of a series selector.
-#[derive(Clone, Debug)]
-pub(crate) struct Selector(pub(crate) Vec<Matcher>);
-
-fn selector(text: &str) -> Result<Selector> {
-    promql::parse_selector(text, &promql::ParseOptions::default()).map(Selector).map_err(anyhow::Error::from)
+fn selector(text: &str) -> Result<Selector, promql::ParseError> {
+    promql::parse_selector(text, &promql::ParseOptions::default()).map(Selector::from)
 }

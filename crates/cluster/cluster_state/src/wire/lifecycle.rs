@@ -30,11 +30,11 @@ fn matcher_from_proto(message: &select::Matcher) -> Result<Matcher, WireError> {
     Matcher::new(op, &message.name, &message.value).map_err(|error| WireError::Invalid(error.to_string()))
 }
 
-fn selector_to_proto(selector: &Selector) -> wire::Selector {
-    wire::Selector { matchers: selector.0.iter().map(matcher_to_proto).collect() }
+fn selector_to_proto(selector: &Selector) -> select::Selector {
+    select::Selector { matchers: selector.0.iter().map(matcher_to_proto).collect() }
 }
 
-fn selector_from_proto(message: &wire::Selector) -> Result<Selector, WireError> {
+fn selector_from_proto(message: &select::Selector) -> Result<Selector, WireError> {
     if message.matchers.is_empty() {
         return Err(WireError::Incomplete("a selector has no matchers"));
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use kubernetes::ApiServer;
 use metrics_api::{ClusterSeries, Config, Environment};
-use model::{Matcher, RingName, TenantId};
+use model::{Matcher, RingName, Selector, TenantId};
 use querier::Querier;
 use series::{Consistency, Queryable};
 use transport::{Net, Role, TcpNet};
@@ -52,7 +52,7 @@ pub(crate) async fn serve(process: &Process, services: &Services, settings: &Arc
         querier: services.querier().clone(),
         tenant: flags.scrape.tenant.clone(),
         ring: own.ring.clone().unwrap_or_else(|| flags.scrape.ring.clone()),
-        selector: own.selector.clone().map(|selector| selector.0),
+        selector: own.selector.clone(),
         settings: settings.clone(),
     };
     let environment = Environment {
@@ -72,7 +72,7 @@ struct OwnSeries {
     querier: Querier,
     tenant: TenantId,
     ring: RingName,
-    selector: Option<Vec<Matcher>>,
+    selector: Option<Selector>,
     settings: Arc<Settings>,
 }
 
@@ -83,7 +83,7 @@ impl ClusterSeries for OwnSeries {
 
     fn matchers(&self) -> Vec<Matcher> {
         if let Some(selector) = &self.selector {
-            return selector.clone();
+            return selector.0.to_vec();
         }
         let labels = stored_external_labels(&self.ring, &self.settings.current().config.global.external_labels());
         if labels.is_empty() {
