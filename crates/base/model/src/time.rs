@@ -18,11 +18,6 @@ impl Timestamp {
         self.0
     }
 
-    /// Seconds since the epoch, as queries see them.
-    pub fn as_seconds(self) -> f64 {
-        self.0 as f64 / 1000.0
-    }
-
     /// This much later; stops at [`Timestamp::MAX`].
     pub fn saturating_add(self, duration: Duration) -> Self {
         Self(self.0.saturating_add(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)))
