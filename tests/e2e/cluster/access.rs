@@ -53,7 +53,7 @@ const FILLED: [&str; 13] = [
 ];
 
 /// Starts a process that scrapes a page for each namespace and has an alert for each, if it has these roles.
-fn start(root: &Path, (name, port): (&str, u16), pages: u16, flags: &str) -> Running {
+fn start(root: &Path, name: &str, port: u16, pages: u16, flags: &str) -> Running {
     let folder = root.join(format!("{name}.d"));
     fs::create_dir(&folder).unwrap();
     let job = |namespace: &str| {
@@ -96,10 +96,10 @@ fn serve_pages() -> u16 {
     port
 }
 
-fn ask(port: u16, user: &str, target: (&str, &str)) -> (u16, String) {
-    let answer = request(port, target, &[("Authorization", &format!("Bearer {SECRET}-{user}"))], b"");
-    let (status, body) = answer.unwrap_or_else(|| panic!("{target:?} has no answer"));
-    assert!(!body.contains(SECRET), "{target:?}: {body}");
+fn ask(port: u16, user: &str, method: &str, path: &str) -> (u16, String) {
+    let answer = request(port, method, path, &[("Authorization", &format!("Bearer {SECRET}-{user}"))], b"");
+    let (status, body) = answer.unwrap_or_else(|| panic!("{method} {path} has no answer"));
+    assert!(!body.contains(SECRET), "{method} {path}: {body}");
     (status, body)
 }
 
@@ -112,17 +112,17 @@ fn check_routes(querier: u16, others: [u16; 2]) {
         let path = format!("{path}?{EVERYTHING}&start={}&end={}", now_seconds - 60, now_seconds + 60);
         if FILLED.contains(&&*endpoint.path) {
             wait_until(&format!("{path} shows both namespaces, and the user its own"), TIMEOUT, || {
-                let [all, own] = ["team", "part"].map(|user| ask(querier, user, ("GET", &path)).1);
+                let [all, own] = ["team", "part"].map(|user| ask(querier, user, "GET", &path).1);
                 (all.contains(HIDDEN) && own.contains(OWN)).then(|| filled.insert(endpoint.path.clone()))
             });
         }
         let methods = endpoint.methods.iter().filter(|method| method.is_safe() || !endpoint.is_changing);
-        for target in methods.map(|method| (method.as_str(), &*path)) {
+        for method in methods.map(|method| method.as_str()) {
             for port in others.into_iter().chain([querier]) {
-                let [of_part, of_stranger] = ["part", "stranger"].map(|user| ask(port, user, target).1);
-                assert!(!of_part.contains(HIDDEN), "{target:?} at {port}: {of_part}");
-                assert!(!of_stranger.contains("zq7"), "{target:?} at {port}: {of_stranger}");
-                ask(port, "operator", target);
+                let [of_part, of_stranger] = ["part", "stranger"].map(|user| ask(port, user, method, &path).1);
+                assert!(!of_part.contains(HIDDEN), "{method} {path} at {port}: {of_part}");
+                assert!(!of_stranger.contains("zq7"), "{method} {path} at {port}: {of_stranger}");
+                ask(port, "operator", method, &path);
             }
         }
     }
@@ -131,14 +131,13 @@ fn check_routes(querier: u16, others: [u16; 2]) {
 
 fn check_push_down(querier: u16) {
     let pushed_down = || {
-        let page = ask(querier, "process", ("GET", "/metrics")).1;
+        let page = ask(querier, "process", "GET", "/metrics").1;
         page.lines()
             .find_map(|line| line.strip_prefix("ringwood_querier_pushdowns_total ")?.parse::<u64>().ok())
             .unwrap()
     };
     let sum = |user: &str| {
-        let answer: Value =
-            serde_json::from_str(&ask(querier, user, ("GET", "/api/v1/query?query=sum(up)")).1).unwrap();
+        let answer: Value = serde_json::from_str(&ask(querier, user, "GET", "/api/v1/query?query=sum(up)").1).unwrap();
         answer["data"]["result"][0]["value"][1].clone()
     };
     wait_until("both scrapers have scraped both pages", TIMEOUT, || (sum("team") == "4").then_some(()));
@@ -159,7 +158,7 @@ fn check_grpc(otlp: u16, querier: u16) {
         assert_eq!(send(user).unwrap_err().code(), code, "{user}");
     }
     send("stranger").unwrap();
-    let has_it = |user| ask(querier, user, ("GET", "/api/v1/query?query=over_grpc")).1.contains("over_grpc");
+    let has_it = |user| ask(querier, user, "GET", "/api/v1/query?query=over_grpc").1.contains("over_grpc");
     wait_until("the sample is in the tenant of its user", TIMEOUT, || has_it("stranger").then_some(()));
     assert!(!has_it("team"));
 }
@@ -189,33 +188,33 @@ fn users_keep_their_restrictions_in_all_processes() {
         root.display()
     );
     let processes = [
-        (("store", store), of_store),
-        (("querier", querier), of_querier),
-        (("gateway", gateway), format!("--role=gateway {peers} --grpc.listen-address=127.0.0.1:{gateway_grpc}")),
-        (("east", scraper), format!("--role=scraper --scrape.ring=east --cluster.gateway=127.0.0.1:{gateway_grpc}")),
+        ("store", store, of_store),
+        ("querier", querier, of_querier),
+        ("gateway", gateway, format!("--role=gateway {peers} --grpc.listen-address=127.0.0.1:{gateway_grpc}")),
+        ("east", scraper, format!("--role=scraper --scrape.ring=east --cluster.gateway=127.0.0.1:{gateway_grpc}")),
     ];
-    let _running = processes.map(|(process, flags)| start(root, process, pages, &flags));
+    let _running = processes.map(|(name, port, flags)| start(root, name, port, pages, &flags));
     for port in [store, querier, gateway, scraper] {
         wait_until("the process is ready", TIMEOUT, || get(port, "/-/ready").filter(|(status, _)| *status == 200));
     }
     wait_until("the user has the target behind the gateway", TIMEOUT, || {
-        ask(querier, "part", ("GET", "/api/v1/targets")).1.contains("zq7own-east").then_some(())
+        ask(querier, "part", "GET", "/api/v1/targets").1.contains("zq7own-east").then_some(())
     });
     check_push_down(querier);
     check_routes(querier, [store, gateway]);
     check_grpc(otlp, querier);
-    assert!(ask(querier, "operator", ("GET", "/api/v1/notifications")).1.contains("--cluster.tls=required"));
+    assert!(ask(querier, "operator", "GET", "/api/v1/notifications").1.contains("--cluster.tls=required"));
 
     let before_seconds = stdx::Clock::system().wall_ms() as f64 / 1000.0;
     // `ann:secret`, `bob:s3cret` and `ann:s3cret`.
     for (credentials, expected) in [("YW5uOnNlY3JldA==", 401), ("Ym9iOnMzY3JldA==", 403), ("YW5uOnMzY3JldA==", 204)] {
-        let target = ("POST", "/api/v1/admin/tsdb/delete_series?match[]=up");
+        let path = "/api/v1/admin/tsdb/delete_series?match[]=up";
         assert_eq!(
-            request(querier, target, &[("Authorization", &format!("Basic {credentials}"))], b"").unwrap().0,
+            request(querier, "POST", path, &[("Authorization", &format!("Basic {credentials}"))], b"").unwrap().0,
             expected
         );
     }
-    let left = ask(querier, "team", ("GET", &format!("/api/v1/query?query=up&time={before_seconds}"))).1;
+    let left = ask(querier, "team", "GET", &format!("/api/v1/query?query=up&time={before_seconds}")).1;
     assert!(left.contains(HIDDEN) && !left.contains(OWN), "{left}");
     let log = fs::read_to_string(root.join("querier.d/log")).unwrap();
     let has_line = |parts: &[&str]| log.lines().any(|line| parts.iter().all(|part| line.contains(part)));
@@ -235,10 +234,10 @@ fn users_keep_their_restrictions_in_all_processes() {
 
     let reload = |users: &str| {
         fs::write(root.join("querier.d/access.yml"), users).unwrap();
-        ask(querier, "operator", ("POST", "/-/reload"))
+        ask(querier, "operator", "POST", "/-/reload")
     };
     assert!(reload("users: [{name: a}]").1.contains("--access.file: access.yml: line 1: users[0]"));
-    assert_eq!(ask(querier, "part", ("GET", "/api/v1/labels")).0, 200);
+    assert_eq!(ask(querier, "part", "GET", "/api/v1/labels").0, 200);
     assert_eq!(reload(&USERS.replace("  token_files: [../part]\n", "")).0, 200);
-    assert_eq!(ask(querier, "part", ("GET", "/api/v1/labels")).0, 401);
+    assert_eq!(ask(querier, "part", "GET", "/api/v1/labels").0, 401);
 }

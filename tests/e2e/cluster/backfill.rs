@@ -29,7 +29,7 @@ fn backfill(cluster: &Cluster, flags: &[&str]) -> (i32, String) {
 }
 
 /// The values of an expression from one second to another, in steps of a second.
-fn values(cluster: &Cluster, expression: &str, (start, end): (i64, i64)) -> Vec<Value> {
+fn values(cluster: &Cluster, expression: &str, start: i64, end: i64) -> Vec<Value> {
     let path = format!("/api/v1/query_range?query={expression}&start={start}&end={end}&step=1");
     let answer = wait_until("the query is answered", TIMEOUT, || get_json(cluster.querier_port, &path));
     let values = answer["data"]["result"][0]["values"].as_array().cloned().unwrap_or_default();
@@ -59,10 +59,10 @@ fn rules_are_evaluated_over_the_past() {
     let count = end - start;
     assert!(output.ends_with("; 1 alerting rules were skipped\n") && output.contains(" blocks"), "{output}");
     for (expression, expected) in [("past:up:count{from=\"backfill\"}", "4"), ("past:up:double", "8")] {
-        let found = values(&cluster, expression, (start + 1, end));
+        let found = values(&cluster, expression, start + 1, end);
         assert_eq!(found, vec![Value::from(expected); usize::try_from(count).unwrap()], "{expression}");
         let samples = format!("sum(count_over_time({expression}[{}s]))", count + 60);
-        let samples = values(&cluster, &samples, (end, end));
+        let samples = values(&cluster, &samples, end, end);
         assert!(samples[0].as_str().unwrap().parse::<i64>().unwrap() >= count, "{samples:?}");
     }
 

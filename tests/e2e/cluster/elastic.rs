@@ -91,7 +91,7 @@ fn scaling_scrapers_misses_no_tick() {
         scrapers.iter().for_each(|name| cluster.wait_until_ready(name));
         // Includes the previous round, in which a gap may have started.
         let readable = handover::at_ticks(&cluster, readable_since(&cluster, Minutes(3)), INTERVAL.1);
-        longest = longest.max(handover::no_gap_is_longer(&readable, targets, (began, INTERVAL.1 * 3 / 2)));
+        longest = longest.max(handover::no_gap_is_longer(&readable, targets, began, INTERVAL.1 * 3 / 2));
         check_since(&cluster, &fleet, Minutes(2));
         began = next;
         eprintln!("round {round}: {} scrapers, the longest gap between samples so far is {longest} ms", scrapers.len());

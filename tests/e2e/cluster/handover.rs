@@ -77,7 +77,7 @@ fn killed_scrapers_interrupt_only_their_own_targets_for_their_lease() {
 /// No tick of any target was missed since `began`. Returns the longest gap between samples, in ms.
 pub(crate) fn nothing_is_missed(cluster: &Cluster, targets: usize, began: i64) -> i64 {
     cluster.wait_for_all_targets(began + INTERVAL_MS);
-    no_gap_is_longer(&at_ticks(cluster, readable(cluster), INTERVAL_MS), targets, (began, MISSED_MS))
+    no_gap_is_longer(&at_ticks(cluster, readable(cluster), INTERVAL_MS), targets, began, MISSED_MS)
 }
 
 /// Moves samples to the times of their ticks. On a busy machine a scrape starts late, and its samples have that later time.
@@ -97,7 +97,7 @@ pub(crate) fn at_ticks(cluster: &Cluster, samples: Samples, interval_ms: i64) ->
 }
 
 /// All targets were scraped since `began`, without a gap of `missed_ms`. Returns the longest gap between samples.
-pub(crate) fn no_gap_is_longer(readable: &Samples, targets: usize, (began, missed_ms): (i64, i64)) -> i64 {
+pub(crate) fn no_gap_is_longer(readable: &Samples, targets: usize, began: i64, missed_ms: i64) -> i64 {
     let gaps = gaps(readable, began);
     assert_eq!(gaps.len(), targets);
     let missed: BTreeMap<_, _> = gaps.iter().filter(|(_, longest)| **longest >= missed_ms).collect();

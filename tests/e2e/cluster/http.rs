@@ -35,13 +35,14 @@ pub(crate) fn post(port: u16, path: &str, document: &Value) -> Option<(u16, Stri
 
 /// The same with any body and headers.
 pub(crate) fn post_with(port: u16, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Option<(u16, String)> {
-    request(port, ("POST", path), headers, body)
+    request(port, "POST", path, headers, body)
 }
 
 /// The status and body of a request to a local port; `None` without a response.
 pub(crate) fn request(
     port: u16,
-    (method, path): (&str, &str),
+    method: &str,
+    path: &str,
     headers: &[(&str, &str)],
     body: &[u8],
 ) -> Option<(u16, String)> {

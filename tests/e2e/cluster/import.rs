@@ -54,7 +54,7 @@ impl Ringwood {
 
     /// Waits until a query of a tenant has these results, as `labels=value` in order.
     #[track_caller]
-    fn expect(&self, tenant: &str, (query, time): (&str, i64), expected: &str) {
+    fn expect(&self, tenant: &str, query: &str, time: i64, expected: &str) {
         eventually(&expected.to_owned(), || {
             let rows = results(self.port, tenant, query, time).into_iter();
             let rows = rows.map(|row| format!("{}={}", row["metric"], row["value"][1]).replace('"', ""));

@@ -121,7 +121,8 @@ fn ask(cluster: &Cluster, since: Minutes, freshness: Freshness) -> Option<(u16, 
     get_with(querier, &everything(since), &[freshness.header()])
 }
 
-fn samples_of(answer: &Value) -> Samples {
+/// The samples of a fleet in the response to a query.
+pub(crate) fn samples_of(answer: &Value) -> Samples {
     let mut samples = BTreeMap::new();
     for series in answer["data"]["result"].as_array().unwrap() {
         let name = format!("{}/{}", series["metric"]["__name__"], series["metric"]["fleet"]);
@@ -153,7 +154,7 @@ pub(crate) fn check_since(cluster: &Cluster, fleet: &Fleet, since: Minutes) {
     let acknowledged = acknowledged(&cluster.journals());
     for freshness in Freshness::ALL {
         freshness.wait();
-        compare(&acknowledged, &read(cluster, since, freshness), (fleet, since));
+        compare(&acknowledged, &read(cluster, since, freshness), fleet, since);
     }
 }
 
@@ -167,12 +168,12 @@ pub(crate) fn check_once(cluster: &Cluster, fleet: &Fleet) -> Result<(), String>
         if status != 200 {
             return Err(answer["error"].as_str().unwrap().to_owned());
         }
-        compare(&acknowledged, &samples_of(&answer), (fleet, CHECKED));
+        compare(&acknowledged, &samples_of(&answer), fleet, CHECKED);
     }
     Ok(())
 }
 
-fn compare(acknowledged: &BTreeSet<(usize, i64)>, readable: &Samples, (fleet, since): (&Fleet, Minutes)) {
+fn compare(acknowledged: &BTreeSet<(usize, i64)>, readable: &Samples, fleet: &Fleet, since: Minutes) {
     let newest = acknowledged.iter().map(|(_, time)| *time).max().unwrap_or(0);
     for (target, time) in acknowledged.iter().filter(|(_, time)| *time > newest - since.0 * 60_000) {
         let mut values = BTreeSet::new();

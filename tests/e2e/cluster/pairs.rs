@@ -11,7 +11,7 @@ use crate::http::{get, get_json};
 use crate::running::Running;
 
 /// Starts a replica that scrapes the receiver. It renames one metric, which shows when it is elected.
-fn start_replica(program: &Path, folder: &Path, receiver: u16, (name, message): (&str, &str)) -> Running {
+fn start_replica(program: &Path, folder: &Path, receiver: u16, name: &str, message: &str) -> Running {
     let folder = folder.join(name);
     let config = format!(
         "global: {{scrape_interval: 1s, external_labels: {{cluster: east, __replica__: {name}}}}}
@@ -55,10 +55,10 @@ fn one_replica_is_stored_with_its_metadata_and_the_other_one_takes_over() {
         (metadata["data"][metric][0]["type"] == "gauge").then_some(())
     };
 
-    let first = start_replica(&program, folder.path(), port, ("a", "prometheus.WriteRequest"));
+    let first = start_replica(&program, folder.path(), port, "a", "prometheus.WriteRequest");
     wait_until("the first replica is stored", TIMEOUT, || (times(port, "from_a").len() > 1).then_some(()));
     wait_until("metadata of version 1 are stored", TIMEOUT, || has_type("process_resident_memory_bytes"));
-    let _second = start_replica(&program, folder.path(), port, ("b", "io.prometheus.write.v2.Request"));
+    let _second = start_replica(&program, folder.path(), port, "b", "io.prometheus.write.v2.Request");
     wait_until("samples are dropped", TIMEOUT, || {
         (!get(port, "/metrics")?.1.contains("receiver_deduplicated_samples_total 0\n")).then_some(())
     });

@@ -17,7 +17,7 @@ fn values(cluster: &Cluster, query: &str) -> Option<Vec<f64>> {
 /// Sends a request for the group. It is repeated on a 503, which a receiver returns while meta is slow or has no leader.
 fn push(port: u16, method: &str, metrics: &str) -> (u16, String) {
     wait_until("meta is available", TIMEOUT, || {
-        request(port, (method, GROUP), &[], metrics.as_bytes()).filter(|(status, _)| *status != 503)
+        request(port, method, GROUP, &[], metrics.as_bytes()).filter(|(status, _)| *status != 503)
     })
 }
 

@@ -12,6 +12,7 @@ use serde_json::Value;
 use crate::cluster::{Cluster, Options, TIMEOUT, binary, wait_until};
 use crate::fleet::Fleet;
 use crate::http::{get, get_json, post_with};
+use crate::journal::samples_of;
 
 const TARGETS: usize = 4;
 /// How many scrapes of the sender each fault lasts.
@@ -64,16 +65,7 @@ fn start_sender(program: &Path, folder: &Path, fleet: &Fleet, port: u16, receive
 fn samples(port: u16, matcher: &str, time: f64) -> BTreeMap<(String, i64), String> {
     let query = format!("%7B__name__%3D~%22fleet_.%2A%22%2Cjob%3D~%22fleet-.%2A%22{matcher}%7D%5B10m%5D");
     let answer = get_json(port, &format!("/api/v1/query?query={query}&time={time}")).unwrap_or_default();
-    let mut samples = BTreeMap::new();
-    for series in answer["data"]["result"].as_array().into_iter().flatten() {
-        let name = format!("{}/{}", series["metric"]["__name__"], series["metric"]["fleet"]);
-        for sample in series["values"].as_array().unwrap() {
-            let time = (sample[0].as_f64().unwrap() * 1000.0).round() as i64;
-            let before = samples.insert((name.clone(), time), sample[1].as_str().unwrap().to_owned());
-            assert_eq!(before, None, "{name} has two samples at {time}");
-        }
-    }
-    samples
+    if answer["data"]["result"].is_array() { samples_of(&answer) } else { BTreeMap::new() }
 }
 
 /// The native histogram of the sender's own requests, from its last successful scrape up to a time.

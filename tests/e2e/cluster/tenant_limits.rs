@@ -24,7 +24,7 @@ struct Tenant(u16, &'static str);
 
 impl Tenant {
     fn ask(self, method: &str, path: &str, body: &str) -> (u16, String) {
-        request(self.0, (method, path), &[("X-Scope-OrgID", self.1)], body.as_bytes()).unwrap()
+        request(self.0, method, path, &[("X-Scope-OrgID", self.1)], body.as_bytes()).unwrap()
     }
 
     fn push(self, users: std::ops::Range<u32>) -> (u16, String) {
@@ -60,7 +60,8 @@ impl Tenant {
 }
 
 #[track_caller]
-fn assert_refused((status, body): (u16, String), expected: u16, why: &str) {
+fn assert_refused(response: (u16, String), expected: u16, why: &str) {
+    let (status, body) = response;
     assert!(status == expected && body.contains(why), "{status} {body}");
 }
 
@@ -94,7 +95,7 @@ fn limits_of_tenants_apply_to_scrapes_pushes_and_queries() {
     wait_until("the file applies", TIMEOUT, || is_applied().then_some(()));
 
     fs::write(folder.path().join("rules.yml"), rules).unwrap();
-    assert_eq!(request(port, ("POST", "/-/reload"), &[], b"").unwrap().0, 200);
+    assert_eq!(request(port, "POST", "/-/reload", &[], b"").unwrap().0, 200);
     pages.set(0, 300);
     wait_until("the tenant uses its limit", TIMEOUT, || {
         scraped.number("count(page_total)").filter(|count| *count == 300)

@@ -15,12 +15,12 @@ use crate::running::Running;
 
 const CONFIG: &str = "/prometheus/config/v1/rules";
 
-fn ask(port: u16, tenant: &str, (method, path): (&str, &str), body: &str) -> (u16, String) {
-    request(port, (method, path), &[("X-Scope-OrgID", tenant)], body.as_bytes()).unwrap_or_default()
+fn ask(port: u16, tenant: &str, method: &str, path: &str, body: &str) -> (u16, String) {
+    request(port, method, path, &[("X-Scope-OrgID", tenant)], body.as_bytes()).unwrap_or_default()
 }
 
 fn json_of(port: u16, tenant: &str, path: &str) -> Value {
-    serde_json::from_str(&ask(port, tenant, ("GET", path), "").1).unwrap_or_default()
+    serde_json::from_str(&ask(port, tenant, "GET", path, "").1).unwrap_or_default()
 }
 
 fn wait_for_value(port: u16, tenant: &str, metric: &str, expected: &str) {
@@ -73,14 +73,12 @@ fn rulers_evaluate_the_stored_groups_and_the_objects_of_tenants() {
     // The requests with which Grafana finds out whether it can edit rules.
     let features = |port| get_json(port, "/api/v1/status/buildinfo").unwrap()["data"]["features"].clone();
     assert_eq!([features(api), features(cluster.querier_port)], [json!({"ruler_config_api": "true"}), Value::Null]);
-    wait_until("the groups can be read", TIMEOUT, || {
-        (ask(api, "team-a", ("GET", CONFIG), "").1 == "{}\n").then_some(())
-    });
-    assert_eq!(ask(api, "team-a", ("GET", "/config/v1/rules/test/test"), ""), (404, "group does not exist\n".into()));
-    assert_eq!(ask(cluster.querier_port, "team-a", ("GET", CONFIG), "").0, 404);
+    wait_until("the groups can be read", TIMEOUT, || (ask(api, "team-a", "GET", CONFIG, "").1 == "{}\n").then_some(()));
+    assert_eq!(ask(api, "team-a", "GET", "/config/v1/rules/test/test", ""), (404, "group does not exist\n".into()));
+    assert_eq!(ask(cluster.querier_port, "team-a", "GET", CONFIG, "").0, 404);
 
     let namespace = format!("{CONFIG}/a%2Fb");
-    let post = |tenant: &str, body: &str| ask(api, tenant, ("POST", &namespace), body);
+    let post = |tenant: &str, body: &str| ask(api, tenant, "POST", &namespace, body);
     for (tenant, value) in [("team-a", 1), ("team-b", 2)] {
         let mut stored = group("stored", value);
         stored["rules"].as_array_mut().unwrap().push(json!({"alert": "A", "expr": "stored"}));
@@ -90,7 +88,7 @@ fn rulers_evaluate_the_stored_groups_and_the_objects_of_tenants() {
     let (status, why) = post("team-a", "name: stored\nrules: [{record: a, expr: 'b('}]");
     assert!(status == 400 && why.starts_with("2:27: group \"stored\", rule 1"), "{why}");
     assert_eq!([post("team-a|team-b", "name: g").0, post("team-a", &"#".repeat((1 << 20) + 1)).0], [400, 413]);
-    let listed = ask(api, "team-b", ("GET", CONFIG), "").1;
+    let listed = ask(api, "team-b", "GET", CONFIG, "").1;
     assert!(
         listed.starts_with("a/b:\n- name: empty\n  rules: []\n- name: stored\n") && !listed.contains("vector(1)"),
         "{listed}"
@@ -114,10 +112,10 @@ fn rulers_evaluate_the_stored_groups_and_the_objects_of_tenants() {
     wait_until("the Alertmanager has the alert with its tenant", TIMEOUT, || {
         alertmanager.documents().into_iter().find(|alerts| alerts[0]["labels"]["__tenant_id__"] == "team-b")
     });
-    let (status, why) = ask(first, "team-b", ("GET", "/api/v1/alertmanagers/alerts"), "");
+    let (status, why) = ask(first, "team-b", "GET", "/api/v1/alertmanagers/alerts", "");
     assert!(status == 500 && why.contains("has no Alertmanager of its own"), "{why}");
 
-    assert_eq!(ask(api, "team-a", ("DELETE", &namespace), "").0, 202);
+    assert_eq!(ask(api, "team-a", "DELETE", &namespace, "").0, 202);
     cluster.kill("east");
     cluster.end("ruler-1");
     cluster.kill("ruler-2");
@@ -158,7 +156,7 @@ fn files_and_remote_storage_belong_to_the_tenants_that_they_name() {
 
     write("tenants/a/rules.yml", "groups: [");
     write("tenants/b/rules.yml", &file(4));
-    assert_eq!(request(port, ("POST", "/-/reload"), &[], b"").unwrap().0, 200);
+    assert_eq!(request(port, "POST", "/-/reload", &[], b"").unwrap().0, 200);
     let (kept, warnings) = groups(port, "a");
     assert!(kept == ["of_file"] && warnings.contains("tenants/a/rules.yml: yaml: line "), "{warnings}");
     assert_eq!(groups(port, "b").1, "null");

@@ -42,7 +42,7 @@ const FILLED: [&str; 19] = [
 ];
 
 /// Starts a process that scrapes a target for each owner, if it is a scraper.
-fn start(folder: &Path, fleet: &Fleet, (name, port): (&str, u16), flags: &str) -> Running {
+fn start(folder: &Path, fleet: &Fleet, name: &str, port: u16, flags: &str) -> Running {
     let folder = folder.join(format!("{MARK}-{name}"));
     fs::create_dir(&folder).unwrap();
     let target = |labels: &str| format!("{{targets: ['127.0.0.1:{}'], labels: {{{labels}}}}}", fleet.port);
@@ -75,7 +75,7 @@ scrape_configs:
 }
 
 fn ask(port: u16, tenant: &str, method: &str, path: &str) -> (u16, String) {
-    let answer = request(port, (method, path), &[("X-Scope-OrgID", tenant)], b"");
+    let answer = request(port, method, path, &[("X-Scope-OrgID", tenant)], b"");
     answer.unwrap_or_else(|| panic!("{method} {path} has no answer"))
 }
 
@@ -85,7 +85,7 @@ fn fill(store: u16, shows_owners: impl Fn(&str) -> bool) -> String {
         let pushed = format!("# HELP {MARK}_pushed {MARK}\n{MARK}_pushed 1\n");
         let group = format!("/metrics/job/{MARK}");
         wait_until("a push is stored", TIMEOUT, || {
-            request(store, ("PUT", &group), &[("X-Scope-OrgID", owner)], pushed.as_bytes())
+            request(store, "PUT", &group, &[("X-Scope-OrgID", owner)], pushed.as_bytes())
                 .filter(|(status, _)| *status == 200)
         });
         let has = |path: &str, text: &str| ask(store, owner, "GET", path).1.contains(text);
@@ -117,9 +117,8 @@ fn no_route_shows_the_data_of_other_tenants() {
     );
     let of_gateway = format!("--role=gateway {peers} --grpc.listen-address=127.0.0.1:{gateway_grpc}");
     let of_scraper = format!("--role=scraper --scrape.ring={MARK}-east --cluster.gateway=127.0.0.1:{gateway_grpc}");
-    let _processes =
-        [(("store", store), of_store), (("gateway", gateway), of_gateway), (("east", scraper), of_scraper)]
-            .map(|(process, flags)| start(folder.path(), &fleet, process, &flags));
+    let _processes = [("store", store, of_store), ("gateway", gateway, of_gateway), ("east", scraper, of_scraper)]
+        .map(|(name, port, flags)| start(folder.path(), &fleet, name, port, &flags));
 
     let now_seconds = stdx::Clock::system().wall_ms() / 1000;
     let everything = format!("{EVERYTHING}&start={}&end={}&step=5", now_seconds - 60, now_seconds + 60);

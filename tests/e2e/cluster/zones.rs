@@ -45,7 +45,7 @@ fn the_loss_of_a_zone_fails_no_query_and_loses_nothing() {
         cluster.wait_for_more_scrapes(8 * TARGETS);
         let missed_ms = LOSS_MS + election_ms + 1;
         let samples = at_ticks(&cluster, readable(&cluster), INTERVAL_MS);
-        longest = longest.max(no_gap_is_longer(&samples, TARGETS, (began, missed_ms)));
+        longest = longest.max(no_gap_is_longer(&samples, TARGETS, began, missed_ms));
         for name in processes {
             if loses_disks && name.starts_with("ingester") {
                 cluster.wipe(name);

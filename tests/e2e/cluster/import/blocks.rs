@@ -122,7 +122,7 @@ fn an_import_continues_after_a_kill_and_after_a_repair() {
     let end = now() / DAY * DAY - DAY;
     let blocks = write_blocks(&promtool, source.path(), (end - 8 * DAY..end).step_by(HOUR as usize), None);
     let source = source.path().to_str().unwrap();
-    let count = ("count_over_time(b[30d])", end);
+    let count = "count_over_time(b[30d])";
     let damaged = &blocks[7];
     toggle_damage(damaged);
 
@@ -137,21 +137,21 @@ fn an_import_continues_after_a_kill_and_after_a_repair() {
     let named = format!("the block {} is damaged: chunks/000001, at byte ", name(damaged));
     assert!(output.contains("already imported") && output.contains(&named), "{output}");
     assert_eq!(fs::read_dir(ringwood.folder.path().join("scratch")).unwrap().count(), 0);
-    ringwood.expect("anonymous", count, "{}=174");
+    ringwood.expect("anonymous", count, end, "{}=174");
 
     toggle_damage(damaged);
     ringwood.import(&[source], 0);
-    ringwood.expect("anonymous", count, "{}=192");
+    ringwood.expect("anonymous", count, end, "{}=192");
     assert!(ringwood.import(&[source], 0).ends_with("Skipped 8 days that an earlier import has stored.\n"));
 
     let range = [format!("--start={}", end - 30 * HOUR), format!("--end={}", end - 20 * HOUR)];
     ringwood.import(&[source, "--match=b", "--label=site=x", "--tenant=part", &range[0], &range[1]], 0);
-    ringwood.expect("part", ("count_over_time({site='x'}[30d])", end), "{site:x}=11");
+    ringwood.expect("part", "count_over_time({site='x'}[30d])", end, "{site:x}=11");
 
     let keeping = Ringwood::start(&["--storage.tsdb.retention.time=5d"]);
     assert!(keeping.import(&[source], 0).contains("older than the retention"));
-    keeping.expect("anonymous", ("count_over_time(b[2d])", end - 1), "{}=48");
-    keeping.expect("anonymous", ("count_over_time(b[2d])", end - 6 * DAY), "");
+    keeping.expect("anonymous", "count_over_time(b[2d])", end - 1, "{}=48");
+    keeping.expect("anonymous", "count_over_time(b[2d])", end - 6 * DAY, "");
 }
 
 #[test]
@@ -180,15 +180,16 @@ fn buckets_of_thanos_and_mimir_are_imported() {
     let ringwood = Ringwood::start(&[]);
     let setting = store.setting().replace("--bucket.", "--source.");
     let [thanos, mimir, empty] = ["thanos", "mimir", "empty"].map(|prefix| format!("{}/{prefix}", store.url()));
-    let count = ("count_over_time(a[1d])", start + 3 * HOUR);
+    let count = "count_over_time(a[1d])";
+    let time = start + 3 * HOUR;
     let output = ringwood.import(&[&thanos, &setting], 0);
     assert!(output.contains(r#"{site="old"} is not imported from"#) && output.contains("has no meta.json"), "{output}");
-    ringwood.expect("anonymous", count, "{site:x}=121");
+    ringwood.expect("anonymous", count, time, "{site:x}=121");
 
     assert!(ringwood.import(&[&mimir, &setting, "--tenant=all"], 1).contains("it has the tenants one, two, whose"));
     assert!(ringwood.import(&[&empty, &setting], 1).contains("has neither blocks nor a WAL"));
     ringwood.import(&[&mimir, &setting], 0);
     for (tenant, expected) in [("one", "{}=10"), ("two", "{}=10"), ("gone", "")] {
-        ringwood.expect(tenant, count, expected);
+        ringwood.expect(tenant, count, time, expected);
     }
 }

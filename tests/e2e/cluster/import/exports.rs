@@ -26,7 +26,7 @@ fn a_file_is_imported_whole_or_not_at_all() {
     assert!(ringwood.import(&["good.txt", "--dry-run"], 0).contains("would add about 72 samples"));
     let output = ringwood.import(&["good.txt"], 0);
     assert!(output.contains("Imported 72 samples") && output.contains("Left out 1 samples"), "{output}");
-    ringwood.expect("anonymous", ("sum_over_time(a[9d])", end), "{b:d}=2556");
+    ringwood.expect("anonymous", "sum_over_time(a[9d])", end, "{b:d}=2556");
     // The days of a file are written before the cluster can tell that it has them.
     let stored = || BTreeSet::from_iter(files_with("rwb", &ringwood.folder.path().join("data/bucket/runs")));
     let before = stored();
@@ -41,7 +41,7 @@ fn a_file_is_imported_whole_or_not_at_all() {
         let output = ringwood.import(&["nameless", "--tenant=names"], 1);
         assert!(output.contains(fault) && output.contains("1 of its samples could be read"), "{output}");
     }
-    ringwood.expect("names", ("named or {job='x'} or n", end), "{__name__:named}=1");
+    ringwood.expect("names", "named or {job='x'} or n", end, "{__name__:named}=1");
     assert!(ringwood.import(&["missing"], 1).contains("missing: No such file"));
 }
 
@@ -70,9 +70,9 @@ fn victoria_metrics_is_imported_from_its_url_and_from_a_file() {
     ringwood.import(&["export", "--tenant=file"], 0);
     let sum: i64 = times().map(|time| time % 5000).sum();
     for tenant in ["url", "days", "file"] {
-        ringwood.expect(tenant, ("sum_over_time(counter[2d])", end), &format!("{{job:pushed}}={sum}"));
+        ringwood.expect(tenant, "sum_over_time(counter[2d])", end, &format!("{{job:pushed}}={sum}"));
         // A tenth of the samples are staleness markers.
-        ringwood.expect(tenant, ("count_over_time(ending[2d])", end), "{job:pushed}=1296");
+        ringwood.expect(tenant, "count_over_time(ending[2d])", end, "{job:pushed}=1296");
         eventually(&results(ringwood.port, "url", "{job='pushed'}[2d]", end), || {
             results(ringwood.port, tenant, "{job='pushed'}[2d]", end)
         });

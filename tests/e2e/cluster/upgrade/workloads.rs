@@ -100,7 +100,7 @@ fn push(job: usize, workers: &[u16], answered: &Weak<Answered>) {
     for (number, port) in workers.iter().cycle().enumerate() {
         let name = format!("push_{job}_{number}");
         let answer =
-            request(*port, ("POST", &format!("/metrics/job/batch-{job}")), &[], format!("{name} 1\n").as_bytes());
+            request(*port, "POST", &format!("/metrics/job/batch-{job}"), &[], format!("{name} 1\n").as_bytes());
         let Some(answered) = answered.upgrade() else { return };
         if answer.is_some_and(|(status, _)| status == 200) {
             answered.lock().unwrap().insert(name);
