@@ -17,7 +17,7 @@ pub use document::{Document, InvalidSettings, Layer};
 pub use settings::{BlockedQuery, Settings};
 pub use store::{Source, Stored, change};
 pub use tenants::Tenants;
-pub use values::{Bytes, InvalidValue, Selector};
+pub use values::{Bytes, InvalidValue, SelectorKey};
 
 /// Begins the last clause in the message of a series limit, which names what has grown most.
 pub const GROWTH_CLAUSE: &str = "; the metric ";

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use yaml::{At, Node};
 
-use crate::values::{Bytes, Selector};
+use crate::values::{Bytes, SelectorKey};
 
 /// The most selectors with a limit: each new series is compared with all of them.
 const MAX_SELECTORS: usize = 1000;
@@ -18,7 +18,7 @@ yaml::record! {
         /// The most active series of each metric.
         pub max_global_series_per_metric: u64,
         /// The most active series that match a selector.
-        pub max_global_series_per_selector: BTreeMap<Selector, u64>,
+        pub max_global_series_per_selector: BTreeMap<SelectorKey, u64>,
         /// How long a series stays active after its last sample.
         pub active_series_idle_timeout: Duration = Duration::from_secs(20 * 60),
         /// The most labels of a new series, its name included.

@@ -56,7 +56,7 @@ async fn overrides_replace_defaults_and_commands_replace_the_file() {
     assert_eq!([&a, &b, &other].map(|it| it.ingestion_rate), [9.0, 5.0, 5.0]);
     assert_eq!(b.max_estimated_memory_consumption_per_query.0, 3 << 29);
     let (selector, limit) = b.max_global_series_per_selector.first_key_value().unwrap();
-    assert_eq!((selector.matchers[0].value(), *limit), ("x", 7));
+    assert_eq!((selector.parsed.0[0].value(), *limit), ("x", 7));
 }
 
 #[test]

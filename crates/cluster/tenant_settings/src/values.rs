@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use model::{Matcher, TenantId};
+use model::{Selector, TenantId};
 use promql::ParseOptions;
 use stdx::ByteSize;
 use yaml::Text;
@@ -44,16 +44,16 @@ impl Text for Bytes {
 
 yaml::as_text!(Bytes);
 
-/// A series selector, such as `{namespace="x"}`. Selectors are compared by their texts.
+/// A series selector as the key of a mapping, such as `{namespace="x"}`. Keys are compared by their texts.
 #[derive(Clone, Debug, Default)]
-pub struct Selector {
-    /// As it was written.
+pub struct SelectorKey {
+    /// The key as it was written, by which messages and metrics name it.
     pub text: String,
-    /// Its matchers.
-    pub matchers: Vec<Matcher>,
+    /// The selector.
+    pub parsed: Selector,
 }
 
-impl Text for Selector {
+impl Text for SelectorKey {
     type Error = InvalidValue;
 
     fn parse(text: &str) -> Result<Self, Self::Error> {
@@ -62,7 +62,7 @@ impl Text for Selector {
         if matchers.is_empty() {
             return Err(InvalidValue::NoMatcher(text.to_owned()));
         }
-        Ok(Self { text: text.to_owned(), matchers })
+        Ok(Self { text: text.to_owned(), parsed: matchers.into() })
     }
 
     fn print(&self) -> String {
@@ -74,21 +74,21 @@ impl Text for Selector {
     }
 }
 
-impl PartialEq for Selector {
+impl PartialEq for SelectorKey {
     fn eq(&self, other: &Self) -> bool {
         self.text == other.text
     }
 }
 
-impl Eq for Selector {}
+impl Eq for SelectorKey {}
 
-impl PartialOrd for Selector {
+impl PartialOrd for SelectorKey {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for Selector {
+impl Ord for SelectorKey {
     fn cmp(&self, other: &Self) -> Ordering {
         self.text.cmp(&other.text)
     }

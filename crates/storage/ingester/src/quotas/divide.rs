@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use proto::quota::{CollectReply, Count, Growth, Room, Rooms};
-use tenant_settings::{GROWTH_CLAUSE, Selector, Settings};
+use tenant_settings::{GROWTH_CLAUSE, SelectorKey, Settings};
 
 /// The selectors that have a limit, in the order in which they are counted.
-pub(super) fn limited_selectors(settings: &Settings) -> impl Iterator<Item = (&Selector, u64)> {
+pub(super) fn limited_selectors(settings: &Settings) -> impl Iterator<Item = (&SelectorKey, u64)> {
     let all = settings.max_global_series_per_selector.iter();
     all.map(|(selector, limit)| (selector, *limit)).filter(|(_, limit)| *limit > 0)
 }
@@ -22,7 +22,7 @@ pub(super) fn rooms(settings: &Settings, counted: &[CollectReply], common: &Room
     for (at, (selector, limit)) in limited_selectors(settings).enumerate() {
         let counts: Vec<_> = counted.iter().map(|reply| reply.selectors.get(at)).collect();
         let rooms = divide(limit, &counts, &format!("max_global_series_per_selector for {}", selector.text));
-        let matchers: Vec<_> = selector.matchers.iter().map(head::matcher_to_proto).collect();
+        let matchers: Vec<_> = selector.parsed.0.iter().map(head::matcher_to_proto).collect();
         all.iter_mut()
             .zip(rooms)
             .for_each(|(all, room)| all.selectors.push(Room { matchers: matchers.clone(), ..room }));

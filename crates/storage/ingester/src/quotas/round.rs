@@ -143,8 +143,8 @@ pub(super) fn slots_by_shard(map: &ShardMap, tenant: &TenantId) -> BTreeMap<Shar
 
 /// The fields of a request that are the same for all shards.
 fn collect_request(map: &ShardMap, tenant: &TenantId, settings: &Settings, round: u64) -> quota::CollectRequest {
-    let selector = |(selector, _): (&tenant_settings::Selector, u64)| quota::Selector {
-        matchers: selector.matchers.iter().map(head::matcher_to_proto).collect(),
+    let selector = |(selector, _): (&tenant_settings::SelectorKey, u64)| quota::Selector {
+        matchers: selector.parsed.0.iter().map(head::matcher_to_proto).collect(),
     };
     quota::CollectRequest {
         collect: Some(quota::Collect {

@@ -205,7 +205,7 @@ impl Measured {
         let total = Some(settings.max_global_series_per_user).filter(|limit| *limit > 0);
         let total = total.map(|limit| (key("max_global_series_per_user", ""), limit, active.count()));
         let selectors = limited_selectors(settings).map(|(selector, limit)| {
-            (key("max_global_series_per_selector", &selector.text), limit, active.matching(&selector.matchers).count())
+            (key("max_global_series_per_selector", &selector.text), limit, active.matching(&selector.parsed.0).count())
         });
         let of_metric = settings.max_global_series_per_metric;
         let metrics = largest_metrics(active, of_metric, shards).into_iter();
