@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use model::{Labels, TenantId, TimeRange};
 use promqltest::MemoryStorage;
 use series::{
-    Budget, Consistency, DivideRequest, Division, History, HistoryEnd, KeyRange, KeySample, LabelQuery, QueryError,
-    Queryable, Samples, Select, SeriesStream, Texts,
+    Aggregated, Budget, Consistency, DivideRequest, Division, ExemplarQuery, HOUR_MS, History, HistoryEnd, KeyRange,
+    KeySample, LabelQuery, QueryFuture, Queryable, Samples, Select, SeriesExemplars, SeriesStream, ShardResult,
+    ShardWork, Texts, unsupported,
 };
 
 pub(crate) const HOUR_MS: i64 = 3_600_000;
@@ -35,11 +35,11 @@ impl Default for Stored {
 }
 
 impl Queryable for Stored {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    fn select(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         self.series.select(select, budget)
     }
 
-    fn divide(&self, _: DivideRequest, _: &Budget) -> BoxFuture<'_, Result<Option<Division>, QueryError>> {
+    fn divide(&self, _: DivideRequest, _: &Budget) -> QueryFuture<'_, Option<Division>> {
         let division = Division {
             ranges: KeyRange::divide(all_labels().map(|labels| KeySample { labels, sample_count: 96 }).into(), 2),
             cluster_id: 1,
@@ -50,16 +50,24 @@ impl Queryable for Stored {
         Box::pin(async { Ok(Some(division)) })
     }
 
-    fn history(&self, _: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
+    fn history(&self, _: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
         Box::pin(async { Ok(Some(Arc::new(self.clone()) as _)) })
     }
 
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.series.label_names(query)
+    fn labels(&self, name: Option<&str>, query: LabelQuery) -> QueryFuture<'_, Texts> {
+        self.series.labels(name, query)
     }
 
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.series.label_values(name, query)
+    fn exemplars(&self, _: ExemplarQuery, _: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
+        unsupported()
+    }
+
+    fn shard_work(&self, _: Select, _: ShardWork, _: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
+        unsupported()
+    }
+
+    fn aggregated(&self, _: TimeRange) -> Aggregated {
+        Aggregated::No
     }
 }
 
@@ -76,7 +84,7 @@ impl History for Stored {
         Arc::new(self.clone())
     }
 
-    fn fingerprint(&self, _: TimeRange) -> BoxFuture<'_, Result<u128, QueryError>> {
+    fn fingerprint(&self, _: TimeRange) -> QueryFuture<'_, u128> {
         Box::pin(async { Ok(0) })
     }
 }

@@ -20,7 +20,7 @@ use futures::stream::TryStreamExt;
 use model::TimeRange;
 use raftlog::GroupState;
 use rocks_device::GroupCheck;
-use series::{Budget, Hints, QueryError, Queryable, Samples, Select, Series};
+use series::{Budget, Hints, QueryError, Samples, Select, Series};
 use stdx::{Clock, Rng};
 use telemetry::Registry;
 use verify::{NodeCheck, check_node};

@@ -24,7 +24,10 @@ pub struct Outsider {
     /// Follows the cluster's state.
     pub client: Client,
     nodes: Nodes,
-    pub(crate) querier: Querier,
+    /// Reads the cluster.
+    pub querier: Querier,
+    /// The metrics of the querier.
+    pub registry: Registry,
     clock: Clock,
     pub(crate) tasks: Tasks,
 }
@@ -71,6 +74,7 @@ impl World {
             rng: self.rng.fork(),
         };
         let client = Client::start(config, &tasks);
+        let registry = Registry::new();
         let querier = Querier::new(QuerierEnv {
             client: client.clone(),
             nodes: nodes.clone(),
@@ -79,9 +83,9 @@ impl World {
             cache,
             clock: self.clock.clone(),
             rng: self.rng.fork(),
-            registry: Registry::new(),
+            registry: registry.clone(),
         });
-        Outsider { client, nodes, querier, clock: self.clock.clone(), tasks }
+        Outsider { client, nodes, querier, registry, clock: self.clock.clone(), tasks }
     }
 }
 

@@ -3,18 +3,16 @@
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use cluster_state::ClusterParams;
+use cluster_state::{ClusterParams, Deletion, LifecycleChange, Selector};
 use engine::{Engine, EngineOptions, PushDown, QueryRequest, QueryResult, Value};
 use futures::TryStreamExt;
-use futures::future::BoxFuture;
-use model::{Labels, Matcher, STALE_NAN, TimeRange, Timestamp};
+use model::{Labels, Matcher, STALE_NAN, TenantId, TimeRange, Timestamp};
 use proto::entry::Outcome;
 use series::{
-    Budget, Consistency, CountParts, CountRequest, Hints, LabelQuery, PairCounts, PartialAggregates, PushDownRequest,
-    QueryError, Queryable, Scoped, Select, SeriesStream, Texts,
+    Budget, Consistency, Hints, LabelQuery, PairCounts, PushDownQuery, QueryError, Queryable, Restricted, Scoped,
+    Select, ShardResult, ShardWork, count_series,
 };
 use sim::{FakeTarget, Outsider, World, virtual_clock};
 use stdx::{Clock, CpuPool, Rng};
@@ -23,43 +21,10 @@ use stdx::{Clock, CpuPool, Rng};
 const START_MS: i64 = 1_790_000_000_000;
 const SERIES: u32 = 4;
 
-/// Storage that counts the aggregations done by shards.
-struct Counting(Arc<dyn Queryable>, AtomicUsize);
-
-impl Queryable for Counting {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-        self.0.select(select, budget)
-    }
-
-    fn push_down(
-        &self,
-        request: PushDownRequest,
-        budget: &Budget,
-    ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
-        let budget = budget.clone();
-        Box::pin(async move {
-            let partials = self.0.push_down(request, &budget).await?;
-            self.1.fetch_add(usize::from(partials.is_some()), Ordering::Relaxed);
-            Ok(partials)
-        })
-    }
-
-    fn count(&self, request: CountRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
-        let budget = budget.clone();
-        Box::pin(async move {
-            let parts = self.0.count(request, &budget).await?;
-            self.1.fetch_add(usize::from(parts.is_some()), Ordering::Relaxed);
-            Ok(parts)
-        })
-    }
-
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.0.label_names(query)
-    }
-
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.0.label_values(name, query)
-    }
+/// How often shards have done work for a client.
+fn pushdowns(outsider: &Outsider) -> usize {
+    let metrics = outsider.registry.encode().unwrap();
+    metrics.lines().find_map(|line| line.strip_prefix("ringwood_querier_pushdowns_total ")).unwrap().parse().unwrap()
 }
 
 const QUERIES: [&str; 8] = [
@@ -107,7 +72,8 @@ fn assert_same(query: &str, pushed: Floats, whole: Floats) {
 
 /// Compares all queries with and without push-down, up to now. Returns how many were pushed down.
 async fn compare(outsider: &Outsider, clock: &Clock, length_ms: i64) -> usize {
-    let storage = Arc::new(Counting(outsider.storage(Consistency::Strong), AtomicUsize::new(0)));
+    let storage = outsider.storage(Consistency::Strong);
+    let before = pushdowns(outsider);
     for query in QUERIES {
         let now = clock.wall_ms();
         let request = QueryRequest::range(query, now - length_ms, now, 5_000);
@@ -122,7 +88,7 @@ async fn compare(outsider: &Outsider, clock: &Clock, length_ms: i64) -> usize {
         assert_eq!(pushed.samples_read_by_step, whole.samples_read_by_step, "{query}");
         assert_eq!(pushed.peak_samples, whole.peak_samples, "{query}");
     }
-    storage.1.load(Ordering::Relaxed)
+    pushdowns(outsider) - before
 }
 
 async fn assert_same_vector(storage: Arc<dyn Queryable>, clock: &Clock, request: QueryRequest) {
@@ -138,26 +104,28 @@ async fn assert_same_vector(storage: Arc<dyn Queryable>, clock: &Clock, request:
 
 /// Compares counts at one time with and without the help of shards. Returns how many had that help.
 async fn compare_counts(outsider: &Outsider, clock: &Clock, age_ms: i64) -> usize {
-    let storage = Arc::new(Counting(outsider.storage(Consistency::Strong), AtomicUsize::new(0)));
+    let storage = outsider.storage(Consistency::Strong);
+    let before = pushdowns(outsider);
     for query in COUNTS {
         // The default lookback would soon reach samples that the shards have dropped.
         let lookback = Some(Duration::from_secs(20));
         let request = QueryRequest { lookback, ..QueryRequest::instant(query, clock.wall_ms() - age_ms) };
         assert_same_vector(storage.clone(), clock, request).await;
     }
-    storage.1.load(Ordering::Relaxed)
+    pushdowns(outsider) - before
 }
 
 /// Compares queries over the series of one instance without that label, as the rules of a ring see theirs. Returns how many of them
 /// were pushed down.
 async fn compare_in_scope(outsider: &Outsider, clock: &Clock) -> usize {
-    let counting = Arc::new(Counting(outsider.storage(Consistency::Strong), AtomicUsize::new(0)));
-    let storage = Arc::new(Scoped { all: counting.clone(), scope: Labels::from_pairs([("instance", "3")]) });
+    let before = pushdowns(outsider);
+    let storage =
+        Arc::new(Scoped { all: outsider.storage(Consistency::Strong), scope: Labels::from_pairs([("instance", "3")]) });
     for query in SCOPED {
         let request = QueryRequest::instant(query, clock.wall_ms());
         assert_same_vector(storage.clone(), clock, request).await;
     }
-    counting.1.load(Ordering::Relaxed)
+    pushdowns(outsider) - before
 }
 
 /// Compares the counts of shards by label pair with those of the selected series. Returns whether the shards have counted.
@@ -169,7 +137,8 @@ async fn compare_pairs(outsider: &Outsider, clock: &Clock) -> bool {
         range: TimeRange::inclusive(Timestamp(clock.wall_ms() - 20_000), Timestamp::MAX),
         hints: Hints { labels_only: true, ..Hints::default() },
     };
-    let Some(counted) = storage.count_pairs(select.clone(), &budget).await.unwrap() else { return false };
+    let result = storage.shard_work(select.clone(), ShardWork::Pairs { only: [].into() }, &budget).await.unwrap();
+    let Some(ShardResult::Pairs(counted)) = result else { return false };
     let mut selected = PairCounts::new(&budget).unwrap();
     for series in storage.select(select, &budget).await.unwrap().try_concat().await.unwrap() {
         selected.add_series(&series.labels).unwrap();
@@ -267,4 +236,97 @@ async fn push_down_is_correct_while_replicas_crash() {
         node.kill().await;
     }
     outsider.stop().await;
+}
+
+/// The selection of `m0` in an instant query with a lookback of one minute.
+fn instant_selection(time_ms: i64) -> Select {
+    let range = TimeRange::inclusive(Timestamp(time_ms - 59_999), Timestamp(time_ms));
+    Select { matchers: [Matcher::equal("__name__", "m0")].into(), range, hints: Hints::default() }
+}
+
+/// How many series of `m0` each kind of work finds; `None` if it is declined.
+async fn found_by_work(storage: &dyn Queryable, time_ms: i64, budget: &Budget) -> Vec<Option<u64>> {
+    let sum = PushDownQuery {
+        text: "sum(m0)".to_owned(),
+        start_ms: time_ms,
+        end_ms: time_ms,
+        step_ms: 0,
+        lookback_ms: 60_000,
+        subquery_step_ms: 60_000,
+        timeout_ms: 60_000,
+        max_samples: 1000,
+        features: Vec::new(),
+        stage: 0,
+        scope_matchers: 0,
+        restricting_matchers: 0,
+    };
+    let mut found = Vec::new();
+    for work in [ShardWork::Aggregate(sum), ShardWork::Count { by: [].into() }, ShardWork::Pairs { only: [].into() }] {
+        let result = storage.shard_work(instant_selection(time_ms), work, budget).await.unwrap();
+        found.push(result.map(|result| {
+            assert!(budget.used() > 0, "{result:?} is not charged");
+            match result {
+                ShardResult::Aggregate(all) => all.parts.iter().map(|part| part.series.len() as u64).sum(),
+                ShardResult::Count(all) => count_series(all.parts).iter().map(|(_, count)| count).sum(),
+                ShardResult::Pairs(all) => all.series,
+            }
+        }));
+        assert_eq!(budget.used(), 0);
+    }
+    found
+}
+
+/// How many series of `m0` a selection with samples, one without, and a request for label values find; `None` if that exceeds the budget.
+async fn found_by_reads(storage: &dyn Queryable, time_ms: i64, budget: &Budget) -> Vec<Option<usize>> {
+    let select = instant_selection(time_ms);
+    let mut found = Vec::new();
+    for labels_only in [false, true] {
+        let select = Select { hints: Hints { labels_only, ..Hints::default() }, ..select.clone() };
+        let series = async { storage.select(select, budget).await?.try_concat().await };
+        found.push(series.await.map(|series| series.len()));
+    }
+    let query = LabelQuery { matchers: select.matchers, range: select.range, limit: 0, limit_bytes: budget.limit() };
+    found.push(storage.label_values("instance", query).await.map(|values| values.len()));
+    assert!(found.iter().all(|it| matches!(it, Ok(_) | Err(QueryError::OverBudget { .. }))), "{found:?}");
+    found.into_iter().map(Result::ok).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn deletions_matchers_and_the_budget_apply_to_every_kind_of_request() {
+    let clock = virtual_clock(START_MS);
+    let world =
+        World::new(&["a"], ClusterParams { shards: 4, replication: 1, block_window_ms: 7_200_000 }, clock.clone());
+    let nodes = world.start_all().await;
+    let outsiders = [world.outsider(), world.outsider_with(&nodes[0])];
+    for target in (0..9).map(|number| FakeTarget::new(number, 1)) {
+        let answer = outsiders[0].append(target.slot(), &target.scrape(clock.wall_ms(), &[1.0])).await;
+        assert!(matches!(answer.outcome(), Outcome::Stored | Outcome::Duplicate), "{answer:?}");
+    }
+    clock.sleep(Duration::from_secs(5)).await;
+    let time_ms = clock.wall_ms();
+    let instance = |name: &str| [Matcher::equal("instance", name)];
+    let check = async |matchers: &[Matcher], limit_bytes: u64, by_work: Option<u64>, by_reads: Option<usize>| {
+        for outsider in &outsiders {
+            let storage = Restricted::new(outsider.storage(Consistency::Strong), matchers.into());
+            let budget = Budget::new(limit_bytes);
+            assert_eq!(found_by_work(&storage, time_ms, &budget).await, [by_work; 3], "{matchers:?}, {budget:?}");
+            assert_eq!(found_by_reads(&storage, time_ms, &budget).await, [by_reads; 3], "{matchers:?}, {budget:?}");
+        }
+    };
+    let enough = 64 << 20;
+    check(&[], enough, Some(9), Some(9)).await;
+    check(&instance("3"), enough, Some(1), Some(1)).await;
+    check(&[], 8, None, None).await;
+
+    let tenant = TenantId::default();
+    let deletion = Deletion::request(1, tenant.clone(), vec![Selector(instance("3").into())], TimeRange::ALL);
+    outsiders[0].querier.change_deletions(&tenant, LifecycleChange::Delete(deletion)).await.unwrap();
+    check(&[], enough, None, Some(8)).await;
+    check(&instance("3"), enough, None, Some(0)).await;
+    for node in nodes {
+        node.kill().await;
+    }
+    for outsider in outsiders {
+        outsider.stop().await;
+    }
 }

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use futures::FutureExt;
-use futures::future::BoxFuture;
-use series::{Budget, LabelQuery, QueryError, Queryable, Select, SeriesStream, Texts};
+use series::{Budget, QueryError, QueryFuture, Queryable, Select, SeriesSource, SeriesStream};
 
 /// Fails every query with an error that names the missing role.
 pub(crate) struct NoStorage;
@@ -18,16 +17,8 @@ pub(crate) fn not_a_querier() -> QueryError {
     QueryError::Unavailable("this process does not have the role querier".to_owned())
 }
 
-impl Queryable for NoStorage {
-    fn select(&self, _: Select, _: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-        async { Err(not_a_querier()) }.boxed()
-    }
-
-    fn label_names(&self, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        async { Err(not_a_querier()) }.boxed()
-    }
-
-    fn label_values(&self, _: &str, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+impl SeriesSource for NoStorage {
+    fn series(&self, _: Select, _: &Budget) -> QueryFuture<'_, SeriesStream> {
         async { Err(not_a_querier()) }.boxed()
     }
 }

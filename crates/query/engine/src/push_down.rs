@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use series::{Budget, PartialAggregate, PushDownQuery, PushDownRequest, QueryError, Queryable, Select};
+use series::{Budget, PartialAggregate, PushDownQuery, QueryError, QueryFuture, Queryable, Select};
 use stdx::{Clock, CpuPool};
 
 use crate::plan::Plan;
@@ -17,22 +17,25 @@ use crate::{Engine, EngineOptions, Features, PushDown, Query, QueryRequest, Quer
 /// # Errors
 /// As [`Engine::run`]. The caller should then select the series instead, which returns the same error if the query
 /// causes it.
-pub async fn evaluate_push_down(
-    asked: &PushDownRequest,
+pub fn evaluate_push_down<'a>(
+    select: &'a Select,
+    asked: &'a PushDownQuery,
     storage: Arc<dyn Queryable>,
     budget: Budget,
     clock: Clock,
     pool: CpuPool,
-) -> Result<Option<PartialAggregate>, QueryError> {
-    let Some(features) = Features::named(&asked.query.features) else { return Ok(None) };
-    let engine = Engine::new(options(&asked.query, features), clock, pool);
-    let Ok(query) = engine.prepare(request(&asked.query, budget)) else { return Ok(None) };
-    let (run, watch) = engine.start(&query.request, engine.plan(&query)?, storage, None);
-    let stage = asked.query.stage as usize;
-    if !run.plan.is_push_down(stage, asked) {
-        return Ok(None);
-    }
-    watch.until_deadline(run.aggregate_here(stage)).await
+) -> QueryFuture<'a, Option<PartialAggregate>> {
+    Box::pin(async move {
+        let Some(features) = Features::named(&asked.features) else { return Ok(None) };
+        let engine = Engine::new(options(asked, features), clock, pool);
+        let Ok(query) = engine.prepare(request(asked, budget)) else { return Ok(None) };
+        let (run, watch) = engine.start(&query.request, engine.plan(&query)?, storage, None);
+        let stage = asked.stage as usize;
+        if !run.plan.is_push_down(stage, select) {
+            return Ok(None);
+        }
+        watch.until_deadline(run.aggregate_here(stage)).await
+    })
 }
 
 impl Engine {

@@ -6,11 +6,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use engine::{Engine, EngineOptions, QueryRequest, QueryResult, Resolution, Value};
-use futures::future::BoxFuture;
 use model::{Histogram, Labels, STALE_NAN, Sample, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use promqltest::MemoryStorage;
-use series::{Aggregated, Budget, HOUR_MS, LabelQuery, QueryError, Queryable, Samples, Select, SeriesStream, Texts};
+use series::{
+    Aggregated, Budget, DivideRequest, Division, ExemplarQuery, HOUR_MS, History, HistoryEnd, LabelQuery, QueryFuture,
+    Queryable, Samples, Select, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts, unsupported,
+};
 use stdx::{Clock, CpuPool, Rng};
 
 const HOURS: i64 = 60;
@@ -36,7 +38,7 @@ const FUNCTIONS: [&str; 13] = [
 struct Storage(MemoryStorage, Aggregated, Mutex<Vec<bool>>);
 
 impl Queryable for Storage {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    fn select(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         self.2.lock().push(select.hints.hourly);
         self.0.select(select, budget)
     }
@@ -45,12 +47,24 @@ impl Queryable for Storage {
         if range.start().as_ms() < FIRST_RAW_HOUR * HOUR_MS { self.1 } else { self.1.min(Aggregated::Yes) }
     }
 
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.0.label_names(query)
+    fn labels(&self, _: Option<&str>, _: LabelQuery) -> QueryFuture<'_, Texts> {
+        unsupported()
     }
 
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.0.label_values(name, query)
+    fn exemplars(&self, _: ExemplarQuery, _: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
+        unsupported()
+    }
+
+    fn shard_work(&self, _: Select, _: ShardWork, _: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
+        unsupported()
+    }
+
+    fn divide(&self, _: DivideRequest, _: &Budget) -> QueryFuture<'_, Option<Division>> {
+        unsupported()
+    }
+
+    fn history(&self, _: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
+        unsupported()
     }
 }
 

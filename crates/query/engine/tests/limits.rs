@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use engine::{Engine, EngineOptions, InvalidQuery, QueryRequest, QueryResult, Value};
-use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use model::Labels;
 use promqltest::MemoryStorage;
-use series::{Budget, Cancel, Chunk, LabelQuery, QueryError, Queryable, Samples, Select, Series, SeriesStream, Texts};
+use series::{
+    Budget, Cancel, Chunk, QueryError, QueryFuture, Queryable, Samples, Select, Series, SeriesSource, SeriesStream,
+};
 use stdx::{Clock, CpuPool};
 
 /// 1,000 counters with a sample every 15 s for an hour.
@@ -29,18 +30,10 @@ fn storage() -> MemoryStorage {
 /// Storage that counts requests.
 struct Counting(MemoryStorage, AtomicUsize);
 
-impl Queryable for Counting {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+impl SeriesSource for Counting {
+    fn series(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         self.1.fetch_add(1, Ordering::Relaxed);
         self.0.select(select, budget)
-    }
-
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.0.label_names(query)
-    }
-
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.0.label_values(name, query)
     }
 }
 
@@ -105,8 +98,8 @@ async fn a_canceled_query_returns_at_once() {
 /// Storage with an endless stream of series.
 struct Endless(Arc<Samples>);
 
-impl Queryable for Endless {
-    fn select(&self, _: Select, _: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+impl SeriesSource for Endless {
+    fn series(&self, _: Select, _: &Budget) -> QueryFuture<'_, SeriesStream> {
         let samples = self.0.clone();
         let series = move |number: u64| Series {
             labels: Labels::from_pairs([("__name__", "x_total"), ("number", &format!("{number:020}"))]),
@@ -114,14 +107,6 @@ impl Queryable for Endless {
         };
         let batches = stream::iter(0..).map(move |batch| Ok((0..512).map(|at| series(batch * 512 + at)).collect()));
         Box::pin(async { Ok(batches.boxed()) })
-    }
-
-    fn label_names(&self, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        Box::pin(async { Ok(Texts::default()) })
-    }
-
-    fn label_values(&self, _: &str, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        Box::pin(async { Ok(Texts::default()) })
     }
 }
 

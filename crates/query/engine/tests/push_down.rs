@@ -1,18 +1,19 @@
 //! Merged partial aggregates equal the aggregation over all series.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use engine::{Engine, EngineOptions, Features, PushDown, QueryRequest, QueryResult, Value};
 use futures::TryStreamExt;
-use futures::future::{BoxFuture, try_join_all};
+use futures::future::try_join_all;
 use model::{Histogram, Labels, STALE_NAN, Sample, Timestamp, is_stale};
 use promqltest::MemoryStorage;
 use proptest::prelude::*;
 use series::{
-    Budget, CountPart, CountParts, CountRequest, CountedSeries, LabelQuery, PartialAggregates, PushDownRequest,
-    QueryError, Queryable, Samples, Select, SeriesStream, Texts, merge,
+    Aggregated, Budget, CountPart, CountParts, CountedSeries, DivideRequest, Division, ExemplarQuery, History,
+    HistoryEnd, LabelQuery, PartialAggregates, PushDownQuery, QueryError, QueryFuture, Queryable, Samples, Select,
+    SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts, merge, unsupported,
 };
 use stdx::{Clock, CpuPool};
 
@@ -24,10 +25,67 @@ struct Parts {
     pushed: AtomicUsize,
     /// Whether it answers requests for counts, and how many it has answered.
     counted: Option<AtomicUsize>,
+    first_request: OnceLock<(Select, PushDownQuery)>,
+}
+
+impl Parts {
+    async fn aggregate(
+        &self,
+        select: Select,
+        query: PushDownQuery,
+        budget: Budget,
+    ) -> Result<Option<ShardResult>, QueryError> {
+        self.first_request.get_or_init(|| (select.clone(), query.clone()));
+        let charge = budget.charge(0, String::new)?;
+        let mut parts = Vec::new();
+        for part in &self.parts {
+            let own = engine::evaluate_push_down(
+                &select,
+                &query,
+                part.clone(),
+                budget.clone(),
+                Clock::system(),
+                CpuPool::inline(),
+            );
+            match own.await {
+                Ok(Some(partial)) => parts.push(partial),
+                Ok(None) | Err(_) => return Ok(None),
+            }
+        }
+        self.pushed.fetch_add(1, Ordering::Relaxed);
+        Ok(Some(ShardResult::Aggregate(PartialAggregates { parts, are_in_order: false, charge })))
+    }
+
+    async fn count(
+        &self,
+        select: Select,
+        by: Arc<[String]>,
+        budget: Budget,
+    ) -> Result<Option<ShardResult>, QueryError> {
+        let Some(counted) = &self.counted else { return Ok(None) };
+        counted.fetch_add(1, Ordering::Relaxed);
+        let by: Vec<&str> = by.iter().map(String::as_str).collect();
+        let mut all = CountPart::default();
+        let mut samples = Samples::new();
+        for part in &self.parts {
+            for series in part.select(select.clone(), &budget).await?.try_concat().await? {
+                series.read(select.range, &mut samples)?;
+                let Some(newest) = samples.iter().last() else { continue };
+                all.series.push(CountedSeries {
+                    identity: series.labels.series_hash().0.into(),
+                    time_ms: newest.timestamp.as_ms(),
+                    group: all.groups.len() as u32,
+                    is_stale: matches!(newest.value, model::Value::Float(value) if is_stale(value)),
+                });
+                all.groups.push(series.labels.only(&by));
+            }
+        }
+        Ok(Some(ShardResult::Count(CountParts { parts: vec![all], charge: budget.charge(0, String::new)? })))
+    }
 }
 
 impl Queryable for Parts {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    fn select(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         let budget = budget.clone();
         Box::pin(async move {
             let streams = self.parts.iter().map(|part| part.select(select.clone(), &budget));
@@ -35,64 +93,33 @@ impl Queryable for Parts {
         })
     }
 
-    fn push_down(
-        &self,
-        request: PushDownRequest,
-        budget: &Budget,
-    ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
+    fn shard_work(&self, select: Select, work: ShardWork, budget: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
         let budget = budget.clone();
-        Box::pin(async move {
-            let charge = budget.charge(0, String::new)?;
-            let mut parts = Vec::new();
-            for part in &self.parts {
-                let own = engine::evaluate_push_down(
-                    &request,
-                    part.clone(),
-                    budget.clone(),
-                    Clock::system(),
-                    CpuPool::inline(),
-                );
-                match own.await {
-                    Ok(Some(partial)) => parts.push(partial),
-                    Ok(None) | Err(_) => return Ok(None),
-                }
-            }
-            self.pushed.fetch_add(1, Ordering::Relaxed);
-            Ok(Some(PartialAggregates { parts, are_in_order: false, charge }))
-        })
+        match work {
+            ShardWork::Aggregate(query) => Box::pin(self.aggregate(select, query, budget)),
+            ShardWork::Count { by } => Box::pin(self.count(select, by, budget)),
+            ShardWork::Pairs { .. } => unsupported(),
+        }
     }
 
-    fn count(&self, request: CountRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
-        let budget = budget.clone();
-        Box::pin(async move {
-            let Some(counted) = &self.counted else { return Ok(None) };
-            counted.fetch_add(1, Ordering::Relaxed);
-            let by: Vec<&str> = request.by.iter().map(String::as_str).collect();
-            let mut all = CountPart::default();
-            let mut samples = Samples::new();
-            for part in &self.parts {
-                for series in part.select(request.select.clone(), &budget).await?.try_concat().await? {
-                    series.read(request.select.range, &mut samples)?;
-                    let Some(newest) = samples.iter().last() else { continue };
-                    all.series.push(CountedSeries {
-                        identity: series.labels.series_hash().0.into(),
-                        time_ms: newest.timestamp.as_ms(),
-                        group: all.groups.len() as u32,
-                        is_stale: matches!(newest.value, model::Value::Float(value) if is_stale(value)),
-                    });
-                    all.groups.push(series.labels.only(&by));
-                }
-            }
-            Ok(Some(CountParts { parts: vec![all], charge: budget.charge(0, String::new)? }))
-        })
+    fn labels(&self, _: Option<&str>, _: LabelQuery) -> QueryFuture<'_, Texts> {
+        unsupported()
     }
 
-    fn label_names(&self, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        Box::pin(async { Ok(Texts::default()) })
+    fn exemplars(&self, _: ExemplarQuery, _: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
+        unsupported()
     }
 
-    fn label_values(&self, _: &str, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        Box::pin(async { Ok(Texts::default()) })
+    fn divide(&self, _: DivideRequest, _: &Budget) -> QueryFuture<'_, Option<Division>> {
+        unsupported()
+    }
+
+    fn history(&self, _: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
+        unsupported()
+    }
+
+    fn aggregated(&self, _: TimeRange) -> Aggregated {
+        Aggregated::No
     }
 }
 
@@ -340,37 +367,15 @@ fn supported_aggregations_are_pushed_down() {
 #[test]
 fn invalid_requests_are_declined() {
     let storage: Arc<MemoryStorage> = Arc::default();
-    let asked = Arc::new(std::sync::Mutex::new(None));
-    struct Asked(Arc<std::sync::Mutex<Option<PushDownRequest>>>);
-    impl Queryable for Asked {
-        fn select(&self, _: Select, _: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-            Box::pin(async { Ok(merge(Vec::new())) })
-        }
-
-        fn push_down(
-            &self,
-            request: PushDownRequest,
-            _: &Budget,
-        ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
-            *self.0.lock().unwrap() = Some(request);
-            Box::pin(async { Ok(None) })
-        }
-
-        fn label_names(&self, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-            Box::pin(async { Ok(Texts::default()) })
-        }
-
-        fn label_values(&self, _: &str, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-            Box::pin(async { Ok(Texts::default()) })
-        }
-    }
+    let parts = Arc::new(Parts { parts: vec![storage.clone()], ..Parts::default() });
     let engine = Engine::new(EngineOptions::default(), Clock::system(), CpuPool::inline());
     let query = engine.prepare(QueryRequest::range("sum(rate(x_total[5m]))", 0, 60_000, 15_000)).unwrap();
-    block_on(engine.run(query, Arc::new(Asked(asked.clone())))).unwrap();
-    let request = asked.lock().unwrap().take().unwrap();
-    let answer = |request: PushDownRequest| {
+    block_on(engine.run(query, parts.clone())).unwrap();
+    let (select, request) = parts.first_request.get().cloned().unwrap();
+    let answer = |query: PushDownQuery| {
         let partial = engine::evaluate_push_down(
-            &request,
+            &select,
+            &query,
             storage.clone(),
             Budget::unlimited(),
             Clock::system(),
@@ -379,15 +384,15 @@ fn invalid_requests_are_declined() {
         block_on(partial).unwrap().is_some()
     };
     assert!(answer(request.clone()));
-    let with = |change: fn(&mut PushDownRequest)| {
+    let with = |change: fn(&mut PushDownQuery)| {
         let mut request = request.clone();
         change(&mut request);
         answer(request)
     };
-    assert!(!with(|request| request.query.stage = 7));
-    assert!(!with(|request| request.query.text = "sum(rate(y_total[5m]))".to_owned()));
-    assert!(!with(|request| request.query.text = "stddev(rate(x_total[5m]))".to_owned()));
-    assert!(!with(|request| request.query.text = "sum(".to_owned()));
-    assert!(!with(|request| request.query.features.push("time-travel".to_owned())));
-    assert!(!with(|request| request.query.start_ms = 15_000));
+    assert!(!with(|request| request.stage = 7));
+    assert!(!with(|request| request.text = "sum(rate(y_total[5m]))".to_owned()));
+    assert!(!with(|request| request.text = "stddev(rate(x_total[5m]))".to_owned()));
+    assert!(!with(|request| request.text = "sum(".to_owned()));
+    assert!(!with(|request| request.features.push("time-travel".to_owned())));
+    assert!(!with(|request| request.start_ms = 15_000));
 }

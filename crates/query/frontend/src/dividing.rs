@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use engine::{QueryRequest, QueryTimes};
 use futures::TryStreamExt;
-use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use model::{METRIC_NAME, MatchOp, TimeRange};
 use series::{
-    Aggregated, Budget, Charge, CountParts, CountRequest, DivideRequest, Division, History, HistoryEnd, LabelQuery,
-    PartialAggregates, PushDownQuery, PushDownRequest, QueryError, Queryable, Select, SeriesStream, Texts, Work,
+    Aggregated, Budget, Charge, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery,
+    PartialAggregates, PushDownQuery, QueryError, QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream,
+    ShardResult, ShardWork, Texts, Work,
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -68,19 +68,21 @@ impl Dividing {
         self.storage.divide(request, budget).await
     }
 
-    async fn aggregate(&self, asked: PushDownRequest, budget: Budget) -> Result<Option<PartialAggregates>, QueryError> {
-        if let Some(partials) = self.storage.push_down(asked.clone(), &budget).await? {
-            return Ok(Some(partials));
-        }
-        let matchers = asked.select.matchers.clone();
+    async fn aggregate(
+        &self,
+        select: Select,
+        query: &PushDownQuery,
+        budget: Budget,
+    ) -> Result<Option<PartialAggregates>, QueryError> {
+        let matchers = select.matchers.clone();
         let members = self.sharing.members();
-        let Some(division) = self.division(asked.select, &members, &budget).await? else { return Ok(None) };
+        let Some(division) = self.division(select, &members, &budget).await? else { return Ok(None) };
         // A querier gets the same range of a selector from every other one, so that it has those pages in its cache.
         let selector = matchers.iter().fold(0, |seed, matcher| xxh3_64_with_seed(matcher.value().as_bytes(), seed));
         let ranking = ranking_by(selector, &division.tenant, &members);
         let budget = budget.part();
-        let request = QueryRequest { times: times_of(&asked.query), budget: budget.clone(), ..self.request.clone() };
-        let divided = Divided { dividing: self, request, stage: asked.query.stage, division, members, ranking };
+        let request = QueryRequest { times: times_of(query), budget: budget.clone(), ..self.request.clone() };
+        let divided = Divided { dividing: self, request, stage: query.stage, division, members, ranking };
         match divided.run().await {
             Ok(Some((all, charge))) => {
                 let is_one_metric = matchers.iter().any(|it| it.name() == METRIC_NAME && it.op() == MatchOp::Equal);
@@ -155,23 +157,24 @@ fn times_of(query: &PushDownQuery) -> QueryTimes {
 }
 
 impl Queryable for Dividing {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    fn select(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         self.storage.select(select, budget)
     }
 
-    fn push_down(
-        &self,
-        request: PushDownRequest,
-        budget: &Budget,
-    ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
-        Box::pin(self.aggregate(request, budget.clone()))
+    fn shard_work(&self, select: Select, work: ShardWork, budget: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
+        let budget = budget.clone();
+        Box::pin(async move {
+            let of_shards = self.storage.shard_work(select.clone(), work.clone(), &budget).await?;
+            match (of_shards, work) {
+                (None, ShardWork::Aggregate(query)) => {
+                    Ok(self.aggregate(select, &query, budget).await?.map(ShardResult::Aggregate))
+                }
+                (of_shards, _) => Ok(of_shards),
+            }
+        })
     }
 
-    fn count(&self, request: CountRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
-        self.storage.count(request, budget)
-    }
-
-    fn history(&self, known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
+    fn history(&self, known: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
         self.storage.history(known)
     }
 
@@ -179,11 +182,15 @@ impl Queryable for Dividing {
         self.storage.aggregated(range)
     }
 
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.storage.label_names(query)
+    fn labels(&self, name: Option<&str>, query: LabelQuery) -> QueryFuture<'_, Texts> {
+        self.storage.labels(name, query)
     }
 
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.storage.label_values(name, query)
+    fn exemplars(&self, query: ExemplarQuery, budget: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
+        self.storage.exemplars(query, budget)
+    }
+
+    fn divide(&self, request: DivideRequest, budget: &Budget) -> QueryFuture<'_, Option<Division>> {
+        self.storage.divide(request, budget)
     }
 }

@@ -4,11 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use engine::Query;
-use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt};
 use model::METRIC_NAME;
 use series::{
-    Budget, KeyRange, LabelQuery, PartialAggregate, QueryError, Queryable, Select, Series, SeriesStream, Texts,
+    Budget, KeyRange, PartialAggregate, QueryError, QueryFuture, Queryable, Select, Series, SeriesSource, SeriesStream,
 };
 
 use crate::Frontend;
@@ -58,8 +57,8 @@ struct InRange {
     has_names_first: Arc<AtomicBool>,
 }
 
-impl Queryable for InRange {
-    fn select(&self, mut select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+impl SeriesSource for InRange {
+    fn series(&self, mut select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         select.hints.keys = self.keys.clone();
         let selecting = self.storage.select(select, budget);
         let keys = self.keys.clone();
@@ -73,13 +72,5 @@ impl Queryable for InRange {
             batch
         };
         Box::pin(async move { Ok(selecting.await?.map_ok(restrict).boxed()) })
-    }
-
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.storage.label_names(query)
-    }
-
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.storage.label_values(name, query)
     }
 }

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::{Engine, QueryRequest, Value};
-use futures::future::BoxFuture;
 use model::{Labels, METRIC_NAME, Matcher, TimeRange, Timestamp};
-use series::{Budget, LabelQuery, QueryError, Queryable, Select, SeriesStream, Texts};
+use series::{Budget, LabelQuery, QueryError, Queryable, Restricted, Texts};
 use stdx::{ByteSize, Clock};
 use tokio::sync::Semaphore;
 
@@ -39,8 +38,9 @@ impl Source {
         Self { series: series.clone(), engine: engine.clone(), memory, clock: clock.clone(), places }
     }
 
-    fn storage(&self) -> Narrowed {
-        Narrowed { all: self.series.storage(), matchers: self.series.matchers() }
+    /// A query can't get around the matchers of the cluster, whatever its text is.
+    fn storage(&self) -> Arc<dyn Queryable> {
+        Arc::new(Restricted::new(self.series.storage(), self.series.matchers().into()))
     }
 
     fn label_query(&self, matchers: Vec<Matcher>) -> LabelQuery {
@@ -72,7 +72,7 @@ impl Source {
         request.budget = Budget::new(self.memory.bytes());
         let failed = |why: &dyn std::fmt::Display| format!("the query {text:.300} failed: {why}");
         let query = self.engine.prepare(request).map_err(|error| Status::internal(failed(&error)))?;
-        let result = self.engine.run(query, Arc::new(self.storage())).await.map_err(|error| match error {
+        let result = self.engine.run(query, self.storage()).await.map_err(|error| match error {
             QueryError::Unavailable(_) | QueryError::Timeout { .. } => Status::unavailable(failed(&error)),
             _ => Status::internal(failed(&error)),
         })?;
@@ -110,31 +110,5 @@ impl Source {
             Some(key) => Err(Status::internal(format!("the rule has several values for {key}: group by <<.GroupBy>>"))),
             None => Ok(all),
         }
-    }
-}
-
-/// The series of a storage that pass some matchers. A query can't get around them, whatever its text is.
-struct Narrowed {
-    all: Arc<dyn Queryable>,
-    matchers: Vec<Matcher>,
-}
-
-impl Narrowed {
-    fn narrow(&self, matchers: &[Matcher]) -> Arc<[Matcher]> {
-        matchers.iter().chain(&self.matchers).cloned().collect()
-    }
-}
-
-impl Queryable for Narrowed {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-        self.all.select(Select { matchers: self.narrow(&select.matchers), ..select }, budget)
-    }
-
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.all.label_names(LabelQuery { matchers: self.narrow(&query.matchers), ..query })
-    }
-
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.all.label_values(name, LabelQuery { matchers: self.narrow(&query.matchers), ..query })
     }
 }

@@ -1,6 +1,6 @@
 //! An in-memory backend.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use model::{Histogram, Labels, METRIC_NAME, Matcher, Sample, TimeRange, Value};
 use promql::ParseOptions;
-use series::{Budget, Chunk, LabelQuery, QueryError, Queryable, Samples, Select, Series, SeriesStream, Texts};
+use series::{Budget, Chunk, QueryError, QueryFuture, Samples, Select, Series, SeriesSource, SeriesStream};
 use stdx::{Clock, CpuPool};
 
 use crate::{Backend, LoadedSeries, QueryOutput};
@@ -93,8 +93,8 @@ impl MemoryStorage {
     }
 }
 
-impl Queryable for MemoryStorage {
-    fn select(&self, select: Select, _budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+impl SeriesSource for MemoryStorage {
+    fn series(&self, select: Select, _budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         const BATCH: usize = 1024;
         let series = self.matching(&select.matchers).into_iter().filter_map(|(labels, stored)| {
             let chunks = stored.chunks.iter().filter(|chunk| has_samples(chunk, select.range));
@@ -105,19 +105,6 @@ impl Queryable for MemoryStorage {
         let batches: Vec<Result<Vec<Series>, QueryError>> = all.chunks(BATCH).map(|batch| Ok(batch.to_vec())).collect();
         async move { Ok(stream::iter(batches).boxed()) }.boxed()
     }
-
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        let names =
-            self.matching(&query.matchers).into_iter().flat_map(|(labels, _)| labels.iter().map(|(name, _)| name));
-        let texts = texts(names, query.limit);
-        async move { Ok(texts) }.boxed()
-    }
-
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        let values = self.matching(&query.matchers).into_iter().filter_map(|(labels, _)| labels.get(name));
-        let texts = texts(values, query.limit);
-        async move { Ok(texts) }.boxed()
-    }
 }
 
 fn has_samples(samples: &Samples, range: TimeRange) -> bool {
@@ -125,11 +112,6 @@ fn has_samples(samples: &Samples, range: TimeRange) -> bool {
         let next = times.get(times.partition_point(|time| *time < range.start().as_ms()));
         next.is_some_and(|time| *time < range.end().as_ms())
     })
-}
-
-fn texts<'a>(texts: impl Iterator<Item = &'a str>, limit: usize) -> Texts {
-    let sorted: BTreeSet<&str> = texts.collect();
-    sorted.into_iter().collect::<Texts>().cut(limit)
 }
 
 impl MemoryBackend {

@@ -17,11 +17,8 @@ use bucket::{BlockRanges, Bucket, PageCache};
 use cluster_state::Block;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{BlockId, TimeRange};
-use parking_lot::Mutex;
 use runs::RunFile;
-use series::{
-    Budget, Charge, Chunk, Hints, Hour, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Source, Texts,
-};
+use series::{Budget, Charge, Chunk, Hints, Hour, LabelQuery, QueryError, Select, Series, SeriesStream, Source, Texts};
 use stdx::Clock;
 use telemetry::Registry;
 
@@ -97,7 +94,7 @@ impl Listed {
 pub(crate) struct Blocks {
     bucket: Bucket,
     pages: PageCache,
-    open: Arc<Mutex<Cache>>,
+    open: Cache,
     clock: Clock,
 }
 
@@ -105,8 +102,7 @@ impl Blocks {
     pub(crate) fn new(bucket: Bucket, limits: CacheLimits, clock: Clock, registry: &Registry) -> Self {
         let page_bytes = if bucket.is_folder() { 0 } else { limits.page_bytes };
         let pages = PageCache::new(page_bytes, registry);
-        let open = Arc::new(Mutex::new(Cache::new(limits.index_bytes)));
-        Self { bucket: bucket.with_deadline(DEADLINE), pages, open, clock }
+        Self { bucket: bucket.with_deadline(DEADLINE), pages, open: Cache::new(limits.index_bytes), clock }
     }
 
     /// The series of each block that has some, in the order of the blocks.
@@ -143,7 +139,7 @@ impl Blocks {
         let reader = Timer::new(&self.clock, budget, Source::BlockIndexes).wait(self.open(listed)).await?;
         let timer = Timer::of_block(&self.clock, budget, &reader);
         let rest = timer.wait(listed.select(reader.beside(count), select, budget)).await;
-        let index_bytes = self.keep(listed.id(), reader);
+        let index_bytes = self.open.keep(listed.id(), reader);
         let mut rest = timer.stream(rest?);
         let mut ahead = ReadAhead::new(budget)?;
         while let Some(batch) = rest.try_next().await? {
@@ -162,7 +158,8 @@ impl Blocks {
     pub(crate) async fn texts(
         &self,
         blocks: &[Listed],
-        (name, query): (Option<&str>, &LabelQuery),
+        name: Option<&str>,
+        query: &LabelQuery,
         mut texts: Vec<Texts>,
         budget: &Budget,
     ) -> Result<Texts, QueryError> {
@@ -173,7 +170,7 @@ impl Blocks {
                 Some(name) => reader.label_values(name, query).await,
                 None => reader.label_names(query).await,
             };
-            self.keep(blocks[at].id(), reader);
+            self.open.keep(blocks[at].id(), reader);
             texts
         };
         let mut found = stream::iter(0..blocks.len()).map(read).buffer_unordered(CONCURRENCY);
@@ -192,7 +189,7 @@ impl Blocks {
     }
 
     async fn open(&self, listed: &Listed) -> Result<BlockReader, QueryError> {
-        if let Some(reader) = self.open.lock().get(listed.id()) {
+        if let Some(reader) = self.open.get(listed.id()) {
             return Ok(reader);
         }
         let (key, offset_bytes, size_bytes) = match listed {
@@ -202,13 +199,6 @@ impl Blocks {
         let ranges = BlockRanges::new(self.bucket.clone(), self.pages.clone(), key, size_bytes);
         let source: Arc<dyn ByteRanges> = Arc::new(ranges.at(offset_bytes));
         BlockReader::open(key, source).await
-    }
-
-    /// Caches a reader after its use, and returns its size.
-    fn keep(&self, id: BlockId, reader: BlockReader) -> usize {
-        let size_bytes = reader.memory_bytes();
-        self.open.lock().keep(id, reader, size_bytes);
-        size_bytes
     }
 }
 

@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cluster_state::{ClusterState, Deletion, Selector};
-use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, future, stream};
 use model::{Labels, MatchOp, Matcher, TenantId, TimeRange, Timestamp};
 use series::{
-    Budget, Charge, Chunk, Hints, Hour, LabelQuery, QueryError, Samples, Select, Series, SeriesExemplars, SeriesStream,
-    Texts, merge,
+    Budget, Charge, Chunk, Hints, Hour, LabelQuery, QueryError, QueryFuture, Samples, Select, Series, SeriesExemplars,
+    SeriesStream, Texts, merge,
 };
 
 /// Up to so many label values are looked up one by one. With more, all series that have the label are read.
@@ -21,7 +20,7 @@ pub(crate) struct Mask(Vec<Arc<Deletion>>);
 
 /// Storage that still has the samples of deletions.
 pub(crate) trait Unmasked: Sync {
-    fn stored<'a>(&'a self, select: Select, budget: &'a Budget) -> BoxFuture<'a, Result<SeriesStream, QueryError>>;
+    fn stored<'a>(&'a self, select: Select, budget: &'a Budget) -> QueryFuture<'a, SeriesStream>;
 }
 
 impl Mask {
@@ -91,7 +90,8 @@ impl Mask {
     pub(crate) async fn apply_to_labels(
         self,
         storage: &dyn Unmasked,
-        (series, select): (SeriesStream, &Select),
+        series: SeriesStream,
+        select: &Select,
         budget: &Budget,
     ) -> Result<SeriesStream, QueryError> {
         let (survivors, charge) = self.survivors(storage, &select.matchers, select.range, budget).await?;
@@ -109,8 +109,10 @@ impl Mask {
     pub(crate) async fn apply_to_texts(
         &self,
         storage: &dyn Unmasked,
-        (name, query): (Option<&str>, &LabelQuery),
-        (texts, coarse): (Texts, TimeRange),
+        name: Option<&str>,
+        query: &LabelQuery,
+        texts: Texts,
+        coarse: TimeRange,
     ) -> Result<Texts, QueryError> {
         let budget = query.budget();
         let texts_of = |labels: &Labels| -> Vec<String> {

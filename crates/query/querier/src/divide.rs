@@ -34,7 +34,8 @@ impl Querier {
     /// See [`series::Queryable::divide`].
     pub(crate) async fn divide(
         &self,
-        (tenant, consistency): (&TenantId, Consistency),
+        tenant: &TenantId,
+        consistency: Consistency,
         request: DivideRequest,
         dropped: &Dropped,
         budget: Budget,

@@ -9,7 +9,7 @@ use proto::select as wire;
 use proto::select::select_client::SelectClient;
 use series::{Budget, Consistency, ExemplarQuery, QueryError, SeriesExemplars};
 
-use crate::shards::{ReplicaError, Shards, to_wire};
+use crate::shards::{Fault, ReplicaError, Shards, to_wire};
 
 /// The maximum size of a shard's response.
 pub(crate) const MESSAGE_BYTES: usize = 64 << 20;
@@ -18,7 +18,8 @@ pub(crate) const MESSAGE_BYTES: usize = 64 << 20;
 pub(crate) async fn exemplars(
     shards: &Shards,
     shard_ids: Vec<ShardId>,
-    (tenant, consistency): (&TenantId, Consistency),
+    tenant: &TenantId,
+    consistency: Consistency,
     query: &ExemplarQuery,
     budget: &Budget,
 ) -> Result<Vec<SeriesExemplars>, QueryError> {
@@ -44,8 +45,7 @@ pub(crate) async fn exemplars(
                         let reply = client.exemplars(request).await?.into_inner();
                         match &reply.error {
                             Some(error) => Err(ReplicaError::of_shard(error, limit_bytes, || "exemplars".to_owned())),
-                            None => decode(reply)
-                                .ok_or_else(|| ReplicaError::Replica("the response is malformed".to_owned())),
+                            None => decode(reply).ok_or_else(|| Fault::Malformed.into()),
                         }
                     }
                 })

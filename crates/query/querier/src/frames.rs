@@ -10,7 +10,7 @@ use stdx::Clock;
 use tonic::Streaming;
 
 use crate::shard_stream::ShardSelection;
-use crate::shards::{ReplicaError, Shards};
+use crate::shards::{Fault, ReplicaError, Shards};
 
 /// The timeout for the next message of a response.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,7 +42,7 @@ impl Frames {
                 Some(Frame::Error(error)) => {
                     Err(ReplicaError::of_shard(&error, request.limit_bytes, || selection.to_string()))
                 }
-                _ => Err(ended_early()),
+                _ => Err(Fault::EndedEarly.into()),
             }
         };
         shards.ask(selection.shard, selection.consistency, ask).await
@@ -54,11 +54,9 @@ impl Frames {
 
     pub(crate) async fn next_with_shard(&mut self, clock: &Clock) -> Result<(ShardId, Frame), ReplicaError> {
         let message = clock.timeout(MESSAGE_TIMEOUT, self.0.message()).await;
-        let message = message.ok_or_else(|| ReplicaError::Replica("the response timed out".to_owned()))??;
-        message.and_then(|message| Some((ShardId(message.shard), message.frame?))).ok_or_else(ended_early)
+        let message = message.ok_or(Fault::ResponseTimeout)??;
+        message
+            .and_then(|message| Some((ShardId(message.shard), message.frame?)))
+            .ok_or_else(|| Fault::EndedEarly.into())
     }
-}
-
-fn ended_early() -> ReplicaError {
-    ReplicaError::Replica("the response ended early".to_owned())
 }

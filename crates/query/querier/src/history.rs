@@ -5,26 +5,20 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use model::{ShardId, TenantId, TimeRange};
-use series::{
-    Aggregated, Budget, Consistency, History, HistoryEnd, LabelQuery, QueryError, Queryable, Select, SeriesStream,
-    Texts,
-};
-use tokio::sync::Semaphore;
+use series::{Consistency, History, HistoryEnd, QueryError, QueryFuture, Queryable};
 
-use crate::reading::{Answered, Heads, Opened, Reading};
+use crate::heads::Heads;
+use crate::querier::{Querier, data_shards};
 use crate::resharding::removed_until_ms;
 use crate::shard_stream::Held;
-use crate::storage::{Querier, data_shards};
-
-/// How many blocks all selections of a query open at once.
-const OPENING: usize = 256;
+use crate::storage::Storage;
 
 /// The history of a tenant. `None` if its end is not known, and a shard does not report it.
 pub(crate) async fn history(
     querier: &Querier,
-    (tenant, consistency): (&TenantId, Consistency),
+    tenant: &TenantId,
+    consistency: Consistency,
     known: Option<HistoryEnd>,
 ) -> Result<Option<Arc<dyn History>>, QueryError> {
     let state = querier.state()?;
@@ -49,13 +43,14 @@ pub(crate) async fn history(
         deletions_version: catalog_version,
         last_move: 0,
     };
-    Ok(Some(Arc::new(BucketStorage {
+    let held: Vec<_> = shards.into_iter().map(|shard| (shard, held)).collect();
+    Ok(Some(Arc::new(BucketHistory {
         querier: querier.clone(),
         cluster_id: state.cluster_id,
         tenant: tenant.clone(),
         end,
-        held: shards.into_iter().map(|shard| (shard, held)).collect(),
-        opening: Arc::new(Semaphore::new(OPENING)),
+        storage: Arc::new(Storage::of_bucket(Heads::new(querier, tenant, consistency), held.clone())),
+        held,
     })))
 }
 
@@ -66,44 +61,16 @@ fn end_of(held: &[Held]) -> Option<HistoryEnd> {
     Some(HistoryEnd { time_ms, catalog_version: held.iter().map(|held| held.state_version()).max()? })
 }
 
-/// Reads the blocks of a tenant, without asking shards.
-#[derive(Clone)]
-struct BucketStorage {
+struct BucketHistory {
     querier: Querier,
     cluster_id: u128,
     tenant: TenantId,
     end: HistoryEnd,
-    /// Shards that hold no samples, so that all blocks are read.
-    held: Arc<[(ShardId, Held)]>,
-    opening: Arc<Semaphore>,
+    held: Vec<(ShardId, Held)>,
+    storage: Arc<Storage>,
 }
 
-impl BucketStorage {
-    fn reading(&self) -> Reading<'_> {
-        Reading { querier: &self.querier, tenant: &self.tenant, heads: self }
-    }
-}
-
-impl Heads for BucketStorage {
-    fn open<'a>(&'a self, _: &'a Select, _: &'a Budget) -> BoxFuture<'a, Result<Opened, QueryError>> {
-        Box::pin(async { Ok((self.held.to_vec(), Vec::new())) })
-    }
-
-    fn texts<'a>(
-        &'a self,
-        _: Option<&'a str>,
-        _: &'a LabelQuery,
-        _: &'a Budget,
-    ) -> BoxFuture<'a, Result<Answered, QueryError>> {
-        Box::pin(async { Ok((self.held.to_vec(), Vec::new(), Vec::new())) })
-    }
-
-    fn opening(&self) -> Option<&Semaphore> {
-        Some(&self.opening)
-    }
-}
-
-impl History for BucketStorage {
+impl History for BucketHistory {
     fn owner(&self) -> (u128, &TenantId) {
         (self.cluster_id, &self.tenant)
     }
@@ -113,33 +80,14 @@ impl History for BucketStorage {
     }
 
     fn storage(&self) -> Arc<dyn Queryable> {
-        Arc::new(self.clone())
+        self.storage.clone()
     }
 
-    fn fingerprint(&self, range: TimeRange) -> BoxFuture<'_, Result<u128, QueryError>> {
+    fn fingerprint(&self, range: TimeRange) -> QueryFuture<'_, u128> {
         Box::pin(async move {
             let state = self.querier.state_for(&self.held).await?;
             self.querier.content(&self.tenant, &state, range).await
         })
-    }
-}
-
-impl Queryable for BucketStorage {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-        Box::pin(bucket::traced(budget.trace().clone(), self.reading().select(select, budget.clone())))
-    }
-
-    fn aggregated(&self, range: TimeRange) -> Aggregated {
-        self.querier.aggregated(&self.tenant, range)
-    }
-
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        Box::pin(self.reading().texts(None, query))
-    }
-
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        let name = name.to_owned();
-        Box::pin(async move { self.reading().texts(Some(&name), query).await })
     }
 }
 

@@ -10,12 +10,11 @@ use proto::select::select_client::SelectClient;
 use series::{Budget, Consistency, LabelQuery, QueryError, Texts};
 use transport::Client as Connection;
 
+use crate::Querier;
 use crate::exemplars::MESSAGE_BYTES;
-use crate::reading::Answered;
 use crate::resharding::last_move;
 use crate::shard_stream::{Held, held_of};
-use crate::shards::{GROUPED_TIMEOUT, ReplicaError, Shards, to_wire};
-use crate::storage::Querier;
+use crate::shards::{Fault, GROUPED_TIMEOUT, ReplicaError, Shards, to_wire};
 use crate::tenant_shards::Asked;
 
 /// The largest answer of a shard that is sent together with those of others.
@@ -23,6 +22,8 @@ const GROUPED_BYTES: u64 = 256 << 10;
 
 /// The texts of a shard.
 pub(crate) type Answer = (Texts, (ShardId, Held));
+/// What each shard holds, and its label names or values.
+pub(crate) type Answered = (Vec<(ShardId, Held)>, Vec<Texts>, Vec<series::Charge>);
 
 impl Querier {
     /// What the shards hold of a tenant.
@@ -48,7 +49,7 @@ impl Querier {
         let ask = |Asked { shards, others }| async move {
             Ok(source.held(&shards).await?.into_iter().chain(others).collect::<Vec<_>>())
         };
-        self.read_all_shards((shards_of, source.consistency), ask, |held| last_move(held)).await
+        self.read_all_shards(shards_of, source.consistency, ask, |held| last_move(held)).await
     }
 }
 
@@ -77,7 +78,7 @@ impl<'a> LabelSource<'a> {
 
     async fn one(&self, shard: ShardId, query: &LabelQuery) -> Result<Answer, QueryError> {
         let ask = |_, connection| async move {
-            read(self.send(connection, &[shard], query, false).await?.pop().ok_or_else(malformed)?, query)
+            read(self.send(connection, &[shard], query, false).await?.pop().ok_or(Fault::Malformed)?, query)
         };
         self.shards.ask(shard, self.consistency, ask).await
     }
@@ -170,15 +171,11 @@ fn read(reply: wire::ShardLabels, query: &LabelQuery) -> Result<Answer, ReplicaE
     if let Some(error) = &reply.error {
         return Err(ReplicaError::of_shard(error, query.limit_bytes, || query.to_string()));
     }
-    let held = held_of(&reply.header.ok_or_else(malformed)?);
+    let held = held_of(&reply.header.ok_or(Fault::Malformed)?);
     let texts = match reply.texts.is_empty() {
-        true => Texts::from_joined(reply.joined, reply.lengths).ok_or_else(malformed)?,
+        true => Texts::from_joined(reply.joined, reply.lengths).ok_or(Fault::Malformed)?,
         // Older shards send separate strings.
         false => reply.texts.iter().collect(),
     };
     Ok((texts.cut_before(reply.truncated), (ShardId(reply.shard), held)))
-}
-
-fn malformed() -> ReplicaError {
-    ReplicaError::Replica("the response is malformed".to_owned())
 }

@@ -12,7 +12,7 @@ use series::{Charge, QueryError, Series, SeriesStream, merge};
 use crate::batches::{self, Batches};
 use crate::frames::Frames;
 use crate::shard_stream::{Held, ShardSelection, ShardStream, held_of};
-use crate::shards::{GROUPED_TIMEOUT, ReplicaError, Shards};
+use crate::shards::{Fault, GROUPED_TIMEOUT, ReplicaError, Shards};
 
 /// The response of a node for several shards, after its headers.
 pub(crate) struct NodeResponse {
@@ -48,23 +48,6 @@ pub(crate) async fn ask_nodes(
         Some(response)
     });
     join_all(responses).await.into_iter().flatten().collect()
-}
-
-/// Sends a request as of [`ask_nodes`] for one shard to its replicas, until one responds. `None` if that is an older ingester.
-pub(crate) async fn ask_replicas(
-    shards: &Shards,
-    selection: &ShardSelection,
-    request: wire::SelectRequest,
-) -> Result<Option<NodeResponse>, QueryError> {
-    let request = &wire::SelectRequest { merges: true, ..request };
-    let ask = |_, connection| async move {
-        let mut frames = Frames::request(connection, request.clone()).await?;
-        let Frame::Headers(headers) = frames.next(&shards.clock).await? else { return Ok(None) };
-        let header = headers.shards.into_iter().find_map(|it| it.header);
-        let header = header.ok_or_else(|| ReplicaError::Replica("the replica has not caught up".to_owned()))?;
-        Ok(Some(NodeResponse { headers: [(selection.shard, header)].into(), frames }))
-    };
-    shards.ask(selection.shard, selection.consistency, ask).await
 }
 
 /// The merged series of a node's shards. If the node fails, each shard is continued by itself.
@@ -107,19 +90,18 @@ impl NodeStream {
             Frame::Series(batch) => batch,
             Frame::End(_) => return Ok(None),
             Frame::Error(error) => return Err(ReplicaError::of_shard(&error, self.selection.budget.limit(), describe)),
-            _ => return Err(ReplicaError::Replica("the response is for another request".to_owned())),
+            _ => return Err(Fault::OtherRequest.into()),
         };
         let charge =
             self.selection.budget.charge(batches::size_bytes(&batch), describe).map_err(ReplicaError::Query)?;
-        let malformed = || ReplicaError::Replica("the response is malformed".to_owned());
-        let batch = self.batches.read(batch).filter(|batch| !batch.is_empty()).ok_or_else(malformed)?;
+        let batch = self.batches.read(batch).filter(|batch| !batch.is_empty()).ok_or(Fault::Malformed)?;
         self.last = batch.last().map(|series| series.labels.clone());
         Ok(Some((batch, charge)))
     }
 
     /// The series after the last one, from any replica of each shard.
-    async fn fail_over(self, why: &str) -> Result<SeriesStream, QueryError> {
-        tracing::info!(shards = self.held.len(), why, "a node failed in the middle of a response");
+    async fn fail_over(self, why: &Fault) -> Result<SeriesStream, QueryError> {
+        tracing::info!(shards = self.held.len(), %why, "a node failed in the middle of a response");
         let Self { shards, selection, held, last, .. } = self;
         shards.metrics.failovers.inc();
         let resumed = held.into_iter().map(|(shard, held)| {

@@ -12,6 +12,7 @@ use transport::{ErrorKind, RpcError};
 
 use crate::Querier;
 use crate::blocks::Listed;
+use crate::heads::Heads;
 
 /// How long a change of deletions may take to reach meta, and then the shards: longer than an election takes.
 const CHANGE_LIMIT: Duration = Duration::from_secs(30);
@@ -101,13 +102,13 @@ impl Querier {
     /// # Errors
     /// If a shard or a block can't be read.
     pub async fn recent(&self, tenant: &TenantId, select: Select, budget: &Budget) -> Result<SeriesStream, QueryError> {
-        let (held, opened) = self.plain_storage(tenant, Consistency::Strong).open_shards(&select, budget).await?;
-        let state = self.state_for(&held).await?;
+        let opened = Heads::new(self, tenant, Consistency::Strong).open(&select, budget).await?;
+        let state = self.state_for(&opened.held).await?;
         let mut blocks: Vec<_> = state.blocks.overlapping(tenant, select.range).collect();
         blocks.sort_by_key(|(id, block)| block.rank(*id));
         let blocks: Vec<_> = blocks.into_iter().map(|(id, block)| Listed::Block(id, block.clone())).collect();
         let mut streams = self.blocks.select(&blocks, &select, budget).await?;
-        streams.extend(opened);
+        streams.extend(opened.streams);
         Ok(merge(streams))
     }
 }

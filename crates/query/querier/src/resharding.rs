@@ -27,7 +27,8 @@ impl Querier {
     /// the shards in an answer.
     pub(crate) async fn read_all_shards<T, F: Future<Output = Result<T, QueryError>>>(
         &self,
-        (tenant, consistency): (Option<&TenantId>, Consistency),
+        tenant: Option<&TenantId>,
+        consistency: Consistency,
         read: impl Fn(Asked) -> F,
         last_move: fn(&T) -> u64,
     ) -> Result<T, QueryError> {
@@ -36,7 +37,7 @@ impl Querier {
             match read(asked.clone()).await {
                 Ok(answer) => {
                     let last_move = last_move(&answer);
-                    if self.are_all(&asked.shards, last_move, (tenant, consistency)).await? {
+                    if self.are_all(&asked.shards, last_move, tenant, consistency).await? {
                         return Ok(answer);
                     }
                 }
@@ -52,7 +53,8 @@ impl Querier {
         &self,
         asked: &[ShardId],
         last_move: u64,
-        (tenant, consistency): (Option<&TenantId>, Consistency),
+        tenant: Option<&TenantId>,
+        consistency: Consistency,
     ) -> Result<bool, QueryError> {
         let has_move =
             |state: &Arc<ClusterState>| state.shard_map.as_ref().is_some_and(|map| map.last_move >= last_move);

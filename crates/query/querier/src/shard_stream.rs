@@ -12,7 +12,7 @@ use series::{Budget, Consistency, KeyRange, QueryError, Series, SeriesStream, So
 
 use crate::batches::{self, Batches};
 use crate::frames::Frames;
-use crate::shards::{ReplicaError, Shards, to_wire};
+use crate::shards::{Fault, ReplicaError, Shards, to_wire};
 use crate::timer::Timer;
 
 /// The request to a shard.
@@ -76,7 +76,7 @@ impl ShardStream {
     /// Tries replicas until one responds, which reports the time from which on it holds all samples.
     pub(crate) async fn open(shards: Shards, selection: ShardSelection) -> Result<(Held, Self), QueryError> {
         let started = shards.clock.now();
-        let (header, frames) = Frames::begin(&shards, &selection, &selection.to_wire(None)).await?;
+        let (header, frames) = Frames::begin(&shards, &selection, &selection.to_wire()).await?;
         shards.metrics.header_seconds.observe((shards.clock.now() - started).as_secs_f64());
         selection.budget.trace().add_read(&Source::Shard(selection.shard), shards.clock.now() - started, 0);
         let held = held_of(&header);
@@ -135,7 +135,7 @@ impl ShardStream {
         let (frames, batches) = match &mut self.response {
             Response::Remote(frames, batches) => (frames, batches),
             Response::Local(series) => {
-                let batch = series.try_next().await.map_err(|error| ReplicaError::Replica(error.to_string()))?;
+                let batch = series.try_next().await.map_err(Fault::Local)?;
                 return Ok(batch.map_or(Next::End, |batch| {
                     let bytes = batch.iter().map(Series::size_bytes).sum::<usize>();
                     Next::Batch(batch, bytes as u64)
@@ -145,27 +145,26 @@ impl ShardStream {
         match frames.next(&self.shards.clock).await? {
             Frame::Series(batch) => {
                 let bytes = batches::size_bytes(&batch);
-                let malformed = || ReplicaError::Replica("the response is malformed".to_owned());
-                Ok(Next::Batch(batches.read(batch).ok_or_else(malformed)?, bytes))
+                Ok(Next::Batch(batches.read(batch).ok_or(Fault::Malformed)?, bytes))
             }
             Frame::End(_) => Ok(Next::End),
             Frame::Error(error) => {
                 Err(ReplicaError::of_shard(&error, self.selection.budget.limit(), || self.selection.to_string()))
             }
-            Frame::Header(_) => Err(ReplicaError::Replica("the response has two headers".to_owned())),
+            Frame::Header(_) => Err(Fault::TwoHeaders.into()),
             Frame::Headers(_)
             | Frame::Counted(_)
             | Frame::Pairs(_)
             | Frame::Groups(_)
             | Frame::Partial(_)
             | Frame::Declined(_)
-            | Frame::Working(_) => Err(ReplicaError::Replica("the response is for another request".to_owned())),
+            | Frame::Working(_) => Err(Fault::OtherRequest.into()),
         }
     }
 
     /// Continues with another replica, or retries the same one.
-    async fn fail_over(&mut self, why: &str) -> Result<(), QueryError> {
-        tracing::info!(shard = %self.selection.shard, why, "a replica failed in the middle of a response");
+    async fn fail_over(&mut self, why: &Fault) -> Result<(), QueryError> {
+        tracing::info!(shard = %self.selection.shard, %why, "a replica failed in the middle of a response");
         self.shards.metrics.failovers.inc();
         self.response = Response::repeat(&self.shards, &self.selection, self.held).await?;
         Ok(())
@@ -175,7 +174,7 @@ impl ShardStream {
 impl Response {
     /// Another response with all samples that a replica had which has reported `before`.
     async fn repeat(shards: &Shards, selection: &ShardSelection, before: Held) -> Result<Self, QueryError> {
-        let (header, frames) = Frames::begin(shards, selection, &selection.to_wire(None)).await?;
+        let (header, frames) = Frames::begin(shards, selection, &selection.to_wire()).await?;
         let held = held_of(&header);
         if held.from_ms > before.from_ms && held.from_ms > selection.range.start().as_ms() {
             let message = format!("shard {} dropped data while it was read: retry the query", selection.shard);
@@ -193,7 +192,7 @@ pub(crate) fn held_of(header: &wire::Header) -> Held {
 
 impl ShardSelection {
     /// The request in wire format. The remaining budget limits the response.
-    pub(crate) fn to_wire(&self, push_down: Option<&wire::PushDownQuery>) -> wire::SelectRequest {
+    pub(crate) fn to_wire(&self) -> wire::SelectRequest {
         wire::SelectRequest {
             is_heavy: stdx::Account::current_if_heavy().is_some(),
             shards: vec![self.shard.0],
@@ -204,7 +203,7 @@ impl ShardSelection {
             consistency: to_wire(self.consistency).into(),
             labels_only: self.labels_only,
             limit_bytes: self.budget.limit().saturating_sub(self.budget.used()),
-            push_down: push_down.cloned(),
+            push_down: None,
             newest_only: self.newest_only,
             takes_joined: true,
             merges: false,

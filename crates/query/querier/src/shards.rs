@@ -48,16 +48,45 @@ pub(crate) struct Shards {
 #[derive(Clone, Debug)]
 pub(crate) enum ReplicaError {
     /// Another replica may succeed.
-    Replica(String),
+    Replica(Fault),
     /// All replicas would fail alike.
     Query(QueryError),
+}
+
+/// A failure of one replica.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum Fault {
+    #[error(transparent)]
+    Call(RpcError),
+    #[error("{}", .0.message)]
+    Reported(wire::ShardError),
+    #[error(transparent)]
+    Local(QueryError),
+    #[error("the request timed out")]
+    RequestTimeout,
+    #[error("the response timed out")]
+    ResponseTimeout,
+    #[error("the response ended early")]
+    EndedEarly,
+    #[error("the response is malformed")]
+    Malformed,
+    #[error("the response has two headers")]
+    TwoHeaders,
+    #[error("the response is for another request")]
+    OtherRequest,
+}
+
+impl From<Fault> for ReplicaError {
+    fn from(fault: Fault) -> Self {
+        Self::Replica(fault)
+    }
 }
 
 impl From<RpcError> for ReplicaError {
     fn from(error: RpcError) -> Self {
         match error.kind {
             ErrorKind::Rejected => Self::Query(QueryError::Execution(error.message)),
-            _ => Self::Replica(error.message),
+            _ => Self::Replica(Fault::Call(error)),
         }
     }
 }
@@ -71,7 +100,7 @@ impl From<tonic::Status> for ReplicaError {
 impl ReplicaError {
     pub(crate) fn of_shard(error: &wire::ShardError, limit_bytes: u64, what: impl FnOnce() -> String) -> Self {
         match error.kind() {
-            Kind::Unavailable | Kind::Corrupt => Self::Replica(error.message.clone()),
+            Kind::Unavailable | Kind::Corrupt => Self::Replica(Fault::Reported(error.clone())),
             Kind::TooLarge => Self::Query(QueryError::OverBudget { limit_bytes, what: what() }),
             Kind::Invalid => Self::Query(QueryError::Execution(error.message.clone())),
         }
@@ -103,7 +132,7 @@ impl Shards {
                     Some(Ok(answer)) => return Ok(answer),
                     Some(Err(ReplicaError::Query(error))) => return Err(error),
                     Some(Err(ReplicaError::Replica(why))) => why,
-                    None => "the request timed out".to_owned(),
+                    None => Fault::RequestTimeout,
                 };
                 self.metrics.failovers.inc();
                 failures.note(node, refused);
@@ -160,10 +189,10 @@ impl Shards {
 
 /// The last error of each replica.
 #[derive(Debug, Default)]
-struct Failures(Vec<(NodeId, String)>);
+struct Failures(Vec<(NodeId, Fault)>);
 
 impl Failures {
-    fn note(&mut self, node: NodeId, why: String) {
+    fn note(&mut self, node: NodeId, why: Fault) {
         self.0.retain(|(other, _)| *other != node);
         self.0.push((node, why));
     }

@@ -17,8 +17,8 @@ use stdx::Instant;
 
 use crate::Querier;
 use crate::labels::LabelSource;
+use crate::querier::data_shards;
 use crate::shard_stream::Held;
-use crate::storage::data_shards;
 
 /// How often shards are asked whether they still have samples of a tenant.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);

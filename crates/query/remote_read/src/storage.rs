@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use config::remote_read::RemoteRead;
 use config::tenants;
-use futures::future::{BoxFuture, try_join_all};
+use futures::future::try_join_all;
 use model::{Labels, TenantId, TimeRange, Timestamp};
 use series::{
-    Aggregated, Budget, DivideRequest, Division, ExemplarQuery, LabelQuery, PartialAggregates, PushDownRequest,
-    QueryError, Queryable, Select, SeriesExemplars, SeriesStream, Texts, merge,
+    Aggregated, Budget, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryFuture,
+    Queryable, Select, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts, merge, unsupported,
 };
 use stdx::{Clock, CpuPool};
 use telemetry::{Counter, Family, Registry};
@@ -102,7 +102,7 @@ impl Combined {
 }
 
 impl Queryable for Combined {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    fn select(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         let budget = budget.clone();
         Box::pin(async move {
             let remote =
@@ -114,43 +114,28 @@ impl Queryable for Combined {
         })
     }
 
-    fn push_down(
-        &self,
-        request: PushDownRequest,
-        budget: &Budget,
-    ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
-        if self.parts(&request.select).is_empty() {
-            self.local.push_down(request, budget)
-        } else {
-            Box::pin(async { Ok(None) })
-        }
+    fn shard_work(&self, select: Select, work: ShardWork, budget: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
+        if self.parts(&select).is_empty() { self.local.shard_work(select, work, budget) } else { unsupported() }
     }
 
-    fn divide(&self, request: DivideRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<Division>, QueryError>> {
-        if self.parts(&request.select).is_empty() {
-            self.local.divide(request, budget)
-        } else {
-            Box::pin(async { Ok(None) })
-        }
+    fn divide(&self, request: DivideRequest, budget: &Budget) -> QueryFuture<'_, Option<Division>> {
+        if self.parts(&request.select).is_empty() { self.local.divide(request, budget) } else { unsupported() }
     }
 
     fn aggregated(&self, range: TimeRange) -> Aggregated {
         self.local.aggregated(range)
     }
 
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.local.label_names(query)
+    /// Changes of the samples of endpoints can't be detected.
+    fn history(&self, _: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
+        unsupported()
     }
 
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.local.label_values(name, query)
+    fn labels(&self, name: Option<&str>, query: LabelQuery) -> QueryFuture<'_, Texts> {
+        self.local.labels(name, query)
     }
 
-    fn exemplars(
-        &self,
-        query: ExemplarQuery,
-        budget: &Budget,
-    ) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
+    fn exemplars(&self, query: ExemplarQuery, budget: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
         self.local.exemplars(query, budget)
     }
 }

@@ -7,11 +7,13 @@ use series::{CountPart, CountedSeries};
 
 /// The size of a series in a message.
 const SERIES_BYTES: usize = 29;
+/// The approximate size of a group in memory, without its labels.
+const GROUP_BYTES: usize = 32;
 /// The most series, or groups, in a message.
 const BATCH: usize = 4096;
 
 /// The messages for a part. All groups come before the first series.
-pub fn counted_to_wire(part: &CountPart) -> impl Iterator<Item = wire::CountedBatch> {
+pub(crate) fn counted_to_wire(part: &CountPart) -> impl Iterator<Item = wire::CountedBatch> {
     let groups = part.groups.chunks(BATCH).map(|groups| wire::CountedBatch {
         groups: groups.iter().map(|labels| Bytes::copy_from_slice(labels.canonical_bytes())).collect(),
         series: Bytes::new(),
@@ -29,13 +31,15 @@ pub fn counted_to_wire(part: &CountPart) -> impl Iterator<Item = wire::CountedBa
     groups.chain(series)
 }
 
-/// Adds a message to its part. `None` if it is malformed.
-pub fn add_counted(batch: &wire::CountedBatch, part: &mut CountPart) -> Option<()> {
+/// Adds a message to its part, and returns how many bytes that takes. `None` if it is malformed.
+pub(crate) fn add_counted(batch: &wire::CountedBatch, part: &mut CountPart) -> Option<usize> {
     for labels in &batch.groups {
         part.groups.push(Labels::from_canonical_bytes(labels)?);
     }
     let all = batch.series.chunks_exact(SERIES_BYTES);
     let is_whole = all.remainder().is_empty();
+    let group_bytes: usize = batch.groups.iter().map(|labels| labels.len() + GROUP_BYTES).sum();
+    let added_bytes = group_bytes + all.len() * size_of::<CountedSeries>();
     part.series.reserve(all.len());
     for mut bytes in all {
         let identity = bytes.get_u128_le();
@@ -44,7 +48,7 @@ pub fn add_counted(batch: &wire::CountedBatch, part: &mut CountPart) -> Option<(
         part.groups.get(group as usize)?;
         part.series.push(CountedSeries { identity, time_ms, group, is_stale: bytes.get_u8() != 0 });
     }
-    is_whole.then_some(())
+    is_whole.then_some(added_bytes)
 }
 
 #[cfg(test)]
@@ -66,7 +70,7 @@ mod tests {
     fn a_part_of_several_messages_arrives_unchanged() {
         let sent = part(BATCH as u32 + 1);
         let mut received = CountPart::default();
-        counted_to_wire(&sent).for_each(|batch| add_counted(&batch, &mut received).unwrap());
+        counted_to_wire(&sent).for_each(|batch| _ = add_counted(&batch, &mut received).unwrap());
         assert_eq!(format!("{received:?}"), format!("{sent:?}"));
     }
 

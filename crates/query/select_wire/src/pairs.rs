@@ -4,36 +4,44 @@ use bytes::Bytes;
 use proto::select as wire;
 use series::{PairCount, PairsPart};
 
+use crate::batches::batches;
+
 /// The most series in a message.
 const BATCH_SERIES: usize = 32 << 10;
 /// A message with pairs ends after about this many bytes.
 const BATCH_BYTES: usize = 256 << 10;
 
 /// The messages for a part.
-pub fn pairs_to_wire(PairsPart { pairs, series }: PairsPart) -> Vec<wire::PairsBatch> {
-    let mut batches = vec![wire::PairsBatch::default()];
-    let mut bytes = 0;
-    for PairCount { name, value, series } in pairs {
-        if bytes > BATCH_BYTES {
-            batches.push(wire::PairsBatch::default());
-            bytes = 0;
-        }
-        bytes += name.len() + value.len() + size_of::<u64>();
-        let last = batches.len() - 1;
-        batches[last].pairs.push(wire::PairCount { name, value, series_count: series });
-    }
-    let series = series.chunks(BATCH_SERIES).map(identities_to_wire);
-    batches.extend(series.map(|series| wire::PairsBatch { pairs: Vec::new(), series }));
-    batches
+pub(crate) fn pairs_to_wire(part: &PairsPart) -> impl Iterator<Item = wire::PairsBatch> {
+    let pairs = part.pairs.iter().map(|it| wire::PairCount {
+        name: it.name.clone(),
+        value: it.value.clone(),
+        series_count: it.series,
+    });
+    let pairs = batches(pairs, BATCH_BYTES, |it| it.name.len() + it.value.len() + size_of::<u64>());
+    let series = part.series.chunks(BATCH_SERIES).map(identities_to_wire);
+    pairs
+        .map(|pairs| wire::PairsBatch { pairs, series: Bytes::new() })
+        .chain(series.map(|series| wire::PairsBatch { pairs: Vec::new(), series }))
+}
+
+/// Adds a message to its part, and returns how many bytes that takes. `None` if it is malformed.
+pub(crate) fn add_pairs(batch: wire::PairsBatch, part: &mut PairsPart) -> Option<usize> {
+    let pairs = batch.pairs.into_iter().map(|it| PairCount { name: it.name, value: it.value, series: it.series_count });
+    let added = PairsPart { pairs: pairs.collect(), series: identities_of_wire(&batch.series)? };
+    let added_bytes = added.size_bytes();
+    part.pairs.extend(added.pairs);
+    part.series.extend(added.series);
+    Some(added_bytes)
 }
 
 /// The identities of series as a field of a message.
-pub fn identities_to_wire(series: &[u64]) -> Bytes {
+pub(crate) fn identities_to_wire(series: &[u64]) -> Bytes {
     series.iter().flat_map(|identity| identity.to_le_bytes()).collect()
 }
 
 /// The identities of series in a field; `None` if it is malformed.
-pub fn identities_of_wire(bytes: &[u8]) -> Option<Vec<u64>> {
+pub(crate) fn identities_of_wire(bytes: &[u8]) -> Option<Vec<u64>> {
     let (all, rest) = bytes.as_chunks();
     let series: Vec<u64> = all.iter().copied().map(u64::from_le_bytes).collect();
     (rest.is_empty() && series.is_sorted()).then_some(series)
@@ -47,12 +55,12 @@ mod tests {
     fn a_large_part_is_sent_in_several_messages() {
         let pair = |at: u64| PairCount { name: "pod".to_owned(), value: format!("{at:0100}"), series: at };
         let part = PairsPart { pairs: (0..5_000).map(pair).collect(), series: (0..=BATCH_SERIES as u64).collect() };
-        let batches = pairs_to_wire(part.clone());
+        let batches: Vec<_> = pairs_to_wire(&part).collect();
         assert_eq!(batches.len(), 3 + 2);
-        let series = batches.iter().flat_map(|batch| identities_of_wire(&batch.series).unwrap()).collect();
-        let pairs = batches.into_iter().flat_map(|batch| batch.pairs);
-        let pairs = pairs.map(|it| PairCount { name: it.name, value: it.value, series: it.series_count }).collect();
-        assert_eq!(PairsPart { pairs, series }, part);
+        let mut received = PairsPart::default();
+        let bytes: usize = batches.into_iter().map(|batch| add_pairs(batch, &mut received).unwrap()).sum();
+        assert_eq!(received, part);
+        assert_eq!(bytes, part.size_bytes());
     }
 
     #[test]

@@ -4,20 +4,10 @@
 //! selection.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use model::Labels;
 
-use crate::{Charge, Select};
-
-/// A request for the series that `count by` counts at the end of a range.
-#[derive(Clone, Debug)]
-pub struct CountRequest {
-    /// The series.
-    pub select: Select,
-    /// The names of the labels that form groups.
-    pub by: Arc<[String]>,
-}
+use crate::Charge;
 
 /// The series of one source that have samples in the range, in any order. A series may occur several times.
 #[derive(Clone, Debug, Default)]

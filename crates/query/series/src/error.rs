@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use stdx::{Classified, ErrorClass};
+
 /// Why a query failed. `api` maps each variant to a status code.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum QueryError {
@@ -54,4 +56,20 @@ pub enum QueryError {
     /// in Prometheus.
     #[error("{0}")]
     Execution(String),
+}
+
+impl Classified for QueryError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Timeout { .. } | Self::Unavailable(_) => ErrorClass::Unavailable,
+            Self::Corrupt(_) => ErrorClass::Corrupt,
+            Self::Canceled { .. }
+            | Self::TooManySamples
+            | Self::TooManySeries
+            | Self::TooManySamplesRead
+            | Self::OverBudget { .. }
+            | Self::OverBucketLimit { .. }
+            | Self::Execution(_) => ErrorClass::Input,
+        }
+    }
 }

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use model::{Matcher, TenantId, TimeRange};
 
-use crate::{QueryError, Queryable};
+use crate::{QueryFuture, Queryable};
 
 /// What the shards have reported about a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,5 +36,5 @@ pub trait History: Send + Sync {
     ///
     /// # Errors
     /// If the catalog can't be read.
-    fn fingerprint(&self, range: TimeRange) -> BoxFuture<'_, Result<u128, QueryError>>;
+    fn fingerprint(&self, range: TimeRange) -> QueryFuture<'_, u128>;
 }

@@ -21,6 +21,8 @@ mod restricted;
 mod samples;
 mod scoped;
 mod series;
+mod shard_work;
+mod source;
 pub mod start_time;
 mod texts;
 mod times;
@@ -28,7 +30,7 @@ mod trace;
 
 pub use budget::{Budget, Cancel, Charge};
 pub use consistency::Consistency;
-pub use count::{CountPart, CountParts, CountRequest, CountedSeries, count_series};
+pub use count::{CountPart, CountParts, CountedSeries, count_series};
 pub use error::QueryError;
 pub use history::{History, HistoryEnd};
 pub use hours::{Aggregated, Edge, HOUR_MS, Hour, HourColumn, HourEncoder, HourFields, Hourly};
@@ -38,13 +40,16 @@ pub use merge::merge;
 pub use pairs::{PairCount, PairCounts, PairsPart};
 pub use push_down::{
     NoCounter, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
-    PushDownRequest,
 };
-pub use queryable::{ExemplarQuery, Hints, LabelQuery, Queryable, Select, SeriesExemplars, SeriesStream};
+pub use queryable::{
+    ExemplarQuery, Hints, LabelQuery, QueryFuture, Queryable, Select, SeriesExemplars, SeriesStream, unsupported,
+};
 pub use restricted::Restricted;
 pub use samples::Samples;
 pub use scoped::{Scoped, narrow};
 pub use series::{Chunk, Series};
+pub use shard_work::{ShardPart, ShardResult, ShardWork};
+pub use source::SeriesSource;
 pub use texts::Texts;
 pub use times::Times;
 pub use trace::{Reads, Source, Trace, Work};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use model::{ShardId, TenantId};
 
-use crate::{Consistency, CountPart, CountRequest, Select, SeriesStream};
+use crate::{Consistency, Select, SeriesStream, ShardPart, ShardWork};
 
 /// The replicas of this process.
 pub trait LocalShards: Send + Sync {
@@ -27,8 +27,15 @@ pub trait LocalShard: Send + Sync {
     /// Selects series from what the replica has applied.
     fn select<'a>(&'a self, tenant: &'a TenantId, select: &'a Select) -> BoxFuture<'a, LocalSelection>;
 
-    /// The series for a count. `None` if some samples of the range may only be in blocks, or can't be read.
-    fn count<'a>(&'a self, tenant: &'a TenantId, request: &'a CountRequest) -> BoxFuture<'a, Option<CountPart>>;
+    /// Works on the series of a selection. `None` if some samples of the range may only be in blocks or can't be read, or the work
+    /// needs more than `limit_bytes`.
+    fn work<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        select: &'a Select,
+        work: &'a ShardWork,
+        limit_bytes: u64,
+    ) -> BoxFuture<'a, Option<ShardPart>>;
 }
 
 /// The answer of a replica to a selection.

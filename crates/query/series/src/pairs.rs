@@ -38,6 +38,20 @@ pub struct PairCounts {
     charge: Charge,
 }
 
+impl PairCount {
+    /// The approximate size in memory.
+    pub fn size_bytes(&self) -> usize {
+        size_of::<Self>() + self.name.len() + self.value.len()
+    }
+}
+
+impl PairsPart {
+    /// The approximate size in memory.
+    pub fn size_bytes(&self) -> usize {
+        self.pairs.iter().map(PairCount::size_bytes).sum::<usize>() + size_of_val(self.series.as_slice())
+    }
+}
+
 impl PairCounts {
     /// No series.
     ///

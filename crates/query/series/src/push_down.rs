@@ -2,16 +2,7 @@
 
 use model::Labels;
 
-use crate::{Charge, Select};
-
-/// A request for aggregated groups instead of series: an aggregation that is part of a query.
-#[derive(Clone, Debug)]
-pub struct PushDownRequest {
-    /// The series to aggregate.
-    pub select: Select,
-    /// The query, and the part of it to evaluate.
-    pub query: PushDownQuery,
-}
+use crate::Charge;
 
 /// The query and the engine settings on which the result of a part of it depends.
 ///

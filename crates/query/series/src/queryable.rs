@@ -8,8 +8,8 @@ use futures::stream::BoxStream;
 use model::{Exemplar, Labels, Matcher, TimeRange, Timestamp};
 
 use crate::{
-    Aggregated, Budget, Charge, CountParts, CountRequest, DivideRequest, Division, History, HistoryEnd, KeyRange,
-    PairCounts, PartialAggregates, PushDownRequest, QueryError, Series, Texts,
+    Aggregated, Budget, Charge, DivideRequest, Division, History, HistoryEnd, KeyRange, QueryError, Series,
+    ShardResult, ShardWork, Texts,
 };
 
 /// A request for series.
@@ -115,91 +115,55 @@ impl SeriesExemplars {
 /// Batches of series, sorted by labels across batches, without duplicate label sets.
 pub type SeriesStream = BoxStream<'static, Result<Vec<Series>, QueryError>>;
 
-/// A source of samples.
+/// The response of storage to a request.
+pub type QueryFuture<'a, T> = BoxFuture<'a, Result<T, QueryError>>;
+
+/// The storage that a query reads.
 ///
-/// Dropping the returned future or stream cancels the work. All memory held for a query is charged to its budget.
+/// A request fails if some of its data is unavailable: results are never partial. Dropping the returned future or stream cancels
+/// the work. All memory held for a query is charged to its budget.
+///
+/// No method has a default, so that a wrapper has to decide what each request means for it. Storage that has nothing but series
+/// implements [`SeriesSource`](crate::SeriesSource) instead.
 pub trait Queryable: Send + Sync {
     /// The series that match and have samples in the range, with the chunks that hold these samples.
-    ///
-    /// # Errors
-    /// If some of the data is unavailable: results are never partial.
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>>;
+    fn select(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream>;
 
-    /// Aggregates series in storage. `None` if that is not supported or not exact, so that the series must be selected
-    /// instead.
-    ///
-    /// # Errors
-    /// As [`Queryable::select`].
-    fn push_down(
-        &self,
-        _request: PushDownRequest,
-        _budget: &Budget,
-    ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
-        Box::pin(async { Ok(None) })
-    }
+    /// The values of the label `name` of matching series, or their label names if it is `None`.
+    fn labels(&self, name: Option<&str>, query: LabelQuery) -> QueryFuture<'_, Texts>;
 
-    /// Divides a selection that [`Queryable::push_down`] has declined into key ranges, which other processes can read. `None` if that
-    /// is not supported, or the selection is too small.
-    ///
-    /// # Errors
-    /// As [`Queryable::select`].
-    fn divide(&self, _request: DivideRequest, _budget: &Budget) -> BoxFuture<'_, Result<Option<Division>, QueryError>> {
-        Box::pin(async { Ok(None) })
-    }
+    /// The exemplars of matching series, sorted by labels, without duplicate series.
+    fn exemplars(&self, query: ExemplarQuery, budget: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>>;
 
-    /// The series for a count. `None` if that is not supported, so that they must be selected instead.
-    ///
-    /// # Errors
-    /// As [`Queryable::select`].
-    fn count(&self, _request: CountRequest, _budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
-        Box::pin(async { Ok(None) })
-    }
+    /// Lets the shards work on the series of a selection. `None` if that is not supported, not exact or exceeds the budget, so
+    /// that the series must be selected instead.
+    fn shard_work(&self, select: Select, work: ShardWork, budget: &Budget) -> QueryFuture<'_, Option<ShardResult>>;
 
-    /// The number of matching series with each label pair. `None` if storage can't count them itself, so that they must be selected
-    /// instead.
-    ///
-    /// # Errors
-    /// As [`Queryable::select`].
-    fn count_pairs(&self, _select: Select, _budget: &Budget) -> BoxFuture<'_, Result<Option<PairCounts>, QueryError>> {
-        Box::pin(async { Ok(None) })
-    }
+    /// Divides a selection that [`Queryable::shard_work`] has declined into key ranges, which other processes can read. `None` if
+    /// that is not supported, or the selection is too small.
+    fn divide(&self, request: DivideRequest, budget: &Budget) -> QueryFuture<'_, Option<Division>>;
 
     /// The samples that are only in the bucket. `None` if storage can't tell which these are. Shards are not asked if the end is
     /// `known`, because another process has asked them for the same query.
-    ///
-    /// # Errors
-    /// As [`Queryable::select`].
-    fn history(&self, _known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
-        Box::pin(async { Ok(None) })
-    }
+    fn history(&self, known: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>>;
 
     /// Whether there are hourly aggregates in a range. It makes no request.
-    fn aggregated(&self, _range: TimeRange) -> Aggregated {
-        Aggregated::No
-    }
+    fn aggregated(&self, range: TimeRange) -> Aggregated;
+}
 
+impl dyn Queryable + '_ {
     /// The label names of matching series.
-    ///
-    /// # Errors
-    /// As [`Queryable::select`].
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>>;
+    pub fn label_names(&self, query: LabelQuery) -> QueryFuture<'_, Texts> {
+        self.labels(None, query)
+    }
 
     /// The values of one label of matching series.
-    ///
-    /// # Errors
-    /// As [`Queryable::select`].
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>>;
-
-    /// The exemplars of matching series, sorted by labels, without duplicate series. Empty for storage without
-    /// exemplars.
-    ///
-    /// # Errors
-    /// As [`Queryable::select`].
-    fn exemplars(
-        &self,
-        _query: ExemplarQuery,
-        _budget: &Budget,
-    ) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
-        Box::pin(async { Ok(Vec::new()) })
+    pub fn label_values(&self, name: &str, query: LabelQuery) -> QueryFuture<'_, Texts> {
+        self.labels(Some(name), query)
     }
+}
+
+/// The response of storage to a request that it does not support: `None`, or an empty list.
+pub fn unsupported<'a, T: Default + 'a>() -> QueryFuture<'a, T> {
+    Box::pin(async { Ok(T::default()) })
 }

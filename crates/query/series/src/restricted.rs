@@ -2,13 +2,11 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use model::{METRIC_NAME, MatchOp, Matcher, TenantId, TimeRange};
 
 use crate::{
-    Aggregated, Budget, CountParts, CountRequest, DivideRequest, Division, ExemplarQuery, History, HistoryEnd,
-    LabelQuery, PairCounts, PartialAggregates, PushDownRequest, QueryError, Queryable, Select, SeriesExemplars,
-    SeriesStream, Texts,
+    Aggregated, Budget, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryFuture,
+    Queryable, Select, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts,
 };
 
 /// The series of a storage that pass some matchers. Unlike those of [`Scoped`](crate::Scoped), they keep all their labels.
@@ -43,27 +41,25 @@ impl Restricted {
 }
 
 impl Queryable for Restricted {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    fn select(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         self.inner.select(self.selection(select), budget)
     }
 
-    fn push_down(
-        &self,
-        PushDownRequest { select, mut query }: PushDownRequest,
-        budget: &Budget,
-    ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
-        query.restricting_matchers += self.matchers.len() as u32;
-        self.inner.push_down(PushDownRequest { select: self.selection(select), query }, budget)
+    fn shard_work(&self, select: Select, mut work: ShardWork, budget: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
+        if let ShardWork::Aggregate(query) = &mut work {
+            query.restricting_matchers += self.matchers.len() as u32;
+        }
+        self.inner.shard_work(self.selection(select), work, budget)
     }
 
-    fn divide(&self, request: DivideRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<Division>, QueryError>> {
+    fn divide(&self, request: DivideRequest, budget: &Budget) -> QueryFuture<'_, Option<Division>> {
         let dividing = self.inner.divide(DivideRequest { select: self.selection(request.select), ..request }, budget);
         Box::pin(async move {
             Ok(dividing.await?.map(|division| Division { restriction: self.before(&division.restriction), ..division }))
         })
     }
 
-    fn history(&self, known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
+    fn history(&self, known: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
         Box::pin(async move {
             let Some(inner) = self.inner.history(known).await? else { return Ok(None) };
             let restriction = self.before(inner.restriction());
@@ -71,31 +67,15 @@ impl Queryable for Restricted {
         })
     }
 
-    fn count(&self, request: CountRequest, budget: &Budget) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
-        self.inner.count(CountRequest { select: self.selection(request.select), ..request }, budget)
-    }
-
-    fn count_pairs(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<Option<PairCounts>, QueryError>> {
-        self.inner.count_pairs(self.selection(select), budget)
-    }
-
     fn aggregated(&self, range: TimeRange) -> Aggregated {
         self.inner.aggregated(range)
     }
 
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.inner.label_names(self.label_query(query))
+    fn labels(&self, name: Option<&str>, query: LabelQuery) -> QueryFuture<'_, Texts> {
+        self.inner.labels(name, self.label_query(query))
     }
 
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.inner.label_values(name, self.label_query(query))
-    }
-
-    fn exemplars(
-        &self,
-        query: ExemplarQuery,
-        budget: &Budget,
-    ) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
+    fn exemplars(&self, query: ExemplarQuery, budget: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
         let selectors = query.selectors.iter().map(|own| self.before(own)).collect();
         self.inner.exemplars(ExemplarQuery { selectors, ..query }, budget)
     }
@@ -125,7 +105,7 @@ impl History for RestrictedHistory {
         Arc::new(Restricted::new(self.inner.storage(), self.added.clone()))
     }
 
-    fn fingerprint(&self, range: TimeRange) -> BoxFuture<'_, Result<u128, QueryError>> {
+    fn fingerprint(&self, range: TimeRange) -> QueryFuture<'_, u128> {
         self.inner.fingerprint(range)
     }
 }

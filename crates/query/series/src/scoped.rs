@@ -4,13 +4,12 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt};
 use model::{Labels, Matcher, TimeRange};
 
 use crate::{
-    Aggregated, Budget, CountParts, CountRequest, LabelQuery, PartialAggregates, PushDownRequest, QueryError,
-    Queryable, Select, Series, SeriesStream, Texts,
+    Aggregated, Budget, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryFuture,
+    Queryable, Select, Series, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts, unsupported,
 };
 
 /// The series of a storage that have certain labels, without these.
@@ -27,7 +26,7 @@ pub fn narrow(matchers: &[Matcher], labels: &Labels) -> Arc<[Matcher]> {
 }
 
 impl Queryable for Scoped {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    fn select(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         let budget = budget.clone();
         Box::pin(async move {
             let select = Select { matchers: narrow(&select.matchers, &self.scope), ..select };
@@ -50,35 +49,35 @@ impl Queryable for Scoped {
         })
     }
 
-    fn push_down(
-        &self,
-        mut request: PushDownRequest,
-        budget: &Budget,
-    ) -> BoxFuture<'_, Result<Option<PartialAggregates>, QueryError>> {
-        request.select.matchers = narrow(&request.select.matchers, &self.scope);
-        request.query.scope_matchers += self.scope.iter().count() as u32;
-        self.all.push_down(request, budget)
-    }
-
-    fn count(
-        &self,
-        mut request: CountRequest,
-        budget: &Budget,
-    ) -> BoxFuture<'_, Result<Option<CountParts>, QueryError>> {
-        request.select.matchers = narrow(&request.select.matchers, &self.scope);
-        request.by = request.by.iter().filter(|by| self.scope.iter().all(|(name, _)| name != **by)).cloned().collect();
-        self.all.count(request, budget)
+    fn shard_work(&self, select: Select, mut work: ShardWork, budget: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
+        match &mut work {
+            ShardWork::Aggregate(query) => query.scope_matchers += self.scope.iter().count() as u32,
+            ShardWork::Count { by } => *by = by.iter().filter(|name| self.scope.get(name).is_none()).cloned().collect(),
+            // The counts would have the labels of the scope.
+            ShardWork::Pairs { .. } => return unsupported(),
+        }
+        self.all.shard_work(Select { matchers: narrow(&select.matchers, &self.scope), ..select }, work, budget)
     }
 
     fn aggregated(&self, range: TimeRange) -> Aggregated {
         self.all.aggregated(range)
     }
 
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.all.label_names(LabelQuery { matchers: narrow(&query.matchers, &self.scope), ..query })
+    fn labels(&self, name: Option<&str>, query: LabelQuery) -> QueryFuture<'_, Texts> {
+        self.all.labels(name, LabelQuery { matchers: narrow(&query.matchers, &self.scope), ..query })
     }
 
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.all.label_values(name, LabelQuery { matchers: narrow(&query.matchers, &self.scope), ..query })
+    /// Only rules have a scope, and they read no exemplars.
+    fn exemplars(&self, _: ExemplarQuery, _: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
+        unsupported()
+    }
+
+    /// The requests to other queriers have no scope.
+    fn divide(&self, _: DivideRequest, _: &Budget) -> QueryFuture<'_, Option<Division>> {
+        unsupported()
+    }
+
+    fn history(&self, _: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
+        unsupported()
     }
 }

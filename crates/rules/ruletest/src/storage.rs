@@ -1,14 +1,13 @@
 //! Series in memory.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use go_compat::format_float;
 use model::{Histogram, HistogramError, Labels, METRIC_NAME, MatchOp, Matcher, Sample, TimeRange, Timestamp, Value};
-use series::{Budget, Chunk, LabelQuery, QueryError, Queryable, Samples, Select, Series, SeriesStream, Texts};
+use series::{Budget, Chunk, QueryError, QueryFuture, Samples, Select, Series, SeriesSource, SeriesStream};
 
 /// The maximum number of samples in a chunk. A query reads whole chunks.
 const CHUNK_SAMPLES: usize = 256;
@@ -176,8 +175,8 @@ fn last_time(samples: &Samples) -> i64 {
     times.copied().max().unwrap_or(i64::MIN)
 }
 
-impl Queryable for Storage {
-    fn select(&self, select: Select, _budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+impl SeriesSource for Storage {
+    fn series(&self, select: Select, _budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         let series = self.matching(&select.matchers).into_iter().filter_map(|(labels, stored)| {
             let chunks: Vec<Chunk> = stored.chunks(select.range).cloned().map(Chunk::Samples).collect();
             (!chunks.is_empty()).then(|| Series { labels: labels.clone(), chunks })
@@ -185,19 +184,5 @@ impl Queryable for Storage {
         let all: Vec<Series> = series.collect();
         let batches: Vec<Result<Vec<Series>, QueryError>> = all.chunks(BATCH).map(|batch| Ok(batch.to_vec())).collect();
         async move { Ok(stream::iter(batches).boxed()) }.boxed()
-    }
-
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        let series = self.matching(&query.matchers);
-        let names: BTreeSet<&str> = series.iter().flat_map(|(labels, _)| labels.iter().map(|(name, _)| name)).collect();
-        let texts = names.into_iter().collect::<Texts>().cut(query.limit);
-        async move { Ok(texts) }.boxed()
-    }
-
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        let series = self.matching(&query.matchers);
-        let values: BTreeSet<&str> = series.iter().filter_map(|(labels, _)| labels.get(name)).collect();
-        let texts = values.into_iter().collect::<Texts>().cut(query.limit);
-        async move { Ok(texts) }.boxed()
     }
 }

@@ -9,7 +9,7 @@ use divan::counter::ItemsCount;
 use futures::executor::block_on;
 use futures::stream::TryStreamExt;
 use model::{Labels, Matcher, TimeRange};
-use series::{Budget, Hints, LabelQuery, Queryable, Samples, Select, Series};
+use series::{Budget, Hints, LabelQuery, Samples, Select, Series};
 
 const TARGETS: usize = 20;
 const SERIES: usize = 500;

@@ -8,7 +8,7 @@ use futures::executor::block_on;
 use futures::stream::TryStreamExt;
 use model::{Labels, Matcher, TimeRange};
 use proptest::prelude::*;
-use series::{Budget, Hints, LabelQuery, QueryError, Queryable, Samples, Select, Series};
+use series::{Budget, Hints, LabelQuery, QueryError, Samples, Select, Series};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::footer::{Footer, MAGIC, PageEntry, Trailer, seal};

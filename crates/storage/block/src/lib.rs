@@ -13,7 +13,7 @@
 //! use bytes::Bytes;
 //! use futures::TryStreamExt;
 //! use model::{Labels, Matcher, TimeRange};
-//! use series::{Budget, Hints, Queryable, Select};
+//! use series::{Budget, Hints, Select};
 //!
 //! # futures::executor::block_on(async {
 //! let (mut times, mut values) = (Vec::new(), Vec::new());

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use model::TimeRange;
-use series::{Budget, LabelQuery, QueryError, Queryable, Select, SeriesStream, Texts};
+use series::{Budget, LabelQuery, QueryError, QueryFuture, Select, SeriesStream, Texts};
 
 use crate::index::Index;
 use crate::select::Reads;
 use crate::{ByteRanges, labels, select};
 
 /// An open block. Clones share its cached index.
+///
+/// It has the samples of deletions, and is therefore no [`series::Queryable`].
 ///
 /// The footer and all index pages read so far are cached; [`memory_bytes`](Self::memory_bytes) returns their size.
 /// Chunks and timestamps are not cached, which is left to caches behind [`ByteRanges`].
@@ -66,20 +67,22 @@ impl BlockReader {
     pub(crate) fn index(&self) -> &Arc<Index> {
         &self.index
     }
-}
 
-/// Returns whole chunks, which may have samples outside of the range. Series are selected by the first and the last
-/// sample of their chunks, so a series with a gap that covers the range is returned though it has no sample in it.
-impl Queryable for BlockReader {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    /// The series that match, as in [`series::Queryable::select`].
+    ///
+    /// Returns whole chunks, which may have samples outside of the range. Series are selected by the first and the last
+    /// sample of their chunks, so a series with a gap that covers the range is returned though it has no sample in it.
+    pub fn select(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         Box::pin(select::select(self.index.clone(), select, budget.clone(), self.reads))
     }
 
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+    /// The label names of matching series.
+    pub fn label_names(&self, query: LabelQuery) -> QueryFuture<'_, Texts> {
         Box::pin(labels::names(&self.index, query))
     }
 
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+    /// The values of one label of matching series.
+    pub fn label_values(&self, name: &str, query: LabelQuery) -> QueryFuture<'_, Texts> {
         Box::pin(labels::values(&self.index, name.to_owned(), query))
     }
 }

@@ -5,12 +5,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use exposition::{Format, Item, Options, Parser};
-use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use model::{Histogram, Labels, Matcher, STALE_NAN, Sample, Span, TimeRange, Timestamp, Value};
-use parquet::file::reader::{FileReader, SerializedFileReader};
+use parquet::file::reader::SerializedFileReader;
 use series::{
-    Aggregated, Budget, Chunk, LabelQuery, QueryError, Queryable, Samples, Select, Series, SeriesStream, Texts,
+    Aggregated, Budget, Chunk, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryError,
+    QueryFuture, Queryable, Samples, Select, Series, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts,
+    unsupported,
 };
 use stdx::{Clock, CpuPool, RealDisk, Rng};
 
@@ -31,7 +32,7 @@ impl Stored {
 }
 
 impl Queryable for Stored {
-    fn select(&self, select: Select, _: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    fn select(&self, select: Select, _: &Budget) -> QueryFuture<'_, SeriesStream> {
         let batches: Vec<_> = self.matching(&select.matchers).into_iter().map(|series| Ok(vec![series])).collect();
         let fails = self.is_broken && select.range.contains(Timestamp(DAY_MS));
         let failure = fails.then(|| Err(QueryError::Unavailable("no shard".to_owned())));
@@ -44,11 +45,24 @@ impl Queryable for Stored {
         if range.overlaps(gone) { Aggregated::Only } else { Aggregated::No }
     }
 
-    fn label_names(&self, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        unreachable!("no format needs them")
+    fn exemplars(&self, _: ExemplarQuery, _: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
+        unsupported()
     }
 
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+    fn shard_work(&self, _: Select, _: ShardWork, _: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
+        unsupported()
+    }
+
+    fn divide(&self, _: DivideRequest, _: &Budget) -> QueryFuture<'_, Option<Division>> {
+        unsupported()
+    }
+
+    fn history(&self, _: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
+        unsupported()
+    }
+
+    fn labels(&self, name: Option<&str>, query: LabelQuery) -> QueryFuture<'_, Texts> {
+        let name = name.expect("no format needs label names");
         let found = self.matching(&query.matchers);
         let values = Texts::union(found.iter().map(|it| [it.labels.value(name)].into_iter().collect()).collect(), 0);
         async move { Ok(values) }.boxed()

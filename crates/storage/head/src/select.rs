@@ -190,7 +190,8 @@ impl HeadView {
         &self,
         tenant: &TenantId,
         name: &str,
-        (matchers, range): (&[Matcher], TimeRange),
+        matchers: &[Matcher],
+        range: TimeRange,
         is_wanted: IsWanted<'_>,
     ) -> Option<Texts> {
         let Some(head) = self.0.tenants.get(tenant) else { return Some(Texts::default()) };

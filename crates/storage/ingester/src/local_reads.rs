@@ -6,15 +6,13 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use head::Selection;
 use model::{Labels, ShardId, TenantId};
-use series::{
-    CountPart, CountRequest, LocalSelection, LocalShard, LocalShards, QueryError, Select, Series, SeriesStream,
-};
+use series::{LocalSelection, LocalShard, LocalShards, QueryError, Select, Series, SeriesStream, ShardPart, ShardWork};
 use shard::ShardView;
-use stdx::CpuPool;
+use stdx::{Clock, CpuPool};
 
 use crate::replica::{BOUND, Consistency, Replica};
 use crate::replicas::Replicas;
-use crate::select_service::CancelGuard;
+use crate::select_service::{CancelGuard, Job};
 
 /// The stage of a query while its series are being found, for error messages.
 const FINDING: &str = "finding series";
@@ -40,10 +38,14 @@ impl LocalShards for LocalReads {
             let caught_up = replica.catch_up(consistency).await;
             caught_up.inspect_err(|error| tracing::debug!(%shard, %error, "can't read the local replica")).ok()?;
             let (_, view) = replica.group.view().await;
-            let deletions_version = view.deletions_version();
-            let last_move = view.last_move_of_all();
-            Some(Arc::new(Opened { replica, reading: self.0.reading().clone(), deletions_version, last_move })
-                as Arc<dyn LocalShard>)
+            let opened = Opened {
+                replica,
+                clock: self.0.clock().clone(),
+                reading: self.0.reading().clone(),
+                deletions_version: view.deletions_version(),
+                last_move: view.last_move_of_all(),
+            };
+            Some(Arc::new(opened) as Arc<dyn LocalShard>)
         }
         .boxed()
     }
@@ -52,6 +54,7 @@ impl LocalShards for LocalReads {
 /// A replica that has caught up. It holds no view, because appends would have to copy what a view has.
 struct Opened {
     replica: Arc<Replica>,
+    clock: Clock,
     reading: CpuPool,
     deletions_version: u64,
     last_move: u64,
@@ -85,20 +88,18 @@ impl LocalShard for Opened {
         .boxed()
     }
 
-    fn count<'a>(&'a self, tenant: &'a TenantId, request: &'a CountRequest) -> BoxFuture<'a, Option<CountPart>> {
+    fn work<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        select: &'a Select,
+        work: &'a ShardWork,
+        limit_bytes: u64,
+    ) -> BoxFuture<'a, Option<ShardPart>> {
         async move {
             let (_, view) = self.replica.group.view().await;
-            let Select { matchers, range, .. } = &request.select;
-            if view.held_from().0 > range.start().as_ms() {
-                return None;
-            }
-            let is_short = view.is_small_selection(tenant, matchers, *range);
-            let guard = CancelGuard::default();
-            let tenant = tenant.clone();
-            let request = request.clone();
-            let is_wanted = guard.is_wanted();
-            // The reader then selects the series, meets the same damage, and fails over.
-            self.reading.run_unless(is_short, move || view.count(&tenant, &request, &is_wanted)).await.ok()?
+            let job = Job { tenant, select, work, limit_bytes, clock: &self.clock, reading: &self.reading };
+            // After damage the reader selects the series, meets the same damage, and fails over.
+            job.run(&self.replica, view).await.ok()
         }
         .boxed()
     }

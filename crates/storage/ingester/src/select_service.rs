@@ -2,11 +2,11 @@
 
 mod batches;
 mod cancel_guard;
-mod count;
 mod exemplars;
+mod job;
 mod labels;
 mod merged;
-mod push_down;
+mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::{Pin, pin};
@@ -20,8 +20,8 @@ use proto::select;
 use proto::select::select_frame::Frame;
 use proto::select::select_server::Select;
 use proto::select::shard_error::Kind;
-use select_wire::keys_of_wire;
-use series::{KeyRange, Texts};
+use select_wire::{keys_of_wire, work_of_wire};
+use series::{KeyRange, ShardWork, Texts};
 use shard::ShardView;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -30,6 +30,7 @@ use transport::{ErrorKind, RpcError};
 
 use self::batches::{Batches, ReplyFormat};
 pub(crate) use self::cancel_guard::CancelGuard;
+pub(crate) use self::job::Job;
 use crate::replica::{BOUND, Consistency, Replica};
 use crate::replicas::Replicas;
 
@@ -51,6 +52,8 @@ struct ReadScope {
     range: TimeRange,
     /// The series whose samples are needed.
     keys: KeyRange,
+    /// What is done with the series; `None`: they are sent.
+    work: Option<ShardWork>,
     consistency: Consistency,
 }
 
@@ -73,6 +76,7 @@ impl Select for SelectService {
             let refused = || RpcError::new(ErrorKind::Rejected, "the key range has invalid labels".to_owned());
             scope.keys = keys_of_wire(keys).ok_or_else(refused)?;
         }
+        scope.work = work_of_wire(&request).map_err(|error| RpcError::new(ErrorKind::Rejected, error.to_string()))?;
         let (sender, frames) = mpsc::channel(FRAMES);
         let replicas = self.0.clone();
         let scope = Arc::new(scope);
@@ -100,7 +104,7 @@ impl Select for SelectService {
         request: Request<select::LabelsRequest>,
     ) -> Result<Response<select::LabelsReply>, Status> {
         self.labels(request.into_inner(), |view, scope, name, is_wanted| {
-            view.label_values(&scope.tenant, name, (&scope.matchers, scope.range), is_wanted)
+            view.label_values(&scope.tenant, name, &scope.matchers, scope.range, is_wanted)
         })
         .await
     }
@@ -211,6 +215,7 @@ fn scope(
         matchers: matchers_of(matchers)?,
         range: TimeRange::new(Timestamp(start_ms), Timestamp(end_ms.max(start_ms))),
         keys: KeyRange::default(),
+        work: None,
         consistency,
     })
 }
@@ -270,11 +275,9 @@ async fn select(replicas: Arc<Replicas>, request: select::SelectRequest, scope: 
         };
         let last = match viewed.await {
             Ok(viewed) if !send(&frames, *shard, Frame::Header(viewed.header)).await => return,
-            Ok(viewed) => match &request.push_down {
-                Some(query) => push_down::aggregate_shard(&replicas, viewed, &scope, (query, &request), &frames).await,
-                None => {
-                    send_series(&replicas, vec![viewed], &scope, ReplyFormat::of(&request), (&frames, *shard)).await
-                }
+            Ok(viewed) => match &scope.work {
+                Some(work) => work::send_parts(&replicas, vec![viewed], &scope, work, &request, &frames).await,
+                None => send_series(&replicas, vec![viewed], &scope, ReplyFormat::of(&request), &frames, *shard).await,
             },
             Err(error) => Frame::Error(shard_error(&error)),
         };
@@ -299,7 +302,8 @@ async fn send_series(
     views: Vec<Viewed>,
     scope: &Arc<ReadScope>,
     form: ReplyFormat,
-    (frames, id): (&Frames, u32),
+    frames: &Frames,
+    id: u32,
 ) -> Frame {
     let end = Frame::End(select::End {});
     let started = replicas.clock().now();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use block::BlockReader;
 use bucket::{BlockRanges, Bucket, PageCache};
 use model::{METRIC_NAME, TimeRange};
-use series::{LabelQuery, QueryError, Queryable};
+use series::{LabelQuery, QueryError};
 
 use crate::{Run, RunFile};
 

@@ -4,12 +4,12 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use model::{Labels, LabelsBuilder, METRIC_NAME, MatchOp, Matcher, TenantId, TimeRange};
 use series::{
-    Aggregated, Budget, Charge, ExemplarQuery, LabelQuery, QueryError, Queryable, Select, Series, SeriesExemplars,
-    SeriesStream, Texts, merge,
+    Aggregated, Budget, Charge, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryError,
+    QueryFuture, Queryable, Select, Series, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts, merge,
+    unsupported,
 };
 
 /// The label with the tenant of a series.
@@ -125,7 +125,7 @@ fn with_tenant(labels: &Labels, tenant: &TenantId) -> Labels {
 }
 
 impl Queryable for ManyTenants {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    fn select(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         let budget = budget.clone();
         async move {
             let (tenants, matchers) = self.split(&select.matchers);
@@ -148,11 +148,25 @@ impl Queryable for ManyTenants {
         self.tenants.iter().map(|tenant| (self.storage)(tenant).aggregated(range)).max().unwrap_or_default()
     }
 
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+    /// Shards and other queriers work for one tenant, and do not know its label.
+    fn shard_work(&self, _: Select, _: ShardWork, _: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
+        unsupported()
+    }
+
+    fn divide(&self, _: DivideRequest, _: &Budget) -> QueryFuture<'_, Option<Division>> {
+        unsupported()
+    }
+
+    fn history(&self, _: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
+        unsupported()
+    }
+
+    fn labels(&self, name: Option<&str>, query: LabelQuery) -> QueryFuture<'_, Texts> {
+        let name = name.map(str::to_owned);
         async move {
             let limit = query.limit;
-            let found = self.texts(None, query).await?;
-            if found.is_empty() {
+            let found = self.texts(name.as_deref(), query).await?;
+            if name.is_some() || found.is_empty() {
                 return Ok(found);
             }
             Ok(Texts::union(vec![found, [TENANT].into_iter().collect()], limit))
@@ -160,16 +174,7 @@ impl Queryable for ManyTenants {
         .boxed()
     }
 
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        let name = name.to_owned();
-        async move { self.texts(Some(&name), query).await }.boxed()
-    }
-
-    fn exemplars(
-        &self,
-        query: ExemplarQuery,
-        budget: &Budget,
-    ) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
+    fn exemplars(&self, query: ExemplarQuery, budget: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
         let budget = budget.clone();
         async move {
             let mut all = Vec::new();

@@ -20,10 +20,9 @@ use http_body_util::BodyExt;
 use model::{Labels, TenantId};
 use promqltest::MemoryStorage;
 use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection};
-use series::{Budget, Consistency, LabelQuery, QueryError, Queryable, Samples, Select, SeriesStream, Texts};
+use series::{Budget, Consistency, QueryError, QueryFuture, Queryable, Samples, Select, SeriesSource, SeriesStream};
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
-use tower::ServiceExt;
 
 /// The current time of the server.
 pub(crate) const NOW_MS: i64 = 600_000;
@@ -111,16 +110,8 @@ impl stdx::TimeSource for FixedTime {
 
 struct Silent;
 
-impl Queryable for Silent {
-    fn select(&self, _: Select, _: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
-        Box::pin(futures::future::pending())
-    }
-
-    fn label_names(&self, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        Box::pin(futures::future::pending())
-    }
-
-    fn label_values(&self, _: &str, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
+impl SeriesSource for Silent {
+    fn series(&self, _: Select, _: &Budget) -> QueryFuture<'_, SeriesStream> {
         Box::pin(futures::future::pending())
     }
 }

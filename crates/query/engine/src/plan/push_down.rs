@@ -1,7 +1,7 @@
 //! Selects the stages that storage can aggregate.
 
 use promql::AggregateOp;
-use series::{CountRequest, PushDownRequest};
+use series::{Select, ShardWork};
 
 use super::{Plan, Selection, SinkPlan, Source, Stage};
 use crate::read::{Reader, Reading};
@@ -19,8 +19,8 @@ impl Plan {
         }
     }
 
-    /// The request for a stage that can be pushed down, if it only counts the series of an instant selector at one step.
-    pub(crate) fn count_request(&self, id: StageId) -> Option<CountRequest> {
+    /// The work for a stage that can be pushed down, if it only counts the series of an instant selector at one step.
+    pub(crate) fn count_work(&self, id: StageId) -> Option<ShardWork> {
         let Stage { source, operations, sink: SinkPlan::Aggregate(aggregate, _), grid, sink_grid, .. } =
             &self.stages[id]
         else {
@@ -34,14 +34,13 @@ impl Plan {
         // At one step, the range of a selection is its lookback window.
         let is_one_step = selection.hints.newest_only && grid.len() == 1 && sink_grid.len() == 1;
         (counts && is_one_step && operations.is_empty())
-            .then(|| CountRequest { select: selection.question(), by: aggregate.grouping.labels.as_slice().into() })
+            .then(|| ShardWork::Count { by: aggregate.grouping.labels.as_slice().into() })
     }
 
     /// Whether this is the stage that the other engine pushed down.
-    pub(crate) fn is_push_down(&self, id: StageId, request: &PushDownRequest) -> bool {
-        self.pushed_selection(id).is_some_and(|Selection { matchers, range, .. }| {
-            *matchers == request.select.matchers && *range == request.select.range
-        })
+    pub(crate) fn is_push_down(&self, id: StageId, select: &Select) -> bool {
+        self.pushed_selection(id)
+            .is_some_and(|Selection { matchers, range, .. }| *matchers == select.matchers && *range == select.range)
     }
 
     /// The selection of a stage, if there is such a stage and storage can run it.

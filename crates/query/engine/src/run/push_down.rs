@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use model::Labels;
 use series::{
     CountParts, PartialAggregate, PartialAggregates, PartialCounts, PartialGroup, PartialName, PushDownQuery,
-    PushDownRequest, QueryError, count_series,
+    QueryError, ShardResult, ShardWork, count_series,
 };
 
 use super::Run;
@@ -30,19 +30,20 @@ impl Run {
     pub(super) async fn push_down(&self, selection: usize) -> Result<Option<PartialAggregates>, QueryError> {
         let Some(Pushing { query, allowed }) = &self.pushing else { return Ok(None) };
         let Some(stage) = self.plan.pushable_stage(selection) else { return Ok(None) };
+        let select = self.plan.selections[selection].question();
         if *allowed == PushDown::Uncounted
             && self.meter.is_none()
-            && let Some(request) = self.plan.count_request(stage)
-            && let Some(CountParts { parts, charge }) = self.storage.count(request, &self.budget).await?
+            && let Some(work) = self.plan.count_work(stage)
+            && let Some(ShardResult::Count(CountParts { parts, charge })) =
+                self.storage.shard_work(select.clone(), work, &self.budget).await?
         {
             self.workload.add_inputs(parts.iter().map(|part| part.groups.len() + part.series.len() / 32).sum());
             let counted = self.workload.run(move || partial_of_counts(count_series(parts))).await;
             self.pushed.store(true, Ordering::Relaxed);
             return Ok(Some(PartialAggregates { parts: vec![counted], are_in_order: false, charge }));
         }
-        let query = PushDownQuery { stage: stage as u32, ..query.clone() };
-        let select = self.plan.selections[selection].question();
-        let Some(partials) = self.storage.push_down(PushDownRequest { select, query }, &self.budget).await? else {
+        let work = ShardWork::Aggregate(PushDownQuery { stage: stage as u32, ..query.clone() });
+        let Some(ShardResult::Aggregate(partials)) = self.storage.shard_work(select, work, &self.budget).await? else {
             return Ok(None);
         };
         // The hashes of series are only sorted.

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use engine::{Engine, EngineOptions, Features, QueryRequest, QueryResult, Statistics, Value};
 use frontend::{Frontend, FrontendConfig};
-use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt};
 use model::{Labels, TenantId, TimeRange};
 use promqltest::{MemoryBackend, MemoryStorage, Script};
 use series::{
-    Budget, Consistency, DivideRequest, Division, History, HistoryEnd, KeyRange, KeySample, LabelQuery, QueryError,
-    Queryable, Samples, Select, SeriesStream, Texts, Work,
+    Aggregated, Budget, Consistency, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, KeyRange, KeySample,
+    LabelQuery, QueryError, QueryFuture, Queryable, Samples, Select, SeriesExemplars, SeriesStream, ShardResult,
+    ShardWork, Texts, Work, unsupported,
 };
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
@@ -52,7 +52,7 @@ impl Storage {
 }
 
 impl Queryable for Storage {
-    fn select(&self, select: Select, budget: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    fn select(&self, select: Select, budget: &Budget) -> QueryFuture<'_, SeriesStream> {
         let budget = budget.clone();
         Box::pin(async move {
             self.selections.fetch_add(1, Ordering::Relaxed);
@@ -71,7 +71,7 @@ impl Queryable for Storage {
     }
 
     /// Divides by the exact numbers of samples. Selections ignore the key range, as shards of 0.2.0 do.
-    fn divide(&self, request: DivideRequest, _: &Budget) -> BoxFuture<'_, Result<Option<Division>, QueryError>> {
+    fn divide(&self, request: DivideRequest, _: &Budget) -> QueryFuture<'_, Option<Division>> {
         Box::pin(async move {
             let range = request.select.range;
             let mut keys = Vec::new();
@@ -94,17 +94,25 @@ impl Queryable for Storage {
         })
     }
 
-    fn history(&self, known: Option<HistoryEnd>) -> BoxFuture<'_, Result<Option<Arc<dyn History>>, QueryError>> {
+    fn history(&self, known: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
         let end_ms = known.map(|end| end.time_ms).or(self.history_end_ms);
         Box::pin(async move { Ok(end_ms.map(|end_ms| Arc::new(self.with_history(end_ms)) as _)) })
     }
 
-    fn label_names(&self, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.series.label_names(query)
+    fn labels(&self, name: Option<&str>, query: LabelQuery) -> QueryFuture<'_, Texts> {
+        self.series.labels(name, query)
     }
 
-    fn label_values(&self, name: &str, query: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        self.series.label_values(name, query)
+    fn exemplars(&self, _: ExemplarQuery, _: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
+        unsupported()
+    }
+
+    fn shard_work(&self, _: Select, _: ShardWork, _: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
+        unsupported()
+    }
+
+    fn aggregated(&self, _: TimeRange) -> Aggregated {
+        Aggregated::No
     }
 }
 
@@ -121,7 +129,7 @@ impl History for Storage {
         Arc::new(self.clone())
     }
 
-    fn fingerprint(&self, range: TimeRange) -> BoxFuture<'_, Result<u128, QueryError>> {
+    fn fingerprint(&self, range: TimeRange) -> QueryFuture<'_, u128> {
         let days = range.start().as_ms().div_euclid(DAY)..=(range.end().as_ms() - 1).div_euclid(DAY);
         let changes = self.changes.lock().unwrap().iter().filter(|time| days.contains(&time.div_euclid(DAY))).count();
         Box::pin(async move { Ok(changes as u128) })

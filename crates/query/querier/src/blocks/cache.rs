@@ -1,53 +1,44 @@
 //! A cache of open blocks.
 
-use std::collections::BTreeMap;
-
 use block::BlockReader;
 use model::BlockId;
+use moka::policy::EvictionPolicy;
 
-/// The most recently used readers, up to a size.
-pub(super) struct Cache {
-    readers: BTreeMap<BlockId, Cached>,
-    /// The blocks by their last use.
-    by_use: BTreeMap<u64, BlockId>,
-    uses: u64,
-    size_bytes: usize,
-    limit_bytes: usize,
-}
+/// The most recently used readers, up to a size. Clones share it.
+///
+/// Simulation runs are reproducible with it: unlike moka's asynchronous cache it wakes no task, and unlike TinyLFU its policy
+/// does not depend on random hashes.
+#[derive(Clone)]
+pub(super) struct Cache(moka::sync::Cache<BlockId, Cached>);
 
+#[derive(Clone)]
 struct Cached {
     reader: BlockReader,
-    last_use: u64,
     size_bytes: usize,
 }
 
 impl Cache {
     pub(super) fn new(limit_bytes: usize) -> Self {
-        Self { readers: BTreeMap::new(), by_use: BTreeMap::new(), uses: 0, size_bytes: 0, limit_bytes }
+        // The last reader is kept even if it exceeds the limit alone, because its query may use it again.
+        let capacity = limit_bytes.max(1);
+        let weigher =
+            move |_: &BlockId, cached: &Cached| u32::try_from(cached.size_bytes.min(capacity)).unwrap_or(u32::MAX);
+        let builder = moka::sync::Cache::builder().eviction_policy(EvictionPolicy::lru());
+        Self(builder.max_capacity(capacity as u64).weigher(weigher).build())
     }
 
     pub(super) fn get(&self, id: BlockId) -> Option<BlockReader> {
-        self.readers.get(&id).map(|cached| cached.reader.clone())
+        self.0.get(&id).map(|cached| cached.reader)
     }
 
-    /// Keeps a reader that was just used, which may have loaded more of its index. Evicts the least recently used ones.
-    pub(super) fn keep(&mut self, id: BlockId, reader: BlockReader, size_bytes: usize) {
-        self.remove(id);
-        self.uses += 1;
-        self.size_bytes += size_bytes;
-        self.by_use.insert(self.uses, id);
-        self.readers.insert(id, Cached { reader, last_use: self.uses, size_bytes });
-        while self.size_bytes > self.limit_bytes
-            && let Some((_, oldest)) = self.by_use.first_key_value().filter(|(_, oldest)| **oldest != id)
-        {
-            self.remove(*oldest);
+    /// Keeps a reader that was just used, which may have loaded more of its index. Returns its size.
+    pub(super) fn keep(&self, id: BlockId, reader: BlockReader) -> usize {
+        let size_bytes = reader.memory_bytes();
+        if self.0.get(&id).is_none_or(|cached| cached.size_bytes != size_bytes) {
+            self.0.insert(id, Cached { reader, size_bytes });
+            // Otherwise the cache exceeds its limit until a time of the system's clock.
+            self.0.run_pending_tasks();
         }
-    }
-
-    fn remove(&mut self, id: BlockId) {
-        if let Some(cached) = self.readers.remove(&id) {
-            self.by_use.remove(&cached.last_use);
-            self.size_bytes -= cached.size_bytes;
-        }
+        size_bytes
     }
 }

@@ -32,7 +32,7 @@ impl Blocks {
         let surveys = chosen.iter().map(|listed| async move {
             let reader = self.open(listed).await?;
             let survey = reader.survey(&request.select, budget).await;
-            self.keep(listed.id(), reader);
+            self.open.keep(listed.id(), reader);
             survey
         });
         let surveys = Timer::new(&self.clock, budget, Source::BlockIndexes).wait(try_join_all(surveys)).await?;

@@ -92,7 +92,7 @@ async fn open_blocks_count_for_the_budget() {
 async fn label_values_count_once_however_many_blocks_have_them() {
     let (blocks, listed) = blocks().await;
     let query = LabelQuery { matchers: [].into(), range: TimeRange::ALL, limit: 0, limit_bytes: 2 << 20 };
-    let texts = blocks.texts(&listed[..300], (Some("id"), &query), Vec::new(), &query.budget()).await.unwrap();
+    let texts = blocks.texts(&listed[..300], Some("id"), &query, Vec::new(), &query.budget()).await.unwrap();
     assert_eq!(texts.len(), 2000);
 }
 
@@ -104,7 +104,7 @@ async fn a_selection_that_is_not_divided_takes_no_more_requests_and_no_more_time
     let request = series::DivideRequest { select: one.clone(), most_ranges: 4, least_samples: 10_000 };
     let mut costs = Vec::new();
     for is_surveyed in [false, true] {
-        let blocks = Blocks { open: Arc::new(Mutex::new(Cache::new(64 << 20))), ..cold.clone() };
+        let blocks = Blocks { open: Cache::new(64 << 20), ..cold.clone() };
         let budget = Budget::unlimited();
         let started = blocks.clock.now();
         let work = async {
@@ -129,4 +129,17 @@ async fn the_samples_of_all_blocks_decide_the_number_of_key_ranges() {
         assert_eq!(blocks.divide(&listed, &request, &budget).await.unwrap().map(|ranges| ranges.len()), expected);
     }
     assert_eq!(budget.used(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_least_recently_used_readers_are_evicted_at_once() {
+    let (blocks, listed) = blocks().await;
+    let reader = blocks.open(&listed[0]).await.unwrap();
+    for (room, expected) in [(2, [true, false, true]), (0, [false, false, true])] {
+        let cache = Cache::new(room * reader.memory_bytes());
+        for id in [0, 1, 0, 2] {
+            cache.keep(BlockId(id), reader.clone());
+        }
+        assert_eq!([0, 1, 2].map(|id| cache.get(BlockId(id)).is_some()), expected);
+    }
 }

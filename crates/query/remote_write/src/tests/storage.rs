@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures::future::{BoxFuture, ready};
+use futures::future::ready;
 use futures::{FutureExt, StreamExt};
-use model::{Labels, Metadata, MetricType, Sample, TenantId, Timestamp, Value};
+use model::{Labels, Metadata, MetricType, Sample, TenantId, TimeRange, Timestamp, Value};
 use parking_lot::Mutex;
 use series::{
-    Budget, Chunk, ExemplarQuery, LabelQuery, QueryError, Queryable, Samples, Select, Series, SeriesExemplars,
-    SeriesStream, Texts,
+    Aggregated, Budget, Chunk, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryError,
+    QueryFuture, Queryable, Samples, Select, Series, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts,
+    unsupported,
 };
 
 use super::START_MS;
@@ -48,7 +49,7 @@ impl Storage for Stored {
         Arc::new(self.clone())
     }
 
-    fn metadata<'a>(&'a self, _: &'a TenantId) -> BoxFuture<'a, Result<Families, QueryError>> {
+    fn metadata<'a>(&'a self, _: &'a TenantId) -> QueryFuture<'a, Families> {
         let metadata =
             Metadata { metric_type: MetricType::Counter, help: "Time spent.".into(), unit: "seconds".into() };
         ready(Ok([("busy".into(), [metadata].into())].into())).boxed()
@@ -60,7 +61,7 @@ impl Storage for Stored {
 }
 
 impl Queryable for Stored {
-    fn select(&self, select: Select, _: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+    fn select(&self, select: Select, _: &Budget) -> QueryFuture<'_, SeriesStream> {
         let state = self.0.lock();
         let mut batches = Vec::new();
         let matches = |labels| select.matchers.iter().all(|matcher| matcher.matches_labels(labels));
@@ -81,7 +82,7 @@ impl Queryable for Stored {
         ready(Ok(futures::stream::iter(batches).boxed())).boxed()
     }
 
-    fn exemplars(&self, query: ExemplarQuery, _: &Budget) -> BoxFuture<'_, Result<Vec<SeriesExemplars>, QueryError>> {
+    fn exemplars(&self, query: ExemplarQuery, _: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
         let mut all = self.0.lock().exemplars.clone();
         for series in &mut all {
             series.exemplars.retain(|exemplar| (query.start..=query.end).contains(&exemplar.timestamp));
@@ -89,11 +90,23 @@ impl Queryable for Stored {
         ready(Ok(all)).boxed()
     }
 
-    fn label_names(&self, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        unreachable!("senders read no label names")
+    fn labels(&self, _: Option<&str>, _: LabelQuery) -> QueryFuture<'_, Texts> {
+        unreachable!("senders read no labels")
     }
 
-    fn label_values(&self, _: &str, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        unreachable!("senders read no label values")
+    fn shard_work(&self, _: Select, _: ShardWork, _: &Budget) -> QueryFuture<'_, Option<ShardResult>> {
+        unsupported()
+    }
+
+    fn divide(&self, _: DivideRequest, _: &Budget) -> QueryFuture<'_, Option<Division>> {
+        unsupported()
+    }
+
+    fn history(&self, _: Option<HistoryEnd>) -> QueryFuture<'_, Option<Arc<dyn History>>> {
+        unsupported()
+    }
+
+    fn aggregated(&self, _: TimeRange) -> Aggregated {
+        Aggregated::No
     }
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use consensus::StateMachine;
 use distributor::{Delivery, Dropped, Outgoing, PushedSeries};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
@@ -12,7 +11,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use proto::entry;
 use row_writer::Sink;
-use series::{Budget, Consistency, LabelQuery, QueryError, Queryable, Select, Series, SeriesStream, Texts};
+use series::{Budget, Consistency, QueryError, QueryFuture, Queryable, Select, Series, SeriesSource, SeriesStream};
 use shard::ShardMachine;
 
 /// A tenant whose reads take an interval.
@@ -96,8 +95,8 @@ impl Sink for FakeStorage {
     }
 }
 
-impl Queryable for FakeStorage {
-    fn select(&self, select: Select, _: &Budget) -> BoxFuture<'_, Result<SeriesStream, QueryError>> {
+impl SeriesSource for FakeStorage {
+    fn series(&self, select: Select, _: &Budget) -> QueryFuture<'_, SeriesStream> {
         async move {
             if self.tenant.as_str() == SLOW {
                 stdx::Clock::system().sleep(std::time::Duration::from_secs(15)).await;
@@ -111,13 +110,5 @@ impl Queryable for FakeStorage {
             Ok(stream::iter(batches).boxed())
         }
         .boxed()
-    }
-
-    fn label_names(&self, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        panic!("rulers ask for series")
-    }
-
-    fn label_values(&self, _: &str, _: LabelQuery) -> BoxFuture<'_, Result<Texts, QueryError>> {
-        panic!("rulers ask for series")
     }
 }

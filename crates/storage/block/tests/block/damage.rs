@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::executor::block_on;
 use futures::future::BoxFuture;
 use model::{Labels, TimeRange};
-use series::{Hints, LabelQuery, QueryError, Queryable};
+use series::{Hints, LabelQuery, QueryError};
 
 use crate::source::open;
 use crate::world::{Cell, Rows, World, read, select, write};

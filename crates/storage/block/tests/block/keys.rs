@@ -6,7 +6,7 @@ use block::BlockReader;
 use futures::TryStreamExt;
 use futures::executor::block_on;
 use model::{Labels, MatchOp, Matcher, TimeRange, Timestamp};
-use series::{Budget, Hints, KeyRange, Queryable, Select, Series};
+use series::{Budget, Hints, KeyRange, Select, Series};
 
 use crate::source::Counting;
 use crate::world::{Cell, Rows, World, select, write};

@@ -7,7 +7,7 @@ use block::{BlockReader, BlockSummary, verify};
 use futures::executor::block_on;
 use model::{Labels, MatchOp, Matcher, TimeRange, Timestamp};
 use proptest::prelude::*;
-use series::{Hints, LabelQuery, Queryable};
+use series::{Hints, LabelQuery};
 
 use crate::source::open;
 use crate::world::{NAMES, VALUES, World, read, samples_of, select, world, write};

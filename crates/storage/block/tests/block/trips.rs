@@ -3,7 +3,7 @@
 use block::BlockReader;
 use futures::executor::block_on;
 use model::{Labels, MatchOp, Matcher, TimeRange};
-use series::{Hints, LabelQuery, QueryError, Queryable};
+use series::{Hints, LabelQuery, QueryError};
 
 use crate::source::Counting;
 use crate::world::{Cell, Rows, World, select, write};

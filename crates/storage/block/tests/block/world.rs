@@ -9,7 +9,7 @@ use futures::executor::block_on;
 use futures::stream::TryStreamExt;
 use model::{CounterReset, Histogram, Labels, Matcher, Span, TimeRange, is_stale};
 use proptest::prelude::*;
-use series::{Budget, Hints, QueryError, Queryable, Samples, Select, Series};
+use series::{Budget, Hints, QueryError, Samples, Select, Series};
 
 /// The value of a series in a row.
 #[derive(Clone, Debug, PartialEq)]
@@ -109,7 +109,7 @@ pub(crate) fn read(series: &Series, range: TimeRange) -> Result<Vec<(i64, Cell)>
 
 /// The selected series of a block.
 pub(crate) fn select(
-    block: &impl Queryable,
+    block: &BlockReader,
     matchers: &[Matcher],
     range: TimeRange,
     hints: Hints,

@@ -12,7 +12,7 @@ use chunk::Presence;
 use futures::future::join_all;
 use futures::stream::TryStreamExt;
 use model::{Labels, Matcher, TimeRange};
-use series::{Budget, Hints, Queryable, Select, Series};
+use series::{Budget, Hints, Select, Series};
 use stdx::Clock;
 use telemetry::Registry;
 

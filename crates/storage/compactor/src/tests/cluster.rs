@@ -19,7 +19,7 @@ use proto::meta as messages;
 use proto::meta::command::Command;
 use retention::{Limits, Retention};
 use runs::{Catalog, Editor, LeaderCatalog, Manifests};
-use series::{Budget, Hints, Queryable, Samples, Select};
+use series::{Budget, Hints, Samples, Select};
 use stdx::{Clock, CpuPool, Instant, RealDisk, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::watch;

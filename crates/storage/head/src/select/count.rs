@@ -6,7 +6,7 @@ use std::collections::hash_map::Entry;
 use foldhash::fast::RandomState;
 use index::{Index, PairId};
 use model::{Labels, TenantId, TimeRange, is_stale};
-use series::{Chunk, CountPart, CountRequest, CountedSeries, QueryError, Samples, Series};
+use series::{Chunk, CountPart, CountedSeries, QueryError, Samples, Select, Series};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
 use super::reading::Reading;
@@ -15,14 +15,15 @@ use crate::tenant::labels_of;
 use crate::view::HeadView;
 
 impl HeadView {
-    /// The series of a tenant for a count. `None` if `is_wanted`, which is called every few milliseconds, returns false.
+    /// The series of a tenant for a count `by` some labels. `None` if `is_wanted`, which is called every few milliseconds, returns false.
     ///
     /// # Errors
     /// If data are damaged.
     pub fn count(
         &self,
         tenant: &TenantId,
-        CountRequest { select, by }: &CountRequest,
+        select: &Select,
+        by: &[String],
         is_wanted: IsWanted<'_>,
     ) -> Result<Option<CountPart>, QueryError> {
         let Some(head) = self.0.tenants.get(tenant) else { return Ok(Some(CountPart::default())) };

@@ -24,7 +24,8 @@ impl HeadView {
     pub fn count_pairs(
         &self,
         tenant: &TenantId,
-        (matchers, range): (&[Matcher], TimeRange),
+        matchers: &[Matcher],
+        range: TimeRange,
         only: Option<&[u64]>,
         is_wanted: IsWanted<'_>,
     ) -> Option<PairsPart> {

@@ -12,9 +12,7 @@ use series::Texts;
 use shard::ShardView;
 
 use super::batches::ReplyFormat;
-use super::{
-    CancelGuard, Frames, ReadScope, Viewed, count, header, labels, push_down, send, send_series, until_disconnected,
-};
+use super::{CancelGuard, Frames, ReadScope, Viewed, header, labels, send, send_series, until_disconnected, work};
 use crate::replicas::Replicas;
 
 /// How long the other shards wait for a replica to catch up: half of the time that a querier waits for the response.
@@ -42,22 +40,10 @@ pub(super) async fn select(
         }
         let has_dropped = views.iter().any(|it| it.header.held_from_ms > scope.range.start().as_ms());
         let views = with_series(views, &scope);
-        let last = match (&request.push_down, &request.count, &request.pairs) {
-            (None, None, None) => {
-                send_series(&replicas, views, &scope, ReplyFormat::of(&request), (&frames, ALL_SHARDS)).await
-            }
-            _ if has_dropped => Frame::Declined(select::Declined {}),
-            (None, None, Some(query)) => count::count_pairs(&replicas, views, &scope, query, &frames).await,
-            (None, Some(query), _) => count::count(&replicas, views, &scope, (query, &request), &frames).await,
-            (Some(query), ..) => {
-                let shards = views.into_iter().map(|viewed| async {
-                    let shard = viewed.replica.shard.0;
-                    let last = push_down::aggregate_shard(&replicas, viewed, &scope, (query, &request), &frames).await;
-                    send(&frames, shard, last).await;
-                });
-                join_all(shards).await;
-                Frame::End(select::End {})
-            }
+        let last = match &scope.work {
+            None => send_series(&replicas, views, &scope, ReplyFormat::of(&request), &frames, ALL_SHARDS).await,
+            Some(_) if has_dropped => Frame::Declined(select::Declined {}),
+            Some(work) => work::send_parts(&replicas, views, &scope, work, &request, &frames).await,
         };
         send(&frames, ALL_SHARDS, last).await;
     };

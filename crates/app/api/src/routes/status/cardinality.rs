@@ -8,7 +8,7 @@ use axum::response::Response;
 use futures::TryStreamExt;
 use go_compat::{DAY_SECONDS, parse_rfc3339, quote};
 use model::{METRIC_NAME, MatchOp, Matcher, TimeRange, Timestamp};
-use series::{Budget, Hints, PairCounts, QueryError, Queryable, Select};
+use series::{Budget, Hints, PairCounts, QueryError, Queryable, Select, ShardResult, ShardWork};
 
 use crate::answer::success;
 use crate::app::App;
@@ -126,7 +126,8 @@ async fn count(
     let named = || Matcher::new(MatchOp::NotEqual, METRIC_NAME, "").expect("an inequality always compiles");
     let hints = Hints { function: "series", labels_only: true, ..Hints::default() };
     let select = Select { matchers: matchers.unwrap_or_else(|| vec![named()]).into(), range, hints };
-    if let Some(counts) = storage.count_pairs(select.clone(), budget).await? {
+    let work = ShardWork::Pairs { only: [].into() };
+    if let Some(ShardResult::Pairs(counts)) = storage.shard_work(select.clone(), work, budget).await? {
         return Ok(Counts(counts));
     }
     let mut batches = storage.select(select, budget).await?;

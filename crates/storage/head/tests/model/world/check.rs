@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Labels, TimeRange, Timestamp, is_stale};
-use series::{CountRequest, Hints, Select, count_series};
+use series::{Hints, Select, count_series};
 
 use super::{World, with_mark, without_mark};
 use crate::plain::{Plain, PlainSample, newest_before, read_chunks, read_here, wins};
@@ -42,8 +42,7 @@ impl World {
             *counts.entry(labels.only(&["__name__"])).or_default() += 1;
         }
         let select = Select { matchers: [].into(), range, hints: Hints::default() };
-        let request = CountRequest { select, by: ["__name__".to_owned()].into() };
-        let part = self.head.view().count(&self.tenant, &request, &|| true).unwrap().unwrap();
+        let part = self.head.view().count(&self.tenant, &select, &["__name__".to_owned()], &|| true).unwrap().unwrap();
         assert_eq!(count_series(vec![part]), Vec::from_iter(counts), "the counts before {end}");
     }
 
@@ -67,7 +66,7 @@ impl World {
         let names = view.label_names(&self.tenant, &[], range, &|| true).unwrap();
         assert!(names.iter().eq(values.keys().copied()), "{names:?} of {values:?} from {from} on");
         for (name, values) in values {
-            let found = view.label_values(&self.tenant, name, (&[], range), &|| true).unwrap();
+            let found = view.label_values(&self.tenant, name, &[], range, &|| true).unwrap();
             assert!(found.iter().eq(values.iter().copied()), "{name}: {found:?} instead of {values:?}");
         }
     }

@@ -1,0 +1,223 @@
+//! The heads of the shards, as one query or one batch of queries reads them.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use futures::FutureExt;
+use futures::future::try_join_all;
+use model::{METRIC_NAME, ShardId, TenantId};
+use series::{
+    Budget, Consistency, LabelQuery, LocalSelection, QueryError, Select, SeriesStream, ShardResult, ShardWork, Source,
+};
+
+use crate::Querier;
+use crate::divide::Dropped;
+use crate::labels::{Answered, LabelSource};
+use crate::local::{LocalReplicas, Replica, open_all};
+use crate::metric_locations::MetricLocations;
+use crate::node_stream::{NodeStream, ask_nodes};
+use crate::resharding::last_move;
+use crate::shard_stream::{Held, ShardSelection, ShardStream};
+use crate::tenant_shards::Asked;
+use crate::timer::Timer;
+use crate::work::{self, Collector, Done, Exact, Stop};
+
+/// The response of the shards to a selection.
+pub(crate) struct Opened {
+    pub(crate) held: Vec<(ShardId, Held)>,
+    pub(crate) streams: Vec<SeriesStream>,
+}
+
+/// The recent samples of a tenant. Its series and labels include those of deletions.
+pub(crate) struct Heads {
+    pub(crate) querier: Querier,
+    pub(crate) tenant: TenantId,
+    pub(crate) consistency: Consistency,
+    locations: MetricLocations,
+    /// Only for a batch of queries.
+    local: Option<LocalReplicas>,
+    pub(crate) dropped: Dropped,
+}
+
+impl Heads {
+    pub(crate) fn new(querier: &Querier, tenant: &TenantId, consistency: Consistency) -> Self {
+        Self {
+            querier: querier.clone(),
+            tenant: tenant.clone(),
+            consistency,
+            locations: MetricLocations::new(BTreeSet::new()),
+            local: None,
+            dropped: Dropped::default(),
+        }
+    }
+
+    /// See [`Querier::storage_for`].
+    pub(crate) fn for_batch(self, metrics: BTreeSet<String>) -> Self {
+        let local = self.querier.local.clone().map(|shards| LocalReplicas::new(shards, self.consistency));
+        Self { locations: MetricLocations::new(metrics), local, ..self }
+    }
+
+    fn label_source<'a>(&'a self, name: Option<&'a str>) -> LabelSource<'a> {
+        LabelSource { shards: &self.querier.shards, tenant: &self.tenant, consistency: self.consistency, name }
+    }
+
+    /// The request to each shard that may have series, and the other shards.
+    async fn selections(
+        &self,
+        Asked { mut shards, others }: Asked,
+        select: &Select,
+        budget: &Budget,
+    ) -> Result<(Vec<ShardSelection>, Vec<(ShardId, Held)>), QueryError> {
+        let mut skipped =
+            self.locations.without(&select.matchers, &shards, self.label_source(Some(METRIC_NAME))).await?;
+        shards.retain(|shard| skipped.binary_search_by_key(shard, |(shard, _)| *shard).is_err());
+        skipped.extend(others);
+        Ok((shards.into_iter().map(|shard| self.selection(shard, select, budget)).collect(), skipped))
+    }
+
+    fn selection(&self, shard: ShardId, select: &Select, budget: &Budget) -> ShardSelection {
+        ShardSelection {
+            shard,
+            tenant: self.tenant.clone(),
+            matchers: select.matchers.clone(),
+            range: select.range,
+            keys: select.hints.keys.clone(),
+            labels_only: select.hints.labels_only,
+            newest_only: select.hints.newest_only,
+            consistency: self.consistency,
+            budget: budget.clone(),
+        }
+    }
+
+    /// The replicas of these shards, if they are read in this process.
+    async fn local_replicas(&self, shards: &[ShardId]) -> Option<Cow<'_, [Replica]>> {
+        let clock = &self.querier.shards.clock;
+        match &self.local {
+            Some(opened_once) => opened_once.of(shards, clock).await.map(Cow::Borrowed),
+            None => open_all(&**self.querier.local.as_ref()?, shards, self.consistency, clock).await.map(Cow::Owned),
+        }
+    }
+
+    /// What each shard holds, and the series of the shards.
+    pub(crate) async fn open(&self, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
+        let open = |asked| self.open_these(asked, select, budget).boxed();
+        self.querier.read_all_shards(Some(&self.tenant), self.consistency, open, |opened| last_move(&opened.held)).await
+    }
+
+    async fn open_these(&self, asked: Asked, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
+        // Aggregates are read only up to the oldest sample of the shards, which local replicas do not report.
+        let local =
+            if select.hints.hourly && self.local.is_none() { None } else { self.local_replicas(&asked.shards).await };
+        let Some(replicas) = local else {
+            return self.ask_shards(asked, select, budget).boxed().await;
+        };
+        let mut all_held = Vec::with_capacity(replicas.len());
+        let mut streams = Vec::new();
+        for (shard, replica) in replicas.iter() {
+            let timer = Timer::new(&self.querier.shards.clock, budget, Source::Shard(*shard));
+            let LocalSelection { held_from_ms, catalog_version, series } =
+                timer.wait(replica.select(&self.tenant, select)).await;
+            let deletions_version = replica.deletions_version();
+            let last_move = replica.last_move();
+            let held = Held { from_ms: held_from_ms, catalog_version, oldest_ms: None, deletions_version, last_move };
+            all_held.push((*shard, held));
+            streams.extend(series.map(|series| {
+                let selection = self.selection(*shard, select, budget);
+                ShardStream::local(self.querier.shards.clone(), selection, held, series).into_series()
+            }));
+        }
+        Ok(Opened { held: all_held, streams })
+    }
+
+    async fn ask_shards(&self, asked: Asked, select: &Select, budget: &Budget) -> Result<Opened, QueryError> {
+        let (mut selections, mut held) = self.selections(asked, select, budget).await?;
+        let shards = &self.querier.shards;
+        let mut streams = Vec::new();
+        for response in ask_nodes(shards, &selections, ShardSelection::to_wire).await {
+            let answered = selections.extract_if(.., |selection| response.headers.contains_key(&selection.shard));
+            let Some(any) = answered.last() else { continue };
+            let node = NodeStream::new(shards.clone(), any, response);
+            held.extend(node.held());
+            streams.push(node.into_series());
+        }
+        let opening = selections.into_iter().map(|selection| async move {
+            let shard = selection.shard;
+            ShardStream::open(shards.clone(), selection).await.map(|(held, stream)| ((shard, held), stream))
+        });
+        for (of_shard, stream) in try_join_all(opening).await? {
+            held.push(of_shard);
+            streams.push(stream.into_series());
+        }
+        Ok(Opened { held, streams })
+    }
+
+    /// What each shard holds, and the label names of the shards or their values of one label.
+    pub(crate) async fn texts(
+        &self,
+        name: Option<&str>,
+        query: &LabelQuery,
+        budget: &Budget,
+    ) -> Result<Answered, QueryError> {
+        let ask = |Asked { shards, others }| async move {
+            let mut answered = self.label_source(name).charged(&shards, query, budget).await?;
+            answered.0.extend(others);
+            Ok(answered)
+        };
+        self.querier.read_all_shards(Some(&self.tenant), self.consistency, ask, |(held, ..)| last_move(held)).await
+    }
+
+    /// See [`series::Queryable::shard_work`].
+    pub(crate) async fn work(
+        &self,
+        select: Select,
+        work: ShardWork,
+        budget: Budget,
+    ) -> Result<Option<ShardResult>, QueryError> {
+        let ask = |asked| {
+            self.work_in(asked, &select, &work, &budget).boxed().map(|outcome| match outcome {
+                Ok(done) => Ok(Some(done)),
+                Err(Stop::Declined) => Ok(None),
+                Err(Stop::Failed(error)) => Err(error),
+            })
+        };
+        let last_move = |done: &Option<Done>| done.as_ref().map_or(0, |done| done.last_move);
+        let done = self.querier.read_all_shards(Some(&self.tenant), self.consistency, ask, last_move).await?;
+        Ok(done.map(|done| done.result))
+    }
+
+    async fn work_in(&self, asked: Asked, select: &Select, work: &ShardWork, budget: &Budget) -> Result<Done, Stop> {
+        // Counts need no request. Other work of a single query gains from requests, because they use several threads.
+        let is_count = matches!(work, ShardWork::Count { .. });
+        if (is_count || self.local.is_some())
+            && let Some(replicas) = self.local_replicas(&asked.shards).await
+        {
+            // Nothing is sent that partial aggregates could make smaller.
+            return if is_count {
+                self.work_locally(&replicas, select, work, budget).await
+            } else {
+                Err(Stop::Declined)
+            };
+        }
+        let (selections, skipped) = self.selections(asked, select, budget).await?;
+        let exact = Exact::new(&self.querier, &self.tenant, select, &skipped, &self.dropped)?;
+        let result = work::run(&self.querier.shards, &selections, work, &exact).await?;
+        Ok(exact.done(result))
+    }
+
+    async fn work_locally(
+        &self,
+        replicas: &[Replica],
+        select: &Select,
+        work: &ShardWork,
+        budget: &Budget,
+    ) -> Result<Done, Stop> {
+        let exact = Exact::new(&self.querier, &self.tenant, select, &[], &self.dropped)?;
+        let mut collector = Collector::new(budget)?;
+        for (shard, replica) in replicas {
+            let shard = exact.admit_local(*shard, &**replica)?;
+            let part = replica.work(&self.tenant, select, work, budget.limit()).await;
+            collector.add(shard, part.ok_or(Stop::Declined)?).await?;
+        }
+        Ok(exact.done(collector.finish(work)))
+    }
+}
