@@ -167,7 +167,7 @@ impl Ledger {
         for (id, scope) in scopes.iter().enumerate().rev() {
             let Some((outer, relation)) = scope.outer else { continue };
             let inner = std::mem::take(&mut reads[id]);
-            hand_over(&inner, scope.grid, (relation, counted), &mut reads[outer], scopes[outer].grid);
+            hand_over(&inner, scope.grid, relation, counted, &mut reads[outer], scopes[outer].grid);
         }
         let series = self.records.iter().map(|record| record.series).sum();
         // Neighbouring ranges share steps of subqueries, and each evaluates what is invariant.
@@ -254,7 +254,8 @@ fn sums(counts: &[u64]) -> Vec<u64> {
 fn hand_over(
     inner: &Reads,
     inner_grid: Grid,
-    (relation, counted): (Relation, Counted),
+    relation: Relation,
+    counted: Counted,
     outer: &mut Reads,
     outer_grid: Grid,
 ) {

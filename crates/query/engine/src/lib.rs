@@ -60,7 +60,7 @@ pub use matrix::Matrix;
 pub use options::{EngineOptions, Features};
 pub use push_down::evaluate_push_down;
 pub use query::{InvalidQuery, PushDown, Query, QueryRequest, QueryTimes};
-pub use resolution::Resolution;
+pub use resolution::{Resolution, UnknownResolution};
 pub use result::{MatrixSeries, QueryResult, Value, VectorSample};
 pub use slice::{QueryKey, SliceMerge, SliceResult, SliceSeries, SlicedQuery, Steps};
 pub use statistics::{Statistics, Timings};

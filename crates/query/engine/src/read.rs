@@ -109,7 +109,7 @@ impl Reader {
     }
 
     /// The first and last ms of the samples that are needed for steps between two times.
-    pub(crate) fn time_range(&self, reference: Reference, (first, last): (i64, i64)) -> (i64, i64) {
+    pub(crate) fn time_range(&self, reference: Reference, first: i64, last: i64) -> (i64, i64) {
         let (before, after) = self.reach();
         let first = reference.time(first);
         let last = reference.time(last);
@@ -136,10 +136,11 @@ impl Reader {
     ) -> Result<(), QueryError> {
         match self {
             Self::Instant { reference, lookback, what } => {
-                instant::read(id, samples, (*reference, *lookback), *what, context, table)
+                instant::read(id, samples, *reference, *lookback, *what, context, table)
             }
             Self::Smoothed { reference, lookback, span } => {
-                smoothed::read(id, samples, (*reference, *lookback), *span, context.grid, table, record);
+                let selector = smoothed::Selector { reference: *reference, lookback: *lookback, span: *span };
+                smoothed::read(id, samples, selector, context.grid, table, record);
                 Ok(())
             }
             Self::Range(call) => call.read(id, samples, context, frames, table, record),

@@ -60,12 +60,19 @@ impl Resolution {
     }
 }
 
-impl FromStr for Resolution {
-    type Err = String;
+/// A text is not the name of a [`Resolution`].
+#[derive(Debug, thiserror::Error)]
+#[error("expected raw, exact, auto or 1h, not {text:?}")]
+pub struct UnknownResolution {
+    text: String,
+}
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Resolution {
+    type Err = UnknownResolution;
+
+    fn from_str(text: &str) -> Result<Self, UnknownResolution> {
         let mut all = [Self::Raw, Self::Exact, Self::Auto, Self::Hours].into_iter();
-        all.find(|it| it.name() == text).ok_or_else(|| format!("expected raw, exact, auto or 1h, not {text:?}"))
+        all.find(|it| it.name() == text).ok_or_else(|| UnknownResolution { text: text.to_owned() })
     }
 }
 

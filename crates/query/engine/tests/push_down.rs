@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine::{Engine, EngineOptions, Features, PushDown, QueryRequest, QueryResult, Value};
 use futures::TryStreamExt;
 use futures::future::try_join_all;
-use model::{Histogram, Labels, STALE_NAN, Sample, Timestamp, is_stale};
+use model::{Histogram, Labels, STALE_NAN, Sample, TimeRange, Timestamp, is_stale};
 use promqltest::MemoryStorage;
 use proptest::prelude::*;
 use series::{

@@ -9,8 +9,9 @@ use model::{Labels, MatchOp, Matcher, TimeRange, Timestamp};
 use prost::Message;
 use series::{Budget, QueryError, Select, SeriesStream, Source};
 
+use crate::error::{ReadError, SettingError};
 use crate::request::request_for;
-use crate::response::{Found, ReadError};
+use crate::response::Found;
 use crate::storage::Reader;
 
 /// How much of a response is shown in an error.
@@ -29,10 +30,10 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
-    pub(crate) fn new(settings: &RemoteRead, external_labels: &Labels, reader: Reader) -> Result<Self, String> {
-        let url = settings.url.as_ref().ok_or("url is empty")?;
-        let uri = parse_url(url.as_str()).map_err(|error| format!("url: {error}"))?;
-        let mut headers = parse_headers(&settings.headers).map_err(|error| error.message())?;
+    pub(crate) fn new(settings: &RemoteRead, external_labels: &Labels, reader: Reader) -> Result<Self, SettingError> {
+        let url = settings.url.as_ref().ok_or(SettingError::NoUrl)?;
+        let uri = parse_url(url.as_str())?;
+        let mut headers = parse_headers(&settings.headers)?;
         for (name, value) in [
             ("accept-encoding", "snappy"),
             ("content-encoding", "snappy"),
@@ -45,7 +46,7 @@ impl Endpoint {
         Ok(Self {
             name: if settings.name.is_empty() { url.redacted() } else { settings.name.clone() },
             external_labels: if settings.filter_external_labels { external_labels.clone() } else { Labels::empty() },
-            client: HttpClient::new(settings.http.client(), reader.clock.clone()).map_err(|error| error.message())?,
+            client: HttpClient::new(settings.http.client(), reader.clock.clone())?,
             request: Request { method: Method::POST, headers, ..Request::get(uri, settings.remote_timeout) },
             settings: settings.clone(),
             reader,
@@ -70,14 +71,14 @@ impl Endpoint {
         let clock = &self.reader.clock;
         let started = clock.now();
         let read = clock.timeout(self.settings.remote_timeout, self.read(select, budget)).await;
-        let read = read.unwrap_or_else(|| Err(failed(HttpError::Timeout)));
+        let read = read.unwrap_or_else(|| Err(HttpError::Timeout.into()));
         let count = read.as_ref().map_or(0, Found::len);
         budget.trace().add_read(&Source::Remote(self.name.clone()), clock.now() - started, count);
         self.reader.count(&self.name, if read.is_ok() { "success" } else { "error" });
         match read {
             Ok(found) => Ok(Some(found.into_stream())),
             Err(ReadError::Query(error)) => Err(error),
-            Err(ReadError::Endpoint(why)) => {
+            Err(why) => {
                 budget.trace().warn(format!("remote_read: {}: {why}", self.name));
                 Ok(None)
             }
@@ -90,24 +91,19 @@ impl Endpoint {
         select.matchers = select.matchers.iter().cloned().chain(external).collect();
         let body = snap::raw::Encoder::new().compress_vec(&request_for(&select).encode_to_vec());
         let body = body.expect("a selector has far less than 4 GiB").into();
-        let (head, mut frames) =
-            self.client.open(Request { body, ..self.request.clone() }).await.map_err(failed)?.into_parts();
+        let (head, mut frames) = self.client.open(Request { body, ..self.request.clone() }).await?.into_parts();
         let mut found = Found::new(select, added, budget.charge(0, String::new).map_err(ReadError::Query)?);
         let mut body = Vec::new();
         while (head.status.is_success() || body.len() < SHOWN_BYTES)
             && let Some(frame) = frames.frame().await
         {
-            let bytes = frame.map_err(failed)?.into_data().unwrap_or_default();
+            let bytes = frame?.into_data().unwrap_or_default();
             found.charge(bytes.len())?;
             body.extend_from_slice(&bytes);
         }
         if !head.status.is_success() {
             let text = String::from_utf8_lossy(&body[..body.len().min(SHOWN_BYTES)]);
-            return Err(ReadError::Endpoint(format!(
-                "server returned HTTP status {}: {}",
-                head.status,
-                text.trim_end()
-            )));
+            return Err(ReadError::Status { status: head.status, body: text.trim_end().to_owned() });
         }
         let max_frame_bytes = self.settings.chunked_read_limit;
         let decode = move || {
@@ -115,14 +111,10 @@ impl Endpoint {
             match content_type.split(';').next().unwrap_or_default().trim() {
                 "application/x-protobuf" => found.read_samples(&body)?,
                 "application/x-streamed-protobuf" => found.read_frames(body.into(), max_frame_bytes)?,
-                _ => return Err(ReadError::Endpoint(format!("unsupported content type {content_type:?}"))),
+                _ => return Err(ReadError::ContentType(content_type.to_owned())),
             }
             Ok(found)
         };
         self.reader.cpu.run(decode).await
     }
-}
-
-fn failed(error: HttpError) -> ReadError {
-    ReadError::Endpoint(error.message())
 }

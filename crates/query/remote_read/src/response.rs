@@ -7,21 +7,15 @@ use bytes::Bytes;
 use futures::StreamExt;
 use model::{Labels, Sample};
 use prompb::{ChunkedSeries, Label, ResponseError};
-use series::{Charge, Chunk, QueryError, Samples, Select, Series, SeriesStream};
+use series::{Charge, Chunk, Samples, Select, Series, SeriesStream};
+
+use crate::error::ReadError;
 
 /// How many series are passed on at once.
 const BATCH_SERIES: usize = 512;
 
-/// Why an endpoint has returned no series.
-pub(crate) enum ReadError {
-    /// The query goes on without the endpoint.
-    Endpoint(String),
-    /// The query fails.
-    Query(QueryError),
-}
-
-fn invalid(error: impl std::fmt::Display) -> ReadError {
-    ReadError::Endpoint(format!("invalid response: {error}"))
+fn invalid(error: impl std::error::Error + Send + Sync + 'static) -> ReadError {
+    ReadError::Invalid(Box::new(error))
 }
 
 /// The series of a response. They are sorted here: servers need not sort them, and the removal of labels changes their order.
@@ -64,9 +58,7 @@ impl Found {
     pub(crate) fn read_frames(&mut self, mut body: Bytes, max_frame_bytes: u64) -> Result<(), ReadError> {
         while !body.is_empty() {
             let size = prompb::frame_size(&body, max_frame_bytes).map_err(|error| match error {
-                ResponseError::LargeFrame(size) => {
-                    invalid(format!("a frame of {size} bytes exceeds chunked_read_limit"))
-                }
+                ResponseError::LargeFrame(size) => ReadError::LargeFrame(size),
                 error => invalid(error),
             })?;
             let size = size.filter(|size| *size <= body.len()).ok_or_else(|| invalid(ResponseError::Truncated))?;

@@ -15,6 +15,7 @@ use stdx::{Clock, CpuPool};
 use telemetry::{Counter, Family, Registry};
 
 use crate::endpoint::Endpoint;
+use crate::error::InvalidEndpoint;
 
 /// What the endpoints of all configurations of a process share.
 #[derive(Clone)]
@@ -53,7 +54,7 @@ impl Reader {
         settings: &[RemoteRead],
         external_labels: &Labels,
         own: &TenantId,
-    ) -> Result<BTreeMap<TenantId, Endpoints>, String> {
+    ) -> Result<BTreeMap<TenantId, Endpoints>, InvalidEndpoint> {
         let mut all: BTreeMap<TenantId, Vec<Endpoint>> = BTreeMap::new();
         for (index, written) in settings.iter().enumerate() {
             for tenant in tenants::named_or(&written.tenants, own) {
@@ -62,7 +63,7 @@ impl Reader {
                     tenants::add_header(&mut remote.headers, &remote.http, &tenant);
                 }
                 let endpoint = Endpoint::new(&remote, external_labels, self.clone());
-                all.entry(tenant).or_default().push(endpoint.map_err(|why| format!("remote_read[{index}]: {why}"))?);
+                all.entry(tenant).or_default().push(endpoint.map_err(|source| InvalidEndpoint { index, source })?);
             }
         }
         Ok(all.into_iter().map(|(tenant, endpoints)| (tenant, Endpoints(Arc::new(endpoints)))).collect())

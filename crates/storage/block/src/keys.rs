@@ -84,7 +84,7 @@ impl Survey {
         let examined = examined.filter(|series| *series < stripe.len()).collect();
         let per_chunk = entry.samples.div_ceil(stripe.chunk_count().max(1) as u64);
         for series in stripe.select_among(examined, &select.matchers) {
-            let chunks = chunks_in_range(&self.index, (at, stripe), series, select.range)?;
+            let chunks = chunks_in_range(&self.index, at, stripe, series, select.range)?;
             if chunks > 0 {
                 let sample_count = per_chunk.saturating_mul((chunks * stride) as u64);
                 self.found.push(Found { stripe: at as u32, series: series as u32, sample_count });

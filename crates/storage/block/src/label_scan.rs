@@ -108,7 +108,7 @@ impl Scan {
         let stripe = self.index.decode_stripe(at, page)?;
         let mut selected = Vec::new();
         for series in keys::series_of(&stripe, &self.select) {
-            if chunks_in_range(&self.index, (at, &stripe), series, self.select.range)? > 0 {
+            if chunks_in_range(&self.index, at, &stripe, series, self.select.range)? > 0 {
                 selected.push(series);
             }
         }

@@ -238,7 +238,8 @@ pub(crate) fn located(directory: &Directory, chunk: &ChunkEntry) -> Result<(u32,
 /// How many chunks of a series of the stripe at `at` overlap a range. The directory must be loaded.
 pub(crate) fn chunks_in_range(
     index: &Index,
-    (at, stripe): (usize, &Stripe),
+    at: usize,
+    stripe: &Stripe,
     series: usize,
     range: TimeRange,
 ) -> Result<usize, QueryError> {

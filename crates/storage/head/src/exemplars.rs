@@ -12,8 +12,15 @@ use crate::head::HeadLimits;
 use record::SentExemplar;
 
 /// Why an exemplar was rejected, in the words of Prometheus.
-const TOO_LONG: &str = "label length for exemplar exceeds maximum of 128 UTF-8 characters";
-const OUT_OF_ORDER: &str = "out of order exemplar";
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ExemplarError {
+    #[error("label length for exemplar exceeds maximum of 128 UTF-8 characters")]
+    TooLong,
+    #[error("out of order exemplar")]
+    OutOfOrder,
+    #[error("exemplar of an unknown series")]
+    UnknownSeries,
+}
 
 /// The exemplars of all series of a shard. Clones share their structure.
 #[derive(Clone, Debug, Default)]
@@ -83,12 +90,12 @@ impl Exemplars {
         series: &Labels,
         sent: &SentExemplar,
         limits: &HeadLimits,
-    ) -> Result<(), &'static str> {
+    ) -> Result<(), ExemplarError> {
         let Some(room) = usize::try_from(limits.max_exemplars).unwrap_or(usize::MAX).checked_sub(1) else {
             return Ok(());
         };
         if Exemplar::labels_are_too_long(&sent.exemplar.labels) {
-            return Err(TOO_LONG);
+            return Err(ExemplarError::TooLong);
         }
         let time = sent.exemplar.timestamp.as_ms();
         let all = i64::MIN..=i64::MAX;
@@ -101,7 +108,11 @@ impl Exemplars {
                 let mut others = self.of_series(tenant, series, time..=time);
                 if is_out_of_order(newest.time, kept, sent, limits.out_of_order_ms) {
                     // A record is sent again if its reply was lost: its exemplars are duplicates then.
-                    return if others.any(|(key, kept)| kept.is(key.time, sent)) { Ok(()) } else { Err(OUT_OF_ORDER) };
+                    return if others.any(|(key, kept)| kept.is(key.time, sent)) {
+                        Ok(())
+                    } else {
+                        Err(ExemplarError::OutOfOrder)
+                    };
                 }
                 if time < newest.time && others.next().is_some() {
                     // Treated as a duplicate, as in Prometheus.

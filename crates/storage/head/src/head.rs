@@ -6,7 +6,7 @@ use imbl::OrdMap;
 use index::Additions;
 use model::{Labels, Slot, TenantId};
 
-use crate::exemplars::Exemplars;
+use crate::exemplars::{ExemplarError, Exemplars};
 use crate::granule::{Closed, Granule, Granules};
 use crate::resizes::Resize;
 use crate::slots::SlotState;
@@ -200,7 +200,7 @@ impl Head {
             for ((series, key), found) in pushed.iter().zip(keys).zip(found) {
                 // An earlier series of the record may have had the same labels.
                 let found = found.or_else(|| head.find_pushed(key));
-                let found = head.admit_pushed(series, (key, found), options, &mut additions, &mut answer);
+                let found = head.admit_pushed(series, key, found, options, &mut additions, &mut answer);
                 head.push(series, found, &rules, closed, &mut answer);
             }
             additions.finish(&mut head.index);
@@ -215,7 +215,7 @@ impl Head {
             let rejected = self.keep_exemplars(tenant, sent, labels, &mut answer);
             answer.rejected.extend(rejected.into_iter().map(|(at, exemplars, reason)| {
                 let series = pushed[at as usize].labels.series_hash();
-                Rejected { exemplars, ..Rejected::new(series, reason) }
+                Rejected { exemplars, ..Rejected::new(series, reason.to_string()) }
             }));
         }
         answer
@@ -229,7 +229,7 @@ impl Head {
         mut sent: Vec<(u32, &SentExemplar)>,
         labels: impl Fn(u32) -> Option<Labels>,
         answer: &mut RecordResult,
-    ) -> Vec<(u32, u32, &'static str)> {
+    ) -> Vec<(u32, u32, ExemplarError)> {
         let mut rejected = Vec::new();
         if self.limits.max_exemplars == 0 {
             return rejected;
@@ -240,13 +240,13 @@ impl Head {
         for of_series in sent.chunk_by(|(at, _), (other, _)| at == other) {
             let Some(labels) = labels(of_series[0].0) else {
                 answer.refused_exemplars += of_series.len() as u32;
-                rejected.push((of_series[0].0, of_series.len() as u32, "exemplar of an unknown series"));
+                rejected.push((of_series[0].0, of_series.len() as u32, ExemplarError::UnknownSeries));
                 continue;
             };
             for (at, sent) in of_series {
                 if let Err(why) = self.exemplars.append(tenant, &labels, sent, &self.limits) {
                     answer.refused_exemplars += 1;
-                    answer.reason.get_or_insert_with(|| why.into());
+                    answer.reason.get_or_insert_with(|| why.to_string().into());
                     rejected.push((*at, 1, why));
                 }
             }

@@ -35,7 +35,7 @@ mod view;
 
 pub use head::{Head, HeadLimits, HeadStats};
 pub use memory::MemoryUse;
-pub use quota::{Demand, matcher_to_proto, matchers_from_proto};
+pub use quota::{Demand, InvalidMatcher, matcher_to_proto, matchers_from_proto};
 pub use segment::{Segment, SegmentError, SegmentFile};
 pub use select::{Census, CutContents, EarlierSeries, IsOwn, IsWanted, Selected, SelectedChunk, Selection};
 pub use slots::{SlotExport, SlotPiece};

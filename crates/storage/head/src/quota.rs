@@ -15,7 +15,7 @@ use proto::quota;
 use ring::TenantSlots;
 
 pub(crate) use admission::Candidate;
-pub use rooms::{matcher_to_proto, matchers_from_proto};
+pub use rooms::{InvalidMatcher, matcher_to_proto, matchers_from_proto};
 
 use self::late::Late;
 use self::rooms::Rooms;

@@ -104,7 +104,7 @@ impl HeadView {
     }
 }
 
-pub(crate) fn to_proto((tenant, resize): (&TenantId, &Resize)) -> head::Resize {
+pub(crate) fn to_proto(tenant: &TenantId, resize: &Resize) -> head::Resize {
     head::Resize { tenant: tenant.as_str().to_owned(), resize: resize.id, over: resize.is_over }
 }
 

@@ -79,7 +79,8 @@ pub(crate) fn refusal(histogram: &Histogram) -> Option<String> {
 /// Encodes the float column of a series. Appends nothing and returns false if no row has a value or a marker for it.
 pub(crate) fn encode_column(
     rows: &[Arc<Row>],
-    (series, column): (u32, u32),
+    series: u32,
+    column: u32,
     values: &mut Vec<f64>,
     out: &mut Vec<u8>,
 ) -> bool {
@@ -111,7 +112,8 @@ pub(crate) fn encode_column(
 /// Encodes the histograms of a series, like [`encode_column`].
 pub(crate) fn encode_histograms(
     rows: &[Arc<Row>],
-    (series, member): (u32, u32),
+    series: u32,
+    member: u32,
     out: &mut Vec<u8>,
 ) -> Result<bool, EncodeError> {
     let mut samples = Samples::<Histogram>::default();
@@ -136,18 +138,19 @@ pub(crate) fn encode_frame(rows: &[Arc<Row>], float_series: &[(u32, u32)], histo
     let mut histograms = SectionWriter::default();
     let mut values = Vec::with_capacity(rows.len());
     let mut chunk = Vec::new();
-    for float in float_series {
+    for &(series, column) in float_series {
         chunk.clear();
-        if encode_column(rows, *float, &mut values, &mut chunk) {
-            floats.add(float.0, |out| out.extend_from_slice(&chunk));
+        if encode_column(rows, series, column, &mut values, &mut chunk) {
+            floats.add(series, |out| out.extend_from_slice(&chunk));
         }
     }
-    for histogram in histogram_series {
+    for &(series, member) in histogram_series {
         chunk.clear();
         // Histograms are validated when they are appended.
-        let encoded = encode_histograms(rows, *histogram, &mut chunk).expect("a histogram that was accepted is valid");
+        let encoded =
+            encode_histograms(rows, series, member, &mut chunk).expect("a histogram that was accepted is valid");
         if encoded {
-            histograms.add(histogram.0, |out| out.extend_from_slice(&chunk));
+            histograms.add(series, |out| out.extend_from_slice(&chunk));
         }
     }
     let times: Vec<i64> = rows.iter().map(|row| row.time).collect();

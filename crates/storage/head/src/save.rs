@@ -107,8 +107,10 @@ impl Head {
         let bytes = zstd::decode_all(open_file).map_err(|error| damaged(error.to_string()))?;
         let saved = head::Head::decode(&bytes[..]).map_err(|error| damaged(error.to_string()))?;
         let mut sealed = Vec::new();
-        let open =
-            |saved: &head::Segment| Segment::open(saved.number, segment(&saved.file)?, &mut sealed).map(Arc::new);
+        let open = |saved: &head::Segment| {
+            let (file, bytes) = segment(&saved.file)?;
+            Segment::open(saved.number, file, bytes, &mut sealed).map(Arc::new)
+        };
         let segments = saved.segments.iter().map(open).collect::<Result<_, _>>()?;
         from_proto(saved, segments, Numbered(sealed))
     }
@@ -145,8 +147,8 @@ fn to_proto(head: &Head, file: impl Fn(&Segment) -> String) -> head::Head {
         held_version: head.held_version,
         deletions_version: head.deletions_version,
         exemplars: Some(exemplars_to_proto(&head.exemplars)),
-        slots: head.slots.iter().map(slots::to_proto).collect(),
-        resizes: head.resizes.iter().map(resizes::to_proto).collect(),
+        slots: head.slots.iter().map(|(slot, state)| slots::to_proto(slot, state)).collect(),
+        resizes: head.resizes.iter().map(|(tenant, resize)| resizes::to_proto(tenant, resize)).collect(),
         resizes_over: head.resizes_over,
     }
 }

@@ -157,7 +157,8 @@ impl Segment {
     /// If the directory is damaged, or has an unsupported version.
     pub(crate) fn open(
         number: u64,
-        (file, bytes): (SegmentFile, Bytes),
+        file: SegmentFile,
+        bytes: Bytes,
         all: &mut Vec<Granule>,
     ) -> Result<Self, SegmentError> {
         let damaged = |what: &str| SegmentError::Damaged(format!("{}: {what}", file.name));

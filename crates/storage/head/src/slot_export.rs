@@ -87,7 +87,7 @@ pub(crate) fn pieces<'a, D: Ord>(
         for standalone in tenant.standalone.iter().filter(|standalone| standalone.is_pushed()) {
             let labels = labels_of(&tenant.index, standalone.pairs());
             if let Some(to) = destination(name, ring::slot_of_series(name, &labels)) {
-                let series = series_to_proto((name.as_str(), tenant), &labels, standalone, false);
+                let series = series_to_proto(name.as_str(), tenant, &labels, standalone, false);
                 packings.entry(to).or_default().add(series, |piece| &mut piece.pushed);
             }
         }
@@ -141,7 +141,7 @@ fn target_to_proto(name: &TenantId, tenant: &TenantHead, target: &Target) -> hea
     let bytes = |member: u32| bytes::Bytes::copy_from_slice(labels(member).canonical_bytes());
     let timed = target.members.timed.iter().filter_map(|(member, at)| {
         let standalone = tenant.standalone.get(*at)?;
-        Some(series_to_proto(("", tenant), &labels(*member), standalone, target.alive_timed.contains(member)))
+        Some(series_to_proto("", tenant, &labels(*member), standalone, target.alive_timed.contains(member)))
     });
     let ticks = if stdx::bug_injected("adopt without ticks") { Vec::new() } else { ticks_to_proto(&target.ticks) };
     let alive = target.alive.iter().map(|column| target.columns[column]).chain(target.alive_histograms.iter().copied());
@@ -166,7 +166,8 @@ fn target_to_proto(name: &TenantId, tenant: &TenantHead, target: &Target) -> hea
 }
 
 fn series_to_proto(
-    (name, tenant): (&str, &TenantHead),
+    name: &str,
+    tenant: &TenantHead,
     labels: &Labels,
     standalone: StandaloneSeries<'_>,
     alive: bool,

@@ -144,7 +144,7 @@ impl HeadView {
     }
 }
 
-pub(crate) fn to_proto((slot, state): (&Slot, &SlotState)) -> head::Slot {
+pub(crate) fn to_proto(slot: &Slot, state: &SlotState) -> head::Slot {
     let adopting = state.adopting.unwrap_or(Adopting { by: 0, export: 0, next: 0 });
     head::Slot {
         slot: u32::from(slot.0),

@@ -113,7 +113,7 @@ impl Extra {
 }
 
 impl Timed {
-    fn float((time, value): (i64, f64)) -> Self {
+    fn float(time: i64, value: f64) -> Self {
         Self { time, value: Value::Float(value), start: 0 }
     }
 
@@ -193,7 +193,10 @@ impl<'a> StandaloneSeries<'a> {
     #[inline]
     pub(crate) fn last(self) -> Option<Timed> {
         match self.packed() {
-            Some(packed) => Some(Timed::float(packed.last())),
+            Some(packed) => {
+                let (time, value) = packed.last();
+                Some(Timed::float(time, value))
+            }
             None => Some(self.plain()?.last.clone()),
         }
     }
@@ -201,7 +204,8 @@ impl<'a> StandaloneSeries<'a> {
     /// The samples that are not encoded yet, ascending, all of one window.
     pub(crate) fn open_samples(self) -> Cow<'a, [Timed]> {
         let Some(packed) = self.packed() else { return self.plain().map_or(&[][..], |plain| &plain.samples).into() };
-        let mut samples: Vec<Timed> = packed.newest_first(self.page.records(self.slot)).map(Timed::float).collect();
+        let mut samples: Vec<Timed> =
+            packed.newest_first(self.page.records(self.slot)).map(|(time, value)| Timed::float(time, value)).collect();
         samples.reverse();
         samples.into()
     }

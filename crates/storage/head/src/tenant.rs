@@ -152,7 +152,8 @@ impl TenantHead {
     pub(crate) fn admit_pushed<'a>(
         &mut self,
         pushed: &PushedRef<'a>,
-        (fingerprint, found): (Fingerprint, Option<u32>),
+        fingerprint: Fingerprint,
+        found: Option<u32>,
         options: &PushOptions,
         additions: &mut Additions<'a>,
         answer: &mut RecordResult,

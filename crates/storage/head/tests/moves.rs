@@ -88,11 +88,11 @@ impl World {
                 let time = self.last.get(&target).copied().unwrap_or(100).max(self.newest - 40) + 2 * ahead;
                 self.last.insert(target, time);
                 self.newest = self.newest.max(time);
-                self.scrape(target, time, ScrapeKind::Row, (series, timed));
+                self.scrape(target, time, ScrapeKind::Row, series, timed);
             }
             Action::Again { target, behind } => {
                 let time = self.last.get(&target).copied().unwrap_or(100) - 2 * behind;
-                let answer = self.scrape(target, time, ScrapeKind::Row, ((0..4).collect(), BTreeSet::new()));
+                let answer = self.scrape(target, time, ScrapeKind::Row, (0..4).collect(), BTreeSet::new());
                 assert!(behind > 0 || !self.last.contains_key(&target) || answer.outcome != Outcome::Stored);
             }
             Action::End { target, behind } => {
@@ -102,7 +102,7 @@ impl World {
                 let time = last.max(self.newest - 40) + 2;
                 let epoch = self.epoch;
                 self.epoch = epoch.saturating_sub(behind);
-                self.scrape(target, time, ScrapeKind::Final, (BTreeSet::new(), BTreeSet::new()));
+                self.scrape(target, time, ScrapeKind::Final, BTreeSet::new(), BTreeSet::new());
                 self.epoch = epoch + 1;
             }
             Action::Push { series, ahead, value } => self.push(series, self.newest + ahead, f64::from(value)),
@@ -126,7 +126,8 @@ impl World {
         target: u8,
         time: i64,
         kind: ScrapeKind,
-        (series, timed): (BTreeSet<u8>, BTreeSet<u8>),
+        series: BTreeSet<u8>,
+        timed: BTreeSet<u8>,
     ) -> RecordResult {
         let instance = target.to_string();
         let definition = LayoutDefinition {
@@ -313,10 +314,9 @@ proptest! {
 #[test]
 fn the_new_owner_writes_the_staleness_markers() {
     let mut world = World::new();
-    let page = |series: &[u8]| (series.iter().copied().collect(), BTreeSet::new());
-    world.scrape(0, 110, ScrapeKind::Row, page(&[1, 2]));
+    world.scrape(0, 110, ScrapeKind::Row, [1, 2].into(), BTreeSet::new());
     world.give(slot_of(0), true);
-    world.scrape(0, 120, ScrapeKind::Row, page(&[1]));
+    world.scrape(0, 120, ScrapeKind::Row, [1].into(), BTreeSet::new());
     let ends: Vec<_> =
         samples(&world.shared[1]).into_iter().filter(|(_, value)| *value == STALE_NAN.to_bits()).collect();
     let gone = Labels::from_pairs([("__name__", "m2"), ("instance", "0")]);
@@ -351,7 +351,7 @@ fn a_resize_moves_elections_and_its_late_steps_change_nothing() {
 #[test]
 fn pieces_of_two_exports_are_not_mixed() {
     let mut from = World::new();
-    from.scrape(0, 110, ScrapeKind::Row, ([1].into(), BTreeSet::new()));
+    from.scrape(0, 110, ScrapeKind::Row, [1].into(), BTreeSet::new());
     let slot = slot_of(0);
     let piece = &from.shared[0].view().export_slot(slot, &BTreeMap::new()).pieces[0];
     let mut head = Head::new(LIMITS);

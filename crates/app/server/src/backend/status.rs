@@ -37,7 +37,7 @@ impl StatusBackend for ProcessBackend {
             return Err(NotReady::Starting("the state of the cluster is not loaded yet".to_owned()));
         }
         let ingester = self.ingester.as_ref().map_or(Ok(()), |ingester| ingester.readiness());
-        let querier = self.querier.as_ref().map_or(Ok(()), Querier::readiness);
+        let querier = self.querier.as_ref().map_or(Ok(()), Querier::readiness).map_err(|error| error.to_string());
         let readiness = ingester.and(querier);
         let was_ready = self.was_ready.fetch_or(readiness.is_ok(), Ordering::Relaxed);
         readiness.map_err(if was_ready { NotReady::Degraded } else { NotReady::Starting })

@@ -30,8 +30,10 @@ pub(crate) struct Groups {
 #[derive(Debug)]
 struct Group {
     labels: Labels,
-    /// The last step with a value, and whether the metric name of a series with that value is to be dropped at the end.
-    last: (usize, bool),
+    /// The last step with a value.
+    last_step: usize,
+    /// Whether the metric name of a series with that value is to be dropped at the end.
+    drops_name: bool,
 }
 
 /// A grouping with sorted labels.
@@ -129,11 +131,12 @@ impl Groups {
         };
         let last_step = row.last_step();
         let is_to_drop = row.id.is_to_drop();
-        let last = &mut self.groups[number].last;
-        if last_step > last.0 {
-            *last = (last_step, is_to_drop);
-        } else if last_step == last.0 {
-            last.1 |= is_to_drop;
+        let group = &mut self.groups[number];
+        if last_step > group.last_step {
+            group.last_step = last_step;
+            group.drops_name = is_to_drop;
+        } else if last_step == group.last_step {
+            group.drops_name |= is_to_drop;
         }
         number
     }
@@ -153,7 +156,7 @@ impl Groups {
                 let labels = self.grouping.labels_of(id.iter());
                 self.label_bytes += labels.size_bytes() + self.key.len();
                 self.numbers.insert(self.key.as_slice().into(), number);
-                self.groups.push(Group { labels, last: (0, false) });
+                self.groups.push(Group { labels, last_step: 0, drops_name: false });
                 if let Some(firsts) = &mut self.firsts {
                     self.label_bytes += id.size_bytes();
                     firsts.push(id.to_partial());
@@ -176,7 +179,7 @@ impl Groups {
         let mut table = Table::new();
         for (number, group) in self.groups.into_iter().enumerate() {
             let (floats, histograms) = values(number);
-            table.push_column(Identity::marked(group.labels, group.last.1), floats, histograms);
+            table.push_column(Identity::marked(group.labels, group.drops_name), floats, histograms);
         }
         table
     }

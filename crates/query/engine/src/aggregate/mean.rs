@@ -166,7 +166,7 @@ impl HistogramColumns {
                 }
                 Some(Cell::Mixed | Cell::Broken) => {}
                 Some(cell) => {
-                    cell.add(self.add, histogram, (self.span, row.id.metric()), annotations);
+                    cell.add(self.add, histogram, self.span, row.id.metric(), annotations);
                     cells.has_broken |= matches!(cell, Cell::Broken);
                 }
             }
@@ -219,7 +219,8 @@ impl Cell {
         &mut self,
         add: AddHistogram,
         histogram: &Histogram,
-        (span, metric): (Span, &str),
+        span: Span,
+        metric: &str,
         annotations: &mut Annotations,
     ) {
         let Self::Sum { sum, has_reset, has_no_reset } = self else { return };

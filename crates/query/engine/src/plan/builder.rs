@@ -163,11 +163,11 @@ impl Builder {
         if !self.is_range(scope) || is_literal || !expr.is_step_invariant() || self.has_moving_info(expr) {
             return None;
         }
-        Some(self.scope(grid.first(), false, (scope, Relation::Invariant)))
+        Some(self.scope(grid.first(), false, scope, Relation::Invariant))
     }
 
-    pub(super) fn scope(&mut self, grid: Grid, is_range: bool, outer: (ScopeId, Relation)) -> ScopeId {
-        self.plan.scopes.push(Scope { grid, is_range, outer: Some(outer) });
+    pub(super) fn scope(&mut self, grid: Grid, is_range: bool, outer: ScopeId, relation: Relation) -> ScopeId {
+        self.plan.scopes.push(Scope { grid, is_range, outer: Some((outer, relation)) });
         self.plan.scopes.len() - 1
     }
 

@@ -50,15 +50,18 @@ impl Builder {
         scope: ScopeId,
     ) -> Pipe {
         let grid = self.grid(scope);
-        let first_of = |times| reader.time_range(self.written_reference(&selector.shift), times).0;
-        let first = first_of((grid.start(), grid.end())).max(first_of(self.context.times));
+        let reference = self.written_reference(&selector.shift);
+        let (start, end) = self.context.times;
+        let first_of = |start, end| reader.time_range(reference, start, end).0;
+        let first = first_of(grid.start(), grid.end()).max(first_of(start, end));
         let recent = self.settings.recent.filter(|(after_ms, _)| first > *after_ms);
         let resolution = recent.map_or(self.settings.resolution, |(_, resolution)| resolution);
         let hourly = resolution.hourly(&reader, grid).filter(|_| selector.extension.is_none());
         let is_hourly = hourly.is_some();
         let (reader, is_rounded) = hourly.unwrap_or((reader, false));
         self.plan.is_approximate |= is_rounded;
-        let selection = self.selection(selector, &reader, grid, (is_hourly, is_rounded));
+        let reference = if is_rounded { reference.floored() } else { reference };
+        let selection = self.selection(selector, &reader, grid, reference, is_hourly);
         let only_statistics = self.context.wants_statistics && !self.context.wants_buckets;
         let source = Source::Select { selection, reader, only_statistics, args };
         Pipe::new(source, grid, node)
@@ -70,12 +73,12 @@ impl Builder {
         selector: &VectorSelector,
         reader: &Reader,
         grid: Grid,
-        (hourly, is_rounded): (bool, bool),
+        reference: Reference,
+        hourly: bool,
     ) -> usize {
-        let reference = self.written_reference(&selector.shift);
-        let reference = if is_rounded { reference.floored() } else { reference };
-        let (first, last) = reader.time_range(reference, (grid.start(), grid.end()));
-        let (earliest, latest) = reader.time_range(reference, self.context.times);
+        let (first, last) = reader.time_range(reference, grid.start(), grid.end());
+        let (start, end) = self.context.times;
+        let (earliest, latest) = reader.time_range(reference, start, end);
         let first = first.max(earliest);
         let last = last.min(latest);
         let last = last.saturating_add(self.reach_behind(selector, reader));
@@ -111,7 +114,8 @@ impl Builder {
     pub(super) fn raw_samples(&mut self, matrix: &MatrixSelector, scope: ScopeId) -> Result<RawSamples, QueryError> {
         let call = self.range_call(RangeFunction::LastOverTime, matrix, matrix.span, matrix.span);
         let reader = Reader::Range(call.clone());
-        let selection = self.selection(&matrix.selector, &reader, self.grid(scope), (false, false));
+        let reference = self.written_reference(&matrix.selector.shift);
+        let selection = self.selection(&matrix.selector, &reader, self.grid(scope), reference, false);
         Ok(RawSamples { selection, call })
     }
 
@@ -163,7 +167,7 @@ impl Builder {
             None => outer.end().saturating_sub(offset),
         };
         let grid = Grid::range(start, end, step);
-        let inner = self.scope(grid, start < end, (scope, relation));
+        let inner = self.scope(grid, start < end, scope, relation);
         let context = self.context;
         // Between the steps of a subquery, resets can only be detected by comparing buckets.
         self.context.wants_buckets = true;

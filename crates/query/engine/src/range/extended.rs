@@ -3,7 +3,7 @@
 use promql::ast::Extension;
 
 use super::extended_histogram;
-use super::interpolate::interpolate;
+use super::interpolate::{Point, interpolate};
 use super::window::{Outcome, Points, Window};
 use super::{RangeCall, RateKind, SeriesAnnotations};
 use crate::annotation::AnnotationKind;
@@ -29,7 +29,7 @@ pub(super) fn rate(
 /// The positions of the samples that determine the values at the edges of a range: the last sample at or before the
 /// left edge, or else the first one; the last sample, or, if it is `smoothed`, the first one at or after the right
 /// edge. `None` if all samples precede the range.
-pub(super) fn edges(call: &RangeCall, (start, end): (i64, i64), times: &[i64]) -> Option<(usize, usize)> {
+pub(super) fn edges(call: &RangeCall, start: i64, end: i64, times: &[i64]) -> Option<(usize, usize)> {
     let mut last = times.len().checked_sub(1)?;
     let first = times[..last].partition_point(|time| *time <= start).saturating_sub(1);
     if call.extension == Some(Extension::Smoothed) {
@@ -41,12 +41,12 @@ pub(super) fn edges(call: &RangeCall, (start, end): (i64, i64), times: &[i64]) -
 fn of_floats(call: &RangeCall, kind: RateKind, window: &Window<'_>) -> Option<f64> {
     let times = window.floats.times;
     let values = window.floats.values;
-    let (mut first, mut last) = edges(call, (window.start, window.end), times)?;
+    let (mut first, mut last) = edges(call, window.start, window.end, times)?;
     let lookback_start = window.start.saturating_sub(call.lookback);
     let is_smoothed = call.extension == Some(Extension::Smoothed);
     let points = if call.use_start_times { window.floats } else { Points::without_starts(times, values) };
     let floats = Floats { points, is_smoothed, is_counter: kind.is_counter(), lookback_start };
-    if is_smoothed && times[first] > window.end && !floats.began_within((lookback_start, window.end), first) {
+    if is_smoothed && times[first] > window.end && !floats.began_within(lookback_start, window.end, first) {
         return None;
     }
     let left = floats.left(first, window.start);
@@ -82,8 +82,8 @@ struct Edge {
 }
 
 impl Floats<'_> {
-    fn point(&self, at: usize) -> (i64, f64) {
-        (self.points.times[at], self.points.values[at])
+    fn point(&self, at: usize) -> Point<f64> {
+        Point { time: self.points.times[at], value: self.points.values[at] }
     }
 
     fn began(&self, at: usize) -> SampleStart {
@@ -91,7 +91,7 @@ impl Floats<'_> {
     }
 
     /// Whether the start timestamp of a sample is after the first time and not after the second one.
-    fn began_within(&self, (after, until): (i64, i64), at: usize) -> bool {
+    fn began_within(&self, after: i64, until: i64, at: usize) -> bool {
         let began = self.began(at);
         self.is_counter && is_reset_after(after, began) && !is_reset_after(until, began)
     }
@@ -121,7 +121,7 @@ impl Floats<'_> {
         let value = if !self.is_counter || !is_reset_after(self.lookback_start, own) {
             self.points.values[first]
         } else if self.is_smoothed && !is_reset_after(time, own) {
-            interpolate((own.start, 0.0), self.point(first), time, true)
+            interpolate(Point { time: own.start, value: 0.0 }, self.point(first), time, true)
         } else {
             0.0
         };
@@ -137,13 +137,13 @@ impl Floats<'_> {
         let began_after = self.began(at + 1);
         let mut start = own.start;
         if self.is_counter && is_reset_after(time, began_after) {
-            after = (began_after.start, 0.0);
+            after = Point { time: began_after.start, value: 0.0 };
             start = began_before.start;
         } else if self.is_counter && is_reset(began_before, began_after) {
-            before = (began_after.start, 0.0);
+            before = Point { time: began_after.start, value: 0.0 };
             start = began_after.start;
         }
-        let value = if self.is_smoothed { interpolate(before, after, time, self.is_counter) } else { before.1 };
+        let value = if self.is_smoothed { interpolate(before, after, time, self.is_counter) } else { before.value };
         Edge { value, began: known_at(time, start) }
     }
 }
@@ -169,13 +169,13 @@ fn resets(left: Edge, rest: impl Iterator<Item = Edge>) -> f64 {
 /// The samples of a range, with values exactly at its start and end, as returned for a range selector.
 pub(crate) fn with_edges(call: &RangeCall, times: &[i64], values: &[f64], end: i64) -> Vec<(i64, f64)> {
     let start = end.saturating_sub(call.range);
-    let Some((first, last)) = edges(call, (start, end), times) else { return Vec::new() };
+    let Some((first, last)) = edges(call, start, end, times) else { return Vec::new() };
     let points = Points::without_starts(times, values);
     let is_smoothed = call.extension == Some(Extension::Smoothed);
     // The type of the metric is unknown here.
     let floats = Floats { points, is_smoothed, is_counter: false, lookback_start: start };
     let left = floats.left(first, start).value;
     let right = floats.right(last, end).value;
-    let within = (first..=last).map(|at| floats.point(at)).filter(|(time, _)| *time > start && *time < end);
+    let within = (first..=last).map(|at| (times[at], values[at])).filter(|(time, _)| *time > start && *time < end);
     std::iter::once((start, left)).chain(within).chain([(end, right)]).collect()
 }

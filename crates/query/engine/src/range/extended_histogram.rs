@@ -6,7 +6,7 @@ use model::{CounterReset, Histogram};
 use promql::ast::Extension;
 
 use super::extended::edges;
-use super::interpolate::interpolate_histograms;
+use super::interpolate::{Point, interpolate_histograms};
 use super::window::{Outcome, Points, Window};
 use super::{RangeCall, RateKind, SeriesAnnotations};
 use crate::annotation::AnnotationKind;
@@ -20,9 +20,9 @@ pub(super) fn rate(
 ) -> Outcome {
     let times = window.histograms.times;
     // A `smoothed` range may have samples only after its end.
-    let change = edges(call, (window.start, window.end), times)
+    let change = edges(call, window.start, window.end, times)
         .filter(|(first, _)| times[*first] <= window.end)
-        .and_then(|edges| change(call, kind, window, edges, annotations));
+        .and_then(|(first, last)| change(call, kind, window, first, last, annotations));
     change.map_or(Outcome::Nothing, Outcome::histogram)
 }
 
@@ -30,7 +30,8 @@ fn change(
     call: &RangeCall,
     kind: RateKind,
     window: &Window<'_>,
-    (first, last): (usize, usize),
+    first: usize,
+    last: usize,
     annotations: &mut SeriesAnnotations<'_>,
 ) -> Option<Histogram> {
     let histograms = &window.histograms;
@@ -138,7 +139,7 @@ impl SeriesAnnotations<'_> {
         time: i64,
         is_counter: bool,
     ) -> Option<Histogram> {
-        let point = |at: usize| (histograms.times[at], &*histograms.values[at]);
+        let point = |at: usize| Point { time: histograms.times[at], value: &*histograms.values[at] };
         let span = self.span;
         let annotations = &mut *self.inner;
         let result = interpolate_histograms(point(at), point(at + 1), time, is_counter, span, annotations);

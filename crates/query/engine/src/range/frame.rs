@@ -92,7 +92,7 @@ impl Frame {
                 _ if is_fixed => end,
                 _ => {
                     let after = until.saturating_sub(grid.step()).max(after);
-                    first_after(times, (first, end), after, last_end)
+                    first_after(times, first, end, after, last_end)
                 }
             });
         }
@@ -135,7 +135,7 @@ fn steps_before(call: &RangeCall, grid: Grid, time: i64) -> usize {
 }
 
 /// The position of the first sample of a window after a time, which is the end of the previous window if that moves.
-fn first_after(times: &[i64], (from, to): (usize, usize), after: i64, last_to: usize) -> usize {
+fn first_after(times: &[i64], from: usize, to: usize, after: i64, last_to: usize) -> usize {
     let at = last_to.clamp(from, to);
     let is_first = |at: usize| times.get(at).is_none_or(|time| *time > after);
     if is_first(at) && (at == from || !is_first(at - 1)) {

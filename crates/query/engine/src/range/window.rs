@@ -54,7 +54,7 @@ pub(super) enum Outcome {
 }
 
 impl<'a, T> Points<'a, T> {
-    fn new(times: &'a [i64], values: &'a [T], starts: &'a [i64], (from, to): (usize, usize)) -> Self {
+    fn new(times: &'a [i64], values: &'a [T], starts: &'a [i64], from: usize, to: usize) -> Self {
         let starts = starts.get(from..to.min(starts.len())).unwrap_or_default();
         Self { times: &times[from..to], values: &values[from..to], starts, first: from }
     }
@@ -204,13 +204,16 @@ impl Windows<'_> {
             if from == to && self.histograms.is_none() {
                 continue;
             }
-            let floats = Points::new(&samples.float_times, &samples.floats, &samples.float_starts, (*from, *to));
+            let floats = Points::new(&samples.float_times, &samples.floats, &samples.float_starts, *from, *to);
             let histograms = match &self.histograms {
-                Some(frame) => {
-                    let bounds = (frame.from[step], frame.to[step]);
-                    Points::new(&samples.histogram_times, &samples.histograms, &samples.histogram_starts, bounds)
-                }
-                None => Points::new(&[], &[], &[], (0, 0)),
+                Some(frame) => Points::new(
+                    &samples.histogram_times,
+                    &samples.histograms,
+                    &samples.histogram_starts,
+                    frame.from[step],
+                    frame.to[step],
+                ),
+                None => Points::new(&[], &[], &[], 0, 0),
             };
             if floats.is_empty() && histograms.is_empty() {
                 continue;

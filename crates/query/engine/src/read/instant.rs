@@ -12,7 +12,8 @@ use crate::table::Table;
 pub(super) fn read(
     mut id: Identity,
     samples: &Samples,
-    (reference, lookback): (Reference, i64),
+    reference: Reference,
+    lookback: i64,
     what: Reading,
     context: ReadContext<'_>,
     table: &mut Table,

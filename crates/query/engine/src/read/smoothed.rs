@@ -12,21 +12,29 @@ use crate::annotation::AnnotationKind;
 use crate::grid::Grid;
 use crate::identity::Identity;
 use crate::ledger::Record;
-use crate::range::interpolate::{interpolate, interpolate_histograms};
+use crate::range::interpolate::{Point, interpolate, interpolate_histograms};
 use crate::table::Table;
 use crate::tally::{MemoryUse, histogram_weight};
+
+/// An instant selector with `smoothed`.
+#[derive(Clone, Copy)]
+pub(super) struct Selector {
+    pub(super) reference: Reference,
+    pub(super) lookback: i64,
+    pub(super) span: Span,
+}
 
 /// Adds the value of a series at each step: that of the sample at that time, or interpolated between its neighbours, or
 /// that of the sample before. Only samples within the lookback delta on either side count.
 pub(super) fn read(
     id: Identity,
     samples: &Samples,
-    (reference, lookback): (Reference, i64),
-    span: Span,
+    selector: Selector,
     grid: Grid,
     table: &mut Table,
     record: &mut Record,
 ) {
+    let Selector { reference, lookback, span } = selector;
     let metric = id.metric().to_owned();
     let mut row = table.start_row(grid.len());
     let mut memory_use = MemoryUse::default();
@@ -59,7 +67,7 @@ pub(super) fn read(
             (true, false) => {
                 let times = &samples.histogram_times[histograms.clone()];
                 let values = &samples.histograms[histograms];
-                if let Some(value) = histogram_at(times, values, at, (span, &metric), record) {
+                if let Some(value) = histogram_at(times, values, at, span, &metric, record) {
                     row.push_histogram(step, value);
                 }
             }
@@ -80,14 +88,20 @@ fn float_at(times: &[i64], values: &[f64], at: i64) -> Option<f64> {
     }
     let before = next.checked_sub(1)?;
     let Some(after) = times.get(next) else { return Some(values[before]) };
-    Some(interpolate((times[before], values[before]), (*after, values[next]), at, false))
+    Some(interpolate(
+        Point { time: times[before], value: values[before] },
+        Point { time: *after, value: values[next] },
+        at,
+        false,
+    ))
 }
 
 fn histogram_at(
     times: &[i64],
     values: &[Arc<Histogram>],
     at: i64,
-    (span, metric): (Span, &str),
+    span: Span,
+    metric: &str,
     record: &mut Record,
 ) -> Option<Arc<Histogram>> {
     let next = times.partition_point(|time| *time < at);
@@ -108,8 +122,8 @@ fn histogram_at(
     }
     // Unless both are marked as gauges, they are treated as counters.
     let is_gauge = [previous, following].iter().all(|value| value.counter_reset == CounterReset::Gauge);
-    let from = (times[before], &**previous);
-    let to = (*after, &**following);
+    let from = Point { time: times[before], value: &**previous };
+    let to = Point { time: *after, value: &**following };
     let interpolated = interpolate_histograms(from, to, at, !is_gauge, span, &mut record.annotations);
     match interpolated {
         Ok(histogram) => Some(Arc::new(histogram)),

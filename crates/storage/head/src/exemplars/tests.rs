@@ -45,7 +45,7 @@ fn the_first_appended_exemplars_are_dropped_first() {
 }
 
 #[track_caller]
-fn check(before: &[SentExemplar], next: &SentExemplar, out_of_order_ms: i64, expected: Result<usize, &'static str>) {
+fn check(before: &[SentExemplar], next: &SentExemplar, out_of_order_ms: i64, expected: Result<usize, ExemplarError>) {
     let limits = limits(10, out_of_order_ms);
     let mut exemplars = Exemplars::default();
     for sent in before {
@@ -60,19 +60,19 @@ fn out_of_order_exemplars_are_rejected_and_duplicates_ignored() {
     let at = |time| sent(time, 5.0, "t", true);
     check(&[at(10)], &at(11), 0, Ok(1));
     check(&[at(10)], &at(10), 0, Ok(0));
-    check(&[at(10)], &at(9), 0, Err(OUT_OF_ORDER));
+    check(&[at(10)], &at(9), 0, Err(ExemplarError::OutOfOrder));
     // With the same timestamp, values must ascend, like those of a histogram's buckets.
     check(&[at(10)], &sent(10, 6.0, "t", true), 0, Ok(1));
-    check(&[at(10)], &sent(10, 4.0, "t", true), 0, Err(OUT_OF_ORDER));
+    check(&[at(10)], &sent(10, 4.0, "t", true), 0, Err(ExemplarError::OutOfOrder));
     // With the same value, hashes must ascend: those of Go's `labels.FromStrings("trace", "t").Hash()`.
     let mut texts = ["t", "u"];
     texts.sort_by_key(|text| prometheus_hash(&Labels::from_pairs([("trace", *text)])));
     let [low, high] = texts.map(|text| sent(10, 5.0, text, true));
     check(std::slice::from_ref(&low), &high, 0, Ok(1));
-    check(&[high], &low, 0, Err(OUT_OF_ORDER));
+    check(&[high], &low, 0, Err(ExemplarError::OutOfOrder));
     // The out-of-order window of samples applies to exemplars, too; its end is exclusive.
     check(&[at(10)], &at(8), 3, Ok(1));
-    check(&[at(10)], &at(7), 3, Err(OUT_OF_ORDER));
+    check(&[at(10)], &at(7), 3, Err(ExemplarError::OutOfOrder));
     check(&[at(8), at(10)], &sent(8, 9.0, "u", true), 3, Ok(0));
 }
 
@@ -93,7 +93,7 @@ fn exemplars_of_a_repeated_record_are_ignored() {
 #[test]
 fn long_labels_are_rejected_unless_the_limit_is_0() {
     check(&[], &sent(1, 1.0, &"é".repeat(123), true), 0, Ok(1));
-    check(&[], &sent(1, 1.0, &"é".repeat(124), true), 0, Err(TOO_LONG));
+    check(&[], &sent(1, 1.0, &"é".repeat(124), true), 0, Err(ExemplarError::TooLong));
     let mut exemplars = Exemplars::default();
     let long = sent(1, 1.0, &"x".repeat(200), true);
     assert_eq!(exemplars.append(&tenant(0), &series(0), &long, &limits(0, 0)), Ok(()));

@@ -53,7 +53,8 @@ impl Rooms {
             return Err(damaged("the rooms of metrics are not sorted"));
         }
         let selectors = granted.selectors.iter().map(|room| matchers_from_proto(&room.matchers));
-        Ok(Self { selectors: selectors.collect::<Result<_, _>>().map_err(damaged)?, granted })
+        let selectors = selectors.collect::<Result<_, _>>().map_err(|error| damaged(error.to_string()))?;
+        Ok(Self { selectors, granted })
     }
 
     /// Makes them the rooms of no limits, so that nothing is taken from them.
@@ -126,16 +127,21 @@ pub fn matcher_to_proto(matcher: &Matcher) -> quota::Matcher {
     }
 }
 
+/// A matcher of a message has an unknown operator or an invalid expression.
+#[derive(Debug, thiserror::Error)]
+#[error("{}{}{:?} is no matcher", .0.name, .0.operator, .0.value)]
+pub struct InvalidMatcher(quota::Matcher);
+
 /// The matchers of a message.
 ///
 /// # Errors
 /// Which one is invalid.
-pub fn matchers_from_proto(matchers: &[quota::Matcher]) -> Result<Vec<Matcher>, String> {
-    let one = |quota::Matcher { operator, name, value }: &quota::Matcher| {
+pub fn matchers_from_proto(matchers: &[quota::Matcher]) -> Result<Vec<Matcher>, InvalidMatcher> {
+    let one = |matcher: &quota::Matcher| {
+        let quota::Matcher { operator, name, value } = matcher;
         let all = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex];
         let op = all.into_iter().find(|op| op.as_str() == operator);
-        op.and_then(|op| Matcher::new(op, name, value).ok())
-            .ok_or_else(|| format!("{name}{operator}{value:?} is no matcher"))
+        op.and_then(|op| Matcher::new(op, name, value).ok()).ok_or_else(|| InvalidMatcher(matcher.clone()))
     };
     matchers.iter().map(one).collect()
 }

@@ -119,8 +119,10 @@ impl HeadView {
     pub fn continued_series(
         &self,
         tenant: &TenantId,
-        (id, parent): (TargetId, u32),
-        (part, parts): (u32, u32),
+        id: TargetId,
+        parent: u32,
+        part: u32,
+        parts: u32,
     ) -> Vec<SeriesHash> {
         let Some(head) = self.0.tenants.get(tenant) else { return Vec::new() };
         let Some(target) = head.by_target.get(&(id, parent)).and_then(|at| head.targets[*at as usize].as_ref()) else {

@@ -70,7 +70,7 @@ impl LazyColumn {
 
 impl Part {
     /// Adds the chunks of a series, given the raw rows of its target, its id, its float column and its member.
-    fn push<C: ChunkForm>(&self, raw: &[Arc<Row>], (series, column, member): (u32, u32, u32), chunks: &mut Vec<C>) {
+    fn push<C: ChunkForm>(&self, raw: &[Arc<Row>], series: u32, column: u32, member: u32, chunks: &mut Vec<C>) {
         let (times, rows) = match self {
             Self::Piece(times, OpenPiece { floats, histograms, .. }) => {
                 let found = [floats, histograms].into_iter().filter_map(|section| section.find(series));
@@ -80,11 +80,11 @@ impl Part {
             Self::Rows(rows, times) => (times, &raw[rows.clone()]),
         };
         if column != NONE {
-            chunks.extend(C::of_rows(times, rows, (series, column)));
+            chunks.extend(C::of_rows(times, rows, series, column));
         }
         if rows.iter().any(|row| !row.histograms.is_empty()) {
             let mut chunk = Vec::new();
-            let encoded = encode_histograms(rows, (series, member), &mut chunk);
+            let encoded = encode_histograms(rows, series, member, &mut chunk);
             if encoded.expect("an accepted histogram is valid") {
                 chunks.push(C::encoded(times.of(rows), chunk.into()));
             }
@@ -98,7 +98,7 @@ pub(super) trait ChunkForm: Sized {
     fn encoded(column: &Column, chunk: Bytes) -> Self;
 
     /// Converts the float column of a series in raw rows; `None` if no row has a value or a marker for it.
-    fn of_rows(times: &LazyColumn, rows: &[Arc<Row>], column: (u32, u32)) -> Option<Self>;
+    fn of_rows(times: &LazyColumn, rows: &[Arc<Row>], series: u32, column: u32) -> Option<Self>;
 
     /// Wraps floats of a standalone series, if this form can hold them without encoding.
     fn of_floats(_samples: &[Timed]) -> Option<Self> {
@@ -106,9 +106,9 @@ pub(super) trait ChunkForm: Sized {
     }
 
     /// Converts the value or the marker of a series in one raw row.
-    fn of_row(times: impl FnOnce() -> Column, row: &Arc<Row>, column: (u32, u32)) -> Option<Self> {
+    fn of_row(times: impl FnOnce() -> Column, row: &Arc<Row>, series: u32, column: u32) -> Option<Self> {
         let times = times();
-        Self::of_rows(&LazyColumn { id: times.id, column: times.into() }, std::slice::from_ref(row), column)
+        Self::of_rows(&LazyColumn { id: times.id, column: times.into() }, std::slice::from_ref(row), series, column)
     }
 }
 
@@ -118,10 +118,11 @@ impl ChunkForm for SelectedChunk {
         Self { times_id: column.id, times: column.times.encoded().clone(), chunk }
     }
 
-    fn of_rows(times: &LazyColumn, rows: &[Arc<Row>], column: (u32, u32)) -> Option<Self> {
+    fn of_rows(times: &LazyColumn, rows: &[Arc<Row>], series: u32, column: u32) -> Option<Self> {
         let mut values = Vec::with_capacity(rows.len());
         let mut chunk = Vec::with_capacity(16 + 2 * rows.len());
-        encode_column(rows, column, &mut values, &mut chunk).then(|| Self::encoded(times.of(rows), chunk.into()))
+        encode_column(rows, series, column, &mut values, &mut chunk)
+            .then(|| Self::encoded(times.of(rows), chunk.into()))
     }
 }
 
@@ -131,7 +132,7 @@ impl ChunkForm for Chunk {
         Self::Encoded { times: column.times.clone(), bytes: chunk }
     }
 
-    fn of_rows(_: &LazyColumn, rows: &[Arc<Row>], (series, column): (u32, u32)) -> Option<Self> {
+    fn of_rows(_: &LazyColumn, rows: &[Arc<Row>], series: u32, column: u32) -> Option<Self> {
         let mut samples = room_for_floats(rows.len());
         let mut starts_of = StartsOf::new(series);
         let (plain, others) = rows.split_at(rows.iter().take_while(|row| row.is_plain(column as usize)).count());
@@ -156,7 +157,7 @@ impl ChunkForm for Chunk {
         Some(Self::Samples(Arc::new(samples)))
     }
 
-    fn of_row(_: impl FnOnce() -> Column, row: &Arc<Row>, (series, column): (u32, u32)) -> Option<Self> {
+    fn of_row(_: impl FnOnce() -> Column, row: &Arc<Row>, series: u32, column: u32) -> Option<Self> {
         let (value, start_ms) = float_of(row, column, &mut StartsOf::new(series))?;
         Some(Self::Float { time_ms: row.time, value, start_ms })
     }
@@ -237,7 +238,7 @@ impl Reading {
         let mut in_range = rows.filter(|(_, row)| self.range.contains(Timestamp(row.time)));
         let says = |row: &Row| !row.histograms.is_empty() || row.state(column as usize) != State::Absent;
         let (position, row) = in_range.find(|(_, row)| says(row)).filter(|(_, row)| row.histograms.is_empty())?;
-        C::of_row(|| self.times_of_row(at, position, row.time), row, (series, column))
+        C::of_row(|| self.times_of_row(at, position, row.time), row, series, column)
     }
 
     fn times_of_row(&mut self, target: u32, position: usize, time: i64) -> Column {
@@ -268,7 +269,7 @@ impl Reading {
         let column = target.members.columns[member as usize];
         chunks.reserve(parts.len());
         for part in parts.iter() {
-            part.push(&target.rows, (series, column, member), chunks);
+            part.push(&target.rows, series, column, member, chunks);
         }
         Ok(())
     }
@@ -304,12 +305,11 @@ impl Reading {
         let range = self.range;
         let head = self.head.clone();
         let Some(standalone) = head.standalone.get(at) else { return Ok(()) };
-        let column = (series, NONE, NONE);
         for granule in standalone.granules().filter(|granule| granule.range().overlaps(range)) {
-            self.open(&self.granules.bytes(granule)?)?.push(&[], column, chunks);
+            self.open(&self.granules.bytes(granule)?)?.push(&[], series, NONE, NONE, chunks);
         }
         for frame in standalone.frames().filter(|frame| frame.range().overlaps(range)) {
-            self.open(&frame.read().bytes)?.push(&[], column, chunks);
+            self.open(&frame.read().bytes)?.push(&[], series, NONE, NONE, chunks);
         }
         let mut late = standalone.late().to_vec();
         late.sort_by_key(|sample| sample.time);
@@ -320,7 +320,7 @@ impl Reading {
             if let Some(chunk) = C::of_floats(samples) {
                 chunks.push(chunk);
             } else if let Some(frame) = encode(series, samples) {
-                self.open(&frame.bytes)?.push(&[], column, chunks);
+                self.open(&frame.bytes)?.push(&[], series, NONE, NONE, chunks);
             }
         }
         Ok(())

@@ -44,7 +44,8 @@ pub(super) async fn collect(
     let slots =
         TenantSlots::new(0, request.slots).ok_or_else(|| rejected(format!("{} slots are invalid", request.slots)))?;
     let selectors = request.selectors.iter().map(|selector| head::matchers_from_proto(&selector.matchers));
-    let selectors: Vec<Vec<Matcher>> = selectors.collect::<Result<_, _>>().map_err(rejected)?;
+    let selectors: Vec<Vec<Matcher>> =
+        selectors.collect::<Result<_, _>>().map_err(|error| rejected(error.to_string()))?;
     let usage = &replicas.quotas().0.usage;
     let now_ms = replicas.clock().wall_ms();
     let (_, view) = replica.group.view().await;
@@ -161,7 +162,7 @@ pub(super) async fn continued(replicas: &Replicas, request: quota::ContinuedRequ
     let id = TargetId(u128::from_be_bytes(id.ok_or_else(|| rejected("the target is invalid".to_owned()))?));
     let tenant = tenant_of(&tenant)?;
     let (_, view) = led(replicas, ShardId(shard))?.group.view().await;
-    let series = replicas.reading().run(move || view.continued_series(&tenant, (id, parent), (part, parts))).await;
+    let series = replicas.reading().run(move || view.continued_series(&tenant, id, parent, part, parts)).await;
     Ok(series.into_iter().map(|hash| hash.0).collect())
 }
 

@@ -125,12 +125,12 @@ impl Batches {
         {
             let Selected { labels, chunks: own } = series;
             let mut chunks = Vec::with_capacity(own.len());
-            self.add_chunks(source, (&labels, own), &mut chunks, &mut message)?;
+            self.add_chunks(source, &labels, own, &mut chunks, &mut message)?;
             // A series whose slot has moved is in two shards.
             while self.ready.peek().is_some_and(|next| next.0.series.labels == labels)
                 && let Some(Reverse(same)) = self.ready.pop()
             {
-                self.add_chunks(same.source, (&labels, same.series.chunks), &mut chunks, &mut message)?;
+                self.add_chunks(same.source, &labels, same.series.chunks, &mut chunks, &mut message)?;
             }
             message.add(&labels, chunks, self.form);
             self.refill()?;
@@ -161,7 +161,8 @@ impl Batches {
     fn add_chunks(
         &mut self,
         source: usize,
-        (labels, own): (&Labels, Vec<SelectedChunk>),
+        labels: &Labels,
+        own: Vec<SelectedChunk>,
         chunks: &mut Vec<select::Chunk>,
         message: &mut Filling,
     ) -> Result<(), select::ShardError> {

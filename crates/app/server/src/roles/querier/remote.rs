@@ -70,7 +70,7 @@ impl Remote {
     /// If the settings of an endpoint can't be used.
     pub(crate) fn prepare(&self, config: &config::Config) -> Result<Prepared> {
         let labels = if self.adds_external_labels { config.global.external_labels() } else { Labels::empty() };
-        let sources = self.reader.endpoints(&config.remote_read, &labels, &self.tenant).map_err(anyhow::Error::msg)?;
+        let sources = self.reader.endpoints(&config.remote_read, &labels, &self.tenant)?;
         Ok(Prepared(self.sender.prepare(config, &labels).map_err(anyhow::Error::msg)?, sources))
     }
 
