@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{Labels, Selector, TenantId, TimeRange};
+use model::{Labels, Matcher, Selector, TenantId, TimeRange};
 
 use crate::Policy;
 
