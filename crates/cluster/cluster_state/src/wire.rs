@@ -40,10 +40,10 @@ pub enum WireError {
     Invalid(String),
     /// The number of shards is invalid.
     #[error("{MALFORMED}: {0}")]
-    ShardCount(#[from] ring::InvalidShardCount),
+    ShardCount(#[source] ring::InvalidShardCount),
     /// The slots and the shards of a map do not match.
     #[error("{MALFORMED}: {0}")]
-    ShardMap(#[from] ring::ShardMapError),
+    ShardMap(#[source] ring::ShardMapError),
 }
 
 const MALFORMED: &str = "a message about the cluster is malformed";

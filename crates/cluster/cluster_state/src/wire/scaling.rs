@@ -19,7 +19,7 @@ pub fn shard_count_from_proto(message: &meta::ShardCount) -> Result<ShardCount, 
     match message.count {
         None => Ok(ShardCount::Unset),
         Some(Count::Auto(_)) => Ok(ShardCount::Auto),
-        Some(Count::Fixed(count)) => Ok(ShardCount::fixed(count)?),
+        Some(Count::Fixed(count)) => ShardCount::fixed(count).map_err(WireError::ShardCount),
     }
 }
 

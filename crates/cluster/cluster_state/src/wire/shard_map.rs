@@ -120,8 +120,8 @@ pub fn changed_shard_map(old: &ShardMap, changes: &meta::ShardMapChanges) -> Res
     }
     let owners = changes.slots.iter().map(|it| Ok((slot_from_proto(it.slot)?, ShardId(it.to))));
     let removed: Vec<ShardId> = changes.removed_shards.iter().copied().map(ShardId).collect();
-    let map = map.with_owners(&owners.collect::<Result<Vec<_>, _>>()?, &removed)?;
-    with_details(message, map)
+    let map = map.with_owners(&owners.collect::<Result<Vec<_>, _>>()?, &removed);
+    with_details(message, map.map_err(WireError::ShardMap)?)
 }
 
 pub fn tenant_slots_to_proto(tenant: &TenantId, slots: &TenantSlots) -> meta::Tenant {
@@ -151,8 +151,8 @@ pub fn slot_from_proto(number: u32) -> Result<Slot, WireError> {
 
 pub fn shard_map_from_proto(message: &meta::ShardMap) -> Result<ShardMap, WireError> {
     let slots = message.slots.iter().copied().map(ShardId).collect();
-    let map = ShardMap::from_parts(message.epoch, slots, message.shards.iter().map(shard_from_proto).collect())?;
-    with_details(message, map)
+    let map = ShardMap::from_parts(message.epoch, slots, message.shards.iter().map(shard_from_proto).collect());
+    with_details(message, map.map_err(WireError::ShardMap)?)
 }
 
 /// Adds the fields of a message to a map, apart from its version, slots and shards.
