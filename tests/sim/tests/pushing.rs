@@ -5,10 +5,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{ClusterParams, Deletion, LifecycleChange, Selector};
+use cluster_state::{ClusterParams, Deletion, LifecycleChange};
 use engine::{Engine, EngineOptions, PushDown, QueryRequest, QueryResult, Value};
 use futures::TryStreamExt;
-use model::{Labels, Matcher, STALE_NAN, TenantId, TimeRange, Timestamp};
+use model::{Labels, Matcher, STALE_NAN, Selector, TenantId, TimeRange, Timestamp};
 use proto::entry::Outcome;
 use series::{
     Budget, Consistency, Hints, LabelQuery, PairCounts, PushDownQuery, QueryError, Queryable, Restricted, Scoped,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use exposition::{Format, Item, Options, Parser};
 use futures::{FutureExt, StreamExt, stream};
 use model::{Histogram, Labels, Matcher, STALE_NAN, Sample, Span, TimeRange, Timestamp, Value};
-use parquet::file::reader::SerializedFileReader;
+use parquet::file::reader::{FileReader, SerializedFileReader};
 use series::{
     Aggregated, Budget, Chunk, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryError,
     QueryFuture, Queryable, Samples, Select, Series, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts,

@@ -23,6 +23,7 @@ use receiver::{GroupChange, GroupLabels, OtlpSettings, PushedGroup, Rejection};
 use series::{Budget, Consistency, QueryError, QueryFuture, Queryable, Samples, Select, SeriesSource, SeriesStream};
 use stdx::{Clock, CpuPool};
 use telemetry::Registry;
+use tower::ServiceExt;
 
 /// The current time of the server.
 pub(crate) const NOW_MS: i64 = 600_000;

@@ -67,12 +67,12 @@ impl Collector {
 
     /// Subtracts series whose label pairs were counted twice.
     pub(super) async fn subtract(&mut self, twice: &PairCounts) -> Result<(), Stop> {
-        let mut subtracted = 0;
+        let mut subtracted = 0_usize;
         for (name, values) in twice.by_name() {
             for (value, series) in values {
                 self.pairs.subtract(name, value, *series).ok_or(Stop::Declined)?;
                 subtracted += 1;
-                if subtracted % PAIRS_PER_STEP == 0 {
+                if subtracted.is_multiple_of(PAIRS_PER_STEP) {
                     tokio::task::yield_now().await;
                 }
             }

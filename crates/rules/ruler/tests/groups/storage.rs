@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use consensus::StateMachine;
 use distributor::{Delivery, Dropped, Outgoing, PushedSeries};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
