@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::{Engine, EngineOptions, QueryRequest};
-use frontend::{Frontend, FrontendConfig, Member, Queriers, SliceRequest};
+use frontend::{Frontend, FrontendConfig, Member, Queriers, SendError, SliceRequest};
 use futures::future::BoxFuture;
 use history::{HOUR_MS, Stored};
 use model::TenantId;
@@ -35,7 +35,13 @@ impl Queriers for Other {
         ["own", "other"].map(|name| Member { name: name.to_owned(), address: name.to_owned() }).into()
     }
 
-    fn send<'a>(&'a self, _: &'a str, _: &'a TenantId, request: Bytes, _: u64) -> BoxFuture<'a, Result<Bytes, String>> {
+    fn send<'a>(
+        &'a self,
+        _: &'a str,
+        _: &'a TenantId,
+        request: Bytes,
+        _: u64,
+    ) -> BoxFuture<'a, Result<Bytes, SendError>> {
         Box::pin(async move {
             let request = SliceRequest::from_bytes(&[&request[..], &self.after_request].concat()).ok_or("invalid")?;
             let reply = frontend(None).serve(&request, QueryRequest::instant("", 0), STORED.clone(), &|_| true).await;

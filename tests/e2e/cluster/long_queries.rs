@@ -15,21 +15,22 @@ use crate::running::Running;
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
 /// Samples leave the shards within seconds.
-const FLAGS: [&str; 3] = ["--web.enable-influx-receiver", "--block.duration=4s", "--storage.local-retention=0s"];
+pub(crate) const FLAGS: [&str; 3] =
+    ["--web.enable-influx-receiver", "--block.duration=4s", "--storage.local-retention=0s"];
 
 /// A tenant's samples of five whole days that ended before now, and queries over them.
-struct Days {
+pub(crate) struct Days {
     tenant: &'static str,
     start: i64,
 }
 
 impl Days {
-    fn of(tenant: &'static str) -> Self {
+    pub(crate) fn of(tenant: &'static str) -> Self {
         Self { tenant, start: (stdx::Clock::system().wall_ms() / 1000 / DAY - 5) * DAY }
     }
 
     /// Writes a series with the same value in some hours.
-    fn write(&self, port: u16, name: &str, hours: std::ops::Range<i64>, value: u32) {
+    pub(crate) fn write(&self, port: u16, name: &str, hours: std::ops::Range<i64>, value: u32) {
         let lines: String =
             hours.map(|hour| format!("disk,name={name} used={value} {}\n", self.start + hour * HOUR)).collect();
         let answer = post_with(port, "/api/v2/write?precision=s", &[("X-Scope-OrgID", self.tenant)], lines.as_bytes());
@@ -79,7 +80,7 @@ impl Days {
     }
 
     /// Checks that a query has the same result in slices as without. Returns the sum of its values, and its work.
-    fn compare(&self, port: u16, query: &str) -> (u64, Value) {
+    pub(crate) fn compare(&self, port: u16, query: &str) -> (u64, Value) {
         let mut sliced = self.ask(port, query, "on");
         let whole = self.ask(port, query, "off");
         assert_eq!(sliced["result"], whole["result"]);

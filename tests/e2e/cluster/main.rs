@@ -42,6 +42,7 @@ mod otlp;
 mod otlp_grpc;
 mod pages;
 mod pairs;
+mod peers;
 mod permissions;
 mod prometheus_metrics;
 mod pushgateway;

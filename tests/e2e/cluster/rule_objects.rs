@@ -9,9 +9,9 @@ use crate::fleet::Fleet;
 use crate::http::{get_json, query};
 use crate::running::Running;
 
-const RESOURCE: &str = "/apis/monitoring.coreos.com/v1/prometheusrules";
+pub(crate) const RESOURCE: &str = "/apis/monitoring.coreos.com/v1/prometheusrules";
 
-fn object(name: &str, release: &str, expression: &str) -> Value {
+pub(crate) fn object(name: &str, release: &str, expression: &str) -> Value {
     json!({
         "metadata": {"namespace": "shop", "name": name, "labels": {"release": release}},
         "spec": {"groups": [{"name": "g", "interval": "1s", "rules": [{"record": "of_object", "expr": expression}]}]},
@@ -19,7 +19,7 @@ fn object(name: &str, release: &str, expression: &str) -> Value {
 }
 
 /// The files and expressions of all rules, and the warnings.
-fn rules(port: u16) -> Option<(Vec<String>, Vec<String>)> {
+pub(crate) fn rules(port: u16) -> Option<(Vec<String>, Vec<String>)> {
     let answer = get_json(port, "/api/v1/rules")?;
     let groups = answer["data"]["groups"].as_array()?.iter();
     let rules = groups.map(|group| {

@@ -20,7 +20,7 @@ impl Drop for Server {
     }
 }
 
-fn tool(arguments: &[&str], input: &str) -> Output {
+pub(crate) fn tool(arguments: &[&str], input: &str) -> Output {
     let mut child = Command::new(binary())
         .arg("tool")
         .args(arguments)

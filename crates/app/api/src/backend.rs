@@ -2,7 +2,6 @@
 
 mod error;
 mod lifecycle;
-mod parse;
 mod query;
 mod rules;
 mod scope;

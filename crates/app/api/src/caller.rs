@@ -92,6 +92,20 @@ impl<S: Sync> FromRequestParts<S> for Caller {
 }
 
 impl Caller {
+    /// Another process of the cluster, which may read all series of a tenant.
+    pub(crate) fn of_process(tenant: TenantId) -> Self {
+        Self {
+            tenant,
+            others: Vec::new(),
+            is_operator: false,
+            consistency: Consistency::default(),
+            push_down: true,
+            slices: true,
+            start_timestamps: String::new(),
+            permit: None,
+        }
+    }
+
     /// All tenants whose data are queried.
     pub(crate) fn tenants(&self) -> impl Iterator<Item = &TenantId> {
         std::iter::once(&self.tenant).chain(&self.others)

@@ -57,6 +57,7 @@ pub use backend::*;
 pub use config::{ApiConfig, Asset, ServeConfig};
 pub use router::{InvalidApiConfig, Routers, router, routers};
 pub use routes::pages::links::MAX_LINK_BYTES;
+pub use routes::query::slice::Slices;
 pub use routes::targets::gateway::answer_to;
 pub use serve::{serve, serve_with_certificates};
 pub use time::{InvalidTime, parse_time, rfc3339};

@@ -35,6 +35,7 @@ use crate::backend::Backend;
 use crate::config::{ApiConfig, is_valid_prefix};
 use crate::description::API;
 use crate::error::{method_not_allowed, not_found};
+use crate::routes::query::slice::Slices;
 use crate::routes::{self, pages, write};
 
 /// Where data sources that were set up for Mimir or Cortex expect the API.
@@ -57,6 +58,8 @@ pub struct Routers {
     pub http: Router,
     /// The receiver of OTLP over gRPC, for a port of its own.
     pub otlp_grpc: Router,
+    /// For the calls of other queriers.
+    pub slices: Slices,
 }
 
 /// Creates the API of a process.
@@ -129,7 +132,7 @@ pub fn routers(
     // The supported methods are known only outside of the inner router's layers.
     let api_root: Arc<str> = if prefix.is_empty() { API.into() } else { format!("/{prefix}{API}").into() };
     let by_methods = Router::new().fallback_service(all.with_state(app.clone())).layer(from_fn(methods));
-    Ok(Routers { http: by_methods.layer(from_fn_with_state(api_root, clean_path)), otlp_grpc })
+    Ok(Routers { http: by_methods.layer(from_fn_with_state(api_root, clean_path)), otlp_grpc, slices: Slices(app) })
 }
 
 /// Nests all routes below the prefix, if there is one.

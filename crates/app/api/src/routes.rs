@@ -5,7 +5,7 @@
 mod admin;
 pub(crate) mod pages;
 mod process;
-mod query;
+pub(crate) mod query;
 mod read;
 mod rules;
 mod series;

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use bucket::Bucket;
 use cluster_state::{Client, ClientConfig, ClusterState, LifecycleChange};
 use cluster_status::ClusterStatus;
-use peers::{PeerError, Peers};
+use peers::{ApiClient, PeerError};
 use querier::{CacheLimits, Querier, QuerierEnv};
 use stdx::{Clock, Rng, Tasks};
 use telemetry::Registry;
@@ -174,8 +174,8 @@ pub(crate) async fn status_with_leaders(place: &Place) -> Result<ClusterStatus> 
 
 async fn status_at_url(place: &Place) -> Result<ClusterStatus> {
     let url = url_of(place).trim_end_matches('/');
-    let peers = Peers::new(place.http_config.as_deref(), Clock::system()).map_err(anyhow::Error::msg)?;
-    peers.cluster_status(url).await.map_err(|error| match error {
+    let api = ApiClient::new(place.http_config.as_deref(), Clock::system())?;
+    api.cluster_status(url).await.map_err(|error| match error {
         PeerError::Status(..) => anyhow!("{url}: {error}"),
         _ => anyhow!("{url}: {error}. Is a process of the cluster running there? Set --url or --cluster.peers"),
     })
@@ -195,8 +195,8 @@ async fn addresses(place: &Place) -> Result<Vec<String>> {
 /// The socket in the data directory of a cluster that is one process.
 async fn socket_of(place: &Place) -> Result<Socket> {
     let url = url_of(place).trim_end_matches('/');
-    let peers = Peers::new(place.http_config.as_deref(), Clock::system()).map_err(anyhow::Error::msg)?;
-    let socket = Socket(peers.data_directory(url).await.with_context(|| url.to_owned())?);
+    let api = ApiClient::new(place.http_config.as_deref(), Clock::system())?;
+    let socket = Socket(api.data_directory(url).await.with_context(|| url.to_owned())?);
     socket.connect(IN_MEMORY_ADDRESS).await.map_err(|error| anyhow!("the cluster at {url} is a single process: run this command on its machine or in its container, as its user \
              (connect to the socket in {}: {error})",
             socket.0.display()))?;

@@ -1,201 +1,176 @@
-//! The client, and the requests that it makes.
-
-use std::path::Path;
-use std::time::Duration;
+//! The client.
 
 use api::{RuleGroups, TargetMetadata, TargetStates, Targets};
 use bytes::Bytes;
-use cluster_status::ClusterStatus;
-use config::RealFiles;
-use http::{HeaderValue, Method, StatusCode};
-use http_body_util::{BodyExt, Limited};
-use http_client::{HttpClient, HttpClientConfig, Request};
-use model::TenantId;
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use futures::future::BoxFuture;
+use http::uri::Scheme;
+use model::{RingName, TenantId};
+use proto::peer::peer_client::PeerClient;
+use proto::peer::read_request::Subject;
+use proto::peer::{self, EvaluateRequest, ReadReply, ReadRequest};
+use ruler::Offer;
 use stdx::Clock;
+use tonic::{Code, Response, Status};
+use transport::{Client, ErrorKind, RpcError, WebPort};
 
-/// The timeout of a request.
-const LIMIT: Duration = Duration::from_secs(5);
-/// The largest response: the targets of a large scraper.
-const ANSWER_BYTES: u64 = 256 << 20;
+use crate::api_client::{ANSWER_BYTES, ApiClient, LIMIT, url_of};
+use crate::error::PeerError;
+use crate::legacy::{HttpCall, Legacy};
+use crate::wire::Wire;
 
 /// The client for other processes. Cheap to clone.
 #[derive(Clone)]
 pub struct Peers {
-    client: HttpClient,
+    port: WebPort,
+    legacy: Legacy,
+    clock: Clock,
 }
 
-/// Why a request to another process failed.
-#[derive(Debug, thiserror::Error)]
-pub enum PeerError {
-    /// There was no complete response.
-    #[error("{0}")]
-    NoAnswer(String),
-    /// The process answered with this status and body.
-    #[error("{0}: {1}")]
-    Status(StatusCode, String),
-    /// The response is not the expected message.
-    #[error("invalid response: {0}")]
-    Invalid(serde_json::Error),
+/// The process that is called.
+#[derive(Clone, Debug)]
+pub struct Callee {
+    /// The ring in which it holds a lease. Its certificate must allow that.
+    pub ring: RingName,
+    /// The address in that lease.
+    pub address: String,
 }
 
-/// A successful response of the API.
-#[derive(Deserialize)]
-struct Response<T> {
-    data: T,
-    #[serde(default)]
-    warnings: Vec<String>,
+/// How a call goes on.
+enum Attempt<'a, T> {
+    Answered(T),
+    OverHttp(HttpCall<'a>),
 }
 
 impl Peers {
-    /// A client with the settings of `--http.config.file`.
-    ///
-    /// # Errors
-    /// If the configuration file or the settings in it are invalid.
-    pub fn new(http_config: Option<&Path>, clock: Clock) -> Result<Self, String> {
-        let client = HttpClient::new(http_settings(http_config)?, clock).map_err(|error| error.to_string())?;
-        Ok(Self { client })
+    /// `http` is for processes that take no gRPC calls of this one.
+    pub fn new(port: WebPort, http: ApiClient, clock: Clock) -> Self {
+        Self { port, legacy: Legacy::new(http, clock.clone()), clock }
     }
 
-    /// The targets that another scraper has for a tenant. The address may be a URL with a path.
-    ///
-    /// # Errors
-    /// If the request fails, or the response is invalid.
-    pub async fn targets(&self, address: &str, tenant: &TenantId, states: TargetStates) -> Result<Targets, PeerError> {
-        let state = match states {
-            TargetStates::Active => "active",
-            TargetStates::Dropped => "dropped",
-            TargetStates::Any => "any",
-        };
-        let url = format!("{}/api/v1/targets?scope=process&owners=true&state={state}", url_of(address));
-        let Response { data, warnings } = self.get(&url, Some(tenant)).await?;
-        Ok(Targets { warnings, ..data })
+    /// The targets that a scraper has for a tenant.
+    pub fn targets<'a>(
+        &'a self,
+        scraper: Callee,
+        tenant: &'a TenantId,
+        states: TargetStates,
+    ) -> BoxFuture<'a, Result<Targets, PeerError>> {
+        Box::pin(async move {
+            let subject = Subject::Targets(peer::TargetsRequest { states: states.into_wire() });
+            match self.read(&scraper, tenant.as_str(), subject).await? {
+                Attempt::Answered(reply) => reply.targets.and_then(Wire::from_wire).ok_or(PeerError::Malformed),
+                Attempt::OverHttp(call) => call.targets(tenant, states).await,
+            }
+        })
     }
 
-    /// The metadata of one metric or of all, from the targets of another scraper.
-    ///
-    /// # Errors
-    /// If the request fails, or the response is invalid.
-    pub async fn target_metadata(
-        &self,
-        address: &str,
-        tenant: &TenantId,
-        metric: Option<&str>,
-    ) -> Result<Vec<TargetMetadata>, PeerError> {
-        // A request for all metrics returns the metric with each item, and needs no escaping of the name.
-        let url = format!("{}/api/v1/targets/metadata?scope=process", url_of(address));
-        let mut all: Vec<TargetMetadata> = self.get(&url, Some(tenant)).await?.data;
-        all.retain(|found| metric.is_none_or(|metric| metric == &*found.metric));
-        Ok(all)
+    /// The metadata of one metric or of all, from the targets of a scraper.
+    pub fn target_metadata<'a>(
+        &'a self,
+        scraper: Callee,
+        tenant: &'a TenantId,
+        metric: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<TargetMetadata>, PeerError>> {
+        Box::pin(async move {
+            let subject = Subject::TargetMetadata(peer::TargetMetadataRequest { metric: metric.map(str::to_owned) });
+            match self.read(&scraper, tenant.as_str(), subject).await? {
+                Attempt::Answered(reply) => Wire::from_wire(reply.target_metadata).ok_or(PeerError::Malformed),
+                Attempt::OverHttp(call) => call.target_metadata(tenant, metric).await,
+            }
+        })
     }
 
-    /// The rule groups of another ruler.
-    ///
-    /// # Errors
-    /// If the request fails, or the response is invalid.
-    pub async fn rule_groups(&self, address: &str, tenant: &TenantId) -> Result<RuleGroups, PeerError> {
-        let url = format!("{}/api/v1/rules?scope=process&lint=true", url_of(address));
-        let Response { data, warnings } = self.get(&url, Some(tenant)).await?;
-        Ok(RuleGroups { warnings, ..data })
+    /// The rule groups that a ruler has for a tenant.
+    pub fn rule_groups<'a>(
+        &'a self,
+        ruler: Callee,
+        tenant: &'a TenantId,
+    ) -> BoxFuture<'a, Result<RuleGroups, PeerError>> {
+        Box::pin(async move {
+            match self.read(&ruler, tenant.as_str(), Subject::RuleGroups(peer::RuleGroupsRequest {})).await? {
+                Attempt::Answered(reply) => reply.rule_groups.and_then(Wire::from_wire).ok_or(PeerError::Malformed),
+                Attempt::OverHttp(call) => call.rule_groups(tenant).await,
+            }
+        })
     }
 
-    /// The PrometheusRule objects that a scraper offers, unless they have the hash `known`. The default, if it has no such route.
-    ///
-    /// # Errors
-    /// If the request fails, or the response is invalid.
-    pub async fn rule_objects<Offer: DeserializeOwned + Default>(
-        &self,
-        address: &str,
-        known: &str,
-    ) -> Result<Offer, PeerError> {
-        match self.get(&format!("{}/api/v1/rules/objects?known={known}", url_of(address)), None).await {
-            // The scraper or its gateway has an older version.
-            Err(PeerError::Status(StatusCode::NOT_FOUND, _)) => Ok(Offer::default()),
-            response => response.map(|response| response.data),
-        }
+    /// The PrometheusRule objects that a scraper offers, unless they have the hash `known`.
+    pub fn rule_objects<'a>(&'a self, scraper: Callee, known: &'a str) -> BoxFuture<'a, Result<Offer, PeerError>> {
+        Box::pin(async move {
+            let subject = Subject::RuleObjects(peer::RuleObjectsRequest { known_hash: known.to_owned() });
+            match self.read(&scraper, "", subject).await? {
+                Attempt::Answered(reply) => reply.rule_objects.and_then(Wire::from_wire).ok_or(PeerError::Malformed),
+                Attempt::OverHttp(call) => call.rule_objects(known).await,
+            }
+        })
     }
 
-    /// The status of the cluster that a process belongs to.
-    ///
-    /// # Errors
-    /// If the request fails, or the response is invalid.
-    pub async fn cluster_status(&self, address: &str) -> Result<ClusterStatus, PeerError> {
-        let response = self.get(&format!("{}/api/v1/status/cluster", url_of(address)), None).await?;
-        ClusterStatus::from_json(response.data).map_err(PeerError::Invalid)
-    }
-
-    /// The `--storage.path` of a process, on its machine.
-    ///
-    /// # Errors
-    /// If the process does not answer, or does not show it.
-    pub async fn data_directory(&self, address: &str) -> Result<std::path::PathBuf, PeerError> {
-        let text = async |route: &str, name: &str| {
-            let url = format!("{}/api/v1/status/{route}", url_of(address));
-            let mut data: serde_json::Value = self.get(&url, None).await?.data;
-            serde_json::from_value::<String>(data.get_mut(name).map(serde_json::Value::take).unwrap_or_default())
-                .map_err(PeerError::Invalid)
-        };
-        Ok(Path::new(&text("runtimeinfo", "CWD").await?).join(text("flags", "storage.path").await?))
-    }
-
-    /// The reply of another querier to the request for a slice. Only the head of the response has a timeout.
-    ///
-    /// # Errors
-    /// If the request fails, or the reply exceeds `max_bytes`.
-    pub async fn query_slice(
-        &self,
-        address: &str,
-        tenant: &TenantId,
-        body: Bytes,
+    /// The reply of a querier to the request for a slice or a key range, up to `max_bytes`. The evaluation has no timeout.
+    pub fn evaluate<'a>(
+        &'a self,
+        querier: Callee,
+        tenant: &'a TenantId,
+        request: Bytes,
         max_bytes: u64,
-    ) -> Result<Bytes, PeerError> {
-        let url = format!("{}/api/v1/query_slice", url_of(address));
-        let request = Request { method: Method::POST, body, ..request(&url, Some(tenant))? };
-        let response = self.client.open(request).await.map_err(|error| PeerError::NoAnswer(error.to_string()))?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), usize::try_from(max_bytes).unwrap_or(usize::MAX)).collect().await;
-        successful(status, body.map_err(|error| PeerError::NoAnswer(error.to_string()))?.to_bytes())
+    ) -> BoxFuture<'a, Result<Bytes, PeerError>> {
+        Box::pin(async move {
+            let max_bytes = usize::try_from(max_bytes).unwrap_or(usize::MAX);
+            let message = EvaluateRequest { tenant: tenant.to_string(), request: request.clone() };
+            let call = |client: PeerClient<Client>| async move {
+                client.max_decoding_message_size(max_bytes).evaluate(message).await
+            };
+            let mut replies = match self.attempt(&querier, call).await? {
+                Attempt::Answered(replies) => replies,
+                Attempt::OverHttp(call) => return call.evaluate(tenant, request, max_bytes).await,
+            };
+            let message = replies.message().await.map_err(RpcError::from)?.ok_or(PeerError::Malformed)?;
+            // A stream that is dropped before its end is reset, and HTTP/2 limits the resets of a connection.
+            replies.trailers().await.map_err(RpcError::from)?;
+            Ok(message.reply)
+        })
     }
 
-    async fn get<T: DeserializeOwned>(&self, url: &str, tenant: Option<&TenantId>) -> Result<Response<T>, PeerError> {
-        let request = Request { max_bytes: ANSWER_BYTES, ..request(url, tenant)? };
-        let response = self.client.send(request).await.map_err(|error| PeerError::NoAnswer(error.to_string()))?;
-        let body = response.decoded(ANSWER_BYTES).map_err(|error| PeerError::NoAnswer(error.to_string()))?;
-        serde_json::from_slice(&successful(response.status, body)?).map_err(PeerError::Invalid)
+    async fn read<'a>(
+        &'a self,
+        callee: &'a Callee,
+        tenant: &str,
+        subject: Subject,
+    ) -> Result<Attempt<'a, ReadReply>, PeerError> {
+        let scraper_key = gateway::scraper_key(&callee.address).map(str::to_owned);
+        let request = ReadRequest { scraper_key, tenant: tenant.to_owned(), subject: Some(subject) };
+        self.attempt(callee, |client| async move { client.max_decoding_message_size(ANSWER_BYTES).read(request).await })
+            .await
     }
-}
 
-/// A GET request of a tenant, or of an operator.
-fn request(url: &str, tenant: Option<&TenantId>) -> Result<Request, PeerError> {
-    let uri = url.parse().map_err(|error| PeerError::NoAnswer(format!("{url}: {error}")))?;
-    let mut request = Request::get(uri, LIMIT);
-    if let Some(tenant) = tenant.and_then(|tenant| HeaderValue::from_str(tenant.as_str()).ok()) {
-        request.headers.insert("x-scope-orgid", tenant);
+    /// Makes a gRPC call. One that does not reach the service, or that the certificate of this process does not allow, is left to
+    /// the HTTP API, which has its own authentication.
+    async fn attempt<'a, T, F>(
+        &'a self,
+        callee: &'a Callee,
+        call: impl FnOnce(PeerClient<Client>) -> F,
+    ) -> Result<Attempt<'a, T>, PeerError>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let url = url_of(&callee.address, "")?;
+        let is_https = url.scheme() == Some(&Scheme::HTTPS);
+        // Without a certificate, gRPC would be plain text to a server that HTTPS authenticates.
+        if (is_https && !self.port.has_tls()) || self.legacy.is_preferred(&callee.address) {
+            return Ok(Attempt::OverHttp(self.legacy.call(&callee.address, LIMIT, None)));
+        }
+        let port = url.port_u16().unwrap_or(if is_https { 443 } else { 80 });
+        let client = self.port.client(&format!("{}:{port}", url.host().unwrap_or_default()), callee.ring.as_str());
+        let deadline = self.clock.now() + LIMIT;
+        let status = match self.clock.timeout(LIMIT, call(PeerClient::new(client))).await {
+            Some(Ok(reply)) => return Ok(Attempt::Answered(reply.into_inner())),
+            Some(Err(status)) => status,
+            None => return Err(RpcError::new(ErrorKind::Unknown, format!("no reply within {LIMIT:?}")).into()),
+        };
+        let is_unimplemented = status.code() == Code::Unimplemented;
+        let error = RpcError::from(status);
+        if error.kind != ErrorKind::Unknown && !is_unimplemented {
+            return Err(error.into());
+        }
+        let limit = deadline.saturating_duration_since(self.clock.now());
+        Ok(Attempt::OverHttp(self.legacy.call(&callee.address, limit, Some(error))))
     }
-    Ok(request)
-}
-
-/// The body of a response, if its status reports success.
-fn successful(status: StatusCode, body: Bytes) -> Result<Bytes, PeerError> {
-    if status.is_success() {
-        Ok(body)
-    } else {
-        Err(PeerError::Status(status, String::from_utf8_lossy(&body).trim().to_owned()))
-    }
-}
-
-/// The settings of `--http.config.file`.
-///
-/// # Errors
-/// The mistakes in the file.
-pub fn http_settings(file: Option<&Path>) -> Result<HttpClientConfig, String> {
-    let Some(file) = file else { return Ok(HttpClientConfig::default()) };
-    let loaded = config::load_http(file, &RealFiles).map_err(|errors| format!("--http.config.file: {errors}"))?;
-    Ok(loaded.client())
-}
-
-/// The URL of a process with this address, which has a scheme if its server speaks TLS.
-fn url_of(address: &str) -> String {
-    if address.contains("://") { address.to_owned() } else { format!("http://{address}") }
 }

@@ -1,8 +1,18 @@
-//! Requests to the HTTP API of other processes of the cluster.
+//! Calls between processes: targets, rules, and the slices of queries.
 //!
-//! A response is read into the type from which the other process has written it. That process may have an older or a newer
-//! version, so unknown members are ignored, and a new member needs a default.
+//! [`Peers`] is the client and [`PeerService`] the server of `proto/ringwood/peer.proto`, which runs on the port of the HTTP server.
+//! The module `legacy` asks over the HTTP API where that is not possible: see `docs/adr/0016-calls-between-processes.md`.
+//! Commands read that API with an [`ApiClient`].
 
+mod api_client;
 mod client;
+mod error;
+mod legacy;
+mod service;
+mod wire;
 
-pub use client::{PeerError, Peers, http_settings};
+pub use api_client::{ApiClient, http_settings};
+pub use client::{Callee, Peers};
+pub use error::{PeerError, SettingsError};
+pub use legacy::HttpPages;
+pub use service::PeerService;

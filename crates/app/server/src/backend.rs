@@ -18,7 +18,7 @@ use gateway::Gateway;
 use ingester::Ingester;
 use membership::WorkerRing;
 use model::Timestamp;
-use peers::{PeerError, Peers};
+use peers::{Callee, PeerError, Peers};
 use pushgateway::Pushgateway;
 use querier::Querier;
 use telemetry::Registry;
@@ -67,7 +67,7 @@ impl ProcessBackend {
     async fn ask_others<T, F>(
         &self,
         is_other: impl Fn(&ScraperId) -> bool,
-        ask: impl Fn(String) -> F,
+        ask: impl Fn(Callee) -> F,
     ) -> (Vec<T>, Vec<String>)
     where
         F: Future<Output = Result<T, PeerError>>,
@@ -80,7 +80,7 @@ impl ProcessBackend {
                 format!("scraper {id}")
             };
             let silent = move |error| format!("{what} at {} did not answer: {error}", member.address);
-            ask(member.address.clone()).map_err(silent)
+            ask(Callee { ring: id.ring.clone(), address: member.address.clone() }).map_err(silent)
         });
         let mut answers = Vec::new();
         let mut silent = Vec::new();

@@ -8,10 +8,9 @@ use api::{ApiConfig, BuildInfo, ServeConfig};
 use cluster_state::ScraperId;
 use frontend::FrontendConfig;
 use futures::{FutureExt, Stream, StreamExt};
-use gateway::AnswerPage;
 use http_security::{Authenticate, Connection};
 use model::Labels;
-use peers::Peers;
+use peers::PeerService;
 use transport::{Io, Listener, Net, TcpNet};
 
 use crate::addresses::{external_url, member_name};
@@ -31,21 +30,28 @@ pub(crate) async fn start(
     is_stopping: Arc<AtomicBool>,
 ) -> Result<()> {
     let flags = &process.flags;
-    let backend = backend(process, roles, is_stopping)?;
+    let backend = Arc::new(backend(process, roles, is_stopping)?);
     let config = api_config(flags, roles, backend.external_url.path.clone());
     let clock = process.clock.clone();
     let working = process.pools.evaluating.clone();
-    let routers =
-        api::routers(config, Arc::new(backend), roles.services.engine.clone(), clock, working, &process.registry);
-    let api::Routers { http: router, otlp_grpc } = routers?;
+    let engine = roles.services.engine.clone();
+    let api::Routers { http: router, otlp_grpc, slices } =
+        api::routers(config, backend.clone(), engine, clock, working, &process.registry)?;
+    let service = PeerService {
+        backend: backend.clone(),
+        slices,
+        ring: flags.scrape.ring.clone(),
+        offering: roles.settings.offering.clone(),
+        scrapers: roles.gateway.as_ref().map(|role| role.gateway.pages().clone()),
+    };
     if flags.cluster.gateway.is_some() {
         let pages = router.clone();
-        let answer: AnswerPage = Arc::new(move |path| {
+        let answer = service.clone().behind_gateway(Box::new(move |path| {
             let router = pages.clone();
             async move { api::answer_to(router, &path).await }.boxed()
-        });
-        let scraper = (flags.scrape.ring.as_str().to_owned(), member_name(flags));
-        let serving = gateway::serve_pages(process.nodes.clone(), process.clock.clone(), scraper, answer);
+        }));
+        let serving =
+            gateway::serve_pages(process.nodes.clone(), process.clock.clone(), backend.scraper.clone(), answer);
         process.tasks.spawn_until_stopped("scraper-pages", serving);
     }
     let serving = ServeConfig {
@@ -54,7 +60,7 @@ pub(crate) async fn start(
         ..ServeConfig::default()
     };
     let otlp = otlp_listener(flags).await?.map(|listener| (listener, otlp_grpc));
-    let mut listeners = vec![http];
+    let mut listeners = vec![serve_peers(process, service, http)?];
     for address in &flags.web.listen_addresses[1..] {
         let listener = TcpNet.listen(&address.to_string()).await;
         listeners.push(listener.with_context(|| format!("listen on {address}"))?);
@@ -76,6 +82,25 @@ pub(crate) async fn start(
     Ok(())
 }
 
+/// Takes the gRPC calls of other processes from the connections of `listener`, and returns the listener for HTTP.
+fn serve_peers(process: &Process, service: PeerService, listener: Box<dyn Listener>) -> Result<Box<dyn Listener>> {
+    let flags = &process.flags;
+    // A call without a certificate has no credential, and would go around the users of the HTTP API.
+    let is_open = flags.web.config_file.is_none() && flags.web.access_file.is_none();
+    if flags.is_single_process() || !(process.web_port.has_tls() || is_open) {
+        return Ok(listener);
+    }
+    let port = process.web_port.share(listener).context("--web.listen-address")?;
+    transport::serve(
+        port.grpc,
+        service.into_routes(),
+        process.nodes.identity().clone(),
+        &process.clock,
+        &process.tasks,
+    );
+    Ok(port.http)
+}
+
 fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Result<ProcessBackend> {
     let flags = &process.flags;
     let services = &roles.services;
@@ -91,7 +116,7 @@ fn backend(process: &Process, roles: &Roles, is_stopping: Arc<AtomicBool>) -> Re
         writer: services.writer.clone(),
         pushgateway: roles.receiver.as_ref().and_then(|role| role.pushgateway.clone()),
         bucket: process.bucket.clone(),
-        peers: Peers::new(flags.web.http_config_file.as_deref(), process.clock.clone()).map_err(anyhow::Error::msg)?,
+        peers: process.peers.clone(),
         external_url: external_url(flags)?,
         active_queries: roles.querier.as_ref().and_then(|role| role.active_queries.clone()),
         usage: roles.querier.as_ref().map(|role| role.usage.clone()),

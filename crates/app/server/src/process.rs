@@ -6,13 +6,14 @@ use anyhow::{Context, Result};
 use bucket::{Bucket, BucketConfig};
 use cluster_state::Client;
 use model::Timestamp;
+use peers::{ApiClient, Peers};
 use retention::Limits;
 use shared_state::SharedState;
 use stdx::{Clock, CpuPool, Rng, Tasks};
 use telemetry::{Gauge, Registry};
 use tenant_settings::Tenants;
 use tokio::sync::watch;
-use transport::{MemoryNet, Net, Nodes, RequestIdentity};
+use transport::{MemoryNet, Net, Nodes, RequestIdentity, TcpNet, WebPort};
 
 use crate::flags::ServerFlags;
 use crate::{certificates, prometheus_metrics};
@@ -26,6 +27,8 @@ pub(crate) struct Process {
     pub(crate) registry: Registry,
     pub(crate) tasks: Tasks,
     pub(crate) nodes: Nodes,
+    pub(crate) web_port: WebPort,
+    pub(crate) peers: Peers,
     pub(crate) bucket: Bucket,
     pub(crate) pools: Pools,
     /// How many exemplars all shards keep together, once the configuration is loaded.
@@ -38,7 +41,7 @@ pub(crate) struct Process {
 
 impl Process {
     /// # Errors
-    /// If the certificate of the process or its bucket can't be used.
+    /// If the certificate of the process, `--http.config.file` or the bucket can't be used.
     pub(crate) async fn new(flags: ServerFlags, clock: Clock) -> Result<Self> {
         let rng = Rng::from_entropy();
         let registry = prometheus_metrics::registry();
@@ -60,9 +63,14 @@ impl Process {
         let uses_tls = flags.tls.is_on() || flags.is_single_process();
         let tls: Gauge = registry.register("cluster_tls", help, Gauge::default());
         tls.set(i64::from(uses_tls));
+        let nodes = Nodes::new(net, RequestIdentity::new());
+        let web_port = WebPort::new(Arc::new(TcpNet), &nodes, clock.clone());
+        let http = ApiClient::new(flags.web.http_config_file.as_deref(), clock.clone())?;
         Ok(Self {
             bucket: open_bucket(&flags, &clock, &rng, &registry)?,
-            nodes: Nodes::new(net, RequestIdentity::new()),
+            peers: Peers::new(web_port.clone(), http, clock.clone()),
+            nodes,
+            web_port,
             pools,
             flags,
             clock,

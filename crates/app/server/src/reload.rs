@@ -42,7 +42,7 @@ pub(crate) struct Settings {
     activating: Mutex<()>,
     roles: ReloadedRoles,
     /// The PrometheusRule objects for the rulers of other processes.
-    pub(crate) offering: Offering,
+    pub(crate) offering: Arc<Offering>,
     exemplars: ExemplarStorage,
     retention: RetentionSettings,
     last_success: FloatGauge,
@@ -142,7 +142,7 @@ impl Settings {
             state,
             activating: Mutex::default(),
             roles,
-            offering: Offering::default(),
+            offering: Arc::default(),
             exemplars: ExemplarStorage {
                 is_on: flags.enables("exemplar-storage"),
                 limit: process.max_exemplars.clone(),

@@ -120,7 +120,7 @@ impl Roles {
         }
         let scraper = if has(Role::Scraper) { Some(ScraperRole::start(process, &services)?) } else { None };
         let ruler = has(Role::Ruler).then(|| RulerRole::start(process, &services));
-        let querier = has(Role::Querier).then(|| QuerierRole::start(process, &services)).transpose()?;
+        let querier = has(Role::Querier).then(|| QuerierRole::start(process, &services));
 
         // Scraper, ruler and querier get their work from the configuration, and from objects of Kubernetes.
         let remote = querier.as_ref().map(|role| role.remote.clone());
@@ -128,7 +128,7 @@ impl Roles {
         let settings = Arc::new(Settings::load(process, security.as_ref(), reloaded)?);
         monitors::follow(process, &settings)?;
         rule_objects::follow(process, &settings)?;
-        ruler::ring_rules::follow(process, &services.client, &settings)?;
+        ruler::ring_rules::follow(process, &services.client, &settings);
         querier::autoscaling::serve(process, &services, &settings).await?;
 
         let receiver = has(Role::Receiver).then(|| ReceiverRole::start(process, &services, &settings));

@@ -34,7 +34,7 @@ impl Client {
             let header = HeaderName::from_bytes(name.as_bytes()).map_err(|_| wrong())?;
             map.append(header, HeaderValue::from_str(value).map_err(|_| wrong())?);
         }
-        let client = HttpClient::new(http_settings(http_config).map_err(anyhow::Error::msg)?, Clock::system())?;
+        let client = HttpClient::new(http_settings(http_config)?, Clock::system())?;
         Ok(Self { client, url: url.trim_end_matches('/').to_owned(), headers: map })
     }
 

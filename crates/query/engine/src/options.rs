@@ -52,7 +52,7 @@ impl Default for EngineOptions {
 
 impl Features {
     /// The names of the enabled feature flags.
-    pub(crate) fn names(self) -> Vec<String> {
+    pub fn names(self) -> Vec<String> {
         let mut all = self;
         all.switches().into_iter().filter(|(_, is_on)| **is_on).map(|(name, _)| name.to_owned()).collect()
     }

@@ -128,8 +128,7 @@ impl Divided<'_> {
         let budget = &self.request.budget;
         let keys = &self.division.ranges[number];
         let tenant = &self.division.tenant;
-        let asked =
-            SliceRequest::for_keys(frontend.engine.options(), &self.request, (self.stage, keys), &self.division);
+        let asked = SliceRequest::for_keys(frontend.engine.options(), &self.request, self.stage, keys, &self.division);
         // The ranking has this process, which ends the cycle.
         for at in self.ranking.iter().copied().cycle().skip(number).take_while(|at| *at != 0) {
             match sharing.ask(&self.members[at], tenant, &asked, budget.limit()).await {
@@ -144,7 +143,7 @@ impl Divided<'_> {
             }
         }
         let Ok(query) = frontend.engine.prepare(self.request.clone()) else { return Ok(None) };
-        let aggregate = frontend.aggregate_range(&query, (self.stage, keys.clone()), storage.clone()).await?;
+        let aggregate = frontend.aggregate_range(&query, self.stage, keys.clone(), storage.clone()).await?;
         Ok(aggregate.map(|aggregate| (aggregate, 0)))
     }
 }

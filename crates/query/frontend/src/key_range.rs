@@ -28,7 +28,8 @@ impl Frontend {
     pub(crate) async fn aggregate_range(
         &self,
         query: &Query,
-        (stage, keys): (u32, KeyRange),
+        stage: u32,
+        keys: KeyRange,
         storage: Arc<dyn Queryable>,
     ) -> Result<Option<RangeAggregate>, QueryError> {
         let has_names_first = Arc::new(AtomicBool::new(true));

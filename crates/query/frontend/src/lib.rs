@@ -15,6 +15,7 @@
 mod cache;
 mod config;
 mod dividing;
+mod error;
 mod evaluation;
 mod frontend;
 mod key_range;
@@ -27,6 +28,7 @@ mod sharing;
 mod split;
 
 pub use config::FrontendConfig;
+pub use error::SendError;
 pub use frontend::Frontend;
 pub use messages::SliceRequest;
 pub use sharing::{Member, Queriers};

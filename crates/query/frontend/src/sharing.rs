@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use stdx::{Clock, Instant};
 use tokio::sync::Semaphore;
 
+use crate::error::{SendError, SharingError};
 use crate::messages::{Reply, SliceRequest};
 use crate::metrics::Metrics;
 
@@ -22,7 +23,7 @@ const PAUSE: Duration = Duration::from_secs(30);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The most requests that run at one other querier: fewer than its default queue runs.
 pub(crate) const MAX_REQUESTS: usize = 16;
-/// The most requests that all others together send to a querier. Each takes one of its HTTP connections, which stays open afterwards.
+/// The most requests that all others together send to a querier. Over HTTP each takes a connection, which stays open afterwards.
 const MAX_RECEIVED: usize = 128;
 
 /// The queriers of a cluster that take slices.
@@ -40,7 +41,7 @@ pub trait Queriers: fmt::Debug + Send + Sync {
         tenant: &'a TenantId,
         request: Bytes,
         max_bytes: u64,
-    ) -> BoxFuture<'a, Result<Bytes, String>>;
+    ) -> BoxFuture<'a, Result<Bytes, SendError>>;
 }
 
 /// A querier.
@@ -103,8 +104,10 @@ impl Sharing {
         }
         let sending = self.queriers.send(&member.address, tenant, request.to_bytes(), max_bytes);
         let reply = match select(sending, pin!(self.until_gone(member))).await {
-            Either::Left((reply, _)) => reply.and_then(|bytes| Reply::from_bytes(&bytes, request)),
-            Either::Right(_) => Err("it has lost its lease".to_owned()),
+            Either::Left((reply, _)) => {
+                reply.map_err(SharingError::Send).and_then(|bytes| Reply::from_bytes(&bytes, request))
+            }
+            Either::Right(_) => Err(SharingError::LeaseLost),
         };
         reply.inspect_err(|error| self.pause(member, error)).ok()
     }
@@ -119,10 +122,10 @@ impl Sharing {
         self.paused.lock().contains_key(&member.address)
     }
 
-    fn pause(&self, member: &Member, error: &str) {
+    fn pause(&self, member: &Member, error: &SharingError) {
         self.metrics.sharing_failures.inc();
         if self.paused.lock().insert(member.address.clone(), self.clock.now() + PAUSE).is_none() {
-            tracing::warn!(querier = member.name, error, pause = ?PAUSE, "a querier did not evaluate its part of a query; others take its parts");
+            tracing::warn!(querier = member.name, %error, pause = ?PAUSE, "a querier did not evaluate its part of a query; others take its parts");
         }
     }
 

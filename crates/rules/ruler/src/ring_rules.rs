@@ -65,18 +65,22 @@ pub struct Offering {
 }
 
 impl Offering {
-    /// The offer as JSON, for a ruler that has the rules with the hash `known`.
-    pub fn answer(&self, known: &str) -> String {
+    /// The offer for a ruler that has the rules with the hash `known`.
+    pub fn offer_for(&self, known: &str) -> Offer {
         let labels = self.has_final_labels.lock().then(|| self.labels.lock().clone());
-        let offer = match (self.offer.lock().clone(), labels) {
+        match (self.offer.lock().clone(), labels) {
             (Offer::Loaded(_), None) => Offer::Loading,
             (Offer::Loaded(mut rules), Some(labels)) => {
                 rules.labels = labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
                 if rules.hash() == known { Offer::Unchanged } else { Offer::Loaded(rules) }
             }
             (other, _) => other,
-        };
-        serde_json::to_string(&offer).expect("maps of strings are valid JSON")
+        }
+    }
+
+    /// The same as JSON.
+    pub fn answer(&self, known: &str) -> String {
+        serde_json::to_string(&self.offer_for(known)).expect("maps of strings are valid JSON")
     }
 }
 

@@ -22,7 +22,7 @@ use stdx::{Clock, Rng, Tasks};
 use tonic::service::Routes;
 use transport::{Listener, Nodes, RequestIdentity};
 
-pub use pages::{AnswerPage, PageError, ScraperPages, serve_pages};
+pub use pages::{AnswerPage, PageError, ScraperPages, scraper_key, serve_pages};
 
 use append::AppendService;
 use meta_service::MetaService;

@@ -6,15 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_state::GATEWAY;
+use cluster_state::{GATEWAY, ScraperId};
+use futures::Stream;
 use futures::future::BoxFuture;
-use futures::{FutureExt, Stream};
 use parking_lot::Mutex;
 use proto::gateway::gateway_client::GatewayClient;
 use proto::gateway::gateway_server::Gateway;
 use proto::gateway::scraper_message::Message;
 use proto::gateway::{PageReply, PageRequest, ScraperHello, ScraperMessage};
-use stdx::{Clock, Tasks};
+use proto::peer::{ReadReply, ReadRequest};
+use stdx::{Classified, Clock, ErrorClass, Tasks};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
@@ -29,13 +30,23 @@ const LIMIT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_secs(1);
 /// How many requests are queued for a scraper.
 const REQUESTS: usize = 16;
+/// The version of the package `ringwood.peer`.
+const PEER_VERSION: u32 = 1;
+/// What precedes the key of a scraper in its address.
+const KEY_PREFIX: &str = "/gateway/";
 
 /// The address at which other processes read the pages of a scraper: a path on the HTTP server of its gateway.
 pub(crate) fn page_address(http_address: &str, ring: &str, name: &str) -> String {
-    format!("{http_address}/gateway/{}", key_of(ring, name))
+    format!("{http_address}{KEY_PREFIX}{}", key_of(ring, name))
 }
 
-/// The name of a scraper in that path. Names of scrapers may have any characters.
+/// The key in the address of a scraper behind a gateway; `None` for the address of any other process.
+pub fn scraper_key(address: &str) -> Option<&str> {
+    let (_, key) = address.rsplit_once(KEY_PREFIX)?;
+    (key.len() == 16 && key.bytes().all(|digit| digit.is_ascii_hexdigit())).then_some(key)
+}
+
+/// The name of a scraper in its address. Names of scrapers may have any characters.
 fn key_of(ring: &str, name: &str) -> String {
     format!("{:016x}", xxh3_64(format!("{ring}\0{name}").as_bytes()))
 }
@@ -50,6 +61,7 @@ pub struct ScraperPages {
 
 /// The stream of a scraper.
 struct Connected {
+    hello: ScraperHello,
     requests: mpsc::Sender<Result<PageRequest, Status>>,
     awaited: Mutex<Awaited>,
 }
@@ -61,7 +73,7 @@ struct Awaited {
 }
 
 /// Why a scraper has not answered a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, thiserror::Error)]
 pub enum PageError {
     /// It may be connected to another gateway.
     #[error("the scraper is not connected to this gateway")]
@@ -72,6 +84,21 @@ pub enum PageError {
     /// Its connection ended after the request.
     #[error("the scraper has disconnected")]
     Disconnected,
+    /// It answers only requests with a path.
+    #[error("the scraper has an older version")]
+    OlderVersion,
+    /// It has answered with this error.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl Classified for PageError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::NotConnected | Self::Timeout(_) | Self::Disconnected | Self::Failed(_) => ErrorClass::Unavailable,
+            Self::OlderVersion => ErrorClass::Setup,
+        }
+    }
 }
 
 impl ScraperPages {
@@ -85,8 +112,37 @@ impl ScraperPages {
     /// # Errors
     /// If the scraper is not connected, or does not answer in time.
     pub async fn get(&self, key: &str, path: &str) -> Result<(u16, Bytes), PageError> {
-        let scraper = self.scrapers.lock().get(key).cloned();
-        let scraper = scraper.ok_or(PageError::NotConnected)?;
+        let scraper = self.connected(key)?;
+        let reply = self.ask(&scraper, PageRequest { path: path.to_owned(), ..PageRequest::default() }).await?;
+        Ok((u16::try_from(reply.status).unwrap_or(502), reply.body))
+    }
+
+    /// The reply of the scraper with a key.
+    ///
+    /// # Errors
+    /// If the scraper is not connected, has an older version, fails, or does not answer in time.
+    pub async fn read(&self, key: &str, request: ReadRequest) -> Result<ReadReply, PageError> {
+        let scraper = self.connected(key)?;
+        if scraper.hello.peer_version < PEER_VERSION {
+            return Err(PageError::OlderVersion);
+        }
+        let reply = self.ask(&scraper, PageRequest { read: Some(request), ..PageRequest::default() }).await?;
+        reply.read.ok_or(PageError::Failed(reply.error))
+    }
+
+    /// The ring of the scraper with a key.
+    ///
+    /// # Errors
+    /// If the scraper is not connected.
+    pub fn ring_of(&self, key: &str) -> Result<String, PageError> {
+        Ok(self.connected(key)?.hello.ring.clone())
+    }
+
+    fn connected(&self, key: &str) -> Result<Arc<Connected>, PageError> {
+        self.scrapers.lock().get(key).cloned().ok_or(PageError::NotConnected)
+    }
+
+    async fn ask(&self, scraper: &Connected, request: PageRequest) -> Result<PageReply, PageError> {
         let (sender, reply) = oneshot::channel();
         let id = {
             let mut awaited = scraper.awaited.lock();
@@ -96,14 +152,12 @@ impl ScraperPages {
             id
         };
         let asked = async {
-            scraper.requests.send(Ok(PageRequest { id, path: path.to_owned(), read: None })).await.ok()?;
+            scraper.requests.send(Ok(PageRequest { id, ..request })).await.ok()?;
             reply.await.ok()
         };
         let reply = self.clock.timeout(LIMIT, asked).await;
         scraper.awaited.lock().replies.remove(&id);
-        let reply = reply.ok_or(PageError::Timeout(LIMIT))?;
-        let reply = reply.ok_or(PageError::Disconnected)?;
-        Ok((u16::try_from(reply.status).unwrap_or(502), reply.body))
+        reply.ok_or(PageError::Timeout(LIMIT))?.ok_or(PageError::Disconnected)
     }
 }
 
@@ -116,13 +170,13 @@ impl Gateway for ScraperPages {
     async fn serve(&self, request: Request<Streaming<ScraperMessage>>) -> Result<Response<Requests>, Status> {
         let (_, sender, mut messages) = request.into_parts();
         let first = messages.message().await?.and_then(|message| message.message);
-        let Some(Message::Hello(ScraperHello { ring, name, .. })) = first else {
+        let Some(Message::Hello(hello)) = first else {
             return Err(Status::invalid_argument("the first message must be a hello"));
         };
-        check_writer(&sender, &ring, "")?;
+        check_writer(&sender, &hello.ring, "")?;
         let (requests, queued) = mpsc::channel(REQUESTS);
-        let key = key_of(&ring, &name);
-        let connected = Arc::new(Connected { requests, awaited: Mutex::default() });
+        let key = key_of(&hello.ring, &hello.name);
+        let connected = Arc::new(Connected { hello, requests, awaited: Mutex::default() });
         self.scrapers.lock().insert(key.clone(), connected.clone());
         let scrapers = self.scrapers.clone();
         self.tasks.spawn_until_stopped("gateway-pages", async move {
@@ -143,15 +197,19 @@ impl Gateway for ScraperPages {
     }
 }
 
-/// Answers a GET request for a path with its query: the status code and the body.
-pub type AnswerPage = Arc<dyn Fn(String) -> BoxFuture<'static, (u16, Bytes)> + Send + Sync>;
+/// Answers a request that the gateway has checked. The reply needs no id.
+pub type AnswerPage = Arc<dyn Fn(PageRequest) -> BoxFuture<'static, PageReply> + Send + Sync>;
 
 /// Lets the cluster read the pages of this scraper through its gateway. Never returns.
-pub async fn serve_pages(nodes: Nodes, clock: Clock, (ring, name): (String, String), answer: AnswerPage) {
+pub async fn serve_pages(nodes: Nodes, clock: Clock, scraper: ScraperId, answer: AnswerPage) {
     loop {
         if let Some(client) = nodes.client(GATEWAY) {
             let client = GatewayClient::new(client).max_encoding_message_size(MESSAGE_BYTES);
-            let hello = ScraperHello { ring: ring.clone(), name: name.clone(), peer_version: 0 };
+            let hello = ScraperHello {
+                ring: scraper.ring.as_str().to_owned(),
+                name: scraper.name.clone(),
+                peer_version: PEER_VERSION,
+            };
             if let Err(error) = answer_requests(client, hello, &answer).await {
                 tracing::debug!(%error, "the stream for pages of this scraper broke");
             }
@@ -170,9 +228,9 @@ async fn answer_requests(
     // The channel is new and has room.
     drop(replies.try_send(message(Message::Hello(hello))));
     let mut requests = client.serve(ReceiverStream::new(sent)).await?.into_inner();
-    while let Some(PageRequest { id, path, .. }) = requests.message().await? {
-        let (status, body) = answer(path).boxed().await;
-        let reply = PageReply { id, status: status.into(), body, ..PageReply::default() };
+    while let Some(request) = requests.message().await? {
+        let id = request.id;
+        let reply = PageReply { id, ..answer(request).await };
         if replies.send(message(Message::Page(reply))).await.is_err() {
             break;
         }

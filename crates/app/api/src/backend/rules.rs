@@ -9,11 +9,10 @@ use http::Method;
 use model::{Labels, Matcher, TenantId, TimeRange, Timestamp};
 use promql::ParseOptions;
 use receiver::WriteError;
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 use series::QueryError;
 
 use super::error::BackendError;
-use super::parse;
 use super::scope::Scope;
 
 /// What the routes for rules and alerts need of a process.
@@ -76,38 +75,32 @@ pub trait RulesBackend {
 }
 
 /// The rule groups of a tenant.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default)]
 pub struct RuleGroups {
     /// The groups, sorted by file and name.
     pub groups: Vec<RuleGroup>,
     /// Why the status of some groups may be missing.
-    #[serde(skip)]
     pub warnings: Vec<String>,
 }
 
 /// A group of rules.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, Default)]
 pub struct RuleGroup {
     /// Its name.
     pub name: String,
     /// Its file.
     pub file: String,
     /// The matchers of the user who has stored it, as a selector; empty: none.
-    #[serde(default)]
     pub matchers: String,
     /// Its rules.
     pub rules: Vec<Rule>,
     /// The time between two evaluations.
-    #[serde(deserialize_with = "parse::seconds")]
     pub interval: Duration,
     /// The maximum number of series or alerts of a rule; 0: no limit.
     pub limit: u64,
     /// How long the last evaluation took.
-    #[serde(deserialize_with = "parse::seconds")]
     pub evaluation_time: Duration,
     /// When the last evaluation began; `None` before the first.
-    #[serde(deserialize_with = "parse::optional_time")]
     pub last_evaluation: Option<Timestamp>,
 }
 
@@ -120,8 +113,7 @@ impl RuleGroup {
 }
 
 /// A rule.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, Default)]
 pub struct Rule {
     /// The metric of a recording rule, or the name of an alerting rule.
     pub name: String,
@@ -132,19 +124,14 @@ pub struct Rule {
     /// The result of the last evaluation.
     pub health: RuleHealth,
     /// The error of the last evaluation; empty if it succeeded.
-    #[serde(default)]
     pub last_error: String,
     /// Likely mistakes that make no evaluation fail.
-    #[serde(default)]
     pub warnings: Vec<String>,
     /// How long the last evaluation took.
-    #[serde(deserialize_with = "parse::seconds")]
     pub evaluation_time: Duration,
     /// When the last evaluation began; `None` before the first.
-    #[serde(deserialize_with = "parse::optional_time")]
     pub last_evaluation: Option<Timestamp>,
     /// The parts that only alerting rules have; `None` for a recording rule.
-    #[serde(flatten, deserialize_with = "parse_alerting")]
     pub alerting: Option<AlertingRule>,
 }
 
@@ -174,16 +161,13 @@ impl RuleHealth {
 }
 
 /// The parts that only alerting rules have.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, Default)]
 pub struct AlertingRule {
     /// The highest state of an alert.
     pub state: AlertState,
     /// How long an alert is pending before it fires.
-    #[serde(rename = "duration", deserialize_with = "parse::seconds")]
     pub hold: Duration,
     /// How long an alert keeps firing when the expression has no result for it any more.
-    #[serde(deserialize_with = "parse::seconds")]
     pub keep_firing_for: Duration,
     /// The annotations, before templates are expanded.
     pub annotations: BTreeMap<String, String>,
@@ -192,21 +176,17 @@ pub struct AlertingRule {
 }
 
 /// A pending or firing alert.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, Default)]
 pub struct Alert {
     /// Its labels.
-    #[serde(deserialize_with = "parse::labels")]
     pub labels: Labels,
     /// Its annotations.
     pub annotations: BTreeMap<String, String>,
     /// Whether it is pending or firing.
     pub state: AlertState,
     /// When it became active.
-    #[serde(deserialize_with = "parse::time")]
     pub active_at: Timestamp,
     /// Since when it has only been firing because of `keep_firing_for`.
-    #[serde(default, deserialize_with = "parse::optional_time")]
     pub keep_firing_since: Option<Timestamp>,
     /// The last value of the expression, with an exponent: `1e+00`.
     pub value: String,
@@ -299,19 +279,4 @@ pub struct Backfilled {
     pub samples: u64,
     /// Where the next request has to start; `None` if the range is complete.
     pub next: Option<Timestamp>,
-}
-
-/// The members of a rule that only alerting rules have.
-fn parse_alerting<'de, D: Deserializer<'de>>(json: D) -> Result<Option<AlertingRule>, D::Error> {
-    #[derive(Deserialize)]
-    #[serde(tag = "type", rename_all = "lowercase")]
-    enum Kind {
-        Alerting(AlertingRule),
-        #[serde(other)]
-        Recording,
-    }
-    Ok(match Kind::deserialize(json)? {
-        Kind::Alerting(rule) => Some(rule),
-        Kind::Recording => None,
-    })
 }

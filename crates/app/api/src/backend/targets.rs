@@ -10,7 +10,6 @@ use serde::Deserialize;
 use series::QueryError;
 use stdx::{Classified, ErrorClass};
 
-use super::parse;
 use super::scope::Scope;
 
 /// What the routes for targets and scrape pools need of a process.
@@ -60,22 +59,17 @@ pub trait TargetsBackend {
 }
 
 /// The targets of a tenant.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default)]
 pub struct Targets {
     /// The active targets, sorted by pool; empty if they were not requested.
-    #[serde(rename = "activeTargets")]
     pub active: Vec<ActiveTarget>,
     /// The dropped targets that are still remembered, sorted by pool; empty if they were not requested.
-    #[serde(rename = "droppedTargets")]
     pub dropped: Vec<DroppedTarget>,
     /// The number of dropped targets by pool; empty if they were not requested.
-    #[serde(rename = "droppedTargetCounts", default, deserialize_with = "parse::or_default")]
     pub dropped_counts: BTreeMap<String, u64>,
     /// Why some targets of the tenant may be missing.
-    #[serde(skip)]
     pub warnings: Vec<String>,
     /// Which scrapers and rings did not answer. They may be those of other tenants, so only operators see this.
-    #[serde(skip)]
     pub silent_scrapers: Vec<String>,
 }
 
@@ -91,14 +85,11 @@ pub enum TargetStates {
 }
 
 /// An active target.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, Default)]
 pub struct ActiveTarget {
     /// Its labels before relabelling.
-    #[serde(deserialize_with = "parse::labels")]
     pub discovered_labels: Labels,
     /// The labels after relabelling, which are added to its series.
-    #[serde(deserialize_with = "parse::labels")]
     pub labels: Labels,
     /// The name of its scrape pool, which is that of the job in the configuration.
     pub scrape_pool: String,
@@ -109,10 +100,8 @@ pub struct ActiveTarget {
     /// The error of the last scrape; empty if it succeeded.
     pub last_error: String,
     /// The start of the last scrape; `None` before the first.
-    #[serde(deserialize_with = "parse::optional_time")]
     pub last_scrape: Option<Timestamp>,
     /// The duration of the last scrape.
-    #[serde(deserialize_with = "parse::seconds")]
     pub last_scrape_duration: Duration,
     /// The result of the last scrape.
     pub health: Health,
@@ -121,7 +110,6 @@ pub struct ActiveTarget {
     /// The scrape timeout, such as `10s`.
     pub scrape_timeout: String,
     /// Its scraper; `None` if that has an older version.
-    #[serde(flatten)]
     pub owner: Option<TargetOwner>,
 }
 
@@ -135,11 +123,9 @@ pub struct TargetOwner {
 }
 
 /// A target dropped by relabelling.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug)]
 pub struct DroppedTarget {
     /// Its labels before relabelling.
-    #[serde(deserialize_with = "parse::labels")]
     pub discovered_labels: Labels,
     /// The name of its scrape pool.
     pub scrape_pool: String,
@@ -160,15 +146,13 @@ pub enum Health {
 }
 
 /// The metadata that a target exposes for a metric.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TargetMetadata {
     /// The labels of the target.
-    #[serde(deserialize_with = "parse::labels")]
     pub target: Labels,
     /// The metric name.
     pub metric: Box<str>,
     /// The metadata.
-    #[serde(flatten, deserialize_with = "parse::metadata")]
     pub metadata: Metadata,
 }
 

@@ -6,7 +6,7 @@ pub(super) mod expression;
 mod log;
 mod request;
 mod result;
-mod slice;
+pub(crate) mod slice;
 mod statistics;
 mod usage;
 
@@ -96,7 +96,7 @@ pub(crate) fn routes() -> Vec<Route> {
             .parameters([&range_query[..], &options, &[reads, columns], &costs].concat()),
         Route::of_tenant("/api/v1/query_slice", "Evaluate a slice or a key range of a query for another querier.")
             .post(slice::evaluate)
-            .note("Only processes of the same version can use it.")
+            .note("Queriers use it if they can't call each other by gRPC.")
             .returns(slice::MEDIA_TYPE, "The result, or why there is none."),
         Route::of_tenant("/api/v1/status/queries", "List the queries of this process.")
             .applying_matchers()

@@ -99,7 +99,7 @@ impl ProcessBackend {
         let rings = [&self.flags.scrape.tenant, tenant].map(|tenant| WorkerRing::Rulers.of_tenant(tenant, level));
         let is_this = |id: &ScraperId| ruler.is_some() && id.ring == rings[0] && id.name == self.scraper.name;
         let is_other = |id: &ScraperId| rings.contains(&id.ring) && !is_this(id);
-        let ask = |address: String| async move { self.peers.rule_groups(&address, tenant).await };
+        let ask = |ruler| self.peers.rule_groups(ruler, tenant);
         let (answers, mut warnings) = self.ask_others(is_other, ask).await;
         warnings.extend(own_warnings);
         warnings.extend(answers.iter().flat_map(|answer| answer.warnings.clone()));

@@ -29,7 +29,7 @@ impl TargetsBackend for ProcessBackend {
         async move {
             let mut all = self.own_targets(tenant, states);
             if scope == Scope::Cluster {
-                let ask = |address: String| async move { self.peers.targets(&address, tenant, states).await };
+                let ask = |scraper| self.peers.targets(scraper, tenant, states);
                 let (answers, silent) = self.ask_others(|id| self.is_other_scraper(id), ask).await;
                 all.silent_scrapers.extend(silent);
                 let state = self.client.state();
@@ -69,7 +69,7 @@ impl TargetsBackend for ProcessBackend {
         async move {
             let mut all = self.own_target_metadata(tenant, metric);
             if scope == Scope::Cluster {
-                let ask = |address: String| async move { self.peers.target_metadata(&address, tenant, metric).await };
+                let ask = |scraper| self.peers.target_metadata(scraper, tenant, metric);
                 let (answers, silent) = self.ask_others(|id| self.is_other_scraper(id), ask).await;
                 silent.iter().for_each(|why| tracing::warn!(why, "the metadata of some targets are missing"));
                 all.extend(answers.into_iter().flatten());

@@ -67,8 +67,8 @@ pub(crate) struct WebFlags {
         env = "RINGWOOD_WEB_ADVERTISE_ADDRESS"
     )]
     pub(crate) advertise_address: Option<String>,
-    /// HTTP client configuration file for requests to the HTTP servers of other scrapers, as `promtool` takes it: credentials and
-    /// TLS settings, if these have a web configuration file or an access file.
+    /// HTTP client configuration file for requests to the HTTP servers of other processes, as `promtool` takes it: credentials and
+    /// TLS settings, if these have a web configuration file or an access file, and no cluster certificate or an older version.
     #[arg(long = "http.config.file", env = "RINGWOOD_HTTP_CONFIG_FILE")]
     pub(crate) http_config_file: Option<PathBuf>,
 }

@@ -10,7 +10,6 @@ mod sharing;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Result;
 use futures::future::OptionFuture;
 use stdx::Clock;
 use usage::Usage;
@@ -38,7 +37,7 @@ pub(crate) struct QuerierRole {
 }
 
 impl QuerierRole {
-    pub(super) fn start(process: &Process, services: &Services) -> Result<Self> {
+    pub(super) fn start(process: &Process, services: &Services) -> Self {
         let flags = &process.flags;
         let config = remote_write::Config {
             name: member_name(flags),
@@ -48,16 +47,16 @@ impl QuerierRole {
         };
         let remote = Remote::start(process, &services.client, services.querier(), config);
         let shares = flags.query.share_slices && !flags.is_single_process();
-        let ring = shares.then(|| QuerierRing::start(process, &services.client)).transpose()?;
+        let ring = shares.then(|| QuerierRing::start(process, &services.client));
         let usage = Usage::new(Some(process.shared_state(&services.client)), process.clock.clone(), process.rng.fork());
         process.tasks.spawn_until_stopped("metric-usage", usage.clone().run());
-        Ok(Self {
+        Self {
             remote: Arc::new(remote),
             active_queries: active_queries(process),
             usage,
             ring,
             clock: process.clock.clone(),
-        })
+        }
     }
 
     /// Hands its work over to other queriers and saves the usage of metrics, within `limit`.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use engine::{EngineOptions, QueryRequest};
-use frontend::{FrontendConfig, Member, Queriers, SliceRequest};
+use frontend::{FrontendConfig, Member, Queriers, SendError, SliceRequest};
 use futures::future::{BoxFuture, try_join_all};
 use model::TenantId;
 use stdx::Clock;
@@ -58,7 +58,7 @@ impl Queriers for Others {
         _: &'a TenantId,
         request: Bytes,
         _: u64,
-    ) -> BoxFuture<'a, Result<Bytes, String>> {
+    ) -> BoxFuture<'a, Result<Bytes, SendError>> {
         let fault = self.fault.lock().unwrap().as_mut().filter(|_| address == "b").map(|(fault, was_asked)| {
             *was_asked = true;
             *fault
@@ -66,7 +66,7 @@ impl Queriers for Others {
         Box::pin(async move {
             let mut storage = self.storage.clone();
             match fault {
-                Some(Fault::Refuses) => return Err("connection refused".to_owned()),
+                Some(Fault::Refuses) => return Err("connection refused".into()),
                 Some(Fault::Hangs) => std::future::pending().await,
                 Some(Fault::OtherTenant) => {
                     storage = Storage { tenant: TenantId::new("other").unwrap(), ..Storage::default() }

@@ -22,11 +22,12 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// The timeout of a status request to meta.
 const STATUS_LIMIT: Duration = Duration::from_secs(5);
 
-/// The HTTP API of scrapers.
+/// The client for scrapers.
 pub trait Scrapers: Send + Sync + 'static {
     /// The offer of the scraper at an address, for a ruler that has the rules with the hash `known`. The error is shown to users.
     fn offer<'a>(
         &'a self,
+        ring: &'a RingName,
         address: &'a str,
         known: &'a str,
     ) -> BoxFuture<'a, Result<Offer, Box<dyn Error + Send + Sync>>>;
@@ -233,7 +234,7 @@ impl RingRulesFetcher {
                 {
                     known.hash.clear();
                 }
-                let Some(rules) = self.ask(&addresses, &known.hash).await? else { return Ok(()) };
+                let Some(rules) = self.ask(name, &addresses, &known.hash).await? else { return Ok(()) };
                 rules
             }
         };
@@ -252,10 +253,10 @@ impl RingRulesFetcher {
     }
 
     /// The rules of the first scraper that has some; `None` if the known ones stay. They are removed only if no scraper follows objects.
-    async fn ask(&self, addresses: &[&str], hash: &str) -> Result<Option<RingRules>, FetchError> {
+    async fn ask(&self, ring: &RingName, addresses: &[&str], hash: &str) -> Result<Option<RingRules>, FetchError> {
         let mut outcome = Ok((!addresses.is_empty()).then(RingRules::default));
         for &address in addresses {
-            match self.scrapers.offer(address, hash).await {
+            match self.scrapers.offer(ring, address, hash).await {
                 Ok(Offer::Loaded(rules)) => return Ok(Some(rules)),
                 Ok(Offer::Unchanged) => return Ok(None),
                 Ok(Offer::Off) => {}

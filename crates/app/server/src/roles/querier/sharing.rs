@@ -4,14 +4,14 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use anyhow::Result;
 use bytes::Bytes;
 use cluster_state::{Client, SHARED_SLICES};
-use frontend::{Member, Queriers};
+use frontend::{Member, Queriers, SendError};
+use futures::TryFutureExt;
 use futures::future::BoxFuture;
 use membership::{Backlogs, Identity, Leaving, RingMember, WorkerRing};
 use model::TenantId;
-use peers::Peers;
+use peers::{Callee, Peers};
 
 use crate::addresses::{http_address, member_name};
 use crate::process::Process;
@@ -30,18 +30,15 @@ pub(crate) struct QuerierRing {
 
 impl QuerierRing {
     /// Joins the ring as soon as the feature level of the cluster allows it.
-    ///
-    /// # Errors
-    /// If `--http.config.file` is invalid.
-    pub(super) fn start(process: &Process, client: &Client) -> Result<Arc<Self>> {
+    pub(super) fn start(process: &Process, client: &Client) -> Arc<Self> {
         let flags = &process.flags;
         let clock = process.clock.clone();
         let tasks = process.tasks.clone();
         let own = Member { name: member_name(flags), address: http_address(flags) };
         let Member { name, address } = own.clone();
         let identity = Identity { ring: WorkerRing::Queriers.name(), name, incarnation: process.rng.u64(), address };
-        let peers = Peers::new(flags.web.http_config_file.as_deref(), clock.clone()).map_err(anyhow::Error::msg)?;
-        let ring = Arc::new(Self { own, client: client.clone(), peers, leaving: OnceLock::new() });
+        let ring =
+            Arc::new(Self { own, client: client.clone(), peers: process.peers.clone(), leaving: OnceLock::new() });
         let joining = ring.clone();
         process.tasks.spawn_until_stopped("querier-ring", async move {
             let client = joining.client.clone();
@@ -57,7 +54,7 @@ impl QuerierRing {
                 member.begun(&[], &assignment);
             }
         });
-        Ok(ring)
+        ring
     }
 
     /// Leaves the ring, within `limit`.
@@ -83,10 +80,9 @@ impl Queriers for QuerierRing {
         tenant: &'a TenantId,
         request: Bytes,
         max_bytes: u64,
-    ) -> BoxFuture<'a, Result<Bytes, String>> {
-        Box::pin(async move {
-            self.peers.query_slice(address, tenant, request, max_bytes).await.map_err(|error| error.to_string())
-        })
+    ) -> BoxFuture<'a, Result<Bytes, SendError>> {
+        let querier = Callee { ring: WorkerRing::Queriers.name(), address: address.to_owned() };
+        Box::pin(self.peers.evaluate(querier, tenant, request, max_bytes).err_into())
     }
 }
 

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
 
-use anyhow::Result;
 use cluster_state::Client;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use model::TenantId;
-use peers::Peers;
+use model::{RingName, TenantId};
+use peers::{Callee, Peers};
 use ruler::{FetchedRules, Offer, RingRulesFetcher, Scrapers};
 
 use super::sources::{self, Origin, Source};
@@ -17,16 +16,11 @@ use crate::process::Process;
 use crate::reload::Settings;
 
 /// Keeps the rules of rings up to date, if this process is a ruler.
-///
-/// # Errors
-/// If the settings for requests to other processes are invalid.
-pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings>) -> Result<()> {
-    let Some(ruler) = settings.ruler() else { return Ok(()) };
-    let peers =
-        Peers::new(process.flags.web.http_config_file.as_deref(), process.clock.clone()).map_err(anyhow::Error::msg)?;
+pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings>) {
+    let Some(ruler) = settings.ruler() else { return };
     let fetcher = RingRulesFetcher {
         client: client.clone(),
-        scrapers: Box::new(OverHttp(peers)),
+        scrapers: Box::new(OtherProcesses(process.peers.clone())),
         state: process.shared_state(client),
         tenant: process.flags.scrape.tenant.clone(),
         has_all_tenants: process.flags.rules.has_rings_of_all_tenants,
@@ -40,7 +34,6 @@ pub(crate) fn follow(process: &Process, client: &Client, settings: &Arc<Settings
         async move { cpu.run(move || rules.offer(Origin::Rings, offers.collect())).await }
     };
     process.tasks.spawn_until_stopped("ring-rules", fetcher.run(process.clock.clone(), apply));
-    Ok(())
 }
 
 fn offer_of(FetchedRules { rings, warnings }: FetchedRules) -> sources::Offer {
@@ -54,14 +47,16 @@ fn offer_of(FetchedRules { rings, warnings }: FetchedRules) -> sources::Offer {
     sources::Offer { sources: sources.collect(), warnings }
 }
 
-struct OverHttp(Peers);
+struct OtherProcesses(Peers);
 
-impl Scrapers for OverHttp {
+impl Scrapers for OtherProcesses {
     fn offer<'a>(
         &'a self,
+        ring: &'a RingName,
         address: &'a str,
         known: &'a str,
     ) -> BoxFuture<'a, Result<Offer, Box<dyn Error + Send + Sync>>> {
-        async move { self.0.rule_objects(address, known).await.map_err(Into::into) }.boxed()
+        let scraper = Callee { ring: ring.clone(), address: address.to_owned() };
+        async move { self.0.rule_objects(scraper, known).await.map_err(Into::into) }.boxed()
     }
 }
