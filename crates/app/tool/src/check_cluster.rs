@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
-use api::{ActiveTarget, Health, Targets};
+use api::Health;
 use bucket::Usability;
 use clap::Args;
 use cluster_status::{ClusterStatus, ScraperStatus};
@@ -41,6 +41,16 @@ pub(crate) struct Options {
     settings: BucketSettings,
 }
 
+/// What the checks read of a target in `/api/v1/targets`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ActiveTarget {
+    scrape_pool: String,
+    scrape_url: String,
+    health: Health,
+    last_error: String,
+}
+
 /// What a check has found, whether it has passed or failed.
 type Finding = Result<String>;
 
@@ -74,8 +84,9 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
 
 async fn check_targets(client: &Client, jobs: &[String]) -> Result<Vec<Finding>> {
     let answer = client.get("/api/v1/targets?state=active").await?;
-    let targets = Targets::deserialize(&answer["data"]).map_err(|error| anyhow!("targets: {error} in {answer}"))?;
-    Ok(jobs.iter().map(|job| check_job(job, &targets.active)).collect())
+    let targets = Vec::<ActiveTarget>::deserialize(&answer["data"]["activeTargets"]);
+    let targets = targets.map_err(|error| anyhow!("targets: {error} in {answer}"))?;
+    Ok(jobs.iter().map(|job| check_job(job, &targets)).collect())
 }
 
 fn check_job(job: &str, targets: &[ActiveTarget]) -> Finding {
@@ -128,7 +139,7 @@ mod tests {
     fn target(pool: &str, health: Health, error: &str) -> ActiveTarget {
         let scrape_pool = pool.to_owned();
         let scrape_url = format!("http://{pool}");
-        ActiveTarget { scrape_pool, scrape_url, health, last_error: error.to_owned(), ..ActiveTarget::default() }
+        ActiveTarget { scrape_pool, scrape_url, health, last_error: error.to_owned() }
     }
 
     #[test]
