@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail};
 use bucket::Bucket;
 use cluster_state::{Client, ClientConfig, ClusterState, LifecycleChange};
-use cluster_status::ClusterStatus;
+use cluster_status::{ClusterStatus, NodeState};
 use peers::{ApiClient, PeerError};
 use querier::{CacheLimits, Querier, QuerierEnv};
 use stdx::{Clock, Rng, Tasks};
@@ -188,7 +188,7 @@ fn url_of(place: &Place) -> &str {
 /// The addresses of the ingesters, from the process at the URL.
 async fn addresses(place: &Place) -> Result<Vec<String>> {
     let status = status_at_url(place).await?;
-    let nodes = status.nodes.into_iter().filter(|node| node.state != "gone");
+    let nodes = status.nodes.into_iter().filter(|node| node.state != NodeState::Gone);
     Ok(nodes.map(|node| node.address).collect())
 }
 

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster_status::{
-    ClusterStatus, CompactionStatus, NodeStatus, ReplicaStatus, ScraperStatus, ShardStatus, TenantStatus,
+    ClusterStatus, CompactionStatus, NodeState, NodeStatus, ReplicaStatus, ScraperStatus, ShardStage, ShardStatus,
+    TenantStatus,
 };
 use model::SLOT_COUNT;
 use serde_json::{Value, json};
@@ -120,7 +121,7 @@ fn rings_text(status: &ClusterStatus) -> String {
 /// The results of the nodes' bucket probes, a line for each distinct result.
 fn bucket_text(status: &ClusterStatus) -> String {
     let mut results: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for node in status.nodes.iter().filter(|node| !node.bucket.is_empty() && node.state != "gone") {
+    for node in status.nodes.iter().filter(|node| !node.bucket.is_empty() && node.state != NodeState::Gone) {
         results.entry(&node.bucket).or_default().push(node.id.to_string());
     }
     let lines = results.iter().map(|(result, nodes)| format!("bucket, from nodes {}: {result}\n", nodes.join(", ")));
@@ -150,7 +151,7 @@ fn summary_of_shards(status: &ClusterStatus) -> String {
         reports.filter(|replica| !replica.damage.is_empty()).count(),
         status.shards.iter().filter(changes).count(),
     );
-    let retired = status.shards.iter().filter(|shard| shard.stage == "retired").count();
+    let retired = status.shards.iter().filter(|shard| shard.stage == ShardStage::Retired).count();
     if status.is_resharding {
         text += &format!("resharding: slots are moving; the wanted number of shards is {}\n", status.wanted_shards);
     } else if retired > 0 {
@@ -186,7 +187,7 @@ pub(crate) fn nodes_text(status: &ClusterStatus) -> String {
 
 /// The state of a node; `silent` if its heartbeats have stopped.
 fn state_of(node: &NodeStatus) -> String {
-    if node.is_silent { "silent".to_owned() } else { plain(&node.state) }
+    if node.is_silent { "silent".to_owned() } else { node.state.name().to_owned() }
 }
 
 fn silence(since_heartbeat_ms: i64) -> String {
@@ -333,7 +334,7 @@ mod tests {
         let node = |id: u64, replicas| NodeStatus {
             id,
             address: format!("n{id}:1"),
-            state: "up".to_owned(),
+            state: NodeState::Up,
             since_heartbeat_ms: 5,
             bucket: "blocks can be written".to_owned(),
             replicas,

@@ -3,10 +3,12 @@
 mod compaction;
 mod liveness;
 mod rings;
+mod states;
 mod status;
 mod tenants;
 
 pub use compaction::{CompactionStatus, CompactionWorker};
 pub use rings::RingStatus;
+pub use states::{NodeState, ShardStage};
 pub use status::{Blocks, ClusterStatus, NodeStatus, ReplicaStatus, ScraperStatus, ShardStatus, SlotMove};
 pub use tenants::TenantStatus;

@@ -7,6 +7,7 @@ use cluster_state::{Client, KnownStatus, RUNS};
 use meta::LEASE;
 use transport::{ErrorKind, RpcError};
 
+use crate::states::NodeState;
 use crate::status::{ClusterStatus, ShardStatus};
 
 /// How long the leader of meta may take to add the status of compaction.
@@ -41,7 +42,7 @@ impl ClusterStatus {
     /// claims its shards, and so may that of a leader that has just been replaced.
     pub(crate) fn with_living_leaders(mut self) -> Self {
         let mut leaders = BTreeMap::new();
-        for node in self.nodes.iter_mut().filter(|node| node.state != "gone") {
+        for node in self.nodes.iter_mut().filter(|node| node.state != NodeState::Gone) {
             node.is_silent |= node.since_heartbeat_ms > LEASE.as_millis() as i64;
             for replica in node.replicas.iter().filter(|replica| replica.is_leader && !node.is_silent) {
                 let newest = leaders.entry(replica.shard).or_insert((replica.term, node.id));
@@ -59,7 +60,7 @@ impl ClusterStatus {
     /// Marks a state that no leader has confirmed. `answers` says which addresses answer.
     fn stale(mut self, answers: &BTreeMap<String, bool>) -> Self {
         self.is_stale = true;
-        for node in self.nodes.iter_mut().filter(|node| node.state != "gone") {
+        for node in self.nodes.iter_mut().filter(|node| node.state != NodeState::Gone) {
             node.is_silent = answers.get(&node.address) == Some(&false);
         }
         self.warnings.splice(..0, self.staleness());
@@ -93,8 +94,9 @@ impl ClusterStatus {
 
     /// Whether most replicas of a shard are on nodes that answer.
     pub fn has_majority(&self, shard: &ShardStatus) -> bool {
-        let answers =
-            |id: &&u64| self.nodes.iter().any(|node| node.id == **id && node.state != "gone" && !node.is_silent);
+        let answers = |id: &&u64| {
+            self.nodes.iter().any(|node| node.id == **id && node.state != NodeState::Gone && !node.is_silent)
+        };
         2 * shard.replicas.iter().filter(answers).count() > shard.replicas.len()
     }
 }

@@ -6,12 +6,13 @@ use cluster_state::NAMED_RINGS;
 use cluster_state::wire::shard_count_from_proto;
 use membership::WorkerRing;
 use model::{NodeId, ShardId};
-use proto::meta::{self as wire, NodeState, StatusReply};
+use proto::meta::{self as wire, StatusReply};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::CompactionStatus;
 use crate::rings::{RingStatus, rings_of, warnings_of};
+use crate::states::{NodeState, ShardStage};
 use crate::tenants::{TenantStatus, tenants_of};
 
 /// Lists whose objects have a field that was renamed: the list, the name and the former name, which stays as an alias.
@@ -80,8 +81,8 @@ pub struct NodeStatus {
     pub address: String,
     /// Its availability zone.
     pub zone: String,
-    /// `up`, `draining` or `gone`.
-    pub state: String,
+    /// Its membership.
+    pub state: NodeState,
     /// Whether it does not answer. The rest is then what it reported last.
     pub is_silent: bool,
     /// -1: no heartbeat since the leader of meta was elected.
@@ -155,8 +156,8 @@ pub struct ShardStatus {
     pub pinned: bool,
     /// Whether the shard is being recovered after the loss of its majority.
     pub recovering: bool,
-    /// `starting`, `serving` or `retired`.
-    pub stage: String,
+    /// Whether it is new, in use, or being removed.
+    pub stage: ShardStage,
     /// How many slots it has.
     pub slots: usize,
 }
@@ -224,7 +225,7 @@ impl From<&StatusReply> for ClusterStatus {
             rebuilding: shard.rebuilding.clone(),
             pinned: shard.by_hand,
             recovering: shard.forced,
-            stage: shard.stage().as_str_name().to_lowercase(),
+            stage: shard.stage().into(),
             slots: slots(shard.shard),
         });
         let scaling = map.and_then(|map| map.scaling).unwrap_or_default();
@@ -266,16 +267,11 @@ impl From<&StatusReply> for ClusterStatus {
 
 fn node_of(status: &wire::NodeStatus) -> Option<NodeStatus> {
     let node = status.node.as_ref()?;
-    let state = match node.state() {
-        NodeState::Up => "up",
-        NodeState::Draining => "draining",
-        NodeState::Gone => "gone",
-    };
     Some(NodeStatus {
         id: node.node_id,
         address: node.address.clone(),
         zone: node.zone.clone(),
-        state: state.to_owned(),
+        state: node.state().into(),
         is_silent: false,
         since_heartbeat_ms: status.silent_ms,
         memory_bytes: status.memory_bytes,
@@ -380,7 +376,8 @@ impl ClusterStatus {
     /// The leader of a shard, if a node reports to be it. Removed nodes are ignored, and of several claims the one with the
     /// highest term counts.
     pub fn leader_of(&self, shard: ShardId) -> Option<NodeId> {
-        let claims = self.replicas_of(shard.0).filter(|(node, replica)| node.state != "gone" && replica.is_leader);
+        let claims =
+            self.replicas_of(shard.0).filter(|(node, replica)| node.state != NodeState::Gone && replica.is_leader);
         claims.map(|(node, replica)| (replica.term, node.id)).max().map(|(_, node)| NodeId(node))
     }
 
@@ -422,13 +419,18 @@ mod tests {
 
     #[test]
     fn the_leader_of_the_highest_term_counts() {
-        let node = |id, state: &str, term| NodeStatus {
+        let node = |id, state, term| NodeStatus {
             id,
-            state: state.to_owned(),
+            state,
             replicas: vec![ReplicaStatus { shard: 3, is_leader: true, term, ..ReplicaStatus::default() }],
             ..NodeStatus::default()
         };
-        let nodes = vec![node(4, "gone", 9), node(1, "up", 5), node(2, "up", 6), node(3, "draining", 5)];
+        let nodes = vec![
+            node(4, NodeState::Gone, 9),
+            node(1, NodeState::Up, 5),
+            node(2, NodeState::Up, 6),
+            node(3, NodeState::Draining, 5),
+        ];
         let status = ClusterStatus { nodes, ..ClusterStatus::default() };
         assert_eq!((status.leader_of(ShardId(3)), status.leader_of(ShardId(4))), (Some(NodeId(2)), None));
     }

@@ -1,7 +1,7 @@
 //! What users of the web pages should know.
 
 use api::Notice;
-use cluster_status::ClusterStatus;
+use cluster_status::{ClusterStatus, NodeState};
 use model::TenantId;
 use proto::quota::{ReachedReply, ReachedRequest};
 
@@ -60,7 +60,7 @@ impl ProcessBackend {
 
 fn problems_of(status: &ClusterStatus) -> Vec<String> {
     let mut problems = Vec::new();
-    for node in status.nodes.iter().filter(|node| node.state != "gone") {
+    for node in status.nodes.iter().filter(|node| node.state != NodeState::Gone) {
         let name = format!("Ingester {} ({})", node.id, node.address);
         if node.is_silent {
             problems.push(format!("{name} does not answer."));
