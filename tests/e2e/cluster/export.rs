@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use model::{Histogram, Labels, STALE_NAN, Span};
-use prompb::{FloatSample, HistogramSample, Label, TimeSeries};
+use prompb::{FloatSample, HistogramSample, Label, TimeSeries, WriteRequest};
 use prost::Message;
 use serde_json::Value;
 
@@ -28,12 +28,6 @@ pub(crate) const FLAGS: [&str; 6] = [
 ];
 /// The number of samples of a series: one every five minutes for three days.
 const STEPS: i64 = 3 * 288;
-
-#[derive(Message)]
-struct WriteRequest {
-    #[prost(message, repeated, tag = "1")]
-    series: Vec<TimeSeries>,
-}
 
 /// The start of the day that was some days ago.
 pub(crate) fn days_ago(days: i64) -> i64 {
@@ -73,7 +67,8 @@ pub(crate) fn three_days(start_ms: i64) -> Vec<TimeSeries> {
 }
 
 pub(crate) fn write(port: u16, tenant: &str, series: Vec<TimeSeries>) {
-    let body = snap::raw::Encoder::new().compress_vec(&WriteRequest { series }.encode_to_vec()).unwrap();
+    let body =
+        snap::raw::Encoder::new().compress_vec(&WriteRequest { series, metadata: Vec::new() }.encode_to_vec()).unwrap();
     let headers =
         [("Content-Type", "application/x-protobuf"), ("Content-Encoding", "snappy"), ("X-Scope-OrgID", tenant)];
     assert_eq!(post_with(port, "/api/v1/write", &headers, &body), Some((204, String::new())));

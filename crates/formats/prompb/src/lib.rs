@@ -1,7 +1,6 @@
-//! The messages of Prometheus' remote read, and the samples that remote write shares with it.
+//! The messages of Prometheus' remote read, remote write and federation, generated from `proto/prometheus/`.
 //!
-//! They are generated from `prompb.proto`. The requests of remote write are not: `receiver` and `remote_write` read and write
-//! them in place, for speed.
+//! For speed, `receiver` reads the series of remote write 1.0 in place, and `remote_write` writes its requests in place.
 
 mod histogram;
 mod read;
@@ -10,6 +9,12 @@ mod response;
 #[allow(missing_docs, clippy::allow_attributes_without_reason, reason = "generated")]
 mod generated {
     include!(concat!(env!("OUT_DIR"), "/prompb.rs"));
+}
+
+/// The protobuf exposition format.
+#[allow(missing_docs, clippy::allow_attributes_without_reason, reason = "generated")]
+pub mod exposition {
+    include!(concat!(env!("OUT_DIR"), "/prompb.exposition.rs"));
 }
 
 pub use generated::*;

@@ -30,7 +30,7 @@ mod wire;
 pub use compression::Compression;
 pub use faults::Faults;
 pub use influx::{Precision, read_influx};
-pub use otlp::{DeltaTotals, Deltas, OtlpEncoding, OtlpSettings, Promoted, TenantTotals, read_otlp};
+pub use otlp::{DeltaTotals, Deltas, OtlpEncoding, OtlpSettings, Promoted, TenantTotals, otlp_response, read_otlp};
 pub use pushgateway::{GroupChange, GroupLabels, InvalidPush, PushedFamily, PushedGroup, read_group, read_pushed};
 pub use received::{Counts, Protocol, Received, Rejection, WriteError, Written};
 pub use refusal::{MAX_REQUEST_BYTES, Refusal};

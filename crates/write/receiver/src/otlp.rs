@@ -18,9 +18,9 @@ use prost::Message;
 use series::Charge;
 
 use crate::refusal::{charge_memory, charge_message};
-use crate::{Compression, Received, Refusal};
+use crate::{Compression, Faults, Received, Refusal};
 pub use deltas::{DeltaTotals, TenantTotals};
-use messages::ExportRequest;
+use messages::{ExportRequest, ExportResponse, PartialSuccess};
 use names::Naming;
 use points::Converter;
 
@@ -116,6 +116,14 @@ pub fn read_otlp(
     }
     Converter::new(settings, received).convert(&request);
     charge_memory(charge, received.text_bytes)
+}
+
+/// The response to an export request in protobuf, which reports a partial success if there are faults.
+pub fn otlp_response(rejected_samples: u64, faults: &Faults) -> Vec<u8> {
+    // Samples stand in for data points. With 0, the message would be only a warning.
+    let partial =
+        || PartialSuccess { rejected_data_points: rejected_samples.max(1), error_message: faults.to_string() };
+    ExportResponse { partial_success: (!faults.is_empty()).then(partial) }.encode_to_vec()
 }
 
 impl OtlpSettings {

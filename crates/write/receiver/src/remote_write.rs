@@ -52,8 +52,8 @@ mod tests {
     fn a_small_request_whose_labels_would_take_gigabytes_is_refused() {
         let symbols = ["", "__name__", &"x".repeat(1 << 20)].map(|symbol| Bytes::copy_from_slice(symbol.as_bytes()));
         let series =
-            messages::SymbolSeries { labels: vec![1, 2], samples: vec![Default::default()], ..Default::default() };
-        let request = messages::SymbolRequest { symbols: symbols.to_vec(), series: vec![series; 10_000] };
+            prompb::SymbolSeries { labels: vec![1, 2], samples: vec![Default::default()], ..Default::default() };
+        let request = prompb::SymbolRequest { symbols: symbols.to_vec(), series: vec![series; 10_000] };
         let body = snap::raw::Encoder::new().compress_vec(&prost::Message::encode_to_vec(&request)).unwrap();
         let mut received = Received::new(Protocol::RemoteWrite2, Timestamp(0), false);
         let mut charge = series::Budget::unlimited().charge(0, String::new).unwrap();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use model::{CUSTOM_BUCKETS_SCHEMA, CounterReset, Histogram, STALE_NAN, Span};
-use prompb::{FloatSample, HistogramSample, Label, TimeSeries};
+use prompb::{FloatSample, HistogramSample, Label, SymbolRequest, SymbolSeries, TimeSeries, WriteRequest};
 use prost::Message;
 
 use crate::http::post_with;
@@ -18,43 +18,21 @@ pub(super) enum Kinds {
     All,
 }
 
-#[derive(Message)]
-struct Request {
-    #[prost(message, repeated, tag = "1")]
-    series: Vec<TimeSeries>,
-    #[prost(string, repeated, tag = "4")]
-    symbols: Vec<String>,
-    #[prost(message, repeated, tag = "5")]
-    series_v2: Vec<SeriesV2>,
-}
-
-#[derive(Message)]
-struct SeriesV2 {
-    #[prost(uint32, repeated, tag = "1")]
-    labels: Vec<u32>,
-    #[prost(message, repeated, tag = "2")]
-    samples: Vec<FloatSample>,
-    #[prost(message, repeated, tag = "3")]
-    histograms: Vec<HistogramSample>,
-}
-
 /// Sends a sample of each series for each time, in seconds.
 pub(super) fn push(port: u16, kinds: Kinds, times: impl Iterator<Item = i64>) {
-    let mut request =
-        Request { symbols: ["", "__name__", "job", "pushed"].map(str::to_owned).to_vec(), ..Request::default() };
+    let mut v1 = WriteRequest::default();
+    let mut v2 =
+        SymbolRequest { symbols: ["", "__name__", "job", "pushed"].map(Into::into).to_vec(), series: Vec::new() };
     let times: Vec<i64> = times.collect();
     let mut add = |name: &str, samples: Vec<FloatSample>, histograms: Vec<HistogramSample>| {
         if kinds == Kinds::All {
-            request.series_v2.push(SeriesV2 {
-                labels: vec![1, request.symbols.len() as u32, 2, 3],
-                samples,
-                histograms,
-            });
-            request.symbols.push(name.to_owned());
+            let labels = vec![1, v2.symbols.len() as u32, 2, 3];
+            v2.series.push(SymbolSeries { labels, samples, histograms, ..SymbolSeries::default() });
+            v2.symbols.push(name.to_owned().into());
         } else {
             let labels = [("__name__", name), ("job", "pushed")]
                 .map(|(name, value)| Label { name: name.into(), value: value.into() });
-            request.series.push(TimeSeries { labels: labels.to_vec(), samples, histograms });
+            v1.series.push(TimeSeries { labels: labels.to_vec(), samples, histograms });
         }
     };
     // Counters are reset every 5000 seconds, and every tenth minute has only staleness markers.
@@ -120,14 +98,11 @@ pub(super) fn push(port: u16, kinds: Kinds, times: impl Iterator<Item = i64>) {
             );
         }
     }
-    let content_type = match kinds {
-        Kinds::All => "application/x-protobuf;proto=io.prometheus.write.v2.Request",
-        _ => {
-            request.symbols.clear();
-            "application/x-protobuf"
-        }
+    let (content_type, message) = match kinds {
+        Kinds::All => ("application/x-protobuf;proto=io.prometheus.write.v2.Request", v2.encode_to_vec()),
+        _ => ("application/x-protobuf", v1.encode_to_vec()),
     };
-    let body = snap::raw::Encoder::new().compress_vec(&request.encode_to_vec()).unwrap();
+    let body = snap::raw::Encoder::new().compress_vec(&message).unwrap();
     let (status, text) =
         post_with(port, "/api/v1/write", &[("Content-Type", content_type), ("Content-Encoding", "snappy")], &body)
             .unwrap();

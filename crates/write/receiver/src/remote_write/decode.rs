@@ -3,13 +3,12 @@
 use bytes::Bytes;
 use foldhash::HashSet;
 use model::{Exemplar, Labels, LabelsRef, METRIC_NAME, Metadata, MetricType, Timestamp};
-use prompb::{FloatSample, HistogramSample};
+use prompb::{
+    FloatSample, HistogramSample, PlainExemplar, PlainLabel, PlainMetadata, SymbolMetadata, SymbolRequest, SymbolSeries,
+};
 use prost::Message;
 
-use super::messages::{
-    METADATA_FIELD, PlainExemplar, PlainLabel, PlainMetadata, PlainSeries, SERIES_FIELD, SymbolMetadata, SymbolRequest,
-    SymbolSeries, decode,
-};
+use super::messages::{METADATA_FIELD, PlainSeries, SERIES_FIELD, decode};
 use crate::Received;
 use crate::received::{Timed, normal, series_labels};
 use crate::refusal::MAX_MEMORY_BYTES;

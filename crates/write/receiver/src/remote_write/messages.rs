@@ -1,9 +1,10 @@
-//! The messages of remote write: `prometheus.WriteRequest` and `io.prometheus.write.v2.Request`.
+//! Reads the series of remote write 1.0 in place, and describes the memory that the messages of both versions take.
 //!
 //! Texts are slices of the request, and are checked series by series: one that is not UTF-8 makes its own series invalid only.
 
-use bytes::Bytes;
-use prompb::{BucketSpan, FloatSample, HistogramSample};
+use prompb::{
+    BucketSpan, FloatSample, HistogramSample, PlainExemplar, PlainLabel, PlainMetadata, SymbolExemplar, SymbolSeries,
+};
 use prost::Message;
 
 use crate::footprint::{Part, Shape};
@@ -12,19 +13,6 @@ use crate::wire::read_fields;
 /// The fields of a request of version 1. It is read series by series, because most of it are the texts of labels.
 pub(super) const SERIES_FIELD: u32 = 1;
 pub(super) const METADATA_FIELD: u32 = 3;
-
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct PlainMetadata {
-    /// The number of a metric type.
-    #[prost(int32, tag = "1")]
-    pub(super) metric_type: i32,
-    #[prost(bytes = "bytes", tag = "2")]
-    pub(super) family: Bytes,
-    #[prost(bytes = "bytes", tag = "4")]
-    pub(super) help: Bytes,
-    #[prost(bytes = "bytes", tag = "5")]
-    pub(super) unit: Bytes,
-}
 
 #[derive(Default)]
 pub(super) struct PlainSeries<'a> {
@@ -76,68 +64,6 @@ fn read_label(message: &[u8]) -> Result<[&[u8]; 2], String> {
 
 pub(super) fn decode<M: Message + Default>(message: &[u8]) -> Result<M, String> {
     M::decode(message).map_err(|error| error.to_string())
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct PlainLabel {
-    #[prost(bytes = "bytes", tag = "1")]
-    pub(super) name: Bytes,
-    #[prost(bytes = "bytes", tag = "2")]
-    pub(super) value: Bytes,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct PlainExemplar {
-    #[prost(message, repeated, tag = "1")]
-    pub(super) labels: Vec<PlainLabel>,
-    #[prost(double, tag = "2")]
-    pub(super) value: f64,
-    #[prost(int64, tag = "3")]
-    pub(super) timestamp: i64,
-}
-
-/// Version 2: texts are in one list, to which numbers refer.
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct SymbolRequest {
-    #[prost(bytes = "bytes", repeated, tag = "4")]
-    pub(super) symbols: Vec<Bytes>,
-    #[prost(message, repeated, tag = "5")]
-    pub(super) series: Vec<SymbolSeries>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct SymbolSeries {
-    #[prost(uint32, repeated, tag = "1")]
-    pub(super) labels: Vec<u32>,
-    #[prost(message, repeated, tag = "2")]
-    pub(super) samples: Vec<FloatSample>,
-    #[prost(message, repeated, tag = "3")]
-    pub(super) histograms: Vec<HistogramSample>,
-    #[prost(message, repeated, tag = "4")]
-    pub(super) exemplars: Vec<SymbolExemplar>,
-    #[prost(message, optional, tag = "5")]
-    pub(super) metadata: Option<SymbolMetadata>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-pub(super) struct SymbolExemplar {
-    #[prost(uint32, repeated, tag = "1")]
-    pub(super) labels: Vec<u32>,
-    #[prost(double, tag = "2")]
-    pub(super) value: f64,
-    #[prost(int64, tag = "3")]
-    pub(super) timestamp: i64,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Message)]
-pub(super) struct SymbolMetadata {
-    /// The number of a metric type.
-    #[prost(int32, tag = "1")]
-    pub(super) metric_type: i32,
-    #[prost(uint32, tag = "3")]
-    pub(super) help: u32,
-    #[prost(uint32, tag = "4")]
-    pub(super) unit: u32,
 }
 
 /// The memory of a request of version 1.

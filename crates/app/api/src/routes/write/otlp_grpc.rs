@@ -17,8 +17,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use http_body_util::StreamBody;
 use hyper::body::Frame;
 use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
-use prost::Message;
-use receiver::{OtlpEncoding, Refusal};
+use receiver::{OtlpEncoding, Refusal, otlp_response};
 use tenant_settings::Activity;
 
 use super::otlp::convert;
@@ -47,20 +46,6 @@ enum Code {
 }
 
 struct Status(Code, String);
-
-#[derive(Clone, PartialEq, Message)]
-struct ExportResponse {
-    #[prost(message, optional, tag = "1")]
-    partial_success: Option<PartialSuccess>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct PartialSuccess {
-    #[prost(uint64, tag = "1")]
-    rejected_data_points: u64,
-    #[prost(string, tag = "2")]
-    error_message: String,
-}
 
 pub(crate) fn routes() -> Router<Arc<App>> {
     let unknown = |headers: HeaderMap| async move {
@@ -108,12 +93,7 @@ async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) ->
     if stored == 0 && !faults.is_empty() {
         return Err(Status(Code::InvalidArgument, faults.to_string()));
     }
-    // Samples stand in for data points. With 0, the message would be only a warning.
-    let partial = || PartialSuccess {
-        rejected_data_points: sent.saturating_sub(stored).max(1),
-        error_message: faults.to_string(),
-    };
-    let message = ExportResponse { partial_success: (!faults.is_empty()).then(partial) }.encode_to_vec();
+    let message = otlp_response(sent.saturating_sub(stored), &faults);
     let framed = Bytes::from([&[0][..], &(message.len() as u32).to_be_bytes(), &message].concat());
     let trailers = HeaderMap::from_iter([(HeaderName::from_static("grpc-status"), HeaderValue::from(0))]);
     let frames = [Frame::data(framed), Frame::trailers(trailers)].map(Ok::<_, Infallible>);

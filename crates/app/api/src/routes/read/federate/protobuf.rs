@@ -2,6 +2,7 @@
 
 use exposition::EscapingScheme;
 use model::{Histogram, Sample, Value};
+use prompb::exposition::{Bucket, BucketSpan, HistogramMessage, LabelPair, Metric, MetricFamily, MetricType, Untyped};
 use prost::Message;
 
 use super::family::{Kind, Pairs, cumulative_counts};
@@ -91,89 +92,4 @@ fn native(histogram: &Histogram) -> HistogramMessage {
         positive_counts: histogram.positive_buckets.clone(),
         ..HistogramMessage::default()
     }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
-#[repr(i32)]
-enum MetricType {
-    Untyped = 3,
-    Histogram = 4,
-    GaugeHistogram = 5,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct MetricFamily {
-    #[prost(string, optional, tag = "1")]
-    name: Option<String>,
-    #[prost(enumeration = "MetricType", optional, tag = "3")]
-    metric_type: Option<i32>,
-    #[prost(message, repeated, tag = "4")]
-    metrics: Vec<Metric>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Metric {
-    #[prost(message, repeated, tag = "1")]
-    labels: Vec<LabelPair>,
-    #[prost(message, optional, tag = "5")]
-    untyped: Option<Untyped>,
-    #[prost(int64, optional, tag = "6")]
-    timestamp_ms: Option<i64>,
-    #[prost(message, optional, tag = "7")]
-    histogram: Option<HistogramMessage>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct LabelPair {
-    #[prost(string, optional, tag = "1")]
-    name: Option<String>,
-    #[prost(string, optional, tag = "2")]
-    value: Option<String>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Untyped {
-    #[prost(double, optional, tag = "1")]
-    value: Option<f64>,
-}
-
-/// A classic or native histogram. Repeated numbers are not packed, since the format is proto2.
-#[derive(Clone, PartialEq, Message)]
-struct HistogramMessage {
-    #[prost(double, optional, tag = "2")]
-    sample_sum: Option<f64>,
-    #[prost(message, repeated, tag = "3")]
-    buckets: Vec<Bucket>,
-    #[prost(double, optional, tag = "4")]
-    sample_count_float: Option<f64>,
-    #[prost(sint32, optional, tag = "5")]
-    schema: Option<i32>,
-    #[prost(double, optional, tag = "6")]
-    zero_threshold: Option<f64>,
-    #[prost(double, optional, tag = "8")]
-    zero_count_float: Option<f64>,
-    #[prost(message, repeated, tag = "9")]
-    negative_spans: Vec<BucketSpan>,
-    #[prost(double, repeated, packed = "false", tag = "11")]
-    negative_counts: Vec<f64>,
-    #[prost(message, repeated, tag = "12")]
-    positive_spans: Vec<BucketSpan>,
-    #[prost(double, repeated, packed = "false", tag = "14")]
-    positive_counts: Vec<f64>,
-}
-
-#[derive(Clone, Copy, PartialEq, Message)]
-struct Bucket {
-    #[prost(double, optional, tag = "2")]
-    upper_bound: Option<f64>,
-    #[prost(double, optional, tag = "4")]
-    cumulative_count_float: Option<f64>,
-}
-
-#[derive(Clone, Copy, PartialEq, Message)]
-struct BucketSpan {
-    #[prost(sint32, optional, tag = "1")]
-    offset: Option<i32>,
-    #[prost(uint32, optional, tag = "2")]
-    length: Option<u32>,
 }
