@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::{TenantId, Timestamp};
-use receiver::{DeltaTotals, Deltas, OtlpEncoding, OtlpSettings, Promoted, Protocol, Received, read_otlp};
+use receiver::{Compression, DeltaTotals, Deltas, OtlpEncoding, OtlpSettings, Promoted, Protocol, Received, read_otlp};
 use series::Budget;
 
 libfuzzer_sys::fuzz_target!(|input: (u16, &[u8])| {
@@ -30,6 +30,6 @@ libfuzzer_sys::fuzz_target!(|input: (u16, &[u8])| {
         let mut received = Received::new(Protocol::Otlp, Timestamp(0), is_set(9));
         let mut charge = Budget::unlimited().charge(0, String::new).expect("there is no limit");
         let body = Bytes::copy_from_slice(bytes);
-        drop(read_otlp(body, (encoding, false), &settings, &totals, &mut received, &mut charge));
+        drop(read_otlp(body, encoding, Compression::None, &settings, &totals, &mut received, &mut charge));
     }
 });

@@ -8,6 +8,7 @@ use parking_lot::RwLock;
 use stdx::Clock;
 
 use crate::credentials::{Authorization, authorization, forwarded_id_token};
+use crate::error::{InvalidFile, LoadError};
 use crate::file::File;
 use crate::jwt::{Unverified, ms_of};
 use crate::oidc::{Provider, session_token};
@@ -42,9 +43,9 @@ impl Access {
     ///
     /// # Errors
     /// The mistakes in the file, after its path.
-    pub fn load(path: &Path, clock: Clock) -> Result<Self, String> {
-        let loaded = Loaded::read(path, &clock, None)?;
-        loaded.check_tokens(path)?;
+    pub fn load(path: &Path, clock: Clock) -> Result<Self, LoadError> {
+        let mut loaded = Loaded::read(path, &clock, None)?;
+        loaded.users.take_token_faults().map_err(|error| LoadError::Invalid(path.to_owned(), error.into()))?;
         Ok(Self(Arc::new(Inner { path: path.to_owned(), clock, loaded: RwLock::new(Arc::new(loaded)) })))
     }
 
@@ -53,11 +54,11 @@ impl Access {
     /// # Errors
     /// As [`Self::load`]. The active version stays then, unless only token files are at fault: to delete or empty one revokes
     /// its token.
-    pub fn reload(&self) -> Result<(), String> {
-        let loaded = Loaded::read(&self.0.path, &self.0.clock, self.current().provider.as_ref())?;
-        let checked = loaded.check_tokens(&self.0.path);
+    pub fn reload(&self) -> Result<(), LoadError> {
+        let mut loaded = Loaded::read(&self.0.path, &self.0.clock, self.current().provider.as_ref())?;
+        let checked = loaded.users.take_token_faults();
         *self.0.loaded.write() = Arc::new(loaded);
-        checked.map_err(|faults| format!("{faults}. The file is applied without these tokens"))
+        checked.map_err(|error| LoadError::RevokedTokens(self.0.path.clone(), error.into()))
     }
 
     /// The user of a request. The first credentials that it has decide: a header, the cookie of a login, a client certificate.
@@ -104,20 +105,20 @@ impl std::fmt::Debug for Access {
 }
 
 impl Loaded {
-    fn read(path: &Path, clock: &Clock, former: Option<&Arc<Provider>>) -> Result<Self, String> {
-        let bytes = std::fs::read(path).map_err(|error| format!("read {}: {error}", path.display()))?;
+    fn read(path: &Path, clock: &Clock, former: Option<&Arc<Provider>>) -> Result<Self, LoadError> {
+        let bytes = std::fs::read(path).map_err(|error| LoadError::Read(path.to_owned(), error))?;
         let folder = path.parent().unwrap_or(Path::new(""));
         let loaded = File::parse(&bytes).and_then(|file| Self::new(file, folder, clock, former));
-        loaded.map_err(|fault| format!("{}: {fault}", path.display()))
+        loaded.map_err(|error| LoadError::Invalid(path.to_owned(), error.into()))
     }
 
-    fn new(file: File, folder: &Path, clock: &Clock, former: Option<&Arc<Provider>>) -> Result<Self, String> {
+    fn new(file: File, folder: &Path, clock: &Clock, former: Option<&Arc<Provider>>) -> Result<Self, InvalidFile> {
         let provider = file.oidc.map(|settings| Provider::new(settings, folder, clock, former.map(Arc::as_ref)));
         let has_accounts = file.users.iter().any(|entry| !entry.service_accounts.is_empty());
         Ok(Self {
             users: Users::new(&file.users, folder)?,
             has_passwords: file.users.iter().any(|entry| !entry.basic_auth_users.is_empty()),
-            provider: provider.transpose().map_err(|fault| format!("oidc: {fault}"))?.map(Arc::new),
+            provider: provider.transpose()?.map(Arc::new),
             service_accounts: has_accounts
                 .then(|| ServiceAccounts::new(&file.kubernetes, folder, clock))
                 .transpose()?,
@@ -125,11 +126,6 @@ impl Loaded {
             sessions: Verified::default(),
             clock: clock.clone(),
         })
-    }
-
-    fn check_tokens(&self, path: &Path) -> Result<(), String> {
-        let faults = &self.users.token_faults;
-        if faults.is_empty() { Ok(()) } else { Err(format!("{}: {}", path.display(), faults.join("; "))) }
     }
 
     fn of_connection(&self, certificate: Option<&CertificateNames>) -> Result<Arc<User>, Denial> {

@@ -1,5 +1,7 @@
 //! Why a request is refused.
 
+use stdx::{Classified, ErrorClass};
+
 /// Why a request is refused. The messages are for its sender, and have no credentials.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Denial {
@@ -20,5 +22,14 @@ pub enum Denial {
 impl Denial {
     pub(crate) fn unauthenticated(why: impl Into<String>) -> Self {
         Self::Unauthenticated(why.into())
+    }
+}
+
+impl Classified for Denial {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Unauthenticated(_) | Self::Forbidden(_) | Self::NoTenant(_) => ErrorClass::Input,
+            Self::Unavailable(_) => ErrorClass::Unavailable,
+        }
     }
 }

@@ -11,6 +11,10 @@ use promql::ParseOptions;
 use yaml::At;
 
 use crate::Right;
+use crate::error::{InvalidFile, InvalidMatchers, InvalidUrl, SecretError};
+
+/// The path to which the OIDC provider sends the browser back.
+pub(crate) const CALLBACK: &str = "/login/callback";
 
 /// The tenant that stands for all.
 pub(crate) const ALL_TENANTS: &str = "*";
@@ -64,12 +68,11 @@ yaml::record! {
 impl File {
     /// # Errors
     /// All mistakes, each with its line.
-    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let text = yaml::decode(bytes).map_err(|error| error.to_string())?;
-        let listed = |all: yaml::Mistakes| all.0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-        let file: Self = yaml::from_single(&text).map_err(listed)?;
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, InvalidFile> {
+        let text = yaml::decode(bytes)?;
+        let file: Self = yaml::from_single(&text).map_err(|all| InvalidFile::Mistakes(all.0))?;
         // Most likely the file is being written.
-        if file.users.is_empty() { Err("there are no users".to_owned()) } else { Ok(file) }
+        if file.users.is_empty() { Err(InvalidFile::NoUsers) } else { Ok(file) }
     }
 
     fn check_file(&mut self, at: &mut At<'_>) {
@@ -165,9 +168,7 @@ impl Oidc {
                 && url.fragment().is_none()
                 && !url.path().contains(';')
         };
-        if !(self.redirect_url.ends_with(crate::oidc::CALLBACK)
-            && url::Url::parse(&self.redirect_url).is_ok_and(is_callback))
-        {
+        if !(self.redirect_url.ends_with(CALLBACK) && url::Url::parse(&self.redirect_url).is_ok_and(is_callback)) {
             at.invalid_key("redirect_url", "expected a URL like https://metrics.example.org/login/callback");
         }
     }
@@ -182,27 +183,26 @@ fn check_each(at: &mut At<'_>, key: &str, texts: &[String], fault_of: impl Fn(&s
 }
 
 /// Whoever can change what such a URL answers can be any user, so it needs TLS unless it stays on this machine.
-pub(crate) fn check_provider_url(text: &str) -> Result<(), &'static str> {
-    let url = url::Url::parse(text).map_err(|_| "expected a URL like https://login.example.org")?;
+pub(crate) fn check_provider_url(text: &str) -> Result<(), InvalidUrl> {
+    let url = url::Url::parse(text)?;
     let host = url.host_str().unwrap_or_default();
     let is_local =
         host == "localhost" || host.trim_matches(['[', ']']).parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
     match url.scheme() {
-        _ if url.password().is_some() => Err("the URL must not have a password"),
+        _ if url.password().is_some() => Err(InvalidUrl::Password),
         "https" => Ok(()),
         "http" if is_local => Ok(()),
-        _ => Err("the URL needs https, unless its host is localhost"),
+        _ => Err(InvalidUrl::Insecure),
     }
 }
 
-pub(crate) fn parse_matchers(text: &str) -> Result<Vec<Matcher>, String> {
-    let example = r#"expected a selector like '{namespace="shop"}'"#;
-    let matchers = promql::parse_selector(text, &ParseOptions::ALL).map_err(|error| format!("{example}: {error}"))?;
+pub(crate) fn parse_matchers(text: &str) -> Result<Vec<Matcher>, InvalidMatchers> {
+    let matchers = promql::parse_selector(text, &ParseOptions::ALL)?;
     if matchers.is_empty() {
-        return Err(format!("{example}; without a restriction, leave the key out"));
+        return Err(InvalidMatchers::Empty);
     }
     if matchers.iter().any(|matcher| matcher.name() == "__tenant_id__") {
-        return Err("__tenant_id__ is no stored label: use the key tenants".to_owned());
+        return Err(InvalidMatchers::TenantLabel);
     }
     Ok(matchers)
 }
@@ -216,12 +216,12 @@ pub(crate) fn parse_hash(text: &str) -> Option<[u8; 32]> {
 /// The text of a file with a secret, without the white space around it. A relative path begins in `folder`.
 ///
 /// A path that can't be read may be the secret itself, so the error has `setting` in its place.
-pub(crate) fn read_secret(folder: &Path, setting: &str, path: &str) -> Result<String, String> {
+pub(crate) fn read_secret(folder: &Path, setting: &str, path: &str) -> Result<String, SecretError> {
     let path = folder.join(path);
-    let bytes = std::fs::read(&path).map_err(|error| format!("read the file in {setting}: {error}"))?;
-    let text = yaml::decode(&bytes).map_err(|_| format!("{} has no text", path.display()))?;
+    let bytes = std::fs::read(&path).map_err(|source| SecretError::Read { setting: setting.to_owned(), source })?;
+    let text = yaml::decode(&bytes).map_err(|_| SecretError::Encoding(path.clone()))?;
     match text.trim_start_matches('\u{feff}').trim() {
-        "" => Err(format!("{} is empty", path.display())),
+        "" => Err(SecretError::Empty(path)),
         secret => Ok(secret.to_owned()),
     }
 }
@@ -234,7 +234,7 @@ mod tests {
 
     #[track_caller]
     fn check(text: &str, expected: &str) {
-        let fault = File::parse(text.as_bytes()).unwrap_err();
+        let fault = File::parse(text.as_bytes()).unwrap_err().to_string();
         assert!(fault.starts_with(expected), "{fault}");
     }
 
@@ -266,7 +266,7 @@ mod tests {
 
     #[test]
     fn a_token_in_place_of_its_hash_is_not_shown() {
-        let fault = File::parse(format!("{ENTRY}  token_hashes: [hunter2]").as_bytes()).unwrap_err();
+        let fault = File::parse(format!("{ENTRY}  token_hashes: [hunter2]").as_bytes()).unwrap_err().to_string();
         assert_eq!(
             fault,
             "line 6: users[0].token_hashes[0]: expected the SHA-256 of a token, as 64 hexadecimal digits"
@@ -284,7 +284,8 @@ mod tests {
 
     #[test]
     fn a_secret_in_place_of_its_path_is_in_no_error() {
-        let fault = read_secret(tempfile::tempdir().unwrap().path(), "token_files[1]", "s3cret").unwrap_err();
+        let fault =
+            read_secret(tempfile::tempdir().unwrap().path(), "token_files[1]", "s3cret").unwrap_err().to_string();
         assert!(fault.starts_with("read the file in token_files[1]: No such") && !fault.contains("s3cret"), "{fault}");
     }
 }

@@ -6,6 +6,7 @@
 mod access;
 mod credentials;
 mod denial;
+mod error;
 mod file;
 mod jwt;
 mod oidc;
@@ -18,6 +19,7 @@ mod verified;
 pub use access::Access;
 pub use credentials::{CertificateNames, PasswordUser};
 pub use denial::Denial;
+pub use error::LoadError;
 pub use oidc::{Login, Redirect};
 pub use right::Right;
 pub use user::{Grant, Method, Need, Permit, Reach, Tenants, User};

@@ -13,9 +13,10 @@ use serde_json::Value;
 use stdx::Clock;
 
 use self::discovery::Discovery;
-pub(crate) use self::login::{CALLBACK, session_token};
+pub(crate) use self::login::session_token;
 pub use self::login::{Login, Redirect};
 use crate::Denial;
+use crate::error::InvalidFile;
 use crate::file::{Oidc, read_secret};
 use crate::jwt::ms_of;
 
@@ -41,8 +42,15 @@ pub(crate) struct Identity {
 
 impl Provider {
     /// Takes over the keys of `former` if it has the same issuer, so that a reload needs no provider.
-    pub(crate) fn new(settings: Oidc, folder: &Path, clock: &Clock, former: Option<&Self>) -> Result<Self, String> {
-        let read = |setting, path: &str| (!path.is_empty()).then(|| read_secret(folder, setting, path)).transpose();
+    pub(crate) fn new(
+        settings: Oidc,
+        folder: &Path,
+        clock: &Clock,
+        former: Option<&Self>,
+    ) -> Result<Self, InvalidFile> {
+        let read = |setting, path: &str| {
+            (!path.is_empty()).then(|| read_secret(folder, setting, path)).transpose().map_err(InvalidFile::OidcFile)
+        };
         let config = HttpClientConfig {
             tls: TlsConfig { ca: read("ca_file", &settings.ca_file)?.map(Source::Text), ..TlsConfig::default() },
             proxy: Proxy::FromEnvironment { connect_headers: Vec::new() },
@@ -50,7 +58,7 @@ impl Provider {
             follow_redirects: false,
             ..HttpClientConfig::default()
         };
-        let client = HttpClient::new(config, clock.clone()).map_err(|error| error.message())?;
+        let client = HttpClient::new(config, clock.clone()).map_err(InvalidFile::OidcClient)?;
         let discovery = match former.filter(|former| former.issuer() == settings.issuer) {
             Some(former) => former.discovery.clone(),
             None => Arc::new(Discovery::new(&settings.issuer, clock.clone())),

@@ -8,6 +8,7 @@ use stdx::{Clock, Rng, Tasks};
 use telemetry::Registry;
 use tokio::sync::Semaphore;
 
+use crate::error::InvalidFile;
 use crate::{Denial, file};
 
 const REVIEWS: &str = "/apis/authentication.k8s.io/v1/tokenreviews";
@@ -29,20 +30,20 @@ pub(crate) fn account_of(subject: &str) -> Option<(&str, &str)> {
 impl ServiceAccounts {
     /// # Errors
     /// If the process neither runs in a pod nor has a kubeconfig file.
-    pub(crate) fn new(settings: &file::Kubernetes, folder: &Path, clock: &Clock) -> Result<Self, String> {
+    pub(crate) fn new(settings: &file::Kubernetes, folder: &Path, clock: &Clock) -> Result<Self, InvalidFile> {
         let server = match settings.kubeconfig_file.as_str() {
             "" => ApiServer::InCluster,
             path => ApiServer::Kubeconfig(folder.join(path)),
         };
         // Only watches use the tasks and the registry.
-        let rng = Rng::from_entropy();
-        let tasks = Tasks::new();
-        let service_account = ServiceAccount::from_environment();
-        let kubernetes =
-            Kubernetes::new(Environment { clock: clock.clone(), rng, tasks, service_account }, &Registry::new());
-        let requests = kubernetes.requests(&server);
-        let requests =
-            requests.map_err(|error| format!("service_accounts need a pod or kubernetes.kubeconfig_file: {error}"))?;
+        let environment = Environment {
+            clock: clock.clone(),
+            rng: Rng::from_entropy(),
+            tasks: Tasks::new(),
+            service_account: ServiceAccount::from_environment(),
+        };
+        let kubernetes = Kubernetes::new(environment, &Registry::new());
+        let requests = kubernetes.requests(&server)?;
         Ok(Self { requests, audiences: settings.audiences.clone(), turns: Semaphore::new(AT_ONCE) })
     }
 

@@ -206,9 +206,9 @@ mod tests {
     }
 
     #[track_caller]
-    fn check(grants: &[Arc<Grant>], (right, reach): (Right, Reach), named: Option<&str>, expected: &str) {
+    fn check(grants: &[Arc<Grant>], need: Need, named: Option<&str>, expected: &str) {
         let user = Arc::new(User { name: "u".to_owned(), method: Method::Token, grants: grants.to_vec() });
-        let found = match user.permit(Need { right, reach }, named) {
+        let found = match user.permit(need, named) {
             Ok(Permit { grant, implied_tenant: Some(tenant), .. }) => format!("{} as {tenant}", grant.name),
             Ok(permit) => permit.grant.name.clone(),
             Err(denial) => denial.to_string(),
@@ -220,8 +220,8 @@ mod tests {
     fn one_grant_must_allow_the_whole_request() {
         let grants =
             [grant("part", &["a"], &[Right::Read, Right::Write], true), grant("all", &["b"], &[Right::Read], false)];
-        let read = (Right::Read, Reach::Series);
-        let write = (Right::Write, Reach::Series);
+        let read = Need { right: Right::Read, reach: Reach::Series };
+        let write = Need { right: Right::Write, reach: Reach::Series };
         check(&grants, read, Some("a"), "part");
         check(&grants, read, Some("b"), "all");
         check(&grants, read, Some("a|b"), r#"user "u" lacks the right read for the tenant "a|b""#);
@@ -229,14 +229,19 @@ mod tests {
         check(&grants, read, None, r#"user "u" has the tenants a, b: name one in the header X-Scope-OrgID"#);
         check(&grants, write, None, "part as a");
         check(&grants, write, Some("b"), r#"user "u" lacks the right write for the tenant "b""#);
-        check(&grants, (Right::Rules, Reach::Series), Some("a"), r#"user "u" lacks the right rules"#);
+        check(
+            &grants,
+            Need { right: Right::Rules, reach: Reach::Series },
+            Some("a"),
+            r#"user "u" lacks the right rules"#,
+        );
         let whole = r#"user "u" has matchers, and this route is about all series of a tenant"#;
-        check(&grants, (Right::Read, Reach::Tenant), Some("a"), whole);
+        check(&grants, Need { right: Right::Read, reach: Reach::Tenant }, Some("a"), whole);
     }
 
     #[test]
     fn only_an_admin_of_everything_is_an_operator() {
-        let read = (Right::Read, Reach::Series);
+        let read = Need { right: Right::Read, reach: Reach::Series };
         let both = [Right::Read, Right::Admin];
         check(&[grant("g", &["*"], &both, false)], read, None, "g");
         check(&[grant("g", &["*"], &both, true)], read, None, "g as anonymous");

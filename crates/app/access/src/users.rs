@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use model::TenantId;
 
+use crate::error::{InvalidFile, InvalidMatchers, SecretError, UnusableToken};
 use crate::file::{ALL_TENANTS, Entry, parse_hash, parse_matchers, read_secret};
 use crate::verified::{TokenHash, hash_of};
 use crate::{Denial, Grant, Method, Right, Tenants, User};
@@ -34,7 +35,7 @@ pub(crate) struct Users {
     /// A lookup takes a time that depends on the hash, which says nothing about a token.
     tokens: HashMap<TokenHash, Arc<User>>,
     /// Why some token files can't be used.
-    pub(crate) token_faults: Vec<String>,
+    token_faults: Vec<UnusableToken>,
 }
 
 impl Users {
@@ -42,21 +43,21 @@ impl Users {
     ///
     /// # Errors
     /// If their matchers are invalid.
-    pub(crate) fn new(entries: &[Entry], folder: &Path) -> Result<Self, String> {
+    pub(crate) fn new(entries: &[Entry], folder: &Path) -> Result<Self, InvalidFile> {
         let mut users = Self::default();
         for entry in entries {
-            users.add(entry, folder).map_err(|fault| format!("user {:?}: {fault}", entry.name))?;
+            users.add(entry, folder).map_err(|source| InvalidFile::Matchers { user: entry.name.clone(), source })?;
         }
         Ok(users)
     }
 
-    fn add(&mut self, entry: &Entry, folder: &Path) -> Result<(), String> {
+    fn add(&mut self, entry: &Entry, folder: &Path) -> Result<(), InvalidMatchers> {
         let grant = Arc::new(grant_of(entry)?);
         let mut hashes: Vec<TokenHash> = entry.token_hashes.iter().filter_map(|hash| parse_hash(hash)).collect();
         for (at, path) in entry.token_files.iter().enumerate() {
             match read_token(folder, at, path) {
                 Ok(hash) => hashes.push(hash),
-                Err(fault) => self.token_faults.push(format!("user {:?}: {fault}", entry.name)),
+                Err(source) => self.token_faults.push(UnusableToken { user: entry.name.clone(), source }),
             }
         }
         for hash in hashes {
@@ -75,6 +76,12 @@ impl Users {
         subjects.for_each(|subject| self.subjects.entry(subject).or_default().push(self.grants.len()));
         self.grants.push(grant);
         Ok(())
+    }
+
+    /// Fails once if some token files can't be used. The users work without these tokens.
+    pub(crate) fn take_token_faults(&mut self) -> Result<(), InvalidFile> {
+        let faults = std::mem::take(&mut self.token_faults);
+        if faults.is_empty() { Ok(()) } else { Err(InvalidFile::Tokens(faults)) }
     }
 
     pub(crate) fn with_token(&self, hash: &TokenHash) -> Option<Arc<User>> {
@@ -105,17 +112,15 @@ impl Users {
     }
 }
 
-fn read_token(folder: &Path, at: usize, path: &str) -> Result<TokenHash, String> {
+fn read_token(folder: &Path, at: usize, path: &str) -> Result<TokenHash, SecretError> {
     let token = read_secret(folder, &format!("token_files[{at}]"), path)?;
     if token.len() < MIN_TOKEN_BYTES || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(format!(
-            "{path} must have one token of {MIN_TOKEN_BYTES} or more ASCII characters, without spaces"
-        ));
+        return Err(SecretError::NoToken { path: path.to_owned(), min_bytes: MIN_TOKEN_BYTES });
     }
     Ok(hash_of(&token))
 }
 
-fn grant_of(entry: &Entry) -> Result<Grant, String> {
+fn grant_of(entry: &Entry) -> Result<Grant, InvalidMatchers> {
     let tenants = match entry.tenants.iter().any(|name| name == ALL_TENANTS) {
         true => Tenants::All,
         false => Tenants::Some(entry.tenants.iter().filter_map(|name| TenantId::new(name)).collect()),

@@ -12,8 +12,8 @@ use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, he
 use parking_lot::Mutex;
 use tower::{Layer, Service};
 
-use crate::COST;
 use crate::file::WebSecurity;
+use crate::password::COST;
 
 /// How many results of comparisons with hashes are kept. Each comparison takes tens of milliseconds.
 const KEPT: usize = 100;

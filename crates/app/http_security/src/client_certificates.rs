@@ -14,6 +14,8 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
 use x509_parser::extensions::{GeneralName, ParsedExtension};
 
+use crate::error::InvalidWebConfig;
+
 /// Verifies the certificates of clients as `client_auth_type` and `client_allowed_sans` say.
 pub(crate) struct ClientCertificates {
     provider: Arc<CryptoProvider>,
@@ -28,7 +30,7 @@ impl ClientCertificates {
         settings: &TlsServer,
         pem: Option<&[u8]>,
         provider: &Arc<CryptoProvider>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, InvalidWebConfig> {
         let (is_mandatory, is_verified) = match settings.client_auth_type {
             ClientAuth::None | ClientAuth::Request => (false, false),
             ClientAuth::RequireAny => (true, false),
@@ -36,14 +38,12 @@ impl ClientCertificates {
             ClientAuth::RequireAndVerify => (true, true),
         };
         if !settings.client_allowed_sans.is_empty() && !is_mandatory {
-            return Err("client_allowed_sans requires client_auth_type to be one of RequireAnyClientCert or \
-                        RequireAndVerifyClientCert"
-                .to_owned());
+            return Err(InvalidWebConfig::OptionalCertificates);
         }
         let authorities: Option<Arc<dyn ClientCertVerifier>> = if is_verified {
             let roots = Arc::new(roots(pem));
             let builder = WebPkiClientVerifier::builder_with_provider(roots, provider.clone());
-            Some(builder.build().map_err(|error| format!("client_ca_file: {error}"))?)
+            Some(builder.build()?)
         } else {
             None
         };

@@ -1,39 +1,16 @@
 //! The web configuration file, read again when it changes.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use config::RealFiles;
 use config::web::WebConfig;
-use config::{Errors, RealFiles};
 use parking_lot::Mutex;
 use stdx::Clock;
 
+use crate::error::InvalidWebConfig;
 use crate::rate_limit::RateLimit;
 use crate::tls::{self, Material, Settings};
-
-/// Why the web configuration can't be used.
-#[derive(Debug)]
-pub enum InvalidWebConfig {
-    /// The file at this path can't be read.
-    Read(PathBuf, io::Error),
-    /// The file has mistakes.
-    File(Errors),
-    /// A certificate or a key can't be used.
-    Tls(String),
-}
-
-impl std::fmt::Display for InvalidWebConfig {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Read(path, error) => write!(f, "read {}: {error}", path.display()),
-            Self::File(errors) => errors.fmt(f),
-            Self::Tls(why) => f.write_str(why),
-        }
-    }
-}
-
-impl std::error::Error for InvalidWebConfig {}
 
 /// The security settings of an HTTP server. Cheap to clone; clones share the loaded file.
 #[derive(Clone)]
@@ -86,14 +63,14 @@ impl WebSecurity {
         if !config.tls.is_on() {
             return Ok(None);
         }
-        let material = Material::read(&config.tls).map_err(InvalidWebConfig::Tls)?;
+        let material = Material::read(&config.tls)?;
         let mut loaded = self.0.loaded.lock();
         if let Some((known, settings)) = &loaded.tls
             && *known == material
         {
             return Ok(Some(settings.clone()));
         }
-        let settings = tls::server_config(&config, &material).map_err(InvalidWebConfig::Tls)?;
+        let settings = tls::server_config(&config, &material)?;
         loaded.tls = Some((material, settings.clone()));
         Ok(Some(settings))
     }
@@ -116,10 +93,10 @@ impl WebSecurity {
 impl Loaded {
     fn read(path: &Path) -> Result<Self, InvalidWebConfig> {
         let text = read(path)?;
-        let config = config::load_web(path, &RealFiles).map_err(InvalidWebConfig::File)?;
+        let config = config::load_web(path, &RealFiles)?;
         let tls = if config.tls.is_on() {
-            let material = Material::read(&config.tls).map_err(InvalidWebConfig::Tls)?;
-            let settings = tls::server_config(&config, &material).map_err(InvalidWebConfig::Tls)?;
+            let material = Material::read(&config.tls)?;
+            let settings = tls::server_config(&config, &material)?;
             Some((material, settings))
         } else {
             None

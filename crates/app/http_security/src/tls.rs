@@ -17,6 +17,7 @@ use tokio_rustls::server::TlsStream;
 use tokio_rustls::{FallibleAccept, TlsAcceptor};
 
 use crate::client_certificates::{ClientCertificates, user_names_of};
+use crate::error::InvalidWebConfig;
 use crate::file::WebSecurity;
 
 /// Go's answer to a client that does not speak TLS.
@@ -31,13 +32,13 @@ pub(crate) struct Material {
 }
 
 impl Material {
-    pub(crate) fn read(settings: &TlsServer) -> Result<Self, String> {
-        let text = |inline: &str, file: &config::values::FilePath, what: &str| {
+    pub(crate) fn read(settings: &TlsServer) -> Result<Self, InvalidWebConfig> {
+        let text = |inline: &str, file: &config::values::FilePath, setting| {
             if file.is_empty() {
                 return Ok(inline.as_bytes().to_vec());
             }
             let path = file.as_str();
-            std::fs::read(path).map_err(|error| format!("failed to read {what} ({path}): {error}"))
+            std::fs::read(path).map_err(|error| InvalidWebConfig::ReadPem(setting, path.into(), error))
         };
         let has_authorities = !(settings.client_ca.is_empty() && settings.client_ca_file.is_empty());
         let authorities = || text(&settings.client_ca, &settings.client_ca_file, "client_ca_file");
@@ -56,11 +57,11 @@ pub(crate) struct Settings {
     verifies_clients: bool,
 }
 
-pub(crate) fn server_config(config: &WebConfig, material: &Material) -> Result<Settings, String> {
+pub(crate) fn server_config(config: &WebConfig, material: &Material) -> Result<Settings, InvalidWebConfig> {
     let settings = &config.tls;
     let provider = Arc::new(provider(settings)?);
     let builder = ServerConfig::builder_with_provider(provider.clone());
-    let builder = builder.with_protocol_versions(&versions(settings)?).map_err(|error| error.to_string())?;
+    let builder = builder.with_protocol_versions(&versions(settings)?).map_err(InvalidWebConfig::CipherSuites)?;
     let builder = match settings.client_auth_type {
         ClientAuth::None => builder.with_no_client_auth(),
         _ => {
@@ -68,10 +69,9 @@ pub(crate) fn server_config(config: &WebConfig, material: &Material) -> Result<S
             builder.with_client_cert_verifier(Arc::new(verifier))
         }
     };
-    let pair = |error: &dyn std::fmt::Display| format!("failed to load X509KeyPair: {error}");
     let chain: Vec<_> = CertificateDer::pem_slice_iter(&material.certificate).filter_map(Result::ok).collect();
-    let key = PrivateKeyDer::from_pem_slice(&material.key).map_err(|error| pair(&error))?;
-    let mut built = builder.with_single_cert(chain, key).map_err(|error| pair(&error))?;
+    let key = PrivateKeyDer::from_pem_slice(&material.key).map_err(|error| InvalidWebConfig::KeyPair(error.into()))?;
+    let mut built = builder.with_single_cert(chain, key).map_err(|error| InvalidWebConfig::KeyPair(error.into()))?;
     built.alpn_protocols = vec![b"http/1.1".to_vec()];
     if config.http.http2 {
         built.alpn_protocols.insert(0, b"h2".to_vec());
@@ -82,7 +82,7 @@ pub(crate) fn server_config(config: &WebConfig, material: &Material) -> Result<S
     Ok(Settings { rustls: Arc::new(built), verifies_clients: verifies_clients && material.authorities.is_some() })
 }
 
-fn versions(settings: &TlsServer) -> Result<Vec<&'static SupportedProtocolVersion>, String> {
+fn versions(settings: &TlsServer) -> Result<Vec<&'static SupportedProtocolVersion>, InvalidWebConfig> {
     let known = [(TlsVersion::Tls12, &rustls::version::TLS12), (TlsVersion::Tls13, &rustls::version::TLS13)];
     let is_allowed = |version: TlsVersion| {
         settings.min_version.0.is_none_or(|min| version >= min)
@@ -90,13 +90,13 @@ fn versions(settings: &TlsServer) -> Result<Vec<&'static SupportedProtocolVersio
     };
     let versions: Vec<_> = known.into_iter().filter(|(version, _)| is_allowed(*version)).map(|(_, it)| it).collect();
     if versions.is_empty() {
-        return Err("only TLS 1.2 and 1.3 are supported, and min_version and max_version allow neither".to_owned());
+        return Err(InvalidWebConfig::NoVersion);
     }
     Ok(versions)
 }
 
 /// The cipher suites and curves that the settings allow.
-fn provider(settings: &TlsServer) -> Result<CryptoProvider, String> {
+fn provider(settings: &TlsServer) -> Result<CryptoProvider, InvalidWebConfig> {
     let mut provider = rustls::crypto::ring::default_provider();
     if !settings.cipher_suites.is_empty() {
         // The setting is for TLS 1.2; the suites of TLS 1.3 can't be configured.
@@ -116,9 +116,7 @@ fn provider(settings: &TlsServer) -> Result<CryptoProvider, String> {
         let wanted = settings.curve_preferences.iter().map(|curve| group(&curve.0));
         provider.kx_groups = wanted.filter_map(|name| known.iter().find(|it| it.name() == name).copied()).collect();
         if provider.kx_groups.is_empty() {
-            return Err(
-                "curve_preferences: none of the curves is supported; use CurveP256, CurveP384 or X25519".to_owned()
-            );
+            return Err(InvalidWebConfig::NoCurve);
         }
     }
     Ok(provider)

@@ -15,7 +15,7 @@ const PLAIN_TEXT: &str = "Access control can be bypassed: without --cluster.tls=
 /// The mistakes in it.
 pub(crate) fn load(flags: &ServerFlags, clock: &Clock) -> Result<Option<Access>> {
     let Some(file) = &flags.web.access_file else { return Ok(None) };
-    let access = Access::load(file, clock.clone()).map_err(anyhow::Error::msg).context("--access.file")?;
+    let access = Access::load(file, clock.clone()).context("--access.file")?;
     if let Some(warning) = warning(flags) {
         tracing::warn!("{warning}");
     }
@@ -32,7 +32,7 @@ pub(crate) fn load(flags: &ServerFlags, clock: &Clock) -> Result<Option<Access>>
 /// # Errors
 /// The mistakes in it.
 pub(crate) fn reload(access: Option<&Access>) -> Result<()> {
-    access.map_or(Ok(()), Access::reload).map_err(anyhow::Error::msg).context("--access.file")
+    access.map_or(Ok(()), Access::reload).context("--access.file")
 }
 
 /// Why the access control of this process protects nothing.

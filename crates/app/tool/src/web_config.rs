@@ -16,7 +16,7 @@ pub(crate) fn run(file: Option<&Path>) -> Result<ExitCode> {
             WebSecurity::load(file, Clock::system())?;
             println!("{} is valid", file.display());
         }
-        None => println!("{}", http_security::hash_password(&read_password()?).map_err(anyhow::Error::msg)?),
+        None => println!("{}", http_security::hash_password(&read_password()?)?),
     }
     Ok(ExitCode::SUCCESS)
 }

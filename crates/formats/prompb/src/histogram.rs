@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use model::{CounterReset, Histogram, Span};
+use model::{CounterReset, Histogram, HistogramError, Span};
 
 use crate::histogram_sample::{Count, ZeroCount};
 use crate::{BucketSpan, HistogramSample, ResetHint};
@@ -13,6 +13,20 @@ const FINEST_SCHEMA: i8 = 8;
 const FINEST_SENT_SCHEMA: i32 = 52;
 /// The most buckets, spans and bounds of a histogram that shards accept.
 const MAX_CELLS: usize = 16_384;
+
+/// Why a histogram that was sent can't be stored.
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidHistogram {
+    /// It has this many buckets, spans and bounds.
+    #[error("a histogram has {0} buckets, spans and bounds; {MAX_CELLS} are allowed")]
+    TooLarge(usize),
+    /// Its schema is out of range.
+    #[error("invalid schema {0} of a histogram")]
+    Schema(i32),
+    /// Its spans, buckets and counts do not fit together.
+    #[error(transparent)]
+    Inconsistent(#[from] HistogramError),
+}
 
 impl HistogramSample {
     /// Converts a histogram: to one in integers if all its numbers are, since storage does not record the original type.
@@ -57,16 +71,16 @@ impl HistogramSample {
     ///
     /// # Errors
     /// If it is invalid.
-    pub fn to_histogram(&self) -> Result<Histogram, String> {
+    pub fn to_histogram(&self) -> Result<Histogram, InvalidHistogram> {
         let cells = self.positive_spans.len()
             + self.negative_spans.len()
             + self.positive_deltas.len().max(self.positive_counts.len())
             + self.negative_deltas.len().max(self.negative_counts.len())
             + self.custom_values.len();
         if cells > MAX_CELLS {
-            return Err(format!("a histogram has {cells} buckets, spans and bounds; {MAX_CELLS} are allowed"));
+            return Err(InvalidHistogram::TooLarge(cells));
         }
-        let schema = i8::try_from(self.schema).map_err(|_| format!("invalid schema {} of a histogram", self.schema))?;
+        let schema = i8::try_from(self.schema).map_err(|_| InvalidHistogram::Schema(self.schema))?;
         let is_float = matches!(self.count, Some(Count::Float(_)));
         let counts = |floats: &[f64], deltas: &[i64]| if is_float { floats.to_vec() } else { absolute(deltas) };
         let histogram = Histogram {
@@ -100,8 +114,11 @@ impl HistogramSample {
         }
         let is_too_fine = (i32::from(FINEST_SCHEMA) + 1..=FINEST_SENT_SCHEMA).contains(&self.schema);
         let checked = if is_too_fine { Histogram { schema: FINEST_SCHEMA, ..histogram.clone() } } else { histogram };
-        let valid = if is_float { checked.validate() } else { checked.validate_integers() };
-        valid.map_err(|error| error.to_string())?;
+        if is_float {
+            checked.validate()?;
+        } else {
+            checked.validate_integers()?;
+        }
         Ok(if is_too_fine { Histogram { schema, ..checked }.to_schema(FINEST_SCHEMA) } else { checked })
     }
 }

@@ -18,6 +18,7 @@ pub mod exposition {
 }
 
 pub use generated::*;
+pub use histogram::InvalidHistogram;
 pub use response::{ResponseError, frame_size, series_of_frame, series_of_message};
 
 /// The header of remote write requests that has the id of the cluster which sends them.

@@ -10,7 +10,9 @@ use prost::Message;
 use prost::bytes::{Buf, Bytes};
 use prost::encoding::decode_varint;
 
-use crate::{Chunk, ChunkedReadResponse, ChunkedSeries, Label, QueryResult, ReadResponse, TimeSeries};
+use crate::{
+    Chunk, ChunkedReadResponse, ChunkedSeries, InvalidHistogram, Label, QueryResult, ReadResponse, TimeSeries,
+};
 
 /// The most bytes of a varint.
 const VARINT_BYTES: usize = 10;
@@ -28,9 +30,18 @@ pub enum ResponseError {
     /// A message is not valid protobuf.
     #[error(transparent)]
     Protobuf(#[from] prost::DecodeError),
-    /// Anything else.
-    #[error("{0}")]
-    Invalid(String),
+    /// A frame is damaged.
+    #[error("the checksum of a frame is wrong")]
+    Checksum,
+    /// The response has this many results instead of one.
+    #[error("{0} results for one query")]
+    ResultCount(usize),
+    /// A chunk has an encoding with this number.
+    #[error("unknown chunk encoding {0}")]
+    UnknownEncoding(i32),
+    /// A histogram is invalid.
+    #[error(transparent)]
+    Histogram(#[from] InvalidHistogram),
 }
 
 /// The size of the frame at the start of `bytes`, with its length and checksum; `None` if more bytes are needed to tell.
@@ -55,7 +66,7 @@ pub fn frame_size(bytes: &[u8], max_bytes: u64) -> Result<Option<usize>, Respons
 pub fn series_of_frame(mut frame: Bytes) -> Result<Vec<ChunkedSeries>, ResponseError> {
     decode_varint(&mut frame)?;
     if frame.try_get_u32().map_err(|_| ResponseError::Truncated)? != crc32c::crc32c(&frame) {
-        return Err(ResponseError::Invalid("the checksum of a frame is wrong".to_owned()));
+        return Err(ResponseError::Checksum);
     }
     ChunkedReadResponse::decode(frame)?.series.into_iter().map(|series| Ok(ChunkedSeries::decode(series)?)).collect()
 }
@@ -71,14 +82,14 @@ pub fn series_of_message(
     message: Bytes,
 ) -> Result<impl Iterator<Item = Result<SampledSeries, ResponseError>>, ResponseError> {
     let [result] = <[Bytes; 1]>::try_from(ReadResponse::decode(message)?.results)
-        .map_err(|results| ResponseError::Invalid(format!("{} results for one query", results.len())))?;
+        .map_err(|results| ResponseError::ResultCount(results.len()))?;
     Ok(QueryResult::decode(result)?.series.into_iter().map(|series| {
         let TimeSeries { labels, samples, histograms } = TimeSeries::decode(series)?;
         let sample = |time_ms, value| Sample { timestamp: Timestamp(time_ms), value };
         let mut all: Vec<Sample> =
             samples.iter().map(|float| sample(float.timestamp, Value::Float(float.value))).collect();
         for histogram in histograms {
-            let value = Value::Histogram(Arc::new(histogram.to_histogram().map_err(ResponseError::Invalid)?));
+            let value = Value::Histogram(Arc::new(histogram.to_histogram()?));
             all.push(sample(histogram.timestamp, value));
         }
         Ok((labels, all))
@@ -91,7 +102,6 @@ impl Chunk {
     /// # Errors
     /// If it is unknown.
     pub fn known_encoding(&self) -> Result<Encoding, ResponseError> {
-        let unknown = || ResponseError::Invalid(format!("unknown chunk encoding {}", self.encoding));
-        Encoding::from_number(self.encoding).ok_or_else(unknown)
+        Encoding::from_number(self.encoding).ok_or(ResponseError::UnknownEncoding(self.encoding))
     }
 }

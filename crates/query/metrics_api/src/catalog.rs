@@ -48,13 +48,16 @@ pub(crate) async fn keep(service: Arc<Service>) {
     loop {
         match Rules::load(config) {
             Ok(rules) => *service.rules.lock() = Arc::new(rules),
-            Err(why) => tracing::error!(why, "the metrics APIs keep their previous rules"),
+            Err(why) => tracing::error!(%why, "the metrics APIs keep their previous rules"),
         }
         let mut pause = config.relist_interval;
         let mut needs_resources = config.apis.contains(&Api::Custom);
         if needs_resources && clock.now() >= next_discovery {
             match resources::discover(&service.requests, &resources).await {
-                Ok(found) => (resources, next_discovery) = (found, clock.now() + DISCOVERY_INTERVAL),
+                Ok(found) => {
+                    resources = found;
+                    next_discovery = clock.now() + DISCOVERY_INTERVAL;
+                }
                 Err(failure) => {
                     tracing::warn!(%failure, "can't list the resources of the cluster for custom metrics");
                     pause = pause.min(RETRY_PAUSE);

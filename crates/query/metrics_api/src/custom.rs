@@ -53,7 +53,7 @@ pub(crate) async fn values(service: &Service, request: &ValuesRequest) -> Result
         conditions.extend(metric.rule.in_namespace(namespace)?);
     }
     let names = if name == ALL {
-        let objects = resource.list(&service.requests, namespace, (request.parameter("labelSelector"), "")).await?;
+        let objects = resource.list(&service.requests, namespace, request.parameter("labelSelector"), "").await?;
         objects.into_iter().map(|object| object.name).collect()
     } else {
         vec![name.clone()]

@@ -26,6 +26,7 @@ mod source;
 mod status;
 mod usage;
 
+use std::error::Error;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,12 +35,12 @@ use engine::Engine;
 use kubernetes::{ApiServer, ConnectError, Kubernetes};
 use model::Matcher;
 use series::Queryable;
-use stdx::{ByteSize, Clock, Tasks};
+use stdx::{ByteSize, Classified, Clock, ErrorClass, Tasks};
 use telemetry::Registry;
 use transport::Listener;
 
 use crate::authentication::Authenticator;
-pub use crate::path::Api;
+pub use crate::path::{Api, UnknownApi};
 use crate::rules::Rules;
 use crate::server::Server;
 use crate::service::Service;
@@ -94,14 +95,20 @@ pub struct Environment {
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The file with rules is missing or invalid.
-    #[error("{0}")]
-    Rules(String),
+    #[error(transparent)]
+    Rules(Box<dyn Error + Send + Sync>),
     /// The certificate or its key is missing or invalid.
-    #[error("{0}")]
-    Certificate(String),
+    #[error(transparent)]
+    Certificate(Box<dyn Error + Send + Sync>),
     /// The settings for the API server can never work.
     #[error(transparent)]
     Kubernetes(#[from] ConnectError),
+}
+
+impl Classified for StartError {
+    fn class(&self) -> ErrorClass {
+        ErrorClass::Setup
+    }
 }
 
 /// Serves the APIs on the connections of `listener`, until the tasks are stopped.
@@ -114,8 +121,8 @@ pub fn start(
     environment: &Environment,
     registry: &Registry,
 ) -> Result<(), StartError> {
-    let rules = Rules::load(&config).map_err(StartError::Rules)?;
-    server::check_certificate(&config).map_err(StartError::Certificate)?;
+    let rules = Rules::load(&config).map_err(|error| StartError::Rules(error.into()))?;
+    server::check_certificate(&config).map_err(|error| StartError::Certificate(error.into()))?;
     let authenticator = Authenticator::start(&config.server, environment)?;
     let service = Arc::new(Service::new(config, rules, environment)?);
     let tasks = &environment.tasks;

@@ -48,12 +48,16 @@ impl Api {
     }
 }
 
-impl FromStr for Api {
-    type Err = String;
+/// A text is not the name of an [`Api`].
+#[derive(Debug, thiserror::Error)]
+#[error("the APIs are custom, external and resource")]
+pub struct UnknownApi;
 
-    fn from_str(name: &str) -> Result<Self, String> {
-        let found = Self::ALL.into_iter().find(|api| api.name() == name);
-        found.ok_or_else(|| "the APIs are custom, external and resource".to_owned())
+impl FromStr for Api {
+    type Err = UnknownApi;
+
+    fn from_str(name: &str) -> Result<Self, UnknownApi> {
+        Self::ALL.into_iter().find(|api| api.name() == name).ok_or(UnknownApi)
     }
 }
 

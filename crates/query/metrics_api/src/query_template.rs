@@ -18,21 +18,33 @@ pub(crate) struct Arguments<'a> {
     pub(crate) group_by: &'a [&'a str],
 }
 
+/// Why a template can't be parsed or expanded.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TemplateError {
+    /// It is no source, because its own message would repeat the detail.
+    #[error("{}", .0.detail())]
+    Invalid(template::Error),
+    #[error(transparent)]
+    Condition(#[from] re2::Error),
+    #[error("the function query is not available in rules")]
+    QueryFunction,
+}
+
 impl RuleTemplate {
-    pub(crate) fn parse(name: &str, text: &str) -> Result<Self, String> {
-        Template::parse(name, &with_braces(text)).map(Self).map_err(|error| error.detail().to_owned())
+    pub(crate) fn parse(name: &str, text: &str) -> Result<Self, TemplateError> {
+        Template::parse(name, &with_braces(text)).map(Self).map_err(TemplateError::Invalid)
     }
 
     /// The label for a resource, which is named in the singular.
-    pub(crate) fn label(&self, group: &str, resource: &str) -> Result<String, String> {
+    pub(crate) fn label(&self, group: &str, resource: &str) -> Result<String, TemplateError> {
         self.expand(vec![("Group", group.replace(['.', '-'], "_").into()), ("Resource", resource.into())])
     }
 
     /// A query. All values are escaped.
-    pub(crate) fn query(&self, arguments: &Arguments<'_>) -> Result<String, String> {
+    pub(crate) fn query(&self, arguments: &Arguments<'_>) -> Result<String, TemplateError> {
         let Arguments { series, conditions, group_by } = *arguments;
         let matchers = conditions.iter().map(|condition| condition.matcher().map(|matcher| matcher.to_string()));
-        let matchers: Vec<String> = matchers.collect::<Result<_, _>>().map_err(|error| error.to_string())?;
+        let matchers: Vec<String> = matchers.collect::<Result<_, _>>()?;
         // Of two conditions for a label, the later one counts: that for the namespace or the objects.
         let values: BTreeMap<&str, String> = conditions
             .iter()
@@ -54,12 +66,11 @@ impl RuleTemplate {
         ])
     }
 
-    fn expand(&self, fields: Vec<(&'static str, Value)>) -> Result<String, String> {
+    fn expand(&self, fields: Vec<(&'static str, Value)>) -> Result<String, TemplateError> {
         let data = Value::Struct(Arc::new(Struct { type_name: "arguments", fields }));
-        match self.0.expand(&data, &Environment::default(), &Answers::new()) {
-            Ok(Expansion::Text(text)) => Ok(text),
-            Ok(Expansion::Query(_)) => Err("the function query is not available in rules".to_owned()),
-            Err(error) => Err(error.detail().to_owned()),
+        match self.0.expand(&data, &Environment::default(), &Answers::new()).map_err(TemplateError::Invalid)? {
+            Expansion::Text(text) => Ok(text),
+            Expansion::Query(_) => Err(TemplateError::QueryFunction),
         }
     }
 }
@@ -108,7 +119,7 @@ fn action_length(action: &str) -> Option<usize> {
 mod tests {
     use super::*;
 
-    fn query(template: &str, pods: &[&str]) -> Result<String, String> {
+    fn query(template: &str, pods: &[&str]) -> Result<String, TemplateError> {
         let pods: Vec<String> = pods.iter().map(ToString::to_string).collect();
         let conditions = &[Condition::one_of("pod", &pods)];
         RuleTemplate::parse("t", template)?.query(&Arguments { series: "x", conditions, group_by: &["pod", "k8s.c"] })
@@ -124,8 +135,8 @@ mod tests {
         ] {
             assert_eq!(query(template, &["a.b", "c"]).unwrap(), expected);
         }
-        assert!(query("<<.Series", &["a"]).unwrap_err().contains("unclosed action"));
-        assert!(query("<<.Serie>>", &["a"]).unwrap_err().contains("Serie"));
+        assert!(query("<<.Series", &["a"]).unwrap_err().to_string().contains("unclosed action"));
+        assert!(query("<<.Serie>>", &["a"]).unwrap_err().to_string().contains("Serie"));
     }
 
     #[test]

@@ -65,7 +65,8 @@ impl Resource {
         &self,
         requests: &Requests,
         namespace: &str,
-        (labels, fields): (&str, &str),
+        labels: &str,
+        fields: &str,
     ) -> Result<Vec<Metadata>, Status> {
         let encode = |text| utf8_percent_encode(text, NON_ALPHANUMERIC);
         let namespace = if namespace.is_empty() { String::new() } else { format!("/namespaces/{}", encode(namespace)) };

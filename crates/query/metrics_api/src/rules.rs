@@ -1,6 +1,7 @@
 //! Rules in the format of prometheus-adapter: which series become which metrics.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use promql::{ParseOptions, ValueType};
 use re2::Regex;
 
 use crate::Config;
-use crate::query_template::{Arguments, RuleTemplate};
+use crate::query_template::{Arguments, RuleTemplate, TemplateError};
 use crate::resources::{Association, Resource, ResourceName};
 use crate::selector::Condition;
 use crate::status::Status;
@@ -85,7 +86,8 @@ pub(crate) struct Rule {
     pub(crate) series: Vec<Matcher>,
     /// Expressions for the name of a series, and whether each must match.
     filters: Vec<(Regex, bool)>,
-    name: (Regex, re2::Template),
+    name_pattern: Regex,
+    name_replacement: re2::Template,
     pub(crate) association: Association,
     /// Whether a request reads only series of its namespace.
     is_namespaced: bool,
@@ -111,20 +113,77 @@ pub(crate) struct UsageRule {
     pub(crate) node_label: String,
 }
 
-impl Rules {
-    /// The default rules and those of the file.
-    pub(crate) fn load(config: &Config) -> Result<Self, String> {
-        let Some(path) = &config.rules else { return Self::parse("", config.has_default_rules, config.rate_window) };
-        let text = std::fs::read_to_string(path).map_err(|error| format!("read {}: {error}", path.display()))?;
-        Self::parse(&text, config.has_default_rules, config.rate_window)
-            .map_err(|why| format!("{}: {why}", path.display()))
+/// Why rules can't be used.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RulesError {
+    #[error("read {0}: {1}")]
+    Read(PathBuf, #[source] std::io::Error),
+    #[error("{0}: {1}")]
+    InFile(PathBuf, #[source] Box<RulesError>),
+    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
+    Yaml(Vec<yaml::Mistake>),
+    #[error(transparent)]
+    Key(#[from] InvalidKey),
+}
+
+/// The value of a key is wrong.
+#[derive(Debug, thiserror::Error)]
+#[error("{key}: {source}")]
+pub(crate) struct InvalidKey {
+    key: String,
+    source: Box<Fault>,
+}
+
+/// What is wrong with a value.
+#[derive(Debug, thiserror::Error)]
+enum Fault {
+    #[error("it is required")]
+    Missing,
+    #[error("it is required if name.matches has several groups")]
+    SeveralGroups,
+    #[error("it needs either is or isNot")]
+    Filter,
+    #[error("it needs a template or overrides")]
+    NoResources,
+    #[error(
+        "no label stands for the namespace: name one, or set namespaced: false to give all namespaces the same series"
+    )]
+    NoNamespace,
+    #[error("no label stands for {0}")]
+    NoLabel(String),
+    #[error(transparent)]
+    Selector(#[from] promql::ParseError),
+    #[error(transparent)]
+    Regex(#[from] re2::Error),
+    #[error(transparent)]
+    Template(#[from] TemplateError),
+    #[error("{example}: {source}")]
+    Query { example: String, source: promql::ParseError },
+    #[error("the result of {example} is neither an instant vector nor a scalar")]
+    ResultType { example: String },
+}
+
+impl InvalidKey {
+    fn new(key: &str, fault: impl Into<Fault>) -> Self {
+        Self { key: key.to_owned(), source: Box::new(fault.into()) }
     }
 
-    pub(crate) fn parse(text: &str, has_defaults: bool, window: Duration) -> Result<Self, String> {
-        let read = |text: &str| {
-            let mistakes = |all: yaml::Mistakes| all.0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-            yaml::from_text::<File>(text).map_err(mistakes)
-        };
+    fn below(self, parent: &str) -> Self {
+        Self { key: format!("{parent}.{}", self.key), ..self }
+    }
+}
+
+impl Rules {
+    /// The default rules and those of the file.
+    pub(crate) fn load(config: &Config) -> Result<Self, RulesError> {
+        let Some(path) = &config.rules else { return Self::parse("", config.has_default_rules, config.rate_window) };
+        let text = std::fs::read_to_string(path).map_err(|error| RulesError::Read(path.clone(), error))?;
+        Self::parse(&text, config.has_default_rules, config.rate_window)
+            .map_err(|error| RulesError::InFile(path.clone(), Box::new(error)))
+    }
+
+    pub(crate) fn parse(text: &str, has_defaults: bool, window: Duration) -> Result<Self, RulesError> {
+        let read = |text: &str| yaml::from_text::<File>(text).map_err(|all| RulesError::Yaml(all.0));
         let window = model::format_duration(window.as_millis() as i64);
         let defaults = read(&include_str!("defaults.yaml").replace("WINDOW", &window))?;
         let own = read(text)?;
@@ -132,20 +191,20 @@ impl Rules {
             let defaults = defaults.iter().enumerate().map(|(at, rule)| (format!("default {key}[{at}]"), rule));
             let own = own.iter().enumerate().map(|(at, rule)| (format!("{key}[{at}]"), rule));
             let compile = |(place, rule): (String, _)| {
-                Rule::new(&place, rule, is_external).map(Arc::new).map_err(|why| format!("{place}.{why}"))
+                Rule::new(&place, rule, is_external).map(Arc::new).map_err(|error| error.below(&place))
             };
-            defaults.filter(|_| has_defaults).chain(own).map(compile).collect::<Result<Vec<_>, String>>()
+            defaults.filter(|_| has_defaults).chain(own).map(compile).collect::<Result<Vec<_>, _>>()
         };
         let usage = own.usage.or(defaults.usage).unwrap_or_default();
         if usage.window.is_zero() {
-            return Err("resourceRules.window: it is required".to_owned());
+            return Err(InvalidKey::new("resourceRules.window", Fault::Missing).into());
         }
         Ok(Self {
             custom: section("rules", &defaults.rules, &own.rules, false)?,
             external: section("externalRules", &defaults.external, &own.external, true)?,
             usage: UsageRules {
-                cpu: UsageRule::new(&usage.cpu).map_err(|why| format!("resourceRules.cpu.{why}"))?,
-                memory: UsageRule::new(&usage.memory).map_err(|why| format!("resourceRules.memory.{why}"))?,
+                cpu: UsageRule::new(&usage.cpu).map_err(|error| error.below("resourceRules.cpu"))?,
+                memory: UsageRule::new(&usage.memory).map_err(|error| error.below("resourceRules.memory"))?,
                 window: usage.window,
             },
         })
@@ -153,22 +212,21 @@ impl Rules {
 }
 
 impl Rule {
-    /// The error begins with the key that is wrong.
-    fn new(place: &str, text: &RuleText, is_external: bool) -> Result<Self, String> {
+    fn new(place: &str, text: &RuleText, is_external: bool) -> Result<Self, InvalidKey> {
         let series = promql::parse_selector(&text.series, &ParseOptions::default());
-        let series = series.map_err(|error| format!("seriesQuery: {error}"))?;
-        let regex = |key: &str, text: &str| Regex::new(text).map_err(|error| format!("{key}: {error}"));
+        let series = series.map_err(|error| InvalidKey::new("seriesQuery", error))?;
+        let regex = |key: &str, text: &str| Regex::new(text).map_err(|error| InvalidKey::new(key, error));
         let filter = |(at, filter): (usize, &FilterText)| match (filter.is.as_str(), filter.is_not.as_str()) {
             (is, "") if !is.is_empty() => Ok((regex(&format!("seriesFilters[{at}].is"), is)?, true)),
             ("", is_not) if !is_not.is_empty() => Ok((regex(&format!("seriesFilters[{at}].isNot"), is_not)?, false)),
-            _ => Err(format!("seriesFilters[{at}]: it needs either is or isNot")),
+            _ => Err(InvalidKey::new(&format!("seriesFilters[{at}]"), Fault::Filter)),
         };
         let matches = regex("name.matches", if text.name.matches.is_empty() { ".*" } else { &text.name.matches })?;
         // The whole match is a group, too.
         let replacement = match (text.name.replacement.as_str(), matches.group_names().len()) {
             ("", 1) => "$0",
             ("", 2) => "$1",
-            ("", _) => return Err("name.as: it is required if name.matches has several groups".to_owned()),
+            ("", _) => return Err(InvalidKey::new("name.as", Fault::SeveralGroups)),
             (replacement, _) => replacement,
         };
         let replacement = re2::Template::new(replacement, &matches);
@@ -177,17 +235,17 @@ impl Rule {
         let is_namespaced = !is_external || text.resources.namespaced.unwrap_or(true);
         let namespace_label = association.label(&Resource::namespaces()).filter(|_| is_namespaced);
         if is_external && is_namespaced && namespace_label.is_none() {
-            let instead = "name one, or set namespaced: false to give all namespaces the same series";
-            return Err(format!("resources: no label stands for the namespace: {instead}"));
+            return Err(InvalidKey::new("resources", Fault::NoNamespace));
         }
         if !is_external && text.resources.template.is_empty() && text.resources.overrides.is_empty() {
-            return Err("resources: it needs a template or overrides".to_owned());
+            return Err(InvalidKey::new("resources", Fault::NoResources));
         }
         Ok(Self {
             place: place.to_owned(),
             series,
-            filters: text.filters.iter().enumerate().map(filter).collect::<Result<_, String>>()?,
-            name: (matches, replacement),
+            filters: text.filters.iter().enumerate().map(filter).collect::<Result<_, _>>()?,
+            name_pattern: matches,
+            name_replacement: replacement,
             association,
             is_namespaced,
             namespace_label,
@@ -214,19 +272,19 @@ impl Rule {
             return None;
         }
         let mut name = String::new();
-        self.name.1.expand(series, &self.name.0.captures(series)?, &mut name);
+        self.name_replacement.expand(series, &self.name_pattern.captures(series)?, &mut name);
         Some(name).filter(|name| !name.is_empty())
     }
 }
 
 impl UsageRule {
-    fn new(text: &UsageRuleText) -> Result<Self, String> {
+    fn new(text: &UsageRuleText) -> Result<Self, InvalidKey> {
         let association = association(&text.resources)?;
         let label = |resource: Resource| {
-            association.label(&resource).ok_or_else(|| format!("resources: no label stands for {}", resource.plural))
+            association.label(&resource).ok_or_else(|| InvalidKey::new("resources", Fault::NoLabel(resource.plural)))
         };
         if text.container_label.is_empty() {
-            return Err("containerLabel: it is required".to_owned());
+            return Err(InvalidKey::new("containerLabel", Fault::Missing));
         }
         Ok(Self {
             containers: query("containerQuery", &text.containers, &["label", "container"])?,
@@ -239,37 +297,38 @@ impl UsageRule {
     }
 }
 
-fn association(text: &ResourcesText) -> Result<Association, String> {
+fn association(text: &ResourcesText) -> Result<Association, InvalidKey> {
     let template = (!text.template.is_empty()).then(|| {
         let template = RuleTemplate::parse("template", &text.template)?;
         template.label("apps", "deployment").map(|_| template)
     });
-    let template = template.transpose().map_err(|why| format!("resources.template: {why}"))?;
+    let template = template.transpose().map_err(|error| InvalidKey::new("resources.template", error))?;
     match text.overrides.iter().find(|(_, name)| name.resource.is_empty()) {
-        Some((label, _)) => Err(format!("resources.overrides.{label}.resource: it is required")),
+        Some((label, _)) => Err(InvalidKey::new(&format!("resources.overrides.{label}.resource"), Fault::Missing)),
         None => Ok(Association { template, overrides: text.overrides.clone() }),
     }
 }
 
 /// Reads the template of a query, and tries it with the arguments of a typical request.
-fn query(key: &str, text: &str, group_by: &[&str]) -> Result<RuleTemplate, String> {
+fn query(key: &str, text: &str, group_by: &[&str]) -> Result<RuleTemplate, InvalidKey> {
     let checked = || {
         let template = RuleTemplate::parse(key, text)?;
         let conditions = &[Condition::one_of("label", &["value".to_owned()])];
         let example = template.query(&Arguments { series: "series", conditions, group_by })?;
-        match promql::parse(&example, &ParseOptions::ALL).map_err(|error| format!("{example}: {error}"))?.value_type() {
-            ValueType::Vector | ValueType::Scalar => Ok(template),
-            _ => Err(format!("the result of {example} is neither an instant vector nor a scalar")),
+        match promql::parse(&example, &ParseOptions::ALL).map(|expr| expr.value_type()) {
+            Ok(ValueType::Vector | ValueType::Scalar) => Ok(template),
+            Ok(_) => Err(Fault::ResultType { example }),
+            Err(source) => Err(Fault::Query { example, source }),
         }
     };
-    checked().map_err(|why: String| format!("{key}: {why}"))
+    checked().map_err(|fault| InvalidKey::new(key, fault))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn parse(text: &str) -> Result<Rules, String> {
+    fn parse(text: &str) -> Result<Rules, RulesError> {
         Rules::parse(text, true, Duration::from_secs(120))
     }
 
@@ -296,7 +355,7 @@ mod tests {
             ("externalRules: [{seriesQuery: up}]".to_owned(), "externalRules[0].resources: no label stands for"),
             ("resourceRules: {window: 1m}".to_owned(), "resourceRules.cpu.containerLabel: "),
         ] {
-            let error = parse(&text).err().unwrap();
+            let error = parse(&text).err().unwrap().to_string();
             assert!(error.starts_with(message), "{text}: {error}");
         }
     }

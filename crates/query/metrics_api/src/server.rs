@@ -1,6 +1,7 @@
 //! The TLS port.
 
 use std::convert::Infallible;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use rustls::ServerConfig;
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::NoClientAuth;
 use rustls::server::danger::ClientCertVerifier;
@@ -26,7 +27,7 @@ use tokio_rustls::TlsAcceptor;
 use transport::{Io, Listener};
 
 use crate::Config;
-use crate::authentication::Authenticator;
+use crate::authentication::{Authenticator, Unauthenticated};
 use crate::service::Service;
 use crate::status::Status;
 
@@ -51,21 +52,38 @@ pub(crate) struct Server {
     requests: Family<[(&'static str, String); 1], Counter>,
 }
 
+/// Why a connection can't be accepted.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TlsError {
+    #[error("read {0}: {1}")]
+    Read(PathBuf, #[source] pem::Error),
+    #[error("use {certificate} with {key}: {source}")]
+    KeyPair { certificate: PathBuf, key: PathBuf, source: Box<rustls::Error> },
+    #[error(transparent)]
+    Client(#[from] Unauthenticated),
+    #[error("the TLS handshake timed out")]
+    Timeout,
+    #[error("TLS handshake: {0}")]
+    Handshake(#[source] std::io::Error),
+}
+
 /// Fails if no connection could be accepted with the present files.
-pub(crate) fn check_certificate(config: &Config) -> Result<(), String> {
+pub(crate) fn check_certificate(config: &Config) -> Result<(), TlsError> {
     tls(config, Arc::new(NoClientAuth)).map(drop)
 }
 
-fn tls(config: &Config, verifier: Arc<dyn ClientCertVerifier>) -> Result<ServerConfig, String> {
-    let certificate_file = config.certificate.display();
-    let key_file = config.key.display();
+fn tls(config: &Config, verifier: Arc<dyn ClientCertVerifier>) -> Result<ServerConfig, TlsError> {
     let chain = CertificateDer::pem_file_iter(&config.certificate).and_then(Iterator::collect);
-    let chain = chain.map_err(|error| format!("read {certificate_file}: {error}"))?;
-    let key = PrivateKeyDer::from_pem_file(&config.key).map_err(|error| format!("read {key_file}: {error}"))?;
+    let chain = chain.map_err(|error| TlsError::Read(config.certificate.clone(), error))?;
+    let key = PrivateKeyDer::from_pem_file(&config.key).map_err(|error| TlsError::Read(config.key.clone(), error))?;
     ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
         .with_safe_default_protocol_versions()
         .and_then(|builder| builder.with_client_cert_verifier(verifier).with_single_cert(chain, key))
-        .map_err(|error| format!("use {certificate_file} with {key_file}: {error}"))
+        .map_err(|error| TlsError::KeyPair {
+            certificate: config.certificate.clone(),
+            key: config.key.clone(),
+            source: Box::new(error),
+        })
 }
 
 impl Server {
@@ -89,7 +107,7 @@ impl Server {
                     let server = self.clone();
                     self.tasks.spawn("metrics-api-connection", async move {
                         if let Err(why) = server.serve(io).await {
-                            tracing::warn!(why, "the metrics APIs refused a connection");
+                            tracing::warn!(%why, "the metrics APIs refused a connection");
                         }
                         drop(place);
                     });
@@ -102,19 +120,19 @@ impl Server {
         }
     }
 
-    async fn serve(&self, io: Io) -> Result<(), String> {
+    async fn serve(&self, io: Io) -> Result<(), TlsError> {
         let clock = &self.service.clock;
-        let trust = self.authenticator.trust().ok_or("the authority of the API server is not known")?;
+        let trust = self.authenticator.trust()?;
         let acceptor = TlsAcceptor::from(Arc::new(tls(&self.service.config, trust.verifier.clone())?));
         let handshake = tokio::select! {
             handshake = clock.timeout(HANDSHAKE_TIMEOUT, acceptor.accept(io)) => handshake,
             () = self.tasks.stopped() => return Ok(()),
         };
-        let stream = match handshake.ok_or("the TLS handshake timed out")? {
+        let stream = match handshake.ok_or(TlsError::Timeout)? {
             Ok(stream) => stream,
             // Health checks connect and leave.
             Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => return Ok(()),
-            Err(error) => return Err(format!("TLS handshake: {error}")),
+            Err(error) => return Err(TlsError::Handshake(error)),
         };
         let chain = &stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
         let respond = |request: Request<Incoming>| async move {
@@ -162,9 +180,8 @@ impl Server {
 
     async fn answer(&self, chain: &[CertificateDer<'_>], request: &Parts) -> Result<Value, Status> {
         let clock = &self.service.clock;
-        let trust = self.authenticator.trust().ok_or_else(|| "the authority of the API server is not known".to_owned());
-        let user = trust.and_then(|trust| trust.user(chain, &request.headers, clock.wall_ms()));
-        let user = user.map_err(|why| Status::new(StatusCode::UNAUTHORIZED, why))?;
+        let user = self.authenticator.trust().and_then(|trust| trust.user(chain, &request.headers, clock.wall_ms()));
+        let user = user.map_err(|why| Status::new(StatusCode::UNAUTHORIZED, why.to_string()))?;
         let answer = clock.timeout(REQUEST_TIMEOUT, self.service.answer(&user, &request.method, &request.uri)).await;
         answer.unwrap_or_else(|| Err(Status::unavailable("the request timed out")))
     }

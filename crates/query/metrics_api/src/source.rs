@@ -65,7 +65,7 @@ impl Source {
         template: &RuleTemplate,
         arguments: &Arguments<'_>,
     ) -> Result<Vec<(Labels, f64)>, Status> {
-        let text = template.query(arguments).map_err(Status::internal)?;
+        let text = template.query(arguments).map_err(|error| Status::internal(error.to_string()))?;
         let _place = self.places.acquire().await.expect("the semaphore is never closed");
         tracing::debug!(query = text, "evaluating a query of the metrics APIs");
         let mut request = QueryRequest::instant(&text, self.clock.wall_ms());

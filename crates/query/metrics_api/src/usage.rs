@@ -37,7 +37,7 @@ pub(crate) async fn values(service: &Service, request: &ValuesRequest) -> Result
     ];
     let fields = fields.into_iter().flatten().collect::<Vec<_>>().join(",");
     let mut by_namespace: BTreeMap<String, Vec<Metadata>> = BTreeMap::new();
-    for object in resource.list(&service.requests, namespace, (request.parameter("labelSelector"), &fields)).await? {
+    for object in resource.list(&service.requests, namespace, request.parameter("labelSelector"), &fields).await? {
         by_namespace.entry(object.namespace.clone()).or_default().push(object);
     }
 

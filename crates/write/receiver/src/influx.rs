@@ -7,7 +7,7 @@ use go_compat::quote_bytes;
 use model::{METRIC_NAME, Timestamp};
 use series::Charge;
 
-use crate::received::{Timed, series_labels};
+use crate::received::{InvalidLabels, Timed, series_labels};
 use crate::refusal::charge_memory;
 use crate::{Received, Refusal};
 
@@ -138,20 +138,43 @@ fn line_length(text: &[u8]) -> usize {
     }
 }
 
+/// Why a line is left out.
+#[derive(Debug, thiserror::Error)]
+enum InvalidLine {
+    #[error("not valid UTF-8")]
+    Encoding(#[from] std::str::Utf8Error),
+    #[error("no fields")]
+    NoFields,
+    #[error("invalid timestamp {0:?}")]
+    Timestamp(String),
+    #[error("tag {0:?} has no value")]
+    TagWithoutValue(String),
+    #[error("field {0:?} has no value")]
+    FieldWithoutValue(String),
+    #[error("field {0:?} has no name")]
+    FieldWithoutName(String),
+    #[error("missing quote after {0:?}")]
+    MissingQuote(String),
+    #[error("invalid value {0:?}")]
+    Value(String),
+    #[error(transparent)]
+    Labels(#[from] InvalidLabels),
+}
+
 fn read_line(
     line: &[u8],
     database: &str,
     precision: Precision,
     now: Timestamp,
     received: &mut Received,
-) -> Result<(), String> {
-    let line = std::str::from_utf8(line).map_err(|_| "not valid UTF-8")?;
-    let (key, rest) = split(line, b' ', Part::Key).ok_or("no fields")?;
+) -> Result<(), InvalidLine> {
+    let line = std::str::from_utf8(line)?;
+    let (key, rest) = split(line, b' ', Part::Key).ok_or(InvalidLine::NoFields)?;
     let rest = rest.trim_start();
     let (fields, time) = split(rest, b' ', Part::Fields).unwrap_or((rest, ""));
     let time = match time.trim() {
         "" => now.as_ms(),
-        time => precision.to_ms(time.parse().map_err(|_| format!("invalid timestamp {time:?}"))?),
+        time => precision.to_ms(time.parse().map_err(|_| InvalidLine::Timestamp(time.to_owned()))?),
     };
     let (measurement, mut tags) = split(key, b',', Part::Key).unwrap_or((key, ""));
     let measurement = unescape(measurement);
@@ -159,7 +182,7 @@ fn read_line(
     while !tags.is_empty() {
         let (tag, others) = split(tags, b',', Part::Key).unwrap_or((tags, ""));
         tags = others;
-        let (name, value) = split(tag, b'=', Part::Key).ok_or_else(|| format!("tag {tag:?} has no value"))?;
+        let (name, value) = split(tag, b'=', Part::Key).ok_or_else(|| InvalidLine::TagWithoutValue(tag.to_owned()))?;
         labels.push((unescape(name), unescape(value)));
     }
     if !database.is_empty() && labels.iter().all(|(name, _)| name != DATABASE) {
@@ -170,9 +193,10 @@ fn read_line(
     while !fields.is_empty() {
         let (field, others) = split(fields, b',', Part::Fields).unwrap_or((fields, ""));
         fields = others;
-        let (name, value) = split(field, b'=', Part::Key).ok_or_else(|| format!("field {field:?} has no value"))?;
+        let (name, value) =
+            split(field, b'=', Part::Key).ok_or_else(|| InvalidLine::FieldWithoutValue(field.to_owned()))?;
         if name.is_empty() {
-            return Err(format!("field {field:?} has no name"));
+            return Err(InvalidLine::FieldWithoutName(field.to_owned()));
         }
         values.push((field_name(name), number(value)?));
     }
@@ -242,12 +266,12 @@ fn field_name(text: &str) -> Cow<'_, str> {
 }
 
 /// The value of a field. Texts that are no numbers are 0, as in VictoriaMetrics.
-fn number(value: &str) -> Result<f64, String> {
+fn number(value: &str) -> Result<f64, InvalidLine> {
     if let Some(text) = value.strip_prefix('"') {
-        let text = text.strip_suffix('"').ok_or_else(|| format!("missing quote after {text:?}"))?;
+        let text = text.strip_suffix('"').ok_or_else(|| InvalidLine::MissingQuote(text.to_owned()))?;
         return Ok(text.parse().unwrap_or(0.0));
     }
-    let invalid = || format!("invalid value {value:?}");
+    let invalid = || InvalidLine::Value(value.to_owned());
     match value {
         "t" | "T" | "true" | "True" | "TRUE" => Ok(1.0),
         "f" | "F" | "false" | "False" | "FALSE" => Ok(0.0),

@@ -31,7 +31,9 @@ pub use compression::Compression;
 pub use faults::Faults;
 pub use influx::{Precision, read_influx};
 pub use otlp::{DeltaTotals, Deltas, OtlpEncoding, OtlpSettings, Promoted, TenantTotals, otlp_response, read_otlp};
-pub use pushgateway::{GroupChange, GroupLabels, InvalidPush, PushedFamily, PushedGroup, read_group, read_pushed};
+pub use pushgateway::{
+    GroupChange, GroupLabels, InvalidGroup, InvalidPush, PushedFamily, PushedGroup, read_group, read_pushed,
+};
 pub use received::{Counts, Protocol, Received, Rejection, WriteError, Written};
 pub use refusal::{MAX_REQUEST_BYTES, Refusal};
 pub use remote_write::read_remote_write;

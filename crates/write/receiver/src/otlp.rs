@@ -93,22 +93,23 @@ pub enum OtlpEncoding {
 /// If it is no such request, or too large.
 pub fn read_otlp(
     body: Bytes,
-    (encoding, is_gzip): (OtlpEncoding, bool),
+    encoding: OtlpEncoding,
+    compression: Compression,
     settings: &OtlpSettings,
     totals: &TenantTotals,
     received: &mut Received,
     charge: &mut Charge,
 ) -> Result<(), Refusal> {
-    let body = if is_gzip { Compression::Gzip.decompress(body)? } else { body };
+    let body = compression.decompress(body)?;
     let mut request = match encoding {
         OtlpEncoding::Protobuf => {
             charge_message(charge, &body, &messages::EXPORT)?;
-            ExportRequest::decode(body).map_err(|error| Refusal::Invalid(error.to_string()))?
+            ExportRequest::decode(body).map_err(Refusal::invalid)?
         }
         OtlpEncoding::Json => {
             charge_memory(charge, body.len() as u64 + messages::json_footprint(&body))?;
             let request = serde_json::from_slice::<Option<ExportRequest>>(&body);
-            request.map_err(|error| Refusal::Invalid(error.to_string()))?.unwrap_or_default()
+            request.map_err(Refusal::invalid)?.unwrap_or_default()
         }
     };
     if settings.deltas == Deltas::Summed {

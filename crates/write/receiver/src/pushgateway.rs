@@ -64,6 +64,24 @@ pub enum InvalidPush {
     /// Its metrics are not allowed. The group shows the time of the failure.
     #[error("{0}")]
     Metrics(String),
+    /// Its series can't be in one group. The group shows the time of the failure.
+    #[error(transparent)]
+    Group(#[from] InvalidGroup),
+}
+
+/// Why series can't be in one group.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidGroup {
+    /// The labels of this many series exceed the limit.
+    #[error(
+        "the labels of all series of a group may have {mib} MiB together, counting those of the group for each series; \
+         the first {0} series of this group have more",
+        mib = MAX_LABEL_BYTES >> 20
+    )]
+    TooLarge(usize),
+    /// This series occurs twice.
+    #[error("pushed metrics are invalid or inconsistent: {0} was collected before")]
+    RepeatedSeries(Labels),
 }
 
 /// A change of a group.
@@ -84,7 +102,7 @@ impl PushedGroup {
     ///
     /// # Errors
     /// If it would have a series twice, or be too large.
-    pub fn changed(self, change: &GroupChange, now_ms: i64) -> Result<Self, String> {
+    pub fn changed(self, change: &GroupChange, now_ms: i64) -> Result<Self, InvalidGroup> {
         Ok(match change {
             GroupChange::Replace(families) => {
                 Self { families: families.clone(), pushed_ms: now_ms, deleted_ms: None, ..self }
@@ -115,7 +133,7 @@ impl PushedGroup {
 }
 
 /// The pushed families, and those with other names.
-fn merge(mut families: Vec<PushedFamily>, pushed: &[PushedFamily]) -> Result<Vec<PushedFamily>, String> {
+fn merge(mut families: Vec<PushedFamily>, pushed: &[PushedFamily]) -> Result<Vec<PushedFamily>, InvalidGroup> {
     let names: HashSet<&str> = pushed.iter().map(|family| family.name.as_str()).collect();
     families.retain(|family| !names.contains(family.name.as_str()));
     // Earlier releases have kept series such as `x_total` in the family `x`.
@@ -137,18 +155,13 @@ struct Seen {
 }
 
 impl Seen {
-    fn add(&mut self, labels: &Labels) -> Result<(), String> {
+    fn add(&mut self, labels: &Labels) -> Result<(), InvalidGroup> {
         self.label_bytes += labels.size_bytes();
         if self.label_bytes > MAX_LABEL_BYTES {
-            return Err(format!(
-                "the labels of all series of a group may have {} MiB together, counting those of the group for each series; \
-                 the first {} series of this group have more",
-                MAX_LABEL_BYTES >> 20,
-                self.series.len() + 1
-            ));
+            return Err(InvalidGroup::TooLarge(self.series.len() + 1));
         }
         if !self.series.insert(labels.clone()) {
-            return Err(format!("pushed metrics are invalid or inconsistent: {labels} was collected before"));
+            return Err(InvalidGroup::RepeatedSeries(labels.clone()));
         }
         Ok(())
     }
@@ -226,14 +239,14 @@ pub fn read_pushed(page: &[u8], content_type: &str, group: &GroupLabels) -> Resu
                 sample.check_histogram().map_err(|error| InvalidPush::Metrics(format!("{metric}: {error}")))?;
                 let family = families.of_sample(&metric);
                 let labels = with_group(&with_usual_bound(sample.series.labels(), family.metric_type)?, group);
-                seen.add(&labels).map_err(InvalidPush::Metrics)?;
+                seen.add(&labels)?;
                 family.series.push((labels, sample.value));
             }
             Item::Unit { .. } | Item::Comment(_) => {}
         }
     }
     for family in families.all.iter_mut().filter(|family| !parts_of(family.metric_type).is_empty()) {
-        complete(family, &mut seen).map_err(InvalidPush::Metrics)?;
+        complete(family, &mut seen)?;
     }
     Ok(families.all.into_iter().filter(|family| !family.series.is_empty()).collect())
 }
@@ -285,7 +298,7 @@ fn strict_comment(comment: &[u8]) -> Vec<u8> {
 }
 
 /// Adds what classic histograms and summaries lack, as Pushgateway does: a sum and a count of 0, and a bucket for `+Inf` with the count.
-fn complete(family: &mut PushedFamily, seen: &mut Seen) -> Result<(), String> {
+fn complete(family: &mut PushedFamily, seen: &mut Seen) -> Result<(), InvalidGroup> {
     let [sum, count, bucket] = ["sum", "count", "bucket"].map(|part| format!("{}_{part}", family.name));
     let dropped: Vec<&str> = bound_label(family.metric_type).into_iter().chain([METRIC_NAME]).collect();
     let mut counts: BTreeMap<Labels, f64> = BTreeMap::new();
@@ -430,7 +443,7 @@ mod tests {
         let group = post(post(PushedGroup::default(), page).unwrap(), "x 2\n# TYPE s summary\ns_count 2\n").unwrap();
         let metrics: Vec<String> = group.series().iter().map(|(labels, _)| labels.metric().to_owned()).collect();
         assert_eq!(metrics[..6], ["x_total", "x_count", "s_bucket", "x", "s_count", "s_sum"]);
-        let error = post(group, "s_count 3\n").unwrap_err();
+        let error = post(group, "s_count 3\n").unwrap_err().to_string();
         assert!(error.ends_with("s_count{job=\"a\"} was collected before"), "{error}");
     }
 

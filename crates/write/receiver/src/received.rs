@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use model::{Exemplar, Histogram, Labels, LabelsRef, METRIC_NAME, Metadata, NORMAL_NAN, Timestamp, Value, is_stale};
-use prompb::FloatSample;
+use prompb::{FloatSample, InvalidHistogram};
 use record::{PushedBatch, SentExemplar};
+use stdx::{Classified, ErrorClass};
 
 use crate::Faults;
 use crate::refusal::MAX_MEMORY_BYTES;
@@ -36,6 +37,15 @@ pub enum WriteError {
     /// The samples can't be stored.
     #[error("{0}")]
     Invalid(String),
+}
+
+impl Classified for WriteError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Unavailable(_) | Self::Throttled(..) => ErrorClass::Unavailable,
+            Self::Invalid(_) => ErrorClass::Input,
+        }
+    }
 }
 
 /// Samples and exemplars of one series that storage has rejected for one reason.
@@ -134,6 +144,17 @@ pub(crate) struct Timed<V> {
     pub(crate) start: i64,
 }
 
+/// Why a histogram of a request is left out.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum UnusableHistogram {
+    #[error(transparent)]
+    Invalid(#[from] InvalidHistogram),
+    #[error("cannot convert exponential to native histogram. Scale must be >= {coarsest}, was {scale}")]
+    TooCoarse { scale: i32, coarsest: i32 },
+    #[error("bucket {0} is out of range")]
+    BucketOutOfRange(i64),
+}
+
 impl Received {
     /// Nothing yet. `keeps_starts`: whether start timestamps are stored.
     pub fn new(protocol: Protocol, now: Timestamp, keeps_starts: bool) -> Self {
@@ -186,7 +207,7 @@ impl Received {
         &mut self,
         labels: Labels,
         floats: impl Iterator<Item = Timed<f64>>,
-        histograms: impl Iterator<Item = Timed<Result<Histogram, String>>>,
+        histograms: impl Iterator<Item = Timed<Result<Histogram, UnusableHistogram>>>,
         mut exemplars: Vec<Exemplar>,
     ) {
         self.text_bytes += labels.size_bytes() as u64;
@@ -271,25 +292,33 @@ pub(crate) fn normal(value: f64) -> f64 {
     if value.is_nan() && !is_stale(value) { NORMAL_NAN } else { value }
 }
 
+/// Why pairs are not the labels of a series, in the words of Prometheus.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InvalidLabels {
+    #[error("invalid labels for series, labels {labels}, duplicated label {name}")]
+    Repeated { labels: Labels, name: String },
+    #[error("invalid metric name or labels, got {0}")]
+    MissingName(Labels),
+}
+
 /// The labels of a series. Sorts the pairs.
 ///
 /// # Errors
-/// If a name is repeated or empty, or if there is no metric name. The words are those of Prometheus.
-pub(crate) fn series_labels(pairs: &mut Vec<(&str, &str)>) -> Result<Labels, String> {
+/// If a name is repeated or empty, or if there is no metric name.
+pub(crate) fn series_labels(pairs: &mut Vec<(&str, &str)>) -> Result<Labels, InvalidLabels> {
     if !pairs.is_sorted_by(|a, b| a.0 <= b.0) {
         pairs.sort_by(|a, b| a.0.cmp(b.0));
     }
     if let Some(pair) = pairs.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-        let name = pair[0].0;
         let labels = Labels::from_pairs(pairs.iter().copied());
-        return Err(format!("invalid labels for series, labels {labels}, duplicated label {name}"));
+        return Err(InvalidLabels::Repeated { labels, name: pair[0].0.to_owned() });
     }
     // A label without a value is the same as no label.
     pairs.retain(|(_, value)| !value.is_empty());
     let labels = Labels::from_sorted(pairs.iter().copied());
     let has_name = labels.get(METRIC_NAME).is_some();
     if !has_name || pairs.first().is_some_and(|(name, _)| name.is_empty()) {
-        return Err(format!("invalid metric name or labels, got {labels}"));
+        return Err(InvalidLabels::MissingName(labels));
     }
     Ok(labels)
 }

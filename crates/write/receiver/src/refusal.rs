@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use series::Charge;
+use stdx::{Classified, ErrorClass};
 
 use crate::WriteError;
 use crate::footprint::{Shape, footprint};
@@ -27,6 +28,22 @@ pub enum Refusal {
     /// The tenant is above its rate for this long.
     #[error("{0}")]
     Throttled(String, Duration),
+}
+
+impl Refusal {
+    /// The request is invalid, and its sender gets the message of this error.
+    pub fn invalid(error: impl std::error::Error) -> Self {
+        Self::Invalid(error.to_string())
+    }
+}
+
+impl Classified for Refusal {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Invalid(_) | Self::TooLarge(_) => ErrorClass::Input,
+            Self::Busy(_) | Self::Throttled(..) => ErrorClass::Unavailable,
+        }
+    }
 }
 
 impl From<WriteError> for Refusal {

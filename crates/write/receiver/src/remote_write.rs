@@ -28,7 +28,7 @@ pub fn read_remote_write(
         charge_message(charge, &message, &messages::SYMBOLS)?;
         decode::v2(message, adds_types, received)
     };
-    decoded.map_err(Refusal::Invalid)?;
+    decoded.map_err(Refusal::invalid)?;
     charge_memory(charge, received.text_bytes)
 }
 

@@ -1,18 +1,25 @@
 //! Reads the fields of protobuf messages in place.
 
+/// Why bytes are not a protobuf message of the expected type.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InvalidMessage {
+    #[error("failed to decode Protobuf message: a field is invalid or incomplete")]
+    Field,
+    #[error(transparent)]
+    Content(#[from] prost::DecodeError),
+}
+
 /// Calls `read` with the number and the content of each field that has a length.
 ///
 /// # Errors
 /// If the message is invalid, or `read` fails.
 pub(crate) fn read_fields<'a>(
     mut message: &'a [u8],
-    mut read: impl FnMut(u32, &'a [u8]) -> Result<(), String>,
-) -> Result<(), String> {
+    mut read: impl FnMut(u32, &'a [u8]) -> Result<(), InvalidMessage>,
+) -> Result<(), InvalidMessage> {
     while !message.is_empty() {
         let field = take_field(&mut message).filter(|(number, _)| *number > 0);
-        if let (number, Some(content)) =
-            field.ok_or("failed to decode Protobuf message: a field is invalid or incomplete")?
-        {
+        if let (number, Some(content)) = field.ok_or(InvalidMessage::Field)? {
             read(number, content)?;
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use http_client::{HttpClient, Request, parse_url};
+use http_client::{HttpClient, HttpError, Request, parse_url};
 use jsonwebtoken::DecodingKey;
 use jsonwebtoken::jwk::{AlgorithmParameters, Jwk, PublicKeyUse};
 use parking_lot::Mutex;
@@ -13,6 +13,7 @@ use serde_json::Value;
 use stdx::{Clock, Instant};
 
 use crate::Denial;
+use crate::error::InvalidUrl;
 use crate::file::check_provider_url;
 
 /// After this time the keys are read again, so that one that the provider has removed loses its effect.
@@ -27,8 +28,14 @@ pub(super) struct Discovery {
     issuer: String,
     clock: Clock,
     document: Mutex<Option<Arc<Document>>>,
-    /// When the last attempt ended, and whether it succeeded. It is locked during an attempt.
-    attempt: tokio::sync::Mutex<Option<(Instant, bool)>>,
+    /// The last attempt to read the document. It is locked during an attempt.
+    attempt: tokio::sync::Mutex<Option<Attempt>>,
+}
+
+#[derive(Clone, Copy)]
+struct Attempt {
+    ended: Instant,
+    has_succeeded: bool,
 }
 
 /// What a provider publishes.
@@ -53,6 +60,25 @@ pub(super) struct Metadata {
 #[derive(Deserialize)]
 struct KeySet {
     keys: Vec<Value>,
+}
+
+/// Why a request to a provider has failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ProviderError {
+    #[error("{url:?}: {source}")]
+    Url { url: String, source: InvalidUrl },
+    #[error("{url:?}: {source}")]
+    Uri { url: String, source: http::uri::InvalidUri },
+    #[error("get {url}: {}", .source.message())]
+    Get { url: String, source: HttpError },
+    #[error("get {url}: {status}")]
+    Status { url: String, status: String },
+    #[error("decode {url}: {source}")]
+    Decode { url: String, source: serde_json::Error },
+    #[error("{url} has the issuer {issuer:?}, which oidc.issuer must be exactly")]
+    OtherIssuer { url: String, issuer: String },
+    #[error("{url} has no key for signatures with RSA, P-256, P-384 or Ed25519")]
+    NoKeys { url: String },
 }
 
 impl Document {
@@ -82,24 +108,24 @@ impl Discovery {
             },
             None => self.attempt.lock().await,
         };
-        if attempt.is_none_or(|(ended, _)| self.clock.now() - ended >= PAUSE) {
+        if attempt.is_none_or(|last| self.clock.now() - last.ended >= PAUSE) {
             let outcome = self.read(client).await;
-            *attempt = Some((self.clock.now(), outcome.is_ok()));
+            *attempt = Some(Attempt { ended: self.clock.now(), has_succeeded: outcome.is_ok() });
             match outcome {
                 Ok(document) => *self.document.lock() = Some(Arc::new(document)),
-                Err(error) => tracing::warn!(issuer = self.issuer, error, "can't read the keys of the OIDC provider"),
+                Err(error) => tracing::warn!(issuer = self.issuer, %error, "can't read the keys of the OIDC provider"),
             }
         }
-        let newest = self.document.lock().clone().filter(|_| attempt.is_some_and(|(_, has_succeeded)| has_succeeded));
+        let newest = self.document.lock().clone().filter(|_| attempt.is_some_and(|last| last.has_succeeded));
         let why = "the keys of the OIDC provider can't be read; the log of the server says why";
         newest.or_else(with_key).ok_or_else(|| Denial::Unavailable(why.to_owned()))
     }
 
-    async fn read(&self, client: &HttpClient) -> Result<Document, String> {
+    async fn read(&self, client: &HttpClient) -> Result<Document, ProviderError> {
         let url = format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'));
         let metadata: Metadata = get(client, &url).await?;
         if metadata.issuer != self.issuer {
-            return Err(format!("{url} has the issuer {:?}, which oidc.issuer must be exactly", metadata.issuer));
+            return Err(ProviderError::OtherIssuer { url, issuer: metadata.issuer });
         }
         let set: KeySet = get(client, &metadata.jwks_uri).await?;
         // A set may also have keys for encryption, and of types that are not supported.
@@ -110,23 +136,24 @@ impl Discovery {
         let keys: Vec<_> =
             keys.filter_map(|key| Some((key.common.key_id.clone(), DecodingKey::from_jwk(&key).ok()?))).collect();
         if keys.is_empty() {
-            return Err(format!("{} has no key for signatures with RSA, P-256, P-384 or Ed25519", metadata.jwks_uri));
+            return Err(ProviderError::NoKeys { url: metadata.jwks_uri });
         }
         Ok(Document { metadata, keys, read_at: self.clock.now() })
     }
 }
 
 /// A GET request to an endpoint of a provider.
-pub(super) fn request_to(url: &str) -> Result<Request, String> {
-    check_provider_url(url).map_err(|fault| format!("{url:?}: {fault}"))?;
-    let uri = parse_url(url).map_err(|error| format!("{url:?}: {error}"))?;
+pub(super) fn request_to(url: &str) -> Result<Request, ProviderError> {
+    check_provider_url(url).map_err(|source| ProviderError::Url { url: url.to_owned(), source })?;
+    let uri = parse_url(url).map_err(|source| ProviderError::Uri { url: url.to_owned(), source })?;
     Ok(Request { max_bytes: MAX_ANSWER_BYTES, ..Request::get(uri, TIMEOUT) })
 }
 
-async fn get<T: DeserializeOwned>(client: &HttpClient, url: &str) -> Result<T, String> {
-    let response = client.send(request_to(url)?).await.map_err(|error| format!("get {url}: {}", error.message()))?;
+async fn get<T: DeserializeOwned>(client: &HttpClient, url: &str) -> Result<T, ProviderError> {
+    let response = client.send(request_to(url)?).await;
+    let response = response.map_err(|source| ProviderError::Get { url: url.to_owned(), source })?;
     if !response.status.is_success() {
-        return Err(format!("get {url}: {}", response.status_line()));
+        return Err(ProviderError::Status { url: url.to_owned(), status: response.status_line() });
     }
-    serde_json::from_slice(&response.body).map_err(|error| format!("decode {url}: {error}"))
+    serde_json::from_slice(&response.body).map_err(|source| ProviderError::Decode { url: url.to_owned(), source })
 }

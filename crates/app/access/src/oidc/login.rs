@@ -11,13 +11,12 @@ use serde_json::Value;
 use url::form_urlencoded::{Serializer, byte_serialize};
 
 use super::Provider;
-use super::discovery::{Metadata, request_to};
+use super::discovery::{Metadata, ProviderError, request_to};
 use crate::Denial;
 use crate::credentials::cookie;
+use crate::file::CALLBACK;
 use crate::verified::hash_of;
 
-/// The path to which the provider sends the browser back.
-pub(crate) const CALLBACK: &str = "/login/callback";
 /// The cookies of a session. Browsers keep 4,096 bytes in one, and a token with many groups is longer.
 const SESSION: [&str; 4] = ["ringwood_session", "ringwood_session_1", "ringwood_session_2", "ringwood_session_3"];
 const COOKIE_BYTES: usize = 3_800;
@@ -128,8 +127,8 @@ impl Login {
             tracing::warn!(error, "can't exchange the code of a login at the OIDC provider");
             Denial::Unavailable("the OIDC provider does not answer; the log of the server says why".to_owned())
         };
-        let request =
-            self.token_request(&discovery.document(client, None).await?.metadata, code, verifier).map_err(failed)?;
+        let request = self.token_request(&discovery.document(client, None).await?.metadata, code, verifier);
+        let request = request.map_err(|error| failed(error.to_string()))?;
         let response = client.send(request).await.map_err(|error| failed(error.message()))?;
         // Of the answer only the code of the error is shown: the rest may have secrets.
         let answer: Value = serde_json::from_slice(&response.body).unwrap_or_default();
@@ -145,7 +144,12 @@ impl Login {
         }
     }
 
-    fn token_request(&self, metadata: &Metadata, code: &str, verifier: &str) -> Result<http_client::Request, String> {
+    fn token_request(
+        &self,
+        metadata: &Metadata,
+        code: &str,
+        verifier: &str,
+    ) -> Result<http_client::Request, ProviderError> {
         let Provider { settings, client_secret, .. } = &*self.0;
         let mut request = request_to(&metadata.token_endpoint)?;
         let mut fields = vec![

@@ -1,8 +1,10 @@
 //! Native histograms from data points.
 
 use model::{CUSTOM_BUCKETS_SCHEMA, CounterReset, Histogram, Span};
+use prompb::InvalidHistogram;
 
 use super::messages::{Buckets, ExplicitPoint, ExponentialPoint, Point};
+use crate::received::UnusableHistogram;
 
 /// The schemas that are stored.
 const COARSEST_SCHEMA: i32 = -4;
@@ -16,13 +18,12 @@ const LONGEST_GAP: i64 = 2;
 ///
 /// # Errors
 /// If it is invalid, or too coarse to be stored.
-pub(super) fn of_exponential(point: &ExponentialPoint, is_delta: bool) -> Result<Histogram, String> {
+pub(super) fn of_exponential(point: &ExponentialPoint, is_delta: bool) -> Result<Histogram, UnusableHistogram> {
     if point.is_end() {
         return Ok(Histogram::stale());
     }
     if point.scale < COARSEST_SCHEMA {
-        let fault = "cannot convert exponential to native histogram. Scale must be >=";
-        return Err(format!("{fault} {COARSEST_SCHEMA}, was {}", point.scale));
+        return Err(UnusableHistogram::TooCoarse { scale: point.scale, coarsest: COARSEST_SCHEMA });
     }
     let schema = point.scale.min(FINEST_SCHEMA);
     let steps = point.scale - schema;
@@ -52,7 +53,7 @@ pub(super) fn of_exponential(point: &ExponentialPoint, is_delta: bool) -> Result
 ///
 /// # Errors
 /// If it is invalid.
-pub(super) fn of_explicit(point: &ExplicitPoint, is_delta: bool) -> Result<Histogram, String> {
+pub(super) fn of_explicit(point: &ExplicitPoint, is_delta: bool) -> Result<Histogram, UnusableHistogram> {
     if point.is_end() {
         return Ok(Histogram::stale());
     }
@@ -75,13 +76,13 @@ fn reset(is_delta: bool) -> CounterReset {
     if is_delta { CounterReset::Gauge } else { CounterReset::Unknown }
 }
 
-fn checked(histogram: Histogram) -> Result<Histogram, String> {
-    histogram.validate_integers().map_err(|error| error.to_string())?;
+fn checked(histogram: Histogram) -> Result<Histogram, UnusableHistogram> {
+    histogram.validate_integers().map_err(InvalidHistogram::Inconsistent)?;
     Ok(histogram)
 }
 
 /// The spans and counts of buckets. `index` says which bucket has the count at a position: several may be merged into one.
-fn layout(counts: &[u64], index: impl Fn(usize) -> i64) -> Result<(Vec<Span>, Vec<f64>), String> {
+fn layout(counts: &[u64], index: impl Fn(usize) -> i64) -> Result<(Vec<Span>, Vec<f64>), UnusableHistogram> {
     let mut merged: Vec<(i64, u64)> = Vec::new();
     for (at, count) in counts.iter().enumerate() {
         let index = index(at);
@@ -92,9 +93,10 @@ fn layout(counts: &[u64], index: impl Fn(usize) -> i64) -> Result<(Vec<Span>, Ve
             _ => merged.push((index, *count)),
         }
     }
-    let (mut spans, mut buckets): (Vec<Span>, Vec<f64>) = Default::default();
+    let mut spans = Vec::new();
+    let mut buckets = Vec::new();
     let Some(first) = counts.first().map(|_| index(0)) else { return Ok((spans, buckets)) };
-    let offset = |offset: i64| i32::try_from(offset).map_err(|_| format!("bucket {offset} is out of range"));
+    let offset = |offset: i64| i32::try_from(offset).map_err(|_| UnusableHistogram::BucketOutOfRange(offset));
     spans.push(Span { offset: offset(first)?, length: 0 });
     let mut next = first;
     for (index, count) in merged {

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use model::{LabelsBuilder, METRIC_NAME, MetricType};
 
 use super::messages::{Attribute, Resource, ScopeMetrics};
-use super::names::Naming;
+use super::names::{InvalidName, Naming};
 use super::values::text_of;
 use super::{OtlpSettings, Promoted};
 
@@ -50,7 +50,7 @@ impl<'a> LabelSource<'a> {
     ///
     /// # Errors
     /// If the name of a promoted attribute is invalid.
-    pub(super) fn set_resource(&mut self, resource: &Resource) -> Result<(), String> {
+    pub(super) fn set_resource(&mut self, resource: &Resource) -> Result<(), InvalidName> {
         self.scope.clear();
         self.identity.clear();
         let find = |name: &str| resource.attributes.iter().find(|attribute| attribute.key == name);
@@ -78,7 +78,7 @@ impl<'a> LabelSource<'a> {
     ///
     /// # Errors
     /// If the name of an attribute is invalid.
-    pub(super) fn set_scope(&mut self, metrics: &ScopeMetrics) -> Result<(), String> {
+    pub(super) fn set_scope(&mut self, metrics: &ScopeMetrics) -> Result<(), InvalidName> {
         self.scope.clear();
         let Some(scope) = metrics.scope.as_ref().filter(|scope| self.settings.promotes_scope && !scope.name.is_empty())
         else {
@@ -98,7 +98,7 @@ impl<'a> LabelSource<'a> {
     ///
     /// # Errors
     /// If the name of an attribute is invalid.
-    pub(super) fn of_point(&mut self, attributes: &[Attribute], family: &Family) -> Result<LabelsBuilder, String> {
+    pub(super) fn of_point(&mut self, attributes: &[Attribute], family: &Family) -> Result<LabelsBuilder, InvalidName> {
         let mut labels = self.of_attributes(attributes, &[])?;
         for (name, value) in &self.promoted {
             if labels.get(name).is_none_or(str::is_empty) {
@@ -124,7 +124,7 @@ impl<'a> LabelSource<'a> {
     ///
     /// # Errors
     /// If the name of an attribute is invalid.
-    pub(super) fn of_resource(&mut self, resource: &Resource, ignored: &[&str]) -> Result<LabelsBuilder, String> {
+    pub(super) fn of_resource(&mut self, resource: &Resource, ignored: &[&str]) -> Result<LabelsBuilder, InvalidName> {
         let mut labels = self.of_attributes(&resource.attributes, ignored)?;
         for (name, value) in &self.identity {
             labels.set(name, value);
@@ -133,7 +133,7 @@ impl<'a> LabelSource<'a> {
     }
 
     /// The attributes as labels. The values of names that become equal are joined in the order of these names.
-    fn of_attributes(&mut self, attributes: &[Attribute], ignored: &[&str]) -> Result<LabelsBuilder, String> {
+    fn of_attributes(&mut self, attributes: &[Attribute], ignored: &[&str]) -> Result<LabelsBuilder, InvalidName> {
         let is_wanted =
             |attribute: &&Attribute| attribute.key != METRIC_NAME && !ignored.contains(&attribute.key.as_str());
         let mut sorted: Vec<&Attribute> = attributes.iter().filter(is_wanted).collect();
@@ -143,7 +143,7 @@ impl<'a> LabelSource<'a> {
             let value = text_of(attribute.value.as_ref());
             if self.naming.allows_utf8 {
                 if attribute.key.is_empty() {
-                    return Err("label name is empty".to_owned());
+                    return Err(InvalidName::EmptyLabel);
                 }
                 labels.set(&attribute.key, &value);
                 continue;
@@ -156,7 +156,7 @@ impl<'a> LabelSource<'a> {
         Ok(labels)
     }
 
-    fn label(&mut self, name: &str) -> Result<String, String> {
+    fn label(&mut self, name: &str) -> Result<String, InvalidName> {
         if let Some(translated) = self.names.get(name) {
             return Ok(translated.clone());
         }

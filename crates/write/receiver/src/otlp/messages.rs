@@ -31,6 +31,16 @@ pub(super) trait Point {
     fn attributes(&self) -> &[Attribute];
     /// Whether the series has ended.
     fn is_end(&self) -> bool;
+
+    /// Its time in ms.
+    fn time_ms(&self) -> i64 {
+        to_ms(self.time())
+    }
+
+    /// Its start timestamp in ms; 0: unknown.
+    fn start_ms(&self) -> i64 {
+        to_ms(self.start())
+    }
 }
 
 macro_rules! points {
@@ -50,18 +60,6 @@ macro_rules! points {
 
             fn is_end(&self) -> bool {
                 self.flags & NO_RECORDED_VALUE != 0
-            }
-        }
-
-        impl $name {
-            /// Its time in ms.
-            pub(super) fn time_ms(&self) -> i64 {
-                to_ms(self.time_unix_nano)
-            }
-
-            /// Its start timestamp in ms; 0: unknown.
-            pub(super) fn start_ms(&self) -> i64 {
-                to_ms(self.start_time_unix_nano)
             }
         }
     )*};

@@ -59,15 +59,32 @@ pub(super) struct Naming {
     pub(super) keeps_underscores: bool,
 }
 
+/// Why the name of a metric or of a label can't be translated.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum InvalidName {
+    #[error("a metric has no name")]
+    EmptyMetric,
+    #[error("normalization for metric {} resulted in empty name", quote(.0))]
+    NothingLeft(String),
+    #[error("normalization for metric {} resulted in invalid name {}", quote(.name), quote(.built))]
+    NormalizedMetric { name: String, built: String },
+    #[error("label name is empty")]
+    EmptyLabel,
+    #[error("label name {} contains only underscores", quote(.0))]
+    OnlyUnderscores(String),
+    #[error("normalization for label name {} resulted in invalid name {}", quote(.name), quote(.built))]
+    NormalizedLabel { name: String, built: String },
+}
+
 impl Naming {
     /// The name of a metric.
     ///
     /// # Errors
     /// If nothing valid is left of it.
-    pub(super) fn metric(self, name: &str, unit: &str, suffix: Suffix) -> Result<String, String> {
+    pub(super) fn metric(self, name: &str, unit: &str, suffix: Suffix) -> Result<String, InvalidName> {
         if self.allows_utf8 {
             let built = if self.adds_suffixes { with_suffixes(name, unit, suffix) } else { name.to_owned() };
-            return if built.is_empty() { Err("a metric has no name".to_owned()) } else { Ok(built) };
+            return if built.is_empty() { Err(InvalidName::EmptyMetric) } else { Ok(built) };
         }
         let mut built = if self.adds_suffixes {
             normalized(name, unit, suffix)
@@ -79,11 +96,10 @@ impl Naming {
             built.insert(0, '_');
         }
         if built.is_empty() {
-            return Err(format!("normalization for metric {} resulted in empty name", quote(name)));
+            return Err(InvalidName::NothingLeft(name.to_owned()));
         }
         if built != name && built.bytes().all(|byte| byte == b'_') {
-            let fault = format!("normalization for metric {} resulted in invalid name {}", quote(name), quote(&built));
-            return Err(fault);
+            return Err(InvalidName::NormalizedMetric { name: name.to_owned(), built });
         }
         Ok(built)
     }
@@ -92,13 +108,13 @@ impl Naming {
     ///
     /// # Errors
     /// If nothing valid is left of it.
-    pub(super) fn label(self, name: &str) -> Result<String, String> {
+    pub(super) fn label(self, name: &str) -> Result<String, InvalidName> {
         let has_underscores_only = |name: &str| name.bytes().all(|byte| byte == b'_');
         if name.is_empty() {
-            return Err("label name is empty".to_owned());
+            return Err(InvalidName::EmptyLabel);
         }
         if self.allows_utf8 {
-            let fault = || format!("label name {} contains only underscores", quote(name));
+            let fault = || InvalidName::OnlyUnderscores(name.to_owned());
             return if has_underscores_only(name) { Err(fault()) } else { Ok(name.to_owned()) };
         }
         let mut built = sanitized(name, self.keeps_underscores);
@@ -108,9 +124,7 @@ impl Naming {
             built.insert_str(0, "key");
         }
         if has_underscores_only(&built) {
-            let name = quote(name);
-            let built = quote(&built);
-            return Err(format!("normalization for label name {name} resulted in invalid name {built}"));
+            return Err(InvalidName::NormalizedLabel { name: name.to_owned(), built });
         }
         Ok(built)
     }

@@ -14,12 +14,12 @@ use super::messages::{
     CUMULATIVE, DELTA, ExplicitHistogram, ExplicitPoint, ExponentialHistogram, ExportRequest, Metric, NumberPoint,
     Point, PointExemplar, ResourceMetrics, Summary, to_ms,
 };
-use super::names::Suffix;
+use super::names::{InvalidName, Suffix};
 use super::target_info::Span;
 use super::values::text_of;
 use super::{Deltas, OtlpSettings};
 use crate::Received;
-use crate::received::{Timed, normal};
+use crate::received::{Timed, UnusableHistogram, normal};
 
 const TRACE_ID: &str = "trace_id";
 const SPAN_ID: &str = "span_id";
@@ -40,6 +40,17 @@ struct Named<'m> {
     metric: &'m Metric,
     name: String,
     family: Family,
+}
+
+/// Why a whole metric is left out.
+#[derive(Debug, thiserror::Error)]
+enum InvalidMetric {
+    #[error("invalid temporality and type combination for metric {}", quote(.0))]
+    Temporality(String),
+    #[error("metric {} has an unsupported type", quote(.0))]
+    Type(String),
+    #[error(transparent)]
+    Name(#[from] InvalidName),
 }
 
 impl<'a> Converter<'a> {
@@ -76,7 +87,7 @@ impl<'a> Converter<'a> {
                 for metric in &scope.metrics {
                     metric.times().into_iter().for_each(|time| span.add(time));
                     if let Err(fault) = self.metric(metric) {
-                        self.received.reject(metric.times().len(), fault);
+                        self.received.reject(metric.times().len(), fault.to_string());
                     }
                 }
             }
@@ -84,12 +95,12 @@ impl<'a> Converter<'a> {
         }
     }
 
-    fn metric(&mut self, metric: &Metric) -> Result<(), String> {
+    fn metric(&mut self, metric: &Metric) -> Result<(), InvalidMetric> {
         if let Some(temporality) = metric.temporality()
             && temporality != CUMULATIVE
             && !(temporality == DELTA && self.settings.deltas == Deltas::Stored)
         {
-            return Err(format!("invalid temporality and type combination for metric {}", quote(&metric.name)));
+            return Err(InvalidMetric::Temporality(metric.name.clone()));
         }
         let naming = self.settings.naming();
         let name = naming.metric(&metric.name, &metric.unit, metric.suffix())?;
@@ -114,7 +125,7 @@ impl<'a> Converter<'a> {
                 ..
             } => self.native_histograms(&named, *aggregation_temporality, data_points, of_exponential),
             Metric { summary: Some(summary), .. } => self.summaries(&named, summary),
-            _ => return Err(format!("metric {} has an unsupported type", quote(&metric.name))),
+            _ => return Err(InvalidMetric::Type(metric.name.clone())),
         }
         Ok(())
     }
@@ -125,8 +136,7 @@ impl<'a> Converter<'a> {
             let value = point.as_double.or(point.as_int.map(|value| value as f64)).unwrap_or_default();
             // Gauges have no exemplars in Prometheus.
             let exemplars = if named.metric.gauge.is_some() { Vec::new() } else { self.exemplars(&point.exemplars) };
-            let timing = (point.time_ms(), point.start_ms(), point.is_end());
-            self.float(&labels, &named.name, &[], timing, value, exemplars);
+            self.float(&labels, &named.name, &[], point, value, exemplars);
         }
     }
 
@@ -135,11 +145,10 @@ impl<'a> Converter<'a> {
             ["sum", "count", "bucket"].map(|part| format!("{}_{part}", named.name));
         for point in &histogram.data_points {
             let Some(labels) = self.labels_of(named, &point.attributes) else { continue };
-            let timing = (point.time_ms(), point.start_ms(), point.is_end());
             if let Some(sum) = point.sum {
-                self.float(&labels, &sum_name, &[], timing, sum, Vec::new());
+                self.float(&labels, &sum_name, &[], point, sum, Vec::new());
             }
-            self.float(&labels, &count_name, &[], timing, point.count as f64, Vec::new());
+            self.float(&labels, &count_name, &[], point, point.count as f64, Vec::new());
             let mut exemplars = self.exemplars(&point.exemplars);
             exemplars.sort_by(|a, b| a.value.total_cmp(&b.value));
             let mut exemplars = exemplars.into_iter().peekable();
@@ -152,10 +161,10 @@ impl<'a> Converter<'a> {
                 }
                 let of_bucket = std::iter::from_fn(|| exemplars.next_if(|exemplar| exemplar.value <= *bound)).collect();
                 let bound = format_float(*bound);
-                self.float(&labels, &bucket_name, &[(BUCKET_LABEL, &bound)], timing, count as f64, of_bucket);
+                self.float(&labels, &bucket_name, &[(BUCKET_LABEL, &bound)], point, count as f64, of_bucket);
             }
             let rest = exemplars.collect();
-            self.float(&labels, &bucket_name, &[(BUCKET_LABEL, "+Inf")], timing, point.count as f64, rest);
+            self.float(&labels, &bucket_name, &[(BUCKET_LABEL, "+Inf")], point, point.count as f64, rest);
         }
     }
 
@@ -164,15 +173,15 @@ impl<'a> Converter<'a> {
         named: &Named<'_>,
         temporality: i32,
         points: &[P],
-        convert: fn(&P, bool) -> Result<Histogram, String>,
+        convert: fn(&P, bool) -> Result<Histogram, UnusableHistogram>,
     ) {
         for point in points {
             let Some(labels) = self.labels_of(named, point.attributes()) else { continue };
             let exemplars = self.exemplars(point.exemplars());
             let labels = finished(&labels, &named.name, &[]);
-            let (time, start) = point.timing();
-            let histogram = Timed { time, value: convert(point, temporality == DELTA), start };
-            if histogram.value.is_err() || self.is_first(&labels, time) {
+            let histogram =
+                Timed { time: point.time_ms(), value: convert(point, temporality == DELTA), start: point.start_ms() };
+            if histogram.value.is_err() || self.is_first(&labels, histogram.time) {
                 self.received.add(labels, std::iter::empty(), std::iter::once(histogram), exemplars);
             }
         }
@@ -182,12 +191,11 @@ impl<'a> Converter<'a> {
         let [sum_name, count_name] = ["sum", "count"].map(|part| format!("{}_{part}", named.name));
         for point in &summary.data_points {
             let Some(labels) = self.labels_of(named, &point.attributes) else { continue };
-            let timing = (point.time_ms(), point.start_ms(), point.is_end());
-            self.float(&labels, &sum_name, &[], timing, point.sum, Vec::new());
-            self.float(&labels, &count_name, &[], timing, point.count as f64, Vec::new());
+            self.float(&labels, &sum_name, &[], point, point.sum, Vec::new());
+            self.float(&labels, &count_name, &[], point, point.count as f64, Vec::new());
             for quantile in &point.quantile_values {
                 let label = format_float(quantile.quantile);
-                self.float(&labels, &named.name, &[(QUANTILE_LABEL, &label)], timing, quantile.value, Vec::new());
+                self.float(&labels, &named.name, &[(QUANTILE_LABEL, &label)], point, quantile.value, Vec::new());
             }
         }
     }
@@ -212,17 +220,17 @@ impl<'a> Converter<'a> {
         labels: &LabelsBuilder,
         name: &str,
         more: &[(&str, &str)],
-        (time, start, is_end): (i64, i64, bool),
+        point: &impl Point,
         value: f64,
         exemplars: Vec<Exemplar>,
     ) {
         if self.received.is_too_large() {
             return;
         }
-        let value = if is_end { STALE_NAN } else { value };
-        let float = Timed { time, value, start };
+        let value = if point.is_end() { STALE_NAN } else { value };
+        let float = Timed { time: point.time_ms(), value, start: point.start_ms() };
         let labels = finished(labels, name, more);
-        if self.is_first(&labels, time) {
+        if self.is_first(&labels, float.time) {
             self.received.add(labels, std::iter::once(float), std::iter::empty(), exemplars);
         }
     }
@@ -237,8 +245,6 @@ impl<'a> Converter<'a> {
 /// A data point that becomes a native histogram.
 pub(super) trait HistogramPoint: Point {
     fn exemplars(&self) -> &[PointExemplar];
-    /// Its time and its start timestamp, in ms.
-    fn timing(&self) -> (i64, i64);
 }
 
 macro_rules! histogram_points {
@@ -246,10 +252,6 @@ macro_rules! histogram_points {
         impl HistogramPoint for $name {
             fn exemplars(&self) -> &[PointExemplar] {
                 &self.exemplars
-            }
-
-            fn timing(&self) -> (i64, i64) {
-                (self.time_ms(), self.start_ms())
             }
         }
     )*};

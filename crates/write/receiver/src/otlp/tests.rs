@@ -33,7 +33,9 @@ fn read_with(request: &str, settings: &OtlpSettings, totals: &TenantTotals, now_
     let mut received = Received::new(Protocol::Otlp, Timestamp(now_ms), true);
     let mut charge = Budget::unlimited().charge(0, String::new).unwrap();
     let body = Bytes::copy_from_slice(request.as_bytes());
-    if let Err(refusal) = read_otlp(body, (OtlpEncoding::Json, false), settings, totals, &mut received, &mut charge) {
+    if let Err(refusal) =
+        read_otlp(body, OtlpEncoding::Json, Compression::None, settings, totals, &mut received, &mut charge)
+    {
         return (Vec::new(), refusal.to_string());
     }
     let shown = received.series.iter().map(|series| {
@@ -64,22 +66,22 @@ fn only_the_first_point_of_a_millisecond_is_kept() {
 fn deltas_are_added_once_for_each_tenant_until_their_stream_is_forgotten() {
     let settings = OtlpSettings { deltas: Deltas::Summed, ..settings() };
     let totals = DeltaTotals::default();
-    let send = |tenant: &str, (start_ms, time_ms): (i64, i64), now_ms| {
+    let send = |tenant: &str, start_ms: i64, time_ms: i64, now_ms| {
         let point = format!(r#"{{"startTimeUnixNano":"{start_ms}000000","timeUnixNano":"{time_ms}000000","asInt":3}}"#);
         let sum = format!(r#"{{"aggregationTemporality":1,"isMonotonic":true,"dataPoints":[{point}]}}"#);
         let request = metrics(&format!(r#"{{"name":"a","sum":{sum}}}"#));
         let (series, faults) = read_with(&request, &settings, &totals.of(&TenantId::new(tenant).unwrap()), now_ms);
         series.concat() + &faults
     };
-    assert_eq!(send("x", (5, 10), 0), "a_total 3@10^5");
-    assert_eq!(send("x", (10, 20), 0), "a_total 6@20^5");
-    assert_eq!(send("x", (10, 20), 0), "a_total 6@20^5", "a repeated request");
-    assert_eq!(send("x", (5, 10), 0), "", "an older request");
-    assert_eq!(send("x", (1, 30), 0), "", "an earlier run of the sender");
-    assert!(send("x", (20, 9_000_000), 0).contains("too far in the future"));
-    assert_eq!(send("y", (20, 30), 0), "a_total 3@30^20");
-    assert_eq!(send("x", (20, 30), 290_000), "a_total 9@30^5");
-    assert_eq!(send("x", (30, 40), 600_000), "a_total 3@40^30");
+    assert_eq!(send("x", 5, 10, 0), "a_total 3@10^5");
+    assert_eq!(send("x", 10, 20, 0), "a_total 6@20^5");
+    assert_eq!(send("x", 10, 20, 0), "a_total 6@20^5", "a repeated request");
+    assert_eq!(send("x", 5, 10, 0), "", "an older request");
+    assert_eq!(send("x", 1, 30, 0), "", "an earlier run of the sender");
+    assert!(send("x", 20, 9_000_000, 0).contains("too far in the future"));
+    assert_eq!(send("y", 20, 30, 0), "a_total 3@30^20");
+    assert_eq!(send("x", 20, 30, 290_000), "a_total 9@30^5");
+    assert_eq!(send("x", 30, 40, 600_000), "a_total 3@40^30");
 }
 
 #[test]
@@ -115,11 +117,11 @@ fn exponential_deltas_that_are_far_apart_get_a_lower_scale() {
 fn names_without_anything_valid_are_errors() {
     let metric = |name: &str| NAMING.metric(name, "", Suffix::None);
     assert_eq!(metric("a.b").unwrap(), "a_b");
-    assert_eq!(metric("é").unwrap_err(), "normalization for metric \"é\" resulted in empty name");
-    assert_eq!(metric("").unwrap_err(), "normalization for metric \"\" resulted in empty name");
-    let label = NAMING.label("éé").unwrap_err();
+    assert_eq!(metric("é").unwrap_err().to_string(), "normalization for metric \"é\" resulted in empty name");
+    assert_eq!(metric("").unwrap_err().to_string(), "normalization for metric \"\" resulted in empty name");
+    let label = NAMING.label("éé").unwrap_err().to_string();
     assert_eq!(label, "normalization for label name \"éé\" resulted in invalid name \"__\"");
-    assert_eq!(NAMING.label("").unwrap_err(), "label name is empty");
+    assert_eq!(NAMING.label("").unwrap_err().to_string(), "label name is empty");
 }
 
 #[test]
@@ -208,6 +210,7 @@ proptest! {
         let encoding = if is_json { OtlpEncoding::Json } else { OtlpEncoding::Protobuf };
         let mut received = Received::new(Protocol::Otlp, Timestamp(0), true);
         let mut charge = Budget::unlimited().charge(0, String::new).unwrap();
-        let _ = read_otlp(bytes.into(), (encoding, is_gzip), &settings(), &totals(), &mut received, &mut charge);
+        let compression = if is_gzip { Compression::Gzip } else { Compression::None };
+        let _ = read_otlp(bytes.into(), encoding, compression, &settings(), &totals(), &mut received, &mut charge);
     }
 }

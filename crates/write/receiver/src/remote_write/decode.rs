@@ -10,9 +10,9 @@ use prost::Message;
 
 use super::messages::{METADATA_FIELD, PlainSeries, SERIES_FIELD, decode};
 use crate::Received;
-use crate::received::{Timed, normal, series_labels};
+use crate::received::{InvalidLabels, Timed, UnusableHistogram, normal, series_labels};
 use crate::refusal::MAX_MEMORY_BYTES;
-use crate::wire::read_fields;
+use crate::wire::{InvalidMessage, read_fields};
 
 /// The names of the labels for type and unit.
 const TYPE_LABEL: &str = "__type__";
@@ -24,11 +24,33 @@ const USUAL_SERIES_BYTES: usize = 128;
 /// Pairs of names and values.
 type Pairs<'a> = Vec<(&'a str, &'a str)>;
 
+/// Why a series is left out.
+#[derive(Debug, thiserror::Error)]
+enum InvalidSeries {
+    #[error("the labels of a series are not valid UTF-8")]
+    Encoding(#[from] std::str::Utf8Error),
+    #[error("parsing labels for series {refs:?}: {source}")]
+    Symbols { refs: Vec<u32>, source: InvalidRefs },
+    #[error(transparent)]
+    Labels(#[from] InvalidLabels),
+}
+
+/// Why numbers do not refer to symbols.
+#[derive(Debug, thiserror::Error)]
+enum InvalidRefs {
+    #[error("invalid labelRefs length {0}")]
+    OddCount(usize),
+    #[error("symbol {0} is not valid UTF-8")]
+    Encoding(u32),
+    #[error("symbol {at} is outside of the symbols table (size {count})")]
+    OutOfRange { at: u32, count: usize },
+}
+
 /// Reads a request of version 1. As in Prometheus, series with invalid labels are left out without an error for the sender.
 ///
 /// # Errors
 /// If it is no such message.
-pub(super) fn v1(message: Bytes, received: &mut Received) -> Result<(), String> {
+pub(super) fn v1(message: Bytes, received: &mut Received) -> Result<(), InvalidMessage> {
     let mut series = PlainSeries::default();
     let mut pairs = Vec::new();
     let mut scratch = Vec::new();
@@ -53,7 +75,7 @@ fn add_plain<'a>(series: &PlainSeries<'a>, pairs: &mut Pairs<'a>, scratch: &mut 
             add(received, labels, &series.samples, &series.histograms, exemplars);
         }
         Err(fault) => {
-            tracing::debug!(fault, "a series of a remote write request is left out");
+            tracing::debug!(%fault, "a series of a remote write request is left out");
             received.rejected += (series.samples.len() + series.histograms.len()) as u64;
         }
     }
@@ -65,13 +87,12 @@ fn describe_plain(sent: &PlainMetadata, received: &mut Received) {
     received.describe(&name, Metadata { metric_type, help: help.into(), unit: unit.into() });
 }
 
-fn plain_labels<'a>(series: &PlainSeries<'a>, pairs: &mut Pairs<'a>) -> Result<Labels, String> {
-    let text = |bytes| std::str::from_utf8(bytes).map_err(|_| "the labels of a series are not valid UTF-8");
+fn plain_labels<'a>(series: &PlainSeries<'a>, pairs: &mut Pairs<'a>) -> Result<Labels, InvalidSeries> {
     pairs.clear();
     for [name, value] in &series.labels {
-        pairs.push((text(name)?, text(value)?));
+        pairs.push((std::str::from_utf8(name)?, std::str::from_utf8(value)?));
     }
-    series_labels(pairs)
+    series_labels(pairs).map_err(InvalidSeries::Labels)
 }
 
 fn plain_pair(label: &PlainLabel) -> Option<(&str, &str)> {
@@ -88,8 +109,8 @@ fn plain_exemplar(exemplar: &PlainExemplar) -> Option<Exemplar> {
 ///
 /// # Errors
 /// If it is no such message.
-pub(super) fn v2(message: Bytes, adds_types: bool, received: &mut Received) -> Result<(), String> {
-    let request = SymbolRequest::decode(message).map_err(|error| error.to_string())?;
+pub(super) fn v2(message: Bytes, adds_types: bool, received: &mut Received) -> Result<(), InvalidMessage> {
+    let request = SymbolRequest::decode(message)?;
     let symbols: Vec<Option<&str>> = request.symbols.iter().map(|symbol| std::str::from_utf8(symbol).ok()).collect();
     let size_of = |at: &u32| request.symbols.get(*at as usize).map_or(0, |symbol| symbol.len() as u64);
     let exemplars = request.series.iter().flat_map(|series| &series.exemplars);
@@ -117,7 +138,7 @@ pub(super) fn v2(message: Bytes, adds_types: bool, received: &mut Received) -> R
                 let exemplars = symbol_exemplars(&symbols, series, &labels, received);
                 add(received, labels, &series.samples, &series.histograms, exemplars);
             }
-            Err(fault) => received.reject(count, fault),
+            Err(fault) => received.reject(count, fault.to_string()),
         }
         pairs.clear();
     }
@@ -129,8 +150,8 @@ fn symbol_labels<'a>(
     series: &SymbolSeries,
     adds_types: bool,
     pairs: &mut Pairs<'a>,
-) -> Result<Labels, String> {
-    let in_series = |fault: String| format!("parsing labels for series {:?}: {fault}", series.labels);
+) -> Result<Labels, InvalidSeries> {
+    let in_series = |source| InvalidSeries::Symbols { refs: series.labels.clone(), source };
     add_pairs(symbols, &series.labels, pairs).map_err(in_series)?;
     if let Some(metadata) = series.metadata.as_ref().filter(|_| adds_types) {
         let metric_type = metric_type(metadata.metric_type);
@@ -142,7 +163,7 @@ fn symbol_labels<'a>(
             pairs.push((UNIT_LABEL, unit));
         }
     }
-    series_labels(pairs)
+    series_labels(pairs).map_err(InvalidSeries::Labels)
 }
 
 /// Adds the metadata of a series for its family.
@@ -197,9 +218,9 @@ fn symbol_exemplars(
 }
 
 /// Adds the names and values to which numbers refer.
-fn add_pairs<'a>(symbols: &[Option<&'a str>], refs: &[u32], pairs: &mut Pairs<'a>) -> Result<(), String> {
+fn add_pairs<'a>(symbols: &[Option<&'a str>], refs: &[u32], pairs: &mut Pairs<'a>) -> Result<(), InvalidRefs> {
     if !refs.len().is_multiple_of(2) {
-        return Err(format!("invalid labelRefs length {}", refs.len()));
+        return Err(InvalidRefs::OddCount(refs.len()));
     }
     for pair in refs.chunks_exact(2) {
         pairs.push((symbol(symbols, pair[0])?, symbol(symbols, pair[1])?));
@@ -207,12 +228,12 @@ fn add_pairs<'a>(symbols: &[Option<&'a str>], refs: &[u32], pairs: &mut Pairs<'a
     Ok(())
 }
 
-fn symbol<'a>(symbols: &[Option<&'a str>], at: u32) -> Result<&'a str, String> {
+fn symbol<'a>(symbols: &[Option<&'a str>], at: u32) -> Result<&'a str, InvalidRefs> {
     match symbols.get(at as usize) {
         Some(Some(symbol)) => Ok(symbol),
-        Some(None) => Err(format!("symbol {at} is not valid UTF-8")),
+        Some(None) => Err(InvalidRefs::Encoding(at)),
         None if at == 0 => Ok(""),
-        None => Err(format!("symbol {at} is outside of the symbols table (size {})", symbols.len())),
+        None => Err(InvalidRefs::OutOfRange { at, count: symbols.len() }),
     }
 }
 
@@ -241,7 +262,7 @@ fn add(
     });
     let histograms = histograms.iter().map(|histogram| Timed {
         time: histogram.timestamp,
-        value: histogram.to_histogram(),
+        value: histogram.to_histogram().map_err(UnusableHistogram::Invalid),
         start: histogram.start_timestamp,
     });
     received.add(labels, floats, histograms, exemplars);

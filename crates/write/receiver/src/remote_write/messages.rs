@@ -8,7 +8,7 @@ use prompb::{
 use prost::Message;
 
 use crate::footprint::{Part, Shape};
-use crate::wire::read_fields;
+use crate::wire::{InvalidMessage, read_fields};
 
 /// The fields of a request of version 1. It is read series by series, because most of it are the texts of labels.
 pub(super) const SERIES_FIELD: u32 = 1;
@@ -25,7 +25,7 @@ pub(super) struct PlainSeries<'a> {
 
 impl<'a> PlainSeries<'a> {
     /// Replaces the contents by those of a message, and keeps the allocations.
-    pub(super) fn read(&mut self, message: &'a [u8]) -> Result<(), String> {
+    pub(super) fn read(&mut self, message: &'a [u8]) -> Result<(), InvalidMessage> {
         self.labels.clear();
         self.samples.clear();
         self.exemplars.clear();
@@ -44,7 +44,7 @@ impl<'a> PlainSeries<'a> {
 }
 
 #[inline]
-fn read_label(message: &[u8]) -> Result<[&[u8]; 2], String> {
+fn read_label(message: &[u8]) -> Result<[&[u8]; 2], InvalidMessage> {
     // Nearly all labels have the name and then the value, each with a length of one byte.
     if let [0x0a, length @ ..0x80, rest @ ..] = message
         && let Some((name, [0x12, length @ ..0x80, value @ ..])) = rest.split_at_checked(usize::from(*length))
@@ -62,8 +62,8 @@ fn read_label(message: &[u8]) -> Result<[&[u8]; 2], String> {
     Ok(label)
 }
 
-pub(super) fn decode<M: Message + Default>(message: &[u8]) -> Result<M, String> {
-    M::decode(message).map_err(|error| error.to_string())
+pub(super) fn decode<M: Message + Default>(message: &[u8]) -> Result<M, InvalidMessage> {
+    M::decode(message).map_err(InvalidMessage::Content)
 }
 
 /// The memory of a request of version 1.

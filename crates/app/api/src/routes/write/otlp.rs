@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, StatusCode, header};
-use receiver::{Faults, OtlpEncoding, Protocol, Received, Refusal, read_otlp};
+use receiver::{Compression, Faults, OtlpEncoding, Protocol, Received, Refusal, read_otlp};
 use series::Charge;
 
 use super::receive::{read_samples, refuse, store, tenant_of};
@@ -57,9 +57,9 @@ async fn write(State(app): State<Arc<App>>, caller: Caller, headers: HeaderMap, 
 /// Stores what is valid of a request.
 async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Faults, Refusal> {
     tenant_of(caller)?;
-    let encoding = encoding_of(headers)?;
+    let (encoding, compression) = encoding_of(headers)?;
     let (body, charge) = read_samples(app, caller, body).await?;
-    let (received, charge) = convert(app, caller, body, encoding, charge).await?;
+    let (received, charge) = convert(app, caller, body, encoding, compression, charge).await?;
     store(app, caller, received, &charge).await.map(|(_, faults)| faults)
 }
 
@@ -68,22 +68,23 @@ pub(super) async fn convert(
     app: &App,
     caller: &Caller,
     body: Bytes,
-    encoding: (OtlpEncoding, bool),
+    encoding: OtlpEncoding,
+    compression: Compression,
     mut charge: Charge,
 ) -> Result<(Received, Charge), Refusal> {
     let settings = app.backend.otlp_settings();
     let totals = app.delta_totals.of(&caller.tenant).within(caller.matchers());
     let mut received = Received::new(Protocol::Otlp, app.now(), app.config.start_timestamps_are_stored);
     let decoding = app.pool.run(move || {
-        read_otlp(body, encoding, &settings, &totals, &mut received, &mut charge)?;
+        read_otlp(body, encoding, compression, &settings, &totals, &mut received, &mut charge)?;
         Ok::<_, Refusal>((received, charge))
     });
     let (received, charge) = decoding.await?;
     Ok((restriction::writes::admitted(caller.matchers(), received), charge))
 }
 
-/// The encoding that the headers announce, and whether the body is compressed. Errors have the words of Prometheus.
-fn encoding_of(headers: &HeaderMap) -> Result<(OtlpEncoding, bool), Refusal> {
+/// The encoding and the compression that the headers announce. Errors have the words of Prometheus.
+fn encoding_of(headers: &HeaderMap) -> Result<(OtlpEncoding, Compression), Refusal> {
     let text = |name: HeaderName| {
         headers.get(name).map_or_else(String::new, |value| String::from_utf8_lossy(value.as_bytes()).into_owned())
     };
@@ -97,8 +98,8 @@ fn encoding_of(headers: &HeaderMap) -> Result<(OtlpEncoding, bool), Refusal> {
         }
     };
     match text(header::CONTENT_ENCODING).to_ascii_lowercase().as_str() {
-        "" | "identity" => Ok((encoding, false)),
-        "gzip" => Ok((encoding, true)),
+        "" | "identity" => Ok((encoding, Compression::None)),
+        "gzip" => Ok((encoding, Compression::Gzip)),
         other => Err(Refusal::Invalid(format!(
             "unsupported compression: {other}. Only \"gzip\" or no compression supported"
         ))),

@@ -17,7 +17,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use http_body_util::StreamBody;
 use hyper::body::Frame;
 use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
-use receiver::{OtlpEncoding, Refusal, otlp_response};
+use receiver::{Compression, OtlpEncoding, Refusal, otlp_response};
 use tenant_settings::Activity;
 
 use super::otlp::convert;
@@ -84,8 +84,8 @@ async fn export(State(app): State<Arc<App>>, mut request: Parts, body: Body) -> 
 
 async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) -> Result<Response, Status> {
     let (body, charge) = read_samples(app, caller, body).await?;
-    let (message, is_gzip) = unframe(body, headers)?;
-    let (received, charge) = convert(app, caller, message, (OtlpEncoding::Protobuf, is_gzip), charge).await?;
+    let (message, compression) = unframe(body, headers)?;
+    let (received, charge) = convert(app, caller, message, OtlpEncoding::Protobuf, compression, charge).await?;
     let sent = received.counts.samples + received.counts.histograms + received.rejected;
     let (stored, faults) = store(app, caller, received, &charge).await?;
     let stored = stored.samples + stored.histograms;
@@ -101,12 +101,14 @@ async fn receive(app: &App, caller: &Caller, headers: &HeaderMap, body: Body) ->
         .into_response())
 }
 
-/// The message of a request, and whether it is compressed.
-fn unframe(mut body: Bytes, headers: &HeaderMap) -> Result<(Bytes, bool), Status> {
+/// The message of a request, and its compression.
+fn unframe(mut body: Bytes, headers: &HeaderMap) -> Result<(Bytes, Compression), Status> {
     let prefix = body.try_get_u8().ok().zip(body.try_get_u32().ok());
     match prefix.filter(|(_, length)| *length as usize == body.len()) {
-        Some((0, _)) => Ok((body, false)),
-        Some((1, _)) if headers.get("grpc-encoding").is_some_and(|name| name == "gzip") => Ok((body, true)),
+        Some((0, _)) => Ok((body, Compression::None)),
+        Some((1, _)) if headers.get("grpc-encoding").is_some_and(|name| name == "gzip") => {
+            Ok((body, Compression::Gzip))
+        }
         Some((1, _)) => Err(Status(Code::Unimplemented, "the only supported compression is gzip".to_owned())),
         _ => Err(Status(Code::InvalidArgument, "the request is not exactly one gRPC message".to_owned())),
     }

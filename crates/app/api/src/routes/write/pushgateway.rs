@@ -96,9 +96,9 @@ async fn push(
     let outcome = match reading.await? {
         Ok(families) => change(app, tenant, &group, of(families)).await,
         Err(InvalidPush::Syntax(fault)) => Err(Refusal::Invalid(fault)),
-        Err(InvalidPush::Metrics(fault)) => {
+        Err(error @ (InvalidPush::Metrics(_) | InvalidPush::Group(_))) => {
             change(app, tenant, &group, GroupChange::Fail).await?;
-            Err(Refusal::Invalid(fault))
+            Err(Refusal::invalid(error))
         }
     };
     drop(charge);

@@ -63,7 +63,7 @@ pub(crate) async fn read_body(app: &App, caller: &Caller, mut body: Body) -> Res
     let mut charge = budget.charge(0, String::new).map_err(busy)?;
     let mut read = BytesMut::new();
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| Refusal::Invalid(error.to_string()))?;
+        let frame = frame.map_err(Refusal::invalid)?;
         let Ok(bytes) = frame.into_data() else { continue };
         if read.len() + bytes.len() > MAX_REQUEST_BYTES {
             return Err(Refusal::TooLarge(format!("request body exceeds the {MAX_REQUEST_BYTES} bytes limit")));

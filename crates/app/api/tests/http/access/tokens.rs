@@ -22,7 +22,14 @@ async fn a_reload_replaces_the_users_unless_the_file_is_invalid() {
     let file = std::fs::read_to_string(&path).unwrap();
     assert_eq!(user_of(&fixture, &token).await, ANN);
     std::fs::write(&path, file.replace("rights", "right")).unwrap();
-    assert!(fixture.access.reload().unwrap_err().starts_with(&format!("{}: line 11: field right", path.display())));
+    assert!(
+        fixture
+            .access
+            .reload()
+            .unwrap_err()
+            .to_string()
+            .starts_with(&format!("{}: line 11: field right", path.display()))
+    );
     assert_eq!(fixture.user(&[("authorization", &format!("Token {SECRET}-team"))]).await, "team");
 
     // The hash is that of `abc`.
@@ -41,7 +48,7 @@ async fn a_token_file_that_cant_be_used_revokes_its_token_and_no_other() {
     let fixture = Fixture::new().await;
     std::fs::write(fixture.folder.path().join("part"), "short").unwrap();
     std::fs::remove_file(fixture.folder.path().join("team")).unwrap();
-    let fault = fixture.access.reload().unwrap_err();
+    let fault = fixture.access.reload().unwrap_err().to_string();
     assert!(fault.contains(r#"user "team": read the file in token_files[0]"#), "{fault}");
     assert!(fault.contains(r#"user "part": part must have one token of 16 or more ASCII characters"#), "{fault}");
     for name in ["part", "team"] {
