@@ -18,6 +18,11 @@ impl BackendError {
         Self { class, source: source.into() }
     }
 
+    /// Wraps an error that knows its class.
+    pub fn of(source: impl Classified + Send + Sync + 'static) -> Self {
+        Self::new(source.class(), source)
+    }
+
     /// The roles or the configuration of the process do not allow it.
     pub fn setup(source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self::new(ErrorClass::Setup, source)

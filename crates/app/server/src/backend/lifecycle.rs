@@ -6,7 +6,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Matcher, TenantId, TimeRange};
 use querier::Querier;
-use stdx::{ErrorClass, Rng};
+use stdx::{Classified, Rng};
+use transport::RpcError;
 
 use super::ProcessBackend;
 use crate::sources::not_a_querier;
@@ -48,11 +49,7 @@ impl LifecycleBackend for ProcessBackend {
         tenants: Option<&'a [TenantId]>,
     ) -> BoxFuture<'a, Result<Vec<DeletionStatus>, BackendError>> {
         async move {
-            let all = self
-                .deleting()?
-                .deletions(tenants)
-                .await
-                .map_err(|error| BackendError::new(ErrorClass::Unavailable, error))?;
+            let all = self.deleting()?.deletions(tenants).await.map_err(BackendError::of)?;
             let status = all.into_iter().map(|(deletion, progress)| DeletionStatus {
                 id: deletion.id,
                 tenant: deletion.tenant.clone(),
@@ -75,6 +72,6 @@ impl LifecycleBackend for ProcessBackend {
     }
 }
 
-fn failed(action: &'static str, error: impl Into<anyhow::Error>) -> BackendError {
-    BackendError::new(ErrorClass::Unavailable, error.into().context(action))
+fn failed(action: &'static str, error: RpcError) -> BackendError {
+    BackendError::new(error.class(), anyhow::Error::new(error).context(action))
 }

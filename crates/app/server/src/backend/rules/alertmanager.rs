@@ -1,13 +1,11 @@
 //! Requests of users to the Alertmanagers that get this process' alerts.
 
 use alertmanager::{Schedule, deliveries};
-use api::AlertmanagerRequest as Request;
-use api::BackendError;
+use api::{AlertmanagerRequest as Request, BackendError};
 use bytes::Bytes;
 use model::TenantId;
 use serde::de::IgnoredAny;
 use serde_json::json;
-use stdx::ErrorClass;
 
 use crate::backend::ProcessBackend;
 
@@ -27,25 +25,21 @@ impl ProcessBackend {
         let schedules = ruler.silences.schedules(tenant, notifier.clone());
         let answer = match request {
             Request::Forward(method, path, body) => {
-                let answer = notifier.ask(method, path, body).await.map_err(failed)?;
+                let answer = notifier.ask(method, path, body).await.map_err(BackendError::of)?;
                 return checked(answer.status, answer.body);
             }
             Request::Delivery(labels) => deliveries(&notifier, &labels).await,
-            Request::Schedules => schedules.list().await.map_err(failed)?,
+            Request::Schedules => schedules.list().await.map_err(BackendError::of)?,
             Request::AddSchedule(body) => match Schedule::parse(&body) {
-                Ok(schedule) => json!({"id": schedules.add(&schedule).await.map_err(failed)?}),
+                Ok(schedule) => json!({"id": schedules.add(&schedule).await.map_err(BackendError::of)?}),
                 Err(fault) => return Ok((400, fault.to_string().into())),
             },
             Request::RemoveSchedule(id) => {
-                return schedules.remove(id).await.map(|()| (204, Bytes::new())).map_err(failed);
+                return schedules.remove(id).await.map(|()| (204, Bytes::new())).map_err(BackendError::of);
             }
         };
         Ok((200, answer.to_string().into()))
     }
-}
-
-fn failed(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> BackendError {
-    BackendError::new(ErrorClass::Unavailable, error)
 }
 
 fn checked(status: u16, body: Bytes) -> Result<(u16, Bytes), BackendError> {
