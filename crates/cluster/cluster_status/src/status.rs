@@ -96,7 +96,7 @@ pub struct NodeStatus {
     /// The result of the node's bucket probe.
     pub bucket: String,
     /// Whether that probe found that blocks can't be stored. The JSON has only the text.
-    #[serde(skip)]
+    #[serde(skip_serializing)]
     pub is_bucket_unusable: bool,
     /// The highest feature level that it supports.
     pub feature_level: u32,
@@ -415,6 +415,20 @@ mod tests {
         assert_eq!(ClusterStatus::from_json(json).unwrap(), status);
         let older = json!({"nodes": [{"id": 3, "silentMs": 20}], "shards": [{"shard": 1, "byHand": true}]});
         assert_eq!(ClusterStatus::from_json(older).unwrap(), status);
+    }
+
+    #[test]
+    fn the_text_of_a_probe_counts_only_without_its_result() {
+        for (is_bucket_usable, text, expected) in [
+            (Some(true), "other words", false),
+            (Some(false), "other words", true),
+            (None, "", false),
+            (None, "blocks can be written, read and deleted", false),
+            (None, "blocks can't be read: denied", true),
+        ] {
+            let status = wire::NodeStatus { is_bucket_usable, bucket: text.to_owned(), ..Default::default() };
+            assert_eq!(is_bucket_unusable(&status), expected, "{status:?}");
+        }
     }
 
     #[test]

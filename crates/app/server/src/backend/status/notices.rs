@@ -114,7 +114,7 @@ mod tests {
         check(
             json!([
                 {"id": 1, "address": "a", "state": "up", "bucket": good, "replicas": [{"shard": 0, "isLeader": true, "unshippedCuts": 2}]},
-                {"id": 2, "address": "b", "state": "up", "bucket": "blocks can't be read: denied", "sinceHeartbeatMs": 60_000, "replicas": [{"shard": 1}]},
+                {"id": 2, "address": "b", "state": "up", "bucket": "blocks can't be read: denied", "isBucketUnusable": true, "sinceHeartbeatMs": 60_000, "replicas": [{"shard": 1}]},
                 {"id": 3, "address": "c", "state": "gone", "sinceHeartbeatMs": 60_000},
             ]),
             &[
