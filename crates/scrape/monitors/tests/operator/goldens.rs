@@ -7,6 +7,7 @@ mod endpoints;
 mod limits;
 mod objects;
 
+use anyhow::{Context, anyhow};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, difference, scraping, unselected};
@@ -83,7 +84,7 @@ fn goldens_are_what_is_written_for_such_objects() {
     cases.extend(classes::cases());
     testkit::check_cases("goldens of prometheus-operator", &cases, |case| {
         let path = format!("corpus/crds/golden/{}.golden.yaml", case.golden);
-        check(case, &testkit::read_shared(&path).unwrap()).map_err(|error| format!("{}{error}", case.golden))
+        check(case, &testkit::read_shared(&path).unwrap()).with_context(|| case.golden.to_owned())
     });
     let is_covered = |name: &str| cases.iter().any(|case| name == format!("{}.golden.yaml", case.golden));
     let missing: Vec<_> = files.iter().map(|path| path.file_name().unwrap().to_string_lossy().into_owned()).collect();
@@ -96,7 +97,7 @@ fn goldens_are_what_is_written_for_such_objects() {
 const EMPTY: [&str; 2] =
     ["AdditionalAlertRelabelConfigs.golden.yaml", "TestAdditionalScrapeConfigsAdditionalScrapeConfig.golden.yaml"];
 
-fn check(case: &Case, golden: &str) -> Result<(), String> {
+fn check(case: &Case, golden: &str) -> anyhow::Result<()> {
     let has = |feature| case.features.contains(&feature);
     let options = monitors::Options {
         endpoint_slices: has("endpoint slices"),
@@ -105,8 +106,8 @@ fn check(case: &Case, golden: &str) -> Result<(), String> {
         shard_retention: has("shard retention"),
         ..unselected()
     };
-    let cluster = Cluster::from_objects(case.objects.clone()).map_err(|error| format!(": {error}"))?;
-    let ours = cluster.translate(&options).map_err(|error| format!(": {error}"))?;
+    let cluster = Cluster::from_objects(case.objects.clone())?;
+    let ours = cluster.translate(&options)?;
     let mut ours = scraping(&ours.to_yaml());
     let mut theirs = scraping(golden);
     // Some goldens have nothing but the service discovery of a job.
@@ -114,5 +115,5 @@ fn check(case: &Case, golden: &str) -> Result<(), String> {
         ours = ours[1][0]["kubernetes_sd_configs"].take();
         theirs = theirs[1][0]["kubernetes_sd_configs"].take();
     }
-    difference(&ours, &theirs).map_or(Ok(()), Err)
+    difference(&ours, &theirs).map_or(Ok(()), |difference| Err(anyhow!(difference)))
 }
