@@ -71,7 +71,7 @@ impl Remote {
     pub(crate) fn prepare(&self, config: &config::Config) -> Result<Prepared> {
         let labels = if self.adds_external_labels { config.global.external_labels() } else { Labels::empty() };
         let sources = self.reader.endpoints(&config.remote_read, &labels, &self.tenant)?;
-        Ok(Prepared(self.sender.prepare(config, &labels).map_err(anyhow::Error::msg)?, sources))
+        Ok(Prepared(self.sender.prepare(config, &labels)?, sources))
     }
 
     pub(crate) fn apply(&self, Prepared(destinations, sources): Prepared) {
