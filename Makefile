@@ -207,56 +207,49 @@ promqltest-cluster: release ## Run Prometheus' PromQL test scripts on clusters: 
 
 ##@ Measure
 
-bench: release tools ## Compare scraping a million series, and dashboard queries over them, with Prometheus: make bench WITH=--victoria=PATH.
-	cargo build --release --package ringwood-bench-query --package ringwood-fleet
-	$${CARGO_TARGET_DIR:-target}/release/bench-fleet --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
-		--fleet=$${CARGO_TARGET_DIR:-target}/release/fleet $(WITH)
+BENCH = $${CARGO_TARGET_DIR:-target}/release/bench
 
-bench-memory: release ## Measure the memory per series in the steady state, with scaled time: make bench-memory WITH='--push --victoria=PATH'.
-	cargo build --release --package ringwood-bench-query --package ringwood-fleet
-	$${CARGO_TARGET_DIR:-target}/release/bench-memory --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
-		--fleet=$${CARGO_TARGET_DIR:-target}/release/fleet $(WITH)
+# Built on their own, the benchmarks would get other features of the dependencies than Ringwood, which would then be compiled twice.
+bench-programs: build-packages
+	cargo build --release --package ringwood-cli --package ringwood-bench --package ringwood-fleet
 
-bench-storage: release tools ## Compare the bytes per sample in the log and at rest with Prometheus, and measure the cost of TLS between processes.
-	cargo build --release --package ringwood-fleet
-	tests/bench/scrape
+.PHONY: bench-programs
 
-bench-push: release tools ## Compare the cost of receiving remote write with Prometheus: make bench-push WITH='--series=500000 --victoria=PATH'.
-	cargo build --release --package ringwood-bench-query
-	$${CARGO_TARGET_DIR:-target}/release/bench-push --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
+bench: bench-programs tools ## Compare scraping a million series, and dashboard queries over them, with Prometheus: make bench WITH=--victoria=PATH.
+	$(BENCH) fleet $(WITH)
 
-bench-query: release tools ## Compare the CPU time of dashboard queries with Prometheus: make bench-query WITH='--recent-series=100000 --old-series=10000'.
-	cargo build --release --package ringwood-bench-query
-	$${CARGO_TARGET_DIR:-target}/release/bench-query --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
+bench-memory: bench-programs ## Measure the memory per series in the steady state, with scaled time: make bench-memory WITH='--push --victoria=PATH'.
+	$(BENCH) memory $(WITH)
 
-bench-history: release tools ## Compare queries over a month and over 13 months in a slow bucket with Prometheus: make bench-history WITH=--victoria=PATH.
-	cargo build --release --package ringwood-bench-history
-	$${CARGO_TARGET_DIR:-target}/release/bench-history --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
+bench-storage: bench-programs tools ## Compare the bytes per sample in the log and at rest with Prometheus, and measure the cost of TLS between processes.
+	$(BENCH) storage $(WITH)
 
-bench-rules: release tools ## Compare the CPU time of public rules with Prometheus: make bench-rules WITH='--seconds=300' RINGWOOD_SHARED=DIR (has corpus).
-	cargo build --release --package ringwood-bench-query --package ringwood-fleet
-	$${CARGO_TARGET_DIR:-target}/release/bench-rules --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
-		--fleet=$${CARGO_TARGET_DIR:-target}/release/fleet $(WITH)
+bench-push: bench-programs tools ## Compare the cost of receiving remote write with Prometheus: make bench-push WITH='--series=500000 --victoria=PATH'.
+	$(BENCH) push $(WITH)
 
-bench-tenants: release ## Measure the latencies of a quiet tenant while another floods the cluster, and the cost of 1,000 idle tenants.
-	cargo build --release --package ringwood-bench-query
-	$${CARGO_TARGET_DIR:-target}/release/bench-tenants --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood $(WITH)
+bench-query: bench-programs tools ## Compare the CPU time of dashboard queries with Prometheus: make bench-query WITH='--recent-series=100000 --old-series=10000'.
+	$(BENCH) query $(WITH)
 
-bench-access: ## Measure the time that access control adds to a request.
-	cargo bench --package ringwood-api --bench access
+bench-history: bench-programs tools ## Compare queries over a month and over 13 months in a slow bucket with Prometheus: make bench-history WITH=--victoria=PATH.
+	$(BENCH) history $(WITH)
 
-bench-kubernetes: release packages real-parts ## Compare CPU and memory with Prometheus for 100 monitors: make bench-kubernetes PODS=10000.
+bench-rules: bench-programs tools ## Compare the CPU time of public rules with Prometheus: make bench-rules WITH='--seconds=300' RINGWOOD_SHARED=DIR (has corpus).
+	$(BENCH) rules $(WITH)
+
+bench-tenants: bench-programs ## Measure the latencies of a quiet tenant while another floods the cluster, and the cost of 1,000 idle tenants.
+	$(BENCH) tenants $(WITH)
+
+bench-access: bench-programs ## Measure the time that access control adds to a request.
+	$(BENCH) access
+
+bench-kubernetes: bench-programs packages real-parts ## Compare CPU and memory with Prometheus for 100 monitors: make bench-kubernetes PODS=10000.
 	$(call kubernetes-test,release) -run Scale -pods=$${PODS:-10000}
 
-figures: release ## Measure the recovery times of a cluster and its idle resource use: make figures SERIES=100000 LOSSES=30.
-	cargo build --release --package ringwood-bench-recovery
-	$${CARGO_TARGET_DIR:-target}/release/bench-recovery --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
-		figures --series=$${SERIES:-1000000} --losses=$${LOSSES:-30}
+figures: bench-programs ## Measure the recovery times of a cluster and its idle resource use: make figures SERIES=100000 LOSSES=30.
+	$(BENCH) recovery --series=$${SERIES:-1000000} --losses=$${LOSSES:-30}
 
-soak: release ## Measure memory during an hour of series churn, for a third of it with ten times more targets: make soak SECONDS=3600.
-	cargo build --release --package ringwood-bench-recovery --package ringwood-fleet
-	$${CARGO_TARGET_DIR:-target}/release/bench-recovery --ringwood=$${CARGO_TARGET_DIR:-target}/release/ringwood \
-		soak --fleet=$${CARGO_TARGET_DIR:-target}/release/fleet --seconds=$${SECONDS:-3600} --every-seconds=$${EVERY:-60}
+soak: bench-programs ## Measure memory during an hour of series churn, for a third of it with ten times more targets: make soak SECONDS=3600.
+	$(BENCH) soak --seconds=$${SECONDS:-3600} --every-seconds=$${EVERY:-60}
 
 # Former names.
 sim-mistakes: sim-bugs

@@ -1,9 +1,8 @@
 //! Servers on free ports of the loopback interface.
 
-use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use crate::http::ask;
@@ -11,7 +10,7 @@ use crate::{PairError, Request};
 
 /// A server, which is stopped on drop.
 pub(crate) struct Process {
-    child: Child,
+    _child: processes::Process,
     pub(crate) port: u16,
 }
 
@@ -28,30 +27,18 @@ impl Process {
     pub(crate) fn run(mut command: Command, port: u16, ready: &str, log: &Path) -> Result<Self, PairError> {
         let program = Path::new(command.get_program()).to_owned();
         let failed = |error| PairError::Start(program.clone(), error);
-        let errors = fs::File::create(log).map_err(failed)?;
-        let mut process = Self { child: command.stdout(Stdio::null()).stderr(errors).spawn().map_err(failed)?, port };
+        let mut child = processes::Process::spawn(&mut command, log).map_err(failed)?;
         let ready = Request::new("GET", ready);
         for _ in 0..600 {
-            let ended = process.child.try_wait().map_err(failed)?;
-            if ended.is_some() {
+            if child.has_exited().map_err(failed)? {
                 break;
             }
             if (200..300).contains(&ask(port, &ready).status) {
-                return Ok(process);
+                return Ok(Self { _child: child, port });
             }
             pause(Duration::from_millis(100));
         }
-        let log = fs::read_to_string(log).unwrap_or_default();
-        let last: Vec<&str> = log.lines().rev().take(3).collect();
-        Err(PairError::NotReady(program, last.join("; ")))
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // The process may have exited already.
-        drop(self.child.kill());
-        drop(self.child.wait());
+        Err(PairError::NotReady(program, child.log_tail()))
     }
 }
 

@@ -3,6 +3,7 @@
 //! `fleet [--nodes] PORT TARGETS SERIES [CHURN_SECONDS]` serves `/0`, `/1`, … : pages with this number of [`Series`]. With
 //! `CHURN_SECONDS` a tenth of the series has a label `generation`, whose value changes at that interval. With `--nodes` the pages
 //! are those of [`node_page`], each has its own time for that change, and they are sent with gzip to clients that accept it.
+//! `/-/ready` reports that it has started.
 
 #![expect(clippy::print_stderr, reason = "a command line tool reports errors to its user")]
 
@@ -128,9 +129,11 @@ async fn answer(mut stream: TcpStream, targets: &[Mutex<Target>], may_compress: 
         while let Some(header) = lines.next_line().await?.filter(|header| !header.is_empty()) {
             takes_gzip |= header.to_ascii_lowercase().starts_with("accept-encoding:") && header.contains("gzip");
         }
-        let number = request.split(' ').nth(1).and_then(|path| path.trim_start_matches('/').parse::<usize>().ok());
+        let path = request.split(' ').nth(1).unwrap_or_default();
+        let number = path.trim_start_matches('/').parse::<usize>().ok();
         let response = match number.and_then(|number| targets.get(number)) {
             Some(target) => response(target, may_compress && takes_gzip)?,
+            None if path == "/-/ready" => b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n".to_vec(),
             None => b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n".to_vec(),
         };
         writer.write_all(&response).await?;

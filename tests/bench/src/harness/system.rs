@@ -1,0 +1,198 @@
+//! Starts Ringwood, Prometheus and VictoriaMetrics.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use futures::future::try_join_all;
+use processes::free_range;
+use tempfile::TempDir;
+
+use super::programs::pinned;
+use super::{Client, Memory, Programs, Server};
+
+pub(crate) const RECEIVER: &str = "--web.enable-remote-write-receiver";
+pub(crate) const LIFECYCLE: &str = "--web.enable-lifecycle";
+pub(crate) const NO_RESULTS_CACHE: &str = "--query.results-cache-bytes=0";
+/// VictoriaMetrics evaluates each query, over all series and up to the newest sample.
+const VICTORIA_QUERIES: [&str; 3] =
+    ["-search.disableCache", "-search.maxUniqueTimeseries=100000000", "-search.latencyOffset=0s"];
+
+/// The processes of a system.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Layout {
+    Prometheus,
+    Victoria,
+    /// Ringwood with all roles, and without gRPC.
+    OneProcess,
+    /// A process of Ringwood for each of these values of `--role`. They are named like `ingester-1`.
+    Cluster(&'static [&'static str]),
+}
+
+/// How a system is started.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Setup<'a> {
+    /// The text of `prometheus.yml`.
+    pub(crate) configuration: &'a str,
+    /// The cores that all processes share, as `taskset` takes them. By default all.
+    pub(crate) cores: Option<&'a str>,
+    /// An absolute path for data and logs that outlast the system. By default a temporary folder.
+    pub(crate) folder: Option<&'a Path>,
+    /// The first of the ingesters' consecutive gRPC ports, which must stay the same as long as their data. By default a free one.
+    pub(crate) grpc_port: Option<u16>,
+    /// The flags that name the bucket of a cluster. By default it is a folder.
+    pub(crate) bucket_flags: Option<&'a [String]>,
+    pub(crate) prometheus_flags: &'a [&'a str],
+    pub(crate) victoria_flags: &'a [&'a str],
+    pub(crate) ringwood_flags: &'a [&'a str],
+    /// More flags for the ingesters of a cluster.
+    pub(crate) ingester_flags: &'a [&'a str],
+}
+
+/// The running processes of one system, which are killed on drop.
+pub(crate) struct System<'a> {
+    /// In the order of the layout.
+    pub(crate) servers: Vec<Server>,
+    /// The gRPC addresses of a cluster's initial ingesters.
+    pub(crate) peers: Vec<String>,
+    pub(crate) folder: PathBuf,
+    programs: &'a Programs,
+    layout: Layout,
+    cores: Option<String>,
+    /// The flags of all processes.
+    flags: Vec<String>,
+    // The last field: processes are killed before their data are removed.
+    _temporary: TempDir,
+}
+
+impl Layout {
+    /// Its name in tables.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Prometheus => "Prometheus",
+            Self::Victoria => "VictoriaMetrics",
+            Self::OneProcess => "Ringwood, one process",
+            Self::Cluster(_) => "Ringwood, cluster",
+        }
+    }
+
+    /// The name of the data directory of a single process.
+    pub(crate) fn folder_name(self) -> &'static str {
+        match self {
+            Self::Prometheus => "prometheus",
+            Self::Victoria => "victoriametrics",
+            Self::OneProcess | Self::Cluster(_) => "ringwood",
+        }
+    }
+}
+
+impl<'a> System<'a> {
+    /// Starts all processes, and waits until they are ready.
+    pub(crate) async fn start(programs: &'a Programs, layout: Layout, setup: Setup<'_>) -> anyhow::Result<Self> {
+        let temporary = tempfile::tempdir()?;
+        let flags = match layout {
+            Layout::Prometheus => setup.prometheus_flags,
+            Layout::Victoria => setup.victoria_flags,
+            Layout::OneProcess | Layout::Cluster(_) => setup.ringwood_flags,
+        };
+        let mut system = Self {
+            servers: Vec::new(),
+            peers: Vec::new(),
+            folder: setup.folder.unwrap_or(temporary.path()).to_owned(),
+            programs,
+            layout,
+            cores: setup.cores.map(str::to_owned),
+            flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
+            _temporary: temporary,
+        };
+        system.servers = match layout {
+            Layout::Cluster(roles) => system.start_cluster(roles, setup).await?,
+            _ => vec![system.start_process(layout.folder_name(), setup.configuration, &[]).await?],
+        };
+        Ok(system)
+    }
+
+    async fn start_cluster(&mut self, roles: &[&str], setup: Setup<'_>) -> anyhow::Result<Vec<Server>> {
+        let count_ingesters = |roles: &[&str]| roles.iter().filter(|role| has_ingester(role)).count();
+        let count = u16::try_from(count_ingesters(roles))?;
+        let first = setup.grpc_port.unwrap_or_else(|| free_range(count));
+        self.peers = (first..first + count).map(|port| format!("127.0.0.1:{port}")).collect();
+        self.flags.push(self.peers_flag());
+        let local_bucket = [format!("--bucket.url=file://{}/bucket", self.folder.display())];
+        self.flags.extend_from_slice(setup.bucket_flags.unwrap_or(&local_bucket));
+
+        let start = async |at: usize| {
+            let role = roles[at];
+            let name = format!("{role}-{}", roles[..=at].iter().filter(|other| **other == role).count());
+            let role_flag = format!("--role={role}");
+            if !has_ingester(role) {
+                return self.start_process(&name, setup.configuration, &[&role_flag]).await;
+            }
+            let listen = format!("--grpc.listen-address={}", self.peers[count_ingesters(&roles[..at])]);
+            let own: [&str; 3] = [&role_flag, &listen, &format!("--cluster.bootstrap-expect={count}")];
+            self.start_process(&name, setup.configuration, &[&own, setup.ingester_flags].concat()).await
+        };
+        // None is ready before all ingesters have started.
+        try_join_all((0..roles.len()).map(&start)).await
+    }
+
+    /// Starts one more process, with `flags` in addition to those of all, and waits until it is ready.
+    pub(crate) async fn start_process(
+        &self,
+        name: &str,
+        configuration: &str,
+        flags: &[&str],
+    ) -> anyhow::Result<Server> {
+        let folder = self.folder.join(name);
+        let file = folder.with_extension("yml");
+        std::fs::write(&file, configuration).with_context(|| format!("write {}", file.display()))?;
+        let (program, storage_flag) = match self.layout {
+            Layout::Prometheus => (&self.programs.prometheus, "--storage.tsdb.path"),
+            Layout::Victoria => (self.programs.victoria.as_ref().context("--victoria is missing")?, "-storageDataPath"),
+            Layout::OneProcess | Layout::Cluster(_) => (&self.programs.ringwood, "--storage.path"),
+        };
+        let port = free_range(1);
+        let mut command = pinned(program, self.cores.as_deref());
+        command.arg(format!("{storage_flag}={}", folder.display())).args(&self.flags).args(flags);
+        if self.layout == Layout::Victoria {
+            command.arg(format!("-httpListenAddr=127.0.0.1:{port}")).args(VICTORIA_QUERIES);
+            command.args((!configuration.is_empty()).then(|| format!("-promscrape.config={}", file.display())));
+        } else {
+            command.arg(format!("--web.listen-address=127.0.0.1:{port}"));
+            command.arg(format!("--config.file={}", file.display()));
+        }
+        Server::start(command, port, folder).await
+    }
+
+    /// The client of the first process.
+    pub(crate) fn client(&self) -> &Client {
+        &self.servers[0].client
+    }
+
+    /// Runs a command of `ringwood ctl` for a cluster, and waits until it is completed.
+    pub(crate) async fn ctl(&self, arguments: &[&str]) -> anyhow::Result<()> {
+        self.programs.run_ringwood(&[&["ctl"], arguments, &[&self.peers_flag()]].concat()).await
+    }
+
+    /// The CPU time of all processes.
+    pub(crate) fn cpu_ms(&self) -> anyhow::Result<f64> {
+        self.servers.iter().map(Server::cpu_ms).sum()
+    }
+
+    /// The memory of all processes.
+    pub(crate) fn bytes(&self, memory: Memory) -> anyhow::Result<f64> {
+        self.servers.iter().map(|server| server.bytes(memory)).sum()
+    }
+
+    /// Ends one process after another with SIGTERM.
+    pub(crate) fn end(self) -> anyhow::Result<()> {
+        self.servers.into_iter().try_for_each(Server::end)
+    }
+
+    fn peers_flag(&self) -> String {
+        format!("--cluster.peers={}", self.peers.join(","))
+    }
+}
+
+fn has_ingester(roles: &str) -> bool {
+    roles.split(',').any(|role| matches!(role, "ingester" | "all"))
+}
