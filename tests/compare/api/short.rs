@@ -69,7 +69,7 @@ fn check_pushes(protocol: Protocol) {
         let missing = format!("there is no {}: `make real-parts` takes it from Debian's package", protocol.reference());
         return testkit::skip_on_this_machine("the comparison of pushes", &missing);
     };
-    let tally = compare_pushes(&programs, (protocol, &reference), (SEED, REPEATS), now()).expect("the servers answer");
+    let tally = compare_pushes(&programs, protocol, &reference, SEED, REPEATS, now()).expect("the servers answer");
     eprintln!("{tally}");
     assert!(tally.differences.is_empty(), "{}", tally.differences.join("\n"));
     assert!(tally.refused > 20 && tally.series > tally.cases, "{tally}");

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use anyhow::anyhow;
 use parking_lot::Mutex;
 
 use crate::{Bug, Event, Plan, RunOutcome, simulate};
@@ -20,11 +21,11 @@ pub struct Tally {
 }
 
 /// Runs a plan. A panic is returned as an error.
-pub fn try_simulate(plan: &Plan, bug: Bug) -> Result<RunOutcome, String> {
+pub fn try_simulate(plan: &Plan, bug: Bug) -> anyhow::Result<RunOutcome> {
     catch_unwind(AssertUnwindSafe(|| simulate(plan, bug))).map_err(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
         let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-        format!("panic: {}", text.unwrap_or_default())
+        anyhow!("panic: {}", text.unwrap_or_default())
     })
 }
 
@@ -52,7 +53,7 @@ pub fn run(
                     let seed = first + seed;
                     let (violations, events) = match try_simulate(&Plan::from_seed(seed), bug) {
                         Ok(outcome) => (outcome.violations, outcome.coverage.counts()),
-                        Err(panic) => (vec![panic], BTreeMap::new()),
+                        Err(panic) => (vec![panic.to_string()], BTreeMap::new()),
                     };
                     let mut tally = tally.lock();
                     tally.seeds += 1;

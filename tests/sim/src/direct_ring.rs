@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{anyhow, bail};
 use discovery::{Discovered, TargetGroup};
 use futures::future::BoxFuture;
 use http_client::{Body, HttpError, Outgoing, Transport};
@@ -104,7 +105,9 @@ impl DirectRing {
             shared.clock.sleep(INTERVAL).await;
             match self.check(until_ms).await {
                 Ok(()) => break,
-                Err(what) if shared.clock.now() > until => shared.violated(format!("direct ring: {what}")),
+                Err(what) if shared.clock.now() > until => {
+                    shared.violated(format!("direct ring: {}", stdx::error_chain(what.as_ref())))
+                }
                 Err(_) => {}
             }
         }
@@ -113,24 +116,24 @@ impl DirectRing {
         }
     }
 
-    async fn check(&self, until_ms: i64) -> Result<(), String> {
+    async fn check(&self, until_ms: i64) -> anyhow::Result<()> {
         for (number, target) in self.targets.iter().enumerate() {
             let tenant = TenantId::new(TENANTS[number % 2]).unwrap();
             let instance = format!("target-{number}");
             let matcher = Matcher::equal("instance", &instance);
             let read = self.shared.outsider.read_tenant(&tenant, matcher, TimeRange::ALL, Consistency::Strong).await;
-            let all = read.map_err(|error| error.to_string())?;
+            let all = read?;
             // The ring may have had no lease yet when the target was removed.
             if all.is_empty() && !target.is_removed {
-                return Err(format!("{instance} has no series"));
+                bail!("{instance} has no series");
             }
             for (labels, samples) in all {
                 let is_of_former_host = labels.get("host").is_some_and(|host| host != target.host(number));
                 let has_ended = target.is_removed || is_of_former_host;
                 let checked = target.check(&samples, (!has_ended).then_some(until_ms));
-                checked.map_err(|what| format!("{labels} {what}: {samples:?}"))?;
+                checked.map_err(|what| anyhow!("{labels} {what}: {samples:?}"))?;
                 if labels.metric() == "up" && samples.iter().any(|(_, value)| *value == 0.0) {
-                    return Err(format!("{instance} was down: {samples:?}"));
+                    bail!("{instance} was down: {samples:?}");
                 }
             }
         }
@@ -144,15 +147,15 @@ impl Target {
     }
 
     /// Checks a series that must go on until a time, or have ended if there is none.
-    fn check(&self, samples: &[(i64, f64)], until_ms: Option<i64>) -> Result<(), String> {
+    fn check(&self, samples: &[(i64, f64)], until_ms: Option<i64>) -> anyhow::Result<()> {
         // Both the former and the next owner of a removed target may write a marker.
         let markers = samples.iter().rev().take_while(|(_, value)| is_stale(*value)).count();
         let values = &samples[..samples.len() - markers];
         if values.iter().any(|(_, value)| is_stale(*value)) || (markers > 0) == until_ms.is_some() {
-            return Err(format!("has {markers} staleness markers at its end, or some before"));
+            bail!("has {markers} staleness markers at its end, or some before");
         }
         if values.last().map(|(time, _)| *time) < until_ms {
-            return Err("is not delivered".to_owned());
+            bail!("is not delivered");
         }
         let is_wrong = |pair: &&[(i64, f64)]| {
             let before = pair[0].0;
@@ -163,7 +166,7 @@ impl Target {
                 false => after - before != INTERVAL_MS,
             }
         };
-        values.windows(2).find(is_wrong).map_or(Ok(()), |pair| Err(format!("misses or repeats a scrape at {pair:?}")))
+        values.windows(2).find(is_wrong).map_or(Ok(()), |pair| Err(anyhow!("misses or repeats a scrape at {pair:?}")))
     }
 }
 

@@ -28,8 +28,10 @@ pub enum Verdict {
 
 /// Runs the plans for a bug until one fails.
 pub fn detect(bug: Bug, seeds: impl Iterator<Item = u64>) -> Verdict {
-    let violation =
-        |plan: &Plan, bug| try_simulate(plan, bug).map_or_else(Some, |outcome| outcome.violations.into_iter().next());
+    let violation = |plan: &Plan, bug| {
+        try_simulate(plan, bug)
+            .map_or_else(|panic| Some(panic.to_string()), |outcome| outcome.violations.into_iter().next())
+    };
     for seed in seeds {
         let plan = bug.plan(seed);
         if let Some(found) = violation(&plan, bug) {

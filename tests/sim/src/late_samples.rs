@@ -70,7 +70,8 @@ impl LateSamples {
                 self.push_new(rng.below(TARGETS.into()) as u32).await;
             }
             for _ in 0..dropped.len().min(2) {
-                self.push_conflict(dropped[rng.below(dropped.len() as u64) as usize]).await;
+                let (target, tick) = dropped[rng.below(dropped.len() as u64) as usize];
+                self.push_conflict(target, tick).await;
             }
             query().await;
             dropped = self.wait_until_dropped(until.min(clock.now() + SHIPPING_LIMIT)).await;
@@ -97,7 +98,7 @@ impl LateSamples {
 
     /// Pushes the negated values of samples that are only in the bucket. While two shards have one value each, the order of the
     /// shards decides between them.
-    async fn push_conflict(&self, (target, tick): (u32, i64)) {
+    async fn push_conflict(&self, target: u32, tick: i64) {
         if self.push(target, &[tick], -1.0).await > 0 {
             self.shared.world.coverage.note(Event::ConflictStored);
         }

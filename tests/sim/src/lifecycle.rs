@@ -46,7 +46,8 @@ pub(crate) struct Lifecycle {
     samples: LateSamples,
     /// Another process than the one that makes the changes.
     reader: Outsider,
-    frontend: (Engine, Frontend),
+    engine: Engine,
+    frontend: Frontend,
     /// What queries must return of each sample that was ever sent, and how often that has changed.
     known: Mutex<BTreeMap<Key, (Presence, u32)>>,
     /// What deletions and the rule cover. Nothing is written there any more, because they apply for an unknown time.
@@ -70,7 +71,8 @@ impl Lifecycle {
             shared: shared.clone(),
             samples: LateSamples::long_ago(shared, "kept"),
             reader: world.outsider_at("second querier", world.bucket.clone(), CacheLimits::default()),
-            frontend: (engine, frontend),
+            engine,
+            frontend,
             known: Mutex::default(),
             covered: Mutex::default(),
             policy: Mutex::default(),
@@ -273,7 +275,7 @@ impl Lifecycle {
 
     /// Compares the sum of each hour with what is known. Returns whether there was an answer.
     async fn check(&self, resolution: Resolution) -> bool {
-        let (engine, frontend) = &self.frontend;
+        let Self { engine, frontend, .. } = self;
         let days = self.samples.days;
         let start_ms = days.start().as_ms();
         let end_ms = days.end().as_ms();

@@ -29,10 +29,10 @@ pub(crate) fn trace() -> Option<Trace> {
 ///
 /// # Errors
 /// If the filter is invalid, or another subscriber is installed.
-pub fn note_logs(filter: &str) -> Result<(), String> {
-    let filter = EnvFilter::try_new(filter).map_err(|error| error.to_string())?;
+pub fn note_logs(filter: &str) -> anyhow::Result<()> {
+    let filter = EnvFilter::try_new(filter)?;
     let subscriber = registry().with(Notes.with_filter(filter));
-    tracing::subscriber::set_global_default(subscriber).map_err(|error| error.to_string())
+    tracing::subscriber::set_global_default(subscriber).map_err(anyhow::Error::from)
 }
 
 struct Notes;

@@ -49,7 +49,10 @@ enum Mode {
 const MODES: [Mode; 3] = [Mode::Whole, Mode::Sliced, Mode::Cached];
 
 /// A storage, which must have the samples that were acknowledged at a moment.
-type Source = (Moment, Arc<dyn Queryable>);
+struct Source {
+    moment: Moment,
+    storage: Arc<dyn Queryable>,
+}
 
 /// A querier with a frontend for each [`Mode`].
 pub(crate) struct LongQueries {
@@ -124,14 +127,18 @@ impl LongQueries {
     }
 
     fn storage(&self) -> Source {
-        (self.samples.oracle.now(), self.process.querier.storage(&self.samples.tenant, Consistency::Strong))
+        Source {
+            moment: self.samples.oracle.now(),
+            storage: self.process.querier.storage(&self.samples.tenant, Consistency::Strong),
+        }
     }
 
     /// The storage that slices read without asking shards, if it has all days.
     async fn history(&self) -> Option<Source> {
-        let (moment, storage) = self.storage();
+        let Source { moment, storage } = self.storage();
         let history = storage.history(None).await.ok()??;
-        (history.end().time_ms >= self.samples.days.end().as_ms()).then(|| (moment, history.storage()))
+        (history.end().time_ms >= self.samples.days.end().as_ms())
+            .then(|| Source { moment, storage: history.storage() })
     }
 
     /// Checks that all samples get into runs, and that all queries are answered then.
@@ -162,7 +169,7 @@ impl LongQueries {
     }
 
     /// Runs a query without its first `skipped` steps, and checks the answer. Returns whether there was one.
-    async fn check(&self, sums: Sums, mode: Mode, skipped: i64, (moment, storage): Source) -> bool {
+    async fn check(&self, sums: Sums, mode: Mode, skipped: i64, Source { moment, storage }: Source) -> bool {
         let shared = &self.shared;
         let LateSamples { days, oracle, .. } = &self.samples;
         let start_ms = days.start().as_ms() + skipped * STEP_MS;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::anyhow;
 use clap::Parser;
 use sim::scale::{Growth, Size};
 use sim::{Bug, KeptPlan, Plan, Tally, Verdict, detect, note_logs, run, shrink, try_simulate};
@@ -87,12 +88,12 @@ fn read_plan(file: &Path) -> std::io::Result<Plan> {
     Ok(kept.plan)
 }
 
-fn parse_bug(name: &str) -> Result<Bug, String> {
+fn parse_bug(name: &str) -> anyhow::Result<Bug> {
     if name.is_empty() {
         return Ok(Bug::NONE);
     }
     let names = || Bug::all().map(|bug| format!("{:?}", bug.name())).collect::<Vec<_>>().join(", ");
-    Bug::find(name).ok_or_else(|| format!("unknown bug; the bugs are {}", names()))
+    Bug::find(name).ok_or_else(|| anyhow!("unknown bug; the bugs are {}", names()))
 }
 
 fn detect_bugs(options: &Options) -> ExitCode {

@@ -1,7 +1,9 @@
 //! The expected state of the storage: the scrapes that clients sent, and those that were acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
+use anyhow::{anyhow, bail};
 use parking_lot::Mutex;
 
 /// The outcome of a scrape.
@@ -97,17 +99,17 @@ impl Oracle {
     pub(crate) fn all_readable(
         &self,
         moment: Moment,
-        (start, end): (i64, i64),
+        times: Range<i64>,
         read: &BTreeMap<Key, f64>,
-    ) -> Result<(), String> {
+    ) -> anyhow::Result<()> {
         let known = self.0.lock();
         let before = &known.acknowledged[..moment.0];
-        let in_range = before.iter().filter(|(_, tick)| (start..end).contains(tick));
+        let in_range = before.iter().filter(|(_, tick)| times.contains(tick));
         let keys = in_range.flat_map(|(target, tick)| (0..SERIES).map(|series| (*target, series, *tick)));
         let missing: Vec<Key> = keys.filter(|key| !read.contains_key(key)).collect();
         match missing.first() {
             None => Ok(()),
-            Some((target, series, tick)) => Err(format!(
+            Some((target, series, tick)) => Err(anyhow!(
                 "{} acknowledged samples can't be read, such as series {series} of target {target} at {tick}; the last is of {}",
                 missing.len(),
                 missing.last().map_or(0, |(_, _, tick)| *tick)
@@ -119,19 +121,17 @@ impl Oracle {
     ///
     /// # Errors
     /// The unexpected sample.
-    pub(crate) fn all_sent(&self, read: &BTreeMap<Key, f64>) -> Result<(), String> {
+    pub(crate) fn all_sent(&self, read: &BTreeMap<Key, f64>) -> anyhow::Result<()> {
         let known = self.0.lock();
         for (key @ (target, series, tick), value) in read {
             match known.fates.get(&(*target, *tick)) {
                 None => {
-                    return Err(format!(
-                        "series {series} of target {target} has a sample at {tick} that was never sent"
-                    ));
+                    bail!("series {series} of target {target} has a sample at {tick} that was never sent");
                 }
                 Some(_) if *value != Self::value(*key) => {
-                    return Err(format!(
+                    bail!(
                         "series {series} of target {target} has {value} at {tick}, which differs from the value that was sent"
-                    ));
+                    );
                 }
                 Some(_) => {}
             }
@@ -155,13 +155,12 @@ mod tests {
             let keys = ticks.iter().flat_map(|tick| (0..SERIES).map(|series| (1, series, *tick)));
             keys.map(|key| (key, Oracle::value(key))).collect()
         };
-        let range = (0, 10_000);
         for ticks in [&[1000][..], &[1000, 2000]] {
-            oracle.all_readable(moment, range, &read(ticks)).unwrap();
+            oracle.all_readable(moment, 0..10_000, &read(ticks)).unwrap();
             oracle.all_sent(&read(ticks)).unwrap();
         }
-        assert!(oracle.all_readable(moment, range, &read(&[2000])).is_err());
-        oracle.all_readable(moment, (1001, 10_000), &read(&[2000])).unwrap();
+        assert!(oracle.all_readable(moment, 0..10_000, &read(&[2000])).is_err());
+        oracle.all_readable(moment, 1001..10_000, &read(&[2000])).unwrap();
         assert!(oracle.all_sent(&read(&[3000])).is_err());
         let mut changed = read(&[1000]);
         changed.insert((1, 0, 1000), 7.0);

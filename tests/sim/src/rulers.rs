@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{anyhow, bail};
 use distributor::Distributor;
 use engine::{Engine, EngineOptions};
 use futures::FutureExt;
@@ -161,7 +162,7 @@ impl Rulers {
             && let Err(fault) = self.check_results(end_ms).await
         {
             if shared.clock.now() > until {
-                shared.violated(fault);
+                shared.violated(stdx::error_chain(fault.as_ref()));
             }
             shared.clock.sleep(Duration::from_secs(1)).await;
         }
@@ -184,14 +185,14 @@ impl Rulers {
     }
 
     /// Checks that both recording rules have their time as the result of each tick, from the first finished one up to `end_ms`.
-    async fn check_results(&self, end_ms: i64) -> Result<(), String> {
+    async fn check_results(&self, end_ms: i64) -> anyhow::Result<()> {
         let read = async |metric| {
             let matcher = Matcher::equal("__name__", metric);
             let read =
                 self.shared.outsider.read_tenant(&self.tenant, matcher, TimeRange::ALL, Consistency::Strong).await;
             // The group with these rules has the first name.
-            let series = read.map_err(|error| error.to_string())?.into_iter().next();
-            series.map(|(_, samples)| samples).ok_or_else(|| format!("{metric} was never recorded"))
+            let series = read?.into_iter().next();
+            series.map(|(_, samples)| samples).ok_or_else(|| anyhow!("{metric} was never recorded"))
         };
         let first_ms = read("RULE_GROUP_EVALUATED").await?[0].0;
         for metric in ["first", "second"] {
@@ -199,7 +200,7 @@ impl Rulers {
             for time in (first_ms..end_ms).step_by(INTERVAL.as_millis() as usize) {
                 let value = samples.iter().find(|(other, _)| *other == time).map(|(_, value)| *value);
                 if value != Some(time as f64 / 1000.0) {
-                    return Err(format!("the rule {metric} has {value:?} at {time}"));
+                    bail!("the rule {metric} has {value:?} at {time}");
                 }
             }
         }

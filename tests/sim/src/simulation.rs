@@ -229,14 +229,14 @@ impl Writers {
             let values: Vec<f64> = (0..SERIES).map(|series| Oracle::value((number, series, tick))).collect();
             shared.oracle.send(number, tick);
             let record = target.scrape(tick, &values);
-            let first = self.append(number, tick, (target.slot(), &record));
+            let first = self.append(number, tick, target.slot(), &record);
             let answers = if shared.rng.below(2) == 0 {
                 vec![first.await]
             } else {
                 // Two scrapers have the target for a moment.
                 let second = async {
                     shared.clock.sleep(shared.rng.duration(Duration::ZERO, MAX_SCRAPER_LAG)).await;
-                    self.append(number, tick, (target.slot(), &record)).await
+                    self.append(number, tick, target.slot(), &record).await
                 };
                 let (first, second) = join(first, second).await;
                 vec![first, second]
@@ -250,7 +250,7 @@ impl Writers {
         }
     }
 
-    async fn append(&self, number: u32, tick: i64, (slot, record): (Slot, &Record)) -> Appended {
+    async fn append(&self, number: u32, tick: i64, slot: Slot, record: &Record) -> Appended {
         let appended = self.shared.outsider.append_within(slot, record, RETRY_TIMEOUT).await;
         self.check_append(number, tick, &appended);
         appended
@@ -342,7 +342,7 @@ pub(crate) async fn read_and_check(shared: &Shared, range: TimeRange, consistenc
     shared.world.coverage.note(Event::ReadCompared);
     let checked = crate::invariants::check_answer(&shared.oracle, answer, |read| match consistency {
         Consistency::Strong | Consistency::Bounded => {
-            shared.oracle.all_readable(moment, (range.start().as_ms(), range.end().as_ms()), read)
+            shared.oracle.all_readable(moment, range.start().as_ms()..range.end().as_ms(), read)
         }
         // A stale answer may lack samples, but must not have wrong ones.
         Consistency::StaleOk => Ok(()),

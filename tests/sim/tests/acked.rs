@@ -119,7 +119,8 @@ async fn answers_do_not_change_while_blocks_are_cut_shipped_and_dropped() {
 async fn scrape_until(
     outsider: &Outsider,
     targets: &[FakeTarget],
-    (tick, acked): (&mut i64, &mut Readable),
+    tick: &mut i64,
+    acked: &mut Readable,
     is_reached: impl Fn(&ClusterState) -> bool,
 ) {
     for _ in 0..600 {
@@ -161,7 +162,7 @@ async fn a_cluster_grows_from_one_to_six_nodes_and_shrinks_again() {
         let ids: Vec<NodeId> = nodes.iter().map(|node| node.ingester.identity().node).collect();
         let reached =
             |state: &ClusterState| has_settled(state, 3, &ids) && ids.iter().all(|node| state.replicas_on(*node) > 0);
-        scrape_until(&outsider, &targets, (&mut tick, &mut acked), reached).await;
+        scrape_until(&outsider, &targets, &mut tick, &mut acked, reached).await;
     }
     for left in [3, 1] {
         let leaving = nodes.split_off(left);
@@ -171,7 +172,7 @@ async fn a_cluster_grows_from_one_to_six_nodes_and_shrinks_again() {
         }
         let ids: Vec<NodeId> = nodes.iter().map(|node| node.ingester.identity().node).collect();
         let reached = |state: &ClusterState| has_settled(state, left.min(3), &ids);
-        scrape_until(&outsider, &targets, (&mut tick, &mut acked), reached).await;
+        scrape_until(&outsider, &targets, &mut tick, &mut acked, reached).await;
         for node in leaving {
             let id = node.ingester.identity().node;
             node.kill().await;
@@ -204,7 +205,7 @@ async fn readded_founders_do_not_initialize_shards_again() {
             outsider.client.drain(*node, cancel, Duration::from_secs(10)).await.unwrap();
         }
         let reached = |state: &ClusterState| has_settled(state, holders.len(), holders);
-        scrape_until(&outsider, &targets, (&mut tick, &mut acked), reached).await;
+        scrape_until(&outsider, &targets, &mut tick, &mut acked, reached).await;
         // Long enough for the removed nodes to delete their replicas.
         for _ in 0..20 {
             scrape_all(&outsider, &targets, tick, &mut acked).await;
@@ -237,7 +238,7 @@ async fn a_lost_node_is_replaced_and_refused_when_it_returns() {
     let ids: Vec<NodeId> = nodes.iter().map(|node| node.ingester.identity().node).collect();
     let reached = |state: &ClusterState| state.nodes[&id].state == NodeState::Gone && has_settled(state, 3, &ids);
     let begun = clock.now();
-    scrape_until(&outsider, &targets, (&mut tick, &mut acked), reached).await;
+    scrape_until(&outsider, &targets, &mut tick, &mut acked, reached).await;
     assert!(clock.now() - begun >= sim::REPLACE_AFTER, "it was replaced too early");
     let refused = world.try_start(&name).await.err().unwrap().to_string();
     assert!(refused.contains("has ended"), "{refused}");

@@ -48,7 +48,7 @@ fn labels(number: u32) -> Labels {
 }
 
 impl Bench {
-    async fn start(tenant: &str, names: &[&str], (shards, replication): (u32, u32), seed: u64) -> Self {
+    async fn start(tenant: &str, names: &[&str], shards: u32, replication: u32, seed: u64) -> Self {
         let clock = virtual_clock(START_MS);
         let tasks = Tasks::new();
         let params = ClusterParams { shards, replication, block_window_ms: 7_200_000 };
@@ -127,7 +127,7 @@ impl Bench {
 #[tokio::test(start_paused = true)]
 async fn limits_are_reached_and_never_exceeded_while_nodes_restart_slots_move_and_the_tenant_is_resized() {
     for (seed, tenant) in [(1, "team"), (2, TenantId::DEFAULT)] {
-        let mut bench = Bench::start(tenant, &THREE, (3, 3), seed).await;
+        let mut bench = Bench::start(tenant, &THREE, 3, 3, seed).await;
         let mut known = BTreeSet::new();
         let rng = Rng::from_seed(seed);
         bench.set(r#"max_global_series_per_user: 200, max_global_series_per_metric: 130, max_global_series_per_selector: {'{namespace="0"}': 20}"#);
@@ -181,7 +181,7 @@ async fn limits_are_reached_and_never_exceeded_while_nodes_restart_slots_move_an
 
 #[tokio::test(start_paused = true)]
 async fn idle_series_make_room_and_a_lower_limit_stops_no_active_one() {
-    let bench = Bench::start("team", &THREE, (3, 1), 3).await;
+    let bench = Bench::start("team", &THREE, 3, 1, 3).await;
     let mut known = BTreeSet::new();
     bench.add(&mut known, 0..40).await;
     bench.set("max_global_series_per_user: 30, active_series_idle_timeout: 15s");
@@ -211,7 +211,7 @@ async fn idle_series_make_room_and_a_lower_limit_stops_no_active_one() {
 
 #[tokio::test(start_paused = true)]
 async fn one_shard_gets_the_whole_limit_while_meta_is_away() {
-    let mut bench = Bench::start(TenantId::DEFAULT, &["a", "b", "c", "d", "e"], (2, 1), 4).await;
+    let mut bench = Bench::start(TenantId::DEFAULT, &["a", "b", "c", "d", "e"], 2, 1, 4).await;
     let mut known = BTreeSet::new();
     bench.set("max_global_series_per_user: 100");
     bench.add(&mut known, 0..4).await;

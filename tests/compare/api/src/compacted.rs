@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use anyhow::{anyhow, bail};
 use serde_json::Value;
 
 use crate::http::ask;
@@ -42,19 +43,21 @@ pub(crate) fn flags(grpc_port: u16, bucket: &Path, end: i64) -> Vec<String> {
 ///
 /// # Errors
 /// What is missing.
-pub(crate) fn readiness(port: u16, end: i64) -> Result<(), String> {
+pub(crate) fn readiness(port: u16, end: i64) -> anyhow::Result<()> {
     let data = |request: Request| {
         let answer = ask(port, &request);
-        serde_json::from_slice::<Value>(&answer.body).map(|mut json| json["data"].take()).map_err(|_| answer.text())
+        serde_json::from_slice::<Value>(&answer.body)
+            .map(|mut json| json["data"].take())
+            .map_err(|_| anyhow!(answer.text()))
     };
     // Only slices that ask no shard are cached. So the samples are shipped before the status is read.
     let work = data(corpus::range_request("count(node_load1)", end, &[("stats", "true")]))?["stats"]["work"].take();
     if work["sharedSlices"].as_u64().unwrap_or(0) == 0 || work["cachedSlices"] != work["slices"] {
-        return Err(format!("the slices of a query are not all cached, or none is shared: {work}"));
+        bail!("the slices of a query are not all cached, or none is shared: {work}");
     }
     let compaction = data(Request::new("GET", "/api/v1/status/cluster"))?["compaction"].take();
     if compaction["blocks"] != 0 || compaction["runs"].as_u64().unwrap_or(0) == 0 {
-        return Err(format!("not all blocks are merged: {compaction}"));
+        bail!("not all blocks are merged: {compaction}");
     }
     Ok(())
 }

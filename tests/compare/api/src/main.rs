@@ -129,7 +129,7 @@ fn ask_queries(programs: &Programs, every: usize, storage: Storage, is_imported:
     }
     tell(&tally.to_string());
     if storage == Storage::Compacted && tally.shared_slices == 0 {
-        return Err(PairError::NotCompacted("no slice of the queries was shared".to_owned()));
+        return Err(PairError::NotCompacted(anyhow::anyhow!("no slice of the queries was shared")));
     }
     Ok(tally.differences.len())
 }
@@ -139,7 +139,7 @@ fn push(programs: &Programs, protocols: &[Protocol], seeds: Range<u64>) -> Resul
     let mut different = 0;
     for (seed, protocol) in seeds.flat_map(|seed| protocols.iter().map(move |protocol| (seed, *protocol))) {
         let reference = programs.prometheus.with_file_name(protocol.reference());
-        let tally = compare_pushes(programs, (protocol, &reference), (seed, 10), now())?;
+        let tally = compare_pushes(programs, protocol, &reference, seed, 10, now())?;
         tally.differences.iter().for_each(|difference| tell(difference));
         tell(&format!("{protocol:?}, seed {seed}: {tally}"));
         different += tally.differences.len();

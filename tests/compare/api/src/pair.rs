@@ -78,7 +78,7 @@ pub enum PairError {
     Stored(String, String),
     /// Our server does not answer as [`Storage::Compacted`] says.
     #[error("the queries do not run over compacted data and several queriers: {0}")]
-    NotCompacted(String),
+    NotCompacted(anyhow::Error),
 }
 
 /// The time of the newest version of the pages, and the interval between versions, in seconds.
@@ -203,7 +203,7 @@ impl Pair {
         fs::write(&file, "").map_err(|error| PairError::Start(file, error))?;
         let (there, here) = self.ask(&Request::new("POST", "/-/reload").with_body(""));
         let failed = [there, here].into_iter().find(|answer| answer.status != 200);
-        failed.map_or(Ok(()), |answer| Err(PairError::NotCompacted(format!("reload: {}", answer.text()))))
+        failed.map_or(Ok(()), |answer| Err(PairError::NotCompacted(anyhow::anyhow!("reload: {}", answer.text()))))
     }
 
     fn wait_for_compaction(&self, end: i64) -> Result<(), PairError> {

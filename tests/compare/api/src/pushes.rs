@@ -113,8 +113,10 @@ impl fmt::Display for PushTally {
 /// If a server does not start, or its series can't be read.
 pub fn compare_pushes(
     programs: &Programs,
-    (protocol, reference): (Protocol, &Path),
-    (seed, repeats): (u64, usize),
+    protocol: Protocol,
+    reference: &Path,
+    seed: u64,
+    repeats: usize,
     now: i64,
 ) -> Result<PushTally, PairError> {
     let servers = Servers::start(programs, protocol, reference)?;

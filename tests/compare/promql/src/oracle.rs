@@ -43,6 +43,9 @@ pub enum OracleError {
     /// The series could not be stored.
     #[error("the oracle rejected the series: {0}")]
     Load(String),
+    /// Our engine could not store them.
+    #[error("our engine rejected the series: {0}")]
+    Ours(anyhow::Error),
 }
 
 #[derive(Serialize)]

@@ -5,6 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::bail;
 use engine::{Engine, QueryRequest, QueryTimes, Severity};
 use frontend::{Frontend, FrontendConfig};
 use promqltest::{MemoryBackend, MemoryStorage, Script, settings};
@@ -61,12 +62,12 @@ impl Ours {
     ///
     /// # Errors
     /// A message if the script is invalid.
-    pub fn load(&mut self, script: &str) -> Result<(), String> {
-        let script = Script::parse(script).map_err(|error| error.to_string())?;
+    pub fn load(&mut self, script: &str) -> anyhow::Result<()> {
+        let script = Script::parse(script)?;
         let mut backend = MemoryBackend::default();
         let report = self.runtime.block_on(script.run(&mut backend));
         if let Some(failure) = report.failures.first() {
-            return Err(failure.to_string());
+            bail!("{failure}");
         }
         self.backend = backend;
         Ok(())
@@ -101,7 +102,8 @@ impl Ours {
         let make = || {
             let mut options = settings();
             options.max_samples = MAX_SAMPLES;
-            (options.features.delayed_name_removal, options.features.type_and_unit_labels) = kind;
+            options.features.delayed_name_removal = mode.delayed_name_removal;
+            options.features.type_and_unit_labels = mode.type_and_unit_labels;
             let engine = Engine::new(options, Clock::system(), CpuPool::inline());
             (engine.clone(), Frontend::new(config, engine, Clock::system(), CpuPool::inline(), &Registry::new()))
         };

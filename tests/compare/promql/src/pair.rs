@@ -47,7 +47,7 @@ impl Pair {
         // If one of them fails, their series differ.
         self.loaded.clear();
         self.oracle.load(&script)?;
-        self.ours.load(&script).map_err(OracleError::Load)?;
+        self.ours.load(&script).map_err(OracleError::Ours)?;
         self.loaded = script;
         Ok(())
     }

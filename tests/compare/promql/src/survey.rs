@@ -10,7 +10,7 @@ pub use pages::{demo, exposed};
 pub use scripts::survey_scripts;
 pub use templates::expand;
 
-use crate::{Case, Data, Dice, Mode, OracleError, Outcome, Pair, Tally, compare, report, satisfying, shrink};
+use crate::{Case, Data, Dice, Mode, OracleError, Pair, Tally, compare, report, satisfying, shrink};
 
 /// The number of queries that share generated series.
 const QUERIES_PER_LOAD: usize = 20;
@@ -54,22 +54,23 @@ fn ask(pair: &mut Pair, data: &Data, query: &str, tally: &mut Tally) -> Result<(
     for times in [TIMES, INSTANT] {
         for delayed_name_removal in [false, true] {
             let mode = Mode { delayed_name_removal, ..Mode::default() };
-            pair.load(data)?;
-            let answers = pair.ask_loaded(query, times, mode)?;
-            note(pair, data, (query, times, mode), answers, tally)?;
+            note(pair, data, query, times, mode, tally)?;
         }
     }
     Ok(())
 }
 
-/// Counts the results of a query.
+/// Evaluates a query with both engines, and counts the results.
 fn note(
     pair: &mut Pair,
     data: &Data,
-    (query, times, mode): (&str, QueryTimes, Mode),
-    (expected, got): (Outcome, Outcome),
+    query: &str,
+    times: QueryTimes,
+    mode: Mode,
     tally: &mut Tally,
 ) -> Result<(), OracleError> {
+    pair.load(data)?;
+    let (expected, got) = pair.ask_loaded(query, times, mode)?;
     tally.count(&expected);
     let Some(difference) = compare(query, &expected, &got) else { return Ok(()) };
     let case = Case { data: data.clone(), query: query.to_owned(), times, mode };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::{anyhow, bail};
 use model::Labels;
 
 use crate::Oracle;
@@ -14,21 +15,21 @@ use crate::oracle::Key;
 pub(crate) fn check_answer(
     oracle: &Oracle,
     answer: Vec<(Labels, Vec<(i64, f64)>)>,
-    all_there: impl FnOnce(&BTreeMap<Key, f64>) -> Result<(), String>,
-) -> Result<usize, String> {
+    all_there: impl FnOnce(&BTreeMap<Key, f64>) -> anyhow::Result<()>,
+) -> anyhow::Result<usize> {
     let mut read = BTreeMap::new();
     for (labels, samples) in answer {
-        let number = |text: &str| text.parse::<u32>().map_err(|_| format!("{labels} was never sent"));
+        let number = |text: &str| text.parse::<u32>().map_err(|_| anyhow!("{labels} was never sent"));
         let series = number(labels.value("__name__").trim_start_matches('m'))?;
         let target = number(labels.value("instance"))?;
         let mut last = None;
         for (time, value) in samples {
             if last >= Some(time) {
-                return Err(format!("{labels} has a sample at {time} after one at {last:?}"));
+                bail!("{labels} has a sample at {time} after one at {last:?}");
             }
             last = Some(time);
             if read.insert((target, series, time), value).is_some() {
-                return Err(format!("{labels} appears twice, with a sample at {time} each"));
+                bail!("{labels} appears twice, with a sample at {time} each");
             }
         }
     }

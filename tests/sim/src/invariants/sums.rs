@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use anyhow::bail;
 use engine::Value;
 
 use crate::Oracle;
@@ -33,13 +34,13 @@ impl Sums {
         moment: Moment,
         steps: impl Iterator<Item = i64> + Clone,
         answer: &Value,
-    ) -> Result<(), String> {
-        let Value::Matrix(matrix) = answer else { return Err(format!("{self} returns {answer:?}")) };
+    ) -> anyhow::Result<()> {
+        let Value::Matrix(matrix) = answer else { bail!("{self} returns {answer:?}") };
         let mut found = Points::new();
         for series in matrix.iter() {
             for (time, value) in series.floats {
                 if found.insert((series.labels.value("instance").to_owned(), time), value).is_some() {
-                    return Err(format!("{self} has two values for {} at {time}", series.labels));
+                    bail!("{self} has two values for {} at {time}", series.labels);
                 }
             }
         }
@@ -47,9 +48,9 @@ impl Sums {
         for point @ (instance, time) in least.keys().chain(found.keys()) {
             let [least, found, most] = [&least, &found, &most].map(|points| points.get(point));
             if !(least <= found && found <= most) {
-                return Err(format!(
+                bail!(
                     "{self} is {found:?} for instance {instance:?} at {time}; acknowledged were {least:?}, sent {most:?}"
-                ));
+                );
             }
         }
         Ok(())

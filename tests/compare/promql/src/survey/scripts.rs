@@ -41,9 +41,7 @@ pub fn survey_scripts(pair: &mut Pair, script: &str, mode: Mode) -> Result<Tally
             loaded => loaded?,
         }
         for (query, times) in questions {
-            pair.load(&data)?;
-            let answers = pair.ask_loaded(&query, times, mode)?;
-            note(pair, &data, (&query, times, mode), answers, &mut tally)?;
+            note(pair, &data, &query, times, mode, &mut tally)?;
         }
     }
     Ok(tally)

@@ -1,5 +1,6 @@
 //! Query templates, as in the compliance tests of Prometheus.
 
+use anyhow::anyhow;
 use yaml::record;
 
 record! {
@@ -31,13 +32,13 @@ const COMPARISONS: [&str; 6] = ["==", "!=", "<", ">", "<=", ">="];
 ///
 /// # Errors
 /// A message if the collection is invalid, or has an unknown placeholder.
-pub fn expand(text: &str) -> Result<Vec<String>, String> {
-    let templates: Templates = yaml::from_text(text).map_err(|mistakes| mistakes.to_string())?;
+pub fn expand(text: &str) -> anyhow::Result<Vec<String>> {
+    let templates: Templates = yaml::from_text(text).map_err(|mistakes| anyhow!("{mistakes}"))?;
     let mut queries = Vec::new();
     for template in templates.test_cases {
         let mut expanded = vec![template.query];
         for arg in &template.variant_args {
-            let values = values_of(arg).ok_or_else(|| format!("unknown placeholder {arg}"))?;
+            let values = values_of(arg).ok_or_else(|| anyhow!("unknown placeholder {arg}"))?;
             let placeholder = format!("{{{{.{arg}}}}}");
             expanded = expanded
                 .iter()
