@@ -97,7 +97,8 @@ impl Waiting {
         routed: Routed,
         record: Record,
         samples: u32,
-        (since, due): (Instant, Instant),
+        since: Instant,
+        due: Instant,
     ) -> (Self, oneshot::Receiver<Delivery>) {
         let (answer, delivery) = oneshot::channel();
         let bytes = record.encoded_len();

@@ -102,19 +102,19 @@ impl Sender {
                 continue;
             };
             let map_epoch = map.map_or(0, |map| map.epoch);
-            let failure =
-                match shared.links.append(node, self.shard, map_epoch, (batch.bytes, batch.to_records())).await {
-                    Ok(answers) => {
-                        self.backoff.reset();
-                        self.round.restart();
-                        if shared.routes.leader_hint(self.shard) != Some(node) {
-                            shared.routes.set_leader_hint(self.shard, Some(node));
-                        }
-                        shared.metrics.append_duration.observe(shared.clock.now().duration_since(start).as_secs_f64());
-                        return answers;
+            let failure = match shared.links.append(node, self.shard, map_epoch, batch.bytes, batch.to_records()).await
+            {
+                Ok(answers) => {
+                    self.backoff.reset();
+                    self.round.restart();
+                    if shared.routes.leader_hint(self.shard) != Some(node) {
+                        shared.routes.set_leader_hint(self.shard, Some(node));
                     }
-                    Err(failure) => failure,
-                };
+                    shared.metrics.append_duration.observe(shared.clock.now().duration_since(start).as_secs_f64());
+                    return answers;
+                }
+                Err(failure) => failure,
+            };
             tracing::debug!(shard_id = %self.shard, node_id = %node, ?failure, "append failed, retrying");
             self.prepare_retry(node, failure).await;
         }

@@ -160,7 +160,7 @@ impl Distributor {
         let due = now + delay(self.shared.clock.wall_ms(), self.linger, limit);
         let mut pending = Vec::with_capacity(records.len());
         for (shard, routed, (record, samples), repair) in records {
-            let (mut waiting, delivery) = Waiting::new(routed, record, samples, (now, due));
+            let (mut waiting, delivery) = Waiting::new(routed, record, samples, now, due);
             waiting.repair = repair;
             pending.push(delivery);
             let Some(shard) = shard else {

@@ -70,7 +70,8 @@ impl Links {
         node: NodeId,
         shard: ShardId,
         map_epoch: u64,
-        (bytes, records): (usize, Vec<Record>),
+        bytes: usize,
+        records: Vec<Record>,
     ) -> Result<Vec<RecordAnswer>, Failure> {
         let link = self.link(node).ok_or(Failure::Lost)?;
         let room = link.window.room(bytes as u64).await.ok_or(Failure::Lost)?;

@@ -72,11 +72,11 @@ fn split_by_shard(shared: &Arc<Shared>, rng: &Rng, map: &ShardMap, waiting: Wait
     shared.buffer.replace(&waiting);
     let parts = match pushed::split(&waiting.record, map) {
         Ok(parts) => parts,
-        Err(reason) => return waiting.finish(Ok(malformed(reason))),
+        Err(reason) => return waiting.finish(Ok(malformed(reason.to_string()))),
     };
     let mut pending = Vec::with_capacity(parts.len());
     for (shard, (record, samples)) in parts {
-        let (part, delivery) = Waiting::new(waiting.routed.clone(), record, samples, (waiting.since, waiting.due));
+        let (part, delivery) = Waiting::new(waiting.routed.clone(), record, samples, waiting.since, waiting.due);
         pending.push(delivery);
         if shared.buffer.push(shard, part) {
             start_sender(shared, rng, shard);

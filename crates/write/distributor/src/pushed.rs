@@ -109,21 +109,33 @@ pub(crate) fn records<'a>(
     Ok(records)
 }
 
+/// Why a record can't be split by shard.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SplitError {
+    #[error("the record has no slot")]
+    NoSlot,
+    #[error("{0:?} is not a valid tenant name")]
+    Tenant(String),
+    #[error(transparent)]
+    Decode(#[from] record::Malformed),
+    #[error(transparent)]
+    Encode(EncodeError),
+}
+
 /// Splits the series of a record into records for their shards in this map.
 ///
 /// # Errors
 /// If the record is invalid.
-pub(crate) fn split(record: &entry::Record, map: &ShardMap) -> Result<Vec<(ShardId, Counted)>, String> {
-    let Some(Body::Samples(samples)) = &record.record else { return Err("the record has no slot".to_owned()) };
-    let tenant =
-        TenantId::new(&record.tenant).ok_or_else(|| format!("{:?} is not a valid tenant name", record.tenant))?;
+pub(crate) fn split(record: &entry::Record, map: &ShardMap) -> Result<Vec<(ShardId, Counted)>, SplitError> {
+    let Some(Body::Samples(samples)) = &record.record else { return Err(SplitError::NoSlot) };
+    let tenant = TenantId::new(&record.tenant).ok_or_else(|| SplitError::Tenant(record.tenant.clone()))?;
     let settings = PushSettings {
         out_of_order_window: Duration::from_millis(samples.out_of_order_window_ms.max(0).unsigned_abs()),
         postpones_new_series: samples.postpone_new_series,
     };
     let envelope = Envelope { tenant: &tenant, ring: &record.ring, settings };
-    let batch = record::decode_samples(samples).map_err(|error| error.to_string())?;
-    routed(envelope, &batch, map).map_err(|error| error.to_string())
+    let batch = record::decode_samples(samples)?;
+    routed(envelope, &batch, map).map_err(SplitError::Encode)
 }
 
 /// Copies series into a batch.

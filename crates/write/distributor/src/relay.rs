@@ -59,7 +59,7 @@ impl Relay {
                 Ok(parts) => {
                     parts.into_iter().for_each(|(shard, part)| by_shard.entry(shard).or_default().extend([(at, part)]))
                 }
-                Err(reason) => answers[at] = Some(malformed(reason)),
+                Err(reason) => answers[at] = Some(malformed(reason.to_string())),
             }
         }
         let append =
@@ -91,7 +91,7 @@ impl Relay {
                 continue;
             };
             let is_hint = self.routes.leader_hint(shard) == Some(node);
-            match self.links.append(node, shard, map_epoch, (bytes, records.clone())).await {
+            match self.links.append(node, shard, map_epoch, bytes, records.clone()).await {
                 Ok(records) => {
                     if !is_hint {
                         self.routes.set_leader_hint(shard, Some(node));
@@ -115,7 +115,7 @@ fn is_resized(map: &ShardMap, tenant: &str) -> bool {
 }
 
 /// The record with its shard, or its parts if it has pushed series.
-fn parts_of(mut record: Record, map: &ShardMap) -> Result<Vec<(ShardId, Record)>, String> {
+fn parts_of(mut record: Record, map: &ShardMap) -> Result<Vec<(ShardId, Record)>, pushed::SplitError> {
     Ok(match record::key_slot(&record) {
         Some(key) => vec![(record::route(&mut record, key, map), record)],
         None => pushed::split(&record, map)?.into_iter().map(|(shard, (part, _))| (shard, part)).collect(),

@@ -13,12 +13,28 @@ const MAX_BYTES: usize = 128 << 20;
 const LEVEL: i32 = 1;
 
 /// Why a layout definition can't be decoded.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, thiserror::Error)]
 #[error("invalid layout definition: {0}")]
-pub struct DefinitionError(String);
+pub struct DefinitionError(#[from] Invalid);
 
-fn wrong(what: impl Into<String>) -> DefinitionError {
-    DefinitionError(what.into())
+#[derive(Debug, thiserror::Error)]
+enum Invalid {
+    #[error("the common labels")]
+    CommonLabels,
+    #[error("the labels of series {0}")]
+    Labels(usize),
+    #[error("it has {found} series instead of {expected}")]
+    Count { found: usize, expected: u32 },
+    #[error(transparent)]
+    Families(prost::DecodeError),
+    #[error("{0:?} is not a metric type")]
+    MetricType(String),
+    #[error("{what}: not a zstd frame")]
+    Frame { what: &'static str },
+    #[error("{what}: {length} bytes exceed the limit of {MAX_BYTES}")]
+    TooLarge { what: &'static str, length: usize },
+    #[error("{what}: {source}")]
+    Compression { what: &'static str, source: std::io::Error },
 }
 
 /// Encodes a definition. The cost is one pass over all labels, and their compression.
@@ -66,21 +82,21 @@ pub(crate) fn decode_borrowed<'a>(
     message: &entry::LayoutDefinition,
     bytes: &'a mut Vec<u8>,
 ) -> Result<(Vec<LabelsRef<'a>>, LayoutDefinition), DefinitionError> {
-    let common = Labels::from_canonical_bytes(&message.common_labels).ok_or_else(|| wrong("the common labels"))?;
+    let common = Labels::from_canonical_bytes(&message.common_labels).ok_or(Invalid::CommonLabels)?;
     *bytes = decompressed(&message.series, "the series")?;
     let mut rest = &bytes[..];
     let mut series = Vec::with_capacity((message.series_count as usize).min(rest.len() / 4));
     while let Some((length, behind)) = rest.split_first_chunk::<4>() {
         let length = u32::from_le_bytes(*length) as usize;
         let labels = behind.get(..length).and_then(LabelsRef::from_canonical_bytes);
-        series.push(labels.ok_or_else(|| wrong(format!("the labels of series {}", series.len())))?);
+        series.push(labels.ok_or(Invalid::Labels(series.len()))?);
         rest = &behind[length..];
     }
     if !rest.is_empty() || series.len() != message.series_count as usize {
-        return Err(wrong(format!("it has {} series instead of {}", series.len(), message.series_count)));
+        return Err(Invalid::Count { found: series.len(), expected: message.series_count }.into());
     }
     let families = decompressed(&message.families, "the families")?;
-    let families = entry::Families::decode(&families[..]).map_err(|error| wrong(error.to_string()))?;
+    let families = entry::Families::decode(&families[..]).map_err(Invalid::Families)?;
     let families = families.families.into_iter().map(decode_family).collect::<Result<_, _>>()?;
     Ok((series, LayoutDefinition { common, series: Vec::new(), families }))
 }
@@ -101,23 +117,22 @@ pub fn encode_family(name: &str, metadata: &Metadata) -> entry::Family {
 /// If the type is unknown.
 pub fn decode_family(family: entry::Family) -> Result<(Box<str>, Metadata), DefinitionError> {
     let metric_type = family.metric_type.parse();
-    let metric_type = metric_type.map_err(|()| wrong(format!("{:?} is not a metric type", family.metric_type)))?;
+    let metric_type = metric_type.map_err(|()| Invalid::MetricType(family.metric_type))?;
     let metadata = Metadata { metric_type, help: family.help.into(), unit: family.unit.into() };
     Ok((family.name.into(), metadata))
 }
 
-fn decompressed(bytes: &[u8], what: &str) -> Result<Vec<u8>, DefinitionError> {
+fn decompressed(bytes: &[u8], what: &'static str) -> Result<Vec<u8>, Invalid> {
     if bytes.is_empty() {
         return Ok(Vec::new());
     }
     // The size in the frame header determines the allocation. The limit is a thousand times what most definitions need.
-    let size =
-        zstd::zstd_safe::get_frame_content_size(bytes).map_err(|_| wrong(format!("{what}: not a zstd frame")))?;
+    let size = zstd::zstd_safe::get_frame_content_size(bytes).map_err(|_| Invalid::Frame { what })?;
     let length = size.map_or(MAX_BYTES, |size| usize::try_from(size).unwrap_or(usize::MAX));
     if length > MAX_BYTES {
-        return Err(wrong(format!("{what}: {length} bytes exceed the limit of {MAX_BYTES}")));
+        return Err(Invalid::TooLarge { what, length });
     }
-    zstd::bulk::decompress(bytes, length).map_err(|error| wrong(format!("{what}: {error}")))
+    zstd::bulk::decompress(bytes, length).map_err(|source| Invalid::Compression { what, source })
 }
 
 #[cfg(test)]
@@ -141,7 +156,7 @@ mod tests {
                     })
                     .collect(),
             };
-            prop_assert_eq!(decode_definition(&encode_definition(&definition)), Ok(definition));
+            prop_assert_eq!(decode_definition(&encode_definition(&definition)).unwrap(), definition);
         }
 
         #[test]
