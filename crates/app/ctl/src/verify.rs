@@ -38,7 +38,7 @@ struct Report {
 /// Checks a bucket, if `what` is a URL, else a data directory.
 pub(crate) async fn verify(what: &str, settings: &BucketSettings, place: &Place) -> Result<CommandOutput> {
     if !what.contains("://") {
-        let NodeCheck { faults, notes, counts, .. } = check_node(Path::new(what)).map_err(anyhow::Error::msg)?;
+        let NodeCheck { faults, notes, counts, .. } = check_node(Path::new(what))?;
         return Ok(output_of(Report { faults, notes, counts }));
     }
     let store = crate::catalog::open(what, settings)?;

@@ -181,8 +181,7 @@ impl Options {
                     text,
                     client,
                     headers.map_err(|error| anyhow!("--source.header: {}", error.message()))?,
-                )
-                .map_err(anyhow::Error::msg)?;
+                )?;
                 return Ok((endpoint.name(), Source::Endpoint(endpoint)));
             }
             Some(_) => {

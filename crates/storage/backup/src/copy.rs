@@ -38,8 +38,10 @@ pub(crate) async fn read_verified(bucket: &Bucket, file: &RunFile, output: &mut 
 
 /// Copies a file to a key, and reads the copy back.
 pub(crate) async fn copy(
-    (from, file): (&Bucket, &RunFile),
-    (to, key): (&Bucket, &str),
+    from: &Bucket,
+    file: &RunFile,
+    to: &Bucket,
+    key: &str,
     mut scratch: Scratch,
 ) -> Result<(), BackupError> {
     read_verified(from, file, &mut scratch).await?;

@@ -154,7 +154,7 @@ impl Copier<'_> {
         }
         let copy = async |(key, file): (String, &RunFile)| {
             let scratch = Scratch::new(env.disk.clone(), env.scratch_path());
-            copy((&env.bucket, file), (target, &key), scratch).await.map(|()| (key, file.size_bytes))
+            copy(&env.bucket, file, target, &key, scratch).await.map(|()| (key, file.size_bytes))
         };
         let mut copies = stream::iter(files).map(copy).buffer_unordered(FILES_AT_ONCE);
         let mut outcome = Ok(());

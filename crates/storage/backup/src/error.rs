@@ -7,6 +7,7 @@ use compactor::MergeError;
 use runs::RunsError;
 use series::QueryError;
 use shared_state::StateError;
+use stdx::{Classified, ErrorClass};
 use transport::RpcError;
 
 use crate::DocumentError;
@@ -40,19 +41,19 @@ pub enum BackupError {
     #[error(transparent)]
     Runs(#[from] RunsError),
     /// Recent samples can't be read.
-    #[error("read recent samples")]
+    #[error("read recent samples: {0}")]
     Read(#[from] QueryError),
     /// Recent samples can't be written.
-    #[error("write recent samples")]
+    #[error("write recent samples: {0}")]
     Write(#[from] MergeError),
     /// Meta does not answer, or refuses a change.
-    #[error("ask meta")]
+    #[error("ask meta: {0}")]
     Meta(#[from] RpcError),
     /// A setting can't be read or written.
-    #[error("copy the settings")]
+    #[error("copy the settings: {0}")]
     Settings(#[from] StateError),
     /// The scratch folder can't be written.
-    #[error("write to the scratch folder")]
+    #[error("write to the scratch folder: {0}")]
     Scratch(#[from] io::Error),
     /// It is not known which tenants have recent samples.
     #[error("a shard has no leader that reports to meta: see `ringwood ctl status`")]
@@ -65,4 +66,20 @@ pub enum BackupError {
     /// Another process deletes files of the repository.
     #[error("another process prunes {0}: try again later. The lock of a killed one expires after 10 minutes")]
     Locked(String),
+}
+
+impl Classified for BackupError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Bucket(error) => error.class(),
+            Self::Runs(error) => error.class(),
+            Self::Read(error) => error.class(),
+            Self::Write(error) => error.class(),
+            Self::Meta(error) => error.class(),
+            Self::Settings(error) => error.class(),
+            Self::Missing(_) | Self::Document { .. } | Self::Damaged { .. } => ErrorClass::Corrupt,
+            Self::Scratch(_) => ErrorClass::Setup,
+            Self::NoLeader | Self::Outdated(_) | Self::Locked(_) => ErrorClass::Unavailable,
+        }
+    }
 }

@@ -107,7 +107,7 @@ impl Plan {
             let of_tenant = plan.tenants.entry(tenant.clone()).or_default();
             of_tenant.add_runs(saved, current, options);
             if let Some(aggregates) = &saved.aggregates {
-                of_tenant.add_aggregates((*period, aggregates), current, own.get(tenant).unwrap_or(&BTreeSet::new()));
+                of_tenant.add_aggregates(*period, aggregates, current, own.get(tenant).unwrap_or(&BTreeSet::new()));
             }
         }
         let mut lifecycle = present.lifecycle.clone();
@@ -209,7 +209,7 @@ impl TenantPlan {
     }
 
     /// `own` has the days with samples that are not from the backup.
-    fn add_aggregates(&mut self, (period, saved): (i64, &Arc<Aggregates>), current: &Manifest, own: &BTreeSet<i64>) {
+    fn add_aggregates(&mut self, period: i64, saved: &Arc<Aggregates>, current: &Manifest, own: &BTreeSet<i64>) {
         let only_aggregated = only_aggregated(saved);
         let raw_gone = current.raw_gone_days();
         let can_add = if only_aggregated.is_empty() {

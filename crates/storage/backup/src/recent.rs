@@ -73,7 +73,7 @@ pub(crate) async fn write(
     let mut runs = Vec::new();
     for (tenant, days) in days {
         for day in days {
-            let Some(run) = write_day(env, querier, &repository.bucket, (&tenant, day)).await? else { continue };
+            let Some(run) = write_day(env, querier, &repository.bucket, &tenant, day).await? else { continue };
             (env.progress)(&format!("Wrote {} recent samples of {} for {tenant}.", run.sample_count(), date_of(day)));
             runs.push((tenant.clone(), run));
         }
@@ -85,7 +85,8 @@ async fn write_day(
     env: &Env,
     querier: &Querier,
     target: &Bucket,
-    (tenant, day): (&TenantId, i64),
+    tenant: &TenantId,
+    day: i64,
 ) -> Result<Option<Run>, BackupError> {
     let all = Matcher::new(MatchOp::NotEqual, METRIC_NAME, "").expect("an inequality always compiles");
     let select = Select { matchers: [all].into(), range: day_range(day), hints: Hints::default() };

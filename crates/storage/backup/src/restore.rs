@@ -160,7 +160,7 @@ impl Restore<'_> {
         let folder = self.destination.new_folder(self.tenant);
         let copy = async |file: &Arc<RunFile>| {
             let scratch = Scratch::new(env.disk.clone(), env.scratch_path());
-            copy((&self.repository.bucket, file), (&env.bucket, &key_in(&folder, file)), scratch).await
+            copy(&self.repository.bucket, file, &env.bucket, &key_in(&folder, file), scratch).await
         };
         stream::iter(files).map(copy).buffer_unordered(FILES_AT_ONCE).try_collect::<()>().await?;
         Ok(moved(files, &folder))

@@ -125,7 +125,7 @@ async fn a_copy_refuses_a_damaged_source_and_replaces_a_damaged_target() {
     let to = bucket();
     let file = file(0, "good");
     let folder = tempfile::tempdir().unwrap();
-    let copy = || copy((&from, &file), (&to, "copy"), Scratch::new(Arc::new(RealDisk), folder.path().join("scratch")));
+    let copy = || copy(&from, &file, &to, "copy", Scratch::new(Arc::new(RealDisk), folder.path().join("scratch")));
     assert!(matches!(copy().await, Err(BackupError::Missing(_))));
     from.create(&file.key, "evil".into()).await.unwrap();
     assert!(copy().await.unwrap_err().to_string().ends_with("its hash is wrong"));

@@ -10,7 +10,7 @@ use model::{BlockId, TenantId, TimeRange};
 use proto::compaction as wire;
 use proto::compaction::compaction_client::CompactionClient;
 use runs::{Edit, Editor, Filter, Manifests, Run, RunKeys, RunsError, ThroughClient};
-use stdx::{Backoff, Clock, Rng};
+use stdx::{Backoff, Classified, Clock, ErrorClass, Rng};
 use transport::{ErrorKind, RpcError};
 
 use crate::Sorted;
@@ -47,6 +47,17 @@ pub enum DestinationError {
     /// Runs could not be read or changed.
     #[error(transparent)]
     Runs(#[from] RunsError),
+}
+
+impl Classified for DestinationError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Level(_) | Self::OtherBucket { .. } => ErrorClass::Setup,
+            Self::Meta(error) => error.class(),
+            Self::Bucket(error) => error.class(),
+            Self::Runs(error) => error.class(),
+        }
+    }
 }
 
 /// Whether a cluster takes the samples of a day.

@@ -6,8 +6,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use block::{BlockReader, MetricRange};
-use bucket::{BlockRanges, Bucket, PageCache};
-use cluster_state::wire::range_to_proto;
+use bucket::{BlockRanges, Bucket, BucketError, PageCache};
+use cluster_state::wire::{WireError, range_to_proto};
 use cluster_state::{Block, NO_SHARD, day_of, day_range};
 use model::{BlockId, TenantId, TimeRange};
 use proto::compaction as wire;
@@ -111,6 +111,19 @@ pub(crate) enum Kind {
     Aggregate { period: i64, former: Option<Arc<Aggregates>>, days: BTreeMap<i64, AggregatedDay>, kept_days: Vec<i64> },
 }
 
+/// Why the results that workers report for a job can't be committed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ResultsError {
+    #[error(transparent)]
+    Malformed(#[from] WireError),
+    #[error("its inputs have {expected} samples, but {read} were read")]
+    Samples { expected: u64, read: u64 },
+    #[error("look for a new file in the bucket of the ingesters: {0}")]
+    Bucket(#[from] BucketError),
+    #[error("{key} has {found} bytes instead of {expected}")]
+    Size { key: String, found: u64, expected: u64 },
+}
+
 impl Job {
     /// Its task for some metrics, without an id, a folder and a file size.
     pub(crate) fn task(&self, metrics: &MetricRange) -> wire::Task {
@@ -160,9 +173,9 @@ impl Job {
     }
 
     /// The change of the catalog, given the results of all tasks in the order of their metrics. The error is for a person.
-    pub(crate) fn edit(&self, results: Vec<wire::Done>, new_id: impl Fn() -> BlockId) -> Result<Edit, String> {
+    pub(crate) fn edit(&self, results: Vec<wire::Done>, new_id: impl Fn() -> BlockId) -> Result<Edit, ResultsError> {
         let files = results.iter().flat_map(|done| &done.files).map(|it| RunFile::from_proto(it.clone()).map(Arc::new));
-        let mut files = files.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
+        let mut files = files.collect::<Result<Vec<_>, _>>()?;
         let mut edit = Edit { tenant: self.tenant.clone(), ..Edit::default() };
         if let Kind::Aggregate { period, former, days, .. } = &self.kind {
             let mut histogram_metrics: BTreeSet<_> = results.into_iter().flat_map(|it| it.histogram_metrics).collect();
@@ -176,7 +189,7 @@ impl Job {
         let read: u64 = results.iter().map(|done| done.input_samples).sum();
         let expected: u64 = self.inputs.iter().map(Input::sample_count).sum();
         if read != expected {
-            return Err(format!("its inputs have {expected} samples, but {read} were read"));
+            return Err(ResultsError::Samples { expected, read });
         }
         for input in &self.inputs {
             match input {

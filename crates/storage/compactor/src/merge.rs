@@ -20,7 +20,7 @@ use model::{Labels, TimeRange, Timestamp};
 use proto::compaction as wire;
 use runs::{Filter, RunFile};
 use series::QueryError;
-use stdx::{CpuPool, Disk};
+use stdx::{Classified, CpuPool, Disk, ErrorClass};
 use telemetry::Registry;
 
 use self::aggregate::Aggregate;
@@ -52,7 +52,7 @@ pub enum MergeError {
     #[error(transparent)]
     Write(#[from] WriteError),
     /// A histogram does not fit into a chunk.
-    #[error("encode the histograms of {labels}")]
+    #[error("encode the histograms of {labels}: {source}")]
     Encode {
         /// Its series.
         labels: Labels,
@@ -65,6 +65,19 @@ pub enum MergeError {
     /// The task is invalid.
     #[error(transparent)]
     Malformed(#[from] WireError),
+}
+
+impl Classified for MergeError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Read(error) => error.class(),
+            Self::Bucket(error) => error.class(),
+            Self::DamagedInput { .. } | Self::Differs(_) => ErrorClass::Corrupt,
+            Self::Write(WriteError::Write(_)) => ErrorClass::Setup,
+            Self::Write(_) | Self::Encode { .. } => ErrorClass::Bug,
+            Self::Malformed(_) => ErrorClass::Protocol,
+        }
+    }
 }
 
 /// Runs tasks, one at a time.
@@ -132,7 +145,8 @@ impl Merger {
             folder: &task.folder,
             file_bytes: task.file_bytes,
             cpu: &self.cpu,
-            scratch: (self.disk.clone(), self.scratch_file.clone()),
+            disk: self.disk.clone(),
+            scratch_file: self.scratch_file.clone(),
         };
         let note = |file: RunFile| {
             self.metrics.samples.inc_by(file.sample_count);

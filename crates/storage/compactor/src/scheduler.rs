@@ -4,6 +4,7 @@ mod board;
 mod periods;
 
 use std::collections::VecDeque;
+use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ use transport::{ErrorKind, RpcError};
 
 use self::board::Board;
 use self::periods::IdlePeriods;
-use crate::job::{Input, Job};
+use crate::job::{Input, Job, ResultsError};
 use crate::metrics::SchedulerMetrics;
 use crate::plan::Planner;
 use crate::{RunLimits, Settings, WorkSource};
@@ -172,37 +173,37 @@ impl Scheduler {
     }
 
     /// The edit for the results of a job, if this node's bucket has their files: a worker may use another bucket by mistake.
-    async fn checked_edit(&self, job: &Job, results: Vec<wire::Done>) -> Result<Edit, String> {
+    async fn checked_edit(&self, job: &Job, results: Vec<wire::Done>) -> Result<Edit, ResultsError> {
         let edit = job.edit(results, || self.new_id())?;
         let files: Vec<_> = edit.added.iter().flat_map(|run| run.files.clone()).collect();
         for file in files {
-            let size_bytes = self.env.editor.manifests().bucket().size(&file.key).await;
-            let size_bytes =
-                size_bytes.map_err(|error| format!("look for a new file in the bucket of the ingesters: {error}"))?;
+            let size_bytes = self.env.editor.manifests().bucket().size(&file.key).await?;
             if size_bytes != file.size_bytes {
-                return Err(format!("{} has {size_bytes} bytes instead of {}", file.key, file.size_bytes));
+                return Err(ResultsError::Size { key: file.key.clone(), found: size_bytes, expected: file.size_bytes });
             }
         }
         Ok(edit)
     }
 
     async fn commit(&self, state: &ClusterState, job: &Job, results: Vec<wire::Done>) {
-        let result = match self.checked_edit(job, results).await.inspect(|edit| warn_of_late_samples(state, edit)) {
-            Ok(edit) => match self.env.editor.commit(&*self.env.catalog, &edit).await {
-                // Retention has removed an input. The others are planned again.
-                Err(RunsError::Gone(_)) => return,
-                result => result.map_err(|error| stdx::error_chain(&error)),
-            },
-            Err(why) => Err(why),
+        let fail = |error: &dyn Error| {
+            self.with_board(|board| board.fail(job, &stdx::error_chain(error), self.env.clock.now()));
         };
-        match result {
+        let edit = match self.checked_edit(job, results).await {
+            Ok(edit) => edit,
+            Err(error) => return fail(&error),
+        };
+        warn_of_late_samples(state, &edit);
+        match self.env.editor.commit(&*self.env.catalog, &edit).await {
             Ok(()) => {
                 tracing::info!(%job, "merged into runs");
                 let blocks = job.inputs.iter().filter(|input| matches!(input, Input::Block(..)));
                 self.metrics.merged_blocks.inc_by(blocks.count() as u64);
                 self.with_board(Board::note_completion);
             }
-            Err(why) => drop(self.with_board(|board| board.fail(job, &why, self.env.clock.now()))),
+            // Retention has removed an input. The others are planned again.
+            Err(RunsError::Gone(_)) => {}
+            Err(error) => fail(&error),
         }
     }
 

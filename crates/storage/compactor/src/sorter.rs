@@ -150,8 +150,14 @@ impl Sorter {
         let mut sources: Vec<_> = spills.iter().map(|(_, files)| Source::of_run(self.scratch.clone(), files)).collect();
         sources.push(Source::Memory(self.cpu.run(sort).await.into_iter()));
         let file_bytes = Settings::default().file_bytes;
-        let scratch = (self.disk.clone(), self.scratch_file.clone());
-        let target = Target { bucket, folder, file_bytes, cpu: &self.cpu, scratch };
+        let target = Target {
+            bucket,
+            folder,
+            file_bytes,
+            cpu: &self.cpu,
+            disk: self.disk.clone(),
+            scratch_file: self.scratch_file.clone(),
+        };
         let mut files = Vec::new();
         let counted = target.write(Inputs::new(sources), Counted::default(), |file| files.push(Arc::new(file))).await?;
         day.duplicates += counted.duplicates;

@@ -18,10 +18,11 @@ use self::found::Found;
 use self::readers::{BlockUnit, HeadUnit, read_error};
 pub(crate) use self::store::Store;
 use crate::Plan;
+use crate::error::SourceError;
 use crate::unit::{Open, Size, Unit, share};
 
 /// How often a directory is opened while Prometheus replaces its blocks or its checkpoint at that moment.
-const ATTEMPTS: usize = 5;
+pub(crate) const ATTEMPTS: usize = 5;
 /// The most files of blocks that are held open: half of the usual limit of a process. They are those of the newest blocks,
 /// which Prometheus compacts first.
 const MOST_OPEN_FILES: usize = 512;
@@ -36,14 +37,16 @@ pub fn is_prometheus_directory(folder: &Path) -> io::Result<bool> {
 }
 
 /// Adds the blocks of a store to a plan, and its head if it is a data directory.
-pub(crate) fn plan(plan: &mut Plan, store: &Store) -> Result<(), String> {
-    let failed = |error: io::Error| format!("{}: {error}", store.name());
+pub(crate) fn plan(plan: &mut Plan, store: &Store) -> Result<(), SourceError> {
+    let failed = |source| SourceError::Io { name: store.name(), source };
     let folder = match store {
         Store::Folder(folder) if head_files::has_wal(folder).map_err(failed)? => folder,
         _ => return plan_blocks(plan, store, false).map(drop),
     };
     for _ in 0..ATTEMPTS {
-        (plan.notes, plan.failures, plan.units) = Default::default();
+        plan.notes.clear();
+        plan.failures.clear();
+        plan.units.clear();
         let before = head_files::generation(folder).map_err(failed)?;
         // The logs are opened first: whatever leaves them later is then in a block, or in the open files.
         let opened = head_files::open(store, folder, &mut plan.failures)
@@ -54,7 +57,7 @@ pub(crate) fn plan(plan: &mut Plan, store: &Store) -> Result<(), String> {
         }
         let (files, blocks_end) = opened?;
         let bytes = files.wal.iter().chain(&files.wbl).chain(&files.chunks).map(File::size).sum();
-        let head = Head::scan(files, blocks_end).map_err(|error| error.to_string())?;
+        let head = Head::scan(files, blocks_end)?;
         // A WAL without a readable sample may be a damaged one, which only its reader tells.
         if head.range().is_empty() {
             let mut reader = HeadReader::new(head);
@@ -78,14 +81,11 @@ pub(crate) fn plan(plan: &mut Plan, store: &Store) -> Result<(), String> {
         });
         return Ok(());
     }
-    Err(format!(
-        "{}: its blocks have changed in each of {ATTEMPTS} attempts to open them. Try again, or import a snapshot",
-        store.name()
-    ))
+    Err(SourceError::Changing { name: store.name() })
 }
 
 /// Adds the blocks. Returns the time before which they have all in-order samples.
-fn plan_blocks(plan: &mut Plan, store: &Store, has_wal: bool) -> Result<Timestamp, String> {
+fn plan_blocks(plan: &mut Plan, store: &Store, has_wal: bool) -> Result<Timestamp, SourceError> {
     let found = found::find(plan, store, has_wal)?;
     let complete = found.iter().filter(|block| !block.meta.is_partial);
     let blocks_end = complete.map(|block| block.meta.range.end()).max().unwrap_or(Timestamp::MIN);

@@ -21,6 +21,7 @@ use self::body::Body;
 use self::remote_read::RemoteRead;
 use crate::Plan;
 use crate::context::wait_for;
+use crate::error::{ImportError, SourceError};
 use crate::options::selector_text;
 use crate::text::{JsonLines, Lines};
 use crate::unit::{ReadError, Reader, Select, Unit, days_of, range_of};
@@ -50,22 +51,13 @@ enum Protocol {
     Export,
 }
 
-/// Why a request has failed.
-enum Failure {
-    /// It may succeed if it is repeated.
-    Transient(String),
-    Permanent(String),
-    /// The server has sent no response.
-    Unreachable(String),
-}
-
 impl Endpoint {
     /// An endpoint whose requests have these headers.
     ///
     /// # Errors
     /// If the URL is invalid.
-    pub fn new(url: &str, client: HttpClient, mut headers: HeaderMap) -> Result<Self, String> {
-        let url = Url::parse(url).map_err(|error| format!("the URL of the source is invalid: {error}"))?;
+    pub fn new(url: &str, client: HttpClient, mut headers: HeaderMap) -> Result<Self, ImportError> {
+        let url = Url::parse(url).map_err(SourceError::Url)?;
         headers
             .entry("user-agent")
             .or_insert(HeaderValue::from_static(concat!("Ringwood/", env!("CARGO_PKG_VERSION"))));
@@ -78,7 +70,7 @@ impl Endpoint {
     }
 
     /// Adds a unit for each day, or one for all time.
-    pub(crate) fn plan(mut self, plan: &mut Plan, clock: &Clock) -> Result<(), String> {
+    pub(crate) fn plan(mut self, plan: &mut Plan, clock: &Clock) -> Result<(), SourceError> {
         let protocol = self.recognize(clock)?;
         plan.description =
             if protocol == Protocol::Export { "the export of VictoriaMetrics" } else { "an endpoint of remote read" }
@@ -89,12 +81,7 @@ impl Endpoint {
             _ if range.is_empty() => Vec::new(),
             _ if is_dated => days_of(range).map(|day| range_of(day..=day).intersection(range)).collect(),
             Protocol::Export => vec![range],
-            Protocol::RemoteRead => {
-                return Err(format!(
-                    "{}: remote read can't tell when the samples begin, so --start is needed",
-                    self.name()
-                ));
-            }
+            Protocol::RemoteRead => return Err(SourceError::NoStart { name: self.name() }),
         };
         let mut selectors = plan.options.selectors.clone();
         if selectors.is_empty()
@@ -125,7 +112,7 @@ impl Endpoint {
     }
 
     /// Finds the protocol, and completes the URL of a server.
-    fn recognize(&mut self, clock: &Clock) -> Result<Protocol, String> {
+    fn recognize(&mut self, clock: &Clock) -> Result<Protocol, SourceError> {
         let path = self.url.path().trim_end_matches('/').to_owned();
         if path.ends_with(EXPORT_PATH) {
             return Ok(Protocol::Export);
@@ -139,7 +126,7 @@ impl Endpoint {
         for (probe, _) in self.requests(Protocol::Export, range, &[selector])? {
             match self.open(probe, clock) {
                 Ok(body) if body.content_type.contains("json") => return Ok(Protocol::Export),
-                Err(Failure::Unreachable(reason)) => return Err(reason),
+                Err(error @ SourceError::Unreachable { .. }) => return Err(error),
                 _ => {}
             }
         }
@@ -153,10 +140,10 @@ impl Endpoint {
         protocol: Protocol,
         range: TimeRange,
         selectors: &[Vec<Matcher>],
-    ) -> Result<VecDeque<(Request, TimeRange)>, String> {
+    ) -> Result<VecDeque<(Request, TimeRange)>, SourceError> {
         let request = |url: &Url| {
-            let uri = parse_url(url.as_str()).map_err(|error| format!("{}: {error}", self.name()))?;
-            Ok::<_, String>(Request { headers: self.headers.clone(), ..Request::get(uri, SILENCE_LIMIT) })
+            let uri = parse_url(url.as_str()).map_err(|source| SourceError::Uri { name: self.name(), source })?;
+            Ok::<_, SourceError>(Request { headers: self.headers.clone(), ..Request::get(uri, SILENCE_LIMIT) })
         };
         let start_ms = range.start().as_ms();
         let end_ms = range.end().as_ms();
@@ -185,12 +172,11 @@ impl Endpoint {
     }
 
     /// Sends a request, and waits for the headers of a successful response.
-    fn open(&self, request: Request, clock: &Clock) -> Result<Body, Failure> {
+    fn open(&self, request: Request, clock: &Clock) -> Result<Body, SourceError> {
         let client = self.client.clone();
-        let response = wait_for(async move { client.open(request).await })
-            .map_err(|error| Failure::Permanent(error.to_string()))?;
+        let response = wait_for(async move { client.open(request).await }).map_err(SourceError::Stopped)?;
         let (head, frames) = response
-            .map_err(|error| Failure::Unreachable(format!("{}: {}", self.name(), error.message())))?
+            .map_err(|error| SourceError::Unreachable { name: self.name(), source: Box::new(error) })?
             .into_parts();
         self.has_answered.store(true, Ordering::Relaxed);
         let content_type = head.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
@@ -198,9 +184,7 @@ impl Endpoint {
         if head.status.is_success() {
             return Ok(body);
         }
-        let reason = format!("{} returned {}: {}", self.name(), head.status, body.first_line());
-        let is_transient = head.status.is_server_error() || head.status == http::StatusCode::TOO_MANY_REQUESTS;
-        Err(if is_transient { Failure::Transient(reason) } else { Failure::Permanent(reason) })
+        Err(SourceError::Status { name: self.name(), status: head.status, first_line: body.first_line() })
     }
 }
 
@@ -218,7 +202,7 @@ struct Requests {
 }
 
 impl Requests {
-    fn read(&mut self, select: &Select<'_>, samples: &mut Samples) -> Result<Option<Labels>, Failure> {
+    fn read(&mut self, select: &Select<'_>, samples: &mut Samples) -> Result<Option<Labels>, SourceError> {
         while let Some((request, range)) = self.requests.front() {
             let response = match &mut self.response {
                 Some(response) => response,
@@ -226,18 +210,12 @@ impl Requests {
                     let body = self.endpoint.open(request.clone(), &self.clock)?;
                     let name = self.endpoint.name();
                     self.response.insert(match self.protocol {
-                        Protocol::RemoteRead => Box::new(RemoteRead::new(name, body).map_err(Failure::Permanent)?),
-                        Protocol::Export => Box::new(JsonLines::new(
-                            Lines::new(&name, body, 0).map_err(Failure::Transient)?,
-                            TimeRange::ALL,
-                        )),
+                        Protocol::RemoteRead => Box::new(RemoteRead::new(name, body)?),
+                        Protocol::Export => Box::new(JsonLines::new(Lines::new(&name, body, 0)?, TimeRange::ALL)),
                     })
                 }
             };
-            let read = response.next(select, samples);
-            if let Some(labels) =
-                read.map_err(|(ReadError::Damaged(reason) | ReadError::Failed(reason))| Failure::Transient(reason))?
-            {
+            if let Some(labels) = response.next(select, samples)? {
                 // Chunks may reach into the neighbouring windows.
                 tsdb::retain(samples, |time| range.contains(Timestamp(time)));
                 return Ok(Some(labels));
@@ -255,22 +233,31 @@ impl Reader for Requests {
         loop {
             match (self.read(select, samples), PAUSES.get(self.failures)) {
                 (Ok(labels), _) => return Ok(labels),
-                (Err(Failure::Transient(reason) | Failure::Unreachable(reason)), Some(pause))
-                    if self.endpoint.has_answered.load(Ordering::Relaxed) =>
+                (Err(error), Some(pause))
+                    if is_repeated(&error) && self.endpoint.has_answered.load(Ordering::Relaxed) =>
                 {
                     let clock = self.clock.clone();
-                    wait_for(async move { clock.sleep(*pause).await }).map_err(|_| ReadError::Failed(reason))?;
+                    wait_for(async move { clock.sleep(*pause).await }).map_err(|_| ReadError::Failed(error))?;
                     self.response = None;
-                    self.failures = self.failures + 1;
+                    self.failures += 1;
                 }
-                (Err(Failure::Transient(reason) | Failure::Permanent(reason) | Failure::Unreachable(reason)), _) => {
-                    return Err(ReadError::Failed(reason));
-                }
+                (Err(error), _) => return Err(ReadError::Failed(error)),
             }
         }
     }
 
     fn progress(&self) -> f64 {
         1.0 - self.requests.len() as f64 / self.total.max(1) as f64
+    }
+}
+
+/// Whether a request is repeated after this error. That includes invalid responses, which a server that ends may have cut off.
+fn is_repeated(error: &SourceError) -> bool {
+    match error {
+        SourceError::Status { status, .. } => {
+            status.is_server_error() || *status == http::StatusCode::TOO_MANY_REQUESTS
+        }
+        SourceError::NotRemoteRead { .. } | SourceError::Stopped(_) => false,
+        _ => true,
     }
 }

@@ -1,7 +1,6 @@
 //! Carries out a plan, tenant by tenant and day by day.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::error::Error;
 use std::sync::Arc;
 
 use bucket::{Bucket, BucketConfig};
@@ -11,7 +10,8 @@ use stdx::Instant;
 use telemetry::Registry;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::stage::{Sink, Stage};
+use crate::error::failed;
+use crate::stage::{Damage, Sink, Stage};
 use crate::unit::{Unit, days_of, range_of, share};
 use crate::{Context, DayOutcome, DayReport, Event, ImportError, Options, Plan, Progress, Summary};
 
@@ -192,7 +192,7 @@ impl<'a> Importer<'a> {
         self.finished_weight += weight;
         self.read_samples += stage.read_samples;
         self.summary.repeated_samples += stage.repeated_samples;
-        if let Some((first, count)) = stage.damage {
+        if let Some(Damage { first, count }) = stage.damage {
             // Without a key, these days are read again when the block is repaired.
             work.keys.retain(|day, _| !days_of(range).contains(day));
             let others = if count > 1 { format!(", and {} more parts", count - 1) } else { String::new() };
@@ -250,16 +250,12 @@ impl<'a> Importer<'a> {
 
     fn sorter(&self, number: usize) -> Result<Sorter, ImportError> {
         let Context { clock, rng, cpu, disk, scratch_folder } = self.context;
-        let folder = std::path::absolute(scratch_folder).map_err(failed("find the scratch folder"))?;
+        let folder = std::path::absolute(scratch_folder).map_err(ImportError::scratch_folder)?;
         let config = BucketConfig::new(&format!("file://{}/sorted-{number}", folder.display()));
         let scratch =
             Bucket::open(config, clock.clone(), rng, &Registry::new()).map_err(failed("open the scratch folder"))?;
         Ok(Sorter::new(scratch, cpu.clone(), disk.clone(), folder.join(format!("file-{number}"))))
     }
-}
-
-fn failed<E: Error + 'static>(action: &str) -> impl FnOnce(E) -> ImportError {
-    move |error| ImportError::Destination(format!("{action}: {}", stdx::error_chain(&error)))
 }
 
 fn refusal(verdict: Verdict) -> Option<DayOutcome> {

@@ -12,6 +12,7 @@
 mod blocks;
 mod context;
 mod endpoint;
+mod error;
 mod importer;
 mod options;
 mod plan;
@@ -23,7 +24,8 @@ mod unit;
 pub use blocks::is_prometheus_directory;
 pub use context::Context;
 pub use endpoint::Endpoint;
+pub use error::ImportError;
 pub use importer::Importer;
 pub use options::Options;
 pub use plan::{Estimate, Plan, Source};
-pub use report::{DayOutcome, DayReport, Event, ImportError, Progress, Summary};
+pub use report::{DayOutcome, DayReport, Event, Progress, Summary};

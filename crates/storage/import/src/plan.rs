@@ -7,6 +7,7 @@ use bucket::Bucket;
 use model::{TenantId, TimeRange, Timestamp};
 
 use crate::blocks::{self, Store};
+use crate::error::SourceError;
 use crate::report::range_text;
 use crate::unit::{DAY_MS, Unit, days_of, share};
 use crate::{Context, Endpoint, ImportError, Options, text};
@@ -61,15 +62,21 @@ impl Plan {
     pub async fn of(source: Source, options: Options, context: &Context) -> Result<Self, ImportError> {
         let cpu = &context.cpu;
         let context = context.clone();
-        let planned = cpu.run(move || {
+        cpu.run(move || {
             let plausible = TimeRange::new(EARLIEST, Timestamp(context.clock.wall_ms() + FUTURE_MS));
-            let (notes, failures, units) = Default::default();
-            let mut plan = Self { description: String::new(), notes, failures, units, options, plausible };
+            let mut plan = Self {
+                description: String::new(),
+                notes: Vec::new(),
+                failures: Vec::new(),
+                units: Vec::new(),
+                options,
+                plausible,
+            };
             plan.add(source, &context)?;
             plan.limit_units();
             Ok(plan)
-        });
-        planned.await.map_err(ImportError::Source)
+        })
+        .await
     }
 
     /// The size of the import, before selectors; `None` if only reading the source tells that.
@@ -101,12 +108,12 @@ impl Plan {
         self.options.tenant.clone().unwrap_or_default()
     }
 
-    fn add(&mut self, source: Source, context: &Context) -> Result<(), String> {
+    fn add(&mut self, source: Source, context: &Context) -> Result<(), SourceError> {
         match source {
             Source::Path(path) => match std::fs::metadata(&path) {
                 Ok(metadata) if metadata.is_dir() => blocks::plan(self, &Store::Folder(path)),
                 Ok(_) => text::plan(self, &path),
-                Err(error) => Err(format!("{}: {error}", path.display())),
+                Err(source) => Err(SourceError::Io { name: path.display().to_string(), source }),
             },
             Source::Bucket(bucket) => blocks::plan(self, &Store::Bucket(bucket, context.clone())),
             Source::Endpoint(endpoint) => endpoint.plan(self, &context.clock),

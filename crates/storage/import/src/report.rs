@@ -7,17 +7,6 @@ use compactor::Checksum;
 use go_compat::{Date, Decimals, format_rfc3339};
 use model::{TenantId, TimeRange, format_duration};
 
-/// Why an import has ended early. The days that it has reported stay imported.
-#[derive(Debug, thiserror::Error)]
-pub enum ImportError {
-    /// The source is invalid, or can't be read.
-    #[error("{0}")]
-    Source(String),
-    /// The scratch folder, the bucket or the cluster has failed. A later attempt may succeed.
-    #[error("{0}")]
-    Destination(String),
-}
-
 /// Something that has happened.
 #[derive(Debug)]
 pub enum Event {

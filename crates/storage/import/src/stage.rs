@@ -34,8 +34,14 @@ pub(crate) struct Stage {
     samples: Samples,
     pub(crate) read_samples: u64,
     pub(crate) repeated_samples: u64,
-    /// The first damage, and the number of all.
-    pub(crate) damage: Option<(String, u64)>,
+    pub(crate) damage: Option<Damage>,
+}
+
+/// The places of a unit where samples are lost.
+pub(crate) struct Damage {
+    /// The description of the first one.
+    pub(crate) first: String,
+    pub(crate) count: u64,
 }
 
 impl Stage {
@@ -84,7 +90,7 @@ impl Stage {
             && !matches!(sink, Sink::Sorter(sorter) if sorter.is_full())
         {
             match reader.next(&|own| self.options.labels_of(own, &self.external_labels), &mut self.samples) {
-                Ok(Some(labels)) => self.add(&labels, sink)?,
+                Ok(Some(labels)) => self.add(&labels, sink),
                 Ok(None) => self.reader = None,
                 Err(error) => self.note(error)?,
             }
@@ -95,27 +101,31 @@ impl Stage {
 
     fn note(&mut self, error: ReadError) -> Result<(), ImportError> {
         match error {
-            ReadError::Damaged(reason) => self.damage.get_or_insert((reason, 0)).1 += 1,
-            ReadError::Failed(reason) => return Err(ImportError::Source(reason)),
+            ReadError::Damaged(error) => self.note_damage(error.to_string()),
+            ReadError::Failed(error) => return Err(error.into()),
         }
         Ok(())
     }
 
-    fn add(&mut self, labels: &Labels, sink: &mut Sink) -> Result<(), ImportError> {
+    fn note_damage(&mut self, description: String) {
+        self.damage.get_or_insert(Damage { first: description, count: 0 }).count += 1;
+    }
+
+    fn add(&mut self, labels: &Labels, sink: &mut Sink) {
         let wanted = self.range.start().as_ms()..self.range.end().as_ms();
         tsdb::retain(&mut self.samples, |time| wanted.contains(&time));
         if !self.skipped_days.is_empty() {
             tsdb::retain(&mut self.samples, |time| !self.skipped_days.contains(&time.div_euclid(DAY_MS)));
         }
         if self.samples.is_empty() {
-            return Ok(());
+            return;
         }
         // No receiver stores such series either, and exports would not find those without a metric name.
         if labels.metric().is_empty() {
-            return self.note(ReadError::Damaged(format!("the series {labels} has no metric name")));
+            return self.note_damage(format!("the series {labels} has no metric name"));
         }
         if labels.iter().any(|(name, _)| name.is_empty()) {
-            return self.note(ReadError::Damaged(format!("the series {labels} has a label without a name")));
+            return self.note_damage(format!("the series {labels} has a label without a name"));
         }
         simplify_markers(&mut self.samples);
         self.repeated_samples += tsdb::sort(&mut self.samples) as u64;
@@ -127,7 +137,6 @@ impl Stage {
                 times.for_each(|time| *counts.entry(time.div_euclid(DAY_MS)).or_default() += 1);
             }
         }
-        Ok(())
     }
 }
 

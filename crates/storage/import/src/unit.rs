@@ -5,6 +5,8 @@ use std::ops::RangeInclusive;
 use model::{BlockId, Labels, TenantId, TimeRange, Timestamp};
 use series::Samples;
 
+use crate::error::SourceError;
+
 /// The length of a day, in ms.
 pub(crate) const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
@@ -54,9 +56,18 @@ pub(crate) type Select<'a> = dyn Fn(Labels) -> Option<Labels> + 'a;
 #[derive(Debug)]
 pub(crate) enum ReadError {
     /// Some samples are lost. The import goes on.
-    Damaged(String),
+    Damaged(tsdb::Error),
     /// The import ends, and stores none of the unit's days.
-    Failed(String),
+    Failed(SourceError),
+}
+
+impl From<ReadError> for SourceError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Damaged(error) => Self::Tsdb(error),
+            ReadError::Failed(error) => error,
+        }
+    }
 }
 
 /// The UTC days that a range touches, which must not be empty.

@@ -81,7 +81,8 @@ impl Purging {
         &mut self,
         catalog: &dyn LeaderCatalog,
         manifests: &Manifests,
-        (earlier, now_ms): (&ClusterState, i64),
+        earlier: &ClusterState,
+        now_ms: i64,
         is_purged: impl Fn(&TenantId, i64) -> bool,
     ) -> Result<(), RetentionError> {
         let deletions = &earlier.lifecycle.deletions;

@@ -70,7 +70,9 @@ impl Records {
 pub(crate) async fn record(
     bucket: &Bucket,
     cluster_id: u128,
-    (at_ms, id, block): (i64, BlockId, &Block),
+    at_ms: i64,
+    id: BlockId,
+    block: &Block,
 ) -> Result<(), BucketError> {
     let pack = BlockKeys::pack_of(&block.key).map(|pack| format!("/{pack}")).unwrap_or_default();
     create(bucket, &format!("{}/{REMOVED}/{at_ms:020}/{}/{id}{pack}", folder(cluster_id), block.tenant)).await

@@ -12,7 +12,7 @@ use cluster_state::{Block, ClusterState};
 use futures::future::try_join_all;
 use model::{BlockId, TenantId};
 use runs::{AggregatesChange, Edit, Editor, LeaderCatalog, RunsError, SavedCatalog};
-use stdx::{ByteSize, Clock, Instant};
+use stdx::{ByteSize, Classified, Clock, ErrorClass, Instant};
 use telemetry::Registry;
 use tokio::sync::watch;
 use transport::RpcError;
@@ -47,13 +47,23 @@ pub enum RetentionError {
     Bucket(#[from] BucketError),
     /// The catalog could not be changed.
     #[error("remove blocks from the catalog: {0}")]
-    Catalog(RpcError),
+    Catalog(#[source] RpcError),
     /// A deletion could not be begun or completed.
     #[error("change a deletion: {0}")]
-    Deletion(RpcError),
+    Deletion(#[source] RpcError),
     /// Runs could not be read or changed.
     #[error(transparent)]
     Runs(#[from] RunsError),
+}
+
+impl Classified for RetentionError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Bucket(error) => error.class(),
+            Self::Catalog(error) | Self::Deletion(error) => error.class(),
+            Self::Runs(error) => error.class(),
+        }
+    }
 }
 
 /// Keeps blocks and runs within limits, and deletes those that have left the catalog.
@@ -193,7 +203,7 @@ impl Retention {
                 && unlisted.get(tenant).is_none_or(|at_ms| *at_ms > up_to_ms)
                 && !removed.any(|it| it.at_ms <= up_to_ms && it.tenant == *tenant)
         };
-        self.purging.advance(&*self.catalog, self.editor.manifests(), (state, now_ms), is_purged).await?;
+        self.purging.advance(&*self.catalog, self.editor.manifests(), state, now_ms, is_purged).await?;
         deleted
     }
 
@@ -262,7 +272,7 @@ impl Retention {
                 let bucket = self.bucket.clone();
                 let id = *id;
                 let block = block.clone();
-                async move { records::record(&bucket, cluster_id, (now_ms, id, &block)).await }
+                async move { records::record(&bucket, cluster_id, now_ms, id, &block).await }
             };
             for some in part.chunks(REQUESTS) {
                 try_join_all(some.iter().map(record)).await?;

@@ -29,7 +29,7 @@ pub async fn check_manifest(
         match document::read(bucket, &copy, Manifest::decode).await {
             Ok(manifest) => check.manifest = manifest,
             Err(RunsError::Damaged { key, what }) => {
-                check.faults.push(BucketFault { key, offset: None, kind: FaultKind::Meta, what });
+                check.faults.push(BucketFault { key, offset: None, kind: FaultKind::Meta, what: what.to_string() });
             }
             Err(error) => return Err(error),
         }
@@ -37,7 +37,7 @@ pub async fn check_manifest(
     for file in check.manifest.files() {
         begins(file);
         let compare = |found: &BlockSummary| {
-            let metrics = (file.first_metric.clone(), file.last_metric.clone());
+            let metrics = file.first_metric.clone()..=file.last_metric.clone();
             // A file of aggregates is listed with its whole period.
             let is_aggregates = check.manifest.aggregates.as_ref().is_some_and(|it| it.files.contains(file));
             let range = if is_aggregates { file.range.union(found.range) } else { found.range };

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use prost::Message;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::RunsError;
+use crate::{DocumentError, RunsError};
 
 /// The start of a document. Its last byte is the version of the format.
 const MAGIC: &[u8; 8] = b"RWRUNS\n\x01";
@@ -25,25 +25,28 @@ pub(crate) fn encode(message: &impl Message) -> Bytes {
     bytes.into()
 }
 
-/// The error says what is wrong, for a person.
-pub(crate) fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, String> {
-    let (checked, sum) = bytes.split_last_chunk().ok_or("it is too short")?;
+pub(crate) fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, DocumentError> {
+    let (checked, sum) = bytes.split_last_chunk().ok_or(DocumentError::TooShort)?;
     if xxh3_64(checked) != u64::from_le_bytes(*sum) {
-        return Err("its checksum is wrong".to_owned());
+        return Err(DocumentError::Checksum);
     }
-    let compressed = checked.strip_prefix(MAGIC).ok_or("its format is not supported")?;
+    let compressed = checked.strip_prefix(MAGIC).ok_or(DocumentError::UnknownFormat)?;
     let length = zstd::zstd_safe::get_frame_content_size(compressed).ok().flatten();
-    let length = length.filter(|length| *length <= LIMIT_BYTES as u64).ok_or("its size is invalid")?;
-    let plain =
-        zstd::bulk::decompress(compressed, length as usize).map_err(|error| format!("decompress it: {error}"))?;
-    M::decode(&plain[..]).map_err(|error| error.to_string())
+    let length = length.filter(|length| *length <= LIMIT_BYTES as u64).ok_or(DocumentError::Size)?;
+    let mut plain = Vec::with_capacity(length as usize);
+    zstd::zstd_safe::decompress(&mut plain, compressed).map_err(DocumentError::Compression)?;
+    M::decode(&plain[..]).map_err(DocumentError::from)
 }
 
 /// Reads one object, and parses it.
-pub(crate) async fn read<T>(bucket: &Bucket, key: &str, parse: fn(&[u8]) -> Result<T, String>) -> Result<T, RunsError> {
+pub(crate) async fn read<T>(
+    bucket: &Bucket,
+    key: &str,
+    parse: fn(&[u8]) -> Result<T, DocumentError>,
+) -> Result<T, RunsError> {
     let damaged = |what| RunsError::Damaged { key: key.to_owned(), what };
     match bucket.read(key, LIMIT_BYTES as u64).await {
-        Err(error) if error.kind() == ErrorKind::NotFound => Err(damaged("it is missing".to_owned())),
+        Err(error) if error.kind() == ErrorKind::NotFound => Err(damaged(DocumentError::Missing)),
         bytes => parse(&bytes?).map_err(damaged),
     }
 }
@@ -52,7 +55,7 @@ pub(crate) async fn read<T>(bucket: &Bucket, key: &str, parse: fn(&[u8]) -> Resu
 pub(crate) async fn read_any<T>(
     bucket: &Bucket,
     key: &str,
-    parse: fn(&[u8]) -> Result<T, String>,
+    parse: fn(&[u8]) -> Result<T, DocumentError>,
 ) -> Result<T, RunsError> {
     let [first, second] = copies_of(key);
     match read(bucket, &first, parse).await {
@@ -68,7 +71,7 @@ pub(crate) async fn write_both(bucket: &Bucket, key: &str, bytes: Bytes) -> Resu
         async move {
             bucket.create(&key, bytes.clone()).await?;
             if bucket.read(&key, LIMIT_BYTES as u64).await? != bytes {
-                return Err(RunsError::Damaged { key, what: "it differs from what was just written".to_owned() });
+                return Err(RunsError::Damaged { key, what: DocumentError::Differs });
             }
             Ok(())
         }

@@ -1,8 +1,49 @@
 //! Errors of reading and changing runs.
 
 use bucket::BucketError;
+use cluster_state::wire::WireError;
 use series::QueryError;
+use stdx::{Classified, ErrorClass};
 use transport::RpcError;
+use zstd::zstd_safe;
+
+/// Why a document can't be read.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub enum DocumentError {
+    /// The bucket does not have it.
+    #[error("it is missing")]
+    Missing,
+    /// It has no checksum.
+    #[error("it is too short")]
+    TooShort,
+    /// It is damaged.
+    #[error("its checksum is wrong")]
+    Checksum,
+    /// A later version has written it.
+    #[error("its format is not supported")]
+    UnknownFormat,
+    /// The frame has no content size, or one above the limit.
+    #[error("its size is invalid")]
+    Size,
+    /// The frame can't be decompressed.
+    #[error("decompress it: {}", zstd_safe::get_error_name(*.0))]
+    Compression(zstd_safe::ErrorCode),
+    /// The frame has no valid message.
+    #[error(transparent)]
+    Message(#[from] prost::DecodeError),
+    /// A field of the message is invalid.
+    #[error(transparent)]
+    Field(#[from] WireError),
+    /// A manifest has an empty run.
+    #[error("it lists a run without files")]
+    EmptyRun,
+    /// A removal has an invalid tenant.
+    #[error("its tenant is invalid")]
+    Tenant,
+    /// The bucket has returned other bytes than it was sent.
+    #[error("it differs from what was just written")]
+    Differs,
+}
 
 /// Why runs can't be listed or changed.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -16,7 +57,8 @@ pub enum RunsError {
         /// Its key.
         key: String,
         /// What is wrong.
-        what: String,
+        #[source]
+        what: DocumentError,
     },
     /// A block or a run that was to be replaced has left the catalog.
     #[error("{0} is not in the catalog any more")]
@@ -42,7 +84,20 @@ pub enum RunsError {
     NotLeader,
     /// Meta has not made the change, or its answer was lost.
     #[error("change the catalog: {0}")]
-    Meta(RpcError),
+    Meta(#[source] RpcError),
+}
+
+impl Classified for RunsError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Bucket(error) => error.class(),
+            Self::Meta(error) => error.class(),
+            Self::Damaged { .. } => ErrorClass::Corrupt,
+            Self::Gone(_) | Self::Imported | Self::RawGone => ErrorClass::Input,
+            Self::Outdated { .. } => ErrorClass::Setup,
+            Self::NotLeader => ErrorClass::Unavailable,
+        }
+    }
 }
 
 impl From<RunsError> for QueryError {

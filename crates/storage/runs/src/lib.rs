@@ -27,7 +27,7 @@ pub use catalog::{Catalog, LeaderCatalog, ThroughClient};
 pub use check::{ManifestCheck, check_manifest};
 pub use document::copies_of;
 pub use edit::{AggregatesChange, Edit, Editor};
-pub use error::RunsError;
+pub use error::{DocumentError, RunsError};
 pub use filter::{DayFilter, Filter};
 pub use keys::RunKeys;
 pub use manifest::{Manifest, Run, RunFile};

@@ -1,6 +1,7 @@
 //! Runs, their files, and the list of them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use block::{BlockSummary, metrics_may_match};
@@ -11,7 +12,7 @@ use model::{BlockId, Matcher, TenantId, TimeRange, Timestamp};
 use proto::runs as wire;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::{Aggregates, document};
+use crate::{Aggregates, DocumentError, document};
 
 /// A file of a run, in the format of a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +37,8 @@ pub struct RunFile {
 
 impl RunFile {
     /// The entry for a file that was just written.
-    pub fn new(key: String, summary: &BlockSummary, (first_metric, last_metric): (String, String)) -> Self {
+    pub fn new(key: String, summary: &BlockSummary, metrics: RangeInclusive<String>) -> Self {
+        let (first_metric, last_metric) = metrics.into_inner();
         let BlockSummary { range, size_bytes, hash, series_count, sample_count, .. } = *summary;
         Self { key, range, size_bytes, hash, series_count, sample_count, first_metric, last_metric }
     }
@@ -191,12 +193,12 @@ impl Manifest {
     ///
     /// # Errors
     /// What is wrong with it, for a person.
-    pub fn decode(bytes: &[u8]) -> Result<Self, String> {
+    pub fn decode(bytes: &[u8]) -> Result<Self, DocumentError> {
         let message = document::decode::<wire::Manifest>(bytes)?;
         if message.runs.iter().any(|run| run.files.is_empty()) {
-            return Err("it lists a run without files".to_owned());
+            return Err(DocumentError::EmptyRun);
         }
-        Self::from_proto(message).map_err(|error| error.to_string())
+        Self::from_proto(message).map_err(DocumentError::from)
     }
 
     /// The files of all runs, and of the aggregates.

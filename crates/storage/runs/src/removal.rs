@@ -5,7 +5,7 @@ use cluster_state::wire::{id_from_proto, id_to_proto};
 use model::{BlockId, TenantId};
 use proto::runs as wire;
 
-use crate::{RunKeys, RunsError, document};
+use crate::{DocumentError, RunKeys, RunsError, document};
 
 /// What one change of the catalog replaces or removes.
 ///
@@ -50,10 +50,10 @@ impl Removal {
     ///
     /// # Errors
     /// What is wrong with it, for a person.
-    pub fn decode(bytes: &[u8]) -> Result<Self, String> {
+    pub fn decode(bytes: &[u8]) -> Result<Self, DocumentError> {
         let wire::Removal { blocks, keys, tenant } = document::decode(bytes)?;
         let blocks = blocks.into_iter().map(|block| id_from_proto(&block.id).map(|id| (BlockId(id), block.key)));
-        let blocks = blocks.collect::<Result<_, _>>().map_err(|error| error.to_string())?;
-        Ok(Self { tenant: TenantId::new(&tenant).ok_or("its tenant is invalid")?, blocks, keys })
+        let blocks = blocks.collect::<Result<_, _>>()?;
+        Ok(Self { tenant: TenantId::new(&tenant).ok_or(DocumentError::Tenant)?, blocks, keys })
     }
 }

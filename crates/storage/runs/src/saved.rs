@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cluster_state::{ClusterState, Lifecycle, ManifestRef, RunHistory, wire as convert};
 use proto::runs as wire;
 
-use crate::{RunKeys, RunsError, copies_of, document};
+use crate::{DocumentError, RunKeys, RunsError, copies_of, document};
 
 /// The references to all runs of a cluster, at one sequence number.
 ///
@@ -116,12 +116,12 @@ impl SavedCatalog {
     ///
     /// # Errors
     /// What is wrong with it, for a person.
-    pub fn decode(bytes: &[u8]) -> Result<Self, String> {
+    pub fn decode(bytes: &[u8]) -> Result<Self, DocumentError> {
         let wire::SavedCatalog { manifests, history, lifecycle } = document::decode(bytes)?;
-        let manifests = manifests.into_iter().map(convert::manifest_from_proto).collect::<Result<_, _>>();
-        let history = convert::history_from_proto(&history.unwrap_or_default());
-        let lifecycle = convert::lifecycle_from_proto(&lifecycle.unwrap_or_default());
-        let all = manifests.and_then(|manifests| Ok(Self { manifests, history: history?, lifecycle: lifecycle? }));
-        all.map_err(|error| error.to_string())
+        Ok(Self {
+            manifests: manifests.into_iter().map(convert::manifest_from_proto).collect::<Result<_, _>>()?,
+            history: convert::history_from_proto(&history.unwrap_or_default())?,
+            lifecycle: convert::lifecycle_from_proto(&lifecycle.unwrap_or_default())?,
+        })
     }
 }

@@ -58,7 +58,7 @@ fn state(sequence: u64) -> ClusterState {
 }
 
 /// The document of a golden file, which no flipped bit and no truncation leaves valid.
-fn golden<T: std::fmt::Debug>(name: &str, written: &[u8], decode: fn(&[u8]) -> Result<T, String>) -> T {
+fn golden<T: std::fmt::Debug>(name: &str, written: &[u8], decode: fn(&[u8]) -> Result<T, DocumentError>) -> T {
     let path = format!("tests/data/level-5.{name}");
     if std::env::var_os("UPDATE_EXPECT").is_some() {
         std::fs::write(&path, written).unwrap();

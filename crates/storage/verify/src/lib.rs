@@ -6,4 +6,4 @@ mod fault;
 mod node;
 
 pub use fault::Fault;
-pub use node::{NodeCheck, SnapshotSize, check_node};
+pub use node::{CheckError, NodeCheck, SnapshotSize, check_node};

@@ -14,7 +14,7 @@ use model::ShardId;
 use prost::Message;
 use rocks_device::{GroupCheck, LogFault, check_log};
 use shard::ShardMachine;
-use stdx::RealDisk;
+use stdx::{Classified, ErrorClass, RealDisk};
 
 use crate::Fault;
 
@@ -55,24 +55,54 @@ struct Node {
     check: NodeCheck,
 }
 
+/// Why a data directory can't be checked.
+#[derive(Debug, thiserror::Error)]
+pub enum CheckError {
+    /// The folder has no log.
+    #[error(
+        "{0} is not a data directory of an ingester: it has no node/raft. For a bucket, use its URL: file:///directory"
+    )]
+    NoDataDirectory(PathBuf),
+    /// A file can't be read.
+    #[error("check {path}: {source}")]
+    Read {
+        /// The data directory.
+        path: PathBuf,
+        /// Why.
+        source: io::Error,
+    },
+}
+
+impl Classified for CheckError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::NoDataDirectory(_) => ErrorClass::Input,
+            Self::Read { .. } => ErrorClass::Setup,
+        }
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("its command does not decode: {0}")]
+struct UndecodableCommand(#[source] prost::DecodeError);
+
+/// The consequences and the repair of a fault.
+struct Advice {
+    means: String,
+    mend: String,
+}
+
 /// Checks the data directory of a stopped ingester, without changing anything: the identity, all checksums of the log and of
 /// the snapshots, and their consistency. Blocks.
 ///
 /// # Errors
 /// If there is no data directory, or a read fails. Damage is reported in the result.
-pub fn check_node(path: &Path) -> Result<NodeCheck, String> {
+pub fn check_node(path: &Path) -> Result<NodeCheck, CheckError> {
     let is_there = |folder: &Path| fs::metadata(folder.join("raft")).is_ok();
-    let folder = match [path.join("node"), path.to_owned()].into_iter().find(|folder| is_there(folder)) {
-        Some(folder) => folder,
-        None => {
-            return Err(format!(
-                "{} is not a data directory of an ingester: it has no node/raft. For a bucket, use its URL: file:///directory",
-                path.display()
-            ));
-        }
-    };
+    let folder = [path.join("node"), path.to_owned()].into_iter().find(|folder| is_there(folder));
+    let folder = folder.ok_or_else(|| CheckError::NoDataDirectory(path.to_owned()))?;
     let mut node = Node { folder, name: "NODE".to_owned(), check: NodeCheck::default() };
-    let failed = |error: io::Error| format!("check {}: {error}", path.display());
+    let failed = |source| CheckError::Read { path: path.to_owned(), source };
     node.identity();
     node.log().map_err(failed)?;
     node.snapshots().map_err(failed)?;
@@ -87,36 +117,36 @@ impl Node {
         }
     }
 
-    fn fault(&mut self, file: &Path, what: String, (means, mend): (String, String)) {
+    fn fault(&mut self, file: &Path, what: String, Advice { means, mend }: Advice) {
         let file = file.display().to_string();
         self.check.faults.push(Fault { file, offset: None, what, means, mend });
     }
 
     /// The consequences and the repair of a damaged replica.
-    fn of_replica(&self, group: ShardId) -> (String, String) {
+    fn of_replica(&self, group: ShardId) -> Advice {
         let Self { folder, name, .. } = self;
         match group {
-            ShardId::META => (
-                "the node has lost acknowledged entries of meta".to_owned(),
-                format!(
+            ShardId::META => Advice {
+                means: "the node has lost acknowledged entries of meta".to_owned(),
+                mend: format!(
                     "move {} away and start the node: it joins as a new node, and receives its data from the others",
                     folder.display()
                 ),
-            ),
-            _ => (
-                format!("the node has lost acknowledged entries of shard {group}"),
-                format!("ringwood ctl rebuild {group} {name}"),
-            ),
+            },
+            _ => Advice {
+                means: format!("the node has lost acknowledged entries of shard {group}"),
+                mend: format!("ringwood ctl rebuild {group} {name}"),
+            },
         }
     }
 
     /// The consequences and the repair of a damaged log.
-    fn of_log(&self) -> (String, String) {
-        (
-            "the node may have lost acknowledged entries, so it can't keep its identity".to_owned(),
-            "start the node: it moves its data aside, joins as a new node, and receives its data from the others"
+    fn of_log(&self) -> Advice {
+        Advice {
+            means: "the node may have lost acknowledged entries, so it can't keep its identity".to_owned(),
+            mend: "start the node: it moves its data aside, joins as a new node, and receives its data from the others"
                 .to_owned(),
-        )
+        }
     }
 
     fn identity(&mut self) {
@@ -136,7 +166,7 @@ impl Node {
                     "move {} away and start the node: it joins as a new node, and receives its data from the others",
                     self.folder.display()
                 );
-                self.fault(&path, stdx::error_chain(&error), (means, mend));
+                self.fault(&path, stdx::error_chain(&error), Advice { means, mend });
             }
         }
     }
@@ -144,7 +174,7 @@ impl Node {
     /// Checks the log of all groups.
     fn log(&mut self) -> io::Result<()> {
         let folder = self.folder.join("raft");
-        let check = check_log(&folder, decodes)?;
+        let check = check_log(&folder, |group, command| decodes(group, command).map_err(|error| error.to_string()))?;
         for LogFault { file, group, log_index, what } in check.faults {
             let of = match group {
                 Some(group) => self.of_replica(ShardId(group)),
@@ -247,19 +277,19 @@ impl Node {
 }
 
 /// The consequences and the repair of a damaged record of how far the log was synced.
-fn of_synced_file() -> (String, String) {
-    (
-        "a loss of synced log entries can't be detected".to_owned(),
-        "start the node: it writes the file again. If other faults of the log are listed, repair those first"
+fn of_synced_file() -> Advice {
+    Advice {
+        means: "a loss of synced log entries can't be detected".to_owned(),
+        mend: "start the node: it writes the file again. If other faults of the log are listed, repair those first"
             .to_owned(),
-    )
+    }
 }
 
 /// Checks that a command decodes.
-fn decodes(group: u32, command: Bytes) -> Result<(), String> {
+fn decodes(group: u32, command: Bytes) -> Result<(), UndecodableCommand> {
     let decoded = match ShardId(group) {
         ShardId::META => proto::meta::Command::decode(command).map(drop),
         _ => proto::entry::Entry::decode(command).map(drop),
     };
-    decoded.map_err(|error| format!("its command does not decode: {error}"))
+    decoded.map_err(UndecodableCommand)
 }

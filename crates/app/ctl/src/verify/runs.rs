@@ -77,7 +77,7 @@ async fn references(bucket: &Bucket, cluster: Option<&Cluster>, faults: &mut Vec
         Err(RunsError::Damaged { key, what }) => {
             let means = "a new cluster can't adopt the runs".to_owned();
             let mend = format!("a running cluster saves its catalog again with its next job; else {RESTORE}");
-            faults.push(Fault { file: key, offset: None, what, means, mend });
+            faults.push(Fault { file: key, offset: None, what: what.to_string(), means, mend });
             Vec::new()
         }
         Err(error) => return Err(error.into()),

@@ -30,7 +30,7 @@ async fn upload(bucket: &Bucket, rng: &Rng) -> Listed {
     }
     let (file, summary) = writer.finish().unwrap();
     bucket.create("run", file.into()).await.unwrap();
-    Listed::Run(Arc::new(RunFile::new("run".to_owned(), &summary, ("m".to_owned(), "m".to_owned()))))
+    Listed::Run(Arc::new(RunFile::new("run".to_owned(), &summary, "m".to_owned()..="m".to_owned())))
 }
 
 /// All samples of a file, as a new querier reads them.

@@ -47,7 +47,7 @@ impl Convert for Aggregate {
         for removed in self.filters.iter().flat_map(|filter| filter.removed(labels)) {
             self.hours.retain(|hour| !removed.overlaps(hour.range()));
         }
-        output.add_hours(labels, &self.hours, (&mut self.encoder, self.period))?;
+        output.add_hours(labels, &self.hours, &mut self.encoder, self.period)?;
         Ok(read)
     }
 }

@@ -1,5 +1,6 @@
 //! Writes a file of a run or of aggregates, uploads it, and compares it with what was merged.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use block::{BlockSummary, BlockWriter, ChunkRef, WriteError};
@@ -50,7 +51,8 @@ impl Output {
         &mut self,
         labels: &Labels,
         hours: &[Hour],
-        (encoder, period): (&mut HourEncoder, TimeRange),
+        encoder: &mut HourEncoder,
+        period: TimeRange,
     ) -> Result<(), WriteError> {
         if hours.is_empty() {
             return Ok(());
@@ -76,10 +78,10 @@ impl Output {
 
     /// The complete file; `None` if it has no series.
     pub(super) fn finish(self) -> Result<Option<Written>, MergeError> {
-        let Some(metrics) = self.metrics else { return Ok(None) };
+        let Some((first, last)) = self.metrics else { return Ok(None) };
         let (scratch, summary) = self.writer.finish()?;
         let parts = scratch.finish().map_err(WriteError::from)?;
-        Ok(Some(Written { parts, summary, digest: self.digest.finish(), metrics, period: self.period }))
+        Ok(Some(Written { parts, summary, digest: self.digest.finish(), metrics: first..=last, period: self.period }))
     }
 }
 
@@ -89,7 +91,7 @@ pub(super) struct Written {
     summary: BlockSummary,
     /// The digest of the samples that were read from the inputs.
     digest: u128,
-    metrics: (String, String),
+    metrics: RangeInclusive<String>,
     period: Option<TimeRange>,
 }
 

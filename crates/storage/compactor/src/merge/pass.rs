@@ -27,8 +27,9 @@ pub(crate) struct Target<'a> {
     /// The size at which a file is full.
     pub(crate) file_bytes: u64,
     pub(crate) cpu: &'a CpuPool,
+    pub(crate) disk: Arc<dyn Disk>,
     /// The place of a file that is too large for memory, until it is uploaded.
-    pub(crate) scratch: (Arc<dyn Disk>, PathBuf),
+    pub(crate) scratch_file: PathBuf,
 }
 
 impl Target<'_> {
@@ -39,8 +40,8 @@ impl Target<'_> {
         convert: C,
         mut note: impl FnMut(RunFile),
     ) -> Result<C, MergeError> {
-        let Self { bucket, folder, file_bytes, cpu, scratch } = self;
-        let mut pass = Box::new(Pass { inputs, convert, output: None, file_bytes, scratch });
+        let Self { bucket, folder, file_bytes, cpu, disk, scratch_file } = self;
+        let mut pass = Box::new(Pass { inputs, convert, output: None, file_bytes, disk, scratch_file });
         while !pass.inputs.has_ended() || pass.output.is_some() {
             pass.inputs.load().await?;
             let written;
@@ -58,7 +59,8 @@ struct Pass<C> {
     convert: C,
     output: Option<Output>,
     file_bytes: u64,
-    scratch: (Arc<dyn Disk>, PathBuf),
+    disk: Arc<dyn Disk>,
+    scratch_file: PathBuf,
 }
 
 impl<C: Convert> Pass<C> {
@@ -69,7 +71,7 @@ impl<C: Convert> Pass<C> {
             let Some(series) = self.inputs.next_series() else { return self.finish() };
             let output = match &mut self.output {
                 Some(output) => output,
-                None => self.output.insert(Output::new(Scratch::new(self.scratch.0.clone(), self.scratch.1.clone()))?),
+                None => self.output.insert(Output::new(Scratch::new(self.disk.clone(), self.scratch_file.clone()))?),
             };
             samples += self.convert.add(&series, output)?;
             if output.is_full(self.file_bytes) {

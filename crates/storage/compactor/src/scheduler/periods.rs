@@ -17,7 +17,8 @@ const IDLE_MS: i64 = 10 * 60_000;
 pub(super) struct IdlePeriods {
     keys: BTreeSet<String>,
     /// The lifecycle and the interval of [`IDLE_MS`] for which that holds.
-    as_of: (Lifecycle, i64),
+    lifecycle: Lifecycle,
+    interval: i64,
 }
 
 impl Scheduler {
@@ -26,9 +27,9 @@ impl Scheduler {
         let state = planner.state.clone();
         let limit = jobs.len() + PLANNED_JOBS;
         let mut has_edited = false;
-        let as_of = (Lifecycle::clone(&state.lifecycle), planner.now_ms / IDLE_MS);
-        if idle.as_of != as_of {
-            *idle = IdlePeriods { keys: BTreeSet::new(), as_of };
+        let interval = planner.now_ms / IDLE_MS;
+        if idle.lifecycle != *state.lifecycle || idle.interval != interval {
+            *idle = IdlePeriods { keys: BTreeSet::new(), lifecycle: Lifecycle::clone(&state.lifecycle), interval };
         }
         let may_have_work =
             |it: &ManifestRef| it.run_count > it.day_count || planner.has_lifecycle(it) && !idle.keys.contains(&it.key);

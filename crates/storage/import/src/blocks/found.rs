@@ -7,6 +7,7 @@ use tsdb::BlockMeta;
 
 use super::store::{Store, is_outage};
 use crate::Plan;
+use crate::error::{BoxError, SourceError, TenantsError};
 
 /// A block of a store.
 pub(super) struct Found {
@@ -72,13 +73,14 @@ impl Listing {
 }
 
 /// The blocks of the wanted tenants. Those that can't be used are added to the notes or the failures of the plan.
-pub(super) fn find(plan: &mut Plan, store: &Store, has_wal: bool) -> Result<Vec<Found>, String> {
-    let failed = |error: std::io::Error| format!("{}: {error}", store.name());
+pub(super) fn find(plan: &mut Plan, store: &Store, has_wal: bool) -> Result<Vec<Found>, SourceError> {
+    let failed = |source| SourceError::Io { name: store.name(), source };
     let mut listing = Listing::of(store.list(has_wal).map_err(failed)?);
     if listing.blocks.is_empty() && !has_wal {
-        return Err(format!("{} has neither blocks nor a WAL. To import files, name each of them", store.name()));
+        return Err(SourceError::NoBlocks { name: store.name() });
     }
-    let parents = choose_parents(plan, &listing).map_err(|reason| format!("{}: {reason}", store.name()))?;
+    let parents =
+        choose_parents(plan, &listing).map_err(|source| SourceError::Tenants { name: store.name(), source })?;
     listing.blocks.retain(|(parent, _), _| parents.contains(parent));
     let (complete, partial): (Vec<_>, Vec<_>) =
         listing.blocks.into_iter().partition(|(_, files)| files.contains_key("meta.json"));
@@ -90,14 +92,13 @@ pub(super) fn find(plan: &mut Plan, store: &Store, has_wal: bool) -> Result<Vec<
         let is_marked_for_deletion = files.contains_key("deletion-mark.json") || listing.marked.contains(&folder);
         let meta = match bytes {
             Err(error) if is_outage(&error) => return Err(failed(error)),
-            bytes => bytes.map_err(|error| error.to_string()).and_then(|bytes| BlockMeta::parse(&bytes)),
+            Err(error) => Err(BoxError::from(error)),
+            Ok(bytes) => BlockMeta::parse(&bytes).map_err(BoxError::from),
         };
         match meta {
             Ok(meta) if !parent.is_empty() && meta.external_labels.is_none() => {
-                return Err(format!(
-                    "{0} has blocks of Prometheus in a subfolder. Import {0}/{parent}",
-                    store.name().trim_end_matches('/')
-                ));
+                let name = store.name().trim_end_matches('/').to_owned();
+                return Err(SourceError::Subfolder { name, folder: parent });
             }
             Ok(meta) => {
                 let tenant = plan.options.tenant.clone().or_else(|| TenantId::new(&parent)).unwrap_or_default();
@@ -124,12 +125,11 @@ pub(super) fn find(plan: &mut Plan, store: &Store, has_wal: bool) -> Result<Vec<
 }
 
 /// The folders whose blocks are read: the top one if it has any, and otherwise those of tenants.
-fn choose_parents(plan: &mut Plan, listing: &Listing) -> Result<BTreeSet<String>, String> {
+fn choose_parents(plan: &mut Plan, listing: &Listing) -> Result<BTreeSet<String>, TenantsError> {
     let all: BTreeSet<String> = listing.blocks.keys().map(|(parent, _)| parent.clone()).collect();
-    let listed = |parents: &BTreeSet<String>| parents.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
     let wanted: BTreeSet<String> = plan.options.source_tenants.iter().map(TenantId::to_string).collect();
     if let Some(missing) = wanted.difference(&all).next() {
-        return Err(format!("it has no blocks of the tenant {missing}"));
+        return Err(TenantsError::Missing(missing.clone()));
     }
     let is_read = |parent: &String| match wanted.is_empty() {
         false => wanted.contains(parent),
@@ -138,12 +138,11 @@ fn choose_parents(plan: &mut Plan, listing: &Listing) -> Result<BTreeSet<String>
     };
     let (mut chosen, others): (BTreeSet<String>, BTreeSet<String>) = all.iter().cloned().partition(is_read);
     if wanted.is_empty() && !others.is_empty() {
-        let text =
-            format!("the blocks in the subfolders {} are not read. Name such a folder as the source", listed(&others));
+        let unread = TenantsError::Unread(others.into_iter().collect());
         if chosen.is_empty() {
-            return Err(text);
+            return Err(unread);
         }
-        plan.notes.push(text);
+        plan.notes.push(unread.to_string());
     }
     for deleted in &listing.deleted_parents {
         if chosen.remove(deleted) {
@@ -152,10 +151,9 @@ fn choose_parents(plan: &mut Plan, listing: &Listing) -> Result<BTreeSet<String>
         }
     }
     match &plan.options.tenant {
-        Some(tenant) if chosen.len() > 1 => Err(format!(
-            "it has the tenants {}, whose samples would be mixed in the tenant {tenant}. Choose one by --source.tenant, or leave out --tenant to keep their names",
-            listed(&chosen)
-        )),
+        Some(tenant) if chosen.len() > 1 => {
+            Err(TenantsError::Mixed { tenants: chosen.into_iter().collect(), into: tenant.clone() })
+        }
         _ => Ok(chosen),
     }
 }

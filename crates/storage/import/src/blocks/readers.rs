@@ -9,8 +9,8 @@ use crate::unit::{ReadError, Reader, Select};
 
 pub(super) fn read_error(error: tsdb::Error) -> ReadError {
     match &error {
-        tsdb::Error::Io { cause, .. } if is_outage(cause) => ReadError::Failed(error.to_string()),
-        _ => ReadError::Damaged(error.to_string()),
+        tsdb::Error::Io { cause, .. } if is_outage(cause) => ReadError::Failed(error.into()),
+        _ => ReadError::Damaged(error),
     }
 }
 

@@ -53,8 +53,7 @@ impl Read for Body {
             let (frame, frames) =
                 wait_for(async move { (clock.timeout(SILENCE_LIMIT, frames.frame()).await, frames) })?;
             if let Some(frame) = frame.ok_or_else(|| io::Error::other("the server has stopped sending"))? {
-                self.received =
-                    frame.map_err(|error| io::Error::other(error.message()))?.into_data().unwrap_or_default();
+                self.received = frame.map_err(io::Error::other)?.into_data().unwrap_or_default();
                 self.frames = Some(frames);
             }
         }

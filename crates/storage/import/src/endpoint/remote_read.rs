@@ -1,6 +1,5 @@
 //! The request and the response of remote read.
 
-use std::error::Error;
 use std::io::Read;
 
 use bytes::Bytes;
@@ -10,6 +9,7 @@ use prost::Message;
 use series::Samples;
 
 use super::body::Body;
+use crate::error::{BoxError, SourceError};
 use crate::unit::{ReadError, Reader, Select};
 
 /// The headers of a request.
@@ -42,7 +42,11 @@ pub(super) fn query(selector: &[Matcher], range: TimeRange) -> Bytes {
     snap::raw::Encoder::new().compress_vec(&request.encode_to_vec()).expect("a selector has far less than 4 GiB").into()
 }
 
-type Decoded = Result<(Vec<Label>, Samples), Box<dyn Error>>;
+type Decoded = Result<(Vec<Label>, Samples), BoxError>;
+
+#[derive(Debug, thiserror::Error)]
+#[error("it is not streamed, and has more than 1 GiB. Import fewer series at a time, by --match")]
+struct TooLarge;
 
 /// Reads a response.
 pub(super) struct RemoteRead {
@@ -54,17 +58,17 @@ pub(super) struct RemoteRead {
 }
 
 impl RemoteRead {
-    pub(super) fn new(name: String, body: Body) -> Result<Self, String> {
+    pub(super) fn new(name: String, body: Body) -> Result<Self, SourceError> {
         let is_streamed = match body.content_type.as_str() {
             "application/x-streamed-protobuf" => true,
             "application/x-protobuf" => false,
-            other => return Err(format!("{name} is no endpoint of remote read: its response has the type {other:?}")),
+            _ => return Err(SourceError::NotRemoteRead { name, content_type: body.content_type }),
         };
         Ok(Self { name, body, is_streamed, series: Box::new(std::iter::empty()) })
     }
 
     /// Reads the next frame. Returns false at the end.
-    fn read_frame(&mut self) -> Result<bool, Box<dyn Error>> {
+    fn read_frame(&mut self) -> Result<bool, BoxError> {
         let mut frame = Vec::new();
         let size = loop {
             if self.body.by_ref().take(1).read_to_end(&mut frame)? == 0 {
@@ -88,14 +92,14 @@ impl RemoteRead {
     }
 
     /// Reads the only message. Returns false if it was read before.
-    fn read_message(&mut self) -> Result<bool, Box<dyn Error>> {
+    fn read_message(&mut self) -> Result<bool, BoxError> {
         let mut compressed = Vec::new();
         let size = self.body.by_ref().take(MOST_MESSAGE_BYTES).read_to_end(&mut compressed)? as u64;
         if size == 0 {
             return Ok(false);
         }
         if size.max(snap::raw::decompress_len(&compressed)? as u64) >= MOST_MESSAGE_BYTES {
-            return Err("it is not streamed, and has more than 1 GiB. Import fewer series at a time, by --match".into());
+            return Err(TooLarge.into());
         }
         let message = snap::raw::Decoder::new().decompress_vec(&compressed)?;
         self.series = Box::new(prompb::series_of_message(message.into())?.map(|series| {
@@ -107,7 +111,7 @@ impl RemoteRead {
         Ok(true)
     }
 
-    fn read(&mut self, select: &Select<'_>, samples: &mut Samples) -> Result<Option<Labels>, Box<dyn Error>> {
+    fn read(&mut self, select: &Select<'_>, samples: &mut Samples) -> Result<Option<Labels>, BoxError> {
         loop {
             for series in &mut self.series {
                 let (labels, own) = series?;
@@ -126,7 +130,8 @@ impl RemoteRead {
 
 impl Reader for RemoteRead {
     fn next(&mut self, select: &Select<'_>, samples: &mut Samples) -> Result<Option<Labels>, ReadError> {
-        self.read(select, samples).map_err(|error| ReadError::Failed(format!("the response of {}: {error}", self.name)))
+        self.read(select, samples)
+            .map_err(|source| ReadError::Failed(SourceError::Response { name: self.name.clone(), source }))
     }
 
     fn progress(&self) -> f64 {

@@ -10,7 +10,7 @@ use model::{Labels, NORMAL_NAN, STALE_NAN, TimeRange, Timestamp};
 use serde_json::Deserializer;
 use series::Samples;
 
-use super::Lines;
+use super::{LineError, Lines};
 use crate::unit::{ReadError, Reader, Select};
 
 /// Reads an export.
@@ -42,9 +42,9 @@ impl Reader for JsonLines {
     }
 }
 
-fn parse(line: &[u8], plausible: TimeRange, samples: &mut Samples) -> Result<Labels, String> {
+fn parse(line: &[u8], plausible: TimeRange, samples: &mut Samples) -> Result<Labels, LineError> {
     samples.clear();
-    let mut rest = std::str::from_utf8(line).map_err(|_| "the line is not UTF-8")?;
+    let mut rest = std::str::from_utf8(line).map_err(|_| LineError::NotUtf8)?;
     let mut labels = Labels::empty();
     expect(&mut rest, '{')?;
     loop {
@@ -59,7 +59,7 @@ fn parse(line: &[u8], plausible: TimeRange, samples: &mut Samples) -> Result<Lab
             }
             "values" => numbers(&mut rest, "value", value, &mut samples.floats)?,
             "timestamps" => numbers(&mut rest, "timestamp", |text| text.parse().ok(), &mut samples.float_times)?,
-            _ => return Err(format!("the key {key:?} is none of \"metric\", \"values\" and \"timestamps\"")),
+            _ => return Err(LineError::UnknownKey(key)),
         }
         if expect(&mut rest, ',').is_err() {
             break;
@@ -67,51 +67,54 @@ fn parse(line: &[u8], plausible: TimeRange, samples: &mut Samples) -> Result<Lab
     }
     expect(&mut rest, '}')?;
     if !rest.trim_ascii().is_empty() {
-        return Err("the line continues after its object".to_owned());
+        return Err(LineError::AfterObject);
     }
     if labels.is_empty() {
-        return Err("\"metric\" is missing or empty".to_owned());
+        return Err(LineError::NoMetric);
     }
     if samples.floats.len() != samples.float_times.len() {
-        return Err(format!("there are {} values and {} timestamps", samples.floats.len(), samples.float_times.len()));
+        return Err(LineError::Counts { values: samples.floats.len(), timestamps: samples.float_times.len() });
     }
     match samples.float_times.iter().find(|time| !plausible.contains(Timestamp(**time))) {
-        Some(time) => {
-            Err(format!("the timestamp {time} is in the future or before 1900. Timestamps are in milliseconds"))
-        }
+        Some(time) => Err(LineError::NotMilliseconds(*time)),
         None => Ok(labels),
     }
 }
 
-fn expect(rest: &mut &str, token: char) -> Result<(), String> {
+fn expect(rest: &mut &str, token: char) -> Result<(), LineError> {
     *rest = rest
         .trim_ascii_start()
         .strip_prefix(token)
-        .ok_or_else(|| format!("expected `{token}` before {:?}", shortened(rest)))?;
+        .ok_or_else(|| LineError::Expected { token, rest: shortened(rest) })?;
     Ok(())
 }
 
-fn shortened(text: &str) -> &str {
-    &text[..text.floor_char_boundary(20)]
+fn shortened(text: &str) -> String {
+    text[..text.floor_char_boundary(20)].to_owned()
 }
 
 /// Reads a string or an object.
-fn json<T: serde::de::DeserializeOwned>(rest: &mut &str) -> Result<T, String> {
+fn json<T: serde::de::DeserializeOwned>(rest: &mut &str) -> Result<T, LineError> {
     let mut values = Deserializer::from_str(rest).into_iter();
-    let value = values.next().ok_or("the line ends early")?;
-    let value = value.map_err(|error| format!("invalid JSON from {:?} on: {error}", shortened(rest)))?;
+    let value = values.next().ok_or(LineError::EarlyEnd)?;
+    let value = value.map_err(|source| LineError::Json { rest: shortened(rest), source })?;
     *rest = &rest[values.byte_offset()..];
     Ok(value)
 }
 
 /// Reads an array of numbers. `serde_json` would not round every float to the nearest one.
-fn numbers<T>(rest: &mut &str, noun: &str, parse: impl Fn(&str) -> Option<T>, out: &mut Vec<T>) -> Result<(), String> {
+fn numbers<T>(
+    rest: &mut &str,
+    noun: &'static str,
+    parse: impl Fn(&str) -> Option<T>,
+    out: &mut Vec<T>,
+) -> Result<(), LineError> {
     expect(rest, '[')?;
-    let (items, after) = rest.split_once(']').ok_or("the line ends within an array")?;
+    let (items, after) = rest.split_once(']').ok_or(LineError::OpenArray)?;
     *rest = after;
     if !items.trim_ascii().is_empty() {
         for item in items.split(',').map(str::trim_ascii) {
-            out.push(parse(item).ok_or_else(|| format!("{:?} is not a valid {noun}", shortened(item)))?);
+            out.push(parse(item).ok_or_else(|| LineError::Number { text: shortened(item), noun })?);
         }
     }
     Ok(())

@@ -1,11 +1,13 @@
 //! Reads the lines of a file or a response, which may be in gzip, begin with a BOM, and have CRLF.
 
-use std::fmt::Display;
 use std::io::{self, BufRead, BufReader, Read};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use flate2::read::MultiGzDecoder;
+use go_compat::{Decimals, format_rfc3339};
+
+use crate::error::SourceError;
 
 /// The longest line. One of VictoriaMetrics' export has all samples of a series, unless `max_rows_per_line` is set.
 const MOST_LINE_BYTES: u64 = 256 << 20;
@@ -27,6 +29,49 @@ pub(crate) struct Lines {
     size: u64,
 }
 
+/// What is wrong with a line.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LineError {
+    #[error(transparent)]
+    Io(io::Error),
+    #[error("the line has more than 256 MiB")]
+    TooLong,
+    #[error(transparent)]
+    OpenMetrics(exposition::ParseError),
+    #[error("the file ends without `# EOF`, so it is incomplete, or not OpenMetrics")]
+    NoEof,
+    #[error("the file continues after `# EOF`")]
+    AfterEof,
+    #[error("the sample has no timestamp")]
+    NoTimestamp,
+    #[error("the timestamp {} is in the future or before 1900. Timestamps of OpenMetrics are in seconds", format_rfc3339(*time_ms, Decimals::Shortest))]
+    NotSeconds { time_ms: i64 },
+    #[error("the label {0} is repeated")]
+    RepeatedLabel(String),
+    #[error("the line is not UTF-8")]
+    NotUtf8,
+    #[error("the key {0:?} is none of \"metric\", \"values\" and \"timestamps\"")]
+    UnknownKey(String),
+    #[error("the line continues after its object")]
+    AfterObject,
+    #[error("\"metric\" is missing or empty")]
+    NoMetric,
+    #[error("there are {values} values and {timestamps} timestamps")]
+    Counts { values: usize, timestamps: usize },
+    #[error("the timestamp {0} is in the future or before 1900. Timestamps are in milliseconds")]
+    NotMilliseconds(i64),
+    #[error("expected `{token}` before {rest:?}")]
+    Expected { token: char, rest: String },
+    #[error("the line ends early")]
+    EarlyEnd,
+    #[error("invalid JSON from {rest:?} on: {source}")]
+    Json { rest: String, source: serde_json::Error },
+    #[error("the line ends within an array")]
+    OpenArray,
+    #[error("{text:?} is not a valid {noun}")]
+    Number { text: String, noun: &'static str },
+}
+
 struct Counted<R>(R, Arc<AtomicU64>);
 
 impl<R: Read> Read for Counted<R> {
@@ -38,7 +83,7 @@ impl<R: Read> Read for Counted<R> {
 }
 
 impl Lines {
-    pub(crate) fn new(name: &str, input: impl Read + Send + 'static, size: u64) -> Result<Self, String> {
+    pub(crate) fn new(name: &str, input: impl Read + Send + 'static, size: u64) -> Result<Self, SourceError> {
         let read_bytes = Arc::<AtomicU64>::default();
         let mut input = Counted(input, read_bytes.clone());
         let mut magic = Vec::new();
@@ -46,7 +91,7 @@ impl Lines {
             .by_ref()
             .take(GZIP_MAGIC.len() as u64)
             .read_to_end(&mut magic)
-            .map_err(|error| format!("{name}: {error}"))?;
+            .map_err(|source| SourceError::Io { name: name.to_owned(), source })?;
         let is_gzip = magic == GZIP_MAGIC;
         let input = io::Cursor::new(magic).chain(input);
         let input: Box<dyn Read + Send> = if is_gzip { Box::new(MultiGzDecoder::new(input)) } else { Box::new(input) };
@@ -64,16 +109,16 @@ impl Lines {
     }
 
     /// The next line, without its end.
-    pub(super) fn next(&mut self) -> Result<Option<&[u8]>, String> {
+    pub(super) fn next(&mut self) -> Result<Option<&[u8]>, SourceError> {
         if std::mem::take(&mut self.is_peeked) {
             return Ok(Some(&self.line));
         }
         loop {
             self.line.clear();
             let read = self.input.by_ref().take(MOST_LINE_BYTES).read_until(b'\n', &mut self.line);
-            match read.map_err(|error| self.error(self.number + 1, error))? as u64 {
+            match read.map_err(|error| self.error(self.number + 1, LineError::Io(error)))? as u64 {
                 0 => return Ok(None),
-                MOST_LINE_BYTES => return Err(self.error(self.number + 1, "the line has more than 256 MiB")),
+                MOST_LINE_BYTES => return Err(self.error(self.number + 1, LineError::TooLong)),
                 _ => self.number += 1,
             }
             if self.number == 1 && self.line.starts_with(BOM) {
@@ -87,14 +132,14 @@ impl Lines {
     }
 
     /// The line that [`Self::next`] will return.
-    pub(super) fn peek(&mut self) -> Result<Option<&[u8]>, String> {
+    pub(super) fn peek(&mut self) -> Result<Option<&[u8]>, SourceError> {
         self.is_peeked = self.next()?.is_some();
         Ok(self.is_peeked.then_some(&self.line))
     }
 
-    /// A message about a line.
-    pub(super) fn error(&self, number: u64, reason: impl Display) -> String {
-        format!("{}, line {number}: {reason}", self.name)
+    /// An error in a line.
+    pub(super) fn error(&self, number: u64, source: LineError) -> SourceError {
+        SourceError::Line { name: self.name.clone(), number, source }
     }
 
     /// The part that is read, from 0 to 1; 0 if the size is unknown.

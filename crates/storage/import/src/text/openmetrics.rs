@@ -2,11 +2,11 @@
 
 use exposition::{Format, Item, Parser};
 use foldhash::HashMap;
-use go_compat::{Decimals, format_rfc3339};
 use model::{Labels, Sample, TimeRange};
 use series::Samples;
 
-use super::Lines;
+use super::{LineError, Lines};
+use crate::error::SourceError;
 use crate::unit::{ReadError, Reader, Select};
 
 const END: &[u8] = b"# EOF";
@@ -41,7 +41,7 @@ impl OpenMetrics {
     }
 
     /// The next lines as a page, and the number of each in the file.
-    fn read_page(&mut self) -> Result<(Vec<u8>, Vec<u64>), String> {
+    fn read_page(&mut self) -> Result<(Vec<u8>, Vec<u64>), SourceError> {
         let mut page = Vec::new();
         let mut numbers = Vec::new();
         if let Some((line, number)) = &self.type_line {
@@ -52,12 +52,11 @@ impl OpenMetrics {
         while page.len() < full {
             let Some(line) = self.lines.next()? else {
                 self.parse(&[&page[..], END].concat(), &numbers)?;
-                let reason = "the file ends without `# EOF`, so it is incomplete, or not OpenMetrics";
-                return Err(self.lines.error(self.lines.number(), reason));
+                return Err(self.lines.error(self.lines.number(), LineError::NoEof));
             };
             if line == END {
                 if self.lines.next()?.is_some() {
-                    return Err(self.lines.error(self.lines.number(), "the file continues after `# EOF`"));
+                    return Err(self.lines.error(self.lines.number(), LineError::AfterEof));
                 }
                 self.has_ended = true;
                 break;
@@ -74,29 +73,24 @@ impl OpenMetrics {
         Ok((page, numbers))
     }
 
-    fn parse(&mut self, page: &[u8], numbers: &[u64]) -> Result<(), String> {
+    fn parse(&mut self, page: &[u8], numbers: &[u64]) -> Result<(), SourceError> {
         let error =
-            |at: usize, reason: &str| self.lines.error(numbers.get(at).copied().unwrap_or(self.lines.number()), reason);
+            |at: usize, reason| self.lines.error(numbers.get(at).copied().unwrap_or(self.lines.number()), reason);
         let mut parser = Parser::new(page, Format::OpenMetrics, exposition::Options::default());
         // Each line is one item.
         for at in 0.. {
-            let sample = match parser.next().map_err(|invalid| error(invalid.line() - 1, &invalid.to_string()))? {
-                Some(Item::Sample(sample)) => sample,
-                Some(_) => continue,
-                None => break,
-            };
-            let timestamp = sample.timestamp.ok_or_else(|| error(at, "the sample has no timestamp"))?;
+            let sample =
+                match parser.next().map_err(|invalid| error(invalid.line() - 1, LineError::OpenMetrics(invalid)))? {
+                    Some(Item::Sample(sample)) => sample,
+                    Some(_) => continue,
+                    None => break,
+                };
+            let timestamp = sample.timestamp.ok_or_else(|| error(at, LineError::NoTimestamp))?;
             if !self.plausible.contains(timestamp) {
-                let time = format_rfc3339(timestamp.as_ms(), Decimals::Shortest);
-                return Err(error(
-                    at,
-                    &format!(
-                        "the timestamp {time} is in the future or before 1900. Timestamps of OpenMetrics are in seconds"
-                    ),
-                ));
+                return Err(error(at, LineError::NotSeconds { time_ms: timestamp.as_ms() }));
             }
             if let Some(name) = sample.series.repeated_label() {
-                return Err(error(at, &format!("the label {name} is repeated")));
+                return Err(error(at, LineError::RepeatedLabel(name)));
             }
             let samples = self.collected.entry(sample.series.labels()).or_insert_with_key(|labels| {
                 self.collected_bytes += labels.size_bytes() + size_of::<Samples>();

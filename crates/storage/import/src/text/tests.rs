@@ -5,16 +5,15 @@ use model::{TimeRange, Timestamp, is_stale};
 use series::Samples;
 
 use super::{Lines, recognize};
-use crate::unit::ReadError;
+use crate::error::SourceError;
 
 /// The series with their sorted samples.
-fn read(bytes: &[u8]) -> Result<String, String> {
+fn read(bytes: &[u8]) -> Result<String, SourceError> {
     let lines = Lines::new("in", Cursor::new(bytes.to_vec()), 0)?;
     let (_, mut reader) = recognize(lines, TimeRange::new(Timestamp(0), Timestamp(1_000_000)))?;
     let mut all = BTreeMap::<String, BTreeMap<i64, String>>::new();
     let mut samples = Samples::new();
-    let reason = |(ReadError::Failed(reason) | ReadError::Damaged(reason))| reason;
-    while let Some(labels) = reader.next(&Some, &mut samples).map_err(reason)? {
+    while let Some(labels) = reader.next(&Some, &mut samples)? {
         let values =
             samples.floats.iter().map(|value| if is_stale(*value) { "stale".to_owned() } else { format!("{value:?}") });
         all.entry(labels.to_string()).or_default().extend(samples.float_times.iter().copied().zip(values));
@@ -66,7 +65,7 @@ fn errors_name_their_line() {
         (format!("{json}{}", &json[..31]), "in, line 2: the line ends within an array"),
         (json.replace("metric", "status"), "in, line 1: the key \"status\""),
     ] {
-        let error = read(text.as_bytes()).unwrap_err();
+        let error = read(text.as_bytes()).unwrap_err().to_string();
         assert!(error.starts_with(expected), "{error}; expected {expected}");
     }
 }

@@ -176,7 +176,7 @@ async fn a_cluster_without_old_blocks_needs_no_confirmation() {
 async fn a_block_that_is_back_in_the_catalog_keeps_its_files() {
     let mut fixture = Fixture::new(1).await;
     let (id, entry) = fixture.catalog.0.lock().blocks.get_min().cloned().unwrap();
-    records::record(&fixture.bucket, CLUSTER, (HOUR_MS, id, &entry)).await.unwrap();
+    records::record(&fixture.bucket, CLUSTER, HOUR_MS, id, &entry).await.unwrap();
     fixture.check(3 * HOUR_MS).await;
     assert_eq!(fixture.blocks().await, (1, 1));
     assert!(crate::removed_blocks(&fixture.bucket).await.unwrap().is_empty());
