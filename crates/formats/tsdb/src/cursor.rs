@@ -9,7 +9,7 @@ pub(crate) struct Cursor<'a>(pub(crate) &'a [u8]);
 
 #[cold]
 fn ends_early() -> Invalid {
-    "an entry ends early".into()
+    Invalid::TruncatedEntry
 }
 
 impl<'a> Cursor<'a> {
@@ -51,7 +51,7 @@ impl<'a> Cursor<'a> {
         loop {
             let byte = self.byte()?;
             if shift == 63 && byte > 1 {
-                return Err("a varint has more than 64 bits".into());
+                return Err(Invalid::Varint);
             }
             value |= u64::from(byte & 0x7f) << shift;
             if byte < 0x80 {
@@ -94,5 +94,5 @@ pub(crate) fn verified(bytes: &[u8]) -> Result<&[u8], Invalid> {
 
 /// Checks a CRC-32C. A fuzzer can't compute checksums, so that any is accepted from it.
 pub(crate) fn verify(content: &[u8], checksum: u32) -> Result<(), Invalid> {
-    if cfg!(fuzzing) || crc32c::crc32c(content) == checksum { Ok(()) } else { Err("the checksum is wrong".into()) }
+    if cfg!(fuzzing) || crc32c::crc32c(content) == checksum { Ok(()) } else { Err(Invalid::Checksum) }
 }

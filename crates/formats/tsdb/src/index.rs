@@ -104,7 +104,7 @@ fn read_entry(bytes: &[u8], symbols: &Symbols, id: u64) -> Result<Entry, Invalid
         let value = symbols.get(cursor.uvarint()?)?;
         size += name.len() + value.len();
         if size > MOST_LABEL_BYTES {
-            return Err("the labels of a series have more than 16 MiB".into());
+            return Err(Invalid::LargeLabels);
         }
         Ok((String::from_utf8_lossy(name), String::from_utf8_lossy(value)))
     })?;
@@ -161,7 +161,7 @@ impl Symbols {
     }
 
     fn get(&self, reference: u64) -> Result<&[u8], Invalid> {
-        let unknown = || Invalid(format!("a series refers to the unknown symbol {reference}"));
+        let unknown = || Invalid::Symbol(reference);
         let (position, skipped) = match &self.references {
             References::Offsets { start } => (reference.checked_sub(*start).ok_or_else(unknown)? as usize, 0),
             References::Numbers { count, .. } if reference >= *count => return Err(unknown()),

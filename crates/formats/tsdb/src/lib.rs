@@ -20,7 +20,7 @@ mod tombstones;
 mod wal;
 
 pub use block::{BlockFiles, BlockReader};
-pub use error::Error;
+pub use error::{ChunkError, Error, MetaError};
 pub use file::{File, ReadAt};
 pub use head::{Head, HeadFiles, HeadReader};
 pub use meta::BlockMeta;

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use model::{BlockId, Labels, TimeRange, Timestamp};
 use serde::Deserialize;
 
+use crate::MetaError;
+
 /// The hints of blocks that have only some of the samples of their time range.
 const PARTIAL_HINTS: [&str; 3] = ["from-out-of-order", "from-stale-series", "from-selected-series"];
 
@@ -81,15 +83,15 @@ impl BlockMeta {
     ///
     /// # Errors
     /// What is wrong with it.
-    pub fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let json: Json = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+    pub fn parse(bytes: &[u8]) -> Result<Self, MetaError> {
+        let json: Json = serde_json::from_slice(bytes)?;
         if json.version != 1 {
-            return Err(format!("version {} of the format is not supported", json.version));
+            return Err(MetaError::Version(json.version));
         }
         if json.max_time < json.min_time {
-            return Err("maxTime is less than minTime".to_owned());
+            return Err(MetaError::ReversedRange);
         }
-        let id = |text: &String| BlockId::parse(text).ok_or_else(|| format!("{text:?} is not a ULID"));
+        let id = |text: &String| BlockId::parse(text).ok_or_else(|| MetaError::Id(text.clone()));
         let compaction = json.compaction.unwrap_or_default();
         let labels =
             |thanos: &Thanos| thanos.labels.iter().flatten().map(|(name, value)| (&**name, &**value)).collect();

@@ -6,6 +6,8 @@ use model::{CounterReset, EXPONENTIAL_SCHEMAS, Histogram};
 use promchunk::{Columns, Encoding};
 use series::Samples;
 
+use crate::ChunkError;
+
 /// The highest schema that Prometheus reads. It reduces those above 8.
 const FINEST_SCHEMA: i8 = 52;
 
@@ -13,9 +15,8 @@ const FINEST_SCHEMA: i8 = 52;
 ///
 /// # Errors
 /// What is wrong with the chunk. The samples are then unchanged.
-pub fn append_chunk(encoding: i32, bytes: &[u8], samples: &mut Samples) -> Result<(), String> {
-    let encoding =
-        Encoding::from_number(encoding).ok_or_else(|| format!("the chunk encoding {encoding} is unknown"))?;
+pub fn append_chunk(encoding: i32, bytes: &[u8], samples: &mut Samples) -> Result<(), ChunkError> {
+    let encoding = Encoding::from_number(encoding).ok_or(ChunkError::Encoding(encoding))?;
     let Samples { float_times, floats, float_starts, histogram_times, histograms, histogram_starts } = samples;
     let before = histograms.len();
     promchunk::decode_into(
@@ -23,8 +24,7 @@ pub fn append_chunk(encoding: i32, bytes: &[u8], samples: &mut Samples) -> Resul
         bytes,
         Columns { times: float_times, values: floats, starts: float_starts },
         Columns { times: histogram_times, values: histograms, starts: histogram_starts },
-    )
-    .map_err(|error| error.to_string())?;
+    )?;
     if let Err(reason) = histograms[before..].iter_mut().try_for_each(check_histogram) {
         histograms.truncate(before);
         histogram_times.truncate(before);
@@ -39,7 +39,7 @@ pub fn append_chunk(encoding: i32, bytes: &[u8], samples: &mut Samples) -> Resul
 }
 
 /// Validates a histogram, and reduces a resolution that queries do not support.
-pub(crate) fn check_histogram(histogram: &mut Arc<Histogram>) -> Result<(), String> {
+pub(crate) fn check_histogram(histogram: &mut Arc<Histogram>) -> Result<(), ChunkError> {
     let finest = *EXPONENTIAL_SCHEMAS.end();
     let schema = histogram.schema;
     let is_too_fine = (finest + 1..=FINEST_SCHEMA).contains(&schema);
@@ -48,7 +48,7 @@ pub(crate) fn check_histogram(histogram: &mut Arc<Histogram>) -> Result<(), Stri
         Arc::make_mut(histogram).schema = finest;
     }
     if !histogram.is_stale() {
-        histogram.validate().map_err(|error| format!("a histogram is invalid: {error}"))?;
+        histogram.validate()?;
     }
     if is_too_fine {
         Arc::make_mut(histogram).schema = schema;

@@ -97,7 +97,7 @@ impl Segment {
             let page = self.buffered.get(self.offset, in_page.min(size - self.offset))?;
             if page[0] == 0 {
                 if page.iter().any(|byte| *byte != 0) {
-                    return Err(self.damaged("the padding of a page is not empty".into()));
+                    return Err(self.damaged(Invalid::Padding));
                 }
                 self.offset += page.len() as u64;
                 continue;
@@ -105,7 +105,7 @@ impl Segment {
             let header = page.split_first_chunk::<{ HEADER_BYTES as usize }>();
             let length = header.map_or(0, |(header, _)| u16::from_be_bytes([header[1], header[2]]));
             if HEADER_BYTES + u64::from(length) > in_page {
-                return Err(self.damaged("a record crosses the end of its page".into()));
+                return Err(self.damaged(Invalid::CrossesPage));
             }
             let fragment = header.and_then(|(header, rest)| Some((*header, rest.get(..length.into())?)));
             let Some(([flags, _, _, checksum @ ..], fragment)) = fragment else {
@@ -118,13 +118,13 @@ impl Segment {
             record.extend_from_slice(fragment);
             self.offset += HEADER_BYTES + u64::from(length);
             match (flags & 7, is_begun) {
-                _ if record.len() > MOST_RECORD_BYTES => return Err(self.damaged(too_large())),
+                _ if record.len() > MOST_RECORD_BYTES => return Err(self.damaged(Invalid::LargeRecord)),
                 (1, false) | (4, true) => return Ok(Some(flags)),
                 (2, false) | (3, true) => is_begun = true,
-                _ => return Err(self.damaged("the fragments of a record are out of order".into())),
+                _ => return Err(self.damaged(Invalid::FragmentOrder)),
             }
         }
-        if is_begun && !self.is_last { Err(self.damaged("the segment ends within a record".into())) } else { Ok(None) }
+        if is_begun && !self.is_last { Err(self.damaged(Invalid::TruncatedRecord)) } else { Ok(None) }
     }
 
     fn damaged(&self, invalid: Invalid) -> Error {
@@ -132,26 +132,22 @@ impl Segment {
     }
 }
 
-fn too_large() -> Invalid {
-    "a record has more than 256 MiB".into()
-}
-
 fn decompress<'a>(flags: u8, stored: &'a [u8], out: &'a mut Vec<u8>) -> Result<&'a [u8], Invalid> {
-    let failed = |error: &dyn std::fmt::Display| Invalid(format!("a record can't be decompressed: {error}"));
+    let failed = |error: snap::Error| Invalid::Compression(error.into());
     if stored.is_empty() || flags & (SNAPPY | ZSTD) == 0 {
         return Ok(stored);
     }
     if flags & SNAPPY != 0 {
-        let size = snap::raw::decompress_len(stored).map_err(|error| failed(&error))?;
+        let size = snap::raw::decompress_len(stored).map_err(failed)?;
         if size > MOST_RECORD_BYTES.min(stored.len() * SNAPPY_RATIO) {
-            return Err(failed(&"its size is invalid"));
+            return Err(Invalid::DecompressedSize);
         }
         out.resize(size, 0);
-        snap::raw::Decoder::new().decompress(stored, out).map_err(|error| failed(&error))?;
+        snap::raw::Decoder::new().decompress(stored, out).map_err(failed)?;
     } else {
         out.clear();
-        let decoder = zstd::Decoder::with_buffer(stored).map_err(|error| failed(&error))?;
-        decoder.take(MOST_RECORD_BYTES as u64 + 1).read_to_end(out).map_err(|error| failed(&error))?;
+        let decoder = zstd::Decoder::with_buffer(stored).map_err(Invalid::Compression)?;
+        decoder.take(MOST_RECORD_BYTES as u64 + 1).read_to_end(out).map_err(Invalid::Compression)?;
     }
-    if out.len() > MOST_RECORD_BYTES { Err(too_large()) } else { Ok(out) }
+    if out.len() > MOST_RECORD_BYTES { Err(Invalid::LargeRecord) } else { Ok(out) }
 }

@@ -6,7 +6,6 @@ use series::Samples;
 
 use super::Head;
 use super::chunks::HeadChunks;
-use crate::error::Invalid;
 use crate::wal::Log;
 use crate::wal::record::{self, Item};
 use crate::{Error, File, append_chunk, retain, tombstones};
@@ -110,7 +109,7 @@ impl HeadReader {
                     return Ok(());
                 }
                 samples.clear();
-                append_chunk(chunk.encoding.into(), chunk.bytes, samples).map_err(Invalid)?;
+                append_chunk(chunk.encoding.into(), chunk.bytes, samples)?;
                 if !chunk.is_out_of_order {
                     retain(samples, |time| time >= head.min_valid_ms);
                     last[*position] = last[*position].max(Some(Timestamp(chunk.last_ms)));

@@ -60,7 +60,7 @@ pub(crate) fn decode(record: &[u8], mut visit: impl FnMut(Item)) -> Result<(), I
             12 => samples_with_starts(&mut cursor, Values::IntegerHistograms, &mut visit)?,
             13 => samples_with_starts(&mut cursor, Values::FloatHistograms, &mut visit)?,
             14 => visit(Item::MinValidTime(cursor.u64()? as i64)),
-            _ => return Err(Invalid(format!("the record type {kind} is unknown"))),
+            _ => return Err(Invalid::RecordType(*kind)),
         }
     }
     Ok(())
@@ -110,7 +110,7 @@ fn value(cursor: &mut Cursor<'_>, values: Values) -> Result<Value, Invalid> {
 }
 
 fn histogram(cursor: &mut Cursor<'_>, is_integer: bool) -> Result<Arc<Histogram>, Invalid> {
-    let out_of_range = |_| Invalid::from("the schema or a span of a histogram is out of range");
+    let out_of_range = |_| Invalid::HistogramLayout;
     let count =
         |cursor: &mut Cursor<'_>| if is_integer { cursor.uvarint().map(|count| count as f64) } else { cursor.f64() };
     let spans = |cursor: &mut Cursor<'_>| {
@@ -151,6 +151,6 @@ fn histogram(cursor: &mut Cursor<'_>, is_integer: bool) -> Result<Arc<Histogram>
         custom_values: if schema == CUSTOM_BUCKETS_SCHEMA { cursor.list(Cursor::f64)? } else { Vec::new() },
     };
     let mut histogram = Arc::new(if histogram.is_stale() { Histogram::stale() } else { histogram });
-    check_histogram(&mut histogram).map_err(Invalid)?;
+    check_histogram(&mut histogram)?;
     Ok(histogram)
 }
