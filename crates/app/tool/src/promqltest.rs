@@ -59,7 +59,7 @@ async fn run_file(file: &Path, options: &Promqltest, counts: &Counts) -> Result<
     let mut backend = Compared::new(settings(), ScriptCluster::new(options, counts));
     let report = script.run(&mut backend).await;
     // Stops the cluster, and removes its directory.
-    backend.clear().await.map_err(anyhow::Error::msg)?;
+    backend.clear().await?;
     Ok(report)
 }
 

@@ -1,9 +1,9 @@
 //! The interface to the system under test.
 
-use engine::{Annotation, Value};
+use engine::{Annotation, InvalidQuery, Value};
 use futures::future::BoxFuture;
 use model::Labels;
-use series::Samples;
+use series::{QueryError, Samples};
 
 /// A series with samples to load.
 #[derive(Clone, Debug)]
@@ -23,16 +23,47 @@ pub struct QueryOutput {
     pub annotations: Vec<Annotation>,
 }
 
-/// A system that stores samples and evaluates queries. Errors are the messages that users see.
+/// The error of an [`HttpServer`](crate::HttpServer).
+pub type ServerError = Box<dyn std::error::Error + Send + Sync>;
+
+/// Why a backend has failed. Scripts compare the message with the failure that they expect.
+#[derive(Debug, thiserror::Error)]
+pub enum BackendError {
+    /// The query is invalid.
+    #[error(transparent)]
+    Invalid(#[from] InvalidQuery),
+    /// The evaluation has failed.
+    #[error(transparent)]
+    Query(#[from] QueryError),
+    /// The server has not stored or deleted samples.
+    #[error(transparent)]
+    Write(ServerError),
+    /// The server has not answered a query.
+    #[error("HTTP: {0}")]
+    Request(#[source] ServerError),
+    /// The response is not that to a query.
+    #[error("HTTP: {0}")]
+    Response(serde_json::Value),
+    /// The server and the engine disagree.
+    #[error("HTTP: {found} instead of {expected}")]
+    Differs {
+        /// The result of the server.
+        found: String,
+        /// That of the engine.
+        expected: String,
+    },
+}
+
+/// A system that stores samples and evaluates queries.
 pub trait Backend: Send {
     /// Deletes all samples.
-    fn clear(&mut self) -> BoxFuture<'_, Result<(), String>>;
+    fn clear(&mut self) -> BoxFuture<'_, Result<(), BackendError>>;
 
     /// Stores samples; they must be readable when it returns.
-    fn load(&mut self, series: Vec<LoadedSeries>) -> BoxFuture<'_, Result<(), String>>;
+    fn load(&mut self, series: Vec<LoadedSeries>) -> BoxFuture<'_, Result<(), BackendError>>;
 
     /// Evaluates an instant query.
-    fn instant<'a>(&'a self, query: &'a str, at_ms: i64) -> BoxFuture<'a, Result<QueryOutput, String>>;
+    fn instant<'a>(&'a self, query: &'a str, at_ms: i64) -> BoxFuture<'a, Result<QueryOutput, BackendError>>;
 
     /// Evaluates a range query with a step in ms.
     fn range<'a>(
@@ -41,5 +72,5 @@ pub trait Backend: Send {
         start_ms: i64,
         end_ms: i64,
         step_ms: i64,
-    ) -> BoxFuture<'a, Result<QueryOutput, String>>;
+    ) -> BoxFuture<'a, Result<QueryOutput, BackendError>>;
 }

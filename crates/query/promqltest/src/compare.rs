@@ -27,7 +27,7 @@ pub(crate) fn instant_mismatch(expected: &Expected, value: &Value, is_ordered: b
 
 /// Describes the difference from the expected matrix, whose points have these times: the first one, and the interval
 /// between two. `None` if there is none.
-pub(crate) fn matrix_mismatch(expected: &[ExpectedSeries], value: &Value, (start, step): (i64, i64)) -> Option<String> {
+pub(crate) fn matrix_mismatch(expected: &[ExpectedSeries], value: &Value, start: i64, step: i64) -> Option<String> {
     let Value::Matrix(matrix) = value else { return Some(format!("expected a matrix, got {value:?}")) };
     let matrix: Vec<MatrixSeries> = matrix.iter().collect();
     if let Some(mismatch) = order_mismatch(&matrix) {

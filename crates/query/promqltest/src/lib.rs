@@ -21,7 +21,7 @@ mod rewrite;
 mod run;
 mod script;
 
-pub use backend::{Backend, LoadedSeries, QueryOutput};
+pub use backend::{Backend, BackendError, LoadedSeries, QueryOutput, ServerError};
 pub use http::{Compared, HttpServer};
 pub use memory::{MemoryBackend, MemoryStorage, settings};
 pub use run::{Failure, Report};

@@ -12,7 +12,7 @@ use promql::ParseOptions;
 use series::{Budget, Chunk, QueryError, QueryFuture, Samples, Select, Series, SeriesSource, SeriesStream};
 use stdx::{Clock, CpuPool};
 
-use crate::{Backend, LoadedSeries, QueryOutput};
+use crate::{Backend, BackendError, LoadedSeries, QueryOutput};
 
 /// Series in memory.
 #[derive(Clone, Debug, Default)]
@@ -126,9 +126,9 @@ impl MemoryBackend {
         self.storage.clone()
     }
 
-    async fn ask(&self, request: QueryRequest) -> Result<QueryOutput, String> {
-        let query = self.engine.prepare(request).map_err(|error| error.to_string())?;
-        let result = self.engine.run(query, self.storage.clone()).await.map_err(|error| error.to_string())?;
+    async fn ask(&self, request: QueryRequest) -> Result<QueryOutput, BackendError> {
+        let query = self.engine.prepare(request)?;
+        let result = self.engine.run(query, self.storage.clone()).await?;
         Ok(QueryOutput { value: result.value, annotations: result.annotations })
     }
 }
@@ -140,12 +140,12 @@ impl Default for MemoryBackend {
 }
 
 impl Backend for MemoryBackend {
-    fn clear(&mut self) -> BoxFuture<'_, Result<(), String>> {
+    fn clear(&mut self) -> BoxFuture<'_, Result<(), BackendError>> {
         self.storage = Arc::default();
         async { Ok(()) }.boxed()
     }
 
-    fn load(&mut self, series: Vec<LoadedSeries>) -> BoxFuture<'_, Result<(), String>> {
+    fn load(&mut self, series: Vec<LoadedSeries>) -> BoxFuture<'_, Result<(), BackendError>> {
         let storage = Arc::make_mut(&mut self.storage);
         for LoadedSeries { labels, samples } in series {
             storage.add(labels, samples);
@@ -153,7 +153,7 @@ impl Backend for MemoryBackend {
         async { Ok(()) }.boxed()
     }
 
-    fn instant<'a>(&'a self, query: &'a str, at_ms: i64) -> BoxFuture<'a, Result<QueryOutput, String>> {
+    fn instant<'a>(&'a self, query: &'a str, at_ms: i64) -> BoxFuture<'a, Result<QueryOutput, BackendError>> {
         self.ask(QueryRequest::instant(query, at_ms)).boxed()
     }
 
@@ -163,7 +163,7 @@ impl Backend for MemoryBackend {
         start_ms: i64,
         end_ms: i64,
         step_ms: i64,
-    ) -> BoxFuture<'a, Result<QueryOutput, String>> {
+    ) -> BoxFuture<'a, Result<QueryOutput, BackendError>> {
         self.ask(QueryRequest::range(query, start_ms, end_ms, step_ms)).boxed()
     }
 }

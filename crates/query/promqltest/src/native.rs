@@ -7,12 +7,13 @@ use model::{BUCKET_LABEL, ClassicHistogram, Labels, LabelsBuilder, METRIC_NAME, 
 use series::Samples;
 
 use crate::LoadedSeries;
+use crate::run::CommandError;
 
 /// The native form of all classic histograms among these series.
 ///
 /// # Errors
 /// If the samples of a histogram are inconsistent.
-pub(crate) fn native_histograms(series: &[LoadedSeries]) -> Result<Vec<LoadedSeries>, String> {
+pub(crate) fn native_histograms(series: &[LoadedSeries]) -> Result<Vec<LoadedSeries>, CommandError> {
     let mut classic: BTreeMap<Labels, BTreeMap<i64, ClassicHistogram>> = BTreeMap::new();
     for LoadedSeries { labels, samples } in series {
         let Some((base, part)) = part_of(labels) else { continue };
@@ -52,10 +53,14 @@ fn part_of(labels: &Labels) -> Option<(Labels, Part)> {
     Some((labels.build(), part))
 }
 
-fn to_native(labels: Labels, histograms: &BTreeMap<i64, ClassicHistogram>) -> Result<LoadedSeries, String> {
+fn to_native(labels: Labels, histograms: &BTreeMap<i64, ClassicHistogram>) -> Result<LoadedSeries, CommandError> {
     let mut samples = Samples::new();
     for (time, histogram) in histograms {
-        let native = histogram.to_native().map_err(|error| format!("{labels} at {time} ms: {error}"))?;
+        let native = histogram.to_native().map_err(|source| CommandError::Histogram {
+            labels: labels.clone(),
+            time_ms: *time,
+            source,
+        })?;
         let value = Value::Histogram(Arc::new(native));
         samples.push(&Sample { timestamp: Timestamp(*time), value }, 0);
     }

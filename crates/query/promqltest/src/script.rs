@@ -28,13 +28,41 @@ pub(crate) enum CommandKind {
 }
 
 /// Why a script is invalid.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: {message}")]
+#[derive(Debug, thiserror::Error)]
+#[error("line {line}: {source}")]
 pub struct ScriptError {
     /// The line of the error, starting at 1.
     pub line: usize,
-    /// The message.
-    pub message: String,
+    source: LineError,
+}
+
+/// Why a line is invalid.
+#[derive(Debug, thiserror::Error)]
+enum LineError {
+    #[error("invalid command {0:?}")]
+    Command(String),
+    #[error("invalid expectation {0:?}")]
+    Expectation(String),
+    #[error("expected a string, got {0}")]
+    NoString(String),
+    #[error("the range ends before it starts")]
+    ReversedRange,
+    #[error("start timestamps precede another series")]
+    StartsOfOtherSeries,
+    #[error("start timestamps without a series")]
+    StartsWithoutSeries,
+    #[error("{starts} start timestamps for {points} points")]
+    StartCount { starts: usize, points: usize },
+    #[error("a series has more than {} points", load::MAX_POINTS)]
+    TooManyPoints,
+    #[error("the histograms of a series are incompatible")]
+    IncompatibleHistograms,
+    #[error(transparent)]
+    Syntax(#[from] promql::ParseError),
+    #[error(transparent)]
+    Duration(#[from] model::ParseDurationError),
+    #[error(transparent)]
+    Regex(#[from] re2::Error),
 }
 
 impl Script {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use api::ApiConfig;
 use engine::Engine;
 use futures::future::BoxFuture;
-use promqltest::{Compared, HttpServer, LoadedSeries, MemoryStorage, Script, settings};
+use promqltest::{Compared, HttpServer, LoadedSeries, MemoryStorage, Script, ServerError, settings};
 use serde_json::Value as Json;
 use stdx::{Clock, CpuPool};
 
@@ -32,13 +32,13 @@ impl InMemory {
 }
 
 impl HttpServer for InMemory {
-    fn clear(&mut self) -> BoxFuture<'_, Result<(), String>> {
+    fn clear(&mut self) -> BoxFuture<'_, Result<(), ServerError>> {
         self.storage = MemoryStorage::default();
         self.show();
         Box::pin(async { Ok(()) })
     }
 
-    fn load(&mut self, series: Vec<LoadedSeries>) -> BoxFuture<'_, Result<(), String>> {
+    fn load(&mut self, series: Vec<LoadedSeries>) -> BoxFuture<'_, Result<(), ServerError>> {
         for LoadedSeries { labels, samples } in series {
             self.storage.add(labels, samples);
         }
@@ -46,8 +46,8 @@ impl HttpServer for InMemory {
         Box::pin(async { Ok(()) })
     }
 
-    fn get<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Json, String>> {
-        Box::pin(async { serde_json::from_str(&self.server.get(path).await.body).map_err(|error| error.to_string()) })
+    fn get<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Json, ServerError>> {
+        Box::pin(async { serde_json::from_str(&self.server.get(path).await.body).map_err(Into::into) })
     }
 }
 

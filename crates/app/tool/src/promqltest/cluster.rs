@@ -14,7 +14,7 @@ use futures::{FutureExt, TryFutureExt};
 use ingester::Ingester;
 use membership::WorkerRing;
 use model::{Labels, RingName, ShardId, TenantId};
-use promqltest::{HttpServer, LoadedSeries};
+use promqltest::{HttpServer, LoadedSeries, ServerError};
 use proto::entry::{Outcome, RecordAnswer};
 use serde_json::Value as Json;
 use series::Samples;
@@ -128,7 +128,7 @@ async fn started(cluster: &mut Option<Cluster>, options: Options) -> Result<&Clu
 }
 
 impl HttpServer for ScriptCluster<'_> {
-    fn clear(&mut self) -> BoxFuture<'_, Result<(), String>> {
+    fn clear(&mut self) -> BoxFuture<'_, Result<(), ServerError>> {
         async {
             self.loaded.clear();
             self.end().await;
@@ -137,7 +137,7 @@ impl HttpServer for ScriptCluster<'_> {
         .boxed()
     }
 
-    fn load(&mut self, series: Vec<LoadedSeries>) -> BoxFuture<'_, Result<(), String>> {
+    fn load(&mut self, series: Vec<LoadedSeries>) -> BoxFuture<'_, Result<(), ServerError>> {
         let series = series.into_iter().map(|LoadedSeries { labels, samples }| PushedSeries {
             labels,
             samples,
@@ -145,11 +145,11 @@ impl HttpServer for ScriptCluster<'_> {
         });
         let series = series.collect();
         async move { if self.options.ship { self.append_and_ship(series).await } else { self.append(series).await } }
-            .map_err(|error| error_chain(error.as_ref()))
+            .map_err(|error| error_chain(error.as_ref()).into())
             .boxed()
     }
 
-    fn get<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Json, String>> {
+    fn get<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Json, ServerError>> {
         async move {
             let mut cluster = self.cluster.lock().await;
             let json = started(&mut cluster, self.options).await?.client.get(&format!("{path}&stats=true")).await?;
@@ -159,7 +159,7 @@ impl HttpServer for ScriptCluster<'_> {
             }
             anyhow::Ok(json)
         }
-        .map_err(|error| error_chain(error.as_ref()))
+        .map_err(|error| error_chain(error.as_ref()).into())
         .boxed()
     }
 }

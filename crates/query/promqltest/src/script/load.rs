@@ -7,6 +7,7 @@ use promql::Sign;
 use promql::series_notation::{Item, Point, Series, StartItem, StartTimes};
 use series::Samples;
 
+use super::LineError;
 use crate::LoadedSeries;
 
 /// Samples to load.
@@ -22,14 +23,14 @@ pub(crate) struct Load {
 pub(super) const MAX_POINTS: usize = 10_000_000;
 
 /// Expands the points of a series.
-pub(super) fn expand(items: &[Item]) -> Result<Vec<Point>, String> {
+pub(super) fn expand(items: &[Item]) -> Result<Vec<Point>, LineError> {
     let mut points = Vec::new();
     for item in items {
         if item.count() > (MAX_POINTS - points.len()) as u64 {
-            return Err(format!("a series has more than {MAX_POINTS} points"));
+            return Err(LineError::TooManyPoints);
         }
         for point in item.points(combine) {
-            points.push(point.map_err(|_| "the histograms of a series are incompatible".to_owned())?);
+            points.push(point.map_err(|_| LineError::IncompatibleHistograms)?);
         }
     }
     Ok(points)
@@ -45,7 +46,7 @@ fn combine(histogram: &Histogram, sign: Sign, change: &Histogram) -> Result<Hist
 }
 
 /// The samples of a series whose points are `interval` ms apart.
-pub(super) fn samples(series: &Series, starts: Option<&StartTimes>, interval: i64) -> Result<Samples, String> {
+pub(super) fn samples(series: &Series, starts: Option<&StartTimes>, interval: i64) -> Result<Samples, LineError> {
     let points = expand(&series.items)?;
     let starts = match starts {
         Some(starts) => expand_starts(&starts.items, points.len())?,
@@ -66,7 +67,7 @@ pub(super) fn samples(series: &Series, starts: Option<&StartTimes>, interval: i6
 }
 
 /// The start timestamp of each point, relative to its timestamp.
-fn expand_starts(items: &[StartItem], count: usize) -> Result<Vec<Option<i64>>, String> {
+fn expand_starts(items: &[StartItem], count: usize) -> Result<Vec<Option<i64>>, LineError> {
     let mut starts = Vec::with_capacity(count);
     for item in items {
         match *item {
@@ -78,7 +79,7 @@ fn expand_starts(items: &[StartItem], count: usize) -> Result<Vec<Option<i64>>, 
         }
     }
     if starts.len() != count {
-        return Err(format!("{} start timestamps for {count} points", starts.len()));
+        return Err(LineError::StartCount { starts: starts.len(), points: count });
     }
     Ok(starts)
 }

@@ -1,6 +1,6 @@
 //! Parses scripts.
 
-use model::parse_duration;
+use model::{ParseDurationError, parse_duration};
 use promql::series_notation::{Point, StartTimes, parse_series, parse_start_times};
 use promql::{Expr, ParseOptions};
 use re2::Regex;
@@ -8,7 +8,8 @@ use re2::Regex;
 use super::evaluation::{ExpectedPoint, Pattern};
 use super::load::{deduplicate, expand, samples};
 use super::{
-    Command, CommandKind, Evaluation, Expectation, Expected, ExpectedSeries, Load, Script, ScriptError, Times,
+    Command, CommandKind, Evaluation, Expectation, Expected, ExpectedSeries, LineError, Load, Script, ScriptError,
+    Times,
 };
 use crate::LoadedSeries;
 
@@ -18,7 +19,7 @@ pub(super) fn parse(text: &str) -> Result<Script, ScriptError> {
     let mut commands = Vec::new();
     while let Some(line) = reader.next_command() {
         let number = reader.at;
-        let kind = reader.command(line).map_err(|message| ScriptError { line: reader.at, message })?;
+        let kind = reader.command(line).map_err(|source| ScriptError { line: reader.at, source })?;
         commands.push(Command { line: number, kind });
     }
     Ok(Script { commands })
@@ -49,7 +50,7 @@ impl<'a> Reader<'a> {
         Some(line)
     }
 
-    fn command(&mut self, line: &'a str) -> Result<CommandKind, String> {
+    fn command(&mut self, line: &'a str) -> Result<CommandKind, LineError> {
         let (word, rest) = split_word(line);
         let word = word.to_lowercase();
         match word.as_str() {
@@ -57,36 +58,36 @@ impl<'a> Reader<'a> {
             "load" => self.load(rest, false).map(CommandKind::Load),
             "load_with_nhcb" => self.load(rest, true).map(CommandKind::Load),
             _ if word.starts_with("eval") => self.evaluation(line).map(|eval| CommandKind::Evaluate(Box::new(eval))),
-            _ => Err(format!("invalid command {line:?}")),
+            _ => Err(LineError::Command(line.to_owned())),
         }
     }
 
-    fn load(&mut self, interval: &str, with_native: bool) -> Result<Load, String> {
+    fn load(&mut self, interval: &str, with_native: bool) -> Result<Load, LineError> {
         let interval = duration(interval)?;
         let mut series = Vec::new();
         let mut starts: Option<StartTimes> = None;
         while let Some(line) = self.next_in_block() {
-            if let Some(found) = parse_start_times(line).map_err(|error| error.to_string())? {
+            if let Some(found) = parse_start_times(line)? {
                 starts = Some(found);
                 continue;
             }
-            let parsed = parse_series(line).map_err(|error| error.to_string())?;
+            let parsed = parse_series(line)?;
             let starts = starts.take();
             if starts.as_ref().is_some_and(|starts| starts.labels != parsed.labels) {
-                return Err("start timestamps precede another series".to_owned());
+                return Err(LineError::StartsOfOtherSeries);
             }
             let samples = samples(&parsed, starts.as_ref(), interval)?;
             series.push(LoadedSeries { labels: parsed.labels, samples });
         }
         if starts.is_some() {
-            return Err("start timestamps without a series".to_owned());
+            return Err(LineError::StartsWithoutSeries);
         }
         Ok(Load { series: deduplicate(series), with_native })
     }
 
-    fn evaluation(&mut self, line: &str) -> Result<Evaluation, String> {
+    fn evaluation(&mut self, line: &str) -> Result<Evaluation, LineError> {
         let (mode, mut times, query) = evaluation_line(line)?;
-        promql::parse(&query, &ParseOptions::ALL).map_err(|error| error.to_string())?;
+        promql::parse(&query, &ParseOptions::ALL)?;
         let mut expectation = Expectation::default();
         match mode.as_str() {
             "" => {}
@@ -94,7 +95,7 @@ impl<'a> Reader<'a> {
             "warn" => expectation.warnings.patterns.push(None),
             "info" => expectation.infos.patterns.push(None),
             "ordered" => expectation.is_ordered = true,
-            _ => return Err(format!("invalid command {line:?}")),
+            _ => return Err(LineError::Command(line.to_owned())),
         }
         let mut series = Vec::new();
         while let Some(line) = self.next_in_block() {
@@ -128,15 +129,15 @@ fn split_word(text: &str) -> (&str, &str) {
     (word, rest.trim_start())
 }
 
-fn duration(text: &str) -> Result<i64, String> {
-    parse_duration(text.trim()).map_err(|error| error.to_string())
+fn duration(text: &str) -> Result<i64, ParseDurationError> {
+    parse_duration(text.trim())
 }
 
 /// The mode, the times and the query of `eval…`.
-fn evaluation_line(line: &str) -> Result<(String, Times, String), String> {
-    let invalid = || format!("invalid command {line:?}");
-    let instant = regex(r"^eval(?:_(fail|warn|ordered|info))?\s+instant\s+(?:at\s+(.+?))?\s+(.+)$")?;
-    let range = regex(r"^eval(?:_(fail|warn|info))?\s+range\s+from\s+(.+)\s+to\s+(.+)\s+step\s+(.+?)\s+(.+)$")?;
+fn evaluation_line(line: &str) -> Result<(String, Times, String), LineError> {
+    let invalid = || LineError::Command(line.to_owned());
+    let instant = Regex::new(r"^eval(?:_(fail|warn|ordered|info))?\s+instant\s+(?:at\s+(.+?))?\s+(.+)$")?;
+    let range = Regex::new(r"^eval(?:_(fail|warn|info))?\s+range\s+from\s+(.+)\s+to\s+(.+)\s+step\s+(.+?)\s+(.+)$")?;
     let group =
         |captures: &re2::Captures, at: usize| captures.get(at).map_or(String::new(), |span| line[span].to_owned());
     if let Some(captures) = instant.captures(line) {
@@ -150,27 +151,23 @@ fn evaluation_line(line: &str) -> Result<(String, Times, String), String> {
     if let Times::Range { start, end, .. } = times
         && end < start
     {
-        return Err("the range ends before it starts".to_owned());
+        return Err(LineError::ReversedRange);
     }
     Ok((group(&captures, 1), times, group(&captures, 5)))
 }
 
-fn regex(pattern: &str) -> Result<Regex, String> {
-    Regex::new(pattern).map_err(|error| error.to_string())
-}
-
 /// The old syntax for an expected failure.
-fn old_failure(line: &str) -> Result<Option<Pattern>, String> {
+fn old_failure(line: &str) -> Result<Option<Pattern>, LineError> {
     let (word, rest) = split_word(line);
     Ok(match word {
         "expected_fail_message" => Some(Pattern::Exactly(rest.to_owned())),
-        "expected_fail_regexp" => Some(Pattern::Regex(regex(rest)?)),
+        "expected_fail_regexp" => Some(Pattern::Regex(Regex::new(rest)?)),
         _ => None,
     })
 }
 
 /// Parses a line that starts with `expect`. Returns whether it is one.
-fn expectation_line(line: &str, expectation: &mut Expectation, times: &mut Times) -> Result<bool, String> {
+fn expectation_line(line: &str, expectation: &mut Expectation, times: &mut Times) -> Result<bool, LineError> {
     let (word, rest) = split_word(line);
     if word != "expect" {
         return Ok(false);
@@ -182,17 +179,17 @@ fn expectation_line(line: &str, expectation: &mut Expectation, times: &mut Times
     if let Some(rest) = rest.strip_prefix("range vector") {
         let words: Vec<&str> = rest.split_whitespace().collect();
         let ["from", start, "to", end, "step", step] = words.as_slice() else {
-            return Err(format!("invalid expectation {line:?}"));
+            return Err(LineError::Expectation(line.to_owned()));
         };
         *times = Times::Instant(duration(end)?);
         expectation.range_vector = Some((duration(start)?, duration(step)?));
         return Ok(true);
     }
-    let form = regex(r"^(ordered|fail|warn|no_warn|info|no_info)(?:\s+(regex|msg):(.+))?$")?;
-    let captures = form.captures(rest).ok_or_else(|| format!("invalid expectation {line:?}"))?;
+    let form = Regex::new(r"^(ordered|fail|warn|no_warn|info|no_info)(?:\s+(regex|msg):(.+))?$")?;
+    let captures = form.captures(rest).ok_or_else(|| LineError::Expectation(line.to_owned()))?;
     let group = |at: usize| captures.get(at).map(|span| rest[span].trim());
     let pattern = match (group(2), group(3)) {
-        (Some("regex"), Some(text)) => Some(Pattern::Regex(regex(text)?)),
+        (Some("regex"), Some(text)) => Some(Pattern::Regex(Regex::new(text)?)),
         (Some(_), Some(text)) => Some(Pattern::Exactly(text.to_owned())),
         _ => None,
     };
@@ -208,10 +205,10 @@ fn expectation_line(line: &str, expectation: &mut Expectation, times: &mut Times
 }
 
 /// A Go string literal, whose syntax is that of PromQL.
-fn string(literal: &str) -> Result<String, String> {
+fn string(literal: &str) -> Result<String, LineError> {
     match promql::parse(literal, &ParseOptions::ALL) {
         Ok(Expr::String(string)) => Ok(string.value),
-        _ => Err(format!("expected a string, got {literal}")),
+        _ => Err(LineError::NoString(literal.to_owned())),
     }
 }
 
@@ -223,8 +220,8 @@ fn number(line: &str) -> Option<f64> {
     }
 }
 
-fn expected_series(line: &str) -> Result<ExpectedSeries, String> {
-    let series = parse_series(line).map_err(|error| error.to_string())?;
+fn expected_series(line: &str) -> Result<ExpectedSeries, LineError> {
+    let series = parse_series(line)?;
     let points = expand(&series.items)?.into_iter().map(|point| match point {
         Point::Missing => ExpectedPoint::Missing,
         Point::Float(value) => ExpectedPoint::Float(value),

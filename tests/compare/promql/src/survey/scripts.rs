@@ -7,7 +7,7 @@ use engine::QueryTimes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::{Labels, Value, is_stale};
-use promqltest::{Backend, LoadedSeries, MemoryBackend, QueryOutput, Script, settings};
+use promqltest::{Backend, BackendError, LoadedSeries, MemoryBackend, QueryOutput, Script, settings};
 use series::Samples;
 use tokio::runtime;
 
@@ -70,13 +70,13 @@ impl Collector {
 }
 
 impl Backend for Collector {
-    fn clear(&mut self) -> BoxFuture<'_, Result<(), String>> {
+    fn clear(&mut self) -> BoxFuture<'_, Result<(), BackendError>> {
         self.series.clear();
         self.asked.push(Asked::default());
         self.backend.clear()
     }
 
-    fn load(&mut self, series: Vec<LoadedSeries>) -> BoxFuture<'_, Result<(), String>> {
+    fn load(&mut self, series: Vec<LoadedSeries>) -> BoxFuture<'_, Result<(), BackendError>> {
         for LoadedSeries { labels, samples } in &series {
             self.series.entry(labels.clone()).or_default().push(samples.clone());
         }
@@ -84,7 +84,7 @@ impl Backend for Collector {
         self.backend.load(series)
     }
 
-    fn instant<'a>(&'a self, query: &'a str, at_ms: i64) -> BoxFuture<'a, Result<QueryOutput, String>> {
+    fn instant<'a>(&'a self, query: &'a str, at_ms: i64) -> BoxFuture<'a, Result<QueryOutput, BackendError>> {
         self.remember(query, QueryTimes::Instant(at_ms));
         self.backend.instant(query, at_ms)
     }
@@ -95,7 +95,7 @@ impl Backend for Collector {
         start_ms: i64,
         end_ms: i64,
         step_ms: i64,
-    ) -> BoxFuture<'a, Result<QueryOutput, String>> {
+    ) -> BoxFuture<'a, Result<QueryOutput, BackendError>> {
         self.remember(query, QueryTimes::Range { start: start_ms, end: end_ms, step: step_ms });
         self.backend.range(query, start_ms, end_ms, step_ms).boxed()
     }
