@@ -290,8 +290,8 @@ mod tests {
     #[test]
     fn the_format_is_stable() {
         let golden = r#"{"namespace":"shop","name":"g","matchers":"{team=\"a\"}","yaml":"name: g\nrules: []\n"}"#;
-        assert_eq!(StoredGroup::decode("", golden.as_bytes()).unwrap().encode(), golden);
-        assert!(StoredGroup::decode("", golden.replacen('{', r#"{"later":1,"#, 1).as_bytes()).is_err());
+        assert_eq!(StoredGroup::decode(golden.as_bytes()).unwrap().encode(), golden);
+        assert!(StoredGroup::decode(golden.replacen('{', r#"{"later":1,"#, 1).as_bytes()).is_err());
         assert_eq!(name_of("", ""), "99aa06d3014798d86001c324468d497f-99aa06d3014798d86001c324468d497f");
     }
 }
