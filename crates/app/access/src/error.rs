@@ -44,7 +44,7 @@ pub(crate) enum InvalidFile {
     Tokens(Vec<UnusableToken>),
     #[error("oidc: {0}")]
     OidcFile(#[source] SecretError),
-    #[error("oidc: {}", .0.message())]
+    #[error("oidc: {0}")]
     OidcClient(#[source] HttpError),
     #[error("service_accounts need a pod or kubernetes.kubeconfig_file: {0}")]
     Kubernetes(#[from] kubernetes::ConnectError),

@@ -175,13 +175,9 @@ impl Options {
             Some(("file", path)) => Source::Path(path.into()),
             Some(("http" | "https", _)) => {
                 let settings = peers::http_settings(self.source_http_config.as_deref()).map_err(anyhow::Error::msg)?;
-                let client = HttpClient::new(settings, clock.clone()).map_err(|error| anyhow!(error.message()))?;
+                let client = HttpClient::new(settings, clock.clone())?;
                 let headers = parse_headers(self.source_headers.iter().map(|(name, value)| (name, value)));
-                let endpoint = Endpoint::new(
-                    text,
-                    client,
-                    headers.map_err(|error| anyhow!("--source.header: {}", error.message()))?,
-                )?;
+                let endpoint = Endpoint::new(text, client, headers.context("--source.header")?)?;
                 return Ok((endpoint.name(), Source::Endpoint(endpoint)));
             }
             Some(_) => {

@@ -97,11 +97,6 @@ pub enum HttpError {
 }
 
 impl HttpError {
-    /// The error with its causes in one line, as the targets page shows it.
-    pub fn message(&self) -> String {
-        self.to_string()
-    }
-
     pub(crate) fn dial(address: impl Into<String>, cause: impl Error + Send + Sync + 'static) -> Self {
         Self::Dial { address: address.into(), cause: Cause::new(cause) }
     }

@@ -28,7 +28,7 @@ pub(crate) enum SettingError {
     NoUrl,
     #[error("url: {0}")]
     Url(#[from] InvalidUri),
-    #[error("{}", .0.message())]
+    #[error("{0}")]
     Http(#[from] HttpError),
 }
 
@@ -38,7 +38,7 @@ pub(crate) enum ReadError {
     /// The query fails. After any other error it goes on without the endpoint.
     #[error(transparent)]
     Query(QueryError),
-    #[error("{}", .0.message())]
+    #[error("{0}")]
     Http(#[from] HttpError),
     #[error("server returned HTTP status {status}: {body}")]
     Status { status: StatusCode, body: String },

@@ -22,7 +22,7 @@ pub const TENANT_LABEL: &str = "__tenant_id__";
 
 /// The client settings of a set of Alertmanagers are invalid.
 #[derive(Debug, thiserror::Error)]
-#[error("alertmanagers of {set}: {}", .source.message())]
+#[error("alertmanagers of {set}: {source}")]
 pub struct InvalidClient {
     set: String,
     source: HttpError,

@@ -26,7 +26,7 @@ pub enum RequestError {
     #[error(transparent)]
     InvalidUrl(#[from] InvalidUri),
     /// The request has failed.
-    #[error("{}", .0.message())]
+    #[error("{0}")]
     Http(#[source] HttpError),
 }
 

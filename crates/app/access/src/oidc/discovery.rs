@@ -69,7 +69,7 @@ pub(super) enum ProviderError {
     Url { url: String, source: InvalidUrl },
     #[error("{url:?}: {source}")]
     Uri { url: String, source: http::uri::InvalidUri },
-    #[error("get {url}: {}", .source.message())]
+    #[error("get {url}: {source}")]
     Get { url: String, source: HttpError },
     #[error("get {url}: {status}")]
     Status { url: String, status: String },

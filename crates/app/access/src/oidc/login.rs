@@ -129,7 +129,7 @@ impl Login {
         };
         let request = self.token_request(&discovery.document(client, None).await?.metadata, code, verifier);
         let request = request.map_err(|error| failed(error.to_string()))?;
-        let response = client.send(request).await.map_err(|error| failed(error.message()))?;
+        let response = client.send(request).await.map_err(|error| failed(error.to_string()))?;
         // Of the answer only the code of the error is shown: the rest may have secrets.
         let answer: Value = serde_json::from_slice(&response.body).unwrap_or_default();
         match answer["id_token"].as_str().filter(|_| response.status.is_success()) {
