@@ -46,7 +46,7 @@ pub(crate) async fn copy(
 ) -> Result<(), BackupError> {
     read_verified(from, file, &mut scratch).await?;
     let parts = scratch.finish()?;
-    let upload = || upload_file(to, key, (file.size_bytes, file.hash), &parts);
+    let upload = || upload_file(to, key, file.size_bytes, file.hash, &parts);
     match upload().await {
         // The key had other bytes, or the store has damaged these. They must not stay under this name.
         Err(error) if error.kind() == ErrorKind::Corrupt => to.delete(key).await?,

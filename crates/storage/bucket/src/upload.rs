@@ -100,7 +100,7 @@ async fn upload(
     let size_bytes = blocks.iter().map(|block| block.summary.size_bytes).sum();
     let mut file = format!("{hash:032x}.rwb");
     let mut name = 1;
-    while let Err(error) = upload_file(bucket, &keys.file(&file), (size_bytes, hash), parts).await {
+    while let Err(error) = upload_file(bucket, &keys.file(&file), size_bytes, hash, parts).await {
         if error.kind() != ErrorKind::Corrupt || name == NAMES {
             return Err(error);
         }
@@ -150,7 +150,8 @@ fn parse_meta(key: &str, json: &[u8]) -> Result<Vec<Uploaded>, Failure> {
 pub async fn upload_file(
     bucket: &Bucket,
     key: &str,
-    (size_bytes, expected): (u64, u128),
+    size_bytes: u64,
+    expected_hash: u128,
     parts: &[Bytes],
 ) -> Result<(), BucketError> {
     bucket.upload(key, parts).await?;
@@ -162,8 +163,8 @@ pub async fn upload_file(
         start = end;
     }
     let found = hash.digest128();
-    if found != expected {
-        return Err(bucket.error(Operation::Upload, key, Failure::Hash { found, expected }));
+    if found != expected_hash {
+        return Err(bucket.error(Operation::Upload, key, Failure::Hash { found, expected: expected_hash }));
     }
     Ok(())
 }

@@ -100,7 +100,7 @@ impl Written {
     pub(super) async fn upload(self, bucket: &Bucket, cpu: &CpuPool, folder: &str) -> Result<RunFile, MergeError> {
         let Self { parts, summary, digest, metrics, period } = self;
         let key = if period.is_some() { RunKeys::aggregates_file } else { RunKeys::file }(folder, summary.hash);
-        upload_file(bucket, &key, (summary.size_bytes, summary.hash), &parts).await?;
+        upload_file(bucket, &key, summary.size_bytes, summary.hash, &parts).await?;
         drop(parts);
         // The timestamps of aggregates are not those of their samples.
         let file = RunFile { range: period.unwrap_or(summary.range), ..RunFile::new(key, &summary, metrics) };
