@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::{DAY_MS, Deletion, FOREVER_MS, LifecycleChange, Policy, PolicyRule, Selector, day_of};
+use cluster_state::{DAY_MS, Deletion, FOREVER_MS, LifecycleChange, Policy, PolicyRule, day_of};
 use compactor::{Destination, Sorter};
 use engine::{Engine, EngineOptions, QueryRequest, Resolution, Value};
 use frontend::{Frontend, FrontendConfig};
-use model::{Matcher, TimeRange, Timestamp};
+use model::{Matcher, Selector, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use querier::CacheLimits;
 use runs::RunKeys;

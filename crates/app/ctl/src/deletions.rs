@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use cluster_state::{Deletion, LifecycleChange, Selector};
+use cluster_state::{Deletion, LifecycleChange};
 use futures::TryStreamExt;
 use go_compat::{Decimals, format_rfc3339};
-use model::{Labels, Matcher, TenantId, TimeRange, Timestamp};
+use model::{Labels, Matcher, Selector, TenantId, TimeRange, Timestamp};
 use querier::Querier;
 use serde_json::json;
 use series::{Budget, Consistency, Hints, Select};

@@ -6,10 +6,8 @@ use std::sync::Arc;
 use anyhow::{Context, Result, anyhow, bail};
 use backup::date_of;
 use clap::Args;
-use cluster_state::{
-    ClusterState, DAY_MS, FOREVER_MS, LifecycleChange, Policy, PolicyRule, Selector, day_of, day_range,
-};
-use model::{TenantId, TimeRange, Timestamp, format_duration};
+use cluster_state::{ClusterState, DAY_MS, FOREVER_MS, LifecycleChange, Policy, PolicyRule, day_of, day_range};
+use model::{Selector, TenantId, TimeRange, Timestamp, format_duration};
 use querier::Querier;
 use runs::Filter;
 use serde_json::json;

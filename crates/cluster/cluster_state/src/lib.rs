@@ -27,7 +27,6 @@ pub use feature::{
 pub use heads::{oldest_in_shards_ms, tenants_in_shards};
 pub use lifecycle::{Deletion, Lifecycle, LifecycleChange};
 pub use mend::CatalogMend;
-pub use model::Selector;
 pub use outside::{GATEWAY, ThroughGateway};
 pub use policy::{FOREVER_MS, InvalidPolicy, Policy, PolicyRule};
 pub use recent::Recent;

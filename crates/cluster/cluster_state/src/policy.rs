@@ -1,8 +1,8 @@
 //! Retention policies.
 
-use model::{Labels, format_duration};
+use model::{Labels, Selector, format_duration};
 
-use crate::{DAY_MS, Selector, day_range};
+use crate::{DAY_MS, day_range};
 
 /// The period that never ends.
 pub const FOREVER_MS: i64 = i64::MAX;

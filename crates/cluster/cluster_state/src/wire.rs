@@ -16,7 +16,8 @@ use crate::state::{Block, Change, ClusterParams, Node, NodeState};
 
 pub use lifecycle::{
     deletion_from_proto, deletion_to_proto, lifecycle_change_from_proto, lifecycle_change_to_proto,
-    lifecycle_from_proto, lifecycle_to_proto, matcher_to_proto, policy_from_proto, policy_to_proto,
+    lifecycle_from_proto, lifecycle_to_proto, match_op_from_proto, matcher_to_proto, policy_from_proto,
+    policy_to_proto,
 };
 pub use runs::{
     history_from_proto, history_to_proto, manifest_from_proto, manifest_to_proto, range_from_proto, range_to_proto,

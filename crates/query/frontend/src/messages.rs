@@ -237,8 +237,7 @@ fn matcher_to_wire(matcher: &Matcher) -> wire::Matcher {
 }
 
 fn matcher_of_wire(message: &wire::Matcher) -> Option<Matcher> {
-    let all = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex];
-    Matcher::new(all.into_iter().find(|op| op.as_str() == message.op)?, &message.name, &message.value).ok()
+    Matcher::new(MatchOp::parse(&message.op)?, &message.name, &message.value).ok()
 }
 
 fn aggregate_to_wire(RangeAggregate { partial, has_names_first }: RangeAggregate) -> wire::RangeAggregate {

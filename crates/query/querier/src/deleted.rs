@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cluster_state::{ClusterState, Deletion, Selector};
+use cluster_state::{ClusterState, Deletion};
 use futures::{StreamExt, TryStreamExt, future, stream};
-use model::{Labels, MatchOp, Matcher, TenantId, TimeRange, Timestamp};
+use model::{Labels, MatchOp, Matcher, Selector, TenantId, TimeRange, Timestamp};
 use series::{
     Budget, Charge, Chunk, Hints, Hour, LabelQuery, QueryError, QueryFuture, Samples, Select, Series, SeriesExemplars,
     SeriesStream, Texts, merge,

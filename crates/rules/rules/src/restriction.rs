@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use model::{Labels, LabelsBuilder, METRIC_NAME, MatchOp, Matcher};
+use model::{Labels, LabelsBuilder, METRIC_NAME, MatchOp, Matcher, Selector};
 
 use crate::alerts::ALERTS;
 use crate::evaluate::RuleError;
@@ -53,7 +53,6 @@ impl Restriction {
 /// A selector; nothing if there are no matchers.
 impl fmt::Display for Restriction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let matchers: Vec<String> = self.0.iter().map(ToString::to_string).collect();
-        if matchers.is_empty() { Ok(()) } else { write!(f, "{{{}}}", matchers.join(",")) }
+        if self.is_empty() { Ok(()) } else { write!(f, "{}", Selector(self.0.clone())) }
     }
 }

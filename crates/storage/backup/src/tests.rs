@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use bucket::{Bucket, BucketConfig, Scratch};
 use bytes::Bytes;
-use cluster_state::{DAY_MS, Deletion, Lifecycle, Policy, Selector, day_range};
-use model::{BlockId, Matcher, TenantId};
+use cluster_state::{DAY_MS, Deletion, Lifecycle, Policy, day_range};
+use model::{BlockId, Matcher, Selector, TenantId};
 use runs::{AggregatedDay, Aggregates, Manifest, Run, RunFile, RunKeys};
 use shared_state::{Key, Space};
 use stdx::{Clock, RealDisk, Rng};

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use foldhash::fast::FixedState;
 use futures::future::{BoxFuture, FutureExt, Shared};
 use futures::stream::{self, StreamExt, TryStreamExt};
-use model::{Labels, TimeRange, Timestamp};
+use model::{Labels, Selector, TimeRange, Timestamp};
 use series::{Budget, Charge, Chunk, QueryError, Select, Series, SeriesStream, Times};
 
 use crate::error::Damage;
@@ -104,8 +104,7 @@ pub(crate) async fn select(
 
 /// The subject of the error if the budget is exceeded.
 fn what(select: &Select) -> Arc<str> {
-    let matchers: Vec<_> = select.matchers.iter().map(ToString::to_string).collect();
-    format!("{{{}}}", matchers.join(",")).into()
+    Selector(select.matchers.clone()).to_string().into()
 }
 
 /// The selected series, and the positions of their chunks.

@@ -67,5 +67,5 @@ impl Default for Options {
 
 /// A selector in PromQL.
 pub(crate) fn selector_text(selector: &[Matcher]) -> String {
-    format!("{{{}}}", selector.iter().map(Matcher::to_string).collect::<Vec<_>>().join(","))
+    model::Selector(selector.into()).to_string()
 }

@@ -12,10 +12,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 
+use cluster_state::wire::match_op_from_proto;
 use futures::future::{self, join_all};
 use futures::{FutureExt, Stream};
 use head::{HeadView, IsWanted};
-use model::{MatchOp, Matcher, ShardId, TenantId, TimeRange, Timestamp};
+use model::{Matcher, ShardId, TenantId, TimeRange, Timestamp};
 use proto::select;
 use proto::select::select_frame::Frame;
 use proto::select::select_server::Select;
@@ -222,15 +223,9 @@ fn scope(
 
 fn matchers_of(matchers: &[select::Matcher]) -> Result<Vec<Matcher>, Status> {
     let matchers = matchers.iter().map(|matcher| {
-        let op = match matcher.op() {
-            select::matcher::Op::Equal => MatchOp::Equal,
-            select::matcher::Op::NotEqual => MatchOp::NotEqual,
-            select::matcher::Op::Regex => MatchOp::Regex,
-            select::matcher::Op::NotRegex => MatchOp::NotRegex,
-        };
         let refused =
             |error| RpcError::new(ErrorKind::Rejected, format!("invalid matcher of label {}: {error}", matcher.name));
-        Matcher::new(op, &matcher.name, &matcher.value).map_err(refused)
+        Matcher::new(match_op_from_proto(matcher.op()), &matcher.name, &matcher.value).map_err(refused)
     });
     Ok(matchers.collect::<Result<_, _>>()?)
 }

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use cluster_state::wire::{WireError, deletion_from_proto, deletion_to_proto, policy_from_proto, policy_to_proto};
-use cluster_state::{Deletion, Lifecycle, Policy, Selector, day_range};
-use model::{Labels, TenantId, TimeRange};
+use cluster_state::{Deletion, Lifecycle, Policy, day_range};
+use model::{Labels, Selector, TenantId, TimeRange};
 use proto::compaction as wire;
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -1,10 +1,10 @@
 //! Deletions, and the default resolution of a tenant.
 
 use api::{BackendError, DeletionStatus, LifecycleBackend};
-use cluster_state::{Deletion, LifecycleChange, Selector};
+use cluster_state::{Deletion, LifecycleChange};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use model::{Matcher, TenantId, TimeRange};
+use model::{Matcher, Selector, TenantId, TimeRange};
 use querier::Querier;
 use stdx::{Classified, Rng};
 use transport::RpcError;

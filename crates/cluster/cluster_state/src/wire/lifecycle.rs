@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use model::{MatchOp, Matcher, TenantId, TimeRange, Timestamp};
+use model::{MatchOp, Matcher, Selector, TenantId, TimeRange, Timestamp};
 use proto::lifecycle::change::Change;
 use proto::select::matcher::Op;
 use proto::{lifecycle as wire, select};
 
 use super::{WireError, tenant_from_proto};
-use crate::{Deletion, Lifecycle, LifecycleChange, Policy, PolicyRule, Selector};
+use crate::{Deletion, Lifecycle, LifecycleChange, Policy, PolicyRule};
 
 pub fn matcher_to_proto(matcher: &Matcher) -> select::Matcher {
     let op = match matcher.op() {
@@ -20,14 +20,19 @@ pub fn matcher_to_proto(matcher: &Matcher) -> select::Matcher {
     select::Matcher { op: op.into(), name: matcher.name().to_owned(), value: matcher.value().to_owned() }
 }
 
-fn matcher_from_proto(message: &select::Matcher) -> Result<Matcher, WireError> {
-    let op = match Op::try_from(message.op).map_err(|error| WireError::Invalid(error.to_string()))? {
+pub fn match_op_from_proto(op: Op) -> MatchOp {
+    match op {
         Op::Equal => MatchOp::Equal,
         Op::NotEqual => MatchOp::NotEqual,
         Op::Regex => MatchOp::Regex,
         Op::NotRegex => MatchOp::NotRegex,
-    };
-    Matcher::new(op, &message.name, &message.value).map_err(|error| WireError::Invalid(error.to_string()))
+    }
+}
+
+fn matcher_from_proto(message: &select::Matcher) -> Result<Matcher, WireError> {
+    let op = Op::try_from(message.op).map_err(|error| WireError::Invalid(error.to_string()))?;
+    Matcher::new(match_op_from_proto(op), &message.name, &message.value)
+        .map_err(|error| WireError::Invalid(error.to_string()))
 }
 
 fn selector_to_proto(selector: &Selector) -> select::Selector {

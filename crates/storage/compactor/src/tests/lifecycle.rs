@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use cluster_state::{DAY_MS, Deletion, FOREVER_MS, LifecycleChange, Policy, PolicyRule, Selector, day_of};
-use model::{BlockId, Labels, Matcher, ShardId, TimeRange, Timestamp, Value};
+use cluster_state::{DAY_MS, Deletion, FOREVER_MS, LifecycleChange, Policy, PolicyRule, day_of};
+use model::{BlockId, Labels, Matcher, Selector, ShardId, TimeRange, Timestamp, Value};
 use runs::{LeaderCatalog, Manifest, Manifests, RunKeys};
 use series::Samples;
 use stdx::{CpuPool, RealDisk};

@@ -139,8 +139,7 @@ pub struct InvalidMatcher(quota::Matcher);
 pub fn matchers_from_proto(matchers: &[quota::Matcher]) -> Result<Vec<Matcher>, InvalidMatcher> {
     let one = |matcher: &quota::Matcher| {
         let quota::Matcher { operator, name, value } = matcher;
-        let all = [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex];
-        let op = all.into_iter().find(|op| op.as_str() == operator);
+        let op = MatchOp::parse(operator);
         op.and_then(|op| Matcher::new(op, name, value).ok()).ok_or_else(|| InvalidMatcher(matcher.clone()))
     };
     matchers.iter().map(one).collect()
