@@ -16,7 +16,7 @@
 mod histogram;
 mod scanner;
 
-use model::{Histogram, Labels, STALE_NAN};
+use model::{Histogram, IncompatibleSchemas, Labels, STALE_NAN};
 use scanner::Scanner;
 
 use crate::parser::parse_labels;
@@ -138,28 +138,21 @@ impl Item {
         }
     }
 
-    /// Expands the points. `combine` adds a histogram to another or subtracts it, which this crate does not implement.
+    /// Expands the points. A point is an error if its histogram and the increment are incompatible.
     ///
     /// There may be billions of points: the caller must limit their number.
-    pub fn points<E>(
-        &self,
-        mut combine: impl FnMut(&Histogram, Sign, &Histogram) -> Result<Histogram, E>,
-    ) -> impl Iterator<Item = Result<Point, E>> {
+    pub fn points(&self) -> impl Iterator<Item = Result<Point, IncompatibleSchemas>> {
         let mut last: Option<Point> = None;
         let mut left = self.count();
         std::iter::from_fn(move || {
             left = left.checked_sub(1)?;
-            let next = self.next_point(last.as_ref(), &mut combine);
+            let next = self.next_point(last.as_ref());
             last = next.as_ref().ok().cloned();
             Some(next)
         })
     }
 
-    fn next_point<E>(
-        &self,
-        last: Option<&Point>,
-        combine: &mut impl FnMut(&Histogram, Sign, &Histogram) -> Result<Histogram, E>,
-    ) -> Result<Point, E> {
+    fn next_point(&self, last: Option<&Point>) -> Result<Point, IncompatibleSchemas> {
         Ok(match (self, last) {
             (Self::Missing { .. }, _) => Point::Missing,
             // Nothing is added for an increment of 0, which could change the bits of a staleness marker.
@@ -168,7 +161,12 @@ impl Item {
             (Self::Histogram { first, change, is_hint_given, .. }, last) => Point::Histogram {
                 histogram: match (change, last) {
                     (Some((sign, change)), Some(Point::Histogram { histogram, .. })) => {
-                        Box::new(combine(histogram, *sign, change)?)
+                        let mut next = histogram.clone();
+                        match sign {
+                            Sign::Plus => next.add(change)?,
+                            Sign::Minus => next.subtract(change)?,
+                        };
+                        next
                     }
                     _ => first.clone(),
                 },

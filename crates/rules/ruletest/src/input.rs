@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::iter::Peekable;
 use std::vec::IntoIter;
 
-use model::{Histogram, IncompatibleSchemas, Labels, Sample, Timestamp, Value};
-use promql::Sign;
+use model::{Labels, Sample, Timestamp, Value};
 use promql::series_notation::{Point, Series, parse_series, parse_start_times};
 
 use crate::error::{SeriesError, TestError};
@@ -84,7 +83,7 @@ fn ignored(index: usize, test: &Test) -> Option<String> {
 
 /// The samples of a series whose points have these times.
 fn samples(series: &Series, times: impl Iterator<Item = Timestamp>) -> Result<Vec<Sample>, SeriesError> {
-    let points = series.items.iter().flat_map(|item| item.points(combine));
+    let points = series.items.iter().flat_map(|item| item.points());
     let mut samples = Vec::new();
     for (at, (timestamp, point)) in times.zip(points).enumerate() {
         if at == MAX_POINTS {
@@ -98,13 +97,4 @@ fn samples(series: &Series, times: impl Iterator<Item = Timestamp>) -> Result<Ve
         samples.push(Sample { timestamp, value });
     }
     Ok(samples)
-}
-
-fn combine(histogram: &Histogram, sign: Sign, change: &Histogram) -> Result<Histogram, IncompatibleSchemas> {
-    let mut result = histogram.clone();
-    match sign {
-        Sign::Plus => result.add(change)?,
-        Sign::Minus => result.subtract(change)?,
-    };
-    Ok(result)
 }

@@ -1,5 +1,3 @@
-use std::convert::Infallible;
-
 use model::{CUSTOM_BUCKETS_SCHEMA, CounterReset, Span};
 use proptest::prelude::*;
 
@@ -7,12 +5,8 @@ use super::*;
 
 /// The points of a line, with histograms represented by their sums.
 fn points(line: &str) -> String {
-    let add = |a: &Histogram, sign: Sign, b: &Histogram| {
-        let sum = a.sum + sign.apply(b.sum);
-        Ok::<_, Infallible>(Histogram { sum, ..a.clone() })
-    };
     let series = parse_series(line).unwrap();
-    let shown = series.items.iter().flat_map(|item| item.points(add)).map(|point| match point.unwrap() {
+    let shown = series.items.iter().flat_map(Item::points).map(|point| match point.unwrap() {
         Point::Missing => "_".to_owned(),
         Point::Float(value) if model::is_stale(value) => "stale".to_owned(),
         Point::Float(value) => value.to_string(),
@@ -131,8 +125,7 @@ fn start_times_are_relative_to_the_points() {
 fn items_with_billions_of_points_are_not_expanded() {
     let series = parse_series("a 1x18446744073709551615").unwrap();
     assert_eq!(series.items[0].count(), u64::MAX);
-    let never = |_: &Histogram, _: Sign, _: &Histogram| Err(());
-    assert_eq!(series.items[0].points(never).take(3).count(), 3);
+    assert_eq!(series.items[0].points().take(3).count(), 3);
 }
 
 proptest! {

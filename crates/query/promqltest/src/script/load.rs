@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{Histogram, IncompatibleSchemas, Labels, Sample, Timestamp, Value};
-use promql::Sign;
+use model::{Labels, Sample, Timestamp, Value};
 use promql::series_notation::{Item, Point, Series, StartItem, StartTimes};
 use series::Samples;
 
@@ -29,20 +28,11 @@ pub(super) fn expand(items: &[Item]) -> Result<Vec<Point>, LineError> {
         if item.count() > (MAX_POINTS - points.len()) as u64 {
             return Err(LineError::TooManyPoints);
         }
-        for point in item.points(combine) {
+        for point in item.points() {
             points.push(point.map_err(|_| LineError::IncompatibleHistograms)?);
         }
     }
     Ok(points)
-}
-
-fn combine(histogram: &Histogram, sign: Sign, change: &Histogram) -> Result<Histogram, IncompatibleSchemas> {
-    let mut result = histogram.clone();
-    match sign {
-        Sign::Plus => result.add(change)?,
-        Sign::Minus => result.subtract(change)?,
-    };
-    Ok(result)
 }
 
 /// The samples of a series whose points are `interval` ms apart.
