@@ -207,7 +207,7 @@ async fn socket_of(place: &Place) -> Result<Socket> {
 pub(crate) fn failed(what: &str, error: &RpcError) -> anyhow::Error {
     match error.kind {
         transport::ErrorKind::Rejected => anyhow!("{what}: {error}"),
-        _ if error.message.is_empty() => anyhow!("{what}: not supported by meta, whose nodes run an older version"),
+        _ if error.is_unimplemented() => anyhow!("{what}: not supported by meta, whose nodes run an older version"),
         _ => anyhow!(
             "{what}: {error}. Meta answers as long as most of its nodes run and reach each other: see shard 0 in \
              docs/runbooks/RingwoodShardWithoutLeader.md; --cluster.peers sets the ingesters to connect to"

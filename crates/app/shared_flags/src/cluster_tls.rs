@@ -59,7 +59,7 @@ impl ClusterTlsFlags {
                 let key = key.clone();
                 let authority = authority.clone();
                 let tls = ClusterTls::load(TlsFiles { certificate, key, authority }, is_required);
-                let tls = tls.map_err(anyhow::Error::msg).context("--cluster.tls-cert")?;
+                let tls = tls.context("--cluster.tls-cert")?;
                 Ok(Arc::new(TlsNet::new(Arc::new(TcpNet), tls, clock.clone())))
             }
             _ if is_required => Err(anyhow!("--cluster.tls=required needs --cluster.tls-cert, -key and -ca")),

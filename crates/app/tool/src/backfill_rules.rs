@@ -22,6 +22,7 @@ use stdx::Clock;
 use self::blocks::PastShard;
 use self::past_rule::{PastRule, recording_rules, stages};
 use crate::client::Client;
+use crate::time_range::check_order;
 
 /// The time range of a block, in ms.
 const BLOCK_MS: i64 = 24 * 60 * 60 * 1000;
@@ -112,9 +113,7 @@ fn range(options: &Options, now_ms: i64) -> Result<(i64, i64)> {
     let parse = |name: &str, text: &str| parse_time(text).with_context(|| format!("--{name}"));
     let start = parse("start", &options.start)?;
     let end = options.end.as_deref().map_or(Ok(Timestamp(now_ms)), |text| parse("end", text))?;
-    if end < start {
-        bail!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start));
-    }
+    check_order(start, end)?;
     if end.as_ms() > now_ms {
         bail!("--end: {} is in the future", rfc3339(end));
     }

@@ -18,6 +18,8 @@ use promql::ParseOptions;
 use series::{Budget, Consistency};
 use stdx::{Clock, CpuPool, RealDisk, Rng};
 
+use crate::time_range::check_order;
+
 /// The least time between two lines of progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// The destination that stands for the standard output.
@@ -110,9 +112,7 @@ impl Options {
         };
         let start = parse("start", &self.start, Timestamp::MIN)?;
         let end = parse("end", &self.end, Timestamp::MAX)?;
-        if end < start {
-            bail!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start));
-        }
+        check_order(start, end)?;
         Ok(TimeRange::inclusive(start, end))
     }
 

@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, anyhow, bail};
-use api::{parse_time, rfc3339};
+use anyhow::{Context as _, Result, anyhow};
+use api::parse_time;
 use clap::Args;
 use compactor::Destination;
 use ctl::{BucketChoice, Cluster, Place};
@@ -21,6 +21,7 @@ use telemetry::Registry;
 
 use self::printer::Printer;
 use self::scratch::ScratchFolder;
+use crate::time_range::check_order;
 
 /// The arguments of `ringwood tool import`.
 #[derive(Clone, Debug, Args)]
@@ -154,9 +155,7 @@ impl Options {
     fn wanted(&self) -> Result<import::Options> {
         let start = self.start.unwrap_or(Timestamp::MIN);
         let end = self.end.unwrap_or(Timestamp::MAX);
-        if end < start {
-            bail!("the range ends ({}) before it starts ({})", rfc3339(end), rfc3339(start));
-        }
+        check_order(start, end)?;
         Ok(import::Options {
             range: TimeRange::inclusive(start, end),
             selectors: self.selectors.iter().map(|selector| selector.0.to_vec()).collect(),
@@ -174,7 +173,7 @@ impl Options {
             None => Source::Path(text.into()),
             Some(("file", path)) => Source::Path(path.into()),
             Some(("http" | "https", _)) => {
-                let settings = peers::http_settings(self.source_http_config.as_deref()).map_err(anyhow::Error::msg)?;
+                let settings = peers::http_settings(self.source_http_config.as_deref())?;
                 let client = HttpClient::new(settings, clock.clone())?;
                 let headers = parse_headers(self.source_headers.iter().map(|(name, value)| (name, value)));
                 let endpoint = Endpoint::new(text, client, headers.context("--source.header")?)?;

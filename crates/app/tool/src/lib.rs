@@ -17,6 +17,7 @@ mod kubernetes_upgrade;
 mod promqltest;
 mod query;
 mod test_rules;
+mod time_range;
 mod web_config;
 
 pub use commands::run;

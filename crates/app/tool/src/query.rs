@@ -12,6 +12,7 @@ use stdx::Clock;
 
 use crate::client::{Client, percent_encoded};
 use crate::flags::{Server, Span, ToolCommand};
+use crate::time_range::check_order;
 
 /// The default length and number of steps of a range, as in promtool.
 const DEFAULT_SPAN_MS: i64 = 5 * 60 * 1000;
@@ -106,13 +107,7 @@ fn range(span: &Span, step: Option<&str>, now_ms: i64) -> Result<[String; 3]> {
     let end = span.end.as_ref().map_or(Ok(Timestamp(now_ms)), |text| parse("end", text))?.as_ms();
     let earlier = Ok(Timestamp(end.saturating_sub(DEFAULT_SPAN_MS)));
     let start = span.start.as_ref().map_or(earlier, |text| parse("start", text))?.as_ms();
-    if end < start {
-        bail!(
-            "the range ends ({}) before it starts ({})",
-            api::rfc3339(Timestamp(end)),
-            api::rfc3339(Timestamp(start))
-        );
-    }
+    check_order(Timestamp(start), Timestamp(end))?;
     let seconds = |ms: i64| (ms as f64 / 1000.0).to_string();
     let step = step.map_or_else(|| ((end - start) / 1000 / DEFAULT_STEPS).max(1).to_string(), str::to_owned);
     Ok([seconds(start), seconds(end), step])

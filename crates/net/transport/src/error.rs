@@ -50,6 +50,11 @@ impl RpcError {
         Self { kind, message: message.into(), status: None }
     }
 
+    /// Whether the server does not know the method, as one of an earlier release may not.
+    pub fn is_unimplemented(&self) -> bool {
+        self.status.as_deref().is_some_and(|status| status.code() == Code::Unimplemented)
+    }
+
     /// Whether TLS has failed: one side has refused the certificate of the other, or has none.
     fn is_of_tls(&self) -> bool {
         let causes = std::iter::successors(self.source(), |&cause| cause.source());

@@ -25,7 +25,7 @@ const POLL_PAUSE: Duration = Duration::from_secs(2);
 /// Ingesters use the stand-in until they are replaced. Since it refuses their blocks, they keep them for the new bucket.
 pub(super) async fn move_to(bucket: &Bucket, store: &StatefulSet, clock: &Clock) -> Result<()> {
     let probe = bucket.probe(&probe_name()).await;
-    if !matches!(probe.usability, Usability::Good | Usability::Limited) {
+    if !probe.is_usable() {
         bail!("objectStorage.url {}: {}", bucket.url(), probe.message);
     }
     let stand_in = open(store)?;

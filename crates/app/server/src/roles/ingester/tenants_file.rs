@@ -37,7 +37,7 @@ impl TenantsFile {
         if bytes == self.bytes {
             return Ok(false);
         }
-        self.document = Document::parse(&bytes).map_err(anyhow::Error::msg).with_context(file)?;
+        self.document = Document::parse(&bytes).with_context(file)?;
         self.bytes = bytes;
         Ok(true)
     }
