@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use self::background::Background;
+use crate::erased::{AnyResult, AnyWork, BoxFuture, erase, restore};
 
 /// The weight of CPU time in the recent load falls to 1/e in this time.
 const WINDOW: Duration = Duration::from_secs(2);
@@ -161,18 +162,19 @@ impl Account {
     /// Runs work of less than a millisecond in the calling task, unless the account of that is heavy.
     pub async fn run_short<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
         match Self::current_if_heavy() {
-            Some(account) => account.run_in_background(work).await,
+            Some(account) => restore(account.run_in_background(erase(work)).await),
             None => work(),
         }
     }
 
     /// Runs `work` on a thread of this account, as [`CpuPool::run`](crate::CpuPool::run) does.
-    pub(crate) async fn run_in_background<T: Send + 'static>(self, work: impl FnOnce() -> T + Send + 'static) -> T {
-        // Boxed, so that the code for these threads is not compiled for each caller.
-        let (sender, mut result) = oneshot::channel();
-        let threads = self.inner.background.clone();
-        Box::pin(threads.run(Box::new(move || drop(sender.send(self.measure(work)))))).await;
-        result.try_recv().expect("the work has ended without a panic")
+    pub(crate) fn run_in_background(self, work: AnyWork) -> BoxFuture<'static, AnyResult> {
+        Box::pin(async move {
+            let (sender, mut result) = oneshot::channel();
+            let threads = self.inner.background.clone();
+            threads.run(Box::new(move || drop(sender.send(self.measure(work))))).await;
+            result.try_recv().expect("the work has ended without a panic")
+        })
     }
 }
 
@@ -230,12 +232,12 @@ mod tests {
     async fn work_in_the_background_has_a_large_stack_and_its_panic_reaches_the_caller() {
         let account = Account::default();
         for _ in 0..=*PROCESSORS {
-            let failing = account.clone().run_in_background(|| panic!("on purpose"));
+            let failing = account.clone().run_in_background(Box::new(|| panic!("on purpose")));
             let panic = AssertUnwindSafe(failing).catch_unwind().await.unwrap_err();
             assert_eq!(panic.downcast_ref(), Some(&"on purpose"));
         }
         let deep = || (is_in_background(), black_box(&[black_box(1u8); 4 << 20])[7]);
-        assert_eq!(account.run_in_background(deep).await, (true, 1));
+        assert_eq!(restore::<(bool, u8)>(account.run_in_background(erase(deep)).await), (true, 1));
     }
 
     #[test]

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::task::{JoinError, JoinHandle};
 
+use crate::erased::{AnyResult, AnyWork, BoxFuture, erase, restore};
 use crate::{Account, Driven};
 
 /// The stack of each thread that runs tasks or the work of pools. Planning the deepest expression that the parser accepts needs more
@@ -123,6 +124,14 @@ impl CpuPool {
     /// # Panics
     /// If `work` panics, with its panic.
     pub async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        restore(self.run_boxed(erase(work)).await)
+    }
+
+    fn run_boxed(&self, work: AnyWork) -> BoxFuture<'_, AnyResult> {
+        Box::pin(self.schedule(work))
+    }
+
+    async fn schedule(&self, work: AnyWork) -> AnyResult {
         let permits = match &self.threads {
             Threads::Inline => return work(),
             Threads::Simulated(workers) => return run_simulated(&**workers, work).await,
@@ -134,7 +143,7 @@ impl CpuPool {
             work()
         };
         if let Some(account) = Account::current_if_heavy() {
-            return account.run_in_background(work).await;
+            return account.run_in_background(Box::new(work)).await;
         }
         let account = Account::current();
         let begin = move |permit| {
@@ -172,7 +181,7 @@ pub(crate) async fn run_with_permit<T: Send + 'static>(
     }
 }
 
-async fn run_simulated<T: Send + 'static>(workers: &dyn Workers, work: impl FnOnce() -> T + Send + 'static) -> T {
+async fn run_simulated(workers: &dyn Workers, work: AnyWork) -> AnyResult {
     let (sender, outcome) = oneshot::channel();
     let work = move || {
         // The caller may have been dropped.

@@ -12,6 +12,7 @@ mod clock;
 mod cpu_pool;
 mod disk;
 mod driven;
+mod erased;
 mod error_chain;
 mod error_class;
 mod paged_vec;

@@ -7,6 +7,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument;
 
+use crate::erased::BoxFuture;
+
 /// The tasks of one component, which are named, and stopped and awaited together.
 ///
 /// Clones share the same tasks. A child created by [`Tasks::child`] stops with its parent, and can be stopped before it.
@@ -28,18 +30,27 @@ impl Tasks {
     }
 
     /// Starts `work` as a task of this group.
-    #[expect(clippy::disallowed_methods, reason = "the only place that spawns tasks")]
     pub fn spawn<T: Send + 'static>(
         &self,
         name: &'static str,
         work: impl Future<Output = T> + Send + 'static,
     ) -> JoinHandle<T> {
+        self.spawn_boxed(name, Box::pin(work))
+    }
+
+    /// tokio's code for a task is compiled several times for each type of future, so all futures get one type.
+    #[expect(clippy::disallowed_methods, reason = "the only place that spawns tasks")]
+    fn spawn_boxed<T: Send + 'static>(&self, name: &'static str, work: BoxFuture<'static, T>) -> JoinHandle<T> {
         let work = self.tracker.track_future(work.instrument(tracing::debug_span!("task", name)));
         tokio::spawn(work)
     }
 
     /// Starts `work` as a task that is cancelled when the group is stopped.
     pub fn spawn_until_stopped(&self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_boxed_until_stopped(name, Box::pin(work));
+    }
+
+    fn spawn_boxed_until_stopped(&self, name: &'static str, work: BoxFuture<'static, ()>) {
         let stop = self.stop.clone();
         self.spawn(name, async move {
             stop.run_until_cancelled(work).await;
