@@ -8,14 +8,14 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use stdx::Clock;
 
-use crate::{Group, StateMachine};
+use crate::RaftGroup;
 
 /// The delay between two candidates. Enough for two votes and their fsyncs.
 const STAGGER: Duration = Duration::from_millis(100);
 /// How often each candidate campaigns before it relies on the election timeout.
 const TRIES: u32 = 3;
 
-impl<S: StateMachine> Group<S> {
+impl RaftGroup {
     /// Handles the loss of the connection to `lost`. If that node was the leader, starts an election at once.
     ///
     /// This is safe if `lost` is still up: followers that are connected to it refuse the pre-vote, and the term does not

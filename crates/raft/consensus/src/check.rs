@@ -57,7 +57,7 @@ pub fn check_snapshot<S: StateMachine>(folder: &SnapshotFolder, mut machine: S) 
             return Ok(check);
         }
         Err(what) => {
-            check.fault("MANIFEST", what);
+            check.fault("MANIFEST", what.to_string());
             return Ok(check);
         }
     };
@@ -70,7 +70,7 @@ pub fn check_snapshot<S: StateMachine>(folder: &SnapshotFolder, mut machine: S) 
         check.file_count += 1;
         check.size_bytes += file.size_bytes;
         if let Err(what) = damaged(reader.read(file))? {
-            check.fault(&file.name, what);
+            check.fault(&file.name, what.to_string());
         }
     }
     if check.faults.is_empty() {
@@ -89,13 +89,11 @@ impl<S> SnapshotCheck<S> {
     }
 }
 
-/// Separates damage, as text, from disk failures. A missing file counts as damage.
-fn damaged<T>(read: io::Result<T>) -> io::Result<Result<T, String>> {
+/// Separates damage from disk failures. A missing file counts as damage.
+fn damaged<T>(read: io::Result<T>) -> io::Result<io::Result<T>> {
     match read {
         Ok(read) => Ok(Ok(read)),
-        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::NotFound) => {
-            Ok(Err(error.to_string()))
-        }
+        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::NotFound) => Ok(Err(error)),
         Err(error) => Err(error),
     }
 }

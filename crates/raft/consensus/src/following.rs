@@ -12,7 +12,7 @@ use stdx::Clock;
 use tokio::time::Instant;
 
 use crate::status::role_of;
-use crate::{Group, RaftRole, StateMachine};
+use crate::{RaftGroup, RaftRole};
 
 /// A leader without a quorum's acknowledgement for this long sends no coalesced heartbeats: openraft may have stopped working
 /// for the group, or the other replicas are unreachable. openraft's own heartbeats are far more frequent.
@@ -62,7 +62,7 @@ impl Known {
     }
 }
 
-impl<S: StateMachine> Group<S> {
+impl RaftGroup {
     /// The number of entries that were committed at some moment within `bound`, if this replica knows it without a request.
     ///
     /// A leader uses the acknowledgements of its followers, a follower the commit index in the leader's heartbeats. The result

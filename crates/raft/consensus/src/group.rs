@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use model::{NodeId, ShardId};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, Fatal, ForwardToLeader, InitializeError, LinearizableReadError, RaftError};
@@ -15,17 +16,18 @@ use openraft::raft::ClientWriteResult;
 use openraft::{EmptyNode, Instant, Raft, ReadPolicy};
 use raftlog::{Command, GroupLog, LogDevice, TypeConfig, Write};
 use stdx::{Clock, CpuPool, Disk, Tasks, Throttle};
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 
 use crate::following::Known;
 use crate::leader_transfer::LeaderTransfers;
-use crate::machine::{Machine, Pools, Shared};
+use crate::machine::{Applied, Machine, Pools, Shared};
 use crate::network::Peers;
 use crate::pace::Pace;
 use crate::rejoin_guard::RejoinGuard;
 use crate::retention::Retention;
+use crate::state_machine::AnyMachine;
 use crate::status::{GroupStatus, RaftRole, role_of, status_of};
-use crate::{GroupError, Network, ProposeError, SnapshotFolder, StateMachine, Timing};
+use crate::{GroupError, Network, ProposeError, SnapshotFolder, Timing};
 
 /// The dependencies that a node gives each of its groups.
 #[derive(Clone)]
@@ -76,10 +78,11 @@ pub struct Proposed {
 }
 
 /// A cheap handle on a group of this node.
-pub struct Group<S: StateMachine> {
+#[derive(Clone)]
+pub struct RaftGroup {
     id: ShardId,
-    raft: Raft<TypeConfig, Machine<S>>,
-    shared: Arc<Shared<S>>,
+    raft: Raft<TypeConfig, Machine>,
+    shared: Arc<Shared>,
     leader_transfers: LeaderTransfers,
     pace: Arc<Pace>,
     known: Arc<Known>,
@@ -89,30 +92,23 @@ pub struct Group<S: StateMachine> {
     log: Arc<dyn LogDevice>,
 }
 
-impl<S: StateMachine> Clone for Group<S> {
-    fn clone(&self) -> Self {
-        let raft = self.raft.clone();
-        let shared = self.shared.clone();
-        let receiving = self.receiving.clone();
-        let log = self.log.clone();
-        let leader_transfers = self.leader_transfers.clone();
-        let promise = self.promise.clone();
-        let pace = self.pace.clone();
-        let known = self.known.clone();
-        let retention = self.retention.clone();
-        Self { id: self.id, raft, shared, leader_transfers, pace, known, retention, receiving, promise, log }
+impl RaftGroup {
+    /// The code of an async function is generated where it is polled. In a box, that is here, and not in the crate of each caller.
+    pub(crate) fn open(
+        id: ShardId,
+        machine: Box<dyn AnyMachine>,
+        folder: PathBuf,
+        env: GroupEnv,
+    ) -> BoxFuture<'static, Result<Self, GroupError>> {
+        Box::pin(Self::start(id, machine, folder, env))
     }
-}
 
-impl<S: StateMachine> Group<S> {
-    /// Opens group `id` from the state on disk and starts its replica.
-    ///
-    /// A new group has no members and is idle until [`Group::initialize`] is called on one of its nodes, or until a leader
-    /// that has added this node contacts it.
-    ///
-    /// # Errors
-    /// If the disk fails or its content is damaged.
-    pub async fn open(id: ShardId, machine: S, folder: PathBuf, env: GroupEnv) -> Result<Self, GroupError> {
+    async fn start(
+        id: ShardId,
+        machine: Box<dyn AnyMachine>,
+        folder: PathBuf,
+        env: GroupEnv,
+    ) -> Result<Self, GroupError> {
         let folder = SnapshotFolder::new(env.disk.clone(), folder);
         let pools = Pools {
             applying: env.applying.clone(),
@@ -139,9 +135,7 @@ impl<S: StateMachine> Group<S> {
         let mut config = env.timing.to_openraft();
         config.enable_elect = promise.get().is_none();
         let config = config.validate().map_err(|error| fatal(error.to_string()))?;
-        let network = env.network;
-        let clock = env.clock;
-        let tasks = env.tasks;
+        let GroupEnv { network, clock, tasks, receiving, .. } = env;
         let leader_transfers = LeaderTransfers::new(clock.clone(), tasks.clone());
         let known = Arc::new(Known::new(clock.clone()));
         let retention = Arc::new(Retention::new(env.log_tail));
@@ -152,7 +146,6 @@ impl<S: StateMachine> Group<S> {
         // openraft reports a group without members until its task runs, which it does before it answers.
         raft.with_raft_state(|_| ()).await.map_err(|error| fatal(error.to_string()))?;
         let pace = Arc::default();
-        let receiving = env.receiving;
         let log = env.log;
         let group = Self { id, raft, shared, leader_transfers, pace, known, retention, receiving, promise, log };
         if led && group.elect().await.is_err() {
@@ -191,7 +184,7 @@ impl<S: StateMachine> Group<S> {
     pub async fn submit(
         &self,
         command: Bytes,
-    ) -> Result<impl Future<Output = Result<Proposed, ProposeError>> + Send + use<S>, ProposeError> {
+    ) -> Result<impl Future<Output = Result<Proposed, ProposeError>> + Send + use<>, ProposeError> {
         let (responder, outcome) = ProgressResponder::<TypeConfig, ClientWriteResult<TypeConfig>>::complete_only();
         let id = self.id;
         let submitted = self.raft.client_write_ff(Command(command), Some(responder)).await;
@@ -246,18 +239,12 @@ impl<S: StateMachine> Group<S> {
         self.shared.applied.subscribe()
     }
 
-    /// The state, and the number of entries applied to it.
-    pub async fn view(&self) -> (u64, S::View) {
-        let state = self.shared.state.lock().await;
-        (state.applied_count(), state.machine.view())
-    }
-
     /// How many bytes of commands this process has applied since it opened the group.
     pub async fn applied_bytes(&self) -> u64 {
         self.shared.state.lock().await.bytes
     }
 
-    /// The role of this replica. Cheaper than [`Group::status`].
+    /// The role of this replica. Cheaper than [`RaftGroup::status`].
     pub fn role(&self) -> RaftRole {
         role_of(&self.raft.metrics().borrow_watched())
     }
@@ -372,7 +359,11 @@ impl<S: StateMachine> Group<S> {
     ///
     /// # Errors
     /// If this node is not the leader, or another change is under way.
-    pub async fn step_towards(&self, wanted: &BTreeSet<NodeId>) -> Result<Step, ProposeError> {
+    pub fn step_towards<'a>(&'a self, wanted: &'a BTreeSet<NodeId>) -> BoxFuture<'a, Result<Step, ProposeError>> {
+        Box::pin(self.take_step(wanted))
+    }
+
+    async fn take_step(&self, wanted: &BTreeSet<NodeId>) -> Result<Step, ProposeError> {
         let status = self.status();
         if status.role != RaftRole::Leader {
             return Err(ProposeError::NotLeader(self.id, status.leader));
@@ -453,11 +444,15 @@ impl<S: StateMachine> Group<S> {
         self.log.write(Write::Truncate { group: self.id.0, from: u64::MAX }).await
     }
 
+    pub(crate) fn state(&self) -> &Mutex<Applied> {
+        &self.shared.state
+    }
+
     pub(crate) fn leader_transfers(&self) -> &LeaderTransfers {
         &self.leader_transfers
     }
 
-    pub(crate) fn raft(&self) -> &Raft<TypeConfig, Machine<S>> {
+    pub(crate) fn raft(&self) -> &Raft<TypeConfig, Machine> {
         &self.raft
     }
 

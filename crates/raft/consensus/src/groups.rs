@@ -9,9 +9,8 @@ use parking_lot::{Mutex, RwLock};
 use proto::raft::{self, append_reply, call::Call as Ask, reply, snapshot_frame, snapshot_reply};
 use stdx::Clock;
 
+use crate::RaftGroup;
 use crate::heartbeats::AckHistory;
-use crate::serve::Serve;
-use crate::{Group, StateMachine};
 
 /// Dispatches the messages of other nodes to the groups of this one.
 ///
@@ -20,7 +19,7 @@ use crate::{Group, StateMachine};
 pub struct Groups(Arc<Inner>);
 
 struct Inner {
-    groups: RwLock<BTreeMap<u32, Arc<dyn Serve>>>,
+    groups: RwLock<BTreeMap<u32, Arc<RaftGroup>>>,
     ack_histories: Mutex<BTreeMap<NodeId, AckHistory>>,
     clock: Clock,
 }
@@ -32,7 +31,7 @@ impl Groups {
     }
 
     /// Routes messages for this group to it.
-    pub fn insert<S: StateMachine>(&self, group: &Group<S>) {
+    pub fn insert(&self, group: &RaftGroup) {
         self.0.groups.write().insert(group.id().0, Arc::new(group.clone()));
     }
 
@@ -107,11 +106,11 @@ impl Groups {
     }
 
     /// All of them.
-    pub(crate) fn all(&self) -> Vec<Arc<dyn Serve>> {
+    pub(crate) fn all(&self) -> Vec<Arc<RaftGroup>> {
         self.0.groups.read().values().cloned().collect()
     }
 
-    pub(crate) fn find(&self, group: u32) -> Option<Arc<dyn Serve>> {
+    pub(crate) fn find(&self, group: u32) -> Option<Arc<RaftGroup>> {
         self.0.groups.read().get(&group).cloned()
     }
 }

@@ -11,7 +11,7 @@ use model::NodeId;
 use parking_lot::Mutex;
 use stdx::{Clock, Tasks};
 
-use crate::{Group, ProposeError, RaftRole, StateMachine};
+use crate::{ProposeError, RaftGroup, RaftRole};
 
 /// How long a target has to become the leader before the next one is asked.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -36,7 +36,7 @@ impl LeaderTransfers {
     }
 }
 
-impl<S: StateMachine> Group<S> {
+impl RaftGroup {
     /// Transfers leadership to `to`. Returns before that is done. This node accepts no more proposals as the leader of this
     /// term; if `to` does not take over within a second, another voter is asked.
     ///

@@ -1,4 +1,4 @@
-//! Adapts a [`StateMachine`] to openraft.
+//! Adapts a state machine to openraft.
 
 use std::io;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use tokio::sync::{Mutex, watch};
 
 use crate::files::{SnapshotFolder, SnapshotReader, SnapshotWriter};
 use crate::snapshot::{SnapshotData, manifest_of, meta_from_manifest};
-use crate::state_machine::{StateMachine, TooNew};
+use crate::state_machine::{AnyMachine, TooNew};
 
 /// The most bytes of commands that are applied before the state's lock is released.
 const APPLY_BYTES: usize = 1 << 20;
@@ -31,23 +31,23 @@ pub(crate) struct Pools {
 }
 
 /// The state of a group on this node, shared by apply, readers and snapshots.
-pub(crate) struct Shared<S> {
-    pub(crate) state: Arc<Mutex<Applied<S>>>,
+pub(crate) struct Shared {
+    pub(crate) state: Arc<Mutex<Applied>>,
     pub(crate) folder: SnapshotFolder,
     pub(crate) pools: Pools,
     /// How many entries are applied: one more than the index of the last one.
     pub(crate) applied: watch::Sender<u64>,
 }
 
-pub(crate) struct Applied<S> {
-    pub(crate) machine: S,
+pub(crate) struct Applied {
+    pub(crate) machine: Box<dyn AnyMachine>,
     last: Option<LogId>,
     membership: StoredMembership,
     /// How many bytes of commands this process has applied. Decides when a snapshot is due.
     pub(crate) bytes: u64,
 }
 
-impl<S: StateMachine> Applied<S> {
+impl Applied {
     /// Applies one entry, and sends the answer to its proposer, if there is one.
     fn apply(&mut self, entry: Entry, responder: Option<ApplyResponder<TypeConfig>>) -> Result<(), TooNew> {
         let answer = match entry.payload {
@@ -80,11 +80,11 @@ impl<S: StateMachine> Applied<S> {
 }
 
 /// The adapter.
-pub(crate) struct Machine<S>(pub(crate) Arc<Shared<S>>);
+pub(crate) struct Machine(pub(crate) Arc<Shared>);
 
-impl<S: StateMachine> Machine<S> {
+impl Machine {
     /// Loads the current snapshot, if there is one, into `machine`.
-    pub(crate) async fn open(machine: S, folder: SnapshotFolder, pools: Pools) -> io::Result<Self> {
+    pub(crate) async fn open(machine: Box<dyn AnyMachine>, folder: SnapshotFolder, pools: Pools) -> io::Result<Self> {
         let state = Applied { machine, last: None, membership: StoredMembership::default(), bytes: 0 };
         let (applied, _) = watch::channel(0);
         let shared = Arc::new(Shared { state: Arc::new(Mutex::new(state)), folder, pools, applied });
@@ -97,9 +97,9 @@ impl<S: StateMachine> Machine<S> {
     }
 }
 
-impl<S: StateMachine> RaftStateMachine<TypeConfig> for Machine<S> {
+impl RaftStateMachine<TypeConfig> for Machine {
     type SnapshotData = SnapshotData;
-    type SnapshotBuilder = Builder<S>;
+    type SnapshotBuilder = Builder;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         let state = self.0.state.lock().await;
@@ -136,7 +136,7 @@ impl<S: StateMachine> RaftStateMachine<TypeConfig> for Machine<S> {
         Ok(())
     }
 
-    async fn get_snapshot_builder(&mut self) -> Builder<S> {
+    async fn get_snapshot_builder(&mut self) -> Builder {
         Builder(self.0.clone())
     }
 
@@ -161,22 +161,22 @@ impl<S: StateMachine> RaftStateMachine<TypeConfig> for Machine<S> {
 }
 
 /// Saves the state as of the start of the build.
-pub(crate) struct Builder<S>(Arc<Shared<S>>);
+pub(crate) struct Builder(Arc<Shared>);
 
-impl<S: StateMachine> RaftSnapshotBuilder<TypeConfig> for Builder<S> {
+impl RaftSnapshotBuilder<TypeConfig> for Builder {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<TypeConfig, SnapshotData>> {
-        let (view, meta) = {
+        let (save, meta) = {
             let state = self.0.state.lock().await;
             let meta = SnapshotMeta { last_log_id: state.last, last_membership: state.membership.clone() };
-            (state.machine.view(), meta)
+            (state.machine.capture(), meta)
         };
         let folder = self.0.folder.clone();
         let folder_use = self.0.folder.begin_use().await;
         let saved = self.0.pools.saving.run(move || {
             let mut writer = SnapshotWriter::new(&folder);
-            S::save(&view, &mut writer)?;
+            save(&mut writer)?;
             let mut files = writer.finish();
             if stdx::bug_injected("save all files but the last") {
                 files.pop();
@@ -194,7 +194,7 @@ impl<S: StateMachine> RaftSnapshotBuilder<TypeConfig> for Builder<S> {
 }
 
 /// Replaces the state by that of a snapshot whose files are all present.
-async fn install<S: StateMachine>(shared: &Arc<Shared<S>>, manifest: raft::Manifest) -> io::Result<()> {
+async fn install(shared: &Arc<Shared>, manifest: raft::Manifest) -> io::Result<()> {
     let meta = meta_from_manifest(&manifest).map_err(invalid)?;
     let mut state = shared.state.clone().lock_owned().await;
     let folder = shared.folder.clone();

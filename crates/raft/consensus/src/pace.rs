@@ -8,7 +8,7 @@ use model::NodeId;
 use proto::raft::AppendReply;
 use proto::raft::append_reply::Result as Outcome;
 
-use crate::{Group, Groups, RaftRole, StateMachine};
+use crate::{Groups, RaftGroup, RaftRole};
 
 /// A follower without contact to its leader for this many steps checks its election timeout. The timeout has passed or is about
 /// to: openraft counts from its last heartbeat, and a follower that answers coalesced heartbeats gets few of those.
@@ -90,9 +90,9 @@ impl Pace {
     }
 }
 
-impl<S: StateMachine> Group<S> {
+impl RaftGroup {
     /// The leader, unless it has not worked for seconds. [`GroupStatus::leader`](crate::GroupStatus::leader) stays the same when a
-    /// group loses its majority. Unlike [`Group::is_in_touch`], this does not wait for a group whose disk stalls.
+    /// group loses its majority. Unlike [`RaftGroup::is_in_touch`], this does not wait for a group whose disk stalls.
     pub fn working_leader(&self) -> Option<NodeId> {
         let status = self.status();
         let works = match status.role {

@@ -11,7 +11,7 @@ use openraft::raft::{VoteRequest, VoteResponse};
 use parking_lot::Mutex;
 use raftlog::{LogId, TypeConfig};
 
-use crate::{Group, StateMachine};
+use crate::RaftGroup;
 
 /// The last acknowledged entry, until the log has it again.
 #[derive(Clone)]
@@ -27,7 +27,7 @@ impl RejoinGuard {
     }
 }
 
-impl<S: StateMachine> Group<S> {
+impl RaftGroup {
     /// The last entry that this node had acknowledged when the group was removed from it; `None` once the log has it again.
     /// Until then this replica does not campaign, and refuses its vote to candidates that lack the entry.
     pub fn promised(&self) -> Option<LogId> {

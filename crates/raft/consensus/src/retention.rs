@@ -9,8 +9,8 @@ use std::sync::{Arc, Weak};
 use openraft::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 
+use crate::RaftGroup;
 use crate::status::count_of;
-use crate::{Group, StateMachine};
 
 /// For this many steps of the timer after a transfer, its entries are still kept. By then openraft replicates them, and does
 /// not purge what it replicates.
@@ -72,7 +72,7 @@ impl Retention {
     }
 }
 
-impl<S: StateMachine> Group<S> {
+impl RaftGroup {
     /// Purges the entries that are no longer needed. Called at each step of the node's timer.
     pub(crate) async fn purge_log(&self) {
         let snapshot_count = count_of(self.raft().metrics().borrow_watched().snapshot);

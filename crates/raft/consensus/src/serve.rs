@@ -1,43 +1,18 @@
 //! Handles the messages from a group's other replicas.
 
-use std::time::Duration;
-
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, StreamExt};
 use futures::{FutureExt, stream};
-use model::NodeId;
 use openraft::errors::{Fatal, RaftError};
 use proto::raft::{self, append_reply, call::Call as Ask, reply::Reply as Told, snapshot_reply};
 use raftlog::{TypeConfig, WireError, vote_to_proto};
-use tokio::time::Instant;
 
+use crate::RaftGroup;
 use crate::receive::Receiving;
 use crate::wire;
-use crate::{Group, StateMachine};
 
-/// A group, without the type of its state machine.
-pub(crate) trait Serve: Send + Sync {
-    fn call(&self, ask: Ask) -> BoxFuture<'_, Told>;
-    fn append(&self, requests: BoxStream<'static, raft::AppendRequest>) -> BoxStream<'static, raft::AppendReply>;
-    fn install(
-        &self,
-        offer: raft::SnapshotOffer,
-        frames: BoxStream<'static, raft::SnapshotFrame>,
-    ) -> BoxStream<'static, raft::SnapshotReply>;
-    /// Takes a step of the node's timer, of this length.
-    fn step_timer(&self, length: Duration) -> BoxFuture<'_, ()>;
-    /// See [`Group::heartbeat`].
-    fn heartbeat(&self) -> Option<(Vec<NodeId>, raft::GroupHeartbeat)>;
-    /// See [`Group::receive_heartbeat`].
-    fn receive_heartbeat(&self, from: NodeId, heartbeat: &raft::GroupHeartbeat, since: Option<Instant>) -> bool;
-    /// See [`Group::note_following`].
-    fn note_following(&self, node: NodeId, term: u64, asked: Instant);
-    /// See [`Group::was_asked`].
-    fn was_asked(&self, limit: Duration) -> bool;
-}
-
-impl<S: StateMachine> Serve for Group<S> {
-    fn call(&self, ask: Ask) -> BoxFuture<'_, Told> {
+impl RaftGroup {
+    pub(crate) fn call(&self, ask: Ask) -> BoxFuture<'_, Told> {
         let answer = async move {
             let reply = match ask {
                 Ask::Vote(request) => {
@@ -82,7 +57,10 @@ impl<S: StateMachine> Serve for Group<S> {
         answer.map(|reply| reply.unwrap_or_else(|Refusal(why)| Told::Refused(why))).boxed()
     }
 
-    fn append(&self, requests: BoxStream<'static, raft::AppendRequest>) -> BoxStream<'static, raft::AppendReply> {
+    pub(crate) fn append(
+        &self,
+        requests: BoxStream<'static, raft::AppendRequest>,
+    ) -> BoxStream<'static, raft::AppendReply> {
         let group = self.id();
         // An invalid request ends the stream: the leader opens another one, starting at the last acknowledged entry.
         let requests = requests.map(wire::append_from_proto).scan((), move |(), request| {
@@ -97,7 +75,7 @@ impl<S: StateMachine> Serve for Group<S> {
         replies.inspect(move |reply| pace.answer(reply)).boxed()
     }
 
-    fn install(
+    pub(crate) fn install(
         &self,
         offer: raft::SnapshotOffer,
         frames: BoxStream<'static, raft::SnapshotFrame>,
@@ -108,36 +86,16 @@ impl<S: StateMachine> Serve for Group<S> {
         });
         steps.boxed()
     }
-
-    fn step_timer(&self, length: Duration) -> BoxFuture<'_, ()> {
-        Group::step_timer(self, length).boxed()
-    }
-
-    fn heartbeat(&self) -> Option<(Vec<NodeId>, raft::GroupHeartbeat)> {
-        Group::heartbeat(self)
-    }
-
-    fn receive_heartbeat(&self, from: NodeId, heartbeat: &raft::GroupHeartbeat, since: Option<Instant>) -> bool {
-        Group::receive_heartbeat(self, from, heartbeat, since)
-    }
-
-    fn note_following(&self, node: NodeId, term: u64, asked: Instant) {
-        Group::note_following(self, node, term, asked);
-    }
-
-    fn was_asked(&self, limit: Duration) -> bool {
-        Group::was_asked(self, limit)
-    }
 }
 
 /// The state of a snapshot transfer.
-enum Step<S: StateMachine> {
-    Offered(Group<S>, raft::SnapshotOffer, BoxStream<'static, raft::SnapshotFrame>),
-    Receiving(Group<S>, raftlog::Vote, Box<Receiving>, BoxStream<'static, raft::SnapshotFrame>),
+enum Step {
+    Offered(RaftGroup, raft::SnapshotOffer, BoxStream<'static, raft::SnapshotFrame>),
+    Receiving(RaftGroup, raftlog::Vote, Box<Receiving>, BoxStream<'static, raft::SnapshotFrame>),
     Done,
 }
 
-impl<S: StateMachine> Step<S> {
+impl Step {
     /// The next reply and the state after it; `None` at the end.
     async fn advance(self) -> Option<(snapshot_reply::Reply, Self)> {
         let outcome = match self {
@@ -152,11 +110,11 @@ impl<S: StateMachine> Step<S> {
     }
 }
 
-async fn begin<S: StateMachine>(
-    group: Group<S>,
+async fn begin(
+    group: RaftGroup,
     offer: raft::SnapshotOffer,
     frames: BoxStream<'static, raft::SnapshotFrame>,
-) -> Result<(snapshot_reply::Reply, Step<S>), Refusal> {
+) -> Result<(snapshot_reply::Reply, Step), Refusal> {
     let vote = wire::vote(offer.vote.as_ref())?;
     let manifest = offer.manifest.ok_or_else(|| Refusal("the offer has no manifest".to_owned()))?;
     let folder = group.folder().clone();
@@ -168,8 +126,8 @@ async fn begin<S: StateMachine>(
 }
 
 /// Receives the files and installs the snapshot. Returns this node's vote.
-async fn receive<S: StateMachine>(
-    group: &Group<S>,
+async fn receive(
+    group: &RaftGroup,
     vote: raftlog::Vote,
     mut receiving: Receiving,
     mut frames: BoxStream<'static, raft::SnapshotFrame>,

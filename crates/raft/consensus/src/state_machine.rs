@@ -1,5 +1,6 @@
 //! The state machine that a group replicates.
 
+use std::any::Any;
 use std::io;
 
 use bytes::Bytes;
@@ -48,4 +49,29 @@ pub trait StateMachine: Send + Sync + Sized + 'static {
     /// # Errors
     /// If the disk fails, or (`InvalidData`) a file is damaged. The state is then undefined.
     fn install(&mut self, files: &SnapshotReader<'_>) -> io::Result<()>;
+}
+
+/// Saves the view that it has captured.
+pub(crate) type SaveView = Box<dyn FnOnce(&mut SnapshotWriter<'_>) -> io::Result<()> + Send>;
+
+/// A [`StateMachine`] of any type.
+pub(crate) trait AnyMachine: Any + Send + Sync {
+    fn apply(&mut self, log_index: u64, command: Bytes) -> Result<Bytes, TooNew>;
+    fn capture(&self) -> SaveView;
+    fn install(&mut self, files: &SnapshotReader<'_>) -> io::Result<()>;
+}
+
+impl<S: StateMachine> AnyMachine for S {
+    fn apply(&mut self, log_index: u64, command: Bytes) -> Result<Bytes, TooNew> {
+        StateMachine::apply(self, log_index, command)
+    }
+
+    fn capture(&self) -> SaveView {
+        let view = self.view();
+        Box::new(move |files| S::save(&view, files))
+    }
+
+    fn install(&mut self, files: &SnapshotReader<'_>) -> io::Result<()> {
+        StateMachine::install(self, files)
+    }
 }

@@ -50,7 +50,7 @@ pub struct GroupStatus {
     /// On the leader: the time since each other replica last answered. A replica that never did is missing.
     pub answered_age: BTreeMap<NodeId, Duration>,
     /// On the leader: the time since openraft last had an acknowledgement of a quorum. About a second in an idle group; see
-    /// [`crate::Group::bounded_read_index`].
+    /// [`crate::RaftGroup::bounded_read_index`].
     pub quorum_age: Option<Duration>,
     /// Whether a joint configuration is in force.
     pub is_joint: bool,

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::convert::Infallible;
 use std::future::Future;
+use std::pin::Pin;
 use std::time::Duration;
 
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
@@ -63,6 +64,8 @@ impl AsyncRuntime for Runtime {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
+        // With one type for all futures, tokio's code for a task is compiled once.
+        let future: Pin<Box<dyn Future<Output = T::Output> + Send>> = Box::pin(future);
         TokioRuntime::spawn(future)
     }
 

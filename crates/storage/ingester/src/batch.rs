@@ -66,7 +66,8 @@ pub(crate) struct Batcher {
 impl Batcher {
     pub(crate) fn start(
         group: Group<ShardMachine>,
-        (budget, quotas): (MemoryBudget, Quotas),
+        budget: MemoryBudget,
+        quotas: Quotas,
         metrics: Metrics,
         time: ClusterTime,
         meta: cluster_state::Client,
@@ -74,7 +75,8 @@ impl Batcher {
     ) -> Self {
         let (sender, requests) = mpsc::unbounded_channel();
         let queued = Arc::new(AtomicUsize::new(0));
-        let (loads, admitted): (Arc<Loads>, Admitted) = Default::default();
+        let loads = Arc::<Loads>::default();
+        let admitted = Admitted::default();
         let clock = time.clock();
         let tasks = tasks.clone();
         let batching = Batching {
@@ -225,7 +227,7 @@ impl Batching {
                 // `Quotas::prepare` has removed the verdicts of clients.
                 let continued = record.verdict.take().and_then(|it| it.limits).unwrap_or_default().continued;
                 let limits = limits.clone().map(|limits| quota::Limits { continued, ..limits });
-                record.verdict = verdict(&record, (known_ms, limits), &self.budget, &mut room);
+                record.verdict = verdict(&record, known_ms, limits, &self.budget, &mut room);
                 record
             }));
         }
@@ -236,7 +238,8 @@ impl Batching {
 
 fn verdict(
     record: &entry::Record,
-    (known_ms, limits): (Option<i64>, Option<quota::Limits>),
+    known_ms: Option<i64>,
+    limits: Option<quota::Limits>,
     budget: &MemoryBudget,
     room: &mut Reservation,
 ) -> Option<entry::Verdict> {
@@ -249,7 +252,13 @@ fn verdict(
     };
     let refuse_new_series = match &record.record {
         Some(Body::Samples(samples)) if samples.postpone_new_series => record::POSTPONED.to_owned(),
-        _ => budget.admit(new_series(record)).map(|more| room.add(more)).err().unwrap_or_default(),
+        _ => match budget.admit(new_series(record)) {
+            Ok(more) => {
+                room.add(more);
+                String::new()
+            }
+            Err(refusal) => refusal.to_string(),
+        },
     };
     (too_new || !refuse_new_series.is_empty() || limits.is_some()).then_some(entry::Verdict {
         refuse_new_series,

@@ -19,7 +19,7 @@ const SERIES_BYTES: u64 = 600;
 #[derive(Clone, Debug)]
 pub(crate) struct MemoryBudget(Arc<Mutex<State>>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct State {
     limit_bytes: u64,
     /// The measured memory of the heads, or the estimate for their series if that is more.
@@ -33,6 +33,19 @@ struct State {
     is_logged: bool,
     /// Why new series are refused regardless of memory.
     refusal: Option<String>,
+}
+
+/// Why a node refuses new series.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error(
+        "the node's heads need {needed} bytes, new series up to {reserved} more, and may take {limit}: raise \
+         --storage.memory-limit (Helm: ingester.resources.limits.memory), or add ingesters"
+    )]
+    Memory { needed: u64, reserved: u64, limit: u64 },
+    /// The reason of [`MemoryBudget::set_refusal`].
+    #[error("{0}")]
+    Ordered(String),
 }
 
 /// Memory reserved for admitted series. Released when dropped.
@@ -67,20 +80,7 @@ impl Reservation {
 
 impl MemoryBudget {
     pub(crate) fn new(limit_bytes: u64) -> Self {
-        let needed_bytes = 0;
-        let reserved_bytes = 0;
-        let copies = 1;
-        let has_refused = false;
-        let is_logged = false;
-        Self(Arc::new(Mutex::new(State {
-            limit_bytes,
-            needed_bytes,
-            reserved_bytes,
-            copies,
-            has_refused,
-            is_logged,
-            refusal: None,
-        })))
+        Self(Arc::new(Mutex::new(State { limit_bytes, copies: 1, ..State::default() })))
     }
 
     pub(crate) fn limit_bytes(&self) -> u64 {
@@ -90,19 +90,16 @@ impl MemoryBudget {
     /// Reserves memory for a record with up to `new_series` new series, or returns why its new series are refused.
     ///
     /// A record that defines no series reserves nothing; its new series, if any, are refused while the heads exceed the limit.
-    pub(crate) fn admit(&self, new_series: u32) -> Result<Reservation, String> {
+    pub(crate) fn admit(&self, new_series: u32) -> Result<Reservation, Refusal> {
         let mut state = self.0.lock();
         if let Some(why) = &state.refusal {
-            return Err(why.clone());
+            return Err(Refusal::Ordered(why.clone()));
         }
         let bytes = u64::from(new_series) * SERIES_BYTES * state.copies;
         let State { limit_bytes: limit, needed_bytes: needed, reserved_bytes: reserved, .. } = *state;
         if needed.saturating_add(reserved).saturating_add(bytes) > limit {
             state.has_refused = true;
-            return Err(format!(
-                "the node's heads need {needed} bytes, new series up to {reserved} more, and may take {limit}: raise \
-                 --storage.memory-limit (Helm: ingester.resources.limits.memory), or add ingesters"
-            ));
+            return Err(Refusal::Memory { needed, reserved, limit });
         }
         state.reserved_bytes += bytes;
         Ok(Reservation { budget: self.clone(), bytes })
@@ -182,7 +179,7 @@ mod tests {
         let budget = MemoryBudget::new(100 * SERIES_BYTES);
         let admitted = Admitted::default();
         admitted.committed(0, budget.admit(60).unwrap());
-        let refused = budget.admit(60).unwrap_err();
+        let refused = budget.admit(60).unwrap_err().to_string();
         assert!(refused.contains("60000"), "the limit is named: {refused}");
         admitted.committed(1, budget.admit(40).unwrap());
         drop(budget.admit(0).unwrap());

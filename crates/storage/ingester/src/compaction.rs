@@ -9,9 +9,11 @@ use compactor::{Merger, RunLimits, Scheduler, SchedulerEnv, Settings, ThroughMet
 use meta::{Leader, MetaService};
 use model::NodeId;
 use proto::compaction as wire;
+use proto::compaction::compaction_server::Compaction;
 use retention::{Limits, Retention};
 use runs::{Editor, Manifests};
 use tokio::sync::watch;
+use tonic::{Request, Response, Status};
 use transport::{ErrorKind, RpcError};
 
 use crate::catalog::OfLeader;
@@ -66,26 +68,30 @@ impl CompactionService {
         env.tasks.spawn_until_stopped("compaction-scheduler", async move { running.run().await });
         Self { meta, scheduler, bucket: env.bucket.clone(), limits: config.retention.clone() }
     }
+}
 
-    pub(crate) async fn work(&self, request: wire::WorkRequest) -> Result<wire::WorkReply, RpcError> {
+#[tonic::async_trait]
+impl Compaction for CompactionService {
+    async fn work(&self, request: Request<wire::WorkRequest>) -> Result<Response<wire::WorkReply>, Status> {
         self.meta.leader_state().await?;
-        self.scheduler.work(request).await
+        Ok(Response::new(self.scheduler.work(request.into_inner()).await?))
     }
 
-    pub(crate) async fn status(&self) -> Result<wire::StatusReply, RpcError> {
-        Ok(self.scheduler.status(&self.meta.leader_state().await?))
+    async fn status(&self, _: Request<wire::StatusRequest>) -> Result<Response<wire::StatusReply>, Status> {
+        Ok(Response::new(self.scheduler.status(&self.meta.leader_state().await?)))
     }
 
-    pub(crate) async fn storage(&self, request: wire::StorageRequest) -> Result<wire::StorageReply, RpcError> {
+    async fn storage(&self, request: Request<wire::StorageRequest>) -> Result<Response<wire::StorageReply>, Status> {
         self.meta.leader_state().await?;
+        let request = request.into_inner();
         let has_key = !request.key.is_empty()
             && match self.bucket.size(&request.key).await {
                 Ok(_) => true,
                 Err(error) if error.kind() == bucket::ErrorKind::NotFound => false,
-                Err(error) => return Err(RpcError::new(ErrorKind::Unavailable, stdx::error_chain(&error))),
+                Err(error) => return Err(RpcError::new(ErrorKind::Unavailable, stdx::error_chain(&error)).into()),
             };
         let retention_ms = self.limits.borrow().time.map(|time| i64::try_from(time.as_millis()).unwrap_or(i64::MAX));
-        Ok(wire::StorageReply { bucket_url: self.bucket.url().to_owned(), has_key, retention_ms })
+        Ok(Response::new(wire::StorageReply { bucket_url: self.bucket.url().to_owned(), has_key, retention_ms }))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Why an ingester can't go on.
 
-use consensus::{Group, StateMachine};
+use consensus::RaftGroup;
 use model::ShardId;
 use stdx::Tasks;
 use tokio::sync::watch;
@@ -35,7 +35,7 @@ impl FatalErrors {
     }
 
     /// Watches a group for failure while `tasks` run.
-    pub(crate) fn watch<S: StateMachine>(&self, group: &Group<S>, tasks: &Tasks) {
+    pub(crate) fn watch(&self, group: &RaftGroup, tasks: &Tasks) {
         let fatal_errors = self.clone();
         let group = group.clone();
         tasks.spawn_until_stopped("group-failure", async move {

@@ -34,13 +34,13 @@ use crate::bucket_status::BucketStatus;
 use crate::budget::MemoryBudget;
 use crate::compaction::{CompactionConfig, CompactionService, start_worker};
 use crate::damage::Damage;
-use crate::deferred::DeferredServices;
+use crate::deferred::Deferred;
 use crate::fatal::{FatalError, FatalErrors};
 use crate::heartbeats::Heartbeats;
 use crate::ingest_service::IngestService;
 use crate::local_reads::LocalReads;
 use crate::metrics::Metrics;
-use crate::quotas::{Quotas, usage};
+use crate::quotas::{QuotaService, Quotas, usage};
 use crate::replicas::{Replicas, ReplicasEnv};
 use crate::select_service::SelectService;
 use crate::shard_steps::shard_steps;
@@ -194,14 +194,17 @@ impl Ingester {
         let service = MetaService::new(&bootstrap, env.tasks.clone());
         let groups = Groups::new(env.clock.clone());
         let (losses, lost) = mpsc::unbounded_channel();
-        let deferred = DeferredServices::new();
+        let compaction_server = Deferred::new();
+        let ingest_server = Deferred::new();
+        let quotas_server = Deferred::new();
+        let select_server = Deferred::new();
         let routes = Routes::new(RaftService::new(groups.clone(), losses))
             .add_service(service.clone().into_server())
             .add_service(service.shared_state_server())
-            .add_service(CompactionServer::new(deferred.compaction()).max_decoding_message_size(MESSAGE_BYTES))
-            .add_service(IngestServer::new(deferred.ingest()).max_decoding_message_size(MESSAGE_BYTES))
-            .add_service(QuotasServer::new(deferred.quotas()).max_decoding_message_size(MESSAGE_BYTES))
-            .add_service(SelectServer::new(deferred.select()).max_encoding_message_size(MESSAGE_BYTES));
+            .add_service(compaction_server.clone())
+            .add_service(ingest_server.clone())
+            .add_service(quotas_server.clone())
+            .add_service(select_server.clone());
         let nodes = env.nodes.clone();
         nodes.set_own(routes.clone());
         serve(listener, routes, env.nodes.identity().clone(), &env.clock, &env.tasks);
@@ -242,7 +245,7 @@ impl Ingester {
 
         let client = start_client(&config, &env);
         service.relay(&client);
-        register(&config, &env, &client, &time, (identity, bootstrap.incarnation)).await?;
+        register(&config, &env, &client, &time, identity, bootstrap.incarnation).await?;
         let budget = MemoryBudget::new(config.memory_limit_bytes);
         let receiving = group_env.receiving.clone();
         let replicas = Replicas::new(ReplicasEnv {
@@ -270,7 +273,10 @@ impl Ingester {
             replay_limit: ReplayLimit::new(config.snapshot_bytes),
             max_exemplars: config.max_exemplars.clone(),
         });
-        deferred.set(IngestService(replicas.clone()), SelectService(replicas.clone()), compaction);
+        quotas_server.set(QuotasServer::new(QuotaService(replicas.clone())).max_decoding_message_size(MESSAGE_BYTES));
+        ingest_server.set(IngestServer::new(IngestService(replicas.clone())).max_decoding_message_size(MESSAGE_BYTES));
+        select_server.set(SelectServer::new(SelectService(replicas.clone())).max_encoding_message_size(MESSAGE_BYTES));
+        compaction_server.set(CompactionServer::new(compaction).max_decoding_message_size(MESSAGE_BYTES));
         start_worker(identity.node, &client, &config, &env);
         env.tasks.spawn_until_stopped(
             "lost-connections",
@@ -504,7 +510,8 @@ async fn register(
     env: &IngesterEnv,
     client: &Client,
     time: &ClusterTime,
-    (identity, incarnation): (Identity, u64),
+    identity: Identity,
+    incarnation: u64,
 ) -> Result<(), IngesterError> {
     loop {
         let request = wire::RegisterRequest {

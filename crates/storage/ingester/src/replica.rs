@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use consensus::{Group, RaftRole, StateMachine};
+use consensus::{Group, RaftGroup, RaftRole};
 use model::{ShardId, TenantId};
 use parking_lot::Mutex;
 use proto::ingest::ingest_client::IngestClient;
@@ -190,7 +190,7 @@ impl Replica {
 }
 
 /// The status of a replica's Raft group, without the fields that only data shards have.
-pub(crate) fn report(group: &Group<impl StateMachine>) -> meta::ReplicaStatus {
+pub(crate) fn report(group: &RaftGroup) -> meta::ReplicaStatus {
     let status = group.status();
     let leader = group.working_leader();
     meta::ReplicaStatus {

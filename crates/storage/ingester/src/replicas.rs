@@ -259,9 +259,11 @@ impl Replicas {
             group.initialize(initial_voters).await?;
         }
         let clock = env.group.clock.clone();
-        let limits = (env.budget.clone(), env.quotas.clone());
+        let budget = env.budget.clone();
+        let quotas = env.quotas.clone();
         let meta = env.client.clone();
-        let batcher = Batcher::start(group.clone(), limits, env.metrics.clone(), env.time.clone(), meta, &tasks);
+        let batcher =
+            Batcher::start(group.clone(), budget, quotas, env.metrics.clone(), env.time.clone(), meta, &tasks);
         let replica = Replica::new(group, batcher, env.damage.reporter(id), env.nodes.clone(), clock, tasks.clone());
         tasks.spawn_until_stopped(
             "shard-snapshots",

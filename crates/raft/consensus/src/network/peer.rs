@@ -100,7 +100,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             self.group,
             self.to,
             self.network.clone(),
-            (self.clock.clone(), option.hard_ttl()),
+            self.clock.clone(),
+            option.hard_ttl(),
             requests,
         );
         let replies = futures::stream::once(opening).try_flatten();
@@ -164,7 +165,8 @@ async fn open_append_stream(
     group: ShardId,
     to: NodeId,
     network: Arc<dyn Network>,
-    (clock, limit): (Clock, Duration),
+    clock: Clock,
+    limit: Duration,
     requests: impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
 ) -> Result<impl Stream<Item = Result<StreamAppendResult<TypeConfig>, RpcError>> + Send + 'static, RpcError> {
     // openraft may end the stream without any request.
@@ -238,17 +240,17 @@ mod tests {
 
     use super::*;
 
-    async fn collect(answers: Vec<Result<u8, Unreachable>>, sent: u64) -> Vec<Result<u8, String>> {
+    async fn collect(answers: Vec<Result<u8, Unreachable>>, sent: u64) -> Vec<Result<u8, Unreachable>> {
         let answers = until_all_are_answered(stream::iter(answers), Arc::new(AtomicU64::new(sent)));
-        answers.map(|answer| answer.map_err(|Unreachable(why)| why)).collect().await
+        answers.collect().await
     }
 
     #[tokio::test]
     async fn a_stream_that_ends_before_all_answers_is_an_error() {
         assert_eq!(collect(vec![Ok(1), Ok(2)], 2).await, [Ok(1), Ok(2)]);
         let broken = collect(vec![Ok(1)], 2).await;
-        assert!(broken.len() == 2 && broken[1].as_ref().is_err_and(|why| why.contains("ended before")), "{broken:?}");
+        assert!(broken.len() == 2 && broken[1].as_ref().is_err_and(|why| why.0.contains("ended before")), "{broken:?}");
         let failed = collect(vec![Err(Unreachable("gone".to_owned())), Ok(2)], 2).await;
-        assert_eq!(failed, [Err("gone".to_owned())]);
+        assert_eq!(failed, [Err(Unreachable("gone".to_owned()))]);
     }
 }

@@ -280,7 +280,7 @@ impl Cluster {
     }
 
     /// Sends a node a leadership transfer from node 9, the leader of `term`, whose last entry is `log_index`.
-    pub(crate) async fn hand_over_to(&self, id: NodeId, (term, log_index): (u64, u64)) -> raft::reply::Reply {
+    pub(crate) async fn hand_over_to(&self, id: NodeId, term: u64, log_index: u64) -> raft::reply::Reply {
         let from_leader = Some(raft::Vote { term, node_id: 9, committed: true });
         let request = raft::TransferRequest { from_leader, to: id.0, last: Some(raft::LogId { term, log_index }) };
         let call = raft::Call { id: 0, group: SHARD.0, call: Some(raft::call::Call::Transfer(request)) };

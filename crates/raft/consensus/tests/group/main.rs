@@ -198,7 +198,7 @@ async fn a_readded_replica_does_not_lead_before_it_has_its_acknowledged_entries(
         let id = cluster.add_node_on(log).await;
         let group = &cluster.node(id).group;
         // A leader that is not aware of the missing entries transfers leadership to it.
-        let handed_over = cluster.hand_over_to(id, (1, 0)).await;
+        let handed_over = cluster.hand_over_to(id, 1, 0).await;
         let is_refused = matches!(&handed_over, Reply::Refused(why) if why.contains("lacks entries"));
         assert_eq!(is_refused, !may_lead, "{promised:?}: {handed_over:?}");
         group.elect().await.unwrap();

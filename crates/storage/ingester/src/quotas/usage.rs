@@ -149,7 +149,7 @@ pub(crate) async fn follow(replicas: Arc<Replicas>, meta: MetaService) {
             let (_, view) = replica.group.view().await;
             for tenant in view.tenants() {
                 seen.insert((replica.shard, tenant.clone()));
-                measured = measure(&replicas, &replica, (HeadView::clone(&view), tenant), measured).await;
+                measured = measure(&replicas, &replica, HeadView::clone(&view), tenant, measured).await;
             }
         }
         if let Some(Ok(state)) = replicas.clock().timeout(INTERVAL, meta.leader_state()).await {
@@ -166,7 +166,8 @@ pub(crate) async fn follow(replicas: Arc<Replicas>, meta: MetaService) {
 async fn measure(
     replicas: &Replicas,
     replica: &Replica,
-    (view, tenant): (HeadView, &TenantId),
+    view: HeadView,
+    tenant: &TenantId,
     mut measured: Measured,
 ) -> Measured {
     let quotas = replicas.quotas().clone();
@@ -186,7 +187,7 @@ async fn measure(
     let measuring = replicas.reading().run(move || {
         match activity.census(&view) {
             Ok(active) => {
-                measured.add(activity.tenant.as_str(), &settings, (&active, &earlier), shards);
+                measured.add(activity.tenant.as_str(), &settings, &active, &earlier, shards);
                 if settings.limits_series() {
                     quotas.0.usage.remember((shard, activity.tenant), &active, now);
                 }
@@ -199,7 +200,7 @@ async fn measure(
 }
 
 impl Measured {
-    fn add(&mut self, tenant: &str, settings: &Settings, (active, earlier): (&Census, &EarlierSeries), shards: usize) {
+    fn add(&mut self, tenant: &str, settings: &Settings, active: &Census, earlier: &EarlierSeries, shards: usize) {
         let key = |second: &str, third: &str| [tenant, second, third].map(str::to_owned);
         *self.active.entry([tenant.to_owned()]).or_default() += active.count();
         let total = Some(settings.max_global_series_per_user).filter(|limit| *limit > 0);
