@@ -10,7 +10,7 @@ mod registry;
 mod summary;
 mod text;
 
-pub use logging::{LogFormat, LogLevelError, init_logging};
+pub use logging::{LogFormat, LogLevelError, UnknownLogFormat, init_logging};
 pub use prometheus_client::metrics::counter::Counter;
 pub use prometheus_client::metrics::family::Family;
 pub use prometheus_client::metrics::gauge::Gauge;

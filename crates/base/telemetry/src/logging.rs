@@ -16,14 +16,19 @@ pub enum LogFormat {
     Json,
 }
 
-impl FromStr for LogFormat {
-    type Err = String;
+/// A text that names no [`LogFormat`].
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("unknown log format {0:?}: expected logfmt or json")]
+pub struct UnknownLogFormat(String);
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for LogFormat {
+    type Err = UnknownLogFormat;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text {
             "logfmt" => Ok(Self::Logfmt),
             "json" => Ok(Self::Json),
-            _ => Err(format!("unknown log format {text:?}: expected logfmt or json")),
+            _ => Err(UnknownLogFormat(text.to_owned())),
         }
     }
 }

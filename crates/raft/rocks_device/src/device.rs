@@ -46,14 +46,19 @@ pub enum Durability {
     Memory,
 }
 
-impl std::str::FromStr for Durability {
-    type Err = String;
+/// A text that names no [`Durability`].
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0:?} is not a durability: use fsync or memory")]
+pub struct UnknownDurability(String);
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl std::str::FromStr for Durability {
+    type Err = UnknownDurability;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text {
             "fsync" => Ok(Self::Fsync),
             "memory" => Ok(Self::Memory),
-            _ => Err(format!("{text:?} is not a durability: use fsync or memory")),
+            _ => Err(UnknownDurability(text.to_owned())),
         }
     }
 }

@@ -4,4 +4,6 @@
 
 mod device;
 
-pub use device::{Durability, GroupCheck, LogCheck, LogFault, LogMetrics, OpenError, RocksDevice, check_log};
+pub use device::{
+    Durability, GroupCheck, LogCheck, LogFault, LogMetrics, OpenError, RocksDevice, UnknownDurability, check_log,
+};

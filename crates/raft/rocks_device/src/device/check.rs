@@ -1,6 +1,7 @@
 //! Verifies a whole log, without changes.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::io;
 use std::path::Path;
 
@@ -62,7 +63,7 @@ const DB_FOLDER: &str = "db";
 ///
 /// # Errors
 /// If the disk fails, or there is no log in the folder. Damage is reported in the result.
-pub fn check_log(folder: &Path, decodes: impl Fn(u32, Bytes) -> Result<(), String>) -> io::Result<LogCheck> {
+pub fn check_log<E: Display>(folder: &Path, decodes: impl Fn(u32, Bytes) -> Result<(), E>) -> io::Result<LogCheck> {
     let mut check = LogCheck::default();
     let database = folder.join(DB_FOLDER);
     std::fs::metadata(&database)?;
@@ -106,6 +107,23 @@ fn items<'a>(db: &'a DB, family: &str) -> io::Result<impl Iterator<Item = io::Re
     let mut has_failed = false;
     let items = items.map(|item| item.map_err(to_io));
     Ok(items.take_while(move |item| !std::mem::replace(&mut has_failed, item.is_err())))
+}
+
+/// What is wrong with an entry. `E` is the error of its state machine.
+#[derive(Debug, thiserror::Error)]
+enum EntryFault<E> {
+    #[error("it does not decode: {0}")]
+    Decode(#[from] prost::DecodeError),
+    #[error("it contains entry {0}")]
+    Misplaced(u64),
+    #[error("it follows entry {last}: the entries between them are missing")]
+    Gap { last: u64 },
+    #[error("its term is {term}, below term {last_term} of the entry before")]
+    Term { term: u64, last_term: u64 },
+    #[error(transparent)]
+    Wire(#[from] raftlog::WireError),
+    #[error("{0}")]
+    Command(E),
 }
 
 impl LogCheck {
@@ -161,7 +179,7 @@ impl LogCheck {
         Ok(())
     }
 
-    fn entries(&mut self, db: &DB, decodes: impl Fn(u32, Bytes) -> Result<(), String>) -> io::Result<()> {
+    fn entries<E: Display>(&mut self, db: &DB, decodes: impl Fn(u32, Bytes) -> Result<(), E>) -> io::Result<()> {
         for item in items(db, LOG)? {
             let (key, value) = match item {
                 Ok(item) => item,
@@ -178,19 +196,19 @@ impl LogCheck {
             let group = u32::from_be_bytes(*group);
             let log_index = u64::from_be_bytes(*log_index);
             if let Err(what) = self.entry(group, log_index, value.into(), &decodes) {
-                self.fault(DB_FOLDER, Some(group), Some(log_index), what);
+                self.fault(DB_FOLDER, Some(group), Some(log_index), what.to_string());
             }
         }
         Ok(())
     }
 
-    fn entry(
+    fn entry<E>(
         &mut self,
         group: u32,
         log_index: u64,
         value: Bytes,
-        decodes: impl Fn(u32, Bytes) -> Result<(), String>,
-    ) -> Result<(), String> {
+        decodes: impl Fn(u32, Bytes) -> Result<(), E>,
+    ) -> Result<(), EntryFault<E>> {
         let known = self.groups.entry(group).or_default();
         known.entry_count += 1;
         known.entry_bytes += value.len() as u64;
@@ -198,23 +216,23 @@ impl LogCheck {
         let last = known.state.entries.map(|(_, last)| last);
         let last_term = known.last_term;
         known.state.entries = Some((known.state.entries.map_or(log_index, |(first, _)| first), log_index));
-        let entry = raft::Entry::decode(value).map_err(|error| format!("it does not decode: {error}"))?;
+        let entry = raft::Entry::decode(value)?;
         known.last_term = entry.term;
         if entry.log_index != log_index {
-            return Err(format!("it contains entry {}", entry.log_index));
+            return Err(EntryFault::Misplaced(entry.log_index));
         }
         if let Some(last) = last.filter(|last| last + 1 != log_index) {
-            return Err(format!("it follows entry {last}: the entries between them are missing"));
+            return Err(EntryFault::Gap { last });
         }
         if entry.term < last_term {
-            return Err(format!("its term is {}, below term {last_term} of the entry before", entry.term));
+            return Err(EntryFault::Term { term: entry.term, last_term });
         }
         let command = match &entry.payload {
             Some(raft::entry::Payload::Command(command)) => Some(command.clone()),
             _ => None,
         };
-        entry_from_proto(entry).map_err(|error| error.to_string())?;
-        command.map_or(Ok(()), |command| decodes(group, command))
+        entry_from_proto(entry)?;
+        command.map_or(Ok(()), |command| decodes(group, command).map_err(EntryFault::Command))
     }
 
     /// Checks that votes and marks match the entries.

@@ -77,9 +77,9 @@ fn an_intact_log_has_no_faults_and_is_not_changed() {
 fn inconsistent_entries_and_marks_are_reported() {
     let mut found = LogCheck::default();
     let bytes = |entry: raft::Entry| Bytes::from(entry.encode_to_vec());
-    let fine = |_, _| Ok(());
-    assert_eq!(found.entry(1, 4, bytes(raft::Entry { term: 3, log_index: 4, payload: None }), fine), Ok(()));
-    let reported = |found: &mut LogCheck, at, entry| found.entry(1, at, bytes(entry), fine).unwrap_err();
+    let fine = |_, _| Ok::<_, std::convert::Infallible>(());
+    found.entry(1, 4, bytes(raft::Entry { term: 3, log_index: 4, payload: None }), fine).unwrap();
+    let reported = |found: &mut LogCheck, at, entry| found.entry(1, at, bytes(entry), fine).unwrap_err().to_string();
     let gap = reported(&mut found, 6, raft::Entry { term: 3, log_index: 6, payload: None });
     assert_eq!(gap, "it follows entry 4: the entries between them are missing");
     let older = reported(&mut found, 7, raft::Entry { term: 2, log_index: 7, payload: None });
