@@ -14,7 +14,7 @@ use workloads::{WORKERS, Workloads};
 
 const TARGETS: usize = 24;
 /// The feature level of the previous binary.
-const PREVIOUS: u64 = 4;
+const PREVIOUS: u64 = 5;
 /// The feature level of the current binary.
 const TODAY: u64 = cluster_state::FEATURE_LEVEL as u64;
 
@@ -41,9 +41,11 @@ fn rolling_upgrades_lose_no_data_and_fail_no_query() {
         cluster.wait_for_more_scrapes(3 * TARGETS);
         check(&cluster, &fleet);
     }
-    // The previous querier still follows the state.
-    let (code, refused) = cluster.ctl(&["finalize"]);
-    assert!(code == 1 && refused["error"].as_str().unwrap().contains("such as a querier"), "{refused}");
+    if cluster.feature_level() < TODAY {
+        // The previous querier still follows the state.
+        let (code, refused) = cluster.ctl(&["finalize"]);
+        assert!(code == 1 && refused["error"].as_str().unwrap().contains("such as a querier"), "{refused}");
+    }
     assert_eq!(cluster.feature_level(), PREVIOUS, "the querier does not support more");
     cluster.use_current_binary();
     cluster.add_querier("querier-2");
