@@ -7,11 +7,14 @@ export CARGO_INCREMENTAL = 0
 export CARGO_PROFILE_DEV_DEBUG = false
 endif
 
-# Go programs for tests are built without debug information, and the compiler collects garbage less often. Their code is the same.
-GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-s'
+# Go programs for tests are built without debug information, and the compiler collects garbage less often. The SDKs of clouds are
+# most of Prometheus' source and no benchmark runs them, so they are not optimized.
+GO_UNOPTIMIZED = github.com/aws github.com/Azure github.com/ionos-cloud github.com/oracle github.com/outscale google.golang.org/api
+GO_ENV = GOGC=400 GOFLAGS='-mod=mod -buildvcs=false -ldflags=-s -gcflags=all=-dwarf=false \
+	$(foreach module,$(GO_UNOPTIMIZED),"-gcflags=$(module)/...=-dwarf=false -N -l")'
 
 .DEFAULT_GOAL := help
-.PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages deny lint test-binaries kubernetes-short unit cluster-tests other-tests test-neon \
+.PHONY: help run dist kubernetes cluster cluster-down test build-packages packages web-packages deny lint test-binaries kubernetes-short unit nextest test-neon \
 	screenshots release s3-server alertmanager real-parts tools \
 	bench bench-memory bench-storage bench-history bench-tenants bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes sweep corpus promqltest-cluster sim sim-one sim-scale sim-bugs sim-mistakes chaos upgrade figures soak
 
@@ -46,7 +49,15 @@ dist: packages ## Build with profile-guided optimization, write a tarball, a Deb
 packages:
 	@xtask/toolchain/packages test
 
-test: packages deny lint kubernetes-short unit ## Check everything that CI checks.
+# Checks that can't run on this machine add a line to the file RINGWOOD_SKIPPED.
+test: export RINGWOOD_SKIPPED = $(CURDIR)/target/skipped.txt
+test: packages ## Check everything that CI checks, and list what had to be skipped.
+	@mkdir -p target && rm -f $(RINGWOOD_SKIPPED)
+	@$(MAKE) --no-print-directory deny lint kubernetes-short unit
+	@tests/support/report-skipped $(RINGWOOD_SKIPPED)
+
+# $(call skip,REASON)
+skip = echo "SKIPPED make $@: $(1)" | tee -a $(RINGWOOD_SKIPPED)
 
 # The tools for the web application's tests; a build needs fewer.
 web-packages: packages
@@ -60,7 +71,7 @@ deny: ## Check the licences and sources of all crates against deny.toml (needs m
 	@[ -x $(CARGO_DENY) ] || ! command -v micromamba >/dev/null || \
 		micromamba create --yes --quiet --prefix $(CURDIR)/target/tools/cargo-deny --override-channels --channel conda-forge cargo-deny=0.19
 	@if [ -x $(CARGO_DENY) ]; then $(CARGO_DENY) --locked check licenses sources; \
-		else echo "the check of licences and sources is skipped: it needs micromamba"; fi
+		else $(call skip,it needs micromamba); fi
 
 lint: packages web-packages
 	cd web && npm run --silent check && npm run --silent test
@@ -72,18 +83,14 @@ lint: packages web-packages
 test-binaries: packages web-packages
 	cargo test --workspace --quiet --lib --bins --tests --examples --no-run
 
-# Examples in the documentation go first, so that the last summary is that of tests.
-unit: test-binaries real-parts
+nextest:
+	@tests/support/tools/install-nextest $(CURDIR)/target/tools/nextest
+
+# .config/nextest.toml explains the slots. nextest does not run the examples in the documentation.
+SLOTS ?= $(shell echo $$((3 * $$(nproc))))
+unit: test-binaries real-parts nextest
 	cargo test --workspace --quiet --doc
-	@$(MAKE) --no-print-directory --jobs=2 --output-sync cluster-tests other-tests
-
-# Tests of clusters wait most of the time, so the others run beside them. Cargo can't exclude a test binary: the patterns of these two
-# targets together match all names.
-cluster-tests:
-	cargo test --workspace --quiet --no-fail-fast --test 'clu*'
-
-other-tests:
-	nice cargo test --workspace --quiet --no-fail-fast --lib --bins --examples --test '[!c]*' --test 'c[!l]*' --test 'cl[!u]*'
+	target/tools/nextest/bin/cargo-nextest nextest run --workspace --cargo-quiet --test-threads=$(SLOTS)
 
 # $(call go-part,NAME,PACKAGE) builds a real part that tests use. Where Go or its modules are out of reach, those tests say that they
 # were skipped.
@@ -117,6 +124,7 @@ real-parts: s3-server alertmanager
 	$(call debian-part,prometheus-2,prometheus,prometheus)
 	$(call debian-part,pushgateway,prometheus-pushgateway,prometheus-pushgateway)
 	$(call debian-part,influxd,influxdb,influxd)
+	$(call debian-part,victoria-metrics,victoria-metrics,victoria-metrics)
 	@[ -x target/tools/helm ] || ! command -v go >/dev/null || $(HELM) || echo "helm could not be built: its tests are skipped"
 
 tools: ## Build Prometheus, promtool, its PromQL engine, prometheus-operator, Alertmanager and an S3 server for tests into target/tools (needs Go).
@@ -133,7 +141,7 @@ test-neon: ## Compare the functions for NEON with their scalar twins under an em
 		cargo test --package ringwood-simd --lib --target aarch64-unknown-linux-musl
 
 screenshots: web-packages real-parts ## Save all web pages in both themes in target/screenshots.
-	RINGWOOD_SCREENSHOTS=$(CURDIR)/target/screenshots cargo test --package ringwood-cli --test cluster browser::
+	RINGWOOD_SCREENSHOTS=$(CURDIR)/target/screenshots cargo test --workspace --test cluster browser::
 
 # $(call kubernetes-test,PROFILE) needs Go, and root for its namespaces. It leaves the logs of all programs in target/kubernetes.
 kubernetes-test = tests/support/tools/kubernetes/install $(CURDIR)/target/tools/kubernetes && \
@@ -144,7 +152,7 @@ kubernetes-test = tests/support/tools/kubernetes/install $(CURDIR)/target/tools/
 kubernetes-short: test-binaries real-parts
 	@if [ "$$(id -u)" = 0 ] && [ -x target/tools/helm ] && { command -v micromamba >/dev/null || [ -x target/tools/kubernetes/bin/coredns ]; }; \
 		then $(call kubernetes-test,debug) -run Short; \
-		else echo "the test on a Kubernetes control plane is skipped: it needs root, Go and micromamba"; fi
+		else $(call skip,it needs Go and micromamba and must run as root); fi
 
 kubernetes: release packages real-parts ## Install, scale and upgrade the Helm chart on a real control plane: make kubernetes ONLY=Operations/edge.
 	$(call kubernetes-test,release) -run "$${ONLY:-Install|Operations|Upgrade|Autoscaling}"
@@ -152,7 +160,7 @@ kubernetes: release packages real-parts ## Install, scale and upgrade the Helm c
 upgrade: ## Test a rolling upgrade from the previous version, with both versions in one cluster.
 	tests/e2e/upgrade/build
 	UPGRADE_FROM=$(CURDIR)/target/upgrade/ringwood-$$(cat tests/e2e/upgrade/PREVIOUS) \
-		cargo test --package ringwood-cli --test cluster upgrade:: -- --include-ignored --nocapture --test-threads=1
+		cargo test --workspace --test cluster upgrade:: -- --include-ignored --nocapture --test-threads=1
 
 ##@ Inject faults
 

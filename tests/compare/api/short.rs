@@ -67,7 +67,7 @@ fn check_pushes(protocol: Protocol) {
     let Some(programs) = programs() else { return };
     let Some(reference) = testkit::tool(protocol.reference()) else {
         let missing = format!("there is no {}: `make real-parts` takes it from Debian's package", protocol.reference());
-        return testkit::skip_on_this_machine("the comparison of pushes", &missing);
+        return testkit::skip("the comparison of pushes", &missing);
     };
     let tally = compare_pushes(&programs, protocol, &reference, SEED, REPEATS, now()).expect("the servers answer");
     eprintln!("{tally}");

@@ -565,7 +565,7 @@ fn start_exporter(port: u16) -> Option<Child> {
         .stderr(Stdio::null())
         .spawn();
     if exporter.is_err() {
-        testkit::skip_on_this_machine("scrapes of a real exporter", "prometheus-node-exporter is not installed");
+        testkit::skip("scrapes of a real exporter", "prometheus-node-exporter is not installed");
     }
     exporter.ok()
 }

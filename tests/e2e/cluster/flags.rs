@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use testkit::{skip, skip_on_this_machine};
+use testkit::skip;
 
 use crate::http::{get, get_json, post_with};
 use crate::running::Running;
@@ -40,7 +40,7 @@ fn check_accepted(prometheus: &Path) {
 fn every_flag_of_prometheus_2_is_accepted() {
     match testkit::tool("prometheus-2") {
         Some(prometheus) => check_accepted(&prometheus),
-        None => skip_on_this_machine("the flags of Prometheus 2", "`make real-parts` takes it from Debian's package"),
+        None => skip("the flags of Prometheus 2", "`make real-parts` takes it from Debian's package"),
     }
 }
 

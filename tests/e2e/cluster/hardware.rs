@@ -103,7 +103,7 @@ impl Testbed {
     /// Moves the clock of a running process, and back again.
     fn shift_clock(&mut self, machine: usize, by_seconds: i64) {
         let Some(library) = faketime() else {
-            return testkit::skip_on_this_machine("wrong clocks", "libfaketime is not installed");
+            return testkit::skip("wrong clocks", "libfaketime is not installed");
         };
         let name = name_of(machine);
         let offset = self.cluster.path(&format!("{name}.clock"));

@@ -92,20 +92,11 @@ fn now() -> i64 {
     stdx::Clock::system().wall_ms() / 1000
 }
 
-/// A program that `make tools` builds.
+/// A program that `make real-parts` provides.
 fn tool(name: &str) -> Option<PathBuf> {
     let program = testkit::tool(name);
     if program.is_none() {
-        testkit::skip("an import", &format!("there is no {name}: `make tools` builds it"));
-    }
-    program
-}
-
-/// A program that not every machine can install.
-fn optional_tool(name: &str) -> Option<PathBuf> {
-    let program = testkit::tool(name);
-    if program.is_none() {
-        testkit::skip_on_this_machine("an import", &format!("there is no {name} in target/tools"));
+        testkit::skip("an import", &format!("there is no {name}: `make real-parts` provides it"));
     }
     program
 }

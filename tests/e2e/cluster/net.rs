@@ -31,7 +31,7 @@ pub(crate) fn enter(test: &str) -> bool {
             Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
             Err(error) => format!("run unshare: {error}"),
         };
-        testkit::skip_on_this_machine("the whole test", &format!("it needs namespaces, ip and nft: {why}"));
+        testkit::skip("the whole test", &format!("it needs namespaces, ip and nft: {why}"));
         return false;
     };
     let mut inner = Command::new("unshare");

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use super::pushed::{Kinds, push};
-use super::{DAY, HOUR, Ringwood, eventually, now, optional_tool, results};
+use super::{DAY, HOUR, Ringwood, eventually, now, results, tool};
 use crate::cluster::{TIMEOUT, wait_until};
 use crate::compaction::files_with;
 use crate::http::get;
@@ -47,7 +47,7 @@ fn a_file_is_imported_whole_or_not_at_all() {
 
 #[test]
 fn victoria_metrics_is_imported_from_its_url_and_from_a_file() {
-    let Some(program) = optional_tool("victoria-metrics") else { return };
+    let Some(program) = tool("victoria-metrics") else { return };
     let folder = tempfile::tempdir().unwrap();
     let port = processes::free_ports(1)[0];
     let end = now() - HOUR;

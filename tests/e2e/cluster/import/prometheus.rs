@@ -7,7 +7,7 @@ use std::process::{Child, Command};
 use serde_json::Value;
 
 use super::pushed::{Kinds, push};
-use super::{HOUR, Ringwood, eventually, files_in, now, optional_tool, results, tool};
+use super::{HOUR, Ringwood, eventually, files_in, now, results, tool};
 use crate::cluster::{TIMEOUT, wait_until};
 use crate::http::{get, get_json, post_with};
 use crate::running::Running;
@@ -182,7 +182,7 @@ fn prometheus_3_with_start_timestamps_and_zstd_has_the_same_answers() {
 
 #[test]
 fn prometheus_2_has_the_same_answers() {
-    let Some(program) = optional_tool("prometheus-2") else { return };
+    let Some(program) = tool("prometheus-2") else { return };
     check(&program, &["--enable-feature=native-histograms"], Kinds::Histograms);
 }
 

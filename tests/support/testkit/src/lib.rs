@@ -11,5 +11,5 @@ pub use cases::check_cases;
 pub use generated::check_generated;
 pub use page::Page;
 pub use shared::{read_shared, shared_files};
-pub use skip::{skip, skip_on_this_machine};
+pub use skip::skip;
 pub use workspace::{tool, workspace_root};

@@ -1,7 +1,7 @@
 //! Test data that is not part of the repository: conformance cases and a corpus of real queries, rules and pages.
 //!
 //! It is in a folder `shared`, given by the variable `RINGWOOD_SHARED`, or next to the repository or to one of its parent
-//! folders. Without it, the tests that need it are skipped, or fail if `CI` is set.
+//! folders. Without it, the tests that need it are skipped.
 
 use std::env;
 use std::fs;
@@ -47,7 +47,7 @@ fn shared_folder(wanted: &str) -> Option<PathBuf> {
             .find(|shared| shared.join("conformance").is_dir()),
     };
     if found.is_none() {
-        skip("0 cases", &format!("there is no shared folder with {wanted}"));
+        skip("its cases", &format!("there is no shared folder with {wanted}"));
     }
     found
 }
