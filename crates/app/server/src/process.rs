@@ -119,7 +119,9 @@ impl Pools {
         ];
         let depths = move || pools.iter().map(|(name, pool)| ([(*name).to_owned()], pool.under_way() as f64)).collect();
         registry.register_measured(
-            ("pool_depth", "Number of tasks that run in the pool or wait for a thread.", ["pool"]),
+            "pool_depth",
+            "Number of tasks that run in the pool or wait for a thread.",
+            ["pool"],
             depths,
         );
     }

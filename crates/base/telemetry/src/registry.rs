@@ -104,7 +104,7 @@ impl Registry {
     }
 
     /// As [`Self::register`]; the metric is exposed under its former name as well, so that older dashboards and alerts work.
-    pub fn register_renamed<M: Metric + Clone>(&self, (name, former): (&str, &str), help: &str, metric: M) -> M {
+    pub fn register_renamed<M: Metric + Clone>(&self, name: &str, former: &str, help: &str, metric: M) -> M {
         self.register(former, &format!("Deprecated: the former name of ringwood_{name}"), metric.clone());
         self.register(name, help, metric)
     }
@@ -112,24 +112,30 @@ impl Registry {
     /// Adds a gauge family that is measured on each scrape. `measure` returns the label values and the value of each series.
     pub fn register_measured<const N: usize>(
         &self,
-        (name, help, labels): (&str, &'static str, [&'static str; N]),
+        name: &str,
+        help: &'static str,
+        labels: [&'static str; N],
         measure: impl Fn() -> Measurements<N> + Send + Sync + 'static,
     ) {
-        self.add_measured((name, help, labels), MetricType::Gauge, Box::new(measure));
+        self.add_measured(name, help, labels, MetricType::Gauge, Box::new(measure));
     }
 
     /// The same for a family of counters.
     pub fn register_counted<const N: usize>(
         &self,
-        metric: (&str, &'static str, [&'static str; N]),
+        name: &str,
+        help: &'static str,
+        labels: [&'static str; N],
         measure: impl Fn() -> Measurements<N> + Send + Sync + 'static,
     ) {
-        self.add_measured(metric, MetricType::Counter, Box::new(measure));
+        self.add_measured(name, help, labels, MetricType::Counter, Box::new(measure));
     }
 
     fn add_measured<const N: usize>(
         &self,
-        (name, help, labels): (&str, &'static str, [&'static str; N]),
+        name: &str,
+        help: &'static str,
+        labels: [&'static str; N],
         kind: MetricType,
         measure: Box<dyn Fn() -> Measurements<N> + Send + Sync>,
     ) {
@@ -228,7 +234,7 @@ mod tests {
         let measured = depth.clone();
         let now = move || measured.load(std::sync::atomic::Ordering::Relaxed) as f64;
         let measure = move || vec![(["a".to_owned()], now()), (["b".to_owned()], 1.0)];
-        registry.register_measured(("queue_depth", "What waits.", ["queue"]), measure);
+        registry.register_measured("queue_depth", "What waits.", ["queue"], measure);
         let page = registry.encode().unwrap();
         assert!(
             page.contains("# HELP ringwood_queue_depth What waits.\n# TYPE ringwood_queue_depth gauge\n"),

@@ -94,7 +94,7 @@ impl Accounts {
     pub fn register(self: &Arc<Self>, registry: &Registry) {
         let accounts = self.clone();
         let help = "CPU time of this process for the queries, pushes and rules of each tenant.";
-        registry.register_counted(("tenant_cpu_seconds", help, ["tenant", "activity"]), move || {
+        registry.register_counted("tenant_cpu_seconds", help, ["tenant", "activity"], move || {
             let mut counted = Vec::new();
             for (tenant, entry) in accounts.tenants.lock().iter() {
                 let used = entry.accounts().map(|(activity, account)| (activity, account.cpu_time().as_secs_f64()));

@@ -16,14 +16,15 @@ pub(crate) struct Metrics {
 impl Metrics {
     pub(crate) fn new(registry: &Registry) -> Self {
         let counter = |name, help| registry.register(name, help, Counter::default());
-        let renamed = |names, help| registry.register_renamed(names, help, Counter::default());
+        let renamed = |name, former, help| registry.register_renamed(name, former, help, Counter::default());
         Self {
             failovers: counter("querier_failovers", "Requests sent to another replica because one failed."),
             failures: counter("querier_shard_failures", "Requests that every replica of a shard failed."),
             blocks: counter("querier_blocks", "Blocks and files of runs read by queries."),
-            pushdowns: renamed(("querier_pushdowns", "querier_folds"), "Aggregations evaluated by the shards."),
+            pushdowns: renamed("querier_pushdowns", "querier_folds", "Aggregations evaluated by the shards."),
             pushdowns_declined: renamed(
-                ("querier_pushdowns_declined", "querier_declined_folds"),
+                "querier_pushdowns_declined",
+                "querier_declined_folds",
                 "Aggregations that a shard declined, so that the querier read its series instead.",
             ),
             header_seconds: registry.register(

@@ -146,7 +146,7 @@ fn register_positions(registry: &Registry, clock: &Clock) -> Positions {
     let positions = Positions::default();
     let all = positions.clone();
     let help = "Time up to which the samples of a partition are sent";
-    registry.register_measured((SENT, help, ["remote_name", "url", "partition"]), move || {
+    registry.register_measured(SENT, help, ["remote_name", "url", "partition"], move || {
         let mut series = Vec::new();
         for ([(_, name), (_, url)], partitions) in all.lock().iter() {
             let labels = |partition: &u32| [name.clone(), url.clone(), partition.to_string()];
@@ -157,7 +157,7 @@ fn register_positions(registry: &Registry, clock: &Clock) -> Positions {
     let by_endpoint = |name, help, measure: fn(&BTreeMap<u32, i64>, i64) -> f64| {
         let all = positions.clone();
         let clock = clock.clone();
-        registry.of_prometheus().register_measured((name, help, ["remote_name", "url"]), move || {
+        registry.of_prometheus().register_measured(name, help, ["remote_name", "url"], move || {
             let values = |labels: &EndpointLabels| labels.clone().map(|(_, value)| value);
             all.lock()
                 .iter()

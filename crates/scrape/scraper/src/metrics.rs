@@ -116,7 +116,8 @@ impl Metrics {
             pages: by_kind("scraper_pages", "Total number of scrape responses, by how they were read", "how"),
             samples: counter("scraper_samples", "Total number of samples sent, including report samples such as up"),
             missed_scrapes: registry.register_renamed(
-                ("scraper_missed_scrapes", "scraper_skipped_ticks"),
+                "scraper_missed_scrapes",
+                "scraper_skipped_ticks",
                 "Total number of scrapes missed because the previous scrape of the target took too long",
                 Counter::default(),
             ),
@@ -135,7 +136,8 @@ impl Metrics {
                 FloatGauge::default(),
             ),
             lease_held: registry.register_renamed(
-                ("scraper_lease_held", "scraper_is_member"),
+                "scraper_lease_held",
+                "scraper_is_member",
                 "Whether this scraper holds a lease and may scrape (1) or not (0)",
                 Gauge::default(),
             ),

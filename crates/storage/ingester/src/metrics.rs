@@ -98,7 +98,8 @@ impl Metrics {
             ship_failures: counter("ingester_ship_failures", "Failed attempts to ship a cut."),
             unshipped_cuts: gauge("ingester_unshipped_cuts", "Cuts that are not yet in the bucket."),
             received_bytes: registry.register_renamed(
-                ("ingester_snapshot_received_bytes", "ingester_received_copy_bytes"),
+                "ingester_snapshot_received_bytes",
+                "ingester_received_copy_bytes",
                 "Bytes of snapshots received from other nodes.",
                 Counter::default(),
             ),
@@ -108,7 +109,8 @@ impl Metrics {
             ),
             snapshots: counter("ingester_snapshots", "Snapshots taken."),
             clock_offset_seconds: registry.register_renamed(
-                ("ingester_clock_offset_seconds", "ingester_clock_ahead_seconds"),
+                "ingester_clock_offset_seconds",
+                "ingester_clock_ahead_seconds",
                 "Wall clock of this node minus the cluster's time, in seconds.",
                 FloatGauge::default(),
             ),

@@ -73,7 +73,7 @@ impl Pacing {
         let queues = Arc::<Mutex<BTreeMap<TenantId, Queue>>>::default();
         let measured = queues.clone();
         let help = "Scraped samples that wait because their tenant is above its ingestion_rate";
-        registry.register_measured(("tenant_delayed_samples", help, ["tenant"]), move || {
+        registry.register_measured("tenant_delayed_samples", help, ["tenant"], move || {
             let samples = |queue: &Queue| queue.scrapes.iter().map(Delayed::samples).sum::<u64>() as f64;
             measured.lock().iter().map(|(tenant, queue)| ([tenant.to_string()], samples(queue))).collect()
         });

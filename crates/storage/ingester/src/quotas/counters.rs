@@ -22,7 +22,7 @@ impl Counters {
         let all = Arc::<Mutex<BTreeMap<String, Counts>>>::default();
         let register = |name, help, value: fn(&Counts) -> u64| {
             let all = all.clone();
-            registry.register_counted((name, help, ["tenant"]), move || {
+            registry.register_counted(name, help, ["tenant"], move || {
                 let values = |(tenant, counts): (&String, &Counts)| ([tenant.clone()], value(counts) as f64);
                 all.lock().iter().map(values).filter(|(_, value)| *value > 0.0).collect()
             });
@@ -34,7 +34,7 @@ impl Counters {
         let help =
             "How often a limit of a tenant has refused series in the shards that this node leads, by its setting.";
         let measured = all.clone();
-        registry.register_counted(("tenant_refused_series", help, ["tenant", "limit"]), move || {
+        registry.register_counted("tenant_refused_series", help, ["tenant", "limit"], move || {
             let mut counted = Vec::new();
             for (tenant, Counts { refused_series, .. }) in measured.lock().iter() {
                 counted.extend(

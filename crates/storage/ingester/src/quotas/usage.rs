@@ -79,32 +79,32 @@ impl Usage {
         fn register<const N: usize>(
             registry: &Registry,
             measured: &Arc<Mutex<Measured>>,
-            metric: (&str, &'static str, [&'static str; N]),
+            name: &str,
+            help: &'static str,
+            labels: [&'static str; N],
             values: fn(&Measured) -> &BTreeMap<[String; N], u64>,
         ) {
             let measured = measured.clone();
-            registry.register_measured(metric, move || {
+            registry.register_measured(name, help, labels, move || {
                 values(&measured.lock()).iter().map(|(labels, value)| (labels.clone(), *value as f64)).collect()
             });
         }
         let measured = Arc::default();
         let help = "Active series of each tenant in the shards that this node leads.";
-        register(registry, &measured, ("tenant_active_series", help, ["tenant"]), |it| &it.active);
+        register(registry, &measured, "tenant_active_series", help, ["tenant"], |it| &it.active);
         let help = "Active series that count for a limit of their tenant, in the shards that this node leads.";
-        register(registry, &measured, ("tenant_limited_series", help, ["tenant", "limit", "selector"]), |it| {
-            &it.limited
-        });
+        register(registry, &measured, "tenant_limited_series", help, ["tenant", "limit", "selector"], |it| &it.limited);
         let help = "The limits for the active series of a tenant in the whole cluster.";
-        register(registry, &measured, ("tenant_series_limit", help, ["tenant", "limit", "selector"]), |it| &it.limits);
+        register(registry, &measured, "tenant_series_limit", help, ["tenant", "limit", "selector"], |it| &it.limits);
         let help = "For tenants with series limits: the new series of the metric that grew most in each shard that this node leads, and their label with the most values.";
-        register(registry, &measured, ("tenant_growing_series", help, ["tenant", "metric", "label"]), |it| &it.growing);
+        register(registry, &measured, "tenant_growing_series", help, ["tenant", "metric", "label"], |it| &it.growing);
         let help =
             "Active series in the shards that this node leads, by the values of the tenant's cost_attribution_labels.";
-        register(registry, &measured, ("tenant_attributed_series", help, ["tenant", "label", "value"]), |it| {
+        register(registry, &measured, "tenant_attributed_series", help, ["tenant", "label", "value"], |it| {
             &it.attributed
         });
         let help = "Bytes of each tenant in the bucket, on the leader of meta.";
-        register(registry, &measured, ("tenant_bucket_bytes", help, ["tenant"]), |it| &it.bucket_bytes);
+        register(registry, &measured, "tenant_bucket_bytes", help, ["tenant"], |it| &it.bucket_bytes);
         Self { measured, histories: Mutex::default() }
     }
 

@@ -74,7 +74,7 @@ impl TenantRules {
         let applied = Arc::<Mutex<BTreeMap<TenantId, Applied>>>::default();
         let measured = applied.clone();
         let help = "Number of rule groups that are left out or slowed down by a limit of their tenant";
-        registry.register_measured(("rule_groups_limited", help, ["tenant"]), move || {
+        registry.register_measured("rule_groups_limited", help, ["tenant"], move || {
             measured.lock().iter().map(|(tenant, applied)| ([tenant.to_string()], applied.limited as f64)).collect()
         });
         Self { ruler, own, settings, silences, inputs: Mutex::default(), applied }
