@@ -202,7 +202,7 @@ impl Cluster {
 
     /// Why a running machine is not ready; `None` if it is ready or down.
     pub(crate) async fn unready(&self, machine: usize) -> Option<String> {
-        self.places[machine].lock().await.as_ref()?.ingester.readiness().err()
+        self.places[machine].lock().await.as_ref()?.ingester.readiness().err().map(|missing| missing.to_string())
     }
 
     /// Starts a machine if it is down.

@@ -23,7 +23,7 @@ use crate::{http_server, node_exporter, settings};
 /// # Errors
 /// If the server can't start, or has failed.
 pub fn run(flags: ServerFlags) -> Result<ExitCode> {
-    let format = flags.log_format.parse().map_err(anyhow::Error::msg).context("--log.format")?;
+    let format = flags.log_format.parse().context("--log.format")?;
     init_logging(&flags.log_level, format).context("--log.level")?;
     flags.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     check_flags(&flags)?;

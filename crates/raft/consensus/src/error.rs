@@ -3,6 +3,7 @@
 use std::io;
 
 use model::{NodeId, ShardId};
+use stdx::{Classified, ErrorClass};
 use transport::{ErrorKind, RpcError};
 
 /// Why a proposal failed.
@@ -34,6 +35,16 @@ pub enum GroupError {
     /// openraft refused to start or has stopped.
     #[error("group {0} can't run: {1}")]
     Fatal(ShardId, String),
+}
+
+impl Classified for GroupError {
+    fn class(&self) -> ErrorClass {
+        match self {
+            Self::Io(..) => ErrorClass::Setup,
+            Self::Damaged(..) => ErrorClass::Corrupt,
+            Self::Fatal(..) => ErrorClass::Bug,
+        }
+    }
 }
 
 impl From<ProposeError> for RpcError {

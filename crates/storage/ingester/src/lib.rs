@@ -12,6 +12,7 @@ mod damage;
 mod deferred;
 mod deletions;
 mod digests;
+mod error;
 mod fatal;
 mod heartbeats;
 mod ingest_service;
@@ -35,8 +36,9 @@ mod snapshots;
 mod time;
 
 pub use compaction::CompactionConfig;
+pub use error::{IngesterError, NotReady};
 pub use fatal::FatalError;
 pub use limits::limits_of;
 pub use meta::TenantSizing;
-pub use node::{Ingester, IngesterConfig, IngesterEnv, IngesterError};
+pub use node::{Ingester, IngesterConfig, IngesterEnv};
 pub use ship::build_block;

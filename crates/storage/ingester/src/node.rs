@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use bucket::Bucket;
 use cluster_state::{Client, ClientConfig, ClusterParams};
-use consensus::{Group, GroupEnv, GroupError, GroupStatus, Groups, RaftRole, Timing};
+use consensus::{Group, GroupEnv, GroupStatus, Groups, RaftRole, Timing};
 use consensus::{RaftNetwork, RaftService};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
-use meta::{
-    Bootstrap, BootstrapError, Identity, IdentityFile, Leader, MetaMachine, MetaService, PlacementDelays, TenantSizing,
-};
+use meta::{Bootstrap, Identity, IdentityFile, Leader, MetaMachine, MetaService, PlacementDelays, TenantSizing};
 use model::{NodeId, ShardId};
 use proto::compaction::compaction_server::CompactionServer;
 use proto::ingest::ingest_server::IngestServer;
@@ -35,6 +33,7 @@ use crate::budget::MemoryBudget;
 use crate::compaction::{CompactionConfig, CompactionService, start_worker};
 use crate::damage::Damage;
 use crate::deferred::Deferred;
+use crate::error::{IngesterError, NotReady};
 use crate::fatal::{FatalError, FatalErrors};
 use crate::heartbeats::Heartbeats;
 use crate::ingest_service::IngestService;
@@ -133,25 +132,6 @@ pub struct IngesterEnv {
     pub tenants: Tenants,
     /// Owns the tasks of the ingester.
     pub tasks: Tasks,
-}
-
-/// Why an ingester can't start.
-#[derive(Debug, thiserror::Error)]
-pub enum IngesterError {
-    /// The node can't join or form a cluster.
-    #[error(transparent)]
-    Bootstrap(#[from] BootstrapError),
-    /// The node's replica of meta can't be opened.
-    #[error(transparent)]
-    Group(#[from] GroupError),
-    /// The cluster has removed the identity that is on the node's disk.
-    #[error(
-        "the cluster no longer accepts this node: {0}. Move its data directory away, and it comes back as a new node"
-    )]
-    Ended(String),
-    /// The cluster refuses the node for another reason, such as a binary that is too old. Its data are still needed.
-    #[error("the cluster does not accept this node: {0}")]
-    Refused(String),
 }
 
 /// A running ingester.
@@ -349,17 +329,17 @@ impl Ingester {
     /// Checks that every shard that the map assigns to this node is open and has a leader.
     ///
     /// # Errors
-    /// Returns a message that names what is missing.
-    pub fn readiness(&self) -> Result<(), String> {
+    /// The first thing that is missing.
+    pub fn readiness(&self) -> Result<(), NotReady> {
         let state = self.client.state();
-        let Some(map) = &state.shard_map else { return Err("the shard map is not loaded yet".to_owned()) };
+        let Some(map) = &state.shard_map else { return Err(NotReady::NoShardMap) };
         for (shard, held) in map.shards.iter().filter(|(shard, _)| **shard != ShardId::META) {
             if !held.replicas.contains(&self.identity.node) || held.stage == Stage::Starting {
                 continue;
             }
-            let replica = self.replicas.get(*shard).ok_or_else(|| format!("shard {shard} is not open yet"))?;
+            let replica = self.replicas.get(*shard).ok_or(NotReady::Closed(*shard))?;
             if replica.group.status().leader.is_none() {
-                return Err(format!("shard {shard} has no leader"));
+                return Err(NotReady::NoLeader(*shard));
             }
         }
         Ok(())

@@ -36,7 +36,8 @@ impl StatusBackend for ProcessBackend {
         if self.client.state().shard_map.is_none() {
             return Err(NotReady::Starting("the state of the cluster is not loaded yet".to_owned()));
         }
-        let ingester = self.ingester.as_ref().map_or(Ok(()), |ingester| ingester.readiness());
+        let ingester =
+            self.ingester.as_ref().map_or(Ok(()), |ingester| ingester.readiness()).map_err(|error| error.to_string());
         let querier = self.querier.as_ref().map_or(Ok(()), Querier::readiness).map_err(|error| error.to_string());
         let readiness = ingester.and(querier);
         let was_ready = self.was_ready.fetch_or(readiness.is_ok(), Ordering::Relaxed);
