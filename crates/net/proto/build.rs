@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 fn main() -> Result<(), Box<dyn Error>> {
     // Relative, for this program may have been compiled for another checkout that shares the target folder.
     let root = Path::new("../../../proto");
-    println!("cargo::rerun-if-changed={}", root.display());
+    println!("cargo::rerun-if-changed={}", root.join("ringwood").display());
     let mut files: Vec<PathBuf> = Vec::new();
     for entry in std::fs::read_dir(root.join("ringwood"))? {
         files.push(entry?.path());

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::{Client, FORGOTTEN_TENANTS, wire};
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use model::{NodeId, ShardId};
 use proto::entry::entry::Entry as Command;
@@ -20,46 +21,51 @@ use crate::slots::{PIECE_LIMIT, led, propose, rejected, unavailable};
 ///
 /// # Errors
 /// If this node does not lead, or another shard could not be reached; the caller then retries.
-pub(crate) async fn give(replicas: &Replicas, request: ingest::GiveTenantRequest) -> Result<(), RpcError> {
-    let map = wire::shard_map_from_proto(&request.shard_map.unwrap_or_default());
-    let map = map.map_err(|error| rejected(error.to_string()))?;
-    let (tenant, new) = map.resizing.clone().ok_or_else(|| rejected("no tenant is being resized".to_owned()))?;
-    let own = ShardId(request.shard);
-    let replica = led(replicas, own)?;
-    let fence = entry::ResizeTenant { resize: new.resize(), tenant: tenant.as_str().to_owned(), ..Default::default() };
-    step(&replica, fence.clone()).await?;
-    let (_, view) = replica.group.view().await;
-    let exporting = replicas.reading().run(move || {
-        let old = map.slots_of(tenant.as_str());
-        view.export_tenant(&tenant, new.resize(), |key| {
-            let owner = |slots: TenantSlots| map.shard_of(slots.slot(tenant.as_str(), key));
-            // The shard also has outdated state of what it gave away earlier.
-            Some(owner(new)).filter(|to| owner(old) == own && *to != own)
-        })
-    });
-    let leaders = &request.leaders;
-    let fence = &fence;
-    let send = |(to, pieces): (ShardId, Vec<Vec<u8>>)| async move {
-        let leader = leaders.iter().find(|hint| hint.shard == to.0);
-        let leader = leader.ok_or_else(|| unavailable(format!("shard {to} has no leader")))?;
-        let mut client = client_of(replicas.nodes(), NodeId(leader.node_id))?;
-        for exported in pieces {
-            let piece = Some(entry::ResizeTenant { exported: exported.into(), ..fence.clone() });
-            let adopting = client.adopt_tenant(ingest::AdoptTenantRequest { shard: to.0, piece });
-            deadline(replicas.clock(), PIECE_LIMIT, adopting).await?;
-        }
-        Ok(())
-    };
-    try_join_all(exporting.await.into_iter().map(send)).await.map(drop)
+pub(crate) fn give(replicas: &Replicas, request: ingest::GiveTenantRequest) -> BoxFuture<'_, Result<(), RpcError>> {
+    Box::pin(async move {
+        let map = wire::shard_map_from_proto(&request.shard_map.unwrap_or_default());
+        let map = map.map_err(|error| rejected(error.to_string()))?;
+        let (tenant, new) = map.resizing.clone().ok_or_else(|| rejected("no tenant is being resized".to_owned()))?;
+        let own = ShardId(request.shard);
+        let replica = led(replicas, own)?;
+        let fence =
+            entry::ResizeTenant { resize: new.resize(), tenant: tenant.as_str().to_owned(), ..Default::default() };
+        step(&replica, fence.clone()).await?;
+        let (_, view) = replica.group.view().await;
+        let exporting = replicas.reading().run(move || {
+            let old = map.slots_of(tenant.as_str());
+            view.export_tenant(&tenant, new.resize(), |key| {
+                let owner = |slots: TenantSlots| map.shard_of(slots.slot(tenant.as_str(), key));
+                // The shard also has outdated state of what it gave away earlier.
+                Some(owner(new)).filter(|to| owner(old) == own && *to != own)
+            })
+        });
+        let leaders = &request.leaders;
+        let fence = &fence;
+        let send = |(to, pieces): (ShardId, Vec<Vec<u8>>)| async move {
+            let leader = leaders.iter().find(|hint| hint.shard == to.0);
+            let leader = leader.ok_or_else(|| unavailable(format!("shard {to} has no leader")))?;
+            let mut client = client_of(replicas.nodes(), NodeId(leader.node_id))?;
+            for exported in pieces {
+                let piece = Some(entry::ResizeTenant { exported: exported.into(), ..fence.clone() });
+                let adopting = client.adopt_tenant(ingest::AdoptTenantRequest { shard: to.0, piece });
+                deadline(replicas.clock(), PIECE_LIMIT, adopting).await?;
+            }
+            Ok(())
+        };
+        try_join_all(exporting.await.into_iter().map(send)).await.map(drop)
+    })
 }
 
 /// Stores one piece of an exported tenant.
 ///
 /// # Errors
 /// If this node does not lead, or the piece is invalid.
-pub(crate) async fn adopt(replicas: &Replicas, request: ingest::AdoptTenantRequest) -> Result<(), RpcError> {
-    let piece = request.piece.ok_or_else(|| rejected("the request has no piece".to_owned()))?;
-    step(&*led(replicas, ShardId(request.shard))?, piece).await
+pub(crate) fn adopt(replicas: &Replicas, request: ingest::AdoptTenantRequest) -> BoxFuture<'_, Result<(), RpcError>> {
+    Box::pin(async move {
+        let piece = request.piece.ok_or_else(|| rejected("the request has no piece".to_owned()))?;
+        step(&*led(replicas, ShardId(request.shard))?, piece).await
+    })
 }
 
 /// Drops the fences of tenants that the shard map has forgotten, whenever this node leads. A fence stays for at least a block window

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use head::SlotExport;
 use model::{NodeId, ShardId, Slot};
 use prost::Message;
@@ -25,29 +26,31 @@ pub(crate) const PIECE_LIMIT: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// If this node does not lead, or the other shard could not be reached; the caller then retries.
-pub(crate) async fn give(replicas: &Replicas, request: ingest::GiveSlotRequest) -> Result<(), RpcError> {
-    let slot = slot_of(request.slot)?;
-    let replica = led(replicas, ShardId(request.from))?;
-    let mut view = replica.group.view().await.1;
-    if last_move(&view, slot) < request.r#move && !stdx::bug_injected("give without a fence") {
-        let fence = entry::Fence { r#move: request.r#move, slot: request.slot };
-        propose(&replica, Command::Fence(fence)).await?;
-        view = replica.group.view().await.1;
-    }
-    match view.last_move(slot) {
-        // The next move of a slot begins only after this one has finished, so the request is outdated.
-        Some((by, _)) if by > request.r#move => return Ok(()),
-        Some((by, true)) if by == request.r#move => {}
-        _ if stdx::bug_injected("give without a fence") => {}
-        _ => return Err(unavailable(format!("shard {} has not fenced slot {slot} yet", request.from))),
-    }
-    if stdx::bug_injected("give before the adoption") {
-        return Ok(());
-    }
-    let resized: Result<_, _> = request.tenants.iter().map(cluster_state::wire::tenant_slots_from_proto).collect();
-    let resized = resized.map_err(|error| rejected(error.to_string()))?;
-    let export = replicas.reading().run(move || view.export_slot(slot, &resized)).await;
-    send(replicas, &request, export).await
+pub(crate) fn give(replicas: &Replicas, request: ingest::GiveSlotRequest) -> BoxFuture<'_, Result<(), RpcError>> {
+    Box::pin(async move {
+        let slot = slot_of(request.slot)?;
+        let replica = led(replicas, ShardId(request.from))?;
+        let mut view = replica.group.view().await.1;
+        if last_move(&view, slot) < request.r#move && !stdx::bug_injected("give without a fence") {
+            let fence = entry::Fence { r#move: request.r#move, slot: request.slot };
+            propose(&replica, Command::Fence(fence)).await?;
+            view = replica.group.view().await.1;
+        }
+        match view.last_move(slot) {
+            // The next move of a slot begins only after this one has finished, so the request is outdated.
+            Some((by, _)) if by > request.r#move => return Ok(()),
+            Some((by, true)) if by == request.r#move => {}
+            _ if stdx::bug_injected("give without a fence") => {}
+            _ => return Err(unavailable(format!("shard {} has not fenced slot {slot} yet", request.from))),
+        }
+        if stdx::bug_injected("give before the adoption") {
+            return Ok(());
+        }
+        let resized: Result<_, _> = request.tenants.iter().map(cluster_state::wire::tenant_slots_from_proto).collect();
+        let resized = resized.map_err(|error| rejected(error.to_string()))?;
+        let export = replicas.reading().run(move || view.export_slot(slot, &resized)).await;
+        send(replicas, &request, export).await
+    })
 }
 
 /// Sends all pieces to the new owner, one after another.
@@ -79,21 +82,23 @@ async fn send(replicas: &Replicas, request: &ingest::GiveSlotRequest, export: Sl
 ///
 /// # Errors
 /// If this node does not lead, or the piece is invalid.
-pub(crate) async fn adopt(replicas: &Replicas, request: ingest::AdoptSlotRequest) -> Result<bool, RpcError> {
-    let piece = request.piece.ok_or_else(|| rejected("the request has no piece".to_owned()))?;
-    let slot = slot_of(piece.slot)?;
-    let by = piece.r#move;
-    let replica = led(replicas, ShardId(request.shard))?;
-    let is_done = async || last_move(&replica.group.view().await.1, slot) >= by;
-    if is_done().await {
-        return Ok(true);
-    }
-    let answer = propose(&replica, Command::Adopt(piece)).await?;
-    match answer.outcome() {
-        entry::Outcome::Stored => Ok(true),
-        entry::Outcome::Duplicate => Ok(is_done().await),
-        _ => Err(rejected(answer.reason)),
-    }
+pub(crate) fn adopt(replicas: &Replicas, request: ingest::AdoptSlotRequest) -> BoxFuture<'_, Result<bool, RpcError>> {
+    Box::pin(async move {
+        let piece = request.piece.ok_or_else(|| rejected("the request has no piece".to_owned()))?;
+        let slot = slot_of(piece.slot)?;
+        let by = piece.r#move;
+        let replica = led(replicas, ShardId(request.shard))?;
+        let is_done = async || last_move(&replica.group.view().await.1, slot) >= by;
+        if is_done().await {
+            return Ok(true);
+        }
+        let answer = propose(&replica, Command::Adopt(piece)).await?;
+        match answer.outcome() {
+            entry::Outcome::Stored => Ok(true),
+            entry::Outcome::Duplicate => Ok(is_done().await),
+            _ => Err(rejected(answer.reason)),
+        }
+    })
 }
 
 pub(crate) fn led(replicas: &Replicas, shard: ShardId) -> Result<std::sync::Arc<Replica>, RpcError> {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use futures::future::{join_all, try_join_all};
 use model::{SLOT_COUNT, ShardId, TenantId};
 use parking_lot::Mutex;
@@ -46,24 +47,26 @@ struct Last {
 ///
 /// # Errors
 /// If that round has failed.
-pub(super) async fn run(quotas: &Quotas, tenant: &TenantId) -> Result<(), RpcError> {
-    let inner = &*quotas.0;
-    let asked = quotas.0.clock.now();
-    let last = inner.coordinators.0.lock().entry(tenant.clone()).or_default().clone();
-    let mut last = last.lock().await;
-    if last.began.is_none_or(|began| began < asked) {
-        inner.clock.sleep_until(last.next.unwrap_or(asked)).await;
-        let began = inner.clock.now();
-        let failure = coordinate(inner, tenant, &mut last).await.err();
-        inner.rounds.get_or_create(&[("outcome", if failure.is_some() { "failed" } else { "granted" })]).inc();
-        let ended = inner.clock.now();
-        let is_granted = failure.is_none();
-        let pause = if is_granted { PAUSE.max(2 * (ended - began)) } else { PAUSE };
-        last.began = Some(began);
-        last.next = Some(ended + pause);
-        last.failure = failure;
-    }
-    last.failure.clone().map_or(Ok(()), Err)
+pub(super) fn run<'a>(quotas: &'a Quotas, tenant: &'a TenantId) -> BoxFuture<'a, Result<(), RpcError>> {
+    Box::pin(async move {
+        let inner = &*quotas.0;
+        let asked = quotas.0.clock.now();
+        let last = inner.coordinators.0.lock().entry(tenant.clone()).or_default().clone();
+        let mut last = last.lock().await;
+        if last.began.is_none_or(|began| began < asked) {
+            inner.clock.sleep_until(last.next.unwrap_or(asked)).await;
+            let began = inner.clock.now();
+            let failure = coordinate(inner, tenant, &mut last).await.err();
+            inner.rounds.get_or_create(&[("outcome", if failure.is_some() { "failed" } else { "granted" })]).inc();
+            let ended = inner.clock.now();
+            let is_granted = failure.is_none();
+            let pause = if is_granted { PAUSE.max(2 * (ended - began)) } else { PAUSE };
+            last.began = Some(began);
+            last.next = Some(ended + pause);
+            last.failure = failure;
+        }
+        last.failure.clone().map_or(Ok(()), Err)
+    })
 }
 
 async fn coordinate(inner: &Inner, tenant: &TenantId, last: &mut Last) -> Result<(), RpcError> {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster_state::Client;
+use futures::future::BoxFuture;
 use futures::future::join_all;
 use head::{Census, Demand, EarlierSeries};
 use model::{METRIC_NAME, Matcher, ShardId, TargetId, TenantId};
@@ -33,42 +34,44 @@ pub(super) fn tenant_of(name: &str) -> Result<TenantId, RpcError> {
 ///
 /// # Errors
 /// If this node does not lead, or the shard has taken part in a move that the coordinator does not know.
-pub(super) async fn collect(
+pub(super) fn collect(
     replicas: &Replicas,
     request: quota::CollectRequest,
-) -> Result<quota::CollectReply, RpcError> {
-    let collect = request.collect.clone().ok_or_else(|| rejected("the request has no round".to_owned()))?;
-    let tenant = tenant_of(&collect.tenant)?;
-    let round = collect.round;
-    let replica = led(replicas, ShardId(request.shard))?;
-    let slots =
-        TenantSlots::new(0, request.slots).ok_or_else(|| rejected(format!("{} slots are invalid", request.slots)))?;
-    let selectors = request.selectors.iter().map(|selector| head::matchers_from_proto(&selector.matchers));
-    let selectors: Vec<Vec<Matcher>> =
-        selectors.collect::<Result<_, _>>().map_err(|error| rejected(error.to_string()))?;
-    let usage = &replicas.quotas().0.usage;
-    let now_ms = replicas.clock().wall_ms();
-    let (_, view) = replica.group.view().await;
-    let idle = Duration::from_millis(request.idle_ms.unsigned_abs());
-    let (has_moved, earlier) = usage.history(replica.shard, &tenant, &view, idle, replicas.clock().now());
-    let own = has_moved.then(|| (slots, request.own_slots.iter().copied().collect()));
-    let activity = Activity { tenant: tenant.clone(), since_ms: now_ms.saturating_sub(request.idle_ms), own };
-    let (_, last_shipped) = view.last_cuts();
-    let released = replicas.reading().run(move || activity.census(&view).map(|active| active.others())).await;
-    let released = released.map_err(|error| unavailable(error.to_string()))?;
-    propose(&replica, Command::Collect(quota::Collect { released, last_shipped, ..collect })).await?;
-    let (_, view) = replica.group.view().await;
-    let Some(demand) = view.demand(&tenant, round) else {
-        return match view.last_round(&tenant) {
-            later_round if later_round >= round => Ok(quota::CollectReply { later_round, ..Default::default() }),
-            _ => Err(rejected(format!("shard {} has taken part in a later move of slots", replica.shard))),
+) -> BoxFuture<'_, Result<quota::CollectReply, RpcError>> {
+    Box::pin(async move {
+        let collect = request.collect.clone().ok_or_else(|| rejected("the request has no round".to_owned()))?;
+        let tenant = tenant_of(&collect.tenant)?;
+        let round = collect.round;
+        let replica = led(replicas, ShardId(request.shard))?;
+        let slots = TenantSlots::new(0, request.slots)
+            .ok_or_else(|| rejected(format!("{} slots are invalid", request.slots)))?;
+        let selectors = request.selectors.iter().map(|selector| head::matchers_from_proto(&selector.matchers));
+        let selectors: Vec<Vec<Matcher>> =
+            selectors.collect::<Result<_, _>>().map_err(|error| rejected(error.to_string()))?;
+        let usage = &replicas.quotas().0.usage;
+        let now_ms = replicas.clock().wall_ms();
+        let (_, view) = replica.group.view().await;
+        let idle = Duration::from_millis(request.idle_ms.unsigned_abs());
+        let (has_moved, earlier) = usage.history(replica.shard, &tenant, &view, idle, replicas.clock().now());
+        let own = has_moved.then(|| (slots, request.own_slots.iter().copied().collect()));
+        let activity = Activity { tenant: tenant.clone(), since_ms: now_ms.saturating_sub(request.idle_ms), own };
+        let (_, last_shipped) = view.last_cuts();
+        let released = replicas.reading().run(move || activity.census(&view).map(|active| active.others())).await;
+        let released = released.map_err(|error| unavailable(error.to_string()))?;
+        propose(&replica, Command::Collect(quota::Collect { released, last_shipped, ..collect })).await?;
+        let (_, view) = replica.group.view().await;
+        let Some(demand) = view.demand(&tenant, round) else {
+            return match view.last_round(&tenant) {
+                later_round if later_round >= round => Ok(quota::CollectReply { later_round, ..Default::default() }),
+                _ => Err(rejected(format!("shard {} has taken part in a later move of slots", replica.shard))),
+            };
         };
-    };
-    let counting = Counting { demand, earlier, now_ms };
-    Ok(replicas
-        .reading()
-        .run(move || counting.reply(&view.counted_series(&tenant), &selectors, request.by_metric))
-        .await)
+        let counting = Counting { demand, earlier, now_ms };
+        Ok(replicas
+            .reading()
+            .run(move || counting.reply(&view.counted_series(&tenant), &selectors, request.by_metric))
+            .await)
+    })
 }
 
 /// What the counts of a shard are made of, beside its series.
@@ -130,40 +133,53 @@ impl Counting {
 ///
 /// # Errors
 /// If this node does not lead, or the rooms are invalid.
-pub(super) async fn grant(replicas: &Replicas, request: quota::GrantRequest) -> Result<(), RpcError> {
-    let grant = request.grant.ok_or_else(|| rejected("the request has no grant".to_owned()))?;
-    let answer = propose(&*led(replicas, ShardId(request.shard))?, Command::Grant(grant)).await?;
-    if answer.outcome() == entry::Outcome::Malformed { Err(rejected(answer.reason)) } else { Ok(()) }
+pub(super) fn grant(replicas: &Replicas, request: quota::GrantRequest) -> BoxFuture<'_, Result<(), RpcError>> {
+    Box::pin(async move {
+        let grant = request.grant.ok_or_else(|| rejected("the request has no grant".to_owned()))?;
+        let answer = propose(&*led(replicas, ShardId(request.shard))?, Command::Grant(grant)).await?;
+        if answer.outcome() == entry::Outcome::Malformed { Err(rejected(answer.reason)) } else { Ok(()) }
+    })
 }
 
 /// The messages of the limits that a recent round has found reached.
 ///
 /// # Errors
 /// If this node does not lead.
-pub(super) async fn reached(replicas: &Replicas, request: quota::ReachedRequest) -> Result<Vec<String>, RpcError> {
-    let tenant = tenant_of(&request.tenant)?;
-    let (_, view) = led(replicas, ShardId(request.shard))?.group.view().await;
-    let limits = series_limits(&replicas.quotas().0.tenants.of(&tenant));
-    let is_current = |rooms: &&quota::Rooms| {
-        limits == SeriesLimits::Hashed(rooms.limits) && rooms.final_until_ms > replicas.clock().wall_ms() - RESERVED_MS
-    };
-    let rooms = view.rooms(&tenant).filter(is_current).into_iter();
-    let all = rooms.flat_map(|rooms| rooms.total.iter().chain(&rooms.selectors).chain(&rooms.metrics));
-    Ok(all.map(|room| room.refusal.clone()).filter(|refusal| !refusal.is_empty()).collect())
+pub(super) fn reached(
+    replicas: &Replicas,
+    request: quota::ReachedRequest,
+) -> BoxFuture<'_, Result<Vec<String>, RpcError>> {
+    Box::pin(async move {
+        let tenant = tenant_of(&request.tenant)?;
+        let (_, view) = led(replicas, ShardId(request.shard))?.group.view().await;
+        let limits = series_limits(&replicas.quotas().0.tenants.of(&tenant));
+        let is_current = |rooms: &&quota::Rooms| {
+            limits == SeriesLimits::Hashed(rooms.limits)
+                && rooms.final_until_ms > replicas.clock().wall_ms() - RESERVED_MS
+        };
+        let rooms = view.rooms(&tenant).filter(is_current).into_iter();
+        let all = rooms.flat_map(|rooms| rooms.total.iter().chain(&rooms.selectors).chain(&rooms.metrics));
+        Ok(all.map(|room| room.refusal.clone()).filter(|refusal| !refusal.is_empty()).collect())
+    })
 }
 
 /// The series of a part that belong to a part that was split off.
 ///
 /// # Errors
 /// If this node does not lead, or the request is invalid.
-pub(super) async fn continued(replicas: &Replicas, request: quota::ContinuedRequest) -> Result<Vec<u64>, RpcError> {
-    let quota::ContinuedRequest { shard, tenant, target_id, parent, part, parts } = request;
-    let id = <[u8; 16]>::try_from(&target_id[..]).ok().filter(|_| parts.is_power_of_two());
-    let id = TargetId(u128::from_be_bytes(id.ok_or_else(|| rejected("the target is invalid".to_owned()))?));
-    let tenant = tenant_of(&tenant)?;
-    let (_, view) = led(replicas, ShardId(shard))?.group.view().await;
-    let series = replicas.reading().run(move || view.continued_series(&tenant, id, parent, part, parts)).await;
-    Ok(series.into_iter().map(|hash| hash.0).collect())
+pub(super) fn continued(
+    replicas: &Replicas,
+    request: quota::ContinuedRequest,
+) -> BoxFuture<'_, Result<Vec<u64>, RpcError>> {
+    Box::pin(async move {
+        let quota::ContinuedRequest { shard, tenant, target_id, parent, part, parts } = request;
+        let id = <[u8; 16]>::try_from(&target_id[..]).ok().filter(|_| parts.is_power_of_two());
+        let id = TargetId(u128::from_be_bytes(id.ok_or_else(|| rejected("the target is invalid".to_owned()))?));
+        let tenant = tenant_of(&tenant)?;
+        let (_, view) = led(replicas, ShardId(shard))?.group.view().await;
+        let series = replicas.reading().run(move || view.continued_series(&tenant, id, parent, part, parts)).await;
+        Ok(series.into_iter().map(|hash| hash.0).collect())
+    })
 }
 
 /// Asks the parts from which that of a scrape may have been split off for the series that it continues. Those of a shard that does
