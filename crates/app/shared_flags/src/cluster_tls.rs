@@ -55,10 +55,10 @@ impl ClusterTlsFlags {
         let is_required = self.is_required();
         match (&self.cluster_tls_cert, &self.cluster_tls_key, &self.cluster_tls_ca) {
             (Some(certificate), Some(key), Some(authority)) => {
-                let certificate = certificate.clone();
-                let key = key.clone();
-                let authority = authority.clone();
-                let tls = ClusterTls::load(TlsFiles { certificate, key, authority }, is_required);
+                let tls = ClusterTls::load(
+                    TlsFiles { certificate: certificate.clone(), key: key.clone(), authority: authority.clone() },
+                    is_required,
+                );
                 let tls = tls.context("--cluster.tls-cert")?;
                 Ok(Arc::new(TlsNet::new(Arc::new(TcpNet), tls, clock.clone())))
             }

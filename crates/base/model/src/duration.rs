@@ -49,9 +49,7 @@ pub fn parse_duration(text: &str) -> Result<i64, ParseDurationError> {
         let number: u64 = number.parse().map_err(|_| invalid())?;
         let (unit, tail) = tail.split_at(tail.find(|c: char| c.is_ascii_digit()).unwrap_or(tail.len()));
         if !unit.is_empty() && !UNITS.iter().any(|(name, _)| *name == unit) {
-            let unit = unit.to_owned();
-            let duration = text.to_owned();
-            return Err(ParseDurationError::UnknownUnit { unit, duration });
+            return Err(ParseDurationError::UnknownUnit { unit: unit.to_owned(), duration: text.to_owned() });
         }
         // Units are in descending order: a previous one cannot be found again.
         let at = allowed.iter().position(|(name, _)| *name == unit).ok_or_else(invalid)?;

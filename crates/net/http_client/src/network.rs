@@ -146,9 +146,7 @@ impl Network {
 impl Secure {
     fn new(tls: &TlsConfig, pem: Pem, enable_http2: bool, route: Route) -> Result<Self, HttpError> {
         let config = Arc::new(client_config(tls, &pem, enable_http2)?);
-        let server_name = tls.server_name.clone();
-        let trusts_all = tls.insecure_skip_verify;
-        let security = Security { config, server_name, trusts_all };
+        let security = Security { config, server_name: tls.server_name.clone(), trusts_all: tls.insecure_skip_verify };
         let pool = pool(Connector { route, security: Some(security.clone()) });
         Ok(Self { pem, security, pool })
     }

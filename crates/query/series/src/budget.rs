@@ -41,12 +41,10 @@ impl Budget {
 
     /// Like [`Self::part`], with a limit of its own.
     pub fn limited_part(&self, limit_bytes: u64) -> Self {
-        let used = AtomicU64::new(0);
-        let peak = AtomicU64::new(0);
         Self(Arc::new(Account {
             limit: limit_bytes,
-            used,
-            peak,
+            used: AtomicU64::new(0),
+            peak: AtomicU64::new(0),
             trace: self.trace().clone(),
             whole: Some(self.clone()),
         }))

@@ -245,9 +245,8 @@ impl Notifier {
         known.append(&mut state.leaving);
         let mut active_count = 0;
         for Discovered { set, client, alertmanagers, senders, .. } in &mut state.sets {
-            let client = client.clone();
             let batch_size = state.settings.batch_size.max(1);
-            let connection = Connection { client, timeout: set.timeout, batch_size };
+            let connection = Connection { client: client.clone(), timeout: set.timeout, batch_size };
             for url in &alertmanagers.active {
                 let kept = known.iter().position(|sender| sender.url == *url).map(|at| known.remove(at));
                 if let Some(sender) = &kept {

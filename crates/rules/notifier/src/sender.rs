@@ -55,8 +55,6 @@ pub(crate) struct Connection {
 
 impl Sender {
     pub(crate) fn new(url: String, connection: Connection, clock: Clock, metrics: AlertmanagerMetrics) -> Self {
-        let failures = Warnings::default();
-        let overflows = Warnings::default();
         let queue = Queue::new(metrics.queue_length.clone());
         Self {
             url,
@@ -64,8 +62,8 @@ impl Sender {
             metrics,
             queue,
             connection: Mutex::new(connection),
-            failures,
-            overflows,
+            failures: Warnings::default(),
+            overflows: Warnings::default(),
             last_failure: Mutex::default(),
         }
     }

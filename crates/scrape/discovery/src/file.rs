@@ -76,9 +76,7 @@ pub enum FileError {
 
 impl Files {
     pub(crate) fn new(config: FileConfig, context: &Context) -> Self {
-        let clock = context.clock.clone();
-        let metrics = context.metrics.clone();
-        Self { config, clock, metrics, known: BTreeMap::new() }
+        Self { config, clock: context.clock.clone(), metrics: context.metrics.clone(), known: BTreeMap::new() }
     }
 
     async fn find(mut self, updates: Updates) {

@@ -234,10 +234,9 @@ impl Pool {
             match state.entries.entry(id) {
                 MapEntry::Vacant(place) => {
                     let settings = Arc::new(settings);
-                    let status = SharedStatus::default();
                     place.insert(Entry {
                         settings,
-                        status,
+                        status: SharedStatus::default(),
                         added_ms: now_ms,
                         removed_ms: None,
                         has_ended: false,

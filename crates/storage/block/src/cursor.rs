@@ -73,8 +73,7 @@ impl Cursor {
         let columns = columns.into_iter();
         let columns = columns.map(|(page, column, range)| (column as u64, self.times_pages[&page].slice(range)));
         let columns = columns.collect();
-        let decoded = HashMap::default();
-        self.loaded = Some(Loaded { stripe, next_series: 0, data_pages, columns, decoded });
+        self.loaded = Some(Loaded { stripe, next_series: 0, data_pages, columns, decoded: HashMap::default() });
         Ok(true)
     }
 

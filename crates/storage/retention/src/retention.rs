@@ -98,7 +98,6 @@ impl Retention {
     ) -> Self {
         let metrics = Metrics::register(registry);
         let bucket = editor.manifests().bucket().clone();
-        let removals = Removals::default();
         Self {
             catalog,
             bucket,
@@ -108,7 +107,7 @@ impl Retention {
             clock,
             metrics,
             has_removed: true,
-            removals,
+            removals: Removals::default(),
             purging: Purging::default(),
             saved_sequence: None,
             warned: None,
@@ -238,8 +237,7 @@ impl Retention {
             }
             for (tenant, period, expected) in beyond.aggregates {
                 let expected = Some(expected);
-                let dropped_days = BTreeSet::new();
-                let aggregates = Some(AggregatesChange { period, expected, new: None, dropped_days });
+                let aggregates = Some(AggregatesChange { period, expected, new: None, dropped_days: BTreeSet::new() });
                 self.remove_runs(Edit { tenant, aggregates, ..Edit::default() }).await?;
             }
         }

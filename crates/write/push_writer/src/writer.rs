@@ -176,8 +176,7 @@ impl Writer {
     async fn append(&self, tenant: &TenantId, bodies: Vec<Body>) -> Result<Vec<RecordAnswer>, WriteError> {
         let outgoing = |body| {
             let tenant = tenant.as_str().to_owned();
-            let ring = RECEIVERS.to_owned();
-            let record = Record { tenant, ring, record: Some(body), ..Record::default() };
+            let record = Record { tenant, ring: RECEIVERS.to_owned(), record: Some(body), ..Record::default() };
             Outgoing {
                 slot: record::key_slot(&record).expect("claims and metadata have a slot"),
                 record,

@@ -81,8 +81,7 @@ impl Pacing {
         let dropped_samples = registry.register("scraper_delayed_dropped_samples", help, Counter::default());
         let limit_bytes = memory.bytes();
         let delaying = tasks.child();
-        let tasks = tasks.clone();
-        Self(Arc::new(Inner { outbox, clock, limit_bytes, queues, dropped_samples, tasks, delaying }))
+        Self(Arc::new(Inner { outbox, clock, limit_bytes, queues, dropped_samples, tasks: tasks.clone(), delaying }))
     }
 
     /// Like [`Outbox::send`], but the scrape may wait behind earlier ones of its tenant.

@@ -64,9 +64,11 @@ impl Bootstrap {
                     Err(RpcError { kind: ErrorKind::Rejected, message: why, .. }) => {
                         match self.is_known(identity, founding).await {
                             Some(true) => {
-                                let peer = member.address.clone();
-                                let cluster_id = identity.cluster_id;
-                                return Err(BootstrapError::Elsewhere { peer, cluster_id, why });
+                                return Err(BootstrapError::Elsewhere {
+                                    peer: member.address.clone(),
+                                    cluster_id: identity.cluster_id,
+                                    why,
+                                });
                             }
                             Some(false) => {
                                 tracing::warn!(

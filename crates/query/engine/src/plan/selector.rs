@@ -98,8 +98,7 @@ impl Builder {
         let hints =
             Hints { step_ms, range_ms, function: self.context.function, newest_only, hourly, ..Hints::default() };
         let matchers = selector.matchers.clone().into();
-        let text = selector.to_string();
-        self.plan.selections.push(Selection { matchers, range, hints, text });
+        self.plan.selections.push(Selection { matchers, range, hints, text: selector.to_string() });
         self.plan.selections.len() - 1
     }
 

@@ -82,14 +82,12 @@ impl Queryable for Storage {
             }
             let count = keys.iter().map(|key| key.sample_count).sum::<u64>() / request.least_samples;
             let ranges = KeyRange::divide(keys, request.most_ranges.min(count as usize));
-            let tenant = self.tenant.clone();
-            let consistency = Consistency::Strong;
             Ok((ranges.len() > 1).then_some(Division {
                 ranges,
                 cluster_id: 1,
-                tenant,
+                tenant: self.tenant.clone(),
                 restriction: Vec::new(),
-                consistency,
+                consistency: Consistency::Strong,
             }))
         })
     }

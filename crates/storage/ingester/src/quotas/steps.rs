@@ -192,11 +192,10 @@ pub(super) async fn ask_parents(client: &Client, record: &entry::Record, scrape:
     let without_highest_bit = |part: &u32| part.checked_ilog2().map(|bit| part ^ (1 << bit));
     let ask = async |parent: u32| {
         let shard = map.shard_of(map.slots_of(&record.tenant).slot(&record.tenant, ring::slot_of_target(id, parent)));
-        let tenant = record.tenant.clone();
         let target_id = id.0.to_be_bytes().to_vec().into();
         let request = &quota::ContinuedRequest {
             shard: shard.0,
-            tenant,
+            tenant: record.tenant.clone(),
             target_id,
             parent,
             part: scrape.part,

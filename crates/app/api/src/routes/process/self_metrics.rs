@@ -94,9 +94,7 @@ fn families(page: &str) -> Result<BTreeMap<String, Family>, ParseError> {
 
 impl Family {
     fn new(metric_type: MetricType, name: &str) -> Self {
-        let help = String::new();
-        let unit = String::new();
-        Self { name: name.to_owned(), help, unit, metric_type, metrics: BTreeMap::new() }
+        Self { name: name.to_owned(), help: String::new(), unit: String::new(), metric_type, metrics: BTreeMap::new() }
     }
 
     /// The family with this name, which is this one or a new one. A given type applies from here on.
