@@ -241,8 +241,8 @@ impl ClusterState {
             .max()
     }
 
-    /// The nodes that are up, ascending.
-    pub fn nodes_up(&self) -> impl Iterator<Item = (NodeId, &Node)> {
+    /// The nodes that are neither draining nor gone, ascending. They may be dead: the replicated state has no heartbeats.
+    pub fn nodes_in_service(&self) -> impl Iterator<Item = (NodeId, &Node)> {
         self.nodes.iter().filter(|(_, node)| node.state == NodeState::Up).map(|(id, node)| (*id, node))
     }
 

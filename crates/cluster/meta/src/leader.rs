@@ -243,7 +243,7 @@ impl Leader {
         let silences = self.silences(state);
         let silence = |node: &NodeId| silences.get(node).copied().unwrap_or_default();
         let observed: BTreeSet<NodeId> =
-            state.nodes_up().map(|(node, _)| node).filter(|node| silence(node) < LEASE).collect();
+            state.nodes_in_service().map(|(node, _)| node).filter(|node| silence(node) < LEASE).collect();
         let takes_part = |node: &Node| node.state != NodeState::Gone;
         for (lost, _) in state.nodes.iter().filter(|(id, node)| takes_part(node) && silence(id) > limit) {
             if placement::can_do_without(state, *lost, &observed) {
@@ -259,7 +259,7 @@ impl Leader {
     async fn place_replicas(&self, state: &ClusterState) {
         let Some(map) = &state.shard_map else { return };
         let moving = map.shards.values().filter(|shard| !shard.is_stable()).count();
-        let room = MOVES.max(state.nodes_up().count() / NODES_PER_MOVE).saturating_sub(moving);
+        let room = MOVES.max(state.nodes_in_service().count() / NODES_PER_MOVE).saturating_sub(moving);
         let leaders = self.shard_leaders();
         let mut changes = placement::changes(state, &self.series(), room);
         // Only its first voters can initialize a shard, so one that never had a leader must not move.

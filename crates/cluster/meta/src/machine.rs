@@ -212,7 +212,7 @@ impl MetaMachine {
             return (Vec::new(), Some(*id));
         }
         // A node that had this address has lost its data directory, else it would have sent its node id.
-        let replaced = self.state.nodes_up().filter(|(_, node)| node.address == request.address);
+        let replaced = self.state.nodes_in_service().filter(|(_, node)| node.address == request.address);
         let mut changes: Vec<_> =
             replaced.map(|(id, node)| Change::Node(id, Node { state: NodeState::Gone, ..node.clone() })).collect();
         let id = NodeId(self.next_node_id);
@@ -248,7 +248,7 @@ impl MetaMachine {
             (_, true) => NodeState::Up,
             (_, false) => NodeState::Draining,
         };
-        let others = self.state.nodes_up().filter(|(other, _)| *other != id).count();
+        let others = self.state.nodes_in_service().filter(|(other, _)| *other != id).count();
         if state == NodeState::Draining && others == 0 {
             return Err(Refusal::LastNode(id));
         }

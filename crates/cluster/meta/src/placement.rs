@@ -80,7 +80,7 @@ impl<'a> Plan<'a> {
         room: usize,
     ) -> Self {
         let weights = weights(shards.keys().copied(), series);
-        let mut loads: BTreeMap<NodeId, f64> = state.nodes_up().map(|(node, _)| (node, 0.0)).collect();
+        let mut loads: BTreeMap<NodeId, f64> = state.nodes_in_service().map(|(node, _)| (node, 0.0)).collect();
         for (id, shard) in shards {
             for node in shard.wanted() {
                 loads.entry(node).and_modify(|load| *load += weights[id]);

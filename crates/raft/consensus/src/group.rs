@@ -65,9 +65,6 @@ pub enum Step {
     Waiting(String),
 }
 
-/// A replica whose last answer is younger than this is reachable.
-const IN_TOUCH: Duration = Duration::from_secs(2);
-
 /// The outcome of a proposal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposed {
@@ -399,8 +396,7 @@ impl RaftGroup {
         }
         // Without a majority of the new voters nothing could be committed, not even the change itself.
         let own = self.own_id();
-        let is_there =
-            |node: &&NodeId| **node == own || status.answered_age.get(*node).is_some_and(|age| *age < IN_TOUCH);
+        let is_there = |node: &&NodeId| **node == own || status.is_reachable(**node);
         if 2 * wanted.iter().filter(is_there).count() <= wanted.len() {
             let wanted: Vec<u64> = wanted.iter().map(|node| node.0).collect();
             return Ok(Step::Waiting(format!("most of the nodes {wanted:?} are unreachable")));

@@ -59,10 +59,18 @@ pub struct GroupStatus {
 /// A replica that lacks at most this many committed entries has caught up: it receives the rest within one heartbeat.
 pub const CAUGHT_UP_ENTRIES: u64 = 64;
 
+/// A replica whose last answer is younger than this is reachable.
+const IN_TOUCH: Duration = Duration::from_secs(2);
+
 impl GroupStatus {
     /// How many entries of the log a node has, as this replica knows it. Only a leader knows it of other nodes.
     pub fn entries_on(&self, node: NodeId) -> u64 {
         self.replicated_count.iter().find(|(id, _)| *id == node).map_or(0, |(_, count)| *count)
+    }
+
+    /// Whether another node has answered this leader recently. In an idle group, a dead node stays caught up.
+    pub fn is_reachable(&self, node: NodeId) -> bool {
+        self.answered_age.get(&node).is_some_and(|age| *age < IN_TOUCH)
     }
 
     /// Whether a node has caught up with the committed entries. One that needs a snapshot has not.

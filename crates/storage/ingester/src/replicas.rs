@@ -451,10 +451,15 @@ async fn prefer_leader(replica: Arc<Replica>, client: Client, own: NodeId) {
             None => {}
         }
         let preferred = client.state().shard_map.as_ref().and_then(|map| map.replicas(replica.shard).first().copied());
-        let up: BTreeSet<NodeId> = client.state().nodes_up().map(|(node, _)| node).collect();
+        let in_service: BTreeSet<NodeId> = client.state().nodes_in_service().map(|(node, _)| node).collect();
         let status = replica.group.status();
         let voters = status.transfer_targets(own);
-        let can_lead = |node: &NodeId| voters.contains(node) && up.contains(node) && status.is_caught_up(*node);
+        let can_lead = |node: &NodeId| {
+            voters.contains(node)
+                && in_service.contains(node)
+                && status.is_reachable(*node)
+                && status.is_caught_up(*node)
+        };
         if let Some(target) = preferred.filter(can_lead) {
             tracing::info!(shard = %replica.shard, %target, "transferring leadership to the preferred replica");
             if let Err(error) = replica.group.transfer_leader(target).await {

@@ -94,7 +94,7 @@ impl Leader {
     fn check_former_replicas_are_gone(&self, state: &ClusterState, id: ShardId) -> Result<(), Refusal> {
         let Some(shard) = state.shard_map.as_ref().and_then(|map| map.shards.get(&id)) else { return Ok(()) };
         let is_former = |node: &NodeId| !shard.replicas.contains(node) && !shard.joining.contains(node);
-        let mut former = state.nodes_up().map(|(node, _)| node).filter(is_former);
+        let mut former = state.nodes_in_service().map(|(node, _)| node).filter(is_former);
         match former.find(|node| self.has_intact(*node, id)) {
             Some(node) => Err(Refusal::FormerReplicaRemains { node, shard: id }),
             None => Ok(()),

@@ -109,7 +109,9 @@ impl Leader {
         }
         match wanted {
             // New shards get replicas on all nodes that are up, and would begin with too few.
-            Some(count) if count > map.shard_count() && !state.nodes_up().all(|(node, _)| is_alive(&node)) => None,
+            Some(count) if count > map.shard_count() && !state.nodes_in_service().all(|(node, _)| is_alive(&node)) => {
+                None
+            }
             Some(count) => has_room.then_some(Step::Resize(count)),
             None if map.shards_in(Stage::Starting).next().is_some() => None,
             None => {
@@ -141,7 +143,7 @@ impl Leader {
     fn due_count(&self, state: &ClusterState, map: &ShardMap) -> Option<u32> {
         let series = self.series();
         let series: u64 = map.shards_in(Stage::Serving).filter_map(|shard| series.get(&shard)).sum();
-        let nodes = state.nodes_up().count();
+        let nodes = state.nodes_in_service().count();
         let count = map.shard_count();
         let now_ms = self.wall_ms();
         let needed = match ShardCount::needed(nodes, series) {

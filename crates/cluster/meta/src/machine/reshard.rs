@@ -55,7 +55,8 @@ impl MetaMachine {
             map.retire_shards(count);
             return Ok(());
         };
-        let hosts: Vec<Host> = self.state.nodes_up().map(|(node, it)| Host { node, zone: it.zone.clone() }).collect();
+        let hosts: Vec<Host> =
+            self.state.nodes_in_service().map(|(node, it)| Host { node, zone: it.zone.clone() }).collect();
         let params = self.state.params.filter(|_| !hosts.is_empty()).ok_or(Refusal::NoNodeUp)?;
         map.add_shards(place(more, params.replication as usize, &hosts).into_values());
         Ok(())

@@ -108,7 +108,8 @@ fn recreated(state: &ClusterState, id: ShardId, shard: &Shard) -> Result<Shard, 
     if id == ShardId::META || !remaining.is_empty() {
         return Err(Refusal::ReplicasRemain { shard: id, remaining });
     }
-    let hosts: Vec<Host> = state.nodes_up().map(|(node, known)| Host { node, zone: known.zone.clone() }).collect();
+    let hosts: Vec<Host> =
+        state.nodes_in_service().map(|(node, known)| Host { node, zone: known.zone.clone() }).collect();
     let replication = state.params.map_or(1, |params| params.replication as usize);
     let homes = place(id.0, replication, &hosts).remove(&id).unwrap_or_default();
     if homes.is_empty() { Err(Refusal::NoNodeUp) } else { Ok(Shard::initial(homes)) }

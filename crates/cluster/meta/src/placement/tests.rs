@@ -335,7 +335,7 @@ proptest! {
     fn placement_converges((mut state, series) in any_state()) {
         let before = state.shard_map.clone().unwrap();
         settle(&mut state, &series);
-        let up: BTreeSet<NodeId> = state.nodes_up().map(|(node, _)| node).collect();
+        let up: BTreeSet<NodeId> = state.nodes_in_service().map(|(node, _)| node).collect();
         let plan = Plan::new(&state, &state.shard_map.as_ref().unwrap().shards, &series, 0);
         let all_zones = plan.zones(&up.iter().copied().collect::<Vec<_>>()).len();
         for (id, shard) in &plan.shards {

@@ -15,7 +15,7 @@ const CHOICES: usize = 3;
 
 /// The addresses of the relays for a watcher; none if it has to watch at the replica. `turn` counts the watchers that are no ingesters.
 pub(super) fn relays_for(state: &ClusterState, watcher: Option<NodeId>, turn: impl FnOnce() -> usize) -> Vec<String> {
-    let eligible = state.nodes_up().filter(|(id, _)| watcher.is_none_or(|watcher| *id < watcher));
+    let eligible = state.nodes_in_service().filter(|(id, _)| watcher.is_none_or(|watcher| *id < watcher));
     let mut nodes: Vec<&Node> = eligible.map(|(_, node)| node).collect();
     let first = match watcher {
         Some(_) => (nodes.len() / FAN_OUT).checked_sub(1),
@@ -56,7 +56,7 @@ mod tests {
     fn ingesters_form_a_tree() {
         let state = cluster();
         let mut children = BTreeMap::<Option<u64>, usize>::new();
-        for (id, _) in state.nodes_up() {
+        for (id, _) in state.nodes_in_service() {
             let relays: Vec<u64> = relays_for(&state, Some(id), || 0).iter().map(|it| it.parse().unwrap()).collect();
             assert!(relays.iter().all(|relay| *relay < id.0 && *relay != 2), "{id}: {relays:?}");
             *children.entry(relays.first().copied()).or_default() += 1;
