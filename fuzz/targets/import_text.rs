@@ -2,6 +2,10 @@
 #![no_main]
 
 // The modules are private.
+#[path = "../../crates/storage/import/src/error.rs"]
+#[allow(dead_code, unreachable_pub, reason = "only the errors of the readers are used")]
+mod error;
+
 #[path = "../../crates/storage/import/src/unit.rs"]
 #[expect(dead_code, reason = "only the readers are used")]
 mod unit;
@@ -15,12 +19,13 @@ mod text {
 
     use std::io::Cursor;
 
-    use lines::Lines;
+    pub(crate) use lines::{LineError, Lines};
     use model::{TimeRange, Timestamp};
 
+    use crate::error::SourceError;
     use crate::unit::Reader;
 
-    pub(crate) fn readers(bytes: &[u8]) -> Result<[Box<dyn Reader>; 2], String> {
+    pub(crate) fn readers(bytes: &[u8]) -> Result<[Box<dyn Reader>; 2], SourceError> {
         let lines = || Lines::new("file", Cursor::new(bytes.to_vec()), bytes.len() as u64);
         let plausible = TimeRange::new(Timestamp(-(1 << 41)), Timestamp(1 << 41));
         Ok([

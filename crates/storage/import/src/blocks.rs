@@ -22,7 +22,7 @@ use crate::error::SourceError;
 use crate::unit::{Open, Size, Unit, share};
 
 /// How often a directory is opened while Prometheus replaces its blocks or its checkpoint at that moment.
-pub(crate) const ATTEMPTS: usize = 5;
+const ATTEMPTS: usize = 5;
 /// The most files of blocks that are held open: half of the usual limit of a process. They are those of the newest blocks,
 /// which Prometheus compacts first.
 const MOST_OPEN_FILES: usize = 512;
@@ -81,7 +81,7 @@ pub(crate) fn plan(plan: &mut Plan, store: &Store) -> Result<(), SourceError> {
         });
         return Ok(());
     }
-    Err(SourceError::Changing { name: store.name() })
+    Err(SourceError::Changing { name: store.name(), attempts: ATTEMPTS })
 }
 
 /// Adds the blocks. Returns the time before which they have all in-order samples.

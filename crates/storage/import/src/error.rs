@@ -8,7 +8,6 @@ use http_client::{HttpError, class_of_status};
 use model::TenantId;
 use stdx::{Classified, ErrorClass};
 
-use crate::blocks::ATTEMPTS;
 use crate::text::LineError;
 
 pub(crate) type BoxError = Box<dyn Error + Send + Sync>;
@@ -36,9 +35,9 @@ pub(crate) enum SourceError {
     #[error(transparent)]
     Tsdb(#[from] tsdb::Error),
     #[error(
-        "{name}: its blocks have changed in each of {ATTEMPTS} attempts to open them. Try again, or import a snapshot"
+        "{name}: its blocks have changed in each of {attempts} attempts to open them. Try again, or import a snapshot"
     )]
-    Changing { name: String },
+    Changing { name: String, attempts: usize },
     #[error("{name} has neither blocks nor a WAL. To import files, name each of them")]
     NoBlocks { name: String },
     #[error("{name} has blocks of Prometheus in a subfolder. Import {name}/{folder}")]
