@@ -135,7 +135,7 @@ impl Hour {
                 hour.max = value;
             }
             sum.add(value);
-            hour.count = hour.count + 1;
+            hour.count += 1;
             hour.last = edge;
             hour.stale_ms = None;
         }

@@ -92,7 +92,7 @@ impl Scan {
         let mut largest = 0;
         while let Some(at) = self.unread.pop_front_if(|_| bytes < self.read_bytes) {
             let page = self.index.footer.stripes[at].index;
-            bytes = bytes + page.bytes;
+            bytes += page.bytes;
             largest = page.raw.max(largest);
             stripes.push(at);
         }

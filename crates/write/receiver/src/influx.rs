@@ -113,7 +113,7 @@ pub fn read_influx(
             received.reject(1, format!("line {number}: {fault}: {}", quote_bytes(&line[..line.len().min(100)])));
         }
         rest = later;
-        number = number + whole.iter().filter(|byte| **byte == b'\n').count();
+        number += whole.iter().filter(|byte| **byte == b'\n').count();
     }
     charge_memory(charge, received.text_bytes)
 }

@@ -49,7 +49,7 @@ fn ones(words: &[u64]) -> impl Iterator<Item = usize> {
     std::iter::from_fn(move || {
         while word == 0 {
             word = *words.get(next)?;
-            next = next + 1;
+            next += 1;
         }
         let at = 64 * (next - 1) + word.trailing_zeros() as usize;
         word &= word - 1;

@@ -51,8 +51,8 @@ impl Querier {
         let mut add = |range: TimeRange, series, samples, listed| {
             let day = days.entry(day_of(Timestamp(range.end().as_ms().saturating_sub(1)))).or_default();
             day.listed.push(listed);
-            day.series = day.series + series;
-            day.samples = day.samples + samples;
+            day.series += series;
+            day.samples += samples;
         };
         for file in self.manifests.runs(&state, tenant, TimeRange::ALL).await?.iter().flat_map(|run| &run.files) {
             add(file.range, file.series_count, file.sample_count, Listed::Run(file.clone()));

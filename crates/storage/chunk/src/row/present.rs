@@ -28,7 +28,7 @@ pub(super) fn encode(bitmap: &[u64], count: usize, out: &mut Vec<u8>) {
         if is_set(bitmap, at) != state {
             put_varint(run, &mut lengths);
             run = 0;
-            runs = runs + 1;
+            runs += 1;
             state = !state;
         }
         run += 1;

@@ -86,7 +86,7 @@ impl Rooms {
         let mut is_low = false;
         for place in places {
             let room = self.room(place);
-            room.left = room.left - 1;
+            room.left -= 1;
             room.reserved = room.reserved.saturating_sub(is_scraped.into());
             is_low |= room.left < room.low;
         }

@@ -28,7 +28,7 @@ impl Blocks {
         while !rest.is_empty() {
             let (part, others) = rest.split_at(rest.len().min(BLOCK - at % BLOCK));
             self.0[at / BLOCK][at % BLOCK..][..part.len()].copy_from_slice(part);
-            at = at + part.len();
+            at += part.len();
             rest = others;
         }
     }
@@ -40,8 +40,8 @@ impl Blocks {
         while from < len {
             let count = (len - from).min(BLOCK - from % BLOCK).min(BLOCK - to % BLOCK);
             self.copy(from, to, count);
-            to = to + count;
-            from = from + count;
+            to += count;
+            from += count;
         }
         self.resize(to);
     }

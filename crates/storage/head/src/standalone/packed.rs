@@ -126,8 +126,8 @@ impl Record {
     fn put_varint(&mut self, mut number: u64) {
         while number >= 0x80 {
             self.bytes[self.len] = number as u8 | 0x80;
-            self.len = self.len + 1;
-            number = number >> 7;
+            self.len += 1;
+            number >>= 7;
         }
         self.bytes[self.len] = number as u8;
         self.len += 1;

@@ -78,7 +78,7 @@ fn divide(limit: u64, counts: &[Option<&Count>], name: &str) -> Vec<Room> {
     }
     for (at, room) in rooms.iter_mut().enumerate() {
         let share = free / (counts.len() - at) as u64;
-        room.left = room.left + share;
+        room.left += share;
         room.low = share / 2;
         free -= share;
     }

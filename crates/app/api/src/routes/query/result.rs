@@ -92,7 +92,7 @@ impl QueryData {
                 };
                 if self.values == value_count(&series) {
                     json.close_object();
-                    self.series = self.series + 1;
+                    self.series += 1;
                     self.values = 0;
                 } else {
                     self.current = Some(series);
