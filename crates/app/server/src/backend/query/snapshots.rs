@@ -52,7 +52,7 @@ impl Snapshots {
         let (answer, answered) = oneshot::channel();
         self.tasks.spawn_until_stopped("snapshot", async move {
             let written = snapshots.write(&name, &tenant, skips_head).await;
-            let written = written.map_err(|error| BackendError::new(ErrorClass::Unavailable, error));
+            let written = written.map_err(BackendError::of);
             match &written {
                 Ok(()) => tracing::info!(name, %tenant, "a snapshot is complete"),
                 Err(error) => tracing::error!(%tenant, %error, "can't create a snapshot"),
