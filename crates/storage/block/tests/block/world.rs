@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use block::{BlockSummary, BlockWriter, ChunkRef, TimesRef, WriteError};
+use block::{BlockReader, BlockSummary, BlockWriter, ChunkRef, TimesRef, WriteError};
 use bytes::Bytes;
 use chunk::{Presence, State};
 use futures::executor::block_on;
