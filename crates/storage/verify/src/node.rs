@@ -174,7 +174,7 @@ impl Node {
     /// Checks the log of all groups.
     fn log(&mut self) -> io::Result<()> {
         let folder = self.folder.join("raft");
-        let check = check_log(&folder, |group, command| decodes(group, command).map_err(|error| error.to_string()))?;
+        let check = check_log(&folder, decodes)?;
         for LogFault { file, group, log_index, what } in check.faults {
             let of = match group {
                 Some(group) => self.of_replica(ShardId(group)),
