@@ -5,9 +5,9 @@ use std::sync::Arc;
 use model::{Labels, TenantId, TimeRange};
 use promqltest::MemoryStorage;
 use series::{
-    Aggregated, Budget, Consistency, DivideRequest, Division, ExemplarQuery, HOUR_MS, History, HistoryEnd, KeyRange,
-    KeySample, LabelQuery, QueryFuture, Queryable, Samples, Select, SeriesExemplars, SeriesStream, ShardResult,
-    ShardWork, Texts, unsupported,
+    Aggregated, Budget, Consistency, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, KeyRange, KeySample,
+    LabelQuery, QueryFuture, Queryable, Samples, Select, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts,
+    unsupported,
 };
 
 pub(crate) const HOUR_MS: i64 = 3_600_000;
