@@ -8,6 +8,9 @@ mod credentials;
 #[path = "../../crates/app/access/src/denial.rs"]
 #[expect(dead_code, unreachable_pub, reason = "only the parsers are used")]
 mod denial;
+#[path = "../../crates/app/access/src/error.rs"]
+#[expect(dead_code, unreachable_pub, reason = "only the parsers are used")]
+mod error;
 #[path = "../../crates/app/access/src/file.rs"]
 #[expect(dead_code, reason = "only the parsers are used")]
 mod file;

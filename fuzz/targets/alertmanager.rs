@@ -3,7 +3,10 @@
 
 // The module is private.
 #[path = "../../crates/rules/alertmanager/src/route.rs"]
+#[expect(dead_code, unreachable_pub, reason = "only the parser is used")]
 mod route;
+
+use alertmanager::ApiError;
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
     drop(alertmanager::Schedule::parse(text.as_bytes()));
