@@ -1,7 +1,5 @@
 //! Series limits are exact, whatever happens to the shards of their tenant.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
-
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;

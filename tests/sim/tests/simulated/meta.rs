@@ -1,8 +1,6 @@
 //! The metadata group: its log stays short, new nodes get a snapshot, clients do not wait for an isolated leader, replicas are
 //! only removed on the leader's order, and groups have the members of the map.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
-
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,5 @@
 //! Moves slots between shards, and resizes tenants, while their targets are scraped and read.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
-
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! Queries return exemplars and start timestamps.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
-
 use std::sync::Arc;
 use std::time::Duration;
 

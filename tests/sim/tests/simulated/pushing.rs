@@ -1,7 +1,5 @@
 //! Aggregations that are pushed down to shards give the same results as over raw series, whatever happens to the shards.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
-
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -1,6 +1,5 @@
 //! Simulation runs from seeds: the short form of `make sim`.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 #![expect(clippy::print_stderr, reason = "a failure is printed with the command that reproduces it")]
 
 use std::path::Path;

@@ -1,7 +1,5 @@
 //! Scrapes that were acknowledged to scrapers stay readable, and no target is missed for long, while nodes crash.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;

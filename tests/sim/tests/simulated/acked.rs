@@ -1,7 +1,5 @@
 //! Acknowledged samples stay readable while nodes join, leave and crash.
 
-#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
-
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -1,0 +1,12 @@
+//! Tests on simulated clusters. They share one binary, because each binary compiles and links the whole cluster.
+
+#![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
+
+mod acked;
+mod extras;
+mod meta;
+mod pushing;
+mod scraping;
+mod seeds;
+mod slots;
+mod tenant_limits;
