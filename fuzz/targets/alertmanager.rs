@@ -3,7 +3,7 @@
 
 // The module is private.
 #[path = "../../crates/rules/alertmanager/src/route.rs"]
-#[expect(dead_code, unreachable_pub, reason = "only the parser is used")]
+#[expect(dead_code, reason = "only the parser is used")]
 mod route;
 
 use alertmanager::ApiError;
