@@ -27,6 +27,8 @@ use crate::tls::{ClusterTls, HANDSHAKE_LIMIT};
 
 /// The first byte of a preface.
 const MARK: u8 = 0;
+/// The first bytes of an HTTP/2 client.
+const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// How many handshakes run at once, and how many more wait. Further connections are closed.
 const HANDSHAKES: usize = 256;
 /// How long an unused connection is kept. Addresses change whenever a pod is replaced.
@@ -150,8 +152,18 @@ async fn accept(tls: Option<Arc<ClusterTls>>, mut connection: Io) -> Option<Io> 
     connection.write_all(preface).await.ok()?;
     match tls {
         Some(tls) => tls.accept(connection).await,
-        None => Some(connection),
+        None => wait_for_http2(connection).await,
     }
+}
+
+/// Waits for the [`HTTP2_PREFACE`], and returns the connection, from which it is read again. The gRPC server would wait for it
+/// without a timeout, because its keep-alives begin afterwards.
+async fn wait_for_http2(mut connection: Io) -> Option<Io> {
+    if !continues_with(&mut connection, HTTP2_PREFACE).await {
+        return None;
+    }
+    let (reader, writer) = tokio::io::split(connection);
+    Some(Io::new(tokio::io::join(AsyncReadExt::chain(HTTP2_PREFACE, reader), writer)))
 }
 
 struct GrpcListener {

@@ -195,3 +195,26 @@ async fn a_web_port_takes_calls_with_certificates_beside_other_connections() {
     other.read_exact(&mut echo).await.unwrap();
     assert_eq!(&echo, b"GET\0");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_web_port_without_a_certificate_closes_connections_that_stall_before_http2() {
+    let net: Arc<dyn Net> = Arc::new(MemoryNet::default());
+    let clock = Clock::system();
+    let tasks = Tasks::new();
+    let port = WebPort::new(net.clone(), &Nodes::new(net.clone(), RequestIdentity::new()), clock.clone());
+    let SharedPort { mut http, grpc } = port.share(net.listen("web").await.unwrap()).unwrap();
+    transport::serve(grpc, Routes::default(), RequestIdentity::new(), &clock, &tasks);
+    tasks.spawn_until_stopped("http", async move {
+        loop {
+            let mut connection = http.accept().await.unwrap();
+            connection.read_u8().await.unwrap_err();
+        }
+    });
+
+    let mut stalled = net.connect("web").await.unwrap();
+    stalled.write_all(b"\0ringwood 1 tcp\r\n\r\nPRI").await.unwrap();
+    let mut received = Vec::new();
+    let closed = clock.timeout(std::time::Duration::from_secs(10), stalled.read_to_end(&mut received)).await;
+    assert!(closed.is_some());
+    assert_eq!(call(port.client("web", "")).await, Ok(()));
+}
