@@ -110,10 +110,16 @@ fn azure_identity(settings: &AzureAd, variables: &Variables) -> Result<Identity,
         return Ok(Identity::application(&own.tenant_id, &own.client_id, proof));
     }
     let sdk = settings.sdk.as_ref().ok_or(AuthError::Unset("the method of authentication"))?;
-    // The setting replaces the tenant of each kind of application, not only that of a workload identity.
-    let mut variables = variables.clone();
-    if !sdk.tenant_id.is_empty() {
-        variables.set("AZURE_TENANT_ID", &sdk.tenant_id);
-    }
-    Identity::of_environment("", &variables)
+    let client = variables.get("AZURE_CLIENT_ID").unwrap_or_default();
+    // Variables for a certificate or a user may be meant for discovery or another program, so they do not replace the managed identity.
+    let proof = match (variables.get("AZURE_CLIENT_SECRET"), variables.get("AZURE_FEDERATED_TOKEN_FILE")) {
+        (Some(secret), _) => Proof::Secret(secret.to_owned()),
+        (None, Some(path)) => Proof::TokenFile(path.to_owned()),
+        (None, None) => return Ok(Identity::Managed(client.to_owned())),
+    };
+    let tenant = match sdk.tenant_id.as_str() {
+        "" => variables.get("AZURE_TENANT_ID").ok_or(AuthError::Unset("sdk.tenant_id or AZURE_TENANT_ID"))?,
+        tenant => tenant,
+    };
+    Ok(Identity::application(tenant, client, proof))
 }
