@@ -121,8 +121,8 @@ fn numbers<T>(
 }
 
 fn value(text: &str) -> Option<f64> {
-    // The only NaN that VictoriaMetrics stores is the staleness marker.
-    if text == "null" {
+    // The only NaN that VictoriaMetrics stores is the staleness marker. Version 1.79 writes it as `NaN` if it is the first value.
+    if matches!(text, "null" | "NaN") {
         return Some(STALE_NAN);
     }
     let value: f64 = fast_float2::parse(text.trim_matches('"')).ok()?;
