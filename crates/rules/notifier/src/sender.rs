@@ -142,7 +142,8 @@ impl Sender {
                 self.metrics.errors.inc_by(alerts.len() as u64);
                 self.metrics.dropped.inc_by(alerts.len() as u64);
                 if let Some(alerts) = self.failures.count(alerts.len(), &self.clock) {
-                    tracing::warn!(alertmanager = self.url, alerts, %error, "Alertmanager did not accept alerts");
+                    let error = error.to_string();
+                    tracing::warn!(alertmanager = self.url, alerts, error, "Alertmanager did not accept alerts");
                 }
             }
         }
