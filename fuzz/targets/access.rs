@@ -20,10 +20,6 @@ mod jwt;
 #[expect(unreachable_pub, reason = "it is public in its crate")]
 mod right;
 
-mod oidc {
-    pub(crate) const CALLBACK: &str = "/login/callback";
-}
-
 use credentials::Authorization;
 use denial::Denial;
 use http::{HeaderMap, HeaderName, HeaderValue};
