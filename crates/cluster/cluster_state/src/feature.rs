@@ -10,7 +10,7 @@ use transport::{ErrorKind, RpcError};
 use crate::state::ClusterState;
 
 /// The highest feature level that this binary supports.
-pub const FEATURE_LEVEL: u32 = 5;
+pub const FEATURE_LEVEL: u32 = 6;
 /// Since this level scrapers announce a shutdown, and stay members until others have taken over their targets.
 pub const LEAVING_SCRAPERS: u32 = 2;
 /// Since this level slots move: older binaries would skip the entries that move them, and report refused samples as stored.
@@ -33,6 +33,9 @@ pub const SHARED_SLICES: u32 = 5;
 pub const RESHARDING: u32 = 5;
 /// The level from which shards apply the limits of tenants.
 pub const TENANT_LIMITS: u32 = 5;
+/// Since this level meta keeps the settings that processes must agree on, one retention and its holds, and the history of adopted
+/// clusters. Manifests, imports and shards may use the fields that protect history.
+pub const PROTECTED_HISTORY: u32 = 6;
 /// Since this level a new cluster begins with the highest level that its founders support. Older founders can't read that.
 const LEVEL_AT_BIRTH: u32 = 3;
 /// The level of binaries and states that have no levels and report 0.
