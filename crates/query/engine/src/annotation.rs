@@ -54,6 +54,7 @@ pub(crate) enum AnnotationKind {
     ConflictingResets(HistogramOperation),
     IneffectiveSort,
     OverlappingStart,
+    OverlappingEstimates,
     MaybeNoCounter,
     MaybeNoCounterType(String),
     ForcedMonotonicity,
@@ -268,6 +269,7 @@ impl AnnotationKind {
             | Self::IncompatibleBuckets(_)
             | Self::ConflictingResets(_)
             | Self::IneffectiveSort
+            | Self::OverlappingEstimates
             | Self::OverlappingStart => Severity::Warning,
             _ => Severity::Info,
         }
@@ -305,6 +307,10 @@ impl AnnotationKind {
             Self::IncompatibleBuckets(op) => format!("incompatible bucket layout encountered for binary operator {op}"),
             Self::ConflictingResets(operation) => {
                 format!("conflicting counter resets during histogram {}", operation.as_str())
+            }
+            Self::OverlappingEstimates => {
+                "a match group has several series in the same hourly aggregates, and only one of them was used"
+                    .to_owned()
             }
             Self::IneffectiveSort => {
                 "sort is ineffective for range queries since results are always ordered by labels".to_owned()

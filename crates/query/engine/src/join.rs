@@ -3,12 +3,14 @@
 mod element;
 mod match_labels;
 mod matching;
+mod overlaps;
 mod set;
 
 use promql::ast::{Binary, Cardinality, VectorMatching};
 use promql::{BinaryOp, Span};
 use series::QueryError;
 
+use crate::annotation::AnnotationKind;
 use crate::grid::Grid;
 use crate::identity::Naming;
 use crate::ledger::Record;
@@ -29,6 +31,8 @@ pub(crate) struct Join {
 pub(crate) struct JoinContext<'a> {
     pub(crate) grid: Grid,
     pub(crate) naming: Naming,
+    /// Whether the operands may have samples that are estimated from hourly aggregates.
+    pub(crate) is_approximate: bool,
     pub(crate) watch: &'a Watch,
 }
 
@@ -47,15 +51,21 @@ impl Join {
     /// If the matching is ambiguous. Results with duplicate labels are not detected here.
     pub(crate) fn apply(
         &self,
-        left: Table,
-        right: Table,
+        mut left: Table,
+        mut right: Table,
         context: JoinContext<'_>,
         record: &mut Record,
     ) -> Result<Table, QueryError> {
         if self.op.is_set() {
             return Ok(set::combine(self, left, right, context));
         }
-        matching::combine(self, &left, &right, context, &mut record.last_annotations)
+        let result = matching::combine(self, &left, &right, context, &mut record.last_annotations);
+        let may_overlap = context.is_approximate && matches!(result, Err(QueryError::Execution(_)));
+        if may_overlap && overlaps::remove(&self.matching, &mut left, &mut right, context.grid) {
+            record.annotations.add(self.span, AnnotationKind::OverlappingEstimates, "");
+            return matching::combine(self, &left, &right, context, &mut record.last_annotations);
+        }
+        result
     }
 
     /// Whether the results lose the metric name.

@@ -51,6 +51,7 @@ mod tally;
 mod unique;
 mod vector;
 mod watch;
+mod within_hour;
 
 pub use annotation::{Annotation, Decreases, Repeats, Severity, SliceAnnotation};
 pub use cost::CostLimits;

@@ -42,7 +42,7 @@ pub(crate) struct Plan {
     pub(crate) naming: Naming,
     /// The lookback delta in ms.
     pub(crate) lookback_ms: i64,
-    /// Whether a selector is rounded to whole hours.
+    /// Whether a selector estimates samples within hourly aggregates.
     pub(crate) is_approximate: bool,
     /// The distinct selections from storage.
     pub(crate) selections: Vec<Selection>,

@@ -28,6 +28,7 @@ use crate::scalar::Scalar;
 use crate::table::{NewRow, Row, Table};
 pub(crate) use extended::with_edges;
 pub(crate) use frame::Frames;
+use hourly::HourlyCall;
 use window::{Counters, Outcome, Window, for_each_window, over_windows};
 
 /// A call of a range vector function.
@@ -48,8 +49,6 @@ pub(crate) struct RangeCall {
     pub(crate) use_start_times: bool,
     /// Whether the label `__type__` decides what is a counter, instead of the metric name.
     pub(crate) use_types: bool,
-    /// The factor of a result from aggregates whose window was rounded.
-    pub(crate) scale: f64,
 }
 
 /// A range vector function.
@@ -270,19 +269,13 @@ impl RangeCall {
                 for_each_window(self, samples, context.grid, frames, counters, row, |$window| Ok($outcome))
             };
         }
-        if let Some(hours) = context.hours.filter(|_| self.function.needs_hours()) {
-            let mut rate = self.function.rate_kind().map(|kind| rate::Rate::new(self, kind, samples));
-            return each!(|window| match (self.function, &mut rate) {
-                _ if !window.floats.is_empty() => self.of_hours(hours, &window, &mut annotations),
-                (_, Some(rate)) => rate.of(&window, &mut annotations),
-                (F::CountOverTime, _) => Outcome::Float(window.histograms.len() as f64),
-                (F::FirstOverTime, _) => over_time::first(&window),
-                (F::TsOfFirstOverTime, _) => over_time::first_time(&window),
-                (F::SumOverTime, _) => over_time::sum(&window, &mut annotations),
-                (F::AvgOverTime, _) => over_time::avg(&window, &mut annotations),
-                _ => Outcome::Nothing,
-            }
-            .scaled(self.scale));
+        if let Some(hours) = context.hours {
+            let rate = self.function.rate_kind().map(|kind| rate::Rate::new(self, kind, samples));
+            let mut hourly = HourlyCall { call: self, hours, rate, is_approximate: context.is_approximate };
+            let reading = hourly.reading_call();
+            return for_each_window(&reading, samples, context.grid, frames, counters, row, |window| {
+                Ok(hourly.of(&window, &mut annotations))
+            });
         }
         match self.function {
             F::Rate(kind) if self.extension.is_some() => {

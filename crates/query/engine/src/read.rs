@@ -7,7 +7,7 @@ mod statistics;
 use model::{STALE_NAN, Sample, Timestamp, Value};
 use promql::Span;
 use promql::ast::Extension;
-use series::{HOUR_MS, Hour, QueryError, Samples};
+use series::{Hour, HourFields, QueryError, Samples};
 
 use crate::grid::Grid;
 use crate::identity::{Identity, Naming};
@@ -15,6 +15,7 @@ use crate::ledger::Record;
 use crate::range::{Frames, RangeCall};
 use crate::scalar::Scalar;
 use crate::table::Table;
+use crate::within_hour::Shape;
 
 pub(crate) use statistics::statistics_of;
 
@@ -25,8 +26,6 @@ pub(crate) enum Reference {
     Offset(i64),
     /// A fixed time.
     At(i64),
-    /// The last full hour up to this many ms before the step.
-    Hour(i64),
 }
 
 impl Reference {
@@ -34,15 +33,6 @@ impl Reference {
         match self {
             Self::Offset(offset) => step_time.saturating_sub(offset),
             Self::At(time) => time,
-            Self::Hour(offset) => step_time.saturating_sub(offset).div_euclid(HOUR_MS).saturating_mul(HOUR_MS),
-        }
-    }
-
-    /// The last full hour up to its time.
-    pub(crate) fn floored(self) -> Self {
-        match self {
-            Self::Offset(offset) | Self::Hour(offset) => Self::Hour(offset),
-            Self::At(time) => Self::At(Self::Hour(0).time(time)),
         }
     }
 }
@@ -81,6 +71,8 @@ pub(crate) struct ReadContext<'a> {
     pub(crate) is_storage: bool,
     /// If floats are read as aggregates: one for each float of the series that is no staleness marker.
     pub(crate) hours: Option<&'a [Hour]>,
+    /// Whether the samples within these aggregates are estimated.
+    pub(crate) is_approximate: bool,
 }
 
 impl Reader {
@@ -114,6 +106,16 @@ impl Reader {
         let first = reference.time(first);
         let last = reference.time(last);
         (first.saturating_sub(before).saturating_add(1), last.saturating_add(after))
+    }
+
+    /// What it reads of an aggregate; `None` if it needs raw samples.
+    pub(crate) fn hour_fields(&self, is_approximate: bool) -> Option<HourFields> {
+        let (fields, shape) = match self {
+            Self::Instant { .. } => (HourFields::LAST, Shape::Fitted),
+            Self::Range(call) if call.extension.is_none() => (call.function.hour_fields()?, call.function.shape()),
+            Self::Range(_) | Self::Smoothed { .. } => return None,
+        };
+        Some(if is_approximate { fields | shape.fields() } else { fields })
     }
 
     /// Whether staleness markers affect the result. Other readers ignore them.

@@ -5,11 +5,11 @@ use std::str::FromStr;
 use series::{Aggregated, HOUR_MS, QueryError, Queryable};
 
 use crate::grid::Grid;
-use crate::range::{RangeCall, RangeFunction, RateKind};
+use crate::range::RangeFunction;
 use crate::read::{Reader, Reference};
 use crate::{Annotation, Engine, PushDown, Query, QueryTimes, Severity};
 
-/// A window of this length changes little when it is moved by less than an hour.
+/// In a window of this length, the estimated hours at the edges have little weight.
 const LONG_WINDOW_MS: i64 = 24 * HOUR_MS;
 
 /// When a query reads hourly aggregates. Functions that can't be computed from them always read raw samples.
@@ -20,10 +20,20 @@ pub enum Resolution {
     /// If steps and windows are whole hours, so that the result is that of raw samples. [`Self::Hours`] if these are gone.
     #[default]
     Exact,
-    /// Also if the step is at least an hour, or the window at least a day: times and windows are then rounded to whole hours.
+    /// Also if the step is at least an hour, or the window at least a day: samples within an hour are then estimated.
     Auto,
-    /// Always, with that rounding.
+    /// Always, with those estimates.
     Hours,
+}
+
+/// What a selector reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Detail {
+    Raw,
+    /// Aggregates, and no window begins or ends within one.
+    WholeHours,
+    /// Aggregates, within which samples are estimated.
+    Estimates,
 }
 
 impl Resolution {
@@ -37,12 +47,12 @@ impl Resolution {
         }
     }
 
-    /// The reader that takes the place of one for some steps, if it reads aggregates, and whether its result is approximate.
-    pub(crate) fn hourly(self, reader: &Reader, grid: Grid) -> Option<(Reader, bool)> {
+    /// What a reader reads for some steps.
+    pub(crate) fn detail(self, reader: &Reader, grid: Grid) -> Detail {
         let (reference, window_ms) = match reader {
             Reader::Instant { reference, .. } => (*reference, 0),
-            Reader::Range(call) if call.has_hourly_form() => (call.reference, call.range),
-            _ => return None,
+            Reader::Range(call) if reader.hour_fields(false).is_some() => (call.reference, call.range),
+            _ => return Detail::Raw,
         };
         let is_whole = |ms: i64| ms % HOUR_MS == 0;
         let is_irate = matches!(reader, Reader::Range(call) if call.function == RangeFunction::Irate);
@@ -51,11 +61,11 @@ impl Resolution {
             && is_whole(window_ms)
             && !is_irate;
         match self {
-            Self::Raw => None,
-            _ if is_exact => Some((reader.clone(), false)),
-            Self::Exact => None,
-            Self::Auto if grid.step() < HOUR_MS && (window_ms < LONG_WINDOW_MS || is_irate) => None,
-            Self::Auto | Self::Hours => Some((reader.rounded(), true)),
+            Self::Raw => Detail::Raw,
+            _ if is_exact => Detail::WholeHours,
+            Self::Exact => Detail::Raw,
+            Self::Auto if grid.step() < HOUR_MS && (window_ms < LONG_WINDOW_MS || is_irate) => Detail::Raw,
+            Self::Auto | Self::Hours => Detail::Estimates,
         }
     }
 }
@@ -73,27 +83,6 @@ impl FromStr for Resolution {
     fn from_str(text: &str) -> Result<Self, UnknownResolution> {
         let mut all = [Self::Raw, Self::Exact, Self::Auto, Self::Hours].into_iter();
         all.find(|it| it.name() == text).ok_or_else(|| UnknownResolution { text: text.to_owned() })
-    }
-}
-
-impl Reader {
-    /// The reader whose windows are whole hours, and end at the last full hour.
-    fn rounded(&self) -> Self {
-        match self.clone() {
-            Self::Instant { reference, lookback, what } => {
-                Self::Instant { reference: reference.floored(), lookback, what }
-            }
-            Self::Range(call) => {
-                let (function, asked_ms) = match call.function {
-                    RangeFunction::Irate => (RangeFunction::Rate(RateKind::PerSecond), HOUR_MS),
-                    function => (function, call.range),
-                };
-                let range = (asked_ms.saturating_add(HOUR_MS / 2) / HOUR_MS).max(1) * HOUR_MS;
-                let scale = if function.grows_with_window() { asked_ms as f64 / range as f64 } else { 1.0 };
-                Self::Range(RangeCall { function, reference: call.reference.floored(), range, scale, ..call })
-            }
-            other => other,
-        }
     }
 }
 
@@ -116,7 +105,7 @@ impl Engine {
             Aggregated::Yes => query.request.resolution,
             Aggregated::Only => Resolution::Hours,
         };
-        // An alert that compares the present with the past must not see the present an hour late.
+        // An alert that compares the present with the past must see the present exactly.
         if matches!(query.request.times, QueryTimes::Instant(_)) {
             let gone = raw.selections.iter().filter(|it| storage.aggregated(it.range) == Aggregated::Only);
             query.raw_after_ms = gone.map(|it| it.range.start().as_ms()).max();
@@ -131,7 +120,7 @@ impl Engine {
             Aggregated::Only => "retention has removed raw samples of this range",
             _ => "resolution=exact avoids that",
         };
-        let text = format!("approximate result from hourly aggregates, with times and windows in whole hours: {why}");
+        let text = format!("approximate result from hourly aggregates, with estimated samples within each hour: {why}");
         Ok(plan.is_approximate.then_some(Annotation { severity: Severity::Info, text }))
     }
 }

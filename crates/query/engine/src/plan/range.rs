@@ -78,7 +78,6 @@ impl Builder {
             scalar_span: scalar_span(call),
             use_start_times: self.uses_start_times(function),
             use_types: self.settings.use_types,
-            scale: 1.0,
         };
         let source = Source::Subquery { stage, steps, call: range_call, args };
         Ok(Pipe::new(source, grid, node))

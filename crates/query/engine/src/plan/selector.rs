@@ -3,7 +3,7 @@
 use model::{TimeRange, Timestamp};
 use promql::Span;
 use promql::ast::{DurationArg, Extension, MatrixSelector, Subquery, TimeShift, VectorSelector};
-use series::{Hints, QueryError};
+use series::{Hints, Hour, QueryError};
 
 use super::builder::{Builder, Pipe};
 use super::{RawSamples, Selection, SinkPlan, Source};
@@ -11,6 +11,7 @@ use crate::grid::Grid;
 use crate::ledger::{NodeId, NodeKind, Relation, ScopeId};
 use crate::range::{RangeCall, RangeFunction};
 use crate::read::{Reader, Reading, Reference};
+use crate::resolution::Detail;
 use crate::scalar::{ScalarExpr, StageId};
 
 impl Builder {
@@ -56,12 +57,9 @@ impl Builder {
         let first = first_of(grid.start(), grid.end()).max(first_of(start, end));
         let recent = self.settings.recent.filter(|(after_ms, _)| first > *after_ms);
         let resolution = recent.map_or(self.settings.resolution, |(_, resolution)| resolution);
-        let hourly = resolution.hourly(&reader, grid).filter(|_| selector.extension.is_none());
-        let is_hourly = hourly.is_some();
-        let (reader, is_rounded) = hourly.unwrap_or((reader, false));
-        self.plan.is_approximate |= is_rounded;
-        let reference = if is_rounded { reference.floored() } else { reference };
-        let selection = self.selection(selector, &reader, grid, reference, is_hourly);
+        let detail = if selector.extension.is_none() { resolution.detail(&reader, grid) } else { Detail::Raw };
+        self.plan.is_approximate |= detail == Detail::Estimates;
+        let selection = self.selection(selector, &reader, grid, reference, detail);
         let only_statistics = self.context.wants_statistics && !self.context.wants_buckets;
         let source = Source::Select { selection, reader, only_statistics, args };
         Pipe::new(source, grid, node)
@@ -74,7 +72,7 @@ impl Builder {
         reader: &Reader,
         grid: Grid,
         reference: Reference,
-        hourly: bool,
+        detail: Detail,
     ) -> usize {
         let (first, last) = reader.time_range(reference, grid.start(), grid.end());
         let (start, end) = self.context.times;
@@ -83,6 +81,9 @@ impl Builder {
         let last = last.min(latest);
         let last = last.saturating_add(self.reach_behind(selector, reader));
         let range = TimeRange::inclusive(Timestamp(first), Timestamp(last));
+        // Days without stored aggregates must give the same ones, so their hours are read completely.
+        let range = if detail == Detail::Estimates && !range.is_empty() { Hour::around(range) } else { range };
+        let hourly = detail != Detail::Raw;
         let known =
             |it: &Selection| *it.matchers == *selector.matchers && it.range == range && it.hints.hourly == hourly;
         // At its only step an instant selector reads the newest sample up to then.
@@ -114,7 +115,7 @@ impl Builder {
         let call = self.range_call(RangeFunction::LastOverTime, matrix, matrix.span, matrix.span);
         let reader = Reader::Range(call.clone());
         let reference = self.written_reference(&matrix.selector.shift);
-        let selection = self.selection(&matrix.selector, &reader, self.grid(scope), reference, false);
+        let selection = self.selection(&matrix.selector, &reader, self.grid(scope), reference, Detail::Raw);
         Ok(RawSamples { selection, call })
     }
 
@@ -137,7 +138,6 @@ impl Builder {
             scalar_span,
             use_start_times: self.uses_start_times(function),
             use_types: self.settings.use_types,
-            scale: 1.0,
         }
     }
 
@@ -150,7 +150,7 @@ impl Builder {
     ) -> Result<(StageId, NodeId, Grid), QueryError> {
         let outer = self.grid(scope);
         let offset = match self.reference(&subquery.shift) {
-            Reference::Offset(offset) | Reference::Hour(offset) => offset,
+            Reference::Offset(offset) => offset,
             Reference::At(time) => outer.start().saturating_sub(time),
         };
         let range = subquery.range.fixed().unwrap_or_default();
@@ -197,7 +197,7 @@ impl Builder {
             return 0;
         }
         match self.written_reference(&subquery.shift) {
-            Reference::Offset(offset) | Reference::Hour(offset) => self.context.drift.saturating_add(offset),
+            Reference::Offset(offset) => self.context.drift.saturating_add(offset),
             Reference::At(time) => outer_start.saturating_sub(time),
         }
     }

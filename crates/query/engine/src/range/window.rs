@@ -77,6 +77,12 @@ impl<'a, T> Points<'a, T> {
         self.starts.get(at).copied().unwrap_or_default()
     }
 
+    /// The samples up to a time.
+    pub(super) fn until(&self, time: i64) -> Self {
+        let count = self.times.partition_point(|own| *own <= time);
+        Self { times: &self.times[..count], values: &self.values[..count], ..*self }
+    }
+
     /// The samples from a position on.
     pub(super) fn skip(&self, count: usize) -> Self {
         let starts = self.starts.get(count..).unwrap_or_default();

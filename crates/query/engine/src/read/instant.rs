@@ -1,12 +1,13 @@
 //! The newest sample at each step.
 
 use model::is_stale;
-use series::{QueryError, Samples};
+use series::{Edge, Hour, QueryError, Samples};
 
 use super::{ReadContext, Reading, Reference, advance};
 use crate::identity::{Identity, in_braces};
 use crate::scalar::seconds;
 use crate::table::Table;
+use crate::within_hour::{Estimate, Shape};
 
 /// Adds the value of a series' newest sample at each step, unless the sample is too old or a staleness marker.
 pub(super) fn read(
@@ -22,12 +23,14 @@ pub(super) fn read(
     let mut row = table.start_row(grid.len());
     let mut float = 0;
     let mut histogram = 0;
+    let mut hours = context.hours.filter(|_| context.is_approximate).unwrap_or_default();
     for (step, time) in grid.times().enumerate() {
         let newest = reference.time(time);
         let oldest = newest.saturating_sub(lookback);
         float = advance(&samples.float_times, float, newest);
         histogram = advance(&samples.histogram_times, histogram, newest);
-        let float_time = before(&samples.float_times, float, oldest);
+        let estimated = estimate(&mut hours, newest).filter(|sample| sample.time_ms > oldest);
+        let float_time = estimated.map(|sample| sample.time_ms).or_else(|| before(&samples.float_times, float, oldest));
         let histogram_time = before(&samples.histogram_times, histogram, oldest);
         if histogram_time > float_time {
             let value = &samples.histograms[histogram - 1];
@@ -45,6 +48,14 @@ pub(super) fn read(
                 Reading::Time => row.set(step, seconds(samples.histogram_times[histogram - 1])),
                 Reading::StartTime => row.set(step, start_time(&samples.histogram_starts, histogram - 1)),
             }
+        } else if let Some(sample) = estimated {
+            let value = match what {
+                Reading::Value => sample.value,
+                Reading::InfoTime => sample.time_ms as f64,
+                Reading::Time => seconds(sample.time_ms),
+                Reading::StartTime => seconds(sample.start_ms),
+            };
+            row.set(step, value);
         } else if float_time.is_some() && !is_stale(samples.floats[float - 1]) {
             let value = match what {
                 Reading::Value => samples.floats[float - 1],
@@ -60,6 +71,18 @@ pub(super) fn read(
     }
     row.finish(id);
     Ok(())
+}
+
+/// The newest sample up to a time, if an aggregate has samples before and after it. Skips the aggregates that end earlier.
+#[inline]
+fn estimate(hours: &mut &[Hour], time_ms: i64) -> Option<Edge> {
+    while let [hour, later @ ..] = *hours {
+        if hour.last.time_ms > time_ms {
+            return Estimate::new(hour, Shape::Fitted).newest(time_ms);
+        }
+        *hours = later;
+    }
+    None
 }
 
 /// The time before the position `at`, if it is after `oldest`.

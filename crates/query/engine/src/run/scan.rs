@@ -190,8 +190,14 @@ impl InfoRead {
         let mut count = 0;
         let mut record = Record::default();
         // Names are kept, since they distinguish info metrics.
-        let context =
-            ReadContext { grid: self.grid, naming: Naming::Delayed, args: &[], is_storage: true, hours: None };
+        let context = ReadContext {
+            grid: self.grid,
+            naming: Naming::Delayed,
+            args: &[],
+            is_storage: true,
+            hours: None,
+            is_approximate: false,
+        };
         let mut frames = Frames::default();
         for series in batch {
             self.watch.check()?;

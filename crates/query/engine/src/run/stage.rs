@@ -127,10 +127,11 @@ impl ReadyStage {
 
     /// What it reads of aggregates.
     pub(super) fn hour_fields(&self) -> HourFields {
-        match &self.stage().source {
-            Source::Select { reader: Reader::Range(call), .. } => call.function.hour_fields(),
-            _ => HourFields::LAST,
-        }
+        let fields = match &self.stage().source {
+            Source::Select { reader, .. } => reader.hour_fields(self.plan.is_approximate),
+            _ => None,
+        };
+        fields.unwrap_or(HourFields::LAST)
     }
 
     /// The samples without unused parts, if more than the counts and sums of histograms is used.
@@ -167,6 +168,7 @@ impl ReadyStage {
             args: &self.source_scalars,
             is_storage,
             hours: None,
+            is_approximate: self.plan.is_approximate,
         }
     }
 
@@ -209,7 +211,12 @@ impl ReadyStage {
             Source::Join { join, .. } => {
                 let record = &mut piece.records[0];
                 let unique = &mut piece.uniques[0];
-                let context = JoinContext { grid: stage.grid, naming: self.plan.naming, watch };
+                let context = JoinContext {
+                    grid: stage.grid,
+                    naming: self.plan.naming,
+                    is_approximate: self.plan.is_approximate,
+                    watch,
+                };
                 piece.table = join.apply(first, second, context, record)?;
                 if join.drops_name() && checks_changed_labels(&self.plan, stage.grid) {
                     unique.see_changed(&piece.table);
