@@ -11,7 +11,7 @@ use futures::{FutureExt, Stream, StreamExt};
 use http_security::{Authenticate, Connection};
 use model::Labels;
 use peers::PeerService;
-use transport::{Io, Listener, Net, TcpNet};
+use transport::{Io, Listener, Net, ServerLimits, TcpNet};
 
 use crate::addresses::{external_url, member_name};
 use crate::backend::{ProcessBackend, Snapshots, StoredRules};
@@ -91,7 +91,8 @@ fn serve_peers(process: &Process, service: PeerService, listener: Box<dyn Listen
         return Ok(listener);
     }
     let port = process.web_port.share(listener).context("--web.listen-address")?;
-    transport::serve(
+    transport::serve_within(
+        ServerLimits { grace: ServeConfig::default().grace, max_connections: flags.web.max_connections },
         port.grpc,
         service.into_routes(),
         process.nodes.identity().clone(),

@@ -28,7 +28,7 @@ pub use peer::{
 pub use permissions::METHODS;
 pub use request_identity::{RequestIdentity, sender_of};
 pub use role::{Role, UnknownRole};
-pub use server::serve;
+pub use server::{ServerLimits, serve, serve_within};
 pub use socket::Socket;
 pub use tls::{ClusterTls, TlsFileError, TlsFiles, TlsNet};
 pub use web_port::{SharedPort, WebPort};

@@ -3,12 +3,14 @@
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::Stream;
 use stdx::{Clock, Tasks};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::metadata::MetadataMap;
 use tonic::service::Routes;
@@ -27,12 +29,34 @@ const FRAME_BYTES: u32 = 1 << 20;
 /// How many requests of one connection are handled at once; a stream counts as one. Further requests wait.
 const REQUESTS_PER_CONNECTION: usize = 4096;
 
-/// How long requests may take after the server is stopped. Streams between nodes never end by themselves.
-const GRACE: Duration = Duration::from_millis(500);
+/// The limits of a server.
+#[derive(Clone, Copy, Debug)]
+pub struct ServerLimits {
+    /// How long requests may take after the server is stopped. Their connections are then closed.
+    pub grace: Duration,
+    /// How many connections are open at once. Further ones wait.
+    pub max_connections: usize,
+}
 
-/// Serves `routes` until `tasks` are stopped. Requests under way then have half a second to finish before their connections are
-/// closed.
+impl ServerLimits {
+    /// Streams between nodes never end by themselves, so their grace is short.
+    const OF_NODES: Self = Self { grace: Duration::from_millis(500), max_connections: usize::MAX };
+}
+
+/// Serves `routes` to other nodes until `tasks` are stopped.
 pub fn serve(listener: Box<dyn Listener>, routes: Routes, identity: RequestIdentity, clock: &Clock, tasks: &Tasks) {
+    serve_within(ServerLimits::OF_NODES, listener, routes, identity, clock, tasks);
+}
+
+/// Like [`serve`], with other limits.
+pub fn serve_within(
+    limits: ServerLimits,
+    listener: Box<dyn Listener>,
+    routes: Routes,
+    identity: RequestIdentity,
+    clock: &Clock,
+    tasks: &Tasks,
+) {
     // The outermost layer: a request for another node is refused before any other work.
     let layers = ServiceBuilder::new().layer(CheckIdentity(identity)).into_inner();
     let server = Server::builder()
@@ -45,33 +69,47 @@ pub fn serve(listener: Box<dyn Listener>, routes: Routes, identity: RequestIdent
         .layer(layers)
         .add_routes(routes);
     let severed = CancellationToken::new();
+    let places = Arc::new(Semaphore::new(limits.max_connections.min(Semaphore::MAX_PERMITS)));
     let serving = {
         let stopping = tasks.clone();
         let stop = async move { stopping.stopped().await };
-        server.serve_with_incoming_shutdown(incoming(listener, severed.clone()), stop)
+        server.serve_with_incoming_shutdown(incoming(Acceptor { listener, places, severed: severed.clone() }), stop)
     };
+    let ended = severed.clone();
     tasks.spawn("grpc-server", async move {
         if let Err(error) = serving.await {
             tracing::error!(%error, "the gRPC server failed");
         }
+        ended.cancel();
     });
     let clock = clock.clone();
     let stopping = tasks.clone();
     tasks.spawn("grpc-sever", async move {
         stopping.stopped().await;
-        clock.sleep(GRACE).await;
+        clock.timeout(limits.grace, severed.cancelled()).await;
         severed.cancel();
     });
 }
 
-/// The accepted connections. A failed accept is logged and does not stop the server.
-fn incoming(listener: Box<dyn Listener>, severed: CancellationToken) -> impl Stream<Item = io::Result<Connection>> {
-    futures::stream::unfold((listener, severed), |(mut listener, severed)| async move {
+fn incoming(acceptor: Acceptor) -> impl Stream<Item = io::Result<Connection>> {
+    futures::stream::unfold(acceptor, |mut acceptor| async move { Some((Ok(acceptor.accept().await?), acceptor)) })
+}
+
+struct Acceptor {
+    listener: Box<dyn Listener>,
+    places: Arc<Semaphore>,
+    severed: CancellationToken,
+}
+
+impl Acceptor {
+    /// The next connection; `None` if the listener is closed. A failed accept is logged and does not stop the server.
+    async fn accept(&mut self) -> Option<Connection> {
+        let place = self.places.clone().acquire_owned().await.ok()?;
         loop {
-            match listener.accept().await {
+            match self.listener.accept().await {
                 Ok(io) => {
-                    let connection = Connection { io, severed: Box::pin(severed.clone().cancelled_owned()) };
-                    return Some((Ok(connection), (listener, severed)));
+                    let severed = Box::pin(self.severed.clone().cancelled_owned());
+                    return Some(Connection { io, severed, _place: place });
                 }
                 Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return None,
                 Err(error) => {
@@ -81,13 +119,14 @@ fn incoming(listener: Box<dyn Listener>, severed: CancellationToken) -> impl Str
                 }
             }
         }
-    })
+    }
 }
 
 /// A connection that the server can close.
 struct Connection {
     io: Io,
     severed: Pin<Box<WaitForCancellationFutureOwned>>,
+    _place: OwnedSemaphorePermit,
 }
 
 impl AsyncRead for Connection {

@@ -218,3 +218,29 @@ async fn a_web_port_without_a_certificate_closes_connections_that_stall_before_h
     assert!(closed.is_some());
     assert_eq!(call(port.client("web", "")).await, Ok(()));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_server_limits_its_connections_and_stops_without_waiting_for_idle_ones() {
+    let net: Arc<dyn Net> = Arc::new(MemoryNet::default());
+    let clock = Clock::system();
+    let tasks = Tasks::new();
+    let port = || WebPort::new(net.clone(), &Nodes::new(net.clone(), RequestIdentity::new()), clock.clone());
+    let SharedPort { mut http, grpc } = port().share(net.listen("web").await.unwrap()).unwrap();
+    let limits = transport::ServerLimits { grace: std::time::Duration::from_secs(5), max_connections: 1 };
+    transport::serve_within(limits, grpc, Routes::default(), RequestIdentity::new(), &clock, &tasks);
+    tasks.spawn_until_stopped("http", async move {
+        loop {
+            http.accept().await.unwrap().read_u8().await.unwrap_err();
+        }
+    });
+
+    let first = port();
+    assert_eq!(call(first.client("web", "")).await, Ok(()));
+    assert_ne!(clock.timeout(limits.grace, call(port().client("web", ""))).await, Some(Ok(())));
+    drop(first);
+    let second = port();
+    assert_eq!(call(second.client("web", "")).await, Ok(()));
+
+    tasks.stop();
+    assert!(clock.timeout(limits.grace / 2, tasks.wait()).await.is_some());
+}
