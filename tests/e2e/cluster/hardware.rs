@@ -199,7 +199,7 @@ fn name_of(machine: usize) -> String {
     format!("ingester-{}", machine + 1)
 }
 
-fn faketime() -> Option<PathBuf> {
+pub(crate) fn faketime() -> Option<PathBuf> {
     let folders = std::fs::read_dir("/usr/lib").ok()?;
     let libraries = folders.flatten().map(|folder| folder.path().join("faketime/libfaketimeMT.so.1"));
     libraries.into_iter().find(|library| library.try_exists().is_ok_and(|there| there))

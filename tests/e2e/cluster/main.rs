@@ -11,6 +11,7 @@ mod backfill;
 mod backup;
 mod browser;
 mod buckets;
+mod careless;
 mod chaos;
 mod churn;
 mod cluster;

@@ -1,0 +1,171 @@
+//! A careless operator runs the commands of the manual in random order, and makes mistakes. After each step, every acknowledged
+//! sample must be readable, at the latest after the repair that the manual names, unless it was deleted on purpose.
+
+mod accidents;
+mod commands;
+mod model;
+mod site;
+
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use stdx::Rng;
+
+use self::model::Model;
+use self::site::{Node, Site};
+use crate::cluster::binary;
+use crate::hardware::faketime;
+
+/// The steps of a run of `make careless`. Each run has its own seed and its own bucket.
+const STEPS_PER_RUN: u64 = 25;
+
+/// What the operator does in a step, with the repair if it is a mistake.
+struct Step {
+    name: &'static str,
+    /// How often it is chosen, relative to the others.
+    weight: u64,
+    take: fn(&mut Operator),
+}
+
+const STEPS: [Step; 18] = [
+    Step { name: "import", weight: 8, take: Operator::import },
+    Step { name: "repeated-import", weight: 3, take: Operator::import_again },
+    Step { name: "push", weight: 3, take: Operator::push },
+    Step { name: "backup", weight: 4, take: Operator::back_up },
+    Step { name: "restore", weight: 4, take: Operator::restore },
+    Step { name: "canceled-deletion", weight: 3, take: Operator::delete_and_cancel },
+    Step { name: "deletion", weight: 2, take: Operator::delete },
+    Step { name: "correction", weight: 2, take: Operator::correct },
+    Step { name: "downsampling", weight: 2, take: Operator::toggle_downsampling },
+    Step { name: "restart", weight: 4, take: Operator::restart },
+    Step { name: "short-policy", weight: 2, take: Operator::set_short_policy },
+    Step { name: "short-flag", weight: 2, take: Operator::start_with_short_retention },
+    Step { name: "wrong-clock", weight: 2, take: Operator::start_with_wrong_clock },
+    Step { name: "midnight", weight: 1, take: Operator::pass_midnight },
+    Step { name: "damage", weight: 3, take: Operator::lose_files },
+    Step { name: "old-copy", weight: 3, take: Operator::use_old_copy },
+    Step { name: "lost-disk", weight: 1, take: Operator::lose_disk },
+    Step { name: "second-cluster", weight: 1, take: Operator::recover_second_cluster },
+];
+
+/// The operator of a single process, whose bucket is elsewhere.
+struct Operator {
+    rng: Rng,
+    production: Node,
+    model: Model,
+    site: Site,
+}
+
+impl Operator {
+    fn start(seed: u64, binary: PathBuf, faketime: PathBuf) -> Self {
+        let rng = Rng::from_seed(seed);
+        // Shards that hold their samples for hours, and shards that drop them at once, hide different faults.
+        let local_retention = if rng.below(2) == 0 { "1s" } else { "6h" };
+        let site = Site::new(binary, faketime, local_retention);
+        let production = site.start("production");
+        let mut operator = Self { rng, production, model: Model::default(), site };
+        operator.import();
+        operator
+    }
+
+    fn choose<'a>(&self, steps: &[&'a Step]) -> &'a Step {
+        let mut lot = self.rng.below(steps.iter().map(|step| step.weight).sum());
+        for step in steps {
+            match lot.checked_sub(step.weight) {
+                Some(rest) => lot = rest,
+                None => return step,
+            }
+        }
+        unreachable!("the lot is below the sum of the weights")
+    }
+
+    fn is_chosen(&self, one_in: u64) -> bool {
+        self.rng.below(one_in) == 0
+    }
+
+    fn take(&mut self, step: &Step) {
+        self.site.note(&format!("== {}", step.name));
+        (step.take)(self);
+        self.check();
+    }
+
+    /// Waits until queries return what the model has.
+    fn check(&self) {
+        self.model.wait_until_stored(&self.production);
+    }
+}
+
+/// The settings of `make careless`.
+fn variable<T: std::str::FromStr>(name: &str) -> Option<T> {
+    std::env::var(name).ok().filter(|text| !text.is_empty()).map(|text| text.parse().ok().expect(name))
+}
+
+fn step(name: &str) -> &'static Step {
+    STEPS.iter().find(|step| step.name == name).unwrap_or_else(|| panic!("there is no step {name:?}"))
+}
+
+/// Takes these steps in an order that the seed decides.
+fn take_shuffled(seed: u64, names: &[&str]) {
+    let Some(faketime) = faketime() else {
+        return testkit::skip("a careless operator", "libfaketime is not installed");
+    };
+    let mut operator = Operator::start(seed, binary(), faketime);
+    let mut steps: Vec<&Step> = names.iter().map(|name| step(name)).collect();
+    while !steps.is_empty() {
+        let next = steps.swap_remove(operator.rng.below(steps.len() as u64) as usize);
+        operator.take(next);
+    }
+}
+
+#[test]
+fn mistakes_with_retention_and_deletions_destroy_no_history() {
+    let names =
+        ["import", "backup", "correction", "restore", "downsampling", "short-policy", "short-flag", "wrong-clock"];
+    take_shuffled(1, &names);
+}
+
+#[test]
+fn mistakes_with_copies_and_lost_files_destroy_no_history() {
+    take_shuffled(2, &["import", "push", "deletion", "damage", "old-copy", "lost-disk", "midnight"]);
+}
+
+#[test]
+#[ignore = "`make careless` runs it"]
+fn random_mistakes_destroy_no_history() {
+    let binary = variable("CARELESS_BINARY").unwrap_or_else(binary);
+    let faketime = faketime().expect("libfaketime is installed");
+    let only: Option<String> = variable("CARELESS_ONLY");
+    let steps: Vec<&Step> = only.map_or(STEPS.iter().collect(), |only| only.split(',').map(step).collect());
+    let step_count: u64 = variable("CARELESS_STEPS").unwrap_or(STEPS_PER_RUN);
+    let first_seed = variable("CARELESS_SEED").unwrap_or_else(|| Rng::from_entropy().below(1 << 32));
+    let next_run = AtomicU64::new(0);
+    let run_some = || {
+        let mut outcomes = BTreeMap::new();
+        loop {
+            let run = next_run.fetch_add(1, Ordering::Relaxed);
+            let Some(left) = step_count.checked_sub(run * STEPS_PER_RUN).filter(|left| *left > 0) else {
+                return outcomes;
+            };
+            let seed = first_seed + run;
+            let outcome = catch_unwind(AssertUnwindSafe(|| {
+                let mut operator = Operator::start(seed, binary.clone(), faketime.clone());
+                (0..left.min(STEPS_PER_RUN)).for_each(|_| operator.take(operator.choose(&steps)));
+            }));
+            eprintln!("seed {seed}: {}", if outcome.is_ok() { "passed" } else { "FAILED" });
+            outcomes.insert(seed, outcome.is_ok());
+        }
+    };
+    let outcomes: BTreeMap<u64, bool> = std::thread::scope(|scope| {
+        let workers: Vec<_> = (0..variable("CARELESS_JOBS").unwrap_or(1)).map(|_| scope.spawn(run_some)).collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
+    });
+    let failed: Vec<_> = outcomes.iter().filter(|(_, has_passed)| !**has_passed).map(|(seed, _)| seed).collect();
+    assert!(
+        failed.is_empty(),
+        "{} of {} runs failed; repeat one with `make careless SEED=…`: {failed:?}",
+        failed.len(),
+        outcomes.len()
+    );
+}
