@@ -383,6 +383,50 @@ tests:
               summary: "2 blocks or runs in the bucket are damaged or missing."
               runbook: docs/runbooks/RingwoodCompactionInputDamaged.md
       - {eval_time: 170m, alertname: RingwoodCompactionInputDamaged}
+  - name: what the leader of meta finds about the bucket and the settings is told once it lasts
+    interval: 1m
+    input_series:
+      - series: ringwood_ownership_read_only{job="ringwood", instance="a"}
+        values: 1x70
+      - series: ringwood_ownership_abandoned_clusters{job="ringwood", instance="a"}
+        values: 1x70
+      - series: ringwood_ownership_other_bucket_processes{job="ringwood", instance="a"}
+        values: 1x70
+      - series: ringwood_ownership_other_settings_processes{job="ringwood", instance="a"}
+        values: 1x70
+    alert_rule_test:
+      - {eval_time: 4m, alertname: RingwoodBucketNotOwned}
+      - eval_time: 6m
+        alertname: RingwoodBucketNotOwned
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "The cluster does not own its data in the bucket: it ships, merges and deletes nothing."
+              runbook: docs/runbooks/RingwoodBucketNotOwned.md
+      - {eval_time: 14m, alertname: RingwoodAbandonedHistory}
+      - eval_time: 16m
+        alertname: RingwoodAbandonedHistory
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "The bucket has the history of another cluster that does not run. Queries do not read it."
+              runbook: docs/runbooks/RingwoodAbandonedHistory.md
+      - {eval_time: 4m, alertname: RingwoodBucketsDiffer}
+      - eval_time: 6m
+        alertname: RingwoodBucketsDiffer
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "Some processes have another bucket than the cluster."
+              runbook: docs/runbooks/RingwoodBucketsDiffer.md
+      - {eval_time: 59m, alertname: RingwoodSettingsDiffer}
+      - eval_time: 61m
+        alertname: RingwoodSettingsDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "Some processes have a setting that is not the one in effect."
+              runbook: docs/runbooks/RingwoodSettingsDiffer.md
   - name: usage is divided by the share of the series
     interval: 1m
     input_series:

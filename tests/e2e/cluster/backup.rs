@@ -16,13 +16,13 @@ use crate::long_queries::start_cluster;
 use crate::rings::certificate;
 
 /// Runs a command of `ringwood ctl` for the cluster at a port. Returns whether it has succeeded, and its output.
-fn ctl(folder: &Path, port: u16, arguments: &[&str]) -> (bool, Value) {
+pub(crate) fn ctl(folder: &Path, port: u16, arguments: &[&str]) -> (bool, Value) {
     let url = format!("--url=http://127.0.0.1:{port}");
     let (is_good, output, said) = run(&binary(), folder, &[&["ctl", &url, "--output=json"], arguments].concat());
     (is_good, serde_json::from_str(&output).unwrap_or_else(|_| panic!("{arguments:?}: {output}{said}")))
 }
 
-fn order(folder: &Path, port: u16, arguments: &[&str]) -> Value {
+pub(crate) fn order(folder: &Path, port: u16, arguments: &[&str]) -> Value {
     let (is_good, output) = ctl(folder, port, arguments);
     assert!(is_good, "{arguments:?}: {output}");
     output
@@ -102,7 +102,10 @@ fn a_new_cluster_answers_as_the_old_one_did() {
     let deletions = |port| data(port, "team", "/api/v1/status/deletions").to_string();
     assert!(deletions(new).contains(rest["plan"]["tenants"][0]["deletions"][0].as_str().unwrap()));
     assert_eq!(get(new, &link).unwrap().0, 302);
-    wait_until("the schedule is saved", TIMEOUT, || fs::read(schedule("new")).ok().filter(|saved| saved == b"{}"));
+    wait_until("the schedule is saved", TIMEOUT, || {
+        let own = fs::read_dir(folder.join("new/data/bucket/settings")).ok()?.next()?.ok()?.path();
+        fs::read(own.join("silence-schedules/team/ff")).ok().filter(|saved| saved == b"{}")
+    });
     wait_until("the batch job is known", TIMEOUT, || get(new, "/api/v1/metrics")?.1.contains("pushed").then_some(()));
 }
 

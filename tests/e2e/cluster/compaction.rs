@@ -74,7 +74,6 @@ fn blocks_become_runs_from_which_a_new_cluster_answers() {
     cluster.kill("scraper-2");
     cluster.wait_until_ready("querier");
     cluster.order(&["status", "--wait"]);
-    // A policy changes the catalog, but the cluster is still a new one.
     cluster.order(&["retention", "set", "--tenant=other", "--yes", "raw: 30d"]);
     // The second time changes nothing.
     for _ in 0..2 {

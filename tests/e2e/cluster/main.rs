@@ -41,6 +41,7 @@ mod old_data;
 mod operators;
 mod otlp;
 mod otlp_grpc;
+mod ownership;
 mod pages;
 mod pairs;
 mod peers;

@@ -204,7 +204,6 @@ fn damage_is_detected_and_new_clusters_recover_the_bucket() {
     let shipped_before = cluster.order(&["status"])["blocks"]["count"].as_u64().unwrap();
     let before = readable(&cluster);
     cluster.lose_all_ingesters();
-    // A cluster that has shipped a block is not a new one, and with these short windows that takes only seconds.
     let scrapers = ["scraper-1", "scraper-2"];
     scrapers.iter().for_each(|name| cluster.kill(name));
     cluster.wait_until_settled();

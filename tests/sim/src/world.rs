@@ -144,6 +144,7 @@ impl World {
             address: name.to_owned(),
             zone: name.to_owned(),
             peers: self.names.clone(),
+            directory: Default::default(),
             expect: if self.names.iter().any(|first| first == name) { self.names.len() as u32 } else { 0 },
             params: self.params,
             folder: PathBuf::from(name),

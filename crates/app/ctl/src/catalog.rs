@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, bail};
 use bucket::{BlockKeys, Bucket, BucketConfig, RUNS_FOLDER, Uploaded, list_blocks};
-use cluster_state::{Block, CatalogMend, ClusterState, ManifestRef};
+use cluster_state::{Block, CatalogMend, ClusterState, ManifestRef, NO_SHARD, RUNS, RunHistory};
 use cluster_status::ClusterStatus;
 use model::BlockId;
 use runs::SavedCatalog;
@@ -14,7 +14,9 @@ use telemetry::Registry;
 
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::flags::{BucketPlace, BucketSettings};
-use crate::output::{CommandOutput, REPEAT, with_advice};
+use crate::hand_over::HandOver;
+use crate::output::{CommandOutput, Consent, Output, REPEAT, confirm, with_advice};
+use crate::saved_lifecycle::LifecyclePlan;
 use crate::saved_runs::{FoundRuns, Objects, restore};
 
 /// How many blocks are sent to meta in one request, so that an entry of its log stays below a megabyte.
@@ -78,7 +80,7 @@ impl Difference {
                 // A second upload of the block: one leader has put it into a pack, and another one has not.
                 Some(known) if BlockKeys::pack_of(&known.key) != BlockKeys::pack_of(&entry.key) && has_file(known) => {}
                 Some(_) => difference.changed.push((id, entry)),
-                None if block.meta.origin.cluster_id == state.cluster_id => difference.unknown.push((id, entry)),
+                None if is_own(state, block.meta.origin.cluster_id) => difference.unknown.push((id, entry)),
                 None => difference.foreign.push((id, entry)),
             }
         }
@@ -122,14 +124,29 @@ pub(crate) async fn blocks_of(bucket: &Bucket) -> Result<(Vec<Uploaded>, Vec<Str
     Ok((blocks, unread))
 }
 
-/// Makes the catalog match the blocks in the bucket, or shows what that would change.
-pub(crate) async fn rebuild(cluster: &Cluster, place: &BucketPlace, dry_run: bool) -> Result<CommandOutput> {
-    let bucket = open(&place.url, &place.settings)?;
+/// Whether the objects that a cluster has written belong to that of `state`.
+fn is_own(state: &ClusterState, cluster_id: u128) -> bool {
+    cluster_id == state.cluster_id || state.runs.history.adopted_clusters.contains(&cluster_id)
+}
+
+/// Makes the catalog match the blocks in the bucket, and the cluster their owner, or shows what that would change.
+pub(crate) async fn rebuild(
+    cluster: &Cluster,
+    place: &BucketPlace,
+    consent: Consent,
+    output: Output,
+) -> Result<CommandOutput> {
+    let Consent { dry_run, yes } = consent;
+    let unguarded = open(&place.url, &place.settings)?;
+    let hand_over = HandOver::prepare(cluster, &unguarded, output).await?;
+    // The cluster only reads until the catalog is repaired, so that it never acts on its outdated state.
+    let bucket = if hand_over.is_some() { unguarded } else { cluster.guarded(&unguarded) };
     // A block is in the bucket before it is in the catalog, so the catalog has to be read first.
     let state = cluster.state().await?;
     let saved = SavedCatalog::newest(&bucket, state.cluster_id).await?;
     // The cluster may have saved a later version since the state was read.
     let known = cluster.state().await?.runs.history.sequence;
+    let known = hand_over.as_ref().and_then(HandOver::shared_sequence).unwrap_or(known);
     let later = saved.filter(|saved| saved.history.sequence > known);
     let objects = objects_of(&bucket).await?;
     let own: Vec<ManifestRef> = state.runs.manifests().map(|manifest| ManifestRef::clone(manifest)).collect();
@@ -139,19 +156,39 @@ pub(crate) async fn rebuild(cluster: &Cluster, place: &BucketPlace, dry_run: boo
     blocks.retain(|block| objects.contains_key(&block.key));
     // After a loss, what was replaced may be the only copy of some samples. Listing them twice is harmless.
     let mut replaced = BTreeSet::new();
-    if later.is_none() && !runs.has_losses() {
+    if !runs.has_losses() {
         drop_replaced(&bucket, &state, &mut blocks).await?;
         replaced = retention::replaced_keys(&bucket, state.cluster_id).await?;
     }
-    let history = later.as_ref().map_or(&*state.runs.history, |saved| &saved.history);
-    let is_own = |cluster_id: u128| cluster_id == state.cluster_id || history.adopted_clusters.contains(&cluster_id);
+    let mut repaired = ClusterState::clone(&state);
+    if let Some(saved) = &later {
+        repaired.runs.history = saved.history.clone().into();
+    }
+    let is_own = |cluster_id: u128| is_own(&repaired, cluster_id);
     runs.add_unlisted(&bucket, &objects, |cluster_id, key| is_own(cluster_id) && !replaced.contains(key)).await?;
     let listed = state.blocks.len() as u64 + state.runs.file_count();
     if blocks.is_empty() && runs.is_empty() && listed > 0 {
-        bail!("{} has no blocks, and the catalog has {listed}: is it the right bucket?", place.url);
+        confirm(yes, &format!("{} has no blocks, and the catalog has {listed}: is it the right bucket?", place.url))?;
     }
-    let difference = Difference::of(&state, &blocks, |block| objects.contains_key(&block.key));
+    let difference = Difference::of(&repaired, &blocks, |block| objects.contains_key(&block.key));
+    let lifecycle = later.as_ref().map(|saved| LifecyclePlan::of_later(&state.lifecycle, &saved.lifecycle));
+    let is_recovery = hand_over.is_some() || later.is_some();
     if !dry_run {
+        if let Some(hand_over) = &hand_over {
+            hand_over.begin().await?;
+        }
+        if is_recovery {
+            let withdrawn = retention::withdraw_confirmation(&bucket, state.cluster_id).await;
+            withdrawn.context("protect the history from the retention")?;
+        }
+        if state.feature_level >= RUNS {
+            let history = is_recovery.then_some(&*repaired.runs.history);
+            let adopted_before_ms = forgotten_before_ms(&difference, history);
+            repair_catalog(cluster, CatalogMend { adopted_before_ms, ..CatalogMend::default() }).await?;
+        }
+        if let Some(lifecycle) = &lifecycle {
+            lifecycle.apply(cluster).await?;
+        }
         if let Some(saved) = &later {
             restore(cluster, &state, saved).await?;
         }
@@ -159,11 +196,33 @@ pub(crate) async fn rebuild(cluster: &Cluster, place: &BucketPlace, dry_run: boo
         let removed = difference.missing.iter().map(|(id, _)| *id).collect();
         repair_catalog(cluster, CatalogMend { blocks: added, removed, adopted_before_ms: None }).await?;
         runs.repair(cluster, &bucket).await?;
+        if let Some(hand_over) = &hand_over {
+            hand_over.complete(cluster).await?;
+        }
     }
     unread.extend(runs.unread.iter().cloned());
     let mut output = output_of(&difference, &unread, dry_run, state.blocks.len() + runs.keys().len());
     add_runs(&mut output, &runs, later.is_some());
+    let mut notes = lifecycle.map(|plan| plan.notes).unwrap_or_default();
+    let will = if dry_run { "would be" } else { "is" };
+    notes.extend(
+        hand_over.as_ref().map(|_| format!("this state of the cluster {will} the owner of its data in the bucket")),
+    );
+    notes.extend(
+        is_recovery.then(|| format!("removal by retention {will} on hold until `ringwood ctl retention confirm`")),
+    );
+    output.text.extend(notes.iter().map(|note| format!("{note}\n")));
+    output.data["handedOver"] = hand_over.is_some().into();
+    output.data["notes"] = notes.into();
     Ok(output)
+}
+
+/// The time in ms before which the shards may have forgotten samples that they have shipped: those of the blocks that the catalog
+/// lacks, and after a recovery those that its `history` has merged.
+fn forgotten_before_ms(difference: &Difference, history: Option<&RunHistory>) -> Option<i64> {
+    let blocks = difference.unknown.iter().chain(&difference.changed).filter(|(_, block)| block.shard != NO_SHARD);
+    let merged = history.into_iter().flat_map(|history| history.merged_until_ms.values().copied());
+    blocks.map(|(_, block)| block.range.end().as_ms()).chain(merged).max()
 }
 
 /// Adds the changes of runs to the output of a rebuild.
@@ -242,11 +301,6 @@ fn output_of(difference: &Difference, unread: &[String], dry_run: bool, before: 
         "unreadable": unread,
     });
     CommandOutput { data, text, is_good: unread.is_empty() }
-}
-
-/// The clusters that wrote the blocks.
-pub(crate) fn clusters_of(blocks: &[Uploaded]) -> BTreeSet<u128> {
-    blocks.iter().map(|block| block.meta.origin.cluster_id).collect()
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use bucket::Bucket;
 use cluster_state::{Client, ClientConfig, ClusterState, LifecycleChange};
 use cluster_status::{ClusterStatus, NodeState};
+use ownership::Guard;
 use peers::{ApiClient, PeerError};
 use querier::{CacheLimits, Querier, QuerierEnv};
 use stdx::{Clock, Rng, Tasks};
@@ -92,19 +93,28 @@ impl Cluster {
         &self.client
     }
 
-    /// Opens the bucket of the cluster.
+    /// Opens the bucket of the cluster, [guarded](Self::guarded).
     ///
     /// # Errors
     /// If meta does not tell its URL, or it can't be opened.
     pub async fn bucket(&self, choice: &BucketChoice) -> Result<Bucket> {
         if let Some(url) = &choice.url {
-            return crate::open(url, &choice.settings);
+            return Ok(self.guarded(&crate::open(url, &choice.settings)?));
         }
         let storage =
             compactor::storage(&self.client, "").await.map_err(|error| failed("ask for the bucket", &error))?;
-        crate::open(&storage.bucket_url, &choice.settings).map_err(|error| {
+        crate::open(&storage.bucket_url, &choice.settings).map(|bucket| self.guarded(&bucket)).map_err(|error| {
             with_advice(error, "This is the bucket of the ingesters: set --bucket.url if it has another URL here")
         })
+    }
+
+    /// The same bucket, in which nothing is written or deleted unless the cluster owns its data there.
+    pub fn guarded(&self, bucket: &Bucket) -> Bucket {
+        self.guard(bucket).into_bucket()
+    }
+
+    pub(crate) fn guard(&self, bucket: &Bucket) -> Guard {
+        Guard::new(&self.client, bucket, &self.clock)
     }
 
     /// A querier in this process. [`Self::with_catalog`] must have made the connection.

@@ -81,16 +81,16 @@ async fn execute(ctl: Ctl) -> Result<CommandOutput> {
         CtlCommand::Finalize => orders::finalize(&Cluster::connect(&place).await?).await,
         CtlCommand::RemoveRing { ring } => orders::remove_ring(&Cluster::connect(&place).await?, &ring).await,
         CtlCommand::Verify { what, settings } => verify::verify(&what, &settings, &place).await,
-        CtlCommand::Catalog { command: CatalogCommand::Rebuild { bucket, dry_run } } => {
-            catalog::rebuild(&Cluster::with_catalog(&place).await?, &bucket, dry_run).await
+        CtlCommand::Catalog { command: CatalogCommand::Rebuild { bucket, consent } } => {
+            catalog::rebuild(&Cluster::with_catalog(&place).await?, &bucket, consent, output).await
         }
         CtlCommand::DeleteSeries(options) => {
             deletions::delete_series(&Cluster::with_catalog(&place).await?, options, output).await
         }
         CtlCommand::Deletions { command } => deletions::run(&Cluster::with_catalog(&place).await?, command).await,
         CtlCommand::Retention { command } => retention(&place, command, output).await,
-        CtlCommand::Recover { command: RecoverCommand::Bucket { bucket, yes } } => {
-            recover::bucket(&Cluster::with_catalog(&place).await?, &bucket, yes, output).await
+        CtlCommand::Recover { command: RecoverCommand::Bucket { bucket, cluster, consent } } => {
+            recover::bucket(&Cluster::with_catalog(&place).await?, &bucket, cluster, consent, output).await
         }
         CtlCommand::Recover { command: RecoverCommand::Shard { shard, survivor, yes, .. } } => {
             let cluster = Cluster::with_catalog(&place).await?;

@@ -5,7 +5,7 @@ use shared_flags::{ClusterTlsFlags, ring, setting};
 
 use crate::backups::{BackupOptions, ListOptions};
 use crate::deletions::{DeleteSeries, DeletionsCommand};
-use crate::output::Output;
+use crate::output::{Consent, Output};
 use crate::policy::{Entry, PolicyChange, entry};
 use crate::restore::RestoreOptions;
 
@@ -218,13 +218,13 @@ pub(crate) enum CtlCommand {
 /// The commands of `ringwood ctl catalog`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum CatalogCommand {
-    /// Rebuild the catalog from the blocks in the bucket: add missing blocks, and remove those whose files do not exist.
+    /// Rebuild the catalog from the blocks in the bucket: add missing blocks, and remove those whose files do not exist. Makes a
+    /// copy or an outdated state of the cluster the owner of its data, unless the owner runs.
     Rebuild {
         #[command(flatten)]
         bucket: BucketPlace,
-        /// Only show what would change.
-        #[arg(long)]
-        dry_run: bool,
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -263,14 +263,16 @@ pub(crate) enum RetentionCommand {
 /// The commands of `ringwood ctl recover`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RecoverCommand {
-    /// Adopt the blocks of a cluster that has lost all ingesters, in a new cluster. Shows which time ranges are lost, and asks
-    /// for confirmation.
+    /// Adopt the history and the settings of a cluster that has lost all ingesters. Refuses a cluster that runs, shows which
+    /// time ranges are lost, and asks for confirmation.
     Bucket {
         #[command(flatten)]
         bucket: BucketPlace,
-        /// Skip the confirmation.
-        #[arg(long)]
-        yes: bool,
+        /// Id of the lost cluster. Needed if the bucket has the history of several: the command then lists them.
+        #[arg(long, value_name = "ID", value_parser = crate::adoption::cluster_id)]
+        cluster: Option<u128>,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Recover a shard that has permanently lost its majority, from one replica or as an empty shard. Shows which time ranges
     /// are lost, and asks for confirmation.

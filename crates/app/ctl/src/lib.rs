@@ -2,12 +2,14 @@
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints its output")]
 
+mod adoption;
 mod backups;
 mod catalog;
 mod cluster;
 mod commands;
 mod deletions;
 mod flags;
+mod hand_over;
 mod interrupt;
 mod orders;
 mod output;
@@ -15,6 +17,7 @@ mod policy;
 mod recover;
 mod reshard;
 mod restore;
+mod saved_lifecycle;
 mod saved_runs;
 mod slots;
 mod status;

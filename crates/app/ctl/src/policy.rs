@@ -89,7 +89,7 @@ fn with_entries(mut policy: Policy, entries: Vec<Entry>) -> Policy {
 }
 
 /// The entries that make a policy.
-fn entries_of(policy: &Policy) -> Vec<String> {
+pub(crate) fn entries_of(policy: &Policy) -> Vec<String> {
     let period = |period_ms| if period_ms == FOREVER_MS { "forever".to_owned() } else { format_duration(period_ms) };
     let mut entries = vec![format!("raw: {}", period(policy.raw_ms))];
     entries.extend(policy.hourly_ms.map(|period_ms| format!("1h: {}", period(period_ms))));

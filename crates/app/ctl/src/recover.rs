@@ -7,18 +7,21 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use api::rfc3339;
 use bucket::Uploaded;
-use cluster_state::CatalogMend;
+use cluster_state::{CatalogMend, RUNS};
 use model::{ShardId, Timestamp};
+use ownership::History;
 use proto::meta::RecoverShard;
 use proto::meta::place_request::Order;
 use runs::SavedCatalog;
 use serde_json::{Value, json};
 
-use crate::catalog::{blocks_of, clusters_of, drop_replaced, entry_of, objects_of, open, repair_catalog};
+use crate::adoption::{Adoption, add_settings};
+use crate::catalog::{blocks_of, drop_replaced, entry_of, objects_of, open, repair_catalog};
 use crate::cluster::{Cluster, ORDER_LIMIT, failed};
 use crate::flags::BucketPlace;
-use crate::output::{CommandOutput, Output, confirm, progress};
-use crate::saved_runs::{FoundRuns, adopt_lifecycle, clusters_with_runs, end_adoption, saved_catalogs};
+use crate::output::{CommandOutput, Consent, Output, confirm, progress};
+use crate::saved_lifecycle::LifecyclePlan;
+use crate::saved_runs::{FoundRuns, end_adoption};
 
 /// The data of one shard of a lost cluster that are in the bucket.
 #[derive(Debug, PartialEq, Eq)]
@@ -34,70 +37,77 @@ struct Kept {
     missing_cuts: Vec<(u64, i64, i64)>,
 }
 
-/// Adopts the blocks and runs of a cluster whose ingesters are all lost.
-pub(crate) async fn bucket(cluster: &Cluster, place: &BucketPlace, yes: bool, output: Output) -> Result<CommandOutput> {
-    let store = open(&place.url, &place.settings)?;
+/// Adopts the blocks, the runs and the settings of a cluster whose ingesters are all lost.
+pub(crate) async fn bucket(
+    cluster: &Cluster,
+    place: &BucketPlace,
+    named: Option<u128>,
+    consent: Consent,
+    output: Output,
+) -> Result<CommandOutput> {
+    let unguarded = open(&place.url, &place.settings)?;
+    cluster.guard(&unguarded).confirm().await.with_context(|| format!("adopt history in {}", place.url))?;
+    let store = cluster.guarded(&unguarded);
+    let Some(adoption) = Adoption::prepare(cluster, &store, named, output).await? else {
+        let data = json!({"blocks": 0, "shards": [], "unreadable": []});
+        return Ok(CommandOutput::good(data, "this cluster has adopted that history already\n"));
+    };
+    let History { cluster_id: lost_id, lineage, .. } = &adoption.history;
     let state = cluster.state().await?;
     let (mut blocks, mut unread) = blocks_of(&store).await?;
+    blocks.retain(|block| lineage.contains(&block.meta.origin.cluster_id));
     // An earlier attempt may have adopted blocks that are merged by now.
     drop_replaced(&store, &state, &mut blocks).await?;
-    let clusters = clusters_of(&blocks);
-    let is_adopting = retention::is_adopting(&store, state.cluster_id).await?;
-    let is_repeated = is_adopting || state.adopted_before_ms.is_some();
-    // The sequence number does not tell that: policies and deletions raise it too.
-    let had_runs = state.runs.file_count() > 0 || !state.runs.history.merged_until_ms.is_empty();
-    if clusters.contains(&state.cluster_id) || !is_repeated && had_runs {
-        bail!(
-            "this cluster has blocks of its own in the bucket, so it is not a new one: `ringwood ctl catalog \
-                    rebuild` repairs its catalog"
-        );
-    }
-    // Blocks are listed first: those that are deleted meanwhile are in the runs that are read afterwards.
-    let mut lost = saved_catalogs(&store, Some(&state)).await?;
-    lost.remove(&state.cluster_id);
+    let saved = SavedCatalog::newest(&store, *lost_id).await?.unwrap_or_default();
     let objects = objects_of(&store).await?;
-    let histories = lost.values().map(|catalog| &catalog.history).chain([&*state.runs.history]);
-    let mut adopted = clusters_with_runs(&objects, histories);
-    adopted.extend(lost.keys());
-    adopted.remove(&state.cluster_id);
     let own = FoundRuns::of(&store, state.runs.manifests().map(Arc::as_ref), &objects).await?.keys();
-    let mut runs = FoundRuns::of(&store, lost.values().flat_map(|catalog| &catalog.manifests), &objects).await?;
-    runs.add_unlisted(&store, &objects, |cluster_id, key| adopted.contains(&cluster_id) && !own.contains(key)).await?;
+    let mut runs = FoundRuns::of(&store, saved.manifests.iter(), &objects).await?;
+    runs.add_unlisted(&store, &objects, |cluster_id, key| lineage.contains(&cluster_id) && !own.contains(key)).await?;
     unread.extend(runs.missing.iter().map(|key| format!("{key}: it is missing")).chain(runs.unread.iter().cloned()));
     let ends = blocks.iter().map(|block| end_of(block).max(block.meta.cut_end_ms()));
-    let ends = ends.chain(runs.range().map(|range| range.end().as_ms())).chain(state.adopted_before_ms);
-    let Some(before_ms) = ends.max() else {
-        bail!("{} has no blocks: is it the right bucket?", place.url);
-    };
-    let kept = kept(&blocks, &lost);
-    let count = blocks.len() + runs.keys().union(&own).count();
-    for line in lines(&kept, &unread) {
-        progress(output, &line);
+    let before_ms = ends.chain(runs.range().map(|range| range.end().as_ms())).max();
+    let kept = kept(&blocks, *lost_id, &saved);
+    let count = blocks.len() + runs.keys().len();
+    let lifecycle = LifecyclePlan::of_adopted(&state, &saved.lifecycle);
+    let settings = adoption.missing_settings(cluster).await?;
+    let mut notes = lifecycle.notes.clone();
+    notes.extend(settings.keys().map(|key| format!("adopted: {key}")));
+    notes.push("removal by retention is on hold after the adoption, until `ringwood ctl retention confirm`".to_owned());
+    for line in lines(&kept, &unread).iter().chain(&notes) {
+        progress(output, line);
     }
-    confirm(yes, &format!("The cluster will adopt {count} blocks and files of runs."))?;
-    let withdrawn = retention::withdraw_confirmation(&store, state.cluster_id).await;
-    withdrawn.context("protect the blocks from the retention")?;
-    progress(
-        output,
-        "if blocks are beyond this cluster's retention, none is deleted until `ringwood ctl retention confirm`",
-    );
-    for catalog in lost.values() {
-        adopt_lifecycle(cluster, catalog).await?;
-    }
-    runs.adopt(cluster, &store).await?;
-    let entries = blocks.iter().map(entry_of).collect();
-    repair_catalog(cluster, CatalogMend { blocks: entries, removed: Vec::new(), adopted_before_ms: Some(before_ms) })
-        .await?;
-    // This comes last: a shard that saw how far its runs reach, and no adoption yet, would hide its later blocks from queries.
-    end_adoption(cluster, adopted, &lost).await?;
+    let before = time(before_ms.unwrap_or(i64::MIN));
     let data = json!({
+        "cluster": format!("{lost_id:032x}"),
+        "dryRun": consent.dry_run,
         "blocks": count,
-        "before": rfc3339(Timestamp(before_ms)),
+        "before": before,
         "shards": kept.iter().map(to_json).collect::<Vec<_>>(),
+        "notes": notes,
         "unreadable": unread,
     });
-    let before = rfc3339(Timestamp(before_ms));
-    let text = format!("the catalog has {count} blocks, with all remaining samples before {before}\n");
+    let plan = format!("{count} blocks and files of runs of cluster {lost_id:032x}");
+    if consent.dry_run {
+        return Ok(CommandOutput {
+            data,
+            text: format!("the cluster would adopt {plan}\n"),
+            is_good: unread.is_empty(),
+        });
+    }
+    confirm(consent.yes, &format!("The cluster will adopt {plan}, which can only read them from then on."))?;
+    adoption.begin(state.cluster_id).await?;
+    let withdrawn = retention::withdraw_confirmation(&store, state.cluster_id).await;
+    withdrawn.context("protect the blocks from the retention")?;
+    lifecycle.apply(cluster).await?;
+    add_settings(cluster, &store, settings).await?;
+    runs.adopt(cluster, &store).await?;
+    let entries = blocks.iter().map(entry_of).collect();
+    repair_catalog(cluster, CatalogMend { blocks: entries, removed: Vec::new(), adopted_before_ms: before_ms }).await?;
+    // This comes last: a shard that saw how far its runs reach, and no adoption yet, would hide its later blocks from queries.
+    if state.feature_level >= RUNS {
+        end_adoption(cluster, lineage.clone(), &saved).await?;
+    }
+    let text = format!("the catalog has {plan}, with all its remaining samples before {before}\n");
     Ok(CommandOutput { data, text, is_good: unread.is_empty() })
 }
 
@@ -189,18 +199,16 @@ fn end_of(block: &Uploaded) -> i64 {
 }
 
 /// The remaining data of each shard that has a block, or samples in runs.
-fn kept(blocks: &[Uploaded], catalogs: &BTreeMap<u128, SavedCatalog>) -> Vec<Kept> {
+fn kept(blocks: &[Uploaded], lost_id: u128, saved: &SavedCatalog) -> Vec<Kept> {
     let mut shards: BTreeMap<(u128, ShardId), Vec<&Uploaded>> = BTreeMap::new();
     for block in blocks {
         shards.entry((block.meta.origin.cluster_id, block.meta.origin.shard)).or_default().push(block);
     }
-    for (cluster_id, catalog) in catalogs {
-        for shard in catalog.history.merged_until_ms.keys() {
-            shards.entry((*cluster_id, *shard)).or_default();
-        }
+    for shard in saved.history.merged_until_ms.keys() {
+        shards.entry((lost_id, *shard)).or_default();
     }
     let of = |((cluster_id, shard), blocks): ((u128, ShardId), Vec<&Uploaded>)| {
-        let catalog = catalogs.get(&cluster_id);
+        let catalog = Some(saved).filter(|_| cluster_id == lost_id);
         let merged_until_ms = catalog.and_then(|catalog| catalog.history.merged_until_ms.get(&shard)).copied();
         let runs = catalog.iter().flat_map(|catalog| &catalog.manifests).map(|manifest| manifest.range.start().as_ms());
         let cuts: BTreeMap<u64, i64> =
@@ -287,7 +295,7 @@ mod tests {
     #[test]
     fn losses_begin_at_the_end_of_the_last_cut_and_cuts_without_a_block_are_listed() {
         let blocks = [block(1, 2, 1_000, 2_000), block(1, 5, 4_000, 5_000), block(3, 1, 0, 3_000)];
-        let kept = kept(&blocks, &BTreeMap::new());
+        let kept = kept(&blocks, 9, &SavedCatalog::default());
         let of = |shard, first_ms, lost_from_ms, missing_cuts| Kept {
             cluster_id: 9,
             shard: ShardId(shard),

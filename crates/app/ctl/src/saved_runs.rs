@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Result, bail};
 use bucket::Bucket;
-use cluster_state::{
-    ClusterState, Deletion, LifecycleChange, ManifestChange, ManifestRef, Policy, Replacement, RunHistory,
-};
+use cluster_state::{ClusterState, ManifestChange, ManifestRef, Replacement, RunHistory};
 use model::{TenantId, TimeRange};
 use runs::{Aggregates, AggregatesChange, Edit, Editor, Manifests, Run, RunKeys, RunsError, SavedCatalog};
 use series::QueryError;
@@ -224,20 +222,6 @@ fn change(period: i64, expected: Option<Arc<Aggregates>>, new: Option<Arc<Aggreg
     AggregatesChange { period, expected, new, dropped_days: BTreeSet::new() }
 }
 
-/// Takes over the deletions of a saved catalog, so that their samples never appear, and the policies of tenants that have none.
-pub(crate) async fn adopt_lifecycle(cluster: &Cluster, saved: &SavedCatalog) -> Result<()> {
-    for deletion in &saved.lifecycle.deletions {
-        cluster.change_lifecycle("adopt a deletion", LifecycleChange::Delete(Deletion::clone(deletion))).await?;
-    }
-    let own = cluster.state().await?.lifecycle.clone();
-    for (tenant, policy) in saved.lifecycle.policies.iter().filter(|(tenant, _)| !own.policies.contains_key(*tenant)) {
-        let change =
-            LifecycleChange::SetPolicy { tenant: tenant.clone(), expected: None, new: Some(Policy::clone(policy)) };
-        cluster.change_lifecycle("adopt a retention policy", change).await?;
-    }
-    Ok(())
-}
-
 /// The size of each object, by its key.
 pub(crate) type Objects = BTreeMap<String, u64>;
 
@@ -251,23 +235,18 @@ pub(crate) fn clusters_with_runs<'a>(
     clusters.filter(|cluster_id| !adopted.contains(cluster_id)).collect()
 }
 
-/// Records that the runs of some clusters are adopted, with the histories of those that have saved a catalog.
+/// Records that the runs of some clusters are adopted, with the history of the catalog that lists them.
 pub(crate) async fn end_adoption(
     cluster: &Cluster,
     adopted_clusters: BTreeSet<u128>,
-    catalogs: &BTreeMap<u128, SavedCatalog>,
+    saved: &SavedCatalog,
 ) -> Result<()> {
-    let own = (!adopted_clusters.is_empty()).then(|| RunHistory { adopted_clusters, ..RunHistory::default() });
-    let theirs = catalogs.values().map(|catalog| RunHistory { sequence: 0, ..catalog.history.clone() });
-    for history in theirs.chain(own) {
-        replace(cluster, &Replacement { adopted: Some(history), ..Replacement::default() }).await?;
-    }
-    Ok(())
+    let history = RunHistory { sequence: 0, adopted_clusters, ..saved.history.clone() };
+    replace(cluster, &Replacement { adopted: Some(history), ..Replacement::default() }).await
 }
 
 /// Replaces the references in meta by those of a later version that the cluster has saved.
 pub(crate) async fn restore(cluster: &Cluster, state: &ClusterState, saved: &SavedCatalog) -> Result<()> {
-    adopt_lifecycle(cluster, saved).await?;
     let mut changes = BTreeMap::new();
     for reference in state.runs.manifests().map(Arc::as_ref).chain(&saved.manifests) {
         let tenant = reference.tenant.clone();

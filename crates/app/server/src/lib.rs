@@ -2,6 +2,7 @@
 
 mod access_control;
 mod addresses;
+mod agreement;
 mod backend;
 mod certificates;
 mod check;

@@ -35,6 +35,8 @@ pub(crate) struct Process {
     pub(crate) max_exemplars: watch::Sender<Option<u64>>,
     /// How long blocks are kept.
     pub(crate) retention: watch::Sender<Limits>,
+    /// The values in effect of the settings that all processes must agree on, once meta has answered.
+    pub(crate) agreed_settings: watch::Sender<ownership::Settings>,
     /// The settings of tenants, which [`Services`](crate::services::Services) keeps current.
     pub(crate) tenants: Tenants,
 }
@@ -80,8 +82,14 @@ impl Process {
             tasks,
             max_exemplars: watch::Sender::new(None),
             retention: watch::Sender::default(),
+            agreed_settings: watch::Sender::default(),
             tenants: Tenants::default(),
         })
+    }
+
+    /// The bucket for changes of the cluster's data, which are refused unless the cluster owns these.
+    pub(crate) fn guarded_bucket(&self, client: &Client) -> Bucket {
+        ownership::Guard::new(client, &self.bucket, &self.clock).into_bucket()
     }
 
     /// The state that this process shares with others.

@@ -117,7 +117,7 @@ pub(crate) fn start(process: &Process, client: &Client, decision: Decision) -> I
         folder,
         tenant: process.flags.scrape.tenant.clone(),
         client: client.clone(),
-        bucket: process.bucket.clone(),
+        bucket: process.guarded_bucket(client),
         notice: notice.clone(),
         started: process.started,
     };

@@ -27,7 +27,7 @@ use self::scraper::ScraperRole;
 use crate::process::Process;
 use crate::reload::{ReloadedRoles, Settings};
 use crate::services::{Service, Services};
-use crate::{addresses, certificates, monitors, rule_objects};
+use crate::{addresses, agreement, certificates, monitors, rule_objects};
 
 /// A value of `--role`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,6 +126,7 @@ impl Roles {
         let remote = querier.as_ref().map(|role| role.remote.clone());
         let reloaded = ReloadedRoles { scraper: scraper.clone(), ruler: ruler.clone(), remote };
         let settings = Arc::new(Settings::load(process, security.as_ref(), reloaded)?);
+        agreement::report(process, &services.client, ingester.as_ref().map(|role| role.ingester.identity().node));
         monitors::follow(process, &settings)?;
         rule_objects::follow(process, &settings)?;
         ruler::ring_rules::follow(process, &services.client, &settings);

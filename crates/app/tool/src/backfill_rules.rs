@@ -92,11 +92,13 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let url = options.place.url.as_deref().unwrap_or(DEFAULT_URL);
     let mut headers = options.headers.clone();
     headers.push(("X-Scope-OrgID".to_owned(), options.tenant.as_str().to_owned()));
+    let bucket = open(&options.bucket.url, &options.bucket.settings)?;
+    let cluster = Cluster::with_catalog(&options.place).await?;
     let destination = Destination {
         client: Client::new(url, &headers, options.place.http_config.as_deref())?,
-        bucket: open(&options.bucket.url, &options.bucket.settings)?,
+        bucket: cluster.guarded(&bucket),
         bucket_url: options.bucket.url.clone(),
-        cluster: Cluster::with_catalog(&options.place).await?,
+        cluster,
         tenant: options.tenant.clone(),
         clock,
     };

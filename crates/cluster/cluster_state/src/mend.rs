@@ -13,8 +13,7 @@ pub struct CatalogMend {
     pub blocks: Vec<(BlockId, Block)>,
     /// Blocks to remove.
     pub removed: Vec<BlockId>,
-    /// Set with the last of the blocks that are adopted from another cluster: their samples are before this time, in ms. Shards
-    /// then let queries read older data from the catalog.
+    /// Raises [`ClusterState::adopted_before_ms`](crate::ClusterState::adopted_before_ms).
     pub adopted_before_ms: Option<i64>,
 }
 

@@ -113,8 +113,8 @@ pub struct ClusterState {
     pub runs: Runs,
     /// The deletions and the retention policies. They belong to the catalog.
     pub lifecycle: Arc<Lifecycle>,
-    /// All samples of blocks that were adopted from another cluster are before this time, in ms. `None`: there are no such
-    /// blocks.
+    /// The catalog may have samples before this time, in ms, that no shard holds: those of an adopted cluster, and those that a
+    /// recovered shard has forgotten. `None`: there are none.
     pub adopted_before_ms: Option<i64>,
     /// The feature level that all binaries of the cluster must support. 0 means 1.
     pub feature_level: u32,
@@ -150,7 +150,7 @@ pub enum Change {
     RunHistory(Arc<RunHistory>),
     /// A deletion or a retention policy has changed.
     Lifecycle(Arc<Lifecycle>),
-    /// The catalog has all blocks that were adopted from another cluster. Their samples are before this time, in ms.
+    /// [`ClusterState::adopted_before_ms`] was raised.
     Adopted(i64),
     /// The feature level was raised.
     FeatureLevel(u32),

@@ -45,6 +45,10 @@ pub struct ClusterStatus {
     pub raised_in_ms: Option<i64>,
     /// Mistakes in the configuration of the cluster's processes.
     pub warnings: Vec<String>,
+    /// Those of the warnings that put history at risk: a lost ownership, abandoned history, and processes that differ.
+    pub history_warnings: Vec<String>,
+    /// The values in effect of the settings that all processes must agree on, by name.
+    pub settings: BTreeMap<String, String>,
     /// The ingesters.
     pub nodes: Vec<NodeStatus>,
     /// The shards; shard 0 is meta.
@@ -237,6 +241,7 @@ impl From<&StatusReply> for ClusterStatus {
         let named = reply.scrapers.iter().flat_map(|scrapers| &scrapers.rings).map(|ring| ring.name.clone());
         let named = named.filter(|name| WorkerRing::of(name).is_none());
         let rings = rings_of(named, &scrapers);
+        let findings = reply.findings.clone().unwrap_or_default();
         let status = Self {
             cluster_id: cluster_id.map(|byte| format!("{byte:02x}")).collect(),
             version: reply.version,
@@ -246,7 +251,9 @@ impl From<&StatusReply> for ClusterStatus {
             feature_level: reply.feature_level,
             supported_level: reply.supported_level,
             raised_in_ms: reply.raised_in_ms,
-            warnings: warnings_of(&rings, &scrapers),
+            warnings: [findings.warnings.clone(), warnings_of(&rings, &scrapers)].concat(),
+            history_warnings: findings.warnings,
+            settings: findings.settings,
             nodes: reply.nodes.iter().filter_map(node_of).collect(),
             shards: shards.collect(),
             // Meta has checked the number.

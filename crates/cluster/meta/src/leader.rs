@@ -4,6 +4,7 @@ mod heartbeats;
 mod level;
 mod lifecycle;
 mod orders;
+mod ownership;
 mod quarantine;
 mod reshard;
 mod scrapers;
@@ -95,6 +96,8 @@ pub struct Leader {
 
 #[derive(Default)]
 struct LeaderObservations {
+    /// What was found about the bucket and the settings of processes.
+    findings: proto::ownership::Findings,
     /// The number of ingesters.
     ingesters: usize,
     /// When this node became the leader.

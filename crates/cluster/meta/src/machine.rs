@@ -1,6 +1,7 @@
 //! The state machine of the metadata group: applies commands to the cluster's state.
 
 mod catalog;
+mod claim;
 mod lifecycle;
 mod reshard;
 
@@ -19,6 +20,7 @@ use prost::Message;
 use proto::meta;
 use proto::meta::command::Command;
 use proto::meta::place_request::Order;
+use proto::ownership::Claim;
 use ring::{Host, Shard, ShardMap, place};
 use shared_state::Table;
 use transport::without_tenant;
@@ -36,6 +38,8 @@ pub struct MetaMachine {
     /// The state that other processes share, from its feature level on. Watchers do not receive it.
     shared_state: Option<Table>,
     recent: Recent,
+    /// The incarnations that are recorded in the bucket. Watchers do not receive them.
+    claim: Option<Claim>,
 }
 
 /// The state, and the changes that led to it.
@@ -161,6 +165,7 @@ impl MetaMachine {
                 let (tenant, slots) = wire::tenant_slots_from_proto(&request)?;
                 Ok(self.with_map(|map| map.begin_resize(tenant, slots.count().into())))
             }
+            Command::Claim(change) => self.change_claim(change),
             Command::Reshard(command) => self.reshard(command),
             Command::TenantResized(id) => Ok(self.with_map(|map| map.end_resize(id))),
             Command::ForgetTenant(tenant) => Ok(self.with_map(|map| map.forget_tenant(&tenant))),
@@ -264,11 +269,13 @@ impl MetaMachine {
         // The next cuts may have numbers that are in the catalog already: lost replicas may have shipped cuts that the survivor
         // does not have, and an empty shard counts from the beginning.
         self.shipped.remove(&id);
-        match recover.survivor {
+        let (mut changes, node) = match recover.survivor {
             // The first voters initialize the group.
-            0 => Ok((self.with_shard(id, shard), None)),
-            _ => self.replace_shard(id, shard),
-        }
+            0 => (self.with_shard(id, shard), None),
+            _ => self.replace_shard(id, shard)?,
+        };
+        changes.extend(self.read_shipped_from_catalog(id));
+        Ok((changes, node))
     }
 
     fn move_slot(&self, request: &meta::MoveSlotRequest) -> Decision {
@@ -419,6 +426,7 @@ impl MetaMachine {
             scrapers: Some(wire::scrapers_to_proto(&state.scrapers)),
             blocks: state.blocks.iter().map(|(id, block)| wire::block_to_proto(*id, block)).collect(),
             shipped: shipped.collect(),
+            claim: self.claim,
             adopted_before_ms: state.adopted_before_ms,
             feature_level: state.feature_level,
             shared_state: self.shared_state.as_ref().map(Table::to_proto),
@@ -447,7 +455,7 @@ impl MetaMachine {
         let shared_state = message.shared_state.map(Table::from_proto).transpose().map_err(damaged)?;
         let next_node_id = message.next_node_id;
         let recent = Recent::after(message.version);
-        Ok(Self { state, next_node_id, shipped: shipped.collect(), shared_state, recent })
+        Ok(Self { state, next_node_id, shipped: shipped.collect(), shared_state, recent, claim: message.claim })
     }
 }
 

@@ -36,6 +36,10 @@ pub(crate) enum Refusal {
     #[error("the cluster has no shared state at its feature level")]
     NoSharedState,
 
+    // Ownership.
+    #[error("another leader has changed the incarnation")]
+    ClaimChanged,
+
     // Nodes.
     #[error("node {0} was never part of this cluster")]
     UnknownNode(NodeId),

@@ -522,6 +522,7 @@ fn status(state: &ClusterState, replica: &Replica, own: u64) -> meta::StatusRepl
         leader: own,
         nodes: nodes.collect(),
         scraper_status: scrapers.collect(),
+        findings: Some(replica.leader.findings()),
         supported_level: replica.leader.supported_level(state),
         raised_in_ms: replica.leader.raised_in(state).map(|left| left.as_millis() as i64),
         ..cluster_state::status_without_leader(state, None)

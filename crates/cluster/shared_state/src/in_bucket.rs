@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use bucket::{Bucket, BucketError, ErrorKind};
+use bucket::{Bucket, BucketError, ErrorKind, OWNERS_FOLDER};
 use bytes::Bytes;
 use model::TenantId;
 
-use crate::key::{Key, Space};
+use crate::key::{Key, SETTINGS, Space};
 use crate::state::{Entry, StateError, Version};
 use crate::value::MAX_READ_BYTES;
 
@@ -20,6 +20,59 @@ const ATTEMPTS: usize = 20;
 pub(crate) struct InBucket {
     pub(crate) bucket: Bucket,
     pub(crate) cluster: u128,
+    pub(crate) settings: SettingsFolder,
+}
+
+/// The prefix of the settings that clusters save in folders of their own.
+const SETTINGS_FOLDER: &str = "settings";
+
+/// Where settings are saved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SettingsFolder {
+    /// In folders that all clusters of the bucket share, below feature level 6.
+    Common,
+    /// In the folder of the cluster with this id.
+    Of(u128),
+}
+
+impl SettingsFolder {
+    /// The settings that a new cluster begins with: those of its predecessor. `None` if several clusters have used the bucket.
+    pub(crate) async fn inherited(bucket: &Bucket, cluster: u128) -> Result<Option<Self>, BucketError> {
+        let owners = bucket.folders(OWNERS_FOLDER).await?;
+        let others = owners.iter().filter_map(|name| u128::from_str_radix(name, 16).ok()).filter(|id| *id != cluster);
+        Ok(match others.collect::<Vec<_>>()[..] {
+            [] => Some(Self::Common),
+            [other] => {
+                let own = bucket.list(Self::Of(other).prefix().trim_end_matches('/')).await?;
+                Some(if own.is_empty() { Self::Common } else { Self::Of(other) })
+            }
+            _ => None,
+        })
+    }
+
+    /// Reads the settings that are saved there.
+    ///
+    /// # Errors
+    /// If a request fails, or a value is too large.
+    pub async fn read(self, bucket: &Bucket) -> Result<BTreeMap<Key, Bytes>, StateError> {
+        // The id names only the folders of other spaces.
+        let objects = InBucket { bucket: bucket.clone(), cluster: 0, settings: self };
+        let mut values = BTreeMap::new();
+        for space in SETTINGS {
+            for key in objects.list(space, None).await?.into_keys() {
+                let entry = objects.get(&key).await?;
+                values.extend(entry.map(|entry| (key, entry.value)));
+            }
+        }
+        Ok(values)
+    }
+
+    fn prefix(self) -> String {
+        match self {
+            Self::Common => String::new(),
+            Self::Of(cluster) => format!("{SETTINGS_FOLDER}/{cluster:032x}/"),
+        }
+    }
 }
 
 /// A version of a value.
@@ -129,9 +182,9 @@ impl InBucket {
             Space::BatchJobs => of_cluster("pushed"),
             Space::RemoteWrite => of_cluster("remote-write"),
             Space::RingRules => of_cluster("ring-rules"),
-            Space::Schedules => Some("silence-schedules".to_owned()),
-            Space::TenantSettings => Some("tenant-settings".to_owned()),
-            Space::RuleGroups => Some("rule-groups".to_owned()),
+            Space::Schedules => Some(self.settings.prefix() + "silence-schedules"),
+            Space::TenantSettings => Some(self.settings.prefix() + "tenant-settings"),
+            Space::RuleGroups => Some(self.settings.prefix() + "rule-groups"),
             Space::Alerts | Space::MetricUsage => None,
         }
     }

@@ -12,7 +12,7 @@ use proto::state::change::Change;
 use stdx::{Clock, CpuPool};
 use transport::RpcError;
 
-use crate::in_bucket::InBucket;
+use crate::in_bucket::{InBucket, SettingsFolder};
 use crate::key::{Key, SETTINGS, SPACES, Space, purpose};
 use crate::state::StateError;
 use crate::table::{MESSAGE_BYTES, Table};
@@ -29,6 +29,9 @@ const CONCURRENCY: usize = 16;
 pub trait Leader: Send + Sync {
     /// The id of the cluster and its table, if this replica is the leader and the cluster has reached the feature level.
     fn table(&self) -> BoxFuture<'_, Option<(u128, Table)>>;
+
+    /// Where the cluster saves its settings at its feature level.
+    fn settings_folder(&self) -> BoxFuture<'_, SettingsFolder>;
 
     /// Returns once the table has all committed changes. Fails if this replica is not the leader any more.
     fn confirm(&self) -> BoxFuture<'_, Result<(), RpcError>>;
@@ -57,7 +60,7 @@ impl Keeper {
     }
 
     async fn keep(&self, space: Space) {
-        // The version of the space when the bucket was last found to be as it should.
+        // The folder and the version of the space when the bucket was last found to be as it should.
         let mut finished = None;
         loop {
             let Some((cluster, table)) = self.leader.table().await else {
@@ -65,10 +68,11 @@ impl Keeper {
                 self.clock.sleep_about(INTERVAL).await;
                 continue;
             };
-            let objects = InBucket { bucket: self.bucket.clone(), cluster };
-            let version = table.version_of(space);
+            let objects =
+                InBucket { bucket: self.bucket.clone(), cluster, settings: self.leader.settings_folder().await };
+            let version = (objects.settings, table.version_of(space));
             let outcome = match SETTINGS.contains(&space) {
-                _ if table.is_pending(space) => self.take_over(&objects, space).await.map(|()| None),
+                _ if table.is_pending(space) => self.take_over(cluster, &table, space).await.map(|()| None),
                 true if finished != Some(version) => self.save(&objects, space).await.map(|()| Some(version)),
                 false if finished.is_none() && table.is_upgraded() => {
                     delete(&objects, space).await.map(|()| Some(version))
@@ -87,7 +91,19 @@ impl Keeper {
         }
     }
 
-    async fn take_over(&self, objects: &InBucket, space: Space) -> Result<(), StateError> {
+    async fn take_over(&self, cluster: u128, table: &Table, space: Space) -> Result<(), StateError> {
+        let settings = match table.is_upgraded() {
+            true => Some(SettingsFolder::Common),
+            false => SettingsFolder::inherited(&self.bucket, cluster).await?,
+        };
+        let Some(settings) = settings else {
+            tracing::info!(
+                state = purpose(space),
+                "several clusters have used the bucket, so no settings are taken over"
+            );
+            return Ok(self.leader.change(Change::TakenOver(space.into())).await?);
+        };
+        let objects = &InBucket { bucket: self.bucket.clone(), cluster, settings };
         let sizes: BTreeMap<Key, u64> =
             objects.objects(space, "").await?.into_iter().map(|object| (object.key, object.size_bytes)).collect();
         let has_large = sizes.values().any(|bytes| *bytes > MAX_PLAIN_BYTES);

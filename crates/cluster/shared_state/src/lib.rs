@@ -16,6 +16,7 @@ mod table_error;
 mod tests;
 mod value;
 
+pub use in_bucket::SettingsFolder;
 pub use keeper::{Keeper, Leader};
 pub use key::{Key, Space, label_of, purpose, ring_of};
 pub use memory::MemoryMeta;

@@ -11,6 +11,7 @@ use proto::state::{self, GetReply, GetRequest, ListReply, ListRequest, SwapReply
 use stdx::Clock;
 use transport::{ErrorKind, RpcError};
 
+use crate::SettingsFolder;
 use crate::keeper::Leader;
 use crate::key::{SETTINGS, Space};
 use crate::meta::Meta;
@@ -101,6 +102,10 @@ impl Meta for MemoryMeta {
 impl Leader for MemoryMeta {
     fn table(&self) -> BoxFuture<'_, Option<(u128, Table)>> {
         ready(self.table.lock().clone().map(|table| (CLUSTER, table))).boxed()
+    }
+
+    fn settings_folder(&self) -> BoxFuture<'_, SettingsFolder> {
+        ready(SettingsFolder::Common).boxed()
     }
 
     fn confirm(&self) -> BoxFuture<'_, Result<(), RpcError>> {

@@ -12,7 +12,7 @@ use proto::state::{GetRequest, ListRequest, SwapRequest};
 use stdx::{Classified, Clock, CpuPool, ErrorClass};
 use transport::{ErrorKind, RpcError};
 
-use crate::in_bucket::InBucket;
+use crate::in_bucket::{InBucket, SettingsFolder};
 use crate::key::{Key, Space};
 use crate::meta::Meta;
 use crate::value::{compress, decompress, plain_bytes};
@@ -281,6 +281,10 @@ impl SharedState {
     async fn in_bucket(&self) -> Result<Option<InBucket>, StateError> {
         let unknown = || StateError::Unavailable("meta has not answered yet".to_owned());
         let (cluster, level) = self.clock.timeout(self.limit, self.meta.cluster()).await.ok_or_else(unknown)?;
-        Ok((level < SHARED_STATE).then(|| InBucket { bucket: self.bucket.with_deadline(self.limit), cluster }))
+        Ok((level < SHARED_STATE).then(|| InBucket {
+            bucket: self.bucket.with_deadline(self.limit),
+            cluster,
+            settings: SettingsFolder::Common,
+        }))
     }
 }

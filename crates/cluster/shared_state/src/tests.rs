@@ -239,3 +239,21 @@ fn expired_values_leave_nothing_behind_also_after_a_snapshot() {
     table.apply(state::Change { now_ms: 2000, change: Some(Change::TakenOver(Space::Schedules.into())) }).unwrap();
     assert!(table.usage().all(|(_, used)| used == 0.0));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_cluster_takes_over_settings_only_from_its_one_predecessor() {
+    let key = key(Space::Schedules, "a", "ff");
+    for (predecessors, expected) in [(&[][..], Some("common")), (&[7], Some("7")), (&[7, 8], None)] {
+        let bucket =
+            Bucket::open(BucketConfig::new("memory://"), Clock::system(), &Rng::from_seed(1), &Registry::new())
+                .unwrap();
+        bucket.create("silence-schedules/a/ff", "common".into()).await.unwrap();
+        for id in predecessors {
+            bucket.create(&format!("owners/{id:032x}/heartbeat"), Bytes::new()).await.unwrap();
+            bucket.create(&format!("settings/{id:032x}/silence-schedules/a/ff"), id.to_string().into()).await.unwrap();
+        }
+        let world = World::with_bucket(MemoryMeta::new, bucket);
+        world.wait().await;
+        assert_eq!(world.value(&key).await, expected.map(Bytes::from), "{predecessors:?}");
+    }
+}

@@ -38,6 +38,8 @@ messages! {
     lifecycle = "ringwood.lifecycle.v1";
     /// What everyone asks of meta.
     meta = "ringwood.meta.v1";
+    /// Who may change the data of a cluster in the bucket.
+    ownership = "ringwood.ownership.v1";
     /// What processes ask of scrapers, rulers and queriers.
     peer = "ringwood.peer.v1";
     /// The metrics that batch jobs have pushed.

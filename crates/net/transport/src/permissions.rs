@@ -7,7 +7,7 @@ use crate::role::Role;
 use Role::{Compactor, Gateway, Ingester, Operator, Querier, Scraper};
 
 /// All gRPC methods, and the roles whose certificates allow them. A method that is missing here can't be called with a certificate.
-pub const METHODS: [(&str, &[Role]); 49] = [
+pub const METHODS: [(&str, &[Role]); 52] = [
     ("ringwood.meta.v1.Meta/Discover", &[Ingester]),
     ("ringwood.meta.v1.Meta/Form", &[Ingester]),
     ("ringwood.meta.v1.Meta/Register", &[Ingester]),
@@ -27,6 +27,9 @@ pub const METHODS: [(&str, &[Role]); 49] = [
     ("ringwood.meta.v1.Meta/Finalize", &[Operator]),
     ("ringwood.meta.v1.Meta/RemoveRing", &[Operator]),
     ("ringwood.meta.v1.Meta/Status", &[Ingester, Querier, Scraper, Gateway, Compactor, Operator]),
+    ("ringwood.ownership.v1.Owner/Check", &[Ingester, Querier, Compactor, Operator]),
+    ("ringwood.ownership.v1.Owner/HandOver", &[Operator]),
+    ("ringwood.ownership.v1.Owner/Report", &[Ingester, Querier, Scraper, Compactor]),
     ("ringwood.state.v1.SharedState/Get", &[Ingester, Querier, Scraper, Operator]),
     ("ringwood.state.v1.SharedState/List", &[Ingester, Querier, Scraper, Operator]),
     ("ringwood.state.v1.SharedState/Swap", &[Ingester, Querier, Scraper, Operator]),

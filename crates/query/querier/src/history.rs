@@ -10,7 +10,7 @@ use series::{Consistency, History, HistoryEnd, QueryError, QueryFuture, Queryabl
 
 use crate::heads::Heads;
 use crate::querier::{Querier, data_shards};
-use crate::resharding::removed_until_ms;
+use crate::resharding::unheld_before_ms;
 use crate::shard_stream::Held;
 use crate::storage::Storage;
 
@@ -28,9 +28,9 @@ pub(crate) async fn history(
         None => {
             let end =
                 end_of(&querier.held(tenant, consistency).await?.into_iter().map(|(_, held)| held).collect::<Vec<_>>());
-            // A shard that was removed reports no version.
+            // No shard reports a version for the samples that it does not account for.
             let newest = querier.state()?;
-            let of_removed = if removed_until_ms(&newest) > i64::MIN { newest.version } else { 0 };
+            let of_removed = if unheld_before_ms(&newest) > i64::MIN { newest.version } else { 0 };
             end.map(|end| HistoryEnd { catalog_version: end.catalog_version.max(of_removed), ..end })
         }
     };

@@ -12,7 +12,7 @@ use series::{Aggregated, Hour, QueryError};
 use crate::Querier;
 use crate::blocks::Listed;
 use crate::deleted::Mask;
-use crate::resharding::removed_until_ms;
+use crate::resharding::unheld_before_ms;
 use crate::shard_stream::Held;
 
 /// How long a query waits for the version of the catalog that a shard requires.
@@ -62,7 +62,7 @@ impl Querier {
         let before = |end_ms: i64| range.intersection(TimeRange::new(Timestamp::MIN, Timestamp(end_ms)));
         // A run has samples of all shards.
         let dropped =
-            before(held.iter().map(|(_, held)| held.from_ms).fold(removed_until_ms(&*self.state()?), i64::max));
+            before(held.iter().map(|(_, held)| held.from_ms).fold(unheld_before_ms(&*self.state()?), i64::max));
         if dropped.is_empty() && !self.has_backfilled_samples(tenant, range)? {
             return Ok(Vec::new());
         }
@@ -97,7 +97,7 @@ impl Querier {
             listed.extend(files.map(|file| Listed::Hours(file.clone(), days.clone())));
         }
 
-        // A new shard may have the id of one of an adopted cluster.
+        // A shard may have the id of one of an adopted cluster, or have forgotten its own blocks.
         let adopted_ms = state.adopted_before_ms.unwrap_or(i64::MIN);
         let from: BTreeMap<ShardId, i64> =
             held.iter().map(|(shard, held)| (*shard, held.from_ms.max(adopted_ms))).collect();

@@ -16,10 +16,12 @@ pub(crate) fn last_move(held: &[(ShardId, Held)]) -> u64 {
     held.iter().map(|(_, held)| held.last_move).max().unwrap_or(0)
 }
 
-/// The time in ms before which the bucket may have samples of removed shards.
-pub(crate) fn removed_until_ms(state: &ClusterState) -> i64 {
-    let known = state.shard_map.as_ref().and_then(|map| map.scaling.removed_until_ms);
-    known.filter(|_| !stdx::bug_injected("forget removed shards")).unwrap_or(i64::MIN)
+/// The time in ms before which the bucket may have samples that no shard accounts for: those of removed shards, of adopted clusters,
+/// and those that a recovered shard has forgotten.
+pub(crate) fn unheld_before_ms(state: &ClusterState) -> i64 {
+    let removed = state.shard_map.as_ref().and_then(|map| map.scaling.removed_until_ms);
+    let removed = removed.filter(|_| !stdx::bug_injected("forget removed shards"));
+    removed.max(state.adopted_before_ms).unwrap_or(i64::MIN)
 }
 
 impl Querier {

@@ -18,7 +18,7 @@ use tokio::sync::Semaphore;
 use crate::error::Failure;
 use crate::folder::Folder;
 use crate::metrics::Metrics;
-use crate::{BucketConfig, BucketError, DiskCache, Fault, Faults, Operation, store};
+use crate::{BucketConfig, BucketError, DiskCache, Fault, Faults, Operation, WriteGuard, store};
 
 const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
@@ -39,6 +39,7 @@ pub struct Bucket {
     deadline: Duration,
     faults: Option<Arc<dyn Faults>>,
     pub(crate) disk_cache: Option<DiskCache>,
+    pub(crate) guard: Option<Arc<dyn WriteGuard>>,
 }
 
 pub(crate) struct Core {
@@ -88,7 +89,7 @@ impl Bucket {
         let unconditional = OnceLock::new();
         let core = Core { url, config, clock, rng: rng.fork(), metrics, permits, folder, unconditional };
         let core = Arc::new(core);
-        Ok(Self { store, core, deadline, faults: None, disk_cache: None })
+        Ok(Self { store, core, deadline, faults: None, disk_cache: None, guard: None })
     }
 
     /// The same bucket, with injected faults.
@@ -192,6 +193,16 @@ impl Bucket {
         Ok(listed)
     }
 
+    /// The names of the directories in a directory. Those of a local one may be empty.
+    ///
+    /// # Errors
+    /// If the request fails.
+    pub async fn folders(&self, folder: &str) -> Result<Vec<String>, BucketError> {
+        let list = |path: Path, _| async move { Ok(self.store.list_with_delimiter(Some(&path)).await?) };
+        let listed = self.run(Operation::List, folder, self.timeouts(), list).await?;
+        Ok(listed.common_prefixes.iter().filter_map(|path| path.filename().map(str::to_owned)).collect())
+    }
+
     /// Lists the objects after the `listed` ones.
     async fn list_on(&self, folder: Path, listed: &Mutex<Vec<Listed>>) -> Result<(), Failure> {
         let folder = (!folder.as_ref().is_empty()).then_some(&folder);
@@ -268,6 +279,7 @@ impl Bucket {
         let mut too_late = clock.now() + timeouts.total;
         let mut backoff = Backoff::new(SHORTEST_PAUSE, LONGEST_PAUSE, rng.fork());
         loop {
+            self.check_guard(operation, key).await?;
             // The wait for a permit is no fault of the store, so it counts for no timeout.
             let queued = clock.now();
             let permit = permits.acquire().await.expect("the semaphore is never closed");

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use block::{BlockReader, BlockSummary, ByteRanges, damaged_pages, verify};
 use series::QueryError;
 
-use crate::keys::{BLOCKS, CATALOG_FOLDER, RETENTION_FOLDER, RUNS_FOLDER};
+use crate::keys::{BLOCKS, CATALOG_FOLDER, OWNERS_FOLDER, RETENTION_FOLDER, RUNS_FOLDER};
 use crate::{BlockKeys, BlockRanges, Bucket, BucketError, ErrorKind, Listed, PageCache, Uploaded, list_blocks};
 
 /// Blocks up to this size are read at once, larger ones page by page.
@@ -108,8 +108,9 @@ pub async fn check_bucket(bucket: &Bucket, mut begins: impl FnMut(&Uploaded)) ->
         check.blocks.push(block);
     }
     let is_ours = |key: &str| key.starts_with(BLOCKS);
-    let is_record =
-        |key: &str| [RETENTION_FOLDER, RUNS_FOLDER, CATALOG_FOLDER].iter().any(|folder| key.starts_with(folder));
+    let is_record = |key: &str| {
+        [RETENTION_FOLDER, RUNS_FOLDER, CATALOG_FOLDER, OWNERS_FOLDER].iter().any(|folder| key.starts_with(folder))
+    };
     check.unnamed =
         listed.into_iter().filter(|object| !named.contains(&object.key) && !is_record(&object.key)).collect();
     check.unnamed.sort_by_key(|object| !is_ours(&object.key));

@@ -9,7 +9,7 @@ use block::MetaError;
 use series::QueryError;
 use stdx::{Classified, ErrorClass};
 
-use crate::response;
+use crate::{Denial, response};
 
 /// An operation on a bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -114,6 +114,7 @@ impl BucketError {
     /// Whether the store has seen the request and rejected it, unlike after a refused certificate or login.
     pub(crate) fn is_rejected_by_store(&self) -> bool {
         self.kind == ErrorKind::Rejected
+            && !matches!(&*self.cause, Failure::Denied(_))
             && !matches!(&*self.cause, Failure::Store(error) if response::is_misconfigured(error))
     }
 
@@ -157,6 +158,8 @@ pub(crate) enum Failure {
     Store(object_store::Error),
     #[error("the store did not complete the multipart upload: {0}")]
     Incomplete(String),
+    #[error(transparent)]
+    Denied(Denial),
     #[error("the object exists")]
     Exists,
     #[error("timed out after {0:?}")]
@@ -220,6 +223,8 @@ impl Failure {
             | Self::Folder(..)
             | Self::Key
             | Self::TooLarge { .. } => ErrorKind::Rejected,
+            Self::Denied(Denial::Refused(_)) => ErrorKind::Rejected,
+            Self::Denied(Denial::Unknown(_)) => ErrorKind::Unavailable,
             Self::Store(error) if response::is_refusal(error) || response::is_misconfigured(error) => {
                 ErrorKind::Rejected
             }

@@ -5,6 +5,7 @@
 //! blocks/<tenant>/<ULID>/meta.json       refers to the file, and makes it a block
 //! blocks/=packs/<ULID>/…                 the same for a pack: small blocks of several tenants in one file
 //! runs/…, catalog/…                      runs, their manifests and saved catalogs: see the crate `runs`
+//! owners/…                               who may change the data of each cluster: see the crate `ownership`
 //! retention/…                            blocks that are being deleted: see the crate `retention`
 //! ```
 
@@ -19,6 +20,8 @@ const PACKS: &str = "blocks/=packs/";
 pub const RUNS_FOLDER: &str = "runs";
 /// The prefix of all saved catalogs.
 pub const CATALOG_FOLDER: &str = "catalog";
+/// The prefix of the records of who owns the data of each cluster.
+pub const OWNERS_FOLDER: &str = "owners";
 /// The prefix of the records of blocks that are being deleted.
 pub const RETENTION_FOLDER: &str = "retention";
 const META: &str = "meta.json";

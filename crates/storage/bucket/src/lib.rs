@@ -1,7 +1,7 @@
 //! Stores blocks in object storage.
 //!
 //! A [`Bucket`] is a directory of an object store: memory, a local directory, S3 and compatible stores, Google Cloud Storage,
-//! or Azure. Objects are never overwritten: an object is created only if it does not exist. [`upload_block`] uploads a block
+//! or Azure. Data are never overwritten: an object is created only if it does not exist. [`upload_block`] uploads a block
 //! exactly once, however often it is repeated; [`BlockRanges`] reads pages of blocks through a [`PageCache`].
 //! [`BlockKeys`] defines the keys of blocks.
 //!
@@ -32,6 +32,7 @@ mod disk_cache;
 mod error;
 mod faults;
 mod folder;
+mod guard;
 mod key_files;
 mod keys;
 mod metrics;
@@ -51,9 +52,12 @@ pub use config::{BucketConfig, folder_of};
 pub use disk_cache::DiskCache;
 pub use error::{BucketError, ErrorKind, Operation};
 pub use faults::{Fault, Faults, RandomFaults};
-pub use keys::{BlockKeys, CATALOG_FOLDER, RETENTION_FOLDER, RUNS_FOLDER};
+pub use guard::{Denial, WriteGuard};
+pub use keys::{BlockKeys, CATALOG_FOLDER, OWNERS_FOLDER, RETENTION_FOLDER, RUNS_FOLDER};
 pub use probe::{BucketProbe, Usability};
 pub use query_trace::{traced, with_trace};
 pub use ranges::BlockRanges;
 pub use scratch::Scratch;
-pub use upload::{PACK_BLOCKS, Uploaded, delete_block, list_blocks, upload_block, upload_file, upload_pack};
+pub use upload::{
+    PACK_BLOCKS, Uploaded, delete_block, list_blocks, list_blocks_except, upload_block, upload_file, upload_pack,
+};

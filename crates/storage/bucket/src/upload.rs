@@ -4,6 +4,8 @@
 //! does not exist. The process that creates `meta.json` decides which file is the block, and all others use that one. Every
 //! step can be repeated by any process after a crash or a lost response.
 
+use std::collections::BTreeSet;
+
 use block::{BlockMeta, BlockOrigin, BlockSummary};
 use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -189,8 +191,19 @@ pub async fn delete_block(bucket: &Bucket, keys: &BlockKeys) -> Result<(), Bucke
 /// # Errors
 /// If a request fails.
 pub async fn list_blocks(bucket: &Bucket) -> Result<Vec<Result<Uploaded, BucketError>>, BucketError> {
-    let listed = bucket.list(BLOCKS).await?;
-    let keys = listed.into_iter().map(|object| object.key).filter(|key| BlockKeys::is_meta(key));
+    list_blocks_except(bucket, &BTreeSet::new()).await
+}
+
+/// Like [`list_blocks`], but does not read the `meta.json` files with the `known` keys.
+///
+/// # Errors
+/// If a request fails.
+pub async fn list_blocks_except(
+    bucket: &Bucket,
+    known: &BTreeSet<String>,
+) -> Result<Vec<Result<Uploaded, BucketError>>, BucketError> {
+    let keys = bucket.list(BLOCKS).await?.into_iter().map(|object| object.key);
+    let keys: Vec<String> = keys.filter(|key| BlockKeys::is_meta(key) && !known.contains(key)).collect();
     let read = |key: String| async move {
         let blocks = match bucket.read(&key, META_LIMIT_BYTES).await {
             // It was deleted meanwhile.
@@ -202,5 +215,5 @@ pub async fn list_blocks(bucket: &Bucket) -> Result<Vec<Result<Uploaded, BucketE
             Err(failure) => vec![Err(bucket.error(Operation::Read, &key, failure))],
         })
     };
-    stream::iter(keys.map(read)).buffered(METAS_AT_ONCE).try_concat().await
+    stream::iter(keys).map(read).buffered(METAS_AT_ONCE).try_concat().await
 }

@@ -52,6 +52,14 @@ impl Bucket {
         Err(self.error(Operation::Create, key, Failure::Vanished))
     }
 
+    /// Writes an object whether it exists or not. Only for an object whose earlier contents no reader needs.
+    ///
+    /// # Errors
+    /// If the request fails.
+    pub async fn overwrite(&self, key: &str, bytes: Bytes) -> Result<(), BucketError> {
+        self.put(Operation::Create, key, &[bytes], PutMode::Overwrite).await
+    }
+
     async fn has_bytes(&self, key: &str, bytes: &Bytes) -> Result<bool, BucketError> {
         Ok(self.size(key).await? == bytes.len() as u64 && self.read(key, bytes.len() as u64).await? == bytes)
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bucket::Bucket;
 use cluster_state::Client;
 use compactor::{Merger, RunLimits, Scheduler, SchedulerEnv, Settings, ThroughMeta, WorkSource, Worker};
-use meta::{Leader, MetaService};
+use meta::MetaService;
 use model::NodeId;
 use proto::compaction as wire;
 use proto::compaction::compaction_server::Compaction;
@@ -46,8 +46,8 @@ pub(crate) struct CompactionService {
 
 impl CompactionService {
     /// Starts the scheduler and retention.
-    pub(crate) fn start(meta: MetaService, leader: Arc<Leader>, config: &IngesterConfig, env: &IngesterEnv) -> Self {
-        let catalog = Arc::new(OfLeader(leader));
+    pub(crate) fn start(meta: MetaService, catalog: OfLeader, config: &IngesterConfig, env: &IngesterEnv) -> Self {
+        let catalog = Arc::new(catalog);
         let editor = Editor::new(Manifests::new(env.bucket.clone()), env.rng.fork());
         let limits = config.retention.clone();
         let delay = config.compaction.deletion_delay;

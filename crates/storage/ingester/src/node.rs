@@ -13,9 +13,11 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use meta::{Bootstrap, Identity, IdentityFile, Leader, MetaMachine, MetaService, PlacementDelays, TenantSizing};
 use model::{NodeId, ShardId};
+use ownership::{Directory, Guard};
 use proto::compaction::compaction_server::CompactionServer;
 use proto::ingest::ingest_server::IngestServer;
 use proto::meta as wire;
+use proto::ownership::owner_server::OwnerServer;
 use proto::quota::quotas_server::QuotasServer;
 use proto::select::select_server::SelectServer;
 use raftlog::LogDevice;
@@ -30,6 +32,7 @@ use transport::{Listener, Nodes, serve};
 
 use crate::bucket_status::BucketStatus;
 use crate::budget::MemoryBudget;
+use crate::catalog::OfLeader;
 use crate::compaction::{CompactionConfig, CompactionService, start_worker};
 use crate::damage::Damage;
 use crate::deferred::Deferred;
@@ -39,6 +42,7 @@ use crate::heartbeats::Heartbeats;
 use crate::ingest_service::IngestService;
 use crate::local_reads::LocalReads;
 use crate::metrics::Metrics;
+use crate::owner::OwnerService;
 use crate::quotas::{QuotaService, Quotas, usage};
 use crate::replicas::{Replicas, ReplicasEnv};
 use crate::select_service::SelectService;
@@ -70,6 +74,8 @@ pub struct IngesterConfig {
     pub params: ClusterParams,
     /// The directory of the identity file and the snapshots.
     pub folder: PathBuf,
+    /// Whether that directory is a copy. The ingester changes it when it learns more.
+    pub directory: watch::Sender<Directory>,
     /// How long data stay on this node once they are in the bucket.
     pub local_retention: Duration,
     /// The memory of the heads, in bytes, above which new series are refused.
@@ -176,6 +182,7 @@ impl Ingester {
         let (losses, lost) = mpsc::unbounded_channel();
         let compaction_server = Deferred::new();
         let ingest_server = Deferred::new();
+        let owner_server = Deferred::new();
         let quotas_server = Deferred::new();
         let select_server = Deferred::new();
         let routes = Routes::new(RaftService::new(groups.clone(), losses))
@@ -183,6 +190,7 @@ impl Ingester {
             .add_service(service.shared_state_server())
             .add_service(compaction_server.clone())
             .add_service(ingest_server.clone())
+            .add_service(owner_server.clone())
             .add_service(quotas_server.clone())
             .add_service(select_server.clone());
         let nodes = env.nodes.clone();
@@ -219,11 +227,17 @@ impl Ingester {
         if let Some(first) = founding.as_ref().filter(|first| first.meta_nodes().contains(&identity.node)) {
             first.bootstrap_meta(identity, &meta_group, &leader, &env.clock).await?;
         }
-        let compaction = CompactionService::start(service.clone(), leader.clone(), &config, &env);
+        let client = start_client(&config, &env);
+        let owner = OwnerService::start(service.clone(), leader.clone(), identity.node, &config, &env);
+        let catalog = OfLeader { leader: leader.clone(), keeper: owner.keeper() };
+        owner_server.set(OwnerServer::new(owner));
+        // Only the probe and the records of the owner go around the guard.
+        let unguarded = env.bucket.clone();
+        let env = IngesterEnv { bucket: Guard::new(&client, &unguarded, &env.clock).into_bucket(), ..env };
+        let compaction = CompactionService::start(service.clone(), catalog, &config, &env);
         keep_shared_state(leader.clone(), meta_group.clone(), &env);
         env.tasks.spawn_until_stopped("meta-leader", async move { leader.run().await });
 
-        let client = start_client(&config, &env);
         service.relay(&client);
         register(&config, &env, &client, &time, identity, bootstrap.incarnation).await?;
         let budget = MemoryBudget::new(config.memory_limit_bytes);
@@ -265,7 +279,7 @@ impl Ingester {
         env.tasks.spawn_until_stopped("shard-map", replicas.clone().follow_map());
         env.tasks.spawn_until_stopped("tenant-usage", usage::follow(replicas.clone(), service.clone()));
         let bucket = BucketStatus::default();
-        let asking = bucket.clone().follow(env.bucket.clone(), identity.node, bootstrap.incarnation, env.clock.clone());
+        let asking = bucket.clone().follow(unguarded, identity.node, bootstrap.incarnation, env.clock.clone());
         env.tasks.spawn_until_stopped("bucket-probe", asking);
         let configured_shards = watch::Sender::new(None);
         let heartbeats = Heartbeats {

@@ -16,7 +16,7 @@ use std::time::Duration;
 use block::{BlockMeta, BlockOrigin, BlockSummary, BlockWriter, ChunkRef, Parts, TimesRef, WriteError};
 use bucket::{Bucket, BucketConfig, BucketError, Scratch, Uploaded};
 use bytes::Bytes;
-use cluster_state::{Client, SMALL_TENANTS};
+use cluster_state::{Client, PROTECTED_HISTORY, SMALL_TENANTS};
 use head::{CutContents, Selected};
 use prost::Message;
 use proto::entry::entry::Entry as Command;
@@ -141,14 +141,17 @@ impl Shipper {
         let state = self.client.state();
         // If the shard has cut nothing yet, the blocks with its number are from before its reset.
         let earlier_ms = (last_cut == 0).then(|| state.shipped_until_ms(replica.shard)).flatten();
-        let Some(drop_before_ms) = earlier_ms.max(state.adopted_before_ms) else { return Ok(()) };
+        // Queriers of the previous release learn only from the shards that there are adopted runs.
+        let adopted_ms = state.adopted_before_ms.filter(|_| state.feature_level < PROTECTED_HISTORY);
+        let Some(drop_before_ms) = earlier_ms.max(adopted_ms) else { return Ok(()) };
         let catalog_version = state.version;
         propose(replica, self.shipped(cut, catalog_version, drop_before_ms)).await
     }
 
     async fn ship(&self, replica: &Replica, view: &ShardView, cut: u64, end_ms: i64) -> Result<(), ShipError> {
         let turn = self.turns.acquire().await.expect("the semaphore is never closed");
-        let mut uploads = Uploads::new(&self.bucket, self.client.state().feature_level >= SMALL_TENANTS);
+        let state = self.client.state();
+        let mut uploads = Uploads::new(&self.bucket, &state.blocks, state.feature_level >= SMALL_TENANTS);
         for contents in view.cut_contents(cut)? {
             let origin =
                 BlockOrigin { cluster_id: self.cluster_id, tenant: contents.tenant.clone(), shard: replica.shard, cut };

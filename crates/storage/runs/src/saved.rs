@@ -60,7 +60,10 @@ impl SavedCatalog {
     }
 
     /// The sequence numbers that the cluster has saved, if none of them is later than the state.
-    pub(crate) async fn check_current(bucket: &Bucket, state: &ClusterState) -> Result<BTreeSet<u64>, RunsError> {
+    ///
+    /// # Errors
+    /// If the request fails; [`RunsError::Outdated`] if one of them is later.
+    pub async fn check_current(bucket: &Bucket, state: &ClusterState) -> Result<BTreeSet<u64>, RunsError> {
         let all = Self::sequences(bucket, state.cluster_id).await?;
         let known = state.runs.history.sequence;
         match all.last() {

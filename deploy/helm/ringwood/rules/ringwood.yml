@@ -68,6 +68,34 @@ groups:
         annotations:
           summary: "Jobs of compaction keep failing. No data are lost, but their blocks are not merged."
           runbook: docs/runbooks/RingwoodCompactionFailing.md
+      - alert: RingwoodBucketNotOwned
+        expr: max(ringwood_ownership_read_only{job="ringwood"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster does not own its data in the bucket: it ships, merges and deletes nothing."
+          runbook: docs/runbooks/RingwoodBucketNotOwned.md
+      - alert: RingwoodAbandonedHistory
+        expr: max(ringwood_ownership_abandoned_clusters{job="ringwood"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The bucket has the history of another cluster that does not run. Queries do not read it."
+          runbook: docs/runbooks/RingwoodAbandonedHistory.md
+      - alert: RingwoodBucketsDiffer
+        expr: max(ringwood_ownership_other_bucket_processes{job="ringwood"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Some processes have another bucket than the cluster."
+          runbook: docs/runbooks/RingwoodBucketsDiffer.md
+      - alert: RingwoodSettingsDiffer
+        expr: max(ringwood_ownership_other_settings_processes{job="ringwood"}) > 0
+        for: 60m
+        labels: {severity: warning}
+        annotations:
+          summary: "Some processes have a setting that is not the one in effect."
+          runbook: docs/runbooks/RingwoodSettingsDiffer.md
       - alert: RingwoodCompactionInputDamaged
         expr: max(max_over_time(ringwood_compaction_damaged_inputs{job="ringwood"}[30m])) > 0
         for: 5m

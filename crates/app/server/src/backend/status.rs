@@ -103,7 +103,9 @@ impl StatusBackend for ProcessBackend {
     fn flags(&self) -> BTreeMap<String, String> {
         let block_duration =
             self.client.state().params.map(|it| Duration::from_millis(it.block_window_ms.unsigned_abs()));
-        self.flags.effective(self.settings.retention(), block_duration)
+        let mut flags = self.flags.effective(self.settings.retention(), block_duration);
+        crate::agreement::show(&self.agreed_settings.borrow(), &self.flags, &mut flags);
+        flags
     }
 
     fn features(&self) -> Features {

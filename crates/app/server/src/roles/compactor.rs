@@ -16,7 +16,7 @@ use crate::services::Services;
 pub(super) fn start(process: &Process, services: &Services) -> Result<()> {
     let folder = &process.flags.storage.path;
     std::fs::create_dir_all(folder).with_context(|| format!("create {}", folder.display()))?;
-    let bucket = process.bucket.clone();
+    let bucket = process.guarded_bucket(&services.client);
     let scratch_file = folder.join("run.tmp");
     let worker = Worker {
         name: http_address(&process.flags),

@@ -4,6 +4,7 @@
 //! measurement of their files, and the import of a former Prometheus.
 
 mod disk_usage;
+mod location;
 mod scaling;
 mod tenants_file;
 
@@ -15,12 +16,14 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail};
 use cluster_state::ClusterParams;
 use consensus::{GroupError, LOG_TAIL, Timing};
-use ingester::{CompactionConfig, Ingester, IngesterConfig, IngesterEnv, IngesterError};
+use ingester::{CompactionConfig, Directory, Ingester, IngesterConfig, IngesterEnv, IngesterError};
 use ring::ShardCount;
 use rocks_device::{LogMetrics, OpenError, RocksDevice};
 use stdx::{CpuPool, RealDisk};
+use tokio::sync::watch;
 use transport::{Role, Socket};
 
+use self::location::Location;
 use self::scaling::Scaling;
 use self::tenants_file::TenantsFile;
 use crate::addresses::grpc_address;
@@ -51,7 +54,9 @@ impl IngesterRole {
         let scaling = Scaling::of(process)?.map(Arc::new);
         let tenants_file = process.flags.tenants_file.as_deref().map(TenantsFile::read).transpose()?;
         let decision = prometheus_import::decide(process, &process.flags.storage.path.join("node"))?;
-        let ingester = Arc::new(join_cluster(process, scaling.as_deref()).await?);
+        let directory = watch::Sender::new(Location::compare(process)?);
+        let ingester = Arc::new(join_cluster(process, scaling.as_deref(), directory.clone()).await?);
+        Location::record_when_owner(process, ingester.client(), directory)?;
         let shards = process.flags.shards.count.unwrap_or_default();
         match scaling.clone() {
             Some(scaling) => {
@@ -84,7 +89,11 @@ impl IngesterRole {
     }
 }
 
-async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<Ingester> {
+async fn join_cluster(
+    process: &Process,
+    scaling: Option<&Scaling>,
+    directory: watch::Sender<Directory>,
+) -> Result<Ingester> {
     let flags = &process.flags;
     let folder = flags.storage.path.join("node");
     let mut zone = flags.cluster.zone.clone();
@@ -109,6 +118,7 @@ async fn join_cluster(process: &Process, scaling: Option<&Scaling>) -> Result<In
             block_window_ms: flags.shards.block_duration.as_millis() as i64,
         },
         folder: folder.clone(),
+        directory,
         local_retention: flags.storage.local_retention,
         memory_limit_bytes: flags.storage.memory_limit.bytes(),
         snapshot_bytes: flags.storage.max_replay_bytes.bytes(),

@@ -87,6 +87,8 @@ fn probe_name() -> String {
 async fn copy(from: &Bucket, to: &Bucket, copied: &BTreeSet<String>) -> Result<BTreeSet<String>, BucketError> {
     let mut listed = from.list("").await?;
     listed.retain(|object| !object.key.starts_with("probe-") || object.key.contains('/'));
+    // These change while the cluster runs, and an outdated copy would make it read-only. It writes them again.
+    listed.retain(|object| !object.key.starts_with(&format!("{}/", bucket::OWNERS_FOLDER)));
     let keys: BTreeSet<String> = listed.iter().map(|object| object.key.clone()).collect();
     listed.retain(|object| !copied.contains(&object.key));
     let bytes: u64 = listed.iter().map(|object| object.size_bytes).sum();

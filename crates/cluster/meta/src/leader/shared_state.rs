@@ -1,12 +1,13 @@
 //! Changes of the state that several processes share.
 
+use cluster_state::PROTECTED_HISTORY;
 use consensus::RaftRole;
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
 use proto::meta::command::Command;
 use proto::state::change::Change;
 use proto::state::{self, SwapReply};
-use shared_state::Table;
+use shared_state::{SettingsFolder, Table};
 use transport::RpcError;
 
 use super::Leader;
@@ -31,6 +32,18 @@ impl shared_state::Leader for Leader {
             }
             let view = self.group.view().await.1;
             Some((view.state().cluster_id, view.into_shared_state()?))
+        }
+        .boxed()
+    }
+
+    fn settings_folder(&self) -> BoxFuture<'_, SettingsFolder> {
+        async {
+            let state = self.group.view().await.1.into_state();
+            if state.feature_level >= PROTECTED_HISTORY {
+                SettingsFolder::Of(state.cluster_id)
+            } else {
+                SettingsFolder::Common
+            }
         }
         .boxed()
     }

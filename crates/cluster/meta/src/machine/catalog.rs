@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cluster_state::{Block, Change, NO_SHARD, RUNS, how_to_raise, wire};
+use cluster_state::{Block, Change, NO_SHARD, PROTECTED_HISTORY, RUNS, how_to_raise, wire};
 use model::{BlockId, ShardId};
 use proto::meta;
 
@@ -55,6 +55,12 @@ impl MetaMachine {
         let later = |before: &i64| self.state.adopted_before_ms.is_none_or(|known| known < *before);
         changes.extend(request.adopted_before_ms.filter(later).map(Change::Adopted));
         Ok((changes, None))
+    }
+
+    /// Makes queries read all that a recovered shard has shipped from the catalog: the shard may not hold it.
+    pub(super) fn read_shipped_from_catalog(&self, shard: ShardId) -> Option<Change> {
+        let until_ms = self.state.shipped_until_ms(shard).filter(|_| self.state.feature_level >= PROTECTED_HISTORY)?;
+        (Some(until_ms) > self.state.adopted_before_ms).then_some(Change::Adopted(until_ms))
     }
 
     /// The version for a block that this command adds. Snapshots of earlier levels have none.

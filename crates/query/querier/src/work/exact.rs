@@ -9,7 +9,7 @@ use super::Stop;
 use crate::Querier;
 use crate::deleted::Mask;
 use crate::divide::Dropped;
-use crate::resharding::removed_until_ms;
+use crate::resharding::unheld_before_ms;
 use crate::shard_stream::Held;
 
 /// Proof that, in one version of the cluster state, no deletion applies to a selection, and all its samples were written to
@@ -45,7 +45,7 @@ impl<'a> Exact<'a> {
         let start_ms = select.range.start().as_ms();
         let exact = Self { start_ms, state_version: state.version, dropped, last_move: AtomicU64::new(0) };
         let holds = Mask::new(&state, tenant, &select.matchers, select.range).is_empty()
-            && removed_until_ms(&state) <= start_ms
+            && unheld_before_ms(&state) <= start_ms
             && !querier.has_backfilled_samples(tenant, select.range)?
             && skipped.iter().all(|(shard, held)| exact.admit(*shard, *held).is_ok());
         if !holds {

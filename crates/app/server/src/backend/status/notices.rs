@@ -59,7 +59,7 @@ impl ProcessBackend {
 }
 
 fn problems_of(status: &ClusterStatus) -> Vec<String> {
-    let mut problems = Vec::new();
+    let mut problems: Vec<String> = status.history_warnings.iter().map(|it| format!("Warning: {it}.")).collect();
     for node in status.nodes.iter().filter(|node| node.state != NodeState::Gone) {
         let name = format!("Ingester {} ({})", node.id, node.address);
         if node.is_silent {

@@ -1,0 +1,44 @@
+//! What the leader keeps for the owner of the cluster's data in the bucket.
+
+use cluster_state::{ClusterState, PROTECTED_HISTORY, how_to_raise};
+use consensus::RaftRole;
+use proto::meta::command::Command;
+use proto::ownership::{Claim, ClaimChange, Findings};
+use transport::{ErrorKind, RpcError};
+
+use super::Leader;
+
+impl Leader {
+    /// The newest state and its claim, if this node is the leader of a cluster that is formed.
+    pub async fn claim(&self) -> Option<(ClusterState, Claim)> {
+        if self.group.role() != RaftRole::Leader {
+            return None;
+        }
+        let view = self.group.view().await.1;
+        let claim = view.claim();
+        view.state().params.is_some().then(|| (view.into_state(), claim))
+    }
+
+    /// Replaces the claim.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Rejected`] if it is not the expected one; other kinds if this node is not the leader, or the group has no
+    /// majority.
+    pub async fn change_claim(&self, expected: Claim, new: Claim) -> Result<(), RpcError> {
+        // Replicas of an earlier release would stop at the command.
+        let state = self.group.view().await.1.into_state();
+        if state.feature_level < PROTECTED_HISTORY {
+            return Err(RpcError::new(ErrorKind::Rejected, how_to_raise(&state, PROTECTED_HISTORY)));
+        }
+        self.propose(Command::Claim(ClaimChange { expected: Some(expected), new: Some(new) })).await.map(drop)
+    }
+
+    /// Sets what the status says about the bucket and the settings of processes.
+    pub fn set_findings(&self, findings: Findings) {
+        self.observed.lock().findings = findings;
+    }
+
+    pub(crate) fn findings(&self) -> Findings {
+        self.observed.lock().findings.clone()
+    }
+}

@@ -1,0 +1,228 @@
+//! Tells operators about a lost ownership, abandoned history, and processes that differ.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::ClusterState;
+use model::NodeId;
+use parking_lot::Mutex;
+use proto::ownership::{Findings, ReportReply, ReportRequest};
+use runs::RunsError;
+use stdx::Instant;
+use telemetry::{Gauge, Registry};
+
+use crate::records::HEARTBEAT_INTERVAL;
+use crate::reports::{Reports, other_bucket};
+use crate::{History, Keeper, Ownership, Records, WATCH_LIMIT};
+
+/// How often the status and the metrics are updated.
+const INTERVAL: Duration = Duration::from_millis(500);
+/// How often the records are read while the bucket has none of another cluster.
+const ALONE_INTERVAL: Duration = Duration::from_secs(300);
+/// How often the bucket is searched again while it has abandoned history, which an operator may have deleted.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(3600);
+/// How many processes a warning names.
+const NAMED_PROCESSES: usize = 3;
+
+/// Collects the findings of the leader of meta for its log, its metrics and the status of the cluster.
+pub struct Auditor {
+    keeper: Arc<Keeper>,
+    node: NodeId,
+    reports: Mutex<Reports>,
+    abandoned: Mutex<Vec<History>>,
+    metrics: Metrics,
+}
+
+struct Metrics {
+    read_only: Gauge,
+    abandoned_clusters: Gauge,
+    other_buckets: Gauge,
+    other_settings: Gauge,
+}
+
+/// What a leader has seen of other clusters.
+#[derive(Default)]
+struct Survey {
+    read: Option<Instant>,
+    others: BTreeMap<u128, Neighbor>,
+    search: Option<Search>,
+}
+
+/// Another cluster that has records.
+struct Neighbor {
+    ran_ms: Option<i64>,
+    /// When its records were last seen to change; `None`: they were old when they were first read.
+    changed: Option<Instant>,
+}
+
+/// The last search of the bucket, and what it depended on.
+struct Search {
+    at: Instant,
+    running: BTreeSet<u128>,
+    adopted_count: usize,
+}
+
+impl Auditor {
+    /// The auditor of the node that has this keeper.
+    pub fn new(keeper: Arc<Keeper>, node: NodeId, registry: &Registry) -> Self {
+        let gauge = |name: &str, help: &str| {
+            registry.register(name, &format!("{help} Only the leader of meta reports it."), Gauge::default())
+        };
+        let metrics = Metrics {
+            read_only: gauge(
+                "ownership_read_only",
+                "Whether the cluster only reads its bucket, because it does not own its data.",
+            ),
+            abandoned_clusters: gauge(
+                "ownership_abandoned_clusters",
+                "Number of other clusters that have history in the bucket and do not run.",
+            ),
+            other_buckets: gauge(
+                "ownership_other_bucket_processes",
+                "Number of processes that have another bucket than the cluster.",
+            ),
+            other_settings: gauge(
+                "ownership_other_settings_processes",
+                "Number of processes with a setting that differs from the one in effect.",
+            ),
+        };
+        Self { keeper, node, reports: Mutex::default(), abandoned: Mutex::default(), metrics }
+    }
+
+    /// Takes the report of a process, and answers in what it differs.
+    pub fn report(&self, report: ReportRequest) -> ReportReply {
+        let mut reports = self.reports.lock();
+        reports.add(report.clone(), self.node, self.keeper.clock.now());
+        let differences = other_bucket(&report).into_iter().chain(reports.other_settings(&report)).collect();
+        ReportReply { differences, settings: reports.in_effect.clone() }
+    }
+
+    /// Never returns.
+    pub async fn run(&self) {
+        // A search of the bucket takes time, in which the other findings must be published.
+        tokio::join!(self.follow_neighbors(), self.publish());
+    }
+
+    async fn publish(&self) {
+        loop {
+            self.keeper.clock.sleep_about(INTERVAL).await;
+            self.keeper.meta.publish(self.findings());
+        }
+    }
+
+    pub(crate) fn findings(&self) -> Findings {
+        let mut warnings = Vec::new();
+        if let Ownership::ReadOnly(reason) = self.keeper.ownership() {
+            warnings.push(reason.to_string());
+        }
+        self.metrics.read_only.set(warnings.len() as i64);
+
+        let abandoned = self.abandoned.lock();
+        self.metrics.abandoned_clusters.set(abandoned.len() as i64);
+        warnings.extend(abandoned.iter().map(|history| {
+            format!(
+                "the bucket has abandoned history, which queries do not read ({history}): `ringwood ctl recover bucket` adopts it"
+            )
+        }));
+
+        let mut reports = self.reports.lock();
+        reports.expire(self.keeper.clock.now());
+        let mut differences: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for report in reports.all() {
+            for difference in other_bucket(report).into_iter().chain(reports.other_settings(report)) {
+                differences.entry(difference).or_default().push(&report.process);
+            }
+        }
+        warnings
+            .extend(differences.iter().map(|(difference, processes)| format!("{} {difference}", subject(processes))));
+        self.metrics.other_buckets.set(reports.all().filter_map(other_bucket).count() as i64);
+        let with_other_settings = reports.all().filter(|report| reports.other_settings(report).next().is_some());
+        self.metrics.other_settings.set(with_other_settings.count() as i64);
+        Findings { warnings, settings: reports.in_effect.clone() }
+    }
+
+    async fn follow_neighbors(&self) {
+        let mut survey = Survey::default();
+        loop {
+            self.keeper.clock.sleep_about(INTERVAL).await;
+            let leading = self.keeper.meta.leading().await;
+            let Some((state, _)) = leading.filter(|_| self.keeper.ownership() == Ownership::Owner) else {
+                survey = Survey::default();
+                self.abandoned.lock().clear();
+                continue;
+            };
+            if let Err(error) = self.survey(&mut survey, &state).await {
+                tracing::info!(%error, "can't look for the history of other clusters; trying again");
+                self.keeper.clock.sleep(HEARTBEAT_INTERVAL).await;
+            }
+        }
+    }
+
+    async fn survey(&self, survey: &mut Survey, state: &ClusterState) -> Result<(), RunsError> {
+        let Keeper { bucket, clock, .. } = &*self.keeper;
+        let now = clock.now();
+        let interval = if survey.others.is_empty() { ALONE_INTERVAL } else { HEARTBEAT_INTERVAL / 2 };
+        if survey.read.is_none_or(|read| now.duration_since(read) >= interval) {
+            let mut all = Records::read_all(bucket).await?;
+            all.retain(|id, _| *id != state.cluster_id && !state.runs.history.adopted_clusters.contains(id));
+            survey.note(&all, now, clock.wall_ms());
+        }
+        let running = survey.running(now);
+        let adopted_count = state.runs.history.adopted_clusters.len();
+        let is_current = |search: &Search| {
+            let is_recent = self.abandoned.lock().is_empty() || now.duration_since(search.at) < SEARCH_INTERVAL;
+            search.running == running && search.adopted_count == adopted_count && is_recent
+        };
+        if survey.search.as_ref().is_some_and(is_current) {
+            return Ok(());
+        }
+        let histories = History::find(bucket, state).await?;
+        let (shared, abandoned): (Vec<_>, Vec<_>) =
+            histories.into_iter().partition(|it| running.contains(&it.cluster_id));
+        let is_new = survey.search.is_none() && state.blocks.is_empty() && state.runs.file_count() == 0;
+        for history in shared.iter().filter(|_| is_new) {
+            tracing::warn!(%history, "this cluster is new, and its bucket has the history of another one that has run lately");
+        }
+        for history in &abandoned {
+            tracing::warn!(
+                %history,
+                "the bucket has abandoned history, which queries do not read; `ringwood ctl recover bucket` adopts it"
+            );
+        }
+        *self.abandoned.lock() = abandoned;
+        survey.search = Some(Search { at: now, running, adopted_count });
+        Ok(())
+    }
+}
+
+impl Survey {
+    /// Clocks only give the first guess, which the next looks correct.
+    fn note(&mut self, all: &BTreeMap<u128, Records>, now: Instant, now_ms: i64) {
+        self.read = Some(now);
+        self.others.retain(|cluster_id, _| all.contains_key(cluster_id));
+        for (cluster_id, Records { ran_ms, .. }) in all {
+            let is_recent = ran_ms.is_some_and(|ran_ms| now_ms.saturating_sub(ran_ms) < WATCH_LIMIT.as_millis() as i64);
+            let first = Neighbor { ran_ms: *ran_ms, changed: is_recent.then_some(now) };
+            let neighbor = self.others.entry(*cluster_id).or_insert(first);
+            if neighbor.ran_ms != *ran_ms {
+                *neighbor = Neighbor { ran_ms: *ran_ms, changed: Some(now) };
+            }
+        }
+    }
+
+    fn running(&self, now: Instant) -> BTreeSet<u128> {
+        let runs = |neighbor: &Neighbor| neighbor.changed.is_some_and(|at| now.duration_since(at) < WATCH_LIMIT);
+        self.others.iter().filter(|(_, neighbor)| runs(neighbor)).map(|(cluster_id, _)| *cluster_id).collect()
+    }
+}
+
+/// The subject of a sentence about processes, in the singular.
+fn subject(processes: &[&str]) -> String {
+    let named = processes[..processes.len().min(NAMED_PROCESSES)].join(", ");
+    match processes.len() {
+        1 => format!("the process at {named}"),
+        count if count <= NAMED_PROCESSES => format!("each of the processes at {named}"),
+        count => format!("each of {count} processes ({named}, …)"),
+    }
+}

@@ -1,0 +1,309 @@
+//! The work of meta's leader: it decides whether its state owns the cluster's data, and keeps copies of that state outdated.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bucket::{Bucket, ErrorKind};
+use cluster_state::{ClusterState, PROTECTED_HISTORY};
+use futures::future::BoxFuture;
+use proto::ownership::{Claim, Findings, Incarnation};
+use runs::{RunsError, SavedCatalog};
+use stdx::{Clock, Instant, Rng};
+use tokio::sync::watch;
+use transport::RpcError;
+
+use crate::records::HEARTBEAT_INTERVAL;
+use crate::{NotOwner, Ownership, OwnershipError, Records, is_running};
+
+/// The time between two looks at the state. They cause no requests unless there is something to do.
+const INTERVAL: Duration = Duration::from_millis(200);
+/// The least time between two incarnations, and between two attempts.
+const PAUSE: Duration = Duration::from_secs(1);
+/// How long a request to the bucket is retried, so that a failure delays the next heartbeat only so long.
+const DEADLINE: Duration = Duration::from_secs(5);
+
+/// The replica of meta on this node.
+pub trait Meta: Send + Sync {
+    /// The newest state and its claim, if this replica is the leader.
+    fn leading(&self) -> BoxFuture<'_, Option<(ClusterState, Claim)>>;
+
+    /// Returns once the replica has all committed changes. Fails if it is not the leader any more.
+    fn confirm(&self) -> BoxFuture<'_, Result<(), RpcError>>;
+
+    /// Replaces the claim, if it is the expected one.
+    fn change_claim(&self, expected: Claim, new: Claim) -> BoxFuture<'_, Result<(), RpcError>>;
+
+    /// Sets what the status of the cluster says.
+    fn publish(&self, findings: Findings);
+}
+
+/// Whether the data directory of a node is the one that it last ran in.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Directory {
+    /// It is, so no other process can be running with this state.
+    #[default]
+    Original,
+    /// It may be a clone: the node must see that no owner runs before it becomes one.
+    Unknown,
+    /// It is a copy, which only an operator makes the owner.
+    Copy,
+}
+
+/// Keeps the ownership while its replica of meta is the leader.
+pub struct Keeper {
+    pub(crate) meta: Arc<dyn Meta>,
+    /// Without a guard.
+    pub(crate) bucket: Bucket,
+    pub(crate) clock: Clock,
+    directory: watch::Sender<Directory>,
+    rng: Rng,
+    ownership: watch::Sender<Ownership>,
+    /// Locked while the claim changes.
+    term: tokio::sync::Mutex<Term>,
+}
+
+/// What the keeper has done since its replica became the leader.
+#[derive(Default)]
+struct Term {
+    checked: Option<Instant>,
+    heartbeat: Option<Instant>,
+    /// The catalog when the current incarnation began; `None`: this leader has begun none.
+    catalog: Option<CatalogMark>,
+    has_failed: bool,
+}
+
+/// Changes with the catalog.
+#[derive(Clone, Copy, PartialEq)]
+struct CatalogMark {
+    sequence: u64,
+    block_count: usize,
+    block_bytes: u64,
+}
+
+impl CatalogMark {
+    fn of(state: &ClusterState) -> Self {
+        let sequence = state.runs.history.sequence;
+        Self { sequence, block_count: state.blocks.len(), block_bytes: state.blocks.size_bytes() }
+    }
+}
+
+impl Keeper {
+    /// `bucket` has no guard. The keeper changes `directory` when it learns more about it.
+    pub fn new(
+        meta: Arc<dyn Meta>,
+        bucket: &Bucket,
+        directory: watch::Sender<Directory>,
+        clock: Clock,
+        rng: Rng,
+    ) -> Self {
+        let bucket = bucket.with_deadline(DEADLINE);
+        Self { meta, bucket, clock, directory, rng, ownership: watch::Sender::default(), term: Default::default() }
+    }
+
+    /// The result of the last check; undecided unless the replica is the leader.
+    pub fn ownership(&self) -> Ownership {
+        *self.ownership.borrow()
+    }
+
+    /// The same with the claim, for a [`Guard`](crate::Guard).
+    pub async fn reply(&self) -> proto::ownership::CheckReply {
+        let claim = self.meta.leading().await.map(|(_, claim)| claim);
+        match (self.ownership(), claim) {
+            // The feature level has just been raised, and the first incarnation is not recorded yet.
+            (Ownership::Owner, Some(Claim { current: None, .. })) | (_, None) => Default::default(),
+            (ownership, Some(claim)) => ownership.to_proto(claim),
+        }
+    }
+
+    /// Never returns.
+    pub async fn run(&self) {
+        loop {
+            self.clock.sleep_about(INTERVAL).await;
+            let mut term = self.term.lock().await;
+            let Some((state, _)) = self.meta.leading().await else {
+                *term = Term::default();
+                self.ownership.send_replace(Ownership::Undecided);
+                continue;
+            };
+            if !self.is_due(&term, &state) {
+                continue;
+            }
+            term.checked = Some(self.clock.now());
+            let kept = self.keep(&mut term).await;
+            let had_failed = std::mem::take(&mut term.has_failed);
+            match kept {
+                Ok(()) => self.decide(Ownership::Owner),
+                Err(OwnershipError::NotOwner(reason)) => self.decide(Ownership::ReadOnly(reason)),
+                // The next leader checks again.
+                Err(OwnershipError::Meta(_) | OwnershipError::Undecided) => term.has_failed = true,
+                Err(error) => {
+                    term.has_failed = true;
+                    if !had_failed {
+                        tracing::warn!(%error, "can't record the owner in the bucket; trying again");
+                    }
+                }
+            }
+        }
+    }
+
+    /// Makes this state the owner, with an incarnation that an operator has recorded.
+    ///
+    /// # Errors
+    /// If the bucket lacks that incarnation or has a later one, or a request fails.
+    pub async fn hand_over(&self, incarnation: Incarnation) -> Result<(), OwnershipError> {
+        let mut term = self.term.lock().await;
+        let (state, claim) = self.newest().await?;
+        // The request is repeated.
+        if claim.current.is_some_and(|current| current.number >= incarnation.number) {
+            return Ok(());
+        }
+        let new = Claim { current: Some(incarnation), next: None, sequence: state.runs.history.sequence };
+        Records::read(&self.bucket, state.cluster_id).await?.check(&new)?;
+        self.meta.change_claim(claim, new).await?;
+        tracing::warn!("an operator has made this state of the cluster the owner of its data in the bucket");
+        self.directory.send_replace(Directory::Original);
+        self.ownership.send_replace(Ownership::Undecided);
+        *term = Term::default();
+        Ok(())
+    }
+
+    fn is_due(&self, term: &Term, state: &ClusterState) -> bool {
+        let is_urgent = match self.ownership() {
+            Ownership::Undecided => true,
+            Ownership::Owner => {
+                term.has_failed || needs_incarnation(term, state) || self.has_passed(term.heartbeat, HEARTBEAT_INTERVAL)
+            }
+            Ownership::ReadOnly(_) => false,
+        };
+        self.has_passed(term.checked, if is_urgent { PAUSE } else { HEARTBEAT_INTERVAL })
+    }
+
+    fn has_passed(&self, since: Option<Instant>, duration: Duration) -> bool {
+        since.is_none_or(|since| self.clock.now().duration_since(since) >= duration)
+    }
+
+    fn decide(&self, ownership: Ownership) {
+        match (self.ownership.send_replace(ownership), ownership) {
+            (before, _) if before == ownership => {}
+            (_, Ownership::ReadOnly(reason)) => tracing::error!(
+                bucket = self.bucket.url(),
+                %reason,
+                "the cluster does not own its data in the bucket; it ships, merges and deletes nothing"
+            ),
+            _ => tracing::info!(bucket = self.bucket.url(), "the cluster owns its data in the bucket"),
+        }
+    }
+
+    async fn newest(&self) -> Result<(ClusterState, Claim), OwnershipError> {
+        self.meta.confirm().await?;
+        self.meta.leading().await.ok_or(OwnershipError::Undecided)
+    }
+
+    /// Checks that the state is the owner, and records that it runs.
+    async fn keep(&self, term: &mut Term) -> Result<(), OwnershipError> {
+        let (state, claim) = self.newest().await?;
+        let records = Records::read(&self.bucket, state.cluster_id).await?;
+        match records.check(&claim) {
+            Err(NotOwner::OtherBucket) if self.lacks_only_records(&state, &records).await? => term.catalog = None,
+            checked => checked?,
+        }
+        if needs_incarnation(term, &state) {
+            if term.catalog.is_none() {
+                self.check_start(&state).await?;
+                // A copy of the state may have the same successor, so only the one after it tells them apart.
+                if claim.next.is_some() {
+                    self.advance(&records).await?;
+                }
+            }
+            term.catalog = Some(self.advance(&records).await?);
+        }
+        if self.has_passed(term.heartbeat, HEARTBEAT_INTERVAL) {
+            match records.write_heartbeat(&self.bucket, &self.rng).await {
+                // A store that protects its objects overwrites none. A new incarnation shows as well that the owner runs.
+                Err(error) if error.kind() == ErrorKind::Rejected && term.catalog.is_some() => {
+                    term.catalog = Some(self.advance(&records).await?);
+                }
+                Err(error) if error.kind() == ErrorKind::Rejected => {
+                    tracing::debug!(%error, "the heartbeat is refused, and the feature level has no incarnations");
+                }
+                written => written?,
+            }
+            term.heartbeat = Some(self.clock.now());
+        }
+        Ok(())
+    }
+
+    /// Whether a bucket without the current incarnation has all that the cluster needs: the catalog is empty, or its objects
+    /// were copied without the records.
+    async fn lacks_only_records(&self, state: &ClusterState, records: &Records) -> Result<bool, OwnershipError> {
+        let manifests = state.runs.manifests().map(|manifest| &manifest.key);
+        // The ids of blocks and the names of manifests begin with a time.
+        let newest_manifest = manifests.max_by_key(|key| key.rsplit('/').next());
+        let newest_block = state.blocks.values().next_back().map(|block| &block.key);
+        for key in newest_manifest.into_iter().chain(newest_block) {
+            match self.bucket.size(key).await {
+                Ok(_) if records.incarnations.is_empty() => {}
+                Err(error) if error.kind() != ErrorKind::NotFound => return Err(error.into()),
+                _ => return Ok(false),
+            }
+        }
+        Ok(true)
+    }
+
+    /// The checks before the first incarnation of a leader, for the copies that the records do not show to be outdated.
+    async fn check_start(&self, state: &ClusterState) -> Result<(), OwnershipError> {
+        match SavedCatalog::check_current(&self.bucket, state).await {
+            Err(RunsError::Outdated { .. }) => return Err(NotOwner::Outdated.into()),
+            checked => checked?,
+        };
+        let directory = *self.directory.borrow();
+        match directory {
+            Directory::Original => Ok(()),
+            Directory::Copy => Err(NotOwner::Copy.into()),
+            Directory::Unknown => {
+                tracing::info!("the data directory may be a clone; watching the bucket for another owner");
+                let is_running = || is_running(&self.bucket, state.cluster_id, &self.clock);
+                // The first change may be the last request of the former leader.
+                let is_copy = is_running().await? && is_running().await?;
+                self.meta.confirm().await?;
+                self.directory.send_replace(if is_copy { Directory::Copy } else { Directory::Original });
+                // The records are checked again.
+                Err(if is_copy { NotOwner::Copy.into() } else { OwnershipError::Undecided })
+            }
+        }
+    }
+
+    /// Begins the next incarnation, and returns the catalog that it began with. Meta has it before the bucket does, so that the
+    /// next leader recognizes it after a crash at any step.
+    async fn advance(&self, records: &Records) -> Result<CatalogMark, OwnershipError> {
+        let (state, before) = self.newest().await?;
+        let number = before.current.map_or(0, |current| current.number) + 1;
+        let next = before.next.unwrap_or(Incarnation { number, token: self.rng.u64() });
+        let claim = Claim { next: Some(next), ..before };
+        self.meta.change_claim(before, claim).await?;
+        records.write(&self.bucket, next).await?;
+        // Of two states that write at the same time, at least one finds the other's record here.
+        let records = Records::read(&self.bucket, state.cluster_id).await?;
+        if let Err(reason) = records.check(&claim) {
+            // A deposed leader sees the incarnations of its successor, who may have confirmed this one.
+            self.meta.change_claim(claim, claim).await?;
+            self.bucket.delete(&records.key_of(next)).await?;
+            return Err(reason.into());
+        }
+        let sequence = state.runs.history.sequence;
+        self.meta.change_claim(claim, Claim { current: Some(next), next: None, sequence }).await?;
+        for earlier in records.incarnations.iter().filter(|it| it.number < next.number) {
+            match self.bucket.delete(&records.key_of(*earlier)).await {
+                // The probe of the bucket reports a store that deletes nothing.
+                Err(error) if error.kind() == ErrorKind::Rejected => break,
+                deleted => deleted?,
+            }
+        }
+        Ok(CatalogMark::of(&state))
+    }
+}
+
+/// Whether a copy of the state from before now could not be told from the state.
+fn needs_incarnation(term: &Term, state: &ClusterState) -> bool {
+    state.feature_level >= PROTECTED_HISTORY && term.catalog != Some(CatalogMark::of(state))
+}
