@@ -82,7 +82,7 @@ impl Querier {
             let aggregates = manifest.aggregates.as_deref().filter(|_| !hourly.is_empty());
             // Chunks in the order of time need no sorting of samples. Only runs of one day can conflict, and they keep their order.
             for (day, runs) in manifest.days() {
-                // The runs of a day without raw floats have only histograms, also such as came after its aggregates.
+                // The runs of a day without raw floats have histograms, and samples that came after its aggregates.
                 let replaced_by = aggregates.filter(|it| hourly.contains(&day) && !it.days[&day].raw_is_gone);
                 let is_read = |file: &&Arc<RunFile>| {
                     file.may_match(matchers, range) && replaced_by.is_none_or(|it| has_histograms(it, file, matchers))

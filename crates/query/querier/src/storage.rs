@@ -183,7 +183,7 @@ impl Storage {
             Some(bucket) => bucket.opening.acquire_many(blocks.len().min(OPENING_PER_SELECTION) as u32).await.ok(),
             None => None,
         };
-        if !hints.hourly && !hints.labels_only {
+        if !hints.hourly && !hints.allows_aggregates && !hints.labels_only {
             let gone: Vec<_> = blocks.extract_if(.., |listed| matches!(listed, Listed::Hours(..))).collect();
             for listed in gone {
                 self.refuse_gone(listed, select, mask, budget).boxed().await?;

@@ -1,14 +1,18 @@
 //! Hourly aggregates of floats.
 
 mod columns;
+mod overlap;
 #[cfg(test)]
 mod tests;
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use model::{CompensatedSum, Labels, TimeRange, Timestamp, is_stale};
 
 pub use self::columns::{HourColumn, HourEncoder, HourFields};
+pub use self::overlap::Covered;
+use crate::series::within;
 use crate::start_time::{SampleStart, is_reset};
 use crate::{Chunk, QueryError, Samples, Series};
 
@@ -79,14 +83,14 @@ impl Edge {
 pub struct Hourly {
     /// The chunks.
     pub chunks: Vec<Chunk>,
-    /// The days that are read from these chunks. Raw floats of these days are ignored.
+    /// The days that are read from these chunks. Raw floats of these days count only where no aggregate covers them.
     pub days: Arc<[TimeRange]>,
     /// Aggregates that have a sample in one of these ranges are deleted.
     pub deleted: Vec<TimeRange>,
 }
 
 impl Hour {
-    /// From its first sample to just after its last one, markers included.
+    /// The times that it covers: from its first sample to just after its last one, markers included.
     pub fn range(&self) -> TimeRange {
         let last_ms = self.stale_ms.unwrap_or(self.last.time_ms);
         TimeRange::inclusive(Timestamp(if self.count == 0 { last_ms } else { self.first.time_ms }), Timestamp(last_ms))
@@ -106,6 +110,24 @@ impl Hour {
             [start_ms, first.time_ms, first.start_ms, last.time_ms, last.start_ms, stale_ms.unwrap_or(i64::MIN)];
         let [h, i, j, k, l, m] = times.map(i64::cast_unsigned);
         [a, b, c, d, e, f, g, h, i, j, k, l, m, count.into()]
+    }
+
+    /// The aggregate with these [bits](Self::to_bits).
+    pub fn from_bits(bits: [u64; 14]) -> Self {
+        let [a, b, c, d, e, f, g, h, i, j, k, l, m, count] = bits;
+        let [sum, min, max, first_value, last_value, resets, restarts] = [a, b, c, d, e, f, g].map(f64::from_bits);
+        let [start_ms, first_ms, first_start_ms, last_ms, last_start_ms, stale_ms] =
+            [h, i, j, k, l, m].map(u64::cast_signed);
+        let first = Edge { value: first_value, time_ms: first_ms, start_ms: first_start_ms };
+        let last = Edge { value: last_value, time_ms: last_ms, start_ms: last_start_ms };
+        let stale_ms = (stale_ms != i64::MIN).then_some(stale_ms);
+        Self { start_ms, count: count as u32, sum, min, max, first, last, resets, restarts, stale_ms }
+    }
+
+    /// The aggregate of some rows of floats, which are within the hour that begins at `start_ms`.
+    fn of_rows(start_ms: i64, samples: &Samples, rows: Range<usize>) -> Self {
+        let starts = samples.float_starts.get(rows.clone()).unwrap_or_default();
+        Self::of(start_ms, &samples.float_times[rows.clone()], &samples.floats[rows], starts)
     }
 
     /// The aggregate of some floats of one hour. `starts` may be empty.
@@ -149,8 +171,9 @@ fn hour_start_ms(time_ms: i64) -> i64 {
     time_ms.saturating_sub(1).div_euclid(HOUR_MS).saturating_mul(HOUR_MS).saturating_add(1)
 }
 
-/// Appends the aggregates of those floats whose hours are wanted.
-fn aggregate(samples: &Samples, is_wanted: impl Fn(Timestamp) -> bool, hours: &mut Vec<Hour>) {
+/// Adds floats to ascending aggregates, except those that these cover. New hours are appended.
+fn aggregate(samples: &Samples, hours: &mut Vec<Hour>) {
+    let stored_count = hours.len();
     let times = &samples.float_times;
     let mut from = 0;
     while let Some(&time_ms) = times.get(from) {
@@ -158,9 +181,9 @@ fn aggregate(samples: &Samples, is_wanted: impl Fn(Timestamp) -> bool, hours: &m
         let start_ms = if in_day_ms == 0 { time_ms } else { hour_start_ms(time_ms) };
         let length_ms = if in_day_ms == 0 { 1 } else { HOUR_MS.min(DAY_MS - start_ms.rem_euclid(DAY_MS)) };
         let to = from + times[from..].partition_point(|time| time.saturating_sub(start_ms) < length_ms).max(1);
-        if is_wanted(Timestamp(time_ms)) {
-            let starts = samples.float_starts.get(from..to).unwrap_or_default();
-            hours.push(Hour::of(start_ms, &times[from..to], &samples.floats[from..to], starts));
+        match hours[..stored_count].binary_search_by_key(&start_ms, |hour| hour.start_ms) {
+            Ok(at) => hours[at] = hours[at].extended(samples, from..to),
+            Err(_) => hours.push(Hour::of_rows(start_ms, samples, from..to)),
         }
         from = to;
     }
@@ -192,20 +215,34 @@ impl Series {
         hours: &mut Vec<Hour>,
         samples: &mut Samples,
     ) -> Result<(), QueryError> {
-        hours.clear();
-        let stored = || self.chunks.iter().filter_map(|it| if let Chunk::Hourly(it) = it { Some(&**it) } else { None });
-        for hourly in stored() {
-            hourly.append_to(range, fields, hours)?;
-        }
         self.read(range, samples)?;
-        aggregate(samples, |time| !stored().any(|hourly| hourly.has(time)), hours);
+        let has_floats = |days: &TimeRange| !within(&samples.float_times, *days).is_empty();
+        let has_both = self.hourly().any(|hourly| hourly.days.iter().any(has_floats));
+        self.read_stored_hours(range, if has_both { HourFields::ALL } else { fields }, hours)?;
+        aggregate(samples, hours);
         samples.float_times.clear();
         samples.floats.clear();
         samples.float_starts.clear();
-        if !hours.is_sorted_by_key(|hour| hour.start_ms) {
-            hours.sort_by_key(|hour| hour.start_ms);
-        }
+        sort(hours);
         Ok(())
+    }
+
+    /// Reads only the stored aggregates, ascending. `hours` is cleared first.
+    fn read_stored_hours(&self, range: TimeRange, fields: HourFields, hours: &mut Vec<Hour>) -> Result<(), QueryError> {
+        hours.clear();
+        self.hourly().try_for_each(|hourly| hourly.append_to(range, fields, hours))?;
+        sort(hours);
+        Ok(())
+    }
+
+    fn hourly(&self) -> impl Iterator<Item = &Hourly> {
+        self.chunks.iter().filter_map(|chunk| if let Chunk::Hourly(hourly) = chunk { Some(&**hourly) } else { None })
+    }
+}
+
+fn sort(hours: &mut [Hour]) {
+    if !hours.is_sorted_by_key(|hour| hour.start_ms) {
+        hours.sort_by_key(|hour| hour.start_ms);
     }
 }
 

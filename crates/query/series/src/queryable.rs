@@ -39,6 +39,8 @@ pub struct Hints {
     pub newest_only: bool,
     /// Whether the series are read with [`Series::read_hours`], so that storage may return aggregates instead of floats.
     pub hourly: bool,
+    /// Whether days without raw floats return their aggregates instead of an error. Other days return raw samples.
+    pub allows_aggregates: bool,
     /// The maximum number of series; 0 means no limit.
     pub limit: usize,
     /// The series that are needed. Storage may return others as well.

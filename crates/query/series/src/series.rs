@@ -39,7 +39,8 @@ pub enum Chunk {
         /// A chunk, see `docs/formats/chunk.md`.
         bytes: Bytes,
     },
-    /// Aggregates, which only [`Series::read_hours`] reads. Storage returns them only for [`Hints::hourly`](crate::Hints::hourly).
+    /// Aggregates, which [`Series::read`] skips. Storage returns them only for [`Hints::hourly`](crate::Hints::hourly) and
+    /// [`Hints::allows_aggregates`](crate::Hints::allows_aggregates).
     Hourly(Box<Hourly>),
 }
 
@@ -241,7 +242,7 @@ fn append_histograms(
 }
 
 /// The positions of the timestamps in a range.
-fn within(times: &[i64], range: TimeRange) -> std::ops::Range<usize> {
+pub(crate) fn within(times: &[i64], range: TimeRange) -> std::ops::Range<usize> {
     let before = |end: Timestamp| times.partition_point(|time| *time < end.as_ms());
     before(range.start())..before(range.end())
 }

@@ -108,3 +108,62 @@ fn a_deletion_removes_the_hours_that_have_one_of_its_times() {
     let starts: Vec<i64> = hours_of(&series, TimeRange::ALL).iter().map(|hour| hour.start_ms).collect();
     assert_eq!(starts, [1, 3 * HOUR_MS + 1]);
 }
+
+/// A counter with a sample every five minutes of three hours, which resets now and then.
+fn counter(rows: impl Iterator<Item = i64>) -> Series {
+    raw(rows.map(|row| (row * 300_000, (row % 7) as f64, 0)))
+}
+
+fn with_raw(mut stored: Series, raw: Series) -> Series {
+    stored.chunks.extend(raw.chunks);
+    stored
+}
+
+#[test]
+fn raw_floats_beside_an_aggregate_count_once() {
+    let all = hours_of(&counter(0..36), TimeRange::ALL);
+    assert_eq!(bits(&all.iter().map(|hour| Hour::from_bits(hour.to_bits())).collect::<Vec<_>>()), bits(&all));
+    for (from, to) in (0..36).flat_map(|from| (from..36).map(move |to| (from, to))) {
+        let part = stored(&hours_of(&counter(from..to), TimeRange::ALL), TimeRange::ALL);
+        for raw in [counter(0..36), counter((0..from).chain(to..36))] {
+            assert_eq!(bits(&hours_of(&with_raw(part.clone(), raw), TimeRange::ALL)), bits(&all), "{from}..{to}");
+        }
+    }
+}
+
+#[test]
+fn aggregates_are_joined_unless_they_overlap() {
+    let hour = |rows| hours_of(&counter(rows), TimeRange::ALL)[0];
+    assert_eq!(hour(7..13).joined(hour(1..7)).unwrap().to_bits(), hour(1..13).to_bits());
+    assert!(hour(1..8).joined(hour(7..13)).is_none());
+    assert_eq!(
+        [1..9, 1..4, 5..9, 2..4, 1..10].map(|rows| hour(1..9).includes(&hour(rows))),
+        [true, true, true, false, false]
+    );
+}
+
+#[test]
+fn covered_floats_are_known_only_if_the_aggregate_shows_it() {
+    let aggregate = stored(&hours_of(&counter(2..9), TimeRange::ALL), TimeRange::ALL);
+    let check = |raw| {
+        let covered = with_raw(aggregate.clone(), raw).read_covered(&mut Samples::new()).unwrap();
+        covered.iter().map(|it| (it.count, it.is_known)).collect::<Vec<_>>()
+    };
+    assert_eq!(check(counter(0..36)), [(7, true)]);
+    assert_eq!(check(counter(8..36)), [(1, true)]);
+    assert_eq!(check(counter(9..36)), []);
+    assert_eq!(check(counter(2..4)), [(2, false)]);
+    assert_eq!(
+        check(raw((2..9).map(|row| (row * 300_000, if row == 4 { 4.5 } else { (row % 7) as f64 }, 0)))),
+        [(7, false)]
+    );
+}
+
+#[test]
+fn the_edges_of_aggregates_are_read_as_samples() {
+    let series = with_raw(stored(&hours_of(&counter(0..14), TimeRange::ALL), TimeRange::ALL), counter(20..21));
+    let mut samples = Samples::new();
+    assert_eq!(series.read_with_edges(TimeRange::ALL, &mut samples).unwrap(), 10);
+    assert_eq!(samples.float_times, [0, 1, 12, 13, 20].map(|row| row * 300_000));
+    assert_eq!(samples.floats, [0.0, 1.0, 5.0, 6.0, 6.0]);
+}
