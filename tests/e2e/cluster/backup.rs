@@ -110,7 +110,7 @@ fn a_new_cluster_answers_as_the_old_one_did() {
 }
 
 #[test]
-fn days_that_have_only_aggregates_are_restored_and_not_exported() {
+fn days_that_have_only_aggregates_are_restored_and_exported() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let start_ms = days_ago(5);
@@ -121,10 +121,12 @@ fn days_that_have_only_aggregates_are_restored_and_not_exported() {
     let url = format!("--url=http://127.0.0.1:{old}");
     wait_until("only aggregates are left", TIMEOUT, || {
         let (_, text, said) = run(&binary(), folder, &["tool", "export", "-", "--tenant=team", &url]);
+        // Of 288 samples a day, the first and the last one of each hour are left.
+        let count = text.lines().filter(|line| line.starts_with(r#"requests_total{job="api",pod="1"}"#)).count();
         (said.contains("only hourly aggregates")
-            && text.starts_with("# TYPE raw unknown\n")
-            && text.lines().count() == 3)
-            .then_some(())
+            && text.contains("# TYPE raw unknown\n")
+            && (144..=147).contains(&count))
+        .then_some(())
     });
     order(folder, old, &["backup", "backups"]);
 

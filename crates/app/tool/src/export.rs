@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
-use api::{parse_time, rfc3339};
+use api::parse_time;
 use clap::{Args, ValueEnum};
 use ctl::{BucketChoice, Cluster, Place, until_interrupted};
-use export::{BlockOptions, Export, ExportError, Progress, RawDays, Summary};
+use export::{BlockOptions, Export, ExportError, Progress, Summary, days_within};
 use model::{Matcher, TenantId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use promql::ParseOptions;
@@ -76,11 +76,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     let cluster = Cluster::with_catalog(&options.place).await?;
     let querier = cluster.querier(cluster.bucket(&options.bucket).await?).await?;
     let storage = querier.storage(&options.tenant, Consistency::Strong);
-    let days = querier.days(&options.tenant).await?;
-    let RawDays { days, gone_before } = RawDays::new(&*storage, &days, range);
-    if let Some(time) = gone_before {
-        eprintln!("The export starts at {}: retention has left only hourly aggregates of earlier days.", rfc3339(time));
-    }
+    let days = days_within(&querier.days(&options.tenant).await?, range);
     let nothing = format!("tenant {} has no such samples: check --tenant, --match, --start and --end", options.tenant);
     if days.is_empty() {
         bail!(nothing);
@@ -93,6 +89,9 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         bail!(nothing);
     }
     eprintln!("{}", text_of(summary, format));
+    if let Some(warning) = summary.warning() {
+        eprintln!("warning: {warning}");
+    }
     Ok(ExitCode::SUCCESS)
 }
 
@@ -187,7 +186,7 @@ fn progress() -> impl Fn(Progress) + Send + Sync {
 }
 
 fn text_of(summary: Summary, format: Format) -> String {
-    let Summary { samples, blocks, omitted_markers, omitted_histograms } = summary;
+    let Summary { samples, blocks, omitted_markers, omitted_histograms, .. } = summary;
     let lacks = "which the format can't express";
     match format {
         Format::Blocks => format!("Exported {samples} samples in {blocks} blocks."),

@@ -80,6 +80,10 @@ impl Blocks {
 }
 
 impl Sink for Blocks {
+    fn summary(&mut self) -> &mut Summary {
+        &mut self.summary
+    }
+
     fn add(&mut self, labels: &Labels, samples: &Samples) -> Result<(), ExportError> {
         let block = match &mut self.open {
             Some(block) => block,

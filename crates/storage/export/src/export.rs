@@ -51,12 +51,30 @@ pub struct Summary {
     pub omitted_markers: u64,
     /// The number of native histograms that were left out.
     pub omitted_histograms: u64,
+    /// The number of floats that exist only within hourly aggregates. The first and the last one of each hour are written.
+    pub aggregated_floats: u64,
+}
+
+impl Summary {
+    /// A warning for a person, if the export lacks samples that only aggregates have.
+    pub fn warning(&self) -> Option<String> {
+        let count = self.aggregated_floats;
+        (count > 0).then(|| {
+            format!(
+                "some days have only hourly aggregates, of which the first and the last sample of each hour are exported: \
+                 {count} samples between these are left out"
+            )
+        })
+    }
 }
 
 /// Writes a format.
 pub(crate) trait Sink: Send + 'static {
     /// Adds a series that has samples.
     fn add(&mut self, labels: &Labels, samples: &Samples) -> Result<(), ExportError>;
+
+    /// What it has written so far.
+    fn summary(&mut self) -> &mut Summary;
 }
 
 impl Export {
@@ -80,14 +98,15 @@ impl Export {
         selectors: Vec<Arc<[Matcher]>>,
         range: TimeRange,
     ) -> Result<S, ExportError> {
-        let select = |matchers| self.storage.select(Select { matchers, range, hints: Hints::default() }, &self.budget);
+        let hints = Hints { allows_aggregates: true, ..Hints::default() };
+        let select = |matchers| self.storage.select(Select { matchers, range, hints: hints.clone() }, &self.budget);
         let selecting: Vec<_> = selectors.into_iter().map(select).collect();
         let mut batches = merge(try_join_all(selecting).await?);
         while let Some(batch) = batches.try_next().await? {
             let writing = self.cpu.run(move || {
                 let mut samples = Samples::new();
                 for series in batch {
-                    series.read(range, &mut samples)?;
+                    sink.summary().aggregated_floats += series.read_with_edges(range, &mut samples)?;
                     if !samples.is_empty() {
                         sink.add(&series.labels, &samples)?;
                     }

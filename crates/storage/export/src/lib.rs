@@ -15,7 +15,7 @@ mod temporary;
 mod tests;
 
 pub use blocks::BlockOptions;
-pub use days::RawDays;
+pub use days::days_within;
 pub use error::ExportError;
 pub use export::{Export, Progress, Summary};
 pub use temporary::Temporary;

@@ -60,6 +60,10 @@ impl Text {
 }
 
 impl Sink for Text {
+    fn summary(&mut self) -> &mut Summary {
+        &mut self.summary
+    }
+
     fn add(&mut self, labels: &Labels, samples: &Samples) -> Result<(), ExportError> {
         let histogram_markers = samples.histograms.iter().filter(|histogram| is_stale(histogram.sum)).count();
         let float_markers = samples.floats.iter().filter(|value| is_stale(**value)).count();

@@ -92,6 +92,10 @@ impl Rows {
 }
 
 impl Sink for Table {
+    fn summary(&mut self) -> &mut Summary {
+        &mut self.summary
+    }
+
     fn add(&mut self, labels: &Labels, samples: &Samples) -> Result<(), ExportError> {
         let rows = &mut self.rows;
         let before = self.summary.samples;

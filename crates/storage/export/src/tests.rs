@@ -9,13 +9,13 @@ use futures::{FutureExt, StreamExt, stream};
 use model::{Histogram, Labels, Matcher, STALE_NAN, Sample, Span, TimeRange, Timestamp, Value};
 use parquet::file::reader::{FileReader, SerializedFileReader};
 use series::{
-    Aggregated, Budget, Chunk, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryError,
-    QueryFuture, Queryable, Samples, Select, Series, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts,
-    unsupported,
+    Aggregated, Budget, Chunk, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, HourColumn, HourEncoder,
+    LabelQuery, QueryError, QueryFuture, Queryable, Samples, Select, Series, SeriesExemplars, SeriesStream,
+    ShardResult, ShardWork, Texts, Times, unsupported,
 };
 use stdx::{Clock, CpuPool, RealDisk, Rng};
 
-use crate::{BlockOptions, Export, ExportError, RawDays, Summary};
+use crate::{BlockOptions, Export, ExportError, Summary, days_within};
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -39,10 +39,8 @@ impl Queryable for Stored {
         async move { Ok(stream::iter(batches.into_iter().chain(failure)).boxed()) }.boxed()
     }
 
-    /// The days -9 to -5 have only aggregates.
-    fn aggregated(&self, range: TimeRange) -> Aggregated {
-        let gone = TimeRange::new(Timestamp(-9 * DAY_MS), Timestamp(-4 * DAY_MS));
-        if range.overlaps(gone) { Aggregated::Only } else { Aggregated::No }
+    fn aggregated(&self, _: TimeRange) -> Aggregated {
+        Aggregated::No
     }
 
     fn exemplars(&self, _: ExemplarQuery, _: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
@@ -136,7 +134,10 @@ up NaN 1.0011
 # EOF
 "#;
     assert_eq!(text, expected);
-    assert_eq!(summary, Summary { samples: 4, blocks: 0, omitted_markers: 1, omitted_histograms: 1 });
+    assert_eq!(
+        summary,
+        Summary { samples: 4, blocks: 0, omitted_markers: 1, omitted_histograms: 1, aggregated_floats: 0 }
+    );
 }
 
 #[tokio::test]
@@ -208,14 +209,29 @@ async fn a_failure_leaves_only_complete_blocks() {
     assert_eq!(unsorted.unwrap_err().to_string(), "the storage has returned the series latency out of order");
 }
 
+#[tokio::test]
+async fn of_a_day_without_raw_floats_the_ends_of_each_hour_are_exported() {
+    let raw = series(&[("__name__", "old")], (1..=5).map(|second| (second * 1000, Value::Float(second as f64))));
+    let mut hours = Vec::new();
+    raw.read_hours(TimeRange::ALL, &mut hours, &mut Samples::new()).unwrap();
+    let chunk = |column: HourColumn<'_>| Chunk::Encoded {
+        times: Arc::new(Times::new(column.times.to_vec().into())),
+        bytes: column.bytes.to_vec().into(),
+    };
+    let chunks = HourEncoder::new(0, 1).encode(&hours).map(chunk).collect();
+    let aggregated = Series::of_aggregates(raw.labels, chunks, Arc::new([TimeRange::ALL]));
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let summary = export_of(vec![aggregated], false).to_openmetrics(Box::new(file.reopen().unwrap())).await.unwrap();
+    assert_eq!(summary, Summary { samples: 2, aggregated_floats: 3, ..Summary::default() });
+    let text = fs::read_to_string(file.path()).unwrap();
+    assert_eq!(
+        text.lines().filter_map(|line| line.strip_prefix("old ")?.split(' ').next()).collect::<Vec<_>>(),
+        ["1", "5"]
+    );
+}
+
 #[test]
-fn an_export_starts_after_the_days_that_have_only_aggregates() {
-    let storage = Stored { series: Vec::new(), is_broken: false };
-    let days = [-12, -5, -4, 1];
+fn days_are_cut_to_the_range() {
     let range = |start, end| TimeRange::new(Timestamp(start), Timestamp(end));
-    let all = RawDays::new(&storage, &days, TimeRange::ALL);
-    assert_eq!(all.gone_before, Some(Timestamp(-4 * DAY_MS)));
-    assert_eq!(all.days, [range(-4 * DAY_MS, -3 * DAY_MS), range(DAY_MS, 2 * DAY_MS)]);
-    let part = RawDays::new(&storage, &days, range(0, DAY_MS + 5));
-    assert_eq!(part, RawDays { days: vec![range(DAY_MS, DAY_MS + 5)], gone_before: None });
+    assert_eq!(days_within(&[-4, 1], range(0, DAY_MS + 5)), [range(DAY_MS, DAY_MS + 5)]);
 }

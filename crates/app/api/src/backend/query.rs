@@ -60,12 +60,12 @@ pub trait QueryBackend {
         None
     }
 
-    /// Writes the samples of a tenant as blocks of Prometheus, and returns the name of their folder.
+    /// Writes the samples of a tenant as blocks of Prometheus.
     fn snapshot<'a>(
         &'a self,
         _tenant: &'a TenantId,
         _skips_head: bool,
-    ) -> BoxFuture<'a, Result<String, SnapshotError>> {
+    ) -> BoxFuture<'a, Result<Snapshot, SnapshotError>> {
         Box::pin(async { Err(SnapshotError::Failed(BackendError::setup("this process makes no snapshots"))) })
     }
 
@@ -78,6 +78,15 @@ pub trait QueryBackend {
     fn link<'a>(&'a self, _id: &'a str) -> BoxFuture<'a, Result<Option<String>, BackendError>> {
         Box::pin(async { Ok(None) })
     }
+}
+
+/// A snapshot that is complete.
+#[derive(Debug)]
+pub struct Snapshot {
+    /// The name of its folder.
+    pub name: String,
+    /// What it lacks, for a person.
+    pub warning: Option<String>,
 }
 
 /// Why there is no snapshot.

@@ -5,7 +5,7 @@ mod snapshots;
 
 use std::sync::Arc;
 
-use api::{BackendError, MetadataByMetric, QueryBackend, QueryCeilings, QueryLog, SnapshotError};
+use api::{BackendError, MetadataByMetric, QueryBackend, QueryCeilings, QueryLog, Snapshot, SnapshotError};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::TenantId;
@@ -73,7 +73,11 @@ impl QueryBackend for ProcessBackend {
         self.settings.query_log().map(|log| log as Arc<dyn QueryLog>)
     }
 
-    fn snapshot<'a>(&'a self, tenant: &'a TenantId, skips_head: bool) -> BoxFuture<'a, Result<String, SnapshotError>> {
+    fn snapshot<'a>(
+        &'a self,
+        tenant: &'a TenantId,
+        skips_head: bool,
+    ) -> BoxFuture<'a, Result<Snapshot, SnapshotError>> {
         match &self.snapshots {
             Some(snapshots) => snapshots.create(tenant, skips_head).boxed(),
             None => async { Err(BackendError::setup(not_a_querier()).into()) }.boxed(),

@@ -6,9 +6,9 @@ use axum::extract::State;
 use axum::response::Response;
 
 use super::tenant_of;
-use crate::answer::success;
+use crate::answer::{Annotations, success_with};
 use crate::app::App;
-use crate::backend::SnapshotError;
+use crate::backend::{Snapshot, SnapshotError};
 use crate::caller::Caller;
 use crate::description::{Origin, Parameter};
 use crate::error::{ApiError, ErrorKind};
@@ -40,18 +40,20 @@ async fn snapshot(
             .map_err(|fault| ApiError::parameter("skip_head", format!("unable to parse boolean: {fault}")))?,
     };
     match app.backend.snapshot(tenant, skips_head).await {
-        Ok(name) => Ok(success(Snapshot(name))),
+        Ok(snapshot) => {
+            let mut annotations = Annotations::default();
+            snapshot.warning.iter().for_each(|warning| annotations.warn(warning));
+            Ok(success_with(snapshot, &annotations))
+        }
         Err(error @ SnapshotError::Busy) => Err(ApiError::new(ErrorKind::Unavailable, error)),
         Err(error) => Err(ApiError::new(ErrorKind::Internal, format!("create snapshot: {error}"))),
     }
 }
 
-struct Snapshot(String);
-
 impl ToJson for Snapshot {
     fn write(&self, json: &mut Json) {
         json.object(|json| {
-            json.member("name", &*self.0);
+            json.member("name", &*self.name);
         });
     }
 }

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use api::{BackendError, SnapshotError, rfc3339};
-use export::{BlockOptions, Export, ExportError, RawDays, Temporary};
+use api::{BackendError, Snapshot, SnapshotError};
+use export::{BlockOptions, Export, ExportError, Summary, Temporary, days_within};
 use go_compat::{Decimals, format_rfc3339};
 use model::{TenantId, TimeRange};
 use querier::Querier;
@@ -42,8 +42,8 @@ impl Snapshots {
         }
     }
 
-    /// Returns the name of the new snapshot. It is completed also if the client leaves, for example because a proxy has timed out.
-    pub(super) async fn create(&self, tenant: &TenantId, skips_head: bool) -> Result<String, SnapshotError> {
+    /// Writes a snapshot. It is completed also if the client leaves, for example because a proxy has timed out.
+    pub(super) async fn create(&self, tenant: &TenantId, skips_head: bool) -> Result<Snapshot, SnapshotError> {
         let turn = self.turn.clone().try_acquire_owned().map_err(|_| SnapshotError::Busy)?;
         let time = format_rfc3339(self.clock.wall_ms() / 1000 * 1000, Decimals::Shortest).replace(['-', ':'], "");
         let name = format!("{time}-{:016x}", self.rng.u64() >> 1);
@@ -54,23 +54,20 @@ impl Snapshots {
             let written = snapshots.write(&name, &tenant, skips_head).await;
             let written = written.map_err(BackendError::of);
             match &written {
-                Ok(()) => tracing::info!(name, %tenant, "a snapshot is complete"),
+                Ok(summary) => tracing::info!(name, %tenant, warning = summary.warning(), "a snapshot is complete"),
                 Err(error) => tracing::error!(%tenant, %error, "can't create a snapshot"),
             }
             drop(turn);
             // The client may have left.
-            drop(answer.send(written.map(|()| name)));
+            drop(answer.send(written.map(|summary| Snapshot { name, warning: summary.warning() })));
         });
         let stopping = |_| Err(BackendError::new(ErrorClass::Unavailable, "the process is stopping"));
         answered.await.unwrap_or_else(stopping).map_err(SnapshotError::Failed)
     }
 
-    async fn write(&self, name: &str, tenant: &TenantId, skips_head: bool) -> Result<(), ExportError> {
+    async fn write(&self, name: &str, tenant: &TenantId, skips_head: bool) -> Result<Summary, ExportError> {
         let mut storage = self.querier.storage(tenant, Consistency::Strong);
-        let RawDays { days, gone_before } = RawDays::new(&*storage, &self.querier.days(tenant).await?, TimeRange::ALL);
-        if let Some(time) = gone_before {
-            tracing::warn!(name, start = rfc3339(time), "a snapshot lacks the days that have only hourly aggregates");
-        }
+        let days = days_within(&self.querier.days(tenant).await?, TimeRange::ALL);
         if skips_head {
             let unknown = || QueryError::Unavailable("skip_head needs ingesters of this version".to_owned());
             storage = storage.history(None).await?.ok_or_else(unknown)?.storage();
@@ -89,6 +86,6 @@ impl Snapshots {
         let index_bytes = options.index_bytes.min(usize::try_from(self.memory_bytes).unwrap_or(usize::MAX));
         let written = export.to_blocks(BlockOptions { index_bytes, ..options }).await;
         // After a failure, this drops and so removes the folder.
-        self.cpu.run(move || written.and_then(|_| folder.keep())).await
+        self.cpu.run(move || written.and_then(|summary| folder.keep().map(|()| summary))).await
     }
 }
